@@ -26,6 +26,8 @@ struct lease_call *lease_call_new(const struct lease_env *env, const struct leas
     arena_init(&call->arena, ARENA_BLOCK_BYTES);
     arena_init(&call->scratch, ARENA_BLOCK_BYTES);
     call->request.user = arena_copy(&call->arena, request->user);
+    /* Nothing copies a command that the operation does not take, so it would dangle. */
+    if (!lease_op_takes_command(request->op)) call->request.command = NULL;
     /* A renewal is small, and refusing it for want of memory would end the lease. */
     call->request.account = request->op == LEASE_KEEP_ALIVE ? NULL : account_ref(request->account);
     if (request->deadline_us == 0)

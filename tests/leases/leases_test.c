@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "leases/call.h"
+#include "range/audit_rules.h"
 #include "storage/mvcc.h"
 #include "tests/leases/rig.h"
 
@@ -94,6 +95,24 @@ Test(leases, revoking_spares_keys_that_left_the_lease) {
     EXPECT(DONE, REVOKE, .id = -1);
     cr_assert_str_eq(rig_get("b"), "2");
     cr_assert_eq(rig_rows(), 1);
+}
+
+static uint32_t audit_records;
+
+static void count_record(const void *ctx, const struct audit_event *event) {
+    audit_records++;
+}
+
+/* The service passes an empty command from its stack, which is soon used for something else. */
+Test(leases, a_revocation_is_audited_whatever_becomes_of_its_request) {
+    const struct access_row rule = {.item = S("a")};
+    const struct range_auditor auditor = {.rules = {&rule, 1}, .record = count_record};
+    struct txn_command command = {0};
+    lease_a(60000);
+    struct answer *answer = SUBMIT(REVOKE, .id = 7, .command = &command, .auditor = &auditor);
+    memset(&command, 0xff, sizeof(command));
+    cr_assert_eq(rig_result(answer), LEASE_DONE);
+    cr_assert_eq(audit_records, 1);
 }
 
 /* The reaper has closed the lease, and its deletion of the key is delayed. */
