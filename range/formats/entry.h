@@ -2,9 +2,9 @@
  * versions, so the format is versioned and fuzzed.
  *
  *   entry    := version u8 (1) ‖ kind u8 ‖ body
- *             | version u8 (2) ‖ kind u8 ‖ cluster version u8 ‖ body       from cluster version 8
- * on commands := span_version varint ‖ count varint ‖ command*              body of kind 1 command
- * := length varint ‖ encoded txn_command, stamped
+ *             | version u8 (2) ‖ kind u8 ‖ cluster version u8 ‖ body      since cluster version 8
+ *   commands := span_version varint ‖ count varint ‖ command*             body of kind 1
+ *   command  := length varint ‖ encoded txn_command, stamped
  *
  * The bodies of the other kinds, admin commands, are laid out where each is applied
  * (entry_kinds.c).
