@@ -512,15 +512,15 @@ static void choose_bulk(struct sim *sim) {
     config->log_entries_kept = 20000;
 }
 
-/* Requests take seconds, so their ids must last. Asks for timestamps keep their order, as they do
- * on a stream, if all messages take equally long. */
+/* Requests take seconds, so their ids must last. A replica that changes its worker asks for its
+ * timestamps anew, and the simulator moves replicas far more often than a node does. */
 static void choose_distance(struct sim *sim) {
     struct sim_config *config = &sim->config;
+    config->workers = 1;
     config->finalized_us = 0;
     config->request_window_ms = TXN_REQUEST_WINDOW_MS;
     config->attempt_life_ms = TXN_ATTEMPT_LIFE_MS;
     config->log_work_min = 0;
-    config->delay_max_us = config->delay_min_us;
 }
 
 static void choose_member_changes(struct sim *sim, const struct scenario *scenario) {

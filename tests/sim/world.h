@@ -66,6 +66,7 @@ enum sim_message_kind {
     SIM_GRANT,
     SIM_MAP_ASKED,
     SIM_MAP,
+    SIM_MESSAGE_KIND_COUNT,
 };
 
 /* What placement wants of a range. */
@@ -483,7 +484,7 @@ struct sim {
     uint64_t clogged_until_us[SIM_HOSTS_MAX][SIM_HOSTS_MAX]; /* what is sent waits until then */
     uint64_t slow_us[SIM_HOSTS_MAX][SIM_HOSTS_MAX];          /* what is sent takes so much longer */
     /* When the newest frame of each stream arrives: what is sent later comes later. */
-    uint64_t arrives_us[SIM_HOSTS_MAX][SIM_HOSTS_MAX][SIM_STREAM_DOWN];
+    uint64_t arrives_us[SIM_HOSTS_MAX][SIM_HOSTS_MAX][SIM_MESSAGE_KIND_COUNT];
     struct sim_laggard laggards[SIM_NODES_MAX]; /* by node */
     uint32_t loss_per_mille, duplicate_per_mille;
     uint32_t muted_kinds;     /* bits by sim_message_kind: all of these are lost */

@@ -9,7 +9,8 @@
  * range/store.h allows that what they carry comes late: so do Raft's in a half of the seeds. */
 static bool keeps_order(const struct sim *sim, enum sim_message_kind kind) {
     if (kind == SIM_RAFT) return sim->config.raft_in_order;
-    return kind == SIM_SNAPSHOT || kind == SIM_REQUESTS || kind == SIM_REPLIES;
+    return kind == SIM_SNAPSHOT || kind == SIM_REQUESTS || kind == SIM_REPLIES ||
+           kind == SIM_TIMESTAMPS;
 }
 
 /* What may arrive twice. */

@@ -195,6 +195,7 @@ static void registered(struct sim_node *node, const struct sim_message *message)
         node->node_id = body->node_id;
         if (node->accepted) node->accepted = incarnation(node);
         node->member = node->host.sim->hosts[message->from]->number - 1;
+        node->oracle_member = node->member;
         sim_note(node->host.sim, "node %u: registered as %u", node->host.number,
                  (unsigned)body->node_id);
         sim_node_open(node);
@@ -248,8 +249,8 @@ static void heartbeat_answered(struct sim_node *node, const struct sim_message *
     if (sim_reports_answered(node, body)) send_heartbeat(node);
 }
 
-/* The real client has a stream. Here messages overtake each other, so grants are put in order, and
- * an ask that has overtaken an earlier one is sent again. */
+/* The real client has a stream. Here grants overtake each other, so they are put in order. If an
+ * ask was served before an earlier one, which was lost or refused, it is sent again. */
 static void hand_over_grants(struct sim_node *node, uint32_t worker) {
     struct sim_asks *asks = &node->asks[worker];
     while (asks->count > 0 && asks->items[0].first != 0) {
