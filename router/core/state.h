@@ -285,7 +285,9 @@ struct router_call {
     struct range_replica_change *changes;
     /* ---- WATCH: [start, piece_end) of [start, end) ---- */
     struct range_watch_question *watch;
-    uint64_t slack_us; /* WATCH: an answer may take so much longer than usual; its sender sets it */
+    /* WATCH: a piece sets these two for its question. */
+    uint64_t slack_us;                    /* an answer may take so much longer than usual */
+    bool moves_deadline;                  /* it lasts as long as the search for its leader */
     struct range_close_request *close;    /* CLOSE */
     struct range_renew_request *renew;    /* RENEW */
     struct range_export_question *export; /* EXPORT, with a span like that of WATCH */

@@ -44,7 +44,7 @@ static uint64_t answered_by_us(const struct router_call *call) {
 }
 
 static void leave_time_for_answer(struct router_call *call) {
-    if (call->deadline.node.key < answered_by_us(call))
+    if (call->moves_deadline && call->deadline.node.key < answered_by_us(call))
         router_timer_set(call->router, &call->deadline, answered_by_us(call));
 }
 
@@ -57,7 +57,7 @@ void router_watch_prepare(struct router_part *part, const struct route *route) {
 /* A new call would not hear the answers to this one's probes. */
 bool router_watch_outlasts_search(struct router_call *call) {
     const struct router_part *part = router_call_part(call);
-    if (part->state != PART_WAITING && !part->is_probe) return false;
+    if (!call->moves_deadline || (part->state != PART_WAITING && !part->is_probe)) return false;
     leave_time_for_answer(call);
     return true;
 }

@@ -338,10 +338,12 @@ static void submit(struct watch_piece *piece, struct router_request *request) {
     request->start = slice_from_buf(&piece->start);
     piece->question =
         router_call_start(piece->watch->router, request, CALL_CLIENT, 0, answered, piece);
-    if (piece->question)
-        piece->question->slack_us = piece->slack_us;
-    else /* the router is full, or closing */
+    if (!piece->question) { /* the router is full, or closing */
         on_failure(piece, &(struct router_reply){.code = ROUTER_BUSY});
+        return;
+    }
+    piece->question->slack_us = piece->slack_us;
+    piece->question->moves_deadline = true;
 }
 
 /* A snapshot of the piece's first key names a new timestamp, in clusters of every version. */

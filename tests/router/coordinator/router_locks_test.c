@@ -301,6 +301,23 @@ Test(router_locks, record_outlives_every_lock_however_old) {
     router_record_gc_free(gc);
 }
 
+/* Only a watch may wait for a leader beyond its deadline. */
+Test(router_locks, a_pass_gives_up_on_a_range_without_a_leader) {
+    leave_commit();
+    resolve();
+    struct router_record_gc *gc =
+        router_record_gc_new(fake.router, fake.engine, TXN_REQUEST_WINDOW_MS);
+    fake.next_ts += 2 * DAY_TS;
+    fake_lead(&fake, "h", 3); /* a range that the transaction has not touched */
+    fake_kill(&fake, 3);
+    tick(gc);
+    run(FAKE_SECOND);
+    cr_assert(router_record_gc_busy(gc));
+    run(10 * FAKE_SECOND);
+    cr_assert(!router_record_gc_busy(gc));
+    router_record_gc_free(gc);
+}
+
 /* The anchor is only read, so its old lock holds back no closed timestamp. */
 Test(router_locks, record_that_commits_during_a_pass_stays) {
     struct txn_guard guard = {.kind = TXN_GUARD_ANCHOR, .key = SLICE_LITERAL("q")};
