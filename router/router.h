@@ -234,9 +234,10 @@ struct router_reply {
     bool released;         /* WRITE, OK: the router releases the claims of `claim_age` */
     struct slice anchor;   /* WRITE, OK or UNKNOWN, from a router itself: for Status */
     struct slice hold_key; /* WRITE, OK: of the step or give-back that refused it, if known */
-    const struct router_once_reply *once;     /* WRITE, OK; NULL: it has nothing to tell */
-    const struct range_replicas *replicas;    /* DESCRIBE, OK */
-    const struct range_descriptor *right;     /* SPLIT, MERGE, OK: the range that has the key now */
+    const struct router_once_reply *once;  /* WRITE, OK; NULL: it has nothing to tell */
+    const struct range_replicas *replicas; /* DESCRIBE, OK */
+    const struct range_descriptor *right;  /* SPLIT, MERGE, OK: the range that has the key now */
+    bool found_no_bound; /* MERGE, OK: no range began at the key when it looked last */
     const struct range_watch_answer *watch;   /* WATCH, OK */
     const struct range_close_reply *close;    /* CLOSE, OK */
     const struct range_renew_reply *renew;    /* RENEW, OK */

@@ -117,8 +117,8 @@ const char *txn_result_text(enum txn_result result) {
         return "other keys lie between the key and its journal; they begin with the key and a zero "
                "byte, and must be deleted or renamed";
     case TXN_REFUSED_JOURNAL_BOUND:
-        return "a range begins between the key and its journal; join the two with `flotilla admin "
-               "range merge`";
+        return "a range begins between the key and its journal; find its start with `flotilla "
+               "admin ranges`, and join the two with `flotilla admin range merge --hex`";
     case TXN_REFUSED_MISMATCH:
         return "the idempotency key was used before for another request; this one was not done";
     case TXN_REFUSED_HOLD_ENDED:

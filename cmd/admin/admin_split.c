@@ -54,7 +54,8 @@ static const struct config_table merge_table = {
         "Merges the range that begins at a key into the one before it. No data moves. Both ranges "
         "must have their replicas on the same nodes, and all of those must be up. Writes to the "
         "absorbed range wait for some tens of milliseconds. Safe to run again.",
-    .examples = "  flotilla admin range merge --key issuer/MUNI-77/\n",
+    .examples = "  flotilla admin range merge --key issuer/MUNI-77/\n"
+                "  flotilla admin range merge --hex --key 61646100    # ada\\x00\n",
     TABLE_OPTIONS(merge_options),
 };
 
@@ -67,6 +68,7 @@ struct split {
     uint64_t deadline_us;
     bool reading, answered; /* of the last request */
     enum router_code code;
+    bool found_no_bound;
     uint64_t range_id, span_version;
     struct buf key;
     struct buf start; /* of the range that has the key now */
@@ -80,6 +82,7 @@ static void on_reply(void *ctx, const struct router_reply *reply) {
     if (reply->code != ROUTER_OK) {
         buf_assign(&split->text, reply->text);
     } else if (!split->reading) {
+        split->found_no_bound = reply->found_no_bound;
         split->range_id = reply->right->range_id;
         buf_assign(&split->start, slice_from_buf(&reply->right->start));
         split->span_version = reply->right->epoch.span_version;
@@ -126,6 +129,10 @@ static int ask_until_done(struct split *split) {
         }
         rpc_loop_pause(split->loop, PAUSE_US);
     }
+    if (split->found_no_bound)
+        common_complain_text(split->table->command,
+                             "found no range that begins at this key. If `flotilla admin ranges` "
+                             "shows a key with \\x00 or the like, give it with --hex");
     cJSON *object = json_object();
     json_add_u64(object, "range", split->range_id);
     json_add_escaped(object, "start", slice_from_buf(&split->start));

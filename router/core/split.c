@@ -39,7 +39,9 @@ enum status router_split_reply(struct router_part *part, const struct range_repl
 
 bool router_merge_fit(struct router_part *part, const struct route *route) {
     if (slice_equal(slice_from_buf(&route->descriptor.end), part->call->anchor)) return true;
-    answer(part->call, &route->descriptor);
+    const struct router_reply done = {
+        .code = ROUTER_OK, .right = &route->descriptor, .found_no_bound = true};
+    router_call_finish(part->call, &done);
     return false;
 }
 

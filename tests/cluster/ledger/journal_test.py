@@ -167,7 +167,9 @@ class Journals(unittest.TestCase):
     def test_an_old_bound_in_the_head_refuses_adds_until_it_is_merged_away(self):
         self.assertEqual(self.change_range("split", b"cut\0")[0], 0)
         self.assertEqual(self.write(self.add(b"cut", 1)).refusal, self.kv.REFUSAL_JOURNAL_BOUND)
-        self.assertEqual(self.change_range("merge", b"cut\0")[0], 0)
+        self.assertIn("found no range", self.change_range("merge", b"cut")[2])
+        code, _, notes = self.change_range("merge", b"cut\0")
+        self.assertEqual((code, "found no range" in notes), (0, False))
         self.assertEqual(self.write(self.add(b"cut", 1)).numbers, [1])
 
     def test_a_watch_of_the_journal_alone_hears_of_a_transfer(self):
