@@ -126,6 +126,11 @@ static int ask(struct admin_asker *asker, enum placement_admin_what what, bool j
         common_complain(asker->command, &asker->text);
         return CMD_FAILED;
     }
+    if (admin_number(asker->json, "newest_version") < CLUSTER_VERSION_NEWEST)
+        common_complain_text(asker->command,
+                             "this program supports cluster version %u, but the leading member of "
+                             "placement does not; to get there, upgrade the servers first",
+                             CLUSTER_VERSION_NEWEST);
     admin_print_answer(asker, json);
     return CMD_OK;
 }
