@@ -134,6 +134,11 @@ void range_denial_describe(const struct range_permission_check *check, struct bu
     else
         buf_printf(out, "all of [%s, %s)", log_bytes(check->key),
                    check->end.len > 0 ? log_bytes(check->end) : "end");
+    if (check->lies_in_journal) {
+        buf_printf(out, ", which lies where a counter has its journal, so `append` does not cover "
+                        "it; choose a key that is not a counter's key followed by a zero byte");
+        return;
+    }
     if (check->missing == ACCESS_WRITE && !check->is_span &&
         access_allows_key(check->policy, check->user, ACCESS_APPEND, check->key))
         buf_printf(out, " (its `append` allows only inserts, and adds with `journal`)");

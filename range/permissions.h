@@ -21,6 +21,7 @@ struct range_permission_check {
     enum access_permission missing;
     bool is_span; /* on [key, end), else on the key */
     struct slice key, end;
+    bool lies_in_journal;    /* the key does, where `append` allows nothing */
     bool took_too_much_work; /* a node has given up checking the keys that rely on `append` */
 };
 

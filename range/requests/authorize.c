@@ -73,6 +73,7 @@ static bool permits_write(struct range_permission_check *check, struct slice enc
         const struct slice key = command.ops[i].key;
         if (txn_key_is_reserved(key) || range_permits_key(check, ACCESS_WRITE, key)) continue;
         enum range_journal_verdict verdict = range_journal_check_key(&journals, key);
+        check->lies_in_journal = verdict == RANGE_JOURNAL_INSIDE;
         check->took_too_much_work = verdict == RANGE_JOURNAL_TOO_MUCH_WORK;
         if (verdict != RANGE_JOURNAL_OUTSIDE) return false;
     }

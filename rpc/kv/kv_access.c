@@ -130,8 +130,8 @@ bool kv_access_may_write(const struct kv_caller *caller, const struct router_int
 void kv_access_note_denial(const struct kv_caller *caller) {
     record(caller, &(struct audit_event){
                        .kind = AUDIT_REFUSAL,
-                       .detail = SLICE_LITERAL(
-                           "being the owner of the lease or hold, or a permission on its keys")});
+                       .detail = SLICE_LITERAL("denied by the lease or hold: it has another owner, "
+                                               "or writes a key that the user may not")});
 }
 
 /* ---- calls on leases and holds ---- */

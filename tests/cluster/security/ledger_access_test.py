@@ -119,6 +119,12 @@ class Append(unittest.TestCase):
         write(clerk, add(b"a/victim", 1))
         self.assertEqual(get(b"a/victim"), b"2")
 
+    def test_a_denial_names_the_journal_that_is_in_the_way(self) -> None:
+        self.assertEqual(write(clerk, add(b"a/named", 1)), 0)
+        insert = kv.WriteRequest(operations=[{"key": b"a/named\0", "insert": b""}])
+        with self.assertRaisesRegex(grpc.RpcError, "where a counter has its journal"):
+            clerk.Write(insert, timeout=30)
+
     def test_it_rewrites_nothing(self) -> None:
         self.assertEqual(write(clerk, add(b"a/b", 5)), 0)
         span = {"start": b"a/b", "end": b"a/c"}
