@@ -81,8 +81,10 @@ int common_allow_for_earlier_runs(const struct config_table *table, const void *
     if (code == CMD_DENIED && wants_json(table, values))
         print_denial(key ? "idempotency_key" : "request_id", id);
     common_complain_text(table->command,
-                         "unknown whether an earlier run is committed. Run it again with "
+                         "unknown whether an earlier run is committed. %s it again with "
                          "%s '%s' to find out; it is never committed twice",
+                         code == CMD_DENIED ? "Correct the login or the permission, and run"
+                                            : "Run",
                          key ? "--idempotency-key" : "--request-id", id);
     return CMD_UNKNOWN;
 }

@@ -585,12 +585,12 @@ static int say_undecided(const struct write_ctx *write, enum router_code code, c
         kv_print_json_take(write->session, object);
     }
     if (unknown) {
-        common_complain_text(session->table->command,
-                             "unknown whether %s: %s. Run the same command again with %s "
-                             "%s to find out; it is never done twice",
-                             code == ROUTER_UNKNOWN ? "it was done"
-                                                    : "an earlier run did it; this one did not",
-                             why, id_flag(write), write->id);
+        common_complain_text(
+            session->table->command,
+            "unknown whether %s: %s. %s the same command again with %s "
+            "%s to find out; it is never done twice",
+            code == ROUTER_UNKNOWN ? "it was done" : "an earlier run did it; this one did not", why,
+            code == ROUTER_DENIED ? "Correct that, and run" : "Run", id_flag(write), write->id);
         return CMD_UNKNOWN;
     }
     common_complain_text(session->table->command, "not done: %s", why);

@@ -62,10 +62,11 @@ static int say_failure(struct lease_asker *asker, const struct lease_question *q
     struct buf *text = &asker->caller.text;
     bool in_doubt = asker->caller.in_doubt;
     struct router_once once;
+    const char *run = code == ROUTER_DENIED ? "Correct that, and run" : "Run";
     if (in_doubt && question->command && kv_once(asker->session, &once))
-        buf_printf(text, ". Run it again with the same --idempotency-key to find out");
+        buf_printf(text, ". %s it again with the same --idempotency-key to find out", run);
     else if (in_doubt && question->command && kv_session_options(asker->session)->request_id)
-        buf_printf(text, ". Run the same command again with --request-id %s to find out",
+        buf_printf(text, ". %s the same command again with --request-id %s to find out", run,
                    lease_request_id(asker));
     common_complain_text(asker->name, "%s%s", in_doubt ? "unknown whether it was done: " : "",
                          buf_text(text));
