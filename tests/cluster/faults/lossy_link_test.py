@@ -13,16 +13,14 @@ import zones
 LOST_PERCENT = 10
 
 
-def lose_packets(zone: zones.Zone) -> None:
-    """A sender would notice a drop on its own way out, so packets are dropped where they arrive."""
-    for wrapper, match in ((zone.wrapper, 'iifname "eth0"'), ([], f'iifname "{zone.name}"')):
-        family = "ip" if wrapper else "bridge"
-        rules = (f"add table {family} lossy\n"
-                 f"add chain {family} lossy loss {{ type filter hook prerouting priority 0; }}\n"
-                 f"add rule {family} lossy loss {match} "
-                 f"numgen random mod 100 < {LOST_PERCENT} drop\n")
-        if subprocess.run([*wrapper, "nft", "-f", "-"], input=rules, text=True).returncode != 0:
-            cluster.skip("this kernel's nftables cannot drop packets at random")
+def lose_packets(wrapper: list[str], family: str, link: str) -> None:
+    """Of those that arrive on the link. A sender would notice a drop on its own way out."""
+    rules = (f"add table {family} lossy\n"
+             f"add chain {family} lossy loss {{ type filter hook prerouting priority 0; }}\n"
+             f'add rule {family} lossy loss iifname "{link}" '
+             f"numgen random mod 100 < {LOST_PERCENT} drop\n")
+    if subprocess.run([*wrapper, "nft", "-f", "-"], input=rules, text=True).returncode != 0:
+        cluster.skip("this kernel's nftables cannot drop packets at random")
 
 
 def main() -> None:
@@ -45,7 +43,8 @@ def main() -> None:
             node = victim()
             return bool(node["unfit"] == "bad-link" and node["leaders"] == 0)
 
-        lose_packets(places[2])
+        lose_packets(places[2].wrapper, "ip", "eth0")
+        lose_packets([], "bridge", places[2].name)
         cluster.wait_until("the node is unfit and leads nothing", is_shunned, 60)
         findings = [f for f in c.status()["findings"] if f["what"].startswith("is unfit")]
         assert [finding["node"] for finding in findings] == [victim_id], findings
