@@ -72,7 +72,8 @@ static inline uint32_t range_limit(uint32_t configured, uint32_t limit) {
 #define RANGE_CONTENTION_WAITS_MAX 64u
 
 /* Commands wait for a timestamp so long, then they are refused: less than a router's patience with
- * a silent node (ROUTER_ATTEMPT_TIMEOUT_US_DEFAULT), so that it hears the reason. */
+ * a silent node (ROUTER_ATTEMPT_TIMEOUT_US_DEFAULT), so that it hears the reason. An oracle that
+ * has been slow gets more time (range_propose_oracle_allowance_us). */
 #define RANGE_TIMESTAMP_PATIENCE_US 400000u
 
 /* ---- overload (overload.c) ---- */

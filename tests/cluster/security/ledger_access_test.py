@@ -122,7 +122,7 @@ class Append(unittest.TestCase):
     def test_a_denial_names_the_journal_that_is_in_the_way(self) -> None:
         self.assertEqual(write(clerk, add(b"a/named", 1)), 0)
         insert = kv.WriteRequest(operations=[{"key": b"a/named\0", "insert": b""}])
-        with self.assertRaisesRegex(grpc.RpcError, "where a counter has its journal"):
+        with self.assertRaisesRegex(example.grpc.RpcError, "where a counter has its journal"):
             clerk.Write(insert, timeout=30)
 
     def test_it_rewrites_nothing(self) -> None:
