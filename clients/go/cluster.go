@@ -29,6 +29,7 @@ const (
 
 type cluster struct {
 	config    *Config
+	pace      *pace
 	addresses []string
 	logsIn    bool            // false: it only asks for the role
 	ctx       context.Context // its end closes all links
@@ -61,7 +62,7 @@ type link struct {
 }
 
 func (c *Client) newCluster(addresses []string, logsIn bool) *cluster {
-	cl := &cluster{config: &c.config, addresses: addresses, logsIn: logsIn,
+	cl := &cluster{config: &c.config, pace: &c.pace, addresses: addresses, logsIn: logsIn,
 		openedAt: map[int]time.Time{}}
 	cl.ctx, cl.stop = context.WithCancel(c.ctx)
 	if c.config.Spread {
@@ -96,6 +97,7 @@ func (cl *cluster) enter() *link {
 func (l *link) use(ctx context.Context, timeout time.Duration,
 	attempt func(*link) *failure) *failure {
 	defer l.users.Done()
+	began := time.Now()
 	if !await(ctx, timeout, l.ready) {
 		f := l.unsent("no connection was made in time")
 		f.code = codes.DeadlineExceeded
@@ -104,7 +106,12 @@ func (l *link) use(ctx context.Context, timeout time.Duration,
 	} else if l.failure != nil {
 		return l.failure
 	}
-	return l.blame(ctx, attempt(l))
+	wasSlowToOpen := time.Since(began) > timeout/4
+	f := attempt(l)
+	if f != nil && f.code == codes.DeadlineExceeded && wasSlowToOpen {
+		return f // the next link would take as long, and so would never answer in time either
+	}
+	return l.blame(ctx, f)
 }
 
 // role counts a cluster that does not answer as never promoted.
@@ -215,8 +222,12 @@ func (l *link) greet() *failure {
 		l.token = answer.Token
 		cl.token.Store(l.token)
 	}
+	began := time.Now()
 	f := l.call(l.ctx, method, &empty.Empty{}, &empty.Empty{}, connectTime)
 	if f == nil || f.code == codes.Unimplemented {
+		if cl.logsIn {
+			cl.pace.noteGreeting(time.Since(began))
+		}
 		return nil
 	} else if f.code == codes.Unauthenticated && stored != "" {
 		cl.token.CompareAndSwap(stored, "")

@@ -16,6 +16,11 @@ func (p *pace) note(took time.Duration) {
 	p.usual.Store(lesser(int64(took), either(p.last.Swap(int64(took)), int64(took))))
 }
 
+// noteGreeting only slows the pace: a server that greets at once may still be slow to answer.
+func (p *pace) noteGreeting(took time.Duration) {
+	p.usual.Store(greater(p.usual.Load(), int64(took)))
+}
+
 // An exchange is one attempt, which may take so long. Several may run at once.
 type exchange[Answer any] func(context.Context, *link, time.Duration) (Answer, *failure)
 
@@ -33,6 +38,7 @@ type racing[Answer any] struct {
 	inner    context.Context // it ends the runners
 	ended    chan *runner[Answer]
 	running  int
+	hadLink  bool            // an attempt did not have to wait for its connection
 	newest   *runner[Answer] // nil once it has ended
 	next     *time.Timer     // of the next attempt; nil: none follows
 }
@@ -59,7 +65,7 @@ func race[Answer any](a *attempts, attempt exchange[Answer]) (answer Answer, _ e
 	if winner != nil {
 		return winner.answer, nil
 	}
-	if a.ctx.Err() == context.DeadlineExceeded {
+	if a.ctx.Err() == context.DeadlineExceeded && r.hadLink {
 		// The end of a context blames no server, so the next call must find out in time.
 		a.client.pace.usual.Store(0)
 	}
@@ -113,6 +119,7 @@ func (r *racing[Answer]) begin() {
 	each := &runner[Answer]{cluster: cluster, link: cluster.enter()}
 	r.newest = each
 	r.running++
+	r.hadLink = r.hadLink || isClosed(each.link.ready)
 	r.plan(share, share+attemptTimeMin <= limit)
 	go func() {
 		end := time.Now().Add(limit)
