@@ -66,7 +66,7 @@ enum range_request_kind router_request_kind(enum router_op op) {
 /* A read says `reserved` only where that makes a difference, because nodes from before cluster
  * version 5 refuse the flag. A write says it in its command, and exports need not. */
 static bool reaches_reserved_rows(const struct range_request *request) {
-    if (request->kind == RANGE_GET) /* its keys are in order */
+    if (request->key_count > 0) /* a GET, whose keys are in order */
         return txn_key_is_reserved(request->keys[request->key_count - 1]);
     bool has_span =
         request->kind == RANGE_SCAN || (request->kind == RANGE_WATCH && !request->watch->exports);
