@@ -32,6 +32,8 @@ engines  From 3931f12e on, with --production: its RocksDB and the shipped one op
          after crashes, also in rare layouts. Snapshots go both ways in a mixed cluster.
 spread   From 019a49df: its router and commands use a cluster with the setting spread-leases. The
          keys of users stay within their reach, and for other rows they are told to upgrade.
+bounds   From 72be4605: a range begins in the head of a journal. The replicas must agree in a mixed
+         cluster, and after finalizing.
 backups  From 747247ff: backups, feeds and restores are refused until the upgrade is finalized.
 cold     A rolling upgrade from $first_release must be refused with a clear message, and leave the old binary usable.
 
