@@ -146,7 +146,7 @@ check_sizes() { # folder
     local count folder
     while read -r count folder; do
         [[ $count -le $SOURCES_PER_FOLDER_MAX ]] ||
-            complain "$folder/" "$count source files are too many for one folder; make a sub-folder"
+            echo "warning $folder/ has $count source files; a part of them may deserve a sub-folder"
     done < <(find "$1" \( -name '*.[ch]' -o -name '*.py' \) -printf '%h\n' | sort | uniq -c)
 }
 

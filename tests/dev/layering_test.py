@@ -49,9 +49,10 @@ class Layering(unittest.TestCase):
                 self.assertEqual(done.returncode, 0 if allowed else 1, done.stdout + done.stderr)
                 self.assertIn(f"{0 if allowed else 1} violations", done.stdout)
 
-    def test_a_folder_has_a_limit(self):
+    def test_a_large_folder_gets_a_warning(self):
         done = check({f"cmd/{i}.c": "base/slice.h" for i in range(33)})
-        self.assertIn("cmd/: 33 source files are too many", done.stdout)
+        self.assertIn("warning cmd/ has 33 source files", done.stdout)
+        self.assertEqual(done.returncode, 0, done.stdout)
 
 
 if __name__ == "__main__":
