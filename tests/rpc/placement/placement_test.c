@@ -259,6 +259,8 @@ Test(rpc_placement, a_directory_that_was_set_back_is_refused) {
     node.store.synced_sequence = 500;
     placement_client_beat(node.client);
     WAIT(placement_client_answered_us(node.client) > answered_us);
+    WAIT(!node.client->heartbeats.in_flight);
+    rpc_timer_stop(loop, &node.client->heartbeats.timer); /* a heartbeat clears the mark */
     node_init(&older, 1);
     older.store.synced_sequence = 499;
     node_begin(&older, "127.0.0.1:7101");
@@ -275,7 +277,11 @@ Test(rpc_placement, a_directory_that_was_set_back_is_refused) {
     struct placement_status status;
     placement_driver_status(driver, clock_monotonic_us(clock_system()), &status);
     cr_assert(status.nodes[0].set_back);
-    cr_assert(!node.fenced, "the one that runs is not touched");
+    answered_us = placement_client_answered_us(node.client);
+    placement_client_beat(node.client);
+    WAIT(placement_client_answered_us(node.client) > answered_us);
+    placement_driver_status(driver, clock_monotonic_us(clock_system()), &status);
+    cr_assert(!status.nodes[0].set_back && !node.fenced, "the one that runs is not touched");
     node_done(&node);
     node_done(&older);
     node_done(&copy);
