@@ -225,7 +225,7 @@ class HoldEnds(Case):
         self.assertIn(f"does not exist (key {self.key})", str(error))
         error = self.refusal(self.db.release, stuck.id)
         self.assertEqual((error.reason, error.key), ("missing", self.key.encode()))
-        self.assertIn(f"{self.key}: the key does not exist",
+        self.assertIn("a key is deleted, or its value is not a number",
                       [hold.refusal for hold in self.db.holds()])
 
     def test_a_write_and_a_transaction_end_holds(self):
