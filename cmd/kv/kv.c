@@ -539,12 +539,13 @@ static void print_outcome(const struct write_ctx *write, const struct txn_outcom
         outcome->result == TXN_REFUSED_REQUEST_ID_REUSED || outcome->result == TXN_REFUSED_MISMATCH;
     buf_printf(&out, "refused%s, %s: ", before,
                reused ? "this attempt changed nothing" : "nothing was changed");
+    if (write->hold_key.len > 0 ||
+        (key.len == 0 && write->session->options->hold_ends &&
+         lease_refusal_is_of_op(outcome->result) && has_own_steps(write)))
+        buf_printf(&out, "a step or give-back of a hold (see `flotilla hold show`): ");
     if (key.len > 0) {
         kv_append_word(&out, key, write->session->options->hex);
         buf_printf(&out, ": ");
-    } else if (write->session->options->hold_ends && lease_refusal_is_of_op(outcome->result) &&
-               has_own_steps(write)) {
-        buf_printf(&out, "a step or give-back of a hold (see `flotilla hold show`): ");
     }
     buf_printf(&out, "%s", kv_refusal_text(write->session, outcome->result));
     if (outcome->result == TXN_REFUSED_BOUND) {

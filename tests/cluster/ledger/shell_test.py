@@ -156,7 +156,7 @@ class Shell(unittest.TestCase):
         self.assertEqual(self.one("write", "--confirm", holds[0], code=1)["refusal"], "hold-ended")
         self.shell("txn", text=f"confirm {holds[2]}\ncommit\n")
         self.shell("hold", "confirm", holds[3], "--keep-amount", "7")
-        self.assertIn("void: the key to insert",
+        self.assertIn("of a hold (see `flotilla hold show`): void: the key to insert",
                       self.shell("write", "--release", holds[4], code=1).stderr)
         self.assertTrue(self.one("hold", "release", holds[4])["steps_skipped"])
         self.assertIn("steps skipped", self.shell("hold", "show", holds[4]).stderr)
