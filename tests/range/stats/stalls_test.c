@@ -65,6 +65,16 @@ Test(range_stalls, an_oracle_that_does_not_answer) {
     cr_assert_eq(causes(), 1U << STALL_TIMESTAMPS);
 }
 
+Test(range_stalls, a_wait_for_the_oracle_moves_with_its_range) {
+    solo.config.workers = 2;
+    solo_start();
+    solo.oracle_held = true;
+    try_for_s(4, "h", NULL);
+    solo_migrate(SOLO_MIDDLE);
+    try_for_s(3, "h", NULL);
+    cr_assert_eq(causes(), 1U << STALL_TIMESTAMPS);
+}
+
 Test(range_stalls, a_range_that_stays_frozen) {
     solo_start();
     solo_replica(SOLO_MIDDLE)->range_state.freeze.left_id = SOLO_LEFT;
