@@ -24,7 +24,6 @@
 #include "base/log.h"
 #include "range/formats/entry.h"
 #include "range/metrics.h"
-#include "range/stats/stats.h"
 
 /* An answer that takes longer has waited out an outage, and says nothing about the next one. */
 #define ORACLE_OUTAGE_US 2000000U
@@ -102,7 +101,6 @@ static void refuse_when_late(struct range_worker *worker) {
         struct range_replica *replica = RANGE_REPLICA_OF(node, range_replica_commands, in_waiting);
         if (!takes_commands(replica)) continue;
         LIST_FOR_EACH_SAFE (link, &replica->commands->waiting) {
-            range_stalls_note(replica, STALL_TIMESTAMPS);
             range_pending_refuse_text(range_pending_of(link), RANGE_REPLY_UNAVAILABLE,
                                       slice_from_buf(&text));
         }

@@ -299,6 +299,9 @@ static void admit_write(struct admission *call) {
                           lock);
         return;
     }
+    /* It may be refused within this turn, and so never be seen waiting. */
+    if (range_propose_oracle_wait_us(call->worker) >= RANGE_TIMESTAMP_PATIENCE_US)
+        note_stall(call, STALL_TIMESTAMPS);
     struct range_pending *pending = make_pending(call, RANGE_PENDING_WAITING);
     pending->bytes = bytes;
     pending->arrived_us = call->frame->arrived_us;
