@@ -57,6 +57,7 @@ struct round_call {
     struct list_node link; /* watch->rounds.calls */
     struct router_watch *watch;
     struct router_call *call;
+    uint64_t overdue_us;     /* its deadline without the slack */
     bool issued;             /* it brings its timestamp */
     struct hearing *hearing; /* NULL: the node probes */
     struct share share;
@@ -164,6 +165,27 @@ void router_rounds_cancel(struct router_watch *watch) {
                          ROUTER_UNAVAILABLE, SLICE_EMPTY);
 }
 
+static bool has_waiting_member(const struct round_call *call) {
+    for (uint32_t i = 0; i < call->share.count; i++)
+        if (still_waits(&call->members[i])) return true;
+    return false;
+}
+
+/* The slack is for a slow node. One that is gone must not hold up the next round for so long, once
+ * its questions have found other leaders. */
+static void drop_useless_calls(struct router_watch *watch) {
+    const struct router *router = watch->router;
+    LIST_FOR_EACH_SAFE (link, &watch->rounds.calls) {
+        const struct round_call *call = CONTAINER_OF(link, struct round_call, link);
+        if (router->now_us < call->overdue_us)
+            watch_wake_at(watch, call->overdue_us);
+        else if (has_waiting_member(call))
+            watch_wake_at(watch, router->now_us + router->config.attempt_timeout_us);
+        else
+            router_call_fail(call->call, ROUTER_UNAVAILABLE, SLICE_EMPTY);
+    }
+}
+
 /* ---- a round ---- */
 
 static void send_close(struct router_watch *watch, const struct round *round, struct share share,
@@ -190,10 +212,10 @@ static void send_close(struct router_watch *watch, const struct round *round, st
         questions[i] = members[i].question;
         slack_us = max_u64(slack_us, members[i].piece->slack_us);
     }
+    call->overdue_us = router->now_us + 2 * router->config.attempt_timeout_us;
     list_push_back(&watch->rounds.calls, &call->link);
     const struct router_request request = {.op = ROUTER_CLOSE,
-                                           .deadline_us = router->now_us + slack_us +
-                                                          2 * router->config.attempt_timeout_us,
+                                           .deadline_us = call->overdue_us + slack_us,
                                            .to_node = members[0].node_id,
                                            .close = &close};
     struct router_call *started =
@@ -308,7 +330,9 @@ static void begin_round(struct router_watch *watch, uint64_t frontier, uint64_t 
 void router_rounds_follow(struct router_watch *watch, uint64_t frontier) {
     struct watch_rounds *rounds = &watch->rounds;
     const struct router *router = watch->router;
-    if (watch->held || watch->over || !list_empty(&rounds->calls)) return;
+    if (watch->held || watch->over) return;
+    drop_useless_calls(watch);
+    if (!list_empty(&rounds->calls)) return;
     if (rounds->begun_us == 0) { /* its first questions have yet to leave */
         rounds->begun_us = router->now_us;
         rounds->idle_us = (router->now_us / ROUTER_WATCH_IDLE_US + 1) * ROUTER_WATCH_IDLE_US;
@@ -318,4 +342,5 @@ void router_rounds_follow(struct router_watch *watch, uint64_t frontier) {
     if (frontier > rounds->frontier) rounds->fruitless = 0;
     if (due_us(watch, wanted) <= router->now_us) begin_round(watch, frontier, wanted ? least : 0);
     if (list_empty(&rounds->calls)) watch_wake_at(watch, due_us(watch, wanted));
+    drop_useless_calls(watch); /* to be woken when the new ones are overdue */
 }
