@@ -407,6 +407,8 @@ struct placement_status {
     uint64_t policy_bytes, policy_bytes_max; /* of users and roles */
     bool restoring;
     struct role_record role;
+    uint64_t successor;      /* as in cluster_phase */
+    bool awaits_copy;        /* `restoring`, but no copy has begun */
     uint64_t standby_lag_ms; /* of its moment behind the wall clock */
     uint32_t hold_count;
     const struct history_hold *holds; /* base/control/control.h */

@@ -43,6 +43,7 @@ struct placement_config {
     /* Comma-separated keys at which the key space is cut, in ascending order: "f,m,t" makes four
      * ranges. \xHH stands for a byte, \\ for a backslash, \, for a comma. Empty or NULL: none. */
     const char *split_keys;
+    bool is_born_closed; /* until a restore or a follower has filled it */
 
     uint64_t tick_us;             /* 10,000 */
     uint32_t heartbeat_ticks;     /* 5 */

@@ -3,6 +3,7 @@
  *   a new cluster   OPEN ASK LOOK PLAN REDUCE CLOSE LOOK_AGAIN SPLIT SPREAD FILL SEAL FINISH
  *   resumed         OPEN ASK      PLAN REDUCE CLOSE            SPLIT SPREAD FILL SEAL FINISH
  *   finished before OPEN ASK                                                          FINISH
+ *   only closing         ASK LOOK             CLOSE LOOK_AGAIN
  *   a prefix        OPEN          PLAN REDUCE WRITE
  *
  * PLAN reads every piece that a cluster needs, so damage is avoided or refused before CLOSE. A
@@ -51,6 +52,7 @@ struct backup_restore {
     struct backup_call call, recheck;
     struct backup_pages pages; /* of the plan's configuration */
     bool resumes;
+    bool is_awaited; /* the cluster is closed under CONTROL_RESTORE_AWAITED, or is about to be */
     struct router_export *look;
     uint32_t looks; /* that have found rows */
     bool checks_pieces;
@@ -74,14 +76,19 @@ static uint64_t id_mask(const struct backup_restore *restore) {
     return restore->state.config.is_of_standby ? mask ^ UINT64_C(1) << 62 : mask;
 }
 
+static uint64_t restore_id(const struct backup_restore *restore) {
+    if (restore->is_awaited) return CONTROL_RESTORE_AWAITED;
+    return restore->state.report.at_ts ^ id_mask(restore);
+}
+
 /* True once it is answered. */
 static bool ask_placement(struct backup_restore *restore, enum control_op op) {
-    const struct control_request request = {
-        .op = op,
-        .restore_id = restore->state.report.at_ts ^ id_mask(restore),
-        .above_ts = catalog_of(restore)->newest_ts,
-        .more_parts = op == CONTROL_RESTORE_FINISH && restore->pages.next_part > 0,
-        .backup = slice_from_buf(&restore->pages.page)};
+    const struct control_request request = {.op = op,
+                                            .restore_id = restore_id(restore),
+                                            .above_ts = catalog_of(restore)->newest_ts,
+                                            .more_parts = op == CONTROL_RESTORE_FINISH &&
+                                                          restore->pages.next_part > 0,
+                                            .backup = slice_from_buf(&restore->pages.page)};
     return backup_call_ask(&restore->call, &request);
 }
 
@@ -154,6 +161,10 @@ static void resume(struct backup_restore *restore, uint64_t at_ts) {
 static enum step step_ask(struct backup_restore *restore) {
     struct backup_restoring *state = &restore->state;
     if (!has_asked(restore, CONTROL_FACTS)) return ASK;
+    restore->is_awaited = restore->call.facts.restore_id == CONTROL_RESTORE_AWAITED;
+    if (state->config.only_closes && restore->call.facts.restoring && !restore->is_awaited)
+        return OVER;
+    if (state->config.only_closes) return LOOK;
     uint64_t at_ts = restore->call.facts.restore_id ^ id_mask(restore);
     if (restore->call.facts.cluster_version < catalog_of(restore)->cluster_version)
         backup_restoring_fail(state, STATUS_UNSUPPORTED,
@@ -165,7 +176,7 @@ static enum step step_ask(struct backup_restore *restore) {
              !feature_is_on(FEATURE_STAGED_TABLES, restore->call.facts.cluster_version))
         backup_restoring_fail(state, STATUS_UNSUPPORTED,
                               "--share needs `flotilla admin upgrade finalize` first");
-    else if (restore->call.facts.restoring)
+    else if (restore->call.facts.restoring && !restore->is_awaited)
         resume(restore, at_ts);
     else
         state->report.finished_before = at_ts == state->report.at_ts;
@@ -232,7 +243,7 @@ static enum step refuse_used_cluster(struct backup_restore *restore) {
     backup_restoring_fail(&restore->state, STATUS_EXISTS,
                           "the cluster is not empty: it has been written to. Start a new cluster%s",
                           restore->state.config.is_of_standby
-                              ? ""
+                              ? ", or give the standby's --placement"
                               : ", or restore some keys into this one with --prefix");
     return OVER;
 }
@@ -261,9 +272,12 @@ static enum step step_look(struct backup_restore *restore) {
     bool imported = may_be_imported(restore, page.rows);
     router_export_free(restore->look);
     restore->look = NULL;
+    if (progress == ROUTER_EXPORT_DONE && restore->state.config.only_closes)
+        return restore->step == LOOK ? CLOSE : OVER;
     if (progress == ROUTER_EXPORT_DONE) return restore->step == LOOK ? PLAN : SPLIT;
     /* The rows may be those of a process that has begun since this one asked. */
     if (restore->step == LOOK && restore->state.config.shares && restore->looks++ == 0) return ASK;
+    if (restore->is_awaited) return CANCEL;
     if (restore->step == LOOK) return refuse_used_cluster(restore);
     if (!imported && restore->state.config.shares) /* others may have begun to fill it */
         backup_restoring_fail_as_used(&restore->state);
@@ -274,7 +288,8 @@ static enum step step_close(struct backup_restore *restore) {
     struct backup_restoring *state = &restore->state;
     const struct backup_call *call = &restore->call;
     state->report.begun = true;
-    state->report.restore_id = state->report.at_ts ^ id_mask(restore);
+    restore->is_awaited = state->config.only_closes;
+    state->report.restore_id = restore_id(restore);
     if (!ask_placement(restore, CONTROL_RESTORE_BEGIN)) return CLOSE;
     /* The last request of the killed run came late. FINISH refuses any other cause. */
     state->report.finished_before =
@@ -404,6 +419,7 @@ struct backup_restore *backup_restore_new(const struct backup_restore_config *co
     struct backup_restoring *state = &restore->state;
     backup_restoring_init(state, config);
     restore->call.state = restore->recheck.state = state;
+    restore->step = config->only_closes ? ASK : OPEN;
     if (!buf_assign_prefix_end(&state->prefix_end, config->prefix)) buf_clear(&state->prefix_end);
     state->report.checked = &restore->check.found;
     restore->checks_pieces = config->prefix.len == 0 && !config->shares;

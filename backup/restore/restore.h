@@ -44,6 +44,8 @@ struct backup_restore_config {
     /* The ranges' history begins at the moment, and the cluster is left closed: CONTROL_FOLLOW
      * opens it. */
     bool is_of_standby;
+    /* It only closes an empty cluster, as CONTROL_RESTORE_AWAITED, and does not read the backup. */
+    bool only_closes;
 
     /* Not empty: only the keys with `prefix` are written, as ordinary writes, with `into` in the
      * prefix's place. Both are borrowed for the restore's life. */

@@ -107,11 +107,16 @@ enum control_op {
     CONTROL_PROMOTE,
     /* Demotes a primary, for the switch `owner` through the backup `backup_id`. No write gets a
      * timestamp after this. BUSY until every live node has heard. MISMATCH: it has another role,
-     * or has changed its role since `owner`. */
+     * or has changed its role since `owner`. With a `successor`, a demoted cluster notes that too,
+     * and takes `owner` unless it has a higher one. */
     CONTROL_DEMOTE,
     /* Undoes the demotion `owner`. BUSY and MISMATCH as above. */
     CONTROL_REINSTATE,
 };
+
+/* The id of a restore that only closes an empty cluster. Any other may begin in its place. Since
+ * cluster version 8. */
+#define CONTROL_RESTORE_AWAITED (UINT64_C(1) << 62)
 
 static inline bool control_op_is_of_role(enum control_op op) {
     return op >= CONTROL_ROLE;
@@ -124,7 +129,10 @@ struct control_request {
         uint64_t digest;     /* BACKUP; 0: none is known */
         uint64_t more_parts; /* RESTORE_FINISH, FOLLOW: 1 if another page of `backup` follows */
     };
-    uint64_t restore_id; /* RESTORE_*: not 0, and the same for the same backup and moment */
+    union {
+        uint64_t restore_id; /* RESTORE_*: not 0, and the same for the same backup and moment */
+        uint64_t successor;  /* DEMOTE: the cluster that has replaced this one; 0: none is known */
+    };
     union {
         uint64_t above_ts; /* RESTORE_BEGIN, PROMOTE: the highest timestamp of the archive */
         uint64_t addition_bytes_max; /* BACKUP: the caller takes an addition up to this size */

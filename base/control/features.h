@@ -72,7 +72,8 @@
     X(STANDBYS, 7, "standby clusters")                                               \
     X(LARGE_GROUPS, 7, "large groups of writes, and releases with their own fates")  \
     X(CONFINED_EVALUATION, 8, "commands that see only the locks of their own range") \
-    X(HOLD_GIVE_BACKS, 8, "give-backs that are dropped if their key is gone")
+    X(HOLD_GIVE_BACKS, 8, "give-backs that are dropped if their key is gone")        \
+    X(CLOSED_SITES, 8, "successors, and clusters that are closed before their first copy")
 
 #define FEATURE_ENUMERATOR(name, version, what) FEATURE_##name,
 enum feature { FEATURES(FEATURE_ENUMERATOR) };

@@ -19,6 +19,8 @@ struct cluster_phase {
     uint64_t number; /* rises with each change of the role; odd while the cluster is closed */
     enum cluster_role role;
     uint64_t moment_ts; /* of a standby; it stays after the promotion */
+    uint64_t
+        successor; /* the id of the cluster that has replaced a demoted one; 0: none is known */
 };
 
 /* A promotion's owner has this bit, so that no follower takes over from it. */

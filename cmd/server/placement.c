@@ -42,7 +42,7 @@ struct placement_options {
     uint64_t replication_factor, birth_nodes, initial_ranges;
     uint64_t timestamp_window_ms, silence_ms, node_heartbeat_ms, min_free_bytes;
     uint64_t token_lifetime_s, election_timeout_ms;
-    bool trust_clock;
+    bool trust_clock, standby;
     char *backup, *restore, *placement, *ca_dir;
     uint64_t restore_margin_ms;
     bool json;
@@ -79,6 +79,9 @@ static const struct config_option placement_option_table[] = {
     PLACEMENT_KIND("split-keys", CONFIG_TEXT, split_keys, "",
                    "split the initial ranges at these keys (ascending, comma-separated); write "
                    "\\xHH for any byte and \\, for a comma (first start only)"),
+    PLACEMENT_KIND("standby", CONFIG_BOOL, standby, "false",
+                   "the cluster refuses clients until `standby follow` has filled it; give this to "
+                   "every member (first start only)"),
     PLACEMENT_U64("timestamp-window-ms", timestamp_window_ms, "3000", "ms", 10, 3600000,
                   "how far ahead timestamps are reserved on disk"),
     PLACEMENT_U64("election-timeout-ms", election_timeout_ms, "150", "ms", 100, 60000,
@@ -248,6 +251,7 @@ static enum status open_driver(struct placement_process *process, struct buf *er
     config.birth_nodes = (uint32_t)options->birth_nodes;
     config.initial_ranges = options->initial_ranges ? (uint32_t)options->initial_ranges : 1;
     config.split_keys = options->split_keys;
+    config.is_born_closed = options->standby;
     config.timestamp_window_ms = options->timestamp_window_ms;
     config.election_ticks = (uint32_t)(options->election_timeout_ms * 1000 / config.tick_us);
     config.silence_ms = options->silence_ms;

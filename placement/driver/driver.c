@@ -257,6 +257,13 @@ static void follow_leadership(struct placement_driver *driver) {
 
 /* ---- what a leader does unasked ---- */
 
+static struct placement_command closing_command(struct placement_driver *driver) {
+    return (struct placement_command){
+        .kind = PLACEMENT_CONTROL,
+        .control = {placement_driver_wall_ms(driver) << PLACEMENT_TIMESTAMP_COUNTER_BITS,
+                    {.op = CONTROL_RESTORE_BEGIN, .restore_id = CONTROL_RESTORE_AWAITED}}};
+}
+
 /* The cluster's id is drawn by the first leader ever; should two of them draw one, the log decides.
  * 0 means "none". */
 static void form_or_bear(struct placement_driver *driver) {
@@ -279,6 +286,11 @@ static void form_or_bear(struct placement_driver *driver) {
         command.birth.node_ids = slice_from_buf(&node_ids);
         if (command.birth.node_count < driver->state.birth_nodes) goto out;
         if (!placement_driver_finalize_before_birth(driver)) goto out;
+        if (driver->config.is_born_closed && !placement_history_restoring(&driver->state.history)) {
+            /* With an older program it stays unborn, rather than open. */
+            if (!feature_is_on(FEATURE_CLOSED_SITES, driver->state.range_version)) goto out;
+            command = closing_command(driver);
+        }
     }
     struct raft_log_id id;
     /* Dropped: the next turn tries again. */

@@ -164,10 +164,10 @@ static bool is_in_phase(const struct control_call *call) {
     bool same = history->restore_id == asked->restore_id;
     if (asked->op == CONTROL_PROMOTE && history->role.owner != asked->role.owner) return false;
     if (closes(asked)) return restoring && same && call->control.now_ts > asked->above_ts;
-    if (asked->op == CONTROL_DEMOTE || asked->op == CONTROL_REINSTATE)
-        return history->role.owner == asked->role.owner &&
-               history->role.role ==
-                   (asked->op == CONTROL_DEMOTE ? CLUSTER_DEMOTED : CLUSTER_PRIMARY);
+    if (asked->op == CONTROL_DEMOTE)
+        return placement_history_is_demoted_for(history, asked->role.owner, asked->successor);
+    if (asked->op == CONTROL_REINSTATE)
+        return history->role.owner == asked->role.owner && history->role.role == CLUSTER_PRIMARY;
     return asked->op != CONTROL_FOLLOW && !restoring && same;
 }
 
@@ -217,7 +217,7 @@ static void propose_phase(struct control_call *call) {
                                       .restore_id = asked->restore_id,
                                       .backup = slice_from_buf(&call->backup),
                                       .role = asked->role};
-    if (closes(asked))
+    if (closes(asked) && asked->restore_id != CONTROL_RESTORE_AWAITED)
         request.above_ts = max_u64(asked->above_ts, call->control.now_ts) + RESTORE_MARGIN_TS;
     if (asked->op == CONTROL_FOLLOW)
         request.above_ts = max_u64(asked->role.moment_ts, asked->role.begun_ts) + 1;
@@ -230,7 +230,10 @@ static void propose_phase(struct control_call *call) {
 }
 
 static void change_phase(struct control_call *call) {
-    const struct control_request *asked = &call->control.request;
+    struct control_request *asked = &call->control.request;
+    if (asked->op == CONTROL_DEMOTE &&
+        !feature_is_on(FEATURE_CLOSED_SITES, call->driver->state.range_version))
+        asked->successor = 0;
     const uint64_t highest_ts =
         max_u64(asked->above_ts, max_u64(asked->role.moment_ts, asked->role.begun_ts));
     if ((!asked->restore_id && asked->op <= CONTROL_RESTORE_CANCEL) ||

@@ -23,6 +23,7 @@
  *   stalls.h has the field `stalls` of each node
  *   policy_bytes, policy_bytes_max (of users and roles)
  *   role (primary, standby, demoted), standby: null or {moment_version, lag_ms, stopped (or null)}
+ *   successor (null, or the id of the cluster that has replaced this one), awaits_copy,
  *   restoring, and the fields of holds.h and majority.h
  * Not the ranges: there may be any number of them, and placement tells them in pages.
  * Keys are text in which any byte but printable ASCII, and the backslash, is \xHH. Whole numbers
@@ -313,6 +314,13 @@ void placement_status_add_node(const struct placement_status *status,
 
 static void add_role(const struct placement_status *status, cJSON *object) {
     json_add_text(object, "role", cluster_role_name(status->role.role));
+    json_add_bool(object, "awaits_copy", status->awaits_copy);
+    char successor[24];
+    snprintf(successor, sizeof(successor), "%016" PRIx64, status->successor);
+    if (status->successor)
+        json_add_text(object, "successor", successor);
+    else
+        json_add_null(object, "successor");
     if (status->role.role != CLUSTER_STANDBY) {
         json_add_null(object, "standby");
         return;

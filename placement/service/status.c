@@ -254,7 +254,9 @@ struct placement_node_status *placement_status_begin(struct placement_driver *dr
     }
     status.counted_ms = placement_driver_timestamp_ms(driver);
     status.restoring = placement_history_restoring(&state->history);
+    status.awaits_copy = state->history.restore_id == CONTROL_RESTORE_AWAITED;
     status.role = state->history.role;
+    status.successor = state->history.successor;
     const uint64_t moment_ms = status.role.moment_ts >> PLACEMENT_TIMESTAMP_COUNTER_BITS;
     status.standby_lag_ms = max_u64(clock_wall_ms(driver->clock), moment_ms) - moment_ms;
     const struct placement_policy_size policy = placement_policy_size(state);

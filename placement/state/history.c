@@ -336,6 +336,7 @@ void placement_history_encode(struct buf *out, const struct placement_history *h
     for (uint32_t i = 0; i < history->hold_count; i++)
         history_hold_encode(out, &history->holds[i]);
     if (history->role.backup_id) role_record_encode(out, &history->role);
+    if (history->successor) encode_u64(out, history->successor);
 }
 
 void placement_history_decode(struct decoder *in, struct placement_history *history) {
@@ -354,6 +355,10 @@ void placement_history_decode(struct decoder *in, struct placement_history *hist
         role_record_decode(in, &history->role);
         if (!history->role.backup_id) in->failed = true;
     }
+    if (!in->failed && decoder_left(in) > 0) {
+        history->successor = decode_u64(in);
+        if (!history->successor) in->failed = true;
+    }
     if (!placement_history_valid(history)) in->failed = true;
 }
 
@@ -365,5 +370,6 @@ bool placement_history_valid(const struct placement_history *history) {
             return false;
     }
     if (history->role.begun_ts < history->role.moment_ts) return false;
+    if (history->successor && history->role.role != CLUSTER_DEMOTED) return false;
     return allowed_by_holds(history, UINT64_MAX) >= history->permitted_ts;
 }

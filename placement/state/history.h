@@ -23,6 +23,7 @@ struct placement_history {
     uint64_t restore_phase;
     uint64_t restore_id;
     struct role_record role;    /* roles.h */
+    uint64_t successor;         /* as in cluster_phase; since cluster version 8 */
     struct history_hold *holds; /* ascending by name; it owns their names and notes */
     uint32_t hold_count, hold_cap;
 };
@@ -59,10 +60,23 @@ static inline bool placement_history_restoring(const struct placement_history *h
     return history->restore_phase % 2 == 1;
 }
 
+/* Even, since the cluster is open, and as near to the timestamp as that allows. */
+static inline uint64_t placement_history_open_phase_at(uint64_t ts) {
+    return ts - (ts % 2);
+}
+
+/* Whether a demotion with this owner and successor has nothing left to do. */
+static inline bool placement_history_is_demoted_for(const struct placement_history *history,
+                                                    uint64_t owner, uint64_t successor) {
+    if (history->role.role != CLUSTER_DEMOTED) return false;
+    if (!successor) return history->role.owner == owner;
+    return history->successor == successor && history->role.owner >= owner;
+}
+
 static inline struct cluster_phase
 placement_history_phase(const struct placement_history *history) {
     return (struct cluster_phase){history->restore_phase, history->role.role,
-                                  history->role.moment_ts};
+                                  history->role.moment_ts, history->successor};
 }
 
 void placement_history_done(struct placement_history *history);

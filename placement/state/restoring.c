@@ -22,7 +22,8 @@ void placement_restore_open(struct placement_state *state, uint64_t now_ts) {
                              (struct placement_permit){.now_ts = now_ts, .wanted_ts = now_ts});
     history->restore_phase++;
     if (feature_is_on(FEATURE_RESTORE_MOMENTS, state->range_version))
-        history->restore_phase = max_u64(history->restore_phase, now_ts / 2 * 2);
+        history->restore_phase =
+            max_u64(history->restore_phase, placement_history_open_phase_at(now_ts));
     if (history->role.role != CLUSTER_STANDBY) return;
     history->role.role = CLUSTER_PRIMARY;
     history->role.promoted_ts = now_ts;
@@ -39,7 +40,9 @@ static enum status begin(struct placement_state *state, const struct placement_c
                                                          : "is or was a standby");
         return STATUS_INVALID;
     }
-    if (restoring != (history->restore_id == control->request.restore_id)) {
+    const bool is_awaited = restoring && history->restore_id == CONTROL_RESTORE_AWAITED &&
+                            feature_is_on(FEATURE_CLOSED_SITES, state->range_version);
+    if (!is_awaited && restoring != (history->restore_id == control->request.restore_id)) {
         buf_printf(why, restoring ? "a restore of another backup or moment has begun in this "
                                     "cluster: run that one again, or start a new cluster"
                                   : "this restore has finished already");

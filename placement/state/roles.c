@@ -1,5 +1,6 @@
 #include "placement/state/roles.h"
 
+#include "base/assert.h"
 #include "base/numbers.h"
 #include "placement/state/configuration.h"
 #include "placement/state/restoring.h"
@@ -88,21 +89,30 @@ static enum status promote(struct placement_state *state, const struct placement
 static void change_role(struct placement_history *history, enum cluster_role role,
                         uint64_t now_ts) {
     history->role.role = role;
-    history->restore_phase = max_u64(history->restore_phase + 2, now_ts / 2 * 2);
+    history->restore_phase =
+        max_u64(history->restore_phase + 2, placement_history_open_phase_at(now_ts));
     placement_history_permit(history, (struct placement_permit){.now_ts = now_ts});
 }
 
-static enum status demote(struct placement_history *history,
-                          const struct placement_control *control, struct buf *why) {
+static enum status demote(struct placement_state *state, const struct placement_control *control,
+                          struct buf *why) {
+    struct placement_history *history = &state->history;
     const struct role_record *asked = &control->request.role;
     struct role_record *own = &history->role;
-    if (own->role == CLUSTER_DEMOTED && own->owner == asked->owner) return STATUS_OK;
-    if (own->role != CLUSTER_PRIMARY || placement_history_restoring(history) ||
-        asked->owner < history->restore_phase)
+    const uint64_t successor =
+        feature_is_on(FEATURE_CLOSED_SITES, state->range_version) ? control->request.successor : 0;
+    if (placement_history_is_demoted_for(history, asked->owner, successor)) return STATUS_OK;
+    const bool may_demote = own->role == CLUSTER_DEMOTED
+                                ? successor && asked->owner >= own->owner
+                                : own->role == CLUSTER_PRIMARY &&
+                                      !placement_history_restoring(history) &&
+                                      asked->owner >= history->restore_phase;
+    if (!may_demote)
         return refuse(STATUS_MISMATCH,
                       "the cluster's role has changed meanwhile; see `flotilla admin status`", why);
     own->backup_id = asked->backup_id;
     own->owner = asked->owner;
+    history->successor = successor;
     change_role(history, CLUSTER_DEMOTED, control->now_ts);
     return STATUS_OK;
 }
@@ -111,15 +121,42 @@ static enum status reinstate(struct placement_history *history,
                              const struct placement_control *control, struct buf *why) {
     const struct role_record *own = &history->role;
     if (own->role == CLUSTER_STANDBY || own->owner != control->request.role.owner)
-        return refuse(STATUS_MISMATCH, "another switch has begun meanwhile", why);
+        return refuse(STATUS_MISMATCH,
+                      "another switch or a promotion has come first; see `flotilla admin status`",
+                      why);
+    history->successor = 0;
     if (own->role == CLUSTER_DEMOTED) change_role(history, CLUSTER_PRIMARY, control->now_ts);
     return STATUS_OK;
 }
 
-enum status placement_apply_role(struct placement_state *state,
-                                 const struct placement_control *control, struct buf *why) {
+static enum status apply(struct placement_state *state, const struct placement_control *control,
+                         struct buf *why) {
     if (control->request.op == CONTROL_FOLLOW) return follow(state, control, why);
     if (control->request.op == CONTROL_PROMOTE) return promote(state, control, why);
-    if (control->request.op == CONTROL_DEMOTE) return demote(&state->history, control, why);
+    if (control->request.op == CONTROL_DEMOTE) return demote(state, control, why);
     return reinstate(&state->history, control, why);
+}
+
+/* Those of roles.h. */
+static void assert_invariants(const struct placement_history *before,
+                              const struct placement_history *after) {
+    const struct role_record *old = &before->role;
+    const struct role_record *own = &after->role;
+    if (old->role == CLUSTER_STANDBY) {
+        ASSERT(own->role == CLUSTER_STANDBY && own->owner >= old->owner);
+        ASSERT(own->moment_ts >= old->moment_ts && own->begun_ts >= old->begun_ts);
+        ASSERT(!placement_history_restoring(before) ||
+               (own->moment_ts == old->moment_ts && own->begun_ts == old->begun_ts));
+    }
+    if (own->role != old->role || after->successor != before->successor)
+        ASSERT_CMP(after->restore_phase, >, before->restore_phase);
+    ASSERT(!after->successor || own->role == CLUSTER_DEMOTED);
+}
+
+enum status placement_apply_role(struct placement_state *state,
+                                 const struct placement_control *control, struct buf *why) {
+    const struct placement_history before = state->history;
+    const enum status status = apply(state, control, why);
+    assert_invariants(&before, &state->history);
+    return status;
 }

@@ -6,7 +6,9 @@
  * Invariants:
  * 1. A standby's moment and `begun_ts` only grow, and only by requests of its highest owner.
  * 2. Neither changes once the promotion has closed the cluster.
- * 3. Each change of the role raises the phase, so that no late answer can undo it at a node. */
+ * 3. Each change of the role or the successor raises the phase, so that no late answer can undo it
+ *    at a node.
+ * 4. Only a demoted cluster has a successor. */
 #ifndef FLOTILLA_PLACEMENT_STATE_ROLES_H
 #define FLOTILLA_PLACEMENT_STATE_ROLES_H
 

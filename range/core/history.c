@@ -26,8 +26,9 @@ void range_store_set_phase(struct range_store *store, struct cluster_phase phase
     const uint64_t role = phase.role <= CLUSTER_DEMOTED ? phase.role : CLUSTER_DEMOTED;
     if (phase.moment_ts > atomic_load(&store->moment_ts))
         atomic_store(&store->moment_ts, phase.moment_ts);
-    if (phase.number > range_store_restore_phase(store))
-        atomic_store(&store->phase, (phase.number & PHASE_MASK) | role << ROLE_SHIFT);
+    if (phase.number <= range_store_restore_phase(store)) return;
+    atomic_store(&store->successor, phase.successor);
+    atomic_store(&store->phase, (phase.number & PHASE_MASK) | role << ROLE_SHIFT);
 }
 
 uint64_t range_store_restore_phase(const struct range_store *store) {

@@ -3,21 +3,35 @@
  *   closed or demoted  Only backups, imports, operators, and the steps that end locks. Routers
  *                      retry the rest until their deadlines.
  *   an open standby    Snapshot reads, increments and operators. The rest is refused for good. */
+#include <inttypes.h>
+#include <stdio.h>
+
 #include "range/requests/requests.h"
 
 #define STANDBY_TEXT                                                                          \
     "the cluster is a standby, and serves only reads; use its primary, or `flotilla standby " \
     "promote`"
 
-struct slice range_phase_closed_text(const struct range_store *store) {
+struct range_phase_text range_phase_closed_text(const struct range_store *store) {
     static const char *const texts[] = {
         [CLUSTER_PRIMARY] =
-            "the cluster is being restored; it opens when `flotilla restore` has finished",
+            ("the cluster is being restored; it opens when `flotilla restore` has finished, or "
+             "`flotilla standby follow` has a whole copy"),
         [CLUSTER_STANDBY] =
             "the cluster is being promoted; it opens when `flotilla standby promote` has finished",
         [CLUSTER_DEMOTED] =
             "the cluster has switched over to its standby; use that once it is promoted"};
-    return slice_from_text(texts[range_store_role(store)]);
+    const enum cluster_role role = range_store_role(store);
+    const uint64_t successor = atomic_load(&store->successor);
+    struct range_phase_text why;
+    if (role == CLUSTER_DEMOTED && successor)
+        (void)snprintf(why.text, sizeof why.text,
+                       "the cluster has switched over to its standby, cluster %016" PRIx64
+                       "; use that one",
+                       successor);
+    else
+        (void)snprintf(why.text, sizeof why.text, "%s", texts[role]);
+    return why;
 }
 
 static bool is_of_clients(const struct range_store *store, const struct range_request *request) {
@@ -50,6 +64,6 @@ bool range_phase_admits(struct range_worker *worker, struct range_client *client
                              SLICE_LITERAL(STANDBY_TEXT));
     else
         range_refuse_text(worker, client, request->call_id, RANGE_REPLY_UNAVAILABLE,
-                          range_phase_closed_text(store));
+                          slice_from_text(range_phase_closed_text(store).text));
     return false;
 }

@@ -278,8 +278,9 @@ static void refuse_as_closed(struct range_replica *replica) {
     LIST_FOR_EACH_SAFE (link, &replica->commands->waiting) {
         struct range_pending *pending = range_pending_of(link);
         if (!pending->settles)
-            range_pending_refuse_text(pending, RANGE_REPLY_UNAVAILABLE,
-                                      range_phase_closed_text(replica->worker->store));
+            range_pending_refuse_text(
+                pending, RANGE_REPLY_UNAVAILABLE,
+                slice_from_text(range_phase_closed_text(replica->worker->store).text));
     }
 }
 

@@ -220,7 +220,10 @@ void range_overload_refuse(struct range_replica *replica, struct range_client *c
 bool range_phase_admits(struct range_worker *worker, struct range_client *client,
                         const struct range_request *request);
 /* Why a cluster that takes no writes does not. */
-struct slice range_phase_closed_text(const struct range_store *store);
+struct range_phase_text {
+    char text[160];
+};
+struct range_phase_text range_phase_closed_text(const struct range_store *store);
 
 /* ---- propose.c ---- */
 

@@ -125,7 +125,7 @@ static bool check_open_for(const struct admission *call, const struct txn_comman
     const struct range_store *store = call->worker->store;
     if (range_store_takes_writes(store) || only_settles(command->part)) return true;
     range_refuse_text(call->worker, call->client, call->request.call_id, RANGE_REPLY_UNAVAILABLE,
-                      range_phase_closed_text(store));
+                      slice_from_text(range_phase_closed_text(store).text));
     return false;
 }
 

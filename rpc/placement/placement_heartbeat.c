@@ -386,7 +386,7 @@ static void follow_history(struct range_store *store,
     bool none_yet =
         !response->permitted_ts && feature_is_on(FEATURE_BACKUPS, response->range_version);
     range_store_set_phase(store, (struct cluster_phase){response->restore_phase, response->role,
-                                                        response->moment_ts});
+                                                        response->moment_ts, response->successor});
     range_store_hold_history(store, none_yet ? RANGE_HISTORY_ALL : response->permitted_ts);
 }
 

@@ -99,8 +99,8 @@ static enum placement_verdict on_registered(void *ctx, enum status status, struc
         ASSERT(answer);
         client->identity.cluster_id = answer->cluster_id;
         client->identity.node_id = answer->node_id;
-        client->phase =
-            (struct cluster_phase){answer->restore_phase, answer->role, answer->moment_ts};
+        client->phase = (struct cluster_phase){answer->restore_phase, answer->role,
+                                               answer->moment_ts, answer->successor};
         placement_oracle_start(client);
         finish_registration(client, STATUS_OK, SLICE_EMPTY);
     } else if (last && placement_client_is_misdirected(client)) {

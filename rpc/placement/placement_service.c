@@ -88,6 +88,7 @@ static void registered(void *ctx, const struct placement_register_reply *reply) 
     response.restore_phase = reply->phase.number;
     response.role = reply->phase.role;
     response.moment_ts = reply->phase.moment_ts;
+    response.successor = reply->phase.successor;
     if (reply->wrong_certificate) audit_wrong_certificate(registration->call, reply->text);
     rpc_call_reply_message(registration->call, &response.base);
     arena_done(&arena);
@@ -197,6 +198,7 @@ static void reply_heartbeat(struct placement_service *service, struct rpc_call *
     response.restore_phase = reply->phase.number;
     response.role = reply->phase.role;
     response.moment_ts = reply->phase.moment_ts;
+    response.successor = reply->phase.successor;
     response.all_current = reply->all_current;
     response.spreading = reply->spreading;
     response.settings = rpc_bytes_from_slice(reply->settings);
@@ -560,6 +562,7 @@ static void send_grants(struct placement_service *service) {
         response.restore_phase = phase.number;
         response.role = phase.role;
         response.moment_ts = phase.moment_ts;
+        response.successor = phase.successor;
         response.n_grants = stream->grant_count;
         /* All are refused for that, or none is. */
         if (stream->grants[0].code == FLOTILLA__V1__PLACEMENT_OUTCOME__CODE__NOT_LEADER)

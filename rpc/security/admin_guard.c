@@ -214,6 +214,8 @@ bool admin_guard_admit_control(const struct access_policy *policy, struct rpc_ca
     if (request->op == CONTROL_ROLE && caller->kind != PRINCIPAL_USER) return true;
     struct admin_command command = controls[request->op].command;
     enum access_permission also = controls[request->op].also;
+    /* The agent is the one who learns of a promotion. */
+    if (request->op == CONTROL_DEMOTE && request->successor) also = ACCESS_BACKUP;
     bool is_admin = has(policy, caller, ACCESS_ADMIN);
     bool of_cluster =
         has(policy, caller, command.needs) || (also && (is_admin || has(policy, caller, also)));
@@ -228,7 +230,8 @@ bool admin_guard_admit_control(const struct access_policy *policy, struct rpc_ca
     if (!controls[request->op].audited || only_advances) return true;
     ret_record->action = command.name;
     add_text(&ret_record->detail, "name", request->hold.name);
-    add_number(&ret_record->detail, "restore", request->restore_id);
+    add_number(&ret_record->detail, request->op == CONTROL_DEMOTE ? "successor" : "restore",
+               request->restore_id);
     return true;
 }
 

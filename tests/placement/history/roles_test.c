@@ -115,6 +115,47 @@ Test(placement_roles, a_late_step_of_a_switch_undoes_no_later_one) {
     cr_assert_eq(reply.role.role, CLUSTER_DEMOTED);
 }
 
+static void finalize(void) {
+    commit_command((struct placement_command){.kind = PLACEMENT_FINALIZE, .cluster_version = 8});
+}
+
+static enum status replace(uint64_t owner) {
+    return ask(CONTROL_DEMOTE, (struct control_request){.successor = 5, .role.owner = owner});
+}
+
+Test(placement_roles, a_late_cancellation_reopens_no_replaced_cluster) {
+    finalize();
+    const struct role_record first = {.owner = now_ts()};
+    cr_assert_eq(tell(CONTROL_DEMOTE, first), STATUS_OK);
+    const struct role_record replaced = {.owner = now_ts()};
+    cr_assert_eq(replace(replaced.owner), STATUS_OK);
+    cr_assert_eq(tell(CONTROL_REINSTATE, first), STATUS_MISMATCH);
+    crash_all();
+    cr_assert_eq(tell(CONTROL_ROLE, first), STATUS_OK);
+    cr_assert_eq(placement_driver_phase(driver).successor, 5);
+    assert_state_is_stored(&driver->state, driver->engine);
+    cr_assert_eq(tell(CONTROL_REINSTATE, replaced), STATUS_OK);
+    cr_assert_eq(placement_driver_phase(driver).successor, 0);
+    cr_assert_eq(replace(replaced.owner), STATUS_MISMATCH);
+}
+
+Test(placement_roles, before_version_8_a_replaced_cluster_is_only_demoted) {
+    cr_assert_eq(replace(now_ts()), STATUS_OK);
+    cr_assert_eq(reply.role.role, CLUSTER_DEMOTED);
+    cr_assert_eq(placement_driver_phase(driver).successor, 0);
+}
+
+Test(placement_roles, a_copy_takes_the_place_of_an_awaited_one_and_never_the_reverse) {
+    const struct control_request awaited = {.restore_id = CONTROL_RESTORE_AWAITED};
+    finalize();
+    cr_assert_eq(ask(CONTROL_RESTORE_BEGIN, awaited), STATUS_OK);
+    cr_assert_eq(ask(CONTROL_RESTORE_BEGIN, (struct control_request){.restore_id = COPY_ID}),
+                 STATUS_OK);
+    cr_assert_eq(ask(CONTROL_RESTORE_BEGIN, awaited), STATUS_EXISTS);
+    cr_assert_eq(ask(CONTROL_RESTORE_CANCEL, awaited), STATUS_MISMATCH);
+    become_standby();
+}
+
 /* ---- users and roles ---- */
 
 static void change(struct access_change access) {
