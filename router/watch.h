@@ -63,6 +63,8 @@ struct router_watch_events {
     /* In place of `over`, if a restore or an unsafe recovery has begun a new history, which may
      * lack events that were told. May be NULL. */
     void (*broken)(void *ctx, uint64_t compacted, struct slice why);
+    /* In place of `over`, if the cluster is a standby. May be NULL. */
+    void (*met_standby)(void *ctx, struct slice why);
     /* It is over, since a node misses a permission. May be NULL where no user is set. */
     void (*denied)(void *ctx, struct slice why);
     /* router_watch_turn is due then, and not before, whatever was said earlier. */

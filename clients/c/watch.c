@@ -11,7 +11,7 @@ struct watch {
     void *ctx;
     uint64_t progress; /* all events up to this version were told */
     bool begun;        /* a router has taken it */
-    bool over, history_broken;
+    bool over, history_broken, met_standby;
     enum flotilla_code code; /* why it is over */
     struct buf text;
     struct buf lost; /* why no router has it at present; empty: one has, or it is not known */
@@ -63,6 +63,12 @@ static void on_broken(void *ctx, uint64_t compacted, struct slice why) {
     end(watch, FLOTILLA_COMPACTED, why);
 }
 
+static void on_met_standby(void *ctx, struct slice why) {
+    struct watch *watch = ctx;
+    watch->met_standby = !watch->over;
+    end(watch, FLOTILLA_INVALID, why);
+}
+
 static void on_denied(void *ctx, struct slice why) {
     end(ctx, FLOTILLA_DENIED, why);
 }
@@ -99,6 +105,7 @@ static void watch_at_router(struct watch *watch) {
         .progress = on_progress,
         .over = on_over,
         .broken = on_broken,
+        .met_standby = on_met_standby,
         .denied = on_denied,
         .lost = on_lost};
     watch->db->watch =
@@ -143,6 +150,7 @@ static void watch_by_itself(struct watch *watch, struct router *router) {
                                                       .progress = on_progress,
                                                       .over = on_over,
                                                       .broken = on_broken,
+                                                      .met_standby = on_met_standby,
                                                       .denied = on_denied,
                                                       .wake_at = on_wake_at};
     watch->timer.fire = on_timer;
@@ -184,6 +192,7 @@ enum flotilla_code flotilla_watch(struct flotilla *db, const struct flotilla_int
     library_report_text(db, watch.code, slice_from_buf(&watch.text));
     db->reports.last.version = watch.progress;
     db->reports.last.history_broken = watch.history_broken;
+    db->reports.last.standby = watch.met_standby;
     buf_done(&watch.text);
     buf_done(&watch.lost);
     buf_done(&end_key);

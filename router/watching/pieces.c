@@ -292,6 +292,11 @@ static void time_answer(struct watch_piece *piece, const struct router_call *que
 static void on_failure(struct watch_piece *piece, const struct router_reply *reply) {
     struct router_watch *watch = piece->watch;
     struct router *router = watch->router;
+    if (reply->reason == REASON_STANDBY && watch->events->met_standby) {
+        watch->over = true;
+        watch->events->met_standby(watch->ctx, reply->text);
+        return;
+    }
     if (reply->code == ROUTER_INVALID) {
         end(watch, 0, reply->text);
         return;

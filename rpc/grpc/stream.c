@@ -127,7 +127,8 @@ static bool is_behind(const struct rpc_stream *stream) {
 
 static void start_status_locked(struct rpc_stream *stream) {
     const struct rpc_status status = {.code = stream->local_code,
-                                      .text = slice_from_buf(&stream->local_text)};
+                                      .text = slice_from_buf(&stream->local_text),
+                                      .reason = stream->local_reason};
     struct rpc_trailers trailers;
     grpc_op op = rpc_trailers_init(&trailers, &status);
     rpc_stream_start_locked(stream, &op, 1, &stream->finish_tag);
@@ -375,8 +376,8 @@ static void message_done(struct rpc_tag *tag, bool ok) {
 /* ---- the end ---- */
 
 /* `flushes`: a server's status follows the queued messages, instead of replacing them. */
-static void close_with(struct rpc_stream *stream, enum rpc_code code, const char *text,
-                       bool flushes) {
+static void close_with(struct rpc_stream *stream, enum rpc_code code, enum reason reason,
+                       const char *text, bool flushes) {
     mutex_lock(&stream->lock);
     if (stream->closing || !rpc_carrier_is_set(stream->call)) {
         mutex_unlock(&stream->lock);
@@ -384,6 +385,7 @@ static void close_with(struct rpc_stream *stream, enum rpc_code code, const char
     }
     stream->closing = true;
     stream->local_code = code;
+    stream->local_reason = reason;
     buf_assign(&stream->local_text, slice_from_text(text));
     bool writable = stream->send_state != RPC_SEND_CLOSED;
     /* A peer that does not read cannot be told why: a status would wait behind what it leaves. */
@@ -419,12 +421,17 @@ void rpc_stream_vclose(struct rpc_stream *stream, enum rpc_code code, const char
                        va_list arguments) {
     char text[512];
     (void)vsnprintf(text, sizeof(text), format, arguments); /* A long text is cut. */
-    close_with(stream, code, text, code == RPC_OK);
+    close_with(stream, code, REASON_NONE, text, code == RPC_OK);
 }
 
 void rpc_stream_end(struct rpc_stream *stream, enum rpc_code code, const char *text) {
+    rpc_stream_end_with_reason(stream, code, REASON_NONE, text);
+}
+
+void rpc_stream_end_with_reason(struct rpc_stream *stream, enum rpc_code code, enum reason reason,
+                                const char *text) {
     ASSERT(stream->is_server);
-    close_with(stream, code, text, true);
+    close_with(stream, code, reason, text, true);
 }
 
 void rpc_stream_end_for_stop(void *ctx, struct rpc_stream *stream) {

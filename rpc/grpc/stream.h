@@ -82,6 +82,8 @@ void rpc_stream_close(struct rpc_stream *stream, enum rpc_code code, const char 
     __attribute__((format(printf, 3, 4)));
 /* Server: as rpc_stream_close, but the queued messages leave first, whatever the code. */
 void rpc_stream_end(struct rpc_stream *stream, enum rpc_code code, const char *text);
+void rpc_stream_end_with_reason(struct rpc_stream *stream, enum rpc_code code, enum reason reason,
+                                const char *text);
 /* Server: sends UNAVAILABLE once the queued messages have left. It fits on_stopping, and ignores
  * `ctx`. Otherwise as rpc_stream_close. */
 void rpc_stream_end_for_stop(void *ctx, struct rpc_stream *stream);

@@ -55,6 +55,7 @@ struct rpc_stream {
     uint64_t sending_since_us; /* with an account: when that began; 0: nothing is under way */
     grpc_byte_buffer *send_buffer;
     enum rpc_code local_code; /* of rpc_stream_close */
+    enum reason local_reason;
     struct buf local_text;
 
     /* ---- loop thread ---- */

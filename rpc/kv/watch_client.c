@@ -136,7 +136,10 @@ static void on_close(void *ctx, struct rpc_stream *stream, const struct rpc_stat
     enum rpc_failover_verdict verdict = rpc_failover_end(client->routers, status);
     bool offered = client->offered || status->code != RPC_UNIMPLEMENTED;
     client->offered = offered && verdict == RPC_FAILOVER_NEXT;
-    if (status->code == RPC_INVALID_ARGUMENT || (!offered && verdict != RPC_FAILOVER_NEXT)) {
+    if (status->reason == REASON_STANDBY && client->events->met_standby) {
+        client->over = true;
+        client->events->met_standby(client->ctx, status->text);
+    } else if (status->code == RPC_INVALID_ARGUMENT || (!offered && verdict != RPC_FAILOVER_NEXT)) {
         client->over = true;
         client->events->over(client->ctx, 0, status->text);
     } else if (verdict == RPC_FAILOVER_DENIED || status->code == RPC_PERMISSION_DENIED) {

@@ -20,6 +20,8 @@ struct watch_client_events {
     void (*over)(void *ctx, uint64_t compacted, struct slice why);
     /* As router_watch_events.broken. May be NULL. */
     void (*broken)(void *ctx, uint64_t compacted, struct slice why);
+    /* As router_watch_events.met_standby. May be NULL. */
+    void (*met_standby)(void *ctx, struct slice why);
     /* A permission is missing, or the credentials hold no more. Nothing more comes either. */
     void (*denied)(void *ctx, struct slice why);
     /* No server has it at present, and it dials again. May be NULL. */

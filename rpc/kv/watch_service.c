@@ -149,6 +149,14 @@ static void on_broken(void *ctx, uint64_t compacted, struct slice why) {
     end_compacted(ctx, compacted, true);
 }
 
+static void on_met_standby(void *ctx, struct slice why) {
+    struct watcher *watcher = ctx;
+    struct buf text = buf_from_slice(why);
+    rpc_stream_end_with_reason(watcher->stream, RPC_INVALID_ARGUMENT, REASON_STANDBY,
+                               buf_text(&text));
+    buf_done(&text);
+}
+
 static void on_wake_at(void *ctx, uint64_t at_us) {
     struct watcher *watcher = ctx;
     rpc_timer_start(watcher->service->backend.loop, &watcher->timer, at_us);
@@ -249,6 +257,7 @@ static void begin(struct watcher *watcher, const Flotilla__V1__WatchRequest *req
                                                       .progress = on_progress,
                                                       .over = on_over,
                                                       .broken = on_broken,
+                                                      .met_standby = on_met_standby,
                                                       .denied = on_denied,
                                                       .wake_at = on_wake_at};
     struct watch_service *service = watcher->service;
