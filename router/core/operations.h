@@ -101,6 +101,8 @@ bool router_nearby_probe_answered(struct router *router, uint64_t node_id, uint6
 void router_standby_adapt(struct router_call *call); /* before anything of it is sent */
 /* True: it is a read, which begins again as a snapshot. The part is gone then. */
 bool router_standby_refused(struct router_part *part);
+/* Likewise, for a get whose timestamp was not the caller's, and is refused as too old. */
+bool router_standby_promoted(struct router_part *part);
 
 /* ---- stale.c: reads that any replica may answer ---- */
 void router_stale_dispatch(struct router_part *part, struct route *route);

@@ -27,6 +27,7 @@ static enum status on_ok(struct router_part *part, const struct range_reply *rep
     if (reply->dated) router_stale_answered(part, reply->as_of);
     if (call->at == RANGE_AT_NOW) {
         call->at = reply->as_of;
+        call->has_chosen_at = true;
         if (call->op == ROUTER_GET) router_get_release(call);
     }
     router_overload_served(part);
@@ -272,6 +273,7 @@ enum status router_on_reply(struct router *router, uint64_t node_id,
     if (part->call->op == ROUTER_CLOSE) return router_close_reply(part, reply);
     if (router_call_is_direct(part->call)) return router_stage_reply(part, reply);
     if (reply->reason == REASON_STANDBY && router_standby_refused(part)) return STATUS_OK;
+    if (reply->reason == REASON_COMPACTED && router_standby_promoted(part)) return STATUS_OK;
     if (router_part_stale(part) && refuses_to_serve(reply->code)) {
         router_stale_refused(part, reply);
         return STATUS_OK;

@@ -18,15 +18,30 @@ void router_standby_adapt(struct router_call *call) {
     call->max_age_ms = 0;
 }
 
-bool router_standby_refused(struct router_part *part) {
-    struct router_call *call = part->call;
-    if (!is_plain_read(call)) return false;
-    call->router->standby_until_us = call->router->now_us + REMEMBERED_US;
+static void start_over(struct router_call *call) {
     LIST_FOR_EACH_SAFE (link, &call->parts)
         router_part_free(CONTAINER_OF(link, struct router_part, in_call));
     struct router_part *whole = router_part_new(call);
     if (call->op == ROUTER_GET) router_get_start_over(call);
     router_standby_adapt(call);
     router_part_ready(whole);
+}
+
+bool router_standby_refused(struct router_part *part) {
+    struct router_call *call = part->call;
+    if (!is_plain_read(call)) return false;
+    call->router->standby_until_us = call->router->now_us + REMEMBERED_US;
+    start_over(call);
+    return true;
+}
+
+/* Only once, or a get that outlasts the retention would be repeated until its deadline. */
+bool router_standby_promoted(struct router_part *part) {
+    struct router_call *call = part->call;
+    if (call->op != ROUTER_GET || !call->has_chosen_at || call->has_started_over) return false;
+    call->has_started_over = true;
+    call->at = RANGE_AT_NOW;
+    call->stale_seen = false;
+    start_over(call);
     return true;
 }

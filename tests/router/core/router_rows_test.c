@@ -69,6 +69,17 @@ Test(router_rows, the_first_range_dates_a_get_for_the_others) {
     cr_assert_eq(get->reply.as_of, 70);
 }
 
+Test(router_rows, a_get_whose_date_is_refused_as_too_old_begins_again_once) {
+    struct result *get = wire_get("ha");
+    wire_ok(take_keys("a"));
+    REPLY(take_keys("h"), INVALID, .reason = REASON_COMPACTED, .text = S("too old"));
+    struct sent *again = take_keys("a");
+    cr_assert_eq(again->request.at, RANGE_AT_NOW);
+    wire_ok(again);
+    REPLY(take_keys("h"), INVALID, .reason = REASON_COMPACTED, .text = S("still too old"));
+    ENDED(get, INVALID, "still too old");
+}
+
 Test(router_rows, ranges_are_asked_side_by_side_when_no_timestamp_is_to_be_made) {
     const enum range_read_mode modes[] = {RANGE_READ_LINEARIZABLE, RANGE_READ_INDEX, RANGE_READ_AT};
     for (int i = 0; i < 3; i++) {
