@@ -36,6 +36,7 @@ struct backup_agent_report {
     enum status status;
     bool denied; /* a permission is missing */
     bool broken; /* COMPACTED by a break in the history: a new agent goes on with a full copy */
+    bool is_replaced;    /* LOCKED: the promotion of a standby has closed this cluster's backup */
     const char *error;   /* a sentence, unless the status is OK */
     const char *trouble; /* why a call to the cluster is being repeated; else NULL */
     uint64_t moment_ts;  /* the newest moment that this run has made restorable; 0: none */

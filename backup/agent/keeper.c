@@ -316,6 +316,9 @@ static void on_manifest(void *ctx, enum status status, const char *error) {
     struct agent_state *state = state_of(keeper);
     keeper->calling = false;
     if (status != STATUS_OK) {
+        state->report.is_replaced = status == STATUS_LOCKED &&
+                                    catalog_of(keeper)->handover.closed_by &&
+                                    catalog_of(keeper)->cluster_id == keeper->facts.cluster_id;
         agent_fail(state, status, slice_from_text(error));
         return;
     }

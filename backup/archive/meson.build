@@ -16,6 +16,7 @@ backup_sources += files(
   'plan.c',
   'prune.c',
   'remains.c',
+  'following/roll_call.c',
   'runs.c',
   'state.c',
   'verify.c',

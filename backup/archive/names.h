@@ -2,7 +2,8 @@
  *
  *   manifest/<number>
  *   piece/<the number of its writer's claim>-<its id in hex>
- *   standby/<its cluster id in hex>-<the timestamp from which it needs the backup, likewise> */
+ *   standby/<its cluster id in hex>-<the timestamp from which it needs the backup, likewise>
+ *   standby/roll-call */
 #ifndef FLOTILLA_BACKUP_ARCHIVE_NAMES_H
 #define FLOTILLA_BACKUP_ARCHIVE_NAMES_H
 
@@ -12,6 +13,7 @@
 #define BACKUP_MANIFEST_FOLDER "manifest/"
 #define BACKUP_PIECE_FOLDER "piece/"
 #define BACKUP_BOOKMARK_FOLDER "standby/"
+#define BACKUP_ROLL_CALL_NAME BACKUP_BOOKMARK_FOLDER "roll-call"
 
 struct backup_name {
     char text[BACKUP_NAME_BYTES_MAX];

@@ -159,6 +159,8 @@ static void send_everywhere(struct backup_increment *increment) {
 }
 
 enum step backup_increment_step(struct backup_standby *standby) {
+    static const enum step successors[] = {
+        [APPLY] = PUBLISH, [FENCE] = UNDO, [UNDO] = SEAL, [SEAL] = FINISH};
     const enum step step = standby->step;
     if (!standby->increment)
         standby->increment = increment_new(&standby->state, step, standby->own.moment_ts);
@@ -167,7 +169,7 @@ enum step backup_increment_step(struct backup_standby *standby) {
     if (increment->answers.worst != RANGE_IMPORT_DONE) return step == APPLY ? BEGIN : CLOSE;
     if (!increment->is_sent)
         (step == APPLY || step == UNDO ? send_rows : send_everywhere)(increment);
-    if (increment->is_sent && increment->sender.count == 0) return step + 1;
+    if (increment->is_sent && increment->sender.count == 0) return successors[step];
     backup_sender_tick(&increment->sender);
     return step;
 }

@@ -1,5 +1,8 @@
 backup_sources += files(
+  'first_copy.c',
   'increment.c',
+  'promotion.c',
   'standby.c',
+  'steps.c',
   'switch.c',
 )

@@ -1,10 +1,4 @@
-/* The steps of a standby:
- *
- *   a new cluster   ASK OPEN RESERVE COPY, and then increments
- *   a restart       ASK OPEN SPARE ASK OPEN, and then increments; likewise when it is overtaken
- *   an increment    CONFIGURE PLAN BEGIN APPLY PUBLISH BOOKMARK, or with nothing new, WAIT
- *   a promotion     ASK OPEN CLOSE_BACKUP, increments, CLOSE SEAL FINISH
- *   a forced one    ASK CLOSE, after half an increment FENCE UNDO, and then SEAL FINISH
+/* Follows a backup, and runs the steps of steps.c.
  *
  * 1. Placement hears of an increment before any range does (BEGIN), and raises the moment only when
  *    all have applied it (PUBLISH). Both are refused once another process has taken over.
@@ -24,12 +18,9 @@
 #define ALLOWANCE_US_MAX 600000000U
 #define PIECES_MAX 16U
 #define BATCH_BYTES (256U << 10)
+#define LOST_TAKEOVERS_MAX 3U
 #define POLLS_PER_LISTING 50U
 #define BOOKMARK_STEP_TS (UINT64_C(60000) << MVCC_TS_COUNTER_BITS)
-
-static bool promotes(const struct backup_standby *standby) {
-    return standby->config.task == BACKUP_PROMOTE;
-}
 
 static bool is_owner(const struct backup_standby *standby, const struct backup_call *call) {
     return call->role.role == CLUSTER_STANDBY && call->role.owner == standby->own.owner;
@@ -51,12 +42,14 @@ static enum step step_ask(struct backup_standby *standby) {
     if (!has_asked(standby, (struct control_request){.op = CONTROL_ROLE})) return ASK;
     if (call->role.beats != standby->own.beats) standby->missed_beats = 0;
     standby->own = call->role;
-    standby->own.owner = call->facts.now_ts | (promotes(standby) ? ROLE_OWNER_PROMOTES : 0);
+    standby->own.owner = call->facts.now_ts;
+    if (promotes(standby) && (!standby->state.config.archive || is_being_promoted(call)))
+        standby->own.owner |= ROLE_OWNER_PROMOTES;
     role_record_set_trouble(&standby->own, SLICE_EMPTY);
     if (call->role.role == CLUSTER_DEMOTED)
         return refuse(standby, STATUS_EXISTS,
-                      "this cluster is a primary that has switched over. To make it a standby, "
-                      "start it again with empty data directories");
+                      "this cluster is a primary that has switched over, and may be the only "
+                      "whole copy. `flotilla standby switch` here says when it may be emptied");
     if (standby->config.needs_switch && !call->role.is_planned &&
         (is_promoted(call) || call->facts.restoring))
         return refuse(standby, STATUS_NOT_FOUND,
@@ -64,18 +57,8 @@ static enum step step_ask(struct backup_standby *standby) {
                       "see `flotilla admin status`");
     standby->report.was_promoted = promotes(standby) && is_promoted(call);
     if (standby->report.was_promoted) return OVER;
+    if (backup_first_copy_must_shut(standby)) return SHUT;
     return standby->state.config.archive ? OPEN : CLOSE;
-}
-
-static enum step begin_copy(struct backup_standby *standby) {
-    if (catalog_of(standby)->cluster_id == standby->call.facts.cluster_id)
-        return refuse(standby, STATUS_EXISTS,
-                      "this is the cluster's own backup; give the standby's --placement");
-    if (backup_catalog_newest_moment(catalog_of(standby)) > 0 ||
-        backup_archive_damage(standby->state.config.archive))
-        return standby->call.facts.restoring ? COPY : RESERVE;
-    standby->report.activity = BACKUP_AWAITS_COPY;
-    return repeat(standby, standby->config.beat_us);
 }
 
 /* A follower waits for its target without limit, and a forced promotion needs none. */
@@ -98,9 +81,9 @@ static enum step step_open(struct backup_standby *standby) {
     if (is_standby && !is_followed)
         return refuse(standby, STATUS_MISMATCH,
                       "this standby follows another backup; check --from");
-    if (promotes(standby)) return is_standby && !call->facts.restoring ? CLOSE_BACKUP : CLOSE;
+    if (promotes(standby)) return backup_promotion_begin(standby);
     if ((is_followed && is_promoted(call)) || is_being_promoted(call)) return OVER;
-    if (!is_standby) return begin_copy(standby);
+    if (!is_standby) return backup_first_copy_begin(standby);
     return standby->missed_beats < MISSED_BEATS_MAX ? SPARE : CONFIGURE;
 }
 
@@ -130,29 +113,6 @@ static enum step step_bookmark(struct backup_standby *standby) {
     if (!backup_call_succeeded(call)) return standby->step;
     standby->bookmark_ts = ts;
     return reserves ? COPY : CONFIGURE;
-}
-
-static enum step step_copy(struct backup_standby *standby) {
-    struct backup_restoring *state = &standby->state;
-    const struct backup_restore_report *copy = &standby->report.copy;
-    if (!standby->copy) standby->copy = backup_restore_new(&standby->config.restore);
-    const uint64_t due_us = backup_restore_tick(standby->copy, state->now_us);
-    standby->report.activity = BACKUP_COPYING;
-    standby->report.copy = backup_restore_report(standby->copy);
-    backup_restoring_wait(state, due_us, slice_from_text(copy->trouble ? copy->trouble : ""));
-    if (!copy->over) return COPY;
-    state->report.denied = copy->denied;
-    /* Another follower may have begun, or even finished, since this one asked. */
-    const bool asks_again = (copy->status == STATUS_EXISTS || copy->status == STATUS_INVALID) &&
-                            standby->refused_copies++ == 0;
-    if (copy->status != STATUS_OK && !asks_again) return refuse(standby, copy->status, copy->error);
-    standby->restore_id = asks_again ? 0 : copy->restore_id;
-    standby->own.backup_id = catalog_of(standby)->backup_id;
-    standby->own.moment_ts = copy->at_ts;
-    backup_restore_free(standby->copy); /* with its scratch file */
-    standby->copy = NULL;
-    standby->report.copy.checked = NULL;
-    return asks_again ? ASK : CONFIGURE;
 }
 
 /* ---- increments ---- */
@@ -190,15 +150,8 @@ static enum step after_last_increment(struct backup_standby *standby) {
     const struct backup_handover *handover = &catalog_of(standby)->handover;
     standby->is_careful = false;
     if (handover->closed_by && handover->closed_by != standby->call.facts.cluster_id)
-        return refuse(standby, STATUS_LOCKED,
-                      "the promotion of another standby has closed the backup; follow that "
-                      "cluster's backup with an emptied standby");
-    if (!promotes(standby)) return WAIT;
-    if (standby->own.moment_ts < handover->last_ts)
-        return refuse(standby, STATUS_CORRUPTION,
-                      "the backup ends before the primary's last write");
-    standby->own.is_planned = handover->last_ts > 0;
-    return CLOSE;
+        return refuse(standby, STATUS_LOCKED, BACKUP_OTHER_STANDBY_TEXT);
+    return promotes(standby) ? backup_promotion_after_last_increment(standby) : WAIT;
 }
 
 static enum step step_plan(struct backup_standby *standby) {
@@ -215,6 +168,7 @@ static enum step step_plan(struct backup_standby *standby) {
     if (catalog_of(standby)->cluster_version > call->facts.cluster_version)
         return refuse(standby, STATUS_UNSUPPORTED,
                       "the primary has a newer cluster version; upgrade the standby first");
+    if (catches_up(standby) && standby->own.moment_ts >= standby->goal_ts) return CLOSE_BACKUP;
     if (standby->next.ts <= standby->own.moment_ts) return after_last_increment(standby);
     return plan->piece_count > 0 ? BEGIN : PUBLISH;
 }
@@ -231,8 +185,16 @@ static enum step step_publish(struct backup_standby *standby) {
     standby->own.moment_ts = standby->next.ts;
     standby->own.manifest = standby->next.manifest;
     if (!has_told(standby, (struct control_request){0})) return PUBLISH;
-    const bool is_due = standby->own.moment_ts > standby->bookmark_ts + BOOKMARK_STEP_TS;
-    return is_due && !promotes(standby) ? BOOKMARK : CONFIGURE;
+    return promotes(standby) ? CONFIGURE : ANSWER;
+}
+
+static enum step step_answer(struct backup_standby *standby) {
+    struct backup_call *call = &standby->call;
+    if (backup_call_begins(call))
+        backup_archive_answer_roll_call(standby->state.config.archive, standby->own.moment_ts,
+                                        backup_call_answer, call);
+    if (!backup_call_succeeded(call)) return ANSWER;
+    return standby->own.moment_ts > standby->bookmark_ts + BOOKMARK_STEP_TS ? BOOKMARK : CONFIGURE;
 }
 
 static enum step step_wait(struct backup_standby *standby) {
@@ -260,7 +222,7 @@ static void note_advance(struct backup_standby *standby) {
     standby->advanced_us = standby->state.now_us;
     standby->state.has_advanced = false;
     if (standby->step == PUBLISH) standby->allowance_us /= 2;
-    if (standby->step >= PLAN)
+    if (backup_standby_stage(standby) == FOLLOWING)
         standby->allowance_us =
             max_u64(standby->allowance_us, min_u64(2 * still_us, ALLOWANCE_US_MAX));
 }
@@ -270,10 +232,11 @@ static void note_advance(struct backup_standby *standby) {
 static void beat(struct backup_standby *standby) {
     struct backup_call *call = &standby->beat;
     const bool is_stuck =
+        !promotes(standby) &&
         standby->state.now_us - standby->advanced_us >
-        standby->allowance_us + ((uint64_t)standby->config.beat_us * STILL_BEATS_MAX);
+            standby->allowance_us + ((uint64_t)standby->config.beat_us * STILL_BEATS_MAX);
     const struct control_request request = {
-        .op = standby->step < CLOSE && !is_stuck ? CONTROL_FOLLOW : CONTROL_ROLE,
+        .op = backup_standby_stage(standby) != OPENING && !is_stuck ? CONTROL_FOLLOW : CONTROL_ROLE,
         .role = {.backup_id = standby->own.backup_id, .owner = standby->own.owner}};
     if (!is_owner(standby, &standby->call) || !backup_call_ask(call, &request)) return;
     /* An operation of the archive cannot be dropped, and keeps no sender waiting. */
@@ -287,110 +250,78 @@ static void beat(struct backup_standby *standby) {
         (void)refuse(standby, STATUS_LOCKED, "another process has taken over this promotion");
 }
 
-/* ---- the promotion ---- */
-
-static enum step step_close_backup(struct backup_standby *standby) {
-    const struct backup_handover close = {.last_ts = standby->config.needs_switch,
-                                          .closed_by = standby->call.facts.cluster_id};
-    return has_handed_over(standby, close) ? CONFIGURE : CLOSE_BACKUP;
-}
-
-static uint64_t promotion_id(const struct backup_standby *standby) {
-    return standby->own.backup_id | UINT64_C(1) << 63;
-}
-
-static enum step step_close(struct backup_standby *standby) {
-    const struct backup_call *call = &standby->call;
-    if (call->role.role != CLUSTER_STANDBY)
-        return refuse(
-            standby, STATUS_MISMATCH,
-            call->facts.restoring
-                ? "the cluster has no whole copy yet; `flotilla standby follow` finishes it"
-                : "the cluster is not a standby; check --placement");
-    /* The oracle is above the moment already, and this gives it a margin. */
-    if (!has_asked(standby, (struct control_request){.op = CONTROL_PROMOTE,
-                                                     .restore_id = promotion_id(standby),
-                                                     .above_ts = standby->own.begun_ts}))
-        return CLOSE;
-    standby->own = call->role;
-    standby->state.begun_ts = call->facts.now_ts;
-    return call->role.begun_ts > call->role.moment_ts ? FENCE : SEAL;
-}
-
-static enum step step_finish(struct backup_standby *standby) {
-    const struct control_request finish = {.op = CONTROL_RESTORE_FINISH,
-                                           .restore_id = promotion_id(standby)};
-    return has_asked(standby, finish) ? OVER : FINISH;
-}
-
 /* ---- the owner's side ---- */
-
-/* The other follower may change the configuration, so all of it will be sent again. */
-static enum step become_spare(struct backup_standby *standby) {
-    backup_call_reset(&standby->beat);
-    backup_pages_done(&standby->pages);
-    standby->pages = (struct backup_pages){.are_changes = true};
-    standby->configured = standby->restore_id = standby->missed_beats = 0;
-    return ASK;
-}
 
 static enum step after_failure(struct backup_standby *standby) {
     struct backup_restore_report *failure = &standby->state.report;
     const struct backup_call *call = &standby->call;
-    const bool follows = standby->step >= CONFIGURE && !promotes(standby);
-    const bool is_done = (standby->step >= CLOSE_BACKUP && is_promoted(call)) ||
-                         (follows && is_being_promoted(call));
-    const bool is_overtaken =
-        follows && failure->status == STATUS_LOCKED && !is_owner(standby, call);
+    const enum stage stage = backup_standby_stage(standby);
+    const bool has_taken_over = stage == TAKING_OVER || stage == FOLLOWING;
+    const bool follows = has_taken_over && !promotes(standby);
+    const bool is_done =
+        (stage != STARTING && is_promoted(call)) || (follows && is_being_promoted(call));
+    /* A promotion takes the standby back from a follower, but two must not do so forever. */
+    const bool is_overtaken = has_taken_over && failure->status == STATUS_LOCKED &&
+                              !is_owner(standby, call) &&
+                              (follows || (catches_up(standby) && !is_being_promoted(call) &&
+                                           standby->lost_takeovers++ < LOST_TAKEOVERS_MAX));
     const bool goes_closer = failure->damaged && !standby->is_careful;
+    const bool has_stopped =
+        has_taken_over && standby->step != CLOSE_BACKUP && is_owner(standby, call);
     standby->is_careful |= goes_closer;
     failure->over = failure->damaged = false;
-    if (!is_done && !is_overtaken && !goes_closer)
-        return standby->step < CLOSE && is_owner(standby, call) ? STOP : OVER;
+    if (!is_done && !is_overtaken && !goes_closer) return has_stopped ? STOP : OVER;
     failure->status = STATUS_OK;
     if (is_done) return OVER;
-    return is_overtaken ? become_spare(standby) : PLAN;
+    if (!is_overtaken) return PLAN;
+    forget_ownership(standby);
+    return ASK;
 }
 
 static backup_standby_step_fn *const standby_steps[OVER] = {[ASK] = step_ask,
+                                                            [SHUT] = backup_first_copy_step,
+                                                            [REOPEN] = backup_first_copy_reopen,
                                                             [OPEN] = step_open,
                                                             [RESERVE] = step_bookmark,
-                                                            [COPY] = step_copy,
+                                                            [COPY] = backup_first_copy_step,
                                                             [SPARE] = step_spare,
-                                                            [CLOSE_BACKUP] = step_close_backup,
+                                                            [CLOSE_BACKUP] =
+                                                                backup_promotion_close_backup,
                                                             [CONFIGURE] = step_configure,
                                                             [PLAN] = step_plan,
                                                             [BEGIN] = step_begin,
                                                             [APPLY] = backup_increment_step,
                                                             [PUBLISH] = step_publish,
+                                                            [ANSWER] = step_answer,
                                                             [BOOKMARK] = step_bookmark,
                                                             [WAIT] = step_wait,
                                                             [STOP] = step_stop,
-                                                            [CLOSE] = step_close,
+                                                            [CLOSE] = backup_promotion_close,
                                                             [FENCE] = backup_increment_step,
                                                             [UNDO] = backup_increment_step,
                                                             [SEAL] = backup_increment_step,
-                                                            [FINISH] = step_finish};
+                                                            [FINISH] = backup_promotion_finish};
 
 uint64_t backup_standby_tick(struct backup_standby *standby, uint64_t now_us) {
-    const bool is_at_primary = standby->config.task >= BACKUP_SWITCH;
     backup_restoring_begin_tick(&standby->state, now_us);
     while (standby->step != OVER) {
         enum step next = standby->step;
         if (next != STOP) beat(standby);
         if (!standby->state.report.over)
-            next = (is_at_primary ? backup_switch_steps : standby_steps)[next](standby);
-        const bool goes_on = standby->state.report.over || next != standby->step;
+            next = (is_at_primary(standby) ? backup_switch_steps : standby_steps)[next](standby);
+        const bool has_failed = standby->state.report.over;
+        const bool goes_on = has_failed || next != standby->step;
         if (goes_on || standby->state.has_advanced || standby->state.merged_bytes > 0)
             note_advance(standby);
         if (!goes_on) break;
-        if (standby->state.report.over) next = after_failure(standby);
+        if (has_failed) next = after_failure(standby);
         backup_increment_free(standby->increment);
         standby->increment = NULL;
         backup_call_reset(&standby->call);
-        standby->step = next;
+        backup_standby_enter(standby, next, has_failed);
         standby->report.activity = next == UNDO ? BACKUP_UNDOING : BACKUP_BUSY;
-        if (next >= PLAN && next <= WAIT) standby->report.activity = BACKUP_FOLLOWING;
+        if (next != OVER && backup_standby_stage(standby) == FOLLOWING)
+            standby->report.activity = BACKUP_FOLLOWING;
     }
     return standby->state.due_us;
 }

@@ -1,5 +1,5 @@
 /* Keeps a standby cluster up to date with a continuous backup, or promotes it. At the primary, it
- * makes a planned switch, or cancels that.
+ * makes a planned switch, or cancels that, and closes the cluster if it has been replaced.
  *
  * It runs on the thread of its router and ports, and retries the cluster's failures without limit.
  * It may be freed at any time, just before its archive. Placement and the backup have all its
@@ -9,7 +9,14 @@
 
 #include "backup/restore/restore.h"
 
-enum backup_task { BACKUP_FOLLOW, BACKUP_PROMOTE, BACKUP_SWITCH, BACKUP_CANCEL_SWITCH };
+enum backup_task {
+    BACKUP_FOLLOW,
+    BACKUP_PROMOTE,
+    /* ---- at the primary; each closes it if a promotion has closed its backup ---- */
+    BACKUP_SWITCH,
+    BACKUP_CANCEL_SWITCH,
+    BACKUP_STEP_DOWN, /* does nothing else */
+};
 
 struct backup_standby_config {
     /* The ports and sizes, without `at`, `shares` and `prefix`. Without an archive, a promotion or
@@ -25,10 +32,11 @@ struct backup_standby_config {
 
 enum backup_activity {
     BACKUP_BUSY,
-    BACKUP_SPARE,         /* it takes over when no other follower has a heartbeat */
-    BACKUP_AWAITS_COPY,   /* the backup has no moment yet */
-    BACKUP_AWAITS_MOMENT, /* a switch needs the backup's next one */
-    BACKUP_COPYING,       /* the backup's first moment */
+    BACKUP_SPARE,          /* it takes over when no other follower has a heartbeat */
+    BACKUP_AWAITS_COPY,    /* the backup has no moment yet */
+    BACKUP_AWAITS_MOMENT,  /* a switch needs the backup's next one */
+    BACKUP_AWAITS_STANDBY, /* and a follower that reaches it */
+    BACKUP_COPYING,        /* the backup's first moment */
     BACKUP_FOLLOWING,
     BACKUP_UNDOING, /* a forced promotion removes half an increment */
 };
@@ -42,8 +50,13 @@ struct backup_standby_report {
     struct backup_restore_report copy; /* of the first moment */
     struct role_record role;           /* as placement last told it */
     bool is_demoted;                   /* the primary of a switch refuses clients, or may */
+    bool has_closed_backup;            /* a promotion is past its step of no return */
+    /* A primary that is replaced: the cluster whose promotion has closed the backup, or 0. */
+    uint64_t successor;
+    uint64_t lacks_after_ts; /* the backup lacks the writes after this; 0: it has all */
     /* ---- when it is over ---- */
     bool has_stopped;  /* the standby cannot go on, and its status says why */
+    bool has_reopened; /* a cluster that awaited its first copy */
     bool was_promoted; /* before this promotion began */
     uint64_t last_ts;  /* of a switch: the backup has this moment, and the cluster no later write */
 };

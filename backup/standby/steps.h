@@ -10,13 +10,18 @@
 enum step {
     ASK,
     OPEN,
+    REOPEN,
     /* ---- at the primary ---- */
+    CALL,
     PROVE,
+    HEAR,
     DEMOTE,
     AWAIT,
     MARK,
     REINSTATE,
+    REPLACE,
     /* ---- at the standby ---- */
+    SHUT,
     RESERVE,
     COPY,
     SPARE,
@@ -26,6 +31,7 @@ enum step {
     BEGIN,
     APPLY,
     PUBLISH,
+    ANSWER,
     BOOKMARK,
     WAIT,
     STOP,
@@ -37,6 +43,14 @@ enum step {
     OVER
 };
 
+enum stage {
+    STARTING, /* and all steps at the primary */
+    TAKING_OVER,
+    FOLLOWING,
+    STOPPING,
+    OPENING, /* a promotion has all that it will get */
+};
+
 struct backup_standby {
     struct backup_standby_config config;
     struct backup_restoring state; /* its failures are judged by after_failure */
@@ -44,12 +58,17 @@ struct backup_standby {
     enum step step;
     struct backup_call call;
     struct role_record own; /* what it tells placement */
+    uint32_t polls;
+    /* ---- at the primary ---- */
+    struct backup_roll_call roll_call;
     /* ---- at the standby ---- */
     struct backup_call beat;
     uint32_t missed_beats; /* of the follower before it */
     uint64_t advanced_us;  /* when it last got further */
     uint64_t allowance_us; /* how much longer than usual it may stand still */
-    uint32_t polls, refused_copies;
+    uint32_t refused_copies, lost_takeovers;
+    bool is_shut;     /* it has seen that the cluster is closed, and had no data then */
+    uint64_t goal_ts; /* a promotion closes the backup only when the standby has this moment */
     struct backup_restore *copy;
     uint64_t restore_id; /* of that copy, until the cluster is a standby */
     struct backup_pages pages;
@@ -62,9 +81,46 @@ struct backup_standby {
 
 typedef enum step backup_standby_step_fn(struct backup_standby *standby);
 extern backup_standby_step_fn *const backup_switch_steps[OVER];
-/* APPLY, FENCE, UNDO and SEAL, each of which leads to the next step of the enum. */
-backup_standby_step_fn backup_increment_step;
+backup_standby_step_fn backup_increment_step; /* APPLY, FENCE, UNDO and SEAL */
 void backup_increment_free(struct backup_increment *increment);
+
+/* ---- first_copy.c ---- */
+backup_standby_step_fn backup_first_copy_step; /* SHUT and COPY */
+backup_standby_step_fn backup_first_copy_reopen;
+bool backup_first_copy_must_shut(const struct backup_standby *standby);
+enum step backup_first_copy_begin(struct backup_standby *standby);
+
+/* ---- promotion.c ---- */
+enum step backup_promotion_begin(struct backup_standby *standby);
+enum step backup_promotion_after_last_increment(struct backup_standby *standby);
+backup_standby_step_fn backup_promotion_close_backup, backup_promotion_close,
+    backup_promotion_finish;
+
+/* ---- steps.c ---- */
+enum stage backup_standby_stage(const struct backup_standby *standby);
+/* Asserts that the table has this transition, and that the invariants hold. */
+void backup_standby_enter(struct backup_standby *standby, enum step next, bool has_failed);
+
+static inline bool is_at_primary(const struct backup_standby *standby) {
+    return standby->config.task != BACKUP_FOLLOW && standby->config.task != BACKUP_PROMOTE;
+}
+
+static inline bool promotes(const struct backup_standby *standby) {
+    return standby->config.task == BACKUP_PROMOTE;
+}
+
+/* Until a promotion has closed the backup, it is a follower like any other, and can be given up. */
+static inline bool catches_up(const struct backup_standby *standby) {
+    return promotes(standby) && !(standby->own.owner & ROLE_OWNER_PROMOTES);
+}
+
+/* For when another process may have been the owner: all of the configuration will be sent again. */
+static inline void forget_ownership(struct backup_standby *standby) {
+    backup_call_reset(&standby->beat);
+    backup_pages_done(&standby->pages);
+    standby->pages = (struct backup_pages){.are_changes = true};
+    standby->configured = standby->restore_id = standby->missed_beats = 0;
+}
 
 static inline const struct backup_catalog *catalog_of(const struct backup_standby *standby) {
     return backup_archive_catalog(standby->state.config.archive);

@@ -1,17 +1,22 @@
 /* The primary's side of a planned switch: it stops taking writes, and says in its backup which one
- * was the last. Or it undoes that, unless a standby has been promoted.
+ * was the last. Or it undoes that. Whoever finds the backup closed by a promotion closes the
+ * cluster instead (REPLACE).
  *
- *   a switch       ASK OPEN PROVE DEMOTE AWAIT MARK
- *   its undoing    ASK OPEN MARK REINSTATE
- *
- * PROVE waits for a new moment, so that an agent that is down costs no outage. DEMOTE's answer has
- * a timestamp above every write, since the oracle tells the demotion with all later ones. A backup
- * passes that timestamp only when the locks below it are resolved, which its agent sees to. */
+ * PROVE waits for a new moment, and HEAR for a follower that has it, so that a stopped agent or
+ * standby costs no outage. DEMOTE's answer has a timestamp above every write, since the oracle
+ * tells the demotion with all later ones. A backup passes that timestamp only when the locks below
+ * it are resolved, which its agent sees to. */
 #include "backup/standby/steps.h"
+#include "base/control/features.h"
+
+/* A follower looks for a call every 50 polls at least, and may have to answer an old one first. */
+#define UNANSWERED_POLLS_MAX 150U
 
 static enum step step_ask(struct backup_standby *standby) {
     const struct backup_call *call = &standby->call;
     if (!has_asked(standby, (struct control_request){.op = CONTROL_ROLE})) return ASK;
+    if (call->facts.restore_id == CONTROL_RESTORE_AWAITED && !standby->state.config.archive)
+        return REOPEN;
     if (call->role.role == CLUSTER_STANDBY || call->facts.restoring)
         return refuse(standby, STATUS_MISMATCH,
                       "this cluster is not a primary; give the primary's --placement");
@@ -22,6 +27,21 @@ static enum step step_ask(struct backup_standby *standby) {
     return standby->report.is_demoted ? REINSTATE : OVER;
 }
 
+/* A switch that has ended in the backup keeps its owner, by which the next run knows that again.
+ * Any other demotion gets a new one, so that a cancellation that is under way cannot reopen. */
+static enum step begin_replacing(struct backup_standby *standby) {
+    const struct backup_catalog *catalog = catalog_of(standby);
+    struct backup_standby_report *report = &standby->report;
+    const bool has_all = report->is_demoted && catalog->handover.last_ts &&
+                         catalog->handover.switch_id == standby->own.owner;
+    report->successor = catalog->handover.closed_by;
+    report->last_ts = has_all ? catalog->handover.last_ts : 0;
+    report->lacks_after_ts = has_all ? 0 : backup_catalog_newest_moment(catalog);
+    standby->own.backup_id = catalog->backup_id;
+    if (!has_all) standby->own.owner = standby->call.facts.now_ts;
+    return REPLACE;
+}
+
 static enum step step_open(struct backup_standby *standby) {
     if (!backup_call_open(&standby->call)) return OPEN;
     const struct backup_catalog *catalog = catalog_of(standby);
@@ -29,14 +49,40 @@ static enum step step_open(struct backup_standby *standby) {
     if (catalog->cluster_id != standby->call.facts.cluster_id)
         return refuse(standby, STATUS_MISMATCH,
                       "this location holds no backup of this cluster; check --from");
+    if (catalog->handover.closed_by) return begin_replacing(standby);
+    if (standby->config.task == BACKUP_STEP_DOWN) return OVER;
     if (is_demoted && catalog->backup_id != standby->own.backup_id)
         return refuse(standby, STATUS_MISMATCH,
                       "the switch has begun through another backup; check --from");
     standby->own.backup_id = catalog->backup_id;
-    if (standby->config.task == BACKUP_SWITCH) return is_demoted ? DEMOTE : PROVE;
+    if (standby->config.task == BACKUP_SWITCH) return is_demoted ? DEMOTE : CALL;
     if (is_demoted) return MARK;
     standby->own.owner = catalog->handover.switch_id; /* it may have been cancelled by force */
     return catalog->handover.last_ts ? MARK : OVER;
+}
+
+static bool has_called(struct backup_standby *standby) {
+    struct backup_call *call = &standby->call;
+    if (backup_call_begins(call))
+        backup_archive_call_roll(standby->state.config.archive, &standby->roll_call,
+                                 backup_call_answer, call);
+    return backup_call_succeeded(call);
+}
+
+static enum step step_call(struct backup_standby *standby) {
+    standby->roll_call.ts = standby->own.owner;
+    return has_called(standby) ? PROVE : CALL;
+}
+
+/* It counts answers, not time, so that a slow target makes it more patient. */
+static enum step step_hear(struct backup_standby *standby) {
+    if (standby->polls > 0) standby->report.activity = BACKUP_AWAITS_STANDBY;
+    if (!standby->roll_call.is_answered && !has_called(standby)) return HEAR;
+    if (standby->roll_call.is_answered) return DEMOTE;
+    if (standby->polls++ < UNANSWERED_POLLS_MAX) return repeat(standby, standby->config.poll_us);
+    return refuse(standby, STATUS_NOT_FOUND,
+                  "no standby has reached the backup's newest moment. See `flotilla admin status` "
+                  "at the standby, and switch when its follower runs and has caught up");
 }
 
 /* Until the backup has the timestamp of placement's last answer, or this switch has ended in it. */
@@ -44,14 +90,11 @@ static enum step step_await(struct backup_standby *standby) {
     standby->report.activity = BACKUP_AWAITS_MOMENT;
     if (!backup_call_open(&standby->call)) return standby->step;
     const struct backup_catalog *catalog = catalog_of(standby);
+    if (catalog->handover.closed_by) return ASK;
     if (standby->step == AWAIT && catalog->handover.switch_id >= standby->own.owner) return MARK;
-    if (catalog->handover.closed_by)
-        return refuse(standby, STATUS_MISMATCH,
-                      "a standby was promoted without the end of a switch, and may lack this "
-                      "cluster's last writes");
     if (backup_catalog_newest_moment(catalog) < standby->call.facts.now_ts)
         return repeat(standby, standby->config.poll_us);
-    return standby->step == PROVE ? DEMOTE : MARK;
+    return standby->step == PROVE ? HEAR : MARK;
 }
 
 static enum step step_demote(struct backup_standby *standby) {
@@ -60,6 +103,8 @@ static enum step step_demote(struct backup_standby *standby) {
 }
 
 static enum step step_mark(struct backup_standby *standby) {
+    if (standby->call.stage == BACKUP_CALL_ANSWERED && standby->call.status == STATUS_LOCKED)
+        return ASK; /* a promotion has come first */
     const bool cancels = standby->config.task == BACKUP_CANCEL_SWITCH;
     const struct backup_handover mark = {standby->own.owner,
                                          cancels ? 0 : standby->call.facts.now_ts};
@@ -72,6 +117,37 @@ static enum step step_reinstate(struct backup_standby *standby) {
     return has_asked(standby, (struct control_request){.op = CONTROL_REINSTATE}) ? OVER : REINSTATE;
 }
 
-backup_standby_step_fn *const backup_switch_steps[OVER] = {
-    [ASK] = step_ask,     [OPEN] = step_open, [PROVE] = step_await,        [DEMOTE] = step_demote,
-    [AWAIT] = step_await, [MARK] = step_mark, [REINSTATE] = step_reinstate};
+static enum step step_replace(struct backup_standby *standby) {
+    struct backup_call *call = &standby->call;
+    const struct control_request demote = {
+        .op = CONTROL_DEMOTE, .successor = standby->report.successor, .role = standby->own};
+    /* Such a cluster cannot note its successor, and is closed already. */
+    const bool is_done = standby->report.is_demoted &&
+                         !feature_is_on(FEATURE_CLOSED_SITES, call->facts.cluster_version);
+    if (!is_done) {
+        if (!backup_call_ask(call, &demote)) return REPLACE;
+        if (call->status == STATUS_MISMATCH) return ASK;
+        if (!backup_call_succeeded(call)) return REPLACE;
+        /* It may have been open since this run asked. */
+        if (standby->report.last_ts && call->role.owner != standby->own.owner) return ASK;
+    }
+    standby->report.is_demoted = true;
+    if (standby->config.task == BACKUP_CANCEL_SWITCH)
+        return refuse(standby, STATUS_LOCKED,
+                      "too late: a standby has been promoted from this backup");
+    if (standby->config.task == BACKUP_SWITCH && !standby->report.last_ts)
+        return refuse(standby, STATUS_LOCKED, "a standby was promoted without the end of a switch");
+    return OVER;
+}
+
+backup_standby_step_fn *const backup_switch_steps[OVER] = {[ASK] = step_ask,
+                                                           [OPEN] = step_open,
+                                                           [CALL] = step_call,
+                                                           [PROVE] = step_await,
+                                                           [HEAR] = step_hear,
+                                                           [DEMOTE] = step_demote,
+                                                           [AWAIT] = step_await,
+                                                           [MARK] = step_mark,
+                                                           [REINSTATE] = step_reinstate,
+                                                           [REPLACE] = step_replace,
+                                                           [REOPEN] = backup_first_copy_reopen};

@@ -58,10 +58,11 @@ class Site:
             if data.is_dir():
                 shutil.rmtree(data)
 
-    def start_empty(self) -> None:
+    def start_empty(self, *options: str) -> None:
         self.destroy()
         self.servers = cluster.Cluster(self.nodes, split_keys="", schedulers=True, secure=False,
-                                       directory=str(self.directory), kept=True)
+                                       directory=str(self.directory), kept=True,
+                                       placement_options=options)
         self.servers.start()
 
 
@@ -82,7 +83,7 @@ class Demo:
         backup = Backup(str(self.directory / f"backup-{self.figures['switches']}"))
         self.say(f"{primary.name} is backed up. {second.name} starts empty, and follows.")
         primary.job = backup.agent(primary.servers, "--continuous", "--interval", "1s").launch()
-        second.start_empty()
+        second.start_empty("--standby")
         standby = standbys.Standby(second.servers, backup)
         version = backup.wait_restorable(primary.job)
         second.job = standby.follower().launch()

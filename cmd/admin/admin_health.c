@@ -311,24 +311,39 @@ static void note_full_policy(const cJSON *status, cJSON *notes, struct buf *line
     buf_done(&what);
 }
 
+static void find_replaced(struct verdict *verdict, const char *successor) {
+    struct buf what = {0};
+    buf_printf(&what, "the cluster was replaced by cluster %s and serves no clients", successor);
+    find(verdict, NULL, buf_text(&what), NULL,
+         "before you empty it, `flotilla standby switch` says which writes that one lacks");
+    buf_done(&what);
+}
+
 static void judge_role(struct verdict *verdict, const cJSON *status) {
     const cJSON *standby = admin_item(status, "standby");
     const bool is_closed = cJSON_IsTrue(admin_item(status, "restoring"));
     if (is_closed && cJSON_IsObject(standby))
         find(verdict, NULL, "the cluster is being promoted and serves no clients", NULL,
              "wait for `flotilla standby promote`; if it has stopped, run it again");
+    else if (cJSON_IsTrue(admin_item(status, "awaits_copy")))
+        find(
+            verdict, NULL, "the cluster awaits its first copy and serves no clients", NULL,
+            "run `flotilla standby follow`, and its primary's `backup run --continuous`; only if "
+            "it is meant to be a primary, open it with `flotilla standby switch --cancel --force`");
+    else if (cJSON_IsString(admin_item(status, "successor")))
+        find_replaced(verdict, admin_text(status, "successor"));
     else if (is_closed)
         find(verdict, NULL, "the cluster is being restored and serves no clients", NULL,
              "wait for `flotilla restore` or `standby follow`; if it has stopped, run it again "
              "without --at");
     else if (strcmp(admin_text(status, "role"), cluster_role_name(CLUSTER_DEMOTED)) == 0)
         find(verdict, NULL, "the cluster has switched over and serves no clients", NULL,
-             "if its standby is promoted, empty it and let it follow; else promote that, or run "
-             "`flotilla standby switch --cancel`");
+             "promote its standby with --planned, or run `flotilla standby switch --cancel`; keep "
+             "its data until the standby serves");
     else if (cJSON_IsString(admin_item(standby, "stopped")))
         find(verdict, NULL, admin_text(standby, "stopped"), NULL,
-             "the standby has stopped; mend that and run its last command again, or follow with an "
-             "emptied cluster");
+             "the standby has stopped; mend that and run its last command again, or, if the "
+             "primary is well, follow with an emptied cluster");
     else if (admin_number(standby, "lag_ms") > STANDBY_LAG_MS_MAX)
         find(verdict, NULL, "the standby is more than a minute behind", NULL,
              "check `flotilla standby follow`, its backup, and the primary's `backup run`");

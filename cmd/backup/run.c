@@ -7,6 +7,7 @@
 #include "base/telemetry/log_output.h"
 #include "cmd/backup/job.h"
 #include "cmd/backup/moment.h"
+#include "cmd/backup/standby.h"
 #include "cmd/cli/progress.h"
 
 #define STOP_US 20000000u
@@ -195,8 +196,10 @@ static int copy_history(struct job *job, const struct run_options *options) {
     job_run(job, tick, &run);
     bool goes_on = backup_agent_report(run.agent).broken && job->signals == 0;
     int exit_code = goes_on ? COMMON_GO_ON : conclude(&run);
+    const bool is_replaced = backup_agent_report(run.agent).is_replaced;
     backup_agent_free(run.agent);
     backup_archive_free(config.archive);
+    if (is_replaced) standby_step_down(job);
     return exit_code;
 }
 

@@ -1,5 +1,6 @@
-/* `flotilla standby`: its three commands on real ports, and what they tell the user. */
-#include "backup/standby/standby.h"
+/* `flotilla standby`: following, switching and promoting on real ports, and what they tell the
+ * user. */
+#include "cmd/backup/standby.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -7,12 +8,10 @@
 #include "base/telemetry/log_output.h"
 #include "cmd/backup/moment.h"
 #include "cmd/backup/restore_progress.h"
+#include "cmd/backup/standby_advice.h"
 #include "cmd/backup/upkeep.h"
 
 #define QUIET_US 15000000U /* more than a backup's default interval */
-#define FORCE_ADVICE                                                                               \
-    "If the backup is lost or damaged for good, let `standby follow` apply what it can, and then " \
-    "promote with --force instead of --from"
 
 struct options {
     struct job_options job;
@@ -32,8 +31,9 @@ static const struct config_option follow_options[] = {
 
 static const struct config_table follow_table = {
     .command = "standby follow",
-    .synopsis = "Restores a continuous backup into a new cluster, and then applies its changes as "
-                "they appear. The cluster serves reads, and refuses writes until it is promoted. "
+    .synopsis = "Closes a new cluster, restores a continuous backup into it, and then applies its "
+                "changes as they appear. The cluster serves reads, and refuses writes until it is "
+                "promoted. "
                 "Run the command again after any interruption, and it goes on. It exits with 0 at "
                 "a signal or a promotion, and with 1 if the backup does not let it go on. A second "
                 "follower waits as a spare.",
@@ -43,9 +43,9 @@ static const struct config_table follow_table = {
 
 static const struct config_option switch_options[] = {
     JOB_OPTIONAL_TARGET_OPTIONS(struct options),
-    FLAG(cancel, "serve clients again, unless a promotion has closed the backup"),
-    FLAG(force, "with --cancel and without --from: the backup is lost, and you know that no "
-                "standby has been promoted"),
+    FLAG(cancel,
+         "serve clients again; if a promotion has closed the backup, close the cluster instead"),
+    FLAG(force, "with --cancel and without --from: you know that no standby is open, or will be"),
     JOB_RETRY_OPTION(struct options,
                      "give up when the backup stands still, or the cluster fails, for this long"),
     FLAG(json, "print the result as JSON"),
@@ -54,10 +54,12 @@ static const struct config_option switch_options[] = {
 
 static const struct config_table switch_table = {
     .command = "standby switch",
-    .synopsis = "Begins a planned switch at the primary. The cluster refuses clients from then on, "
-                "also after a restart, and ends no lease or hold. The command returns when the "
-                "continuous backup has the cluster's last write. Then run `standby promote "
-                "--planned` at the standby. An interrupted switch goes on when you run it again.",
+    .synopsis = "Begins a planned switch at the primary, provided that a standby follows and is "
+                "near. The cluster refuses clients from then on, also after a restart, and ends no "
+                "lease or hold. The command returns when the continuous backup has the cluster's "
+                "last write. Then run `standby promote --planned` at the standby. An interrupted "
+                "switch goes on when you run it again. If a standby has been promoted already, it "
+                "closes the cluster, and says which writes that one lacks.",
     .examples =
         "  flotilla standby switch --from s3://backups/ledger --placement east1:7001\n"
         "  flotilla standby switch --from s3://backups/ledger --placement east1:7001 --cancel\n",
@@ -79,8 +81,8 @@ static const struct config_option promote_options[] = {
 static const struct config_table promote_table = {
     .command = "standby promote",
     .synopsis =
-        "Makes a standby the primary. It closes the backup, so that no agent can add to it, "
-        "applies all that is there, and opens the cluster for writes. Unless the old primary "
+        "Makes a standby the primary. It catches up, closes the backup so that no agent can add to "
+        "it, applies the rest, and opens the cluster for writes. Unless the old primary "
         "has switched over, make sure first that its clients cannot reach it. An "
         "interrupted promotion goes on when you run it again.",
     .examples =
@@ -125,6 +127,7 @@ static void tell_progress(struct run *run, enum backup_activity before) {
         [BACKUP_SPARE] = "another follower is at work; waiting to take over when it stops",
         [BACKUP_AWAITS_COPY] = "waiting until the backup holds a whole copy",
         [BACKUP_AWAITS_MOMENT] = "waiting for the backup's next moment",
+        [BACKUP_AWAITS_STANDBY] = "waiting for a standby to reach it",
         [BACKUP_UNDOING] = "removing half an increment, which reads all keys"};
     const struct backup_standby_report *report = &run->report;
     const enum backup_activity now = report->activity;
@@ -180,39 +183,27 @@ static void print_switch(const struct options *options,
         cJSON *object = json_object();
         json_add_text(object, "role", cluster_role_name(report->role.role));
         upkeep_add_moment(object, "last", report->last_ts);
+        json_add_bool(object, "replaced", report->successor != 0);
         common_print_json_take(object);
+    } else if (report->has_reopened) {
+        puts("the cluster awaits no copy any more, and serves clients; stop its follower, if any");
     } else if (options->cancel) {
         puts(report->is_demoted ? "the switch is cancelled, and the cluster serves clients again"
                                 : "no switch is under way");
-        if (options->force) puts("run --cancel again with --from as soon as the backup is back");
+        if (options->force)
+            puts("if a standby is open, the two now take different writes\n"
+                 "run --cancel again with --from as soon as a lost backup is back; if a promotion "
+                 "has closed it, back up to a new location instead");
+    } else if (report->successor) {
+        struct buf advice = {0};
+        standby_advise_replaced(report, &advice);
+        puts(buf_text(&advice));
+        buf_done(&advice);
     } else {
         printf("the cluster refuses clients, and the backup has its last write, as of %s (version "
                "%" PRIu64 ")\nnow run `flotilla standby promote --planned` at the standby\n",
                moment_format(report->last_ts).text, report->last_ts);
     }
-}
-
-/* What follows the reason of a failure. */
-static const char *way_out(const struct options *options,
-                           const struct backup_standby_report *report) {
-    const enum status status = report->own.status;
-    const bool is_at_primary = options->task >= BACKUP_SWITCH;
-    if (is_at_primary && status == STATUS_LOCKED)
-        return report->is_demoted ? ". Empty this cluster, and let it follow that one"
-                                  : ". Stop this cluster's clients: that one lacks their writes";
-    if (report->is_demoted) return ". The cluster refuses clients; finish the switch, or cancel it";
-    if (is_at_primary)
-        return report->own.over || options->cancel ? "" : ". The cluster still serves clients";
-    if (status == STATUS_LOCKED) return "";
-    if (!report->own.over) return "; run the command again to go on";
-    if (report->has_stopped)
-        return options->task == BACKUP_FOLLOW
-                   ? ". Mend that and run the command again, or follow with an emptied cluster"
-                   : ". The backup is closed. Run the command again once that is mended, or open "
-                     "at that moment with --force instead of --from";
-    const bool may_force = options->task == BACKUP_PROMOTE && !options->planned &&
-                           !options->force && report->role.moment_ts && status != STATUS_MISMATCH;
-    return may_force ? ". " FORCE_ADVICE : "";
 }
 
 static int conclude(const struct run *run) {
@@ -226,14 +217,34 @@ static int conclude(const struct run *run) {
         if (report->has_stopped)
             buf_printf(error, ". The standby stays at %s",
                        moment_format(report->role.moment_ts).text);
-        buf_printf(error, "%s", way_out(run->options, report));
+        standby_advise(task, run->options->planned, run->options->force, report, error);
         return report->own.denied ? CMD_DENIED : CMD_FAILED;
     }
     if (task == BACKUP_PROMOTE) print_promotion(run);
-    if (task >= BACKUP_SWITCH) print_switch(run->options, report);
+    if (task == BACKUP_SWITCH || task == BACKUP_CANCEL_SWITCH) print_switch(run->options, report);
     if (task == BACKUP_FOLLOW && report->own.over)
         job_inform(run->job->command, "a promotion has taken over, so following ends");
     return CMD_OK;
+}
+
+void standby_step_down(struct job *job) {
+    const struct options options = {.task = BACKUP_STEP_DOWN};
+    const struct backup_standby_config config = {job_restore_config(job), options.task};
+    struct run run = {job, &options, backup_standby_new(&config),
+                      .well_us = rpc_loop_now_us(job->loop)};
+    job_run(job, tick, &run);
+    if (run.report.own.over && run.report.own.status == STATUS_OK && run.report.successor) {
+        buf_printf(&job->error, ". ");
+        standby_advise_replaced(&run.report, &job->error);
+    } else {
+        buf_printf(&job->error,
+                   ". This cluster could not be closed to clients (%s); do that with `flotilla "
+                   "standby switch`",
+                   run.report.own.status != STATUS_OK ? run.report.own.error
+                   : run.trouble                      ? run.trouble
+                                                      : "interrupted");
+    }
+    backup_standby_free(run.standby);
 }
 
 /* ---- the commands ---- */
@@ -243,7 +254,8 @@ static const char *usage_problem(const struct options *options) {
     const bool may_force = options->task == BACKUP_PROMOTE ? !options->planned : options->cancel;
     if (options->force ? may_force && !has_target : has_target) return NULL;
     if (options->task == BACKUP_PROMOTE)
-        return "give either the backup's location with --from, or --force alone. " FORCE_ADVICE;
+        return "give either the backup's location with --from, or --force "
+               "alone. " STANDBY_FORCE_ADVICE;
     return options->force ? "--force goes with --cancel, and without --from"
                           : "give the backup's location with --from";
 }
@@ -255,14 +267,14 @@ static int run_task(struct job *job, void *values) {
         buf_printf(&job->error, "%s", usage_problem(options));
         return CMD_USAGE;
     }
-    job->passes_damage = options->task < BACKUP_SWITCH;
+    job->passes_damage = options->task == BACKUP_FOLLOW || options->task == BACKUP_PROMOTE;
     if (options->task == BACKUP_FOLLOW) {
         job->patience_us = UINT64_MAX;
         if (log_output_start(&job->error) != STATUS_OK) return CMD_FAILED;
     }
     int exit_code = options->force ? CMD_OK : job_open_target(job, false);
     if (exit_code != CMD_OK && options->task == BACKUP_PROMOTE)
-        buf_printf(&job->error, ". %s", FORCE_ADVICE);
+        buf_printf(&job->error, ". %s", STANDBY_FORCE_ADVICE);
     if (exit_code == CMD_OK) exit_code = job_connect(job);
     if (exit_code != CMD_OK) return exit_code;
     const struct backup_standby_config config = {job_restore_config(job), options->task,
@@ -298,7 +310,7 @@ static const struct command command_promote = {.name = "promote",
                                                .run = run_command,
                                                .table = &promote_table};
 static const struct command *const standby_parts[] = {&command_follow, &command_switch,
-                                                      &command_promote, NULL};
+                                                      &command_promote, &command_lost_writes, NULL};
 
 const struct command command_standby = {
     .name = "standby", .help = "run a second cluster that can take over", .parts = standby_parts};

@@ -81,7 +81,7 @@ static const struct config_option placement_option_table[] = {
                    "\\xHH for any byte and \\, for a comma (first start only)"),
     PLACEMENT_KIND("standby", CONFIG_BOOL, standby, "false",
                    "the cluster refuses clients until `standby follow` has filled it; give this to "
-                   "every member (first start only)"),
+                   "every member, and run only this release (first start only)"),
     PLACEMENT_U64("timestamp-window-ms", timestamp_window_ms, "3000", "ms", 10, 3600000,
                   "how far ahead timestamps are reserved on disk"),
     PLACEMENT_U64("election-timeout-ms", election_timeout_ms, "150", "ms", 100, 60000,

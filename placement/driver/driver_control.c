@@ -238,6 +238,7 @@ static void change_phase(struct control_call *call) {
         max_u64(asked->above_ts, max_u64(asked->role.moment_ts, asked->role.begun_ts));
     if ((!asked->restore_id && asked->op <= CONTROL_RESTORE_CANCEL) ||
         !placement_control_has_sound_role(&call->control) ||
+        (asked->op == CONTROL_DEMOTE && asked->role.owner > call->control.now_ts) ||
         highest_ts >> PLACEMENT_TIMESTAMP_COUNTER_BITS >= PLACEMENT_WALL_MS_MAX) {
         buf_printf(&call->text, "the request has no id, or an impossible timestamp");
         answer_take(call, STATUS_INVALID);

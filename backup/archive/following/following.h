@@ -27,9 +27,30 @@ void backup_archive_plan_changes(struct backup_archive *archive, struct backup_p
 void backup_archive_set_bookmark(struct backup_archive *archive, uint64_t cluster_id, uint64_t ts,
                                  bool replaces, backup_done_cb *cb, void *ctx);
 
+/* A roll call finds out whether a standby follows, and is near. It is one object with a timestamp,
+ * which the first follower to reach that removes. Zeroed except `ts` is ready for use. */
+struct backup_roll_call {
+    uint64_t ts;
+    bool is_made, is_answered;
+};
+
+/* Makes the call, or looks whether it is answered. Repeat it until it is. `call` is borrowed. */
+void backup_archive_call_roll(struct backup_archive *archive, struct backup_roll_call *call,
+                              backup_done_cb *cb, void *ctx);
+/* For a follower whose standby has `moment_ts`. */
+void backup_archive_answer_roll_call(struct backup_archive *archive, uint64_t moment_ts,
+                                     backup_done_cb *cb, void *ctx);
+
+#define BACKUP_NO_SWITCH_TEXT                                                                 \
+    "the primary has not finished a switch, so the standby may lack its last writes; finish " \
+    "`flotilla standby switch`, or leave out --planned if the primary is lost"
+#define BACKUP_OTHER_STANDBY_TEXT                                                               \
+    "the promotion of another standby has closed the backup; once that cluster serves and has " \
+    "a backup, follow that with an emptied standby"
+
 /* Stores one step of a handover, unless that is done. The chain of manifests orders them.
- *   With `closed_by`, it closes the backup to all agents. With `last_ts` as well, only after the
- *   end of a switch, or else NOT_FOUND.
+ *   With `closed_by`, it closes the backup to all agents. With `last_ts` as well, only if a
+ *   switch has ended at or before that, or else NOT_FOUND.
  *   Otherwise it ends the switch `switch_id` at `last_ts`, or cancels it if that is 0. MISMATCH: it
  *   was cancelled, or a later one has ended.
  * LOCKED: another cluster has closed the backup. */

@@ -18,12 +18,12 @@ static void store(struct backup_archive *archive, struct backup_handover handove
 static void close_backup(struct backup_archive *archive, const struct backup_handover *step) {
     const struct backup_handover *now = &archive->head.handover;
     if (step->last_ts && !now->last_ts)
-        backup_archive_fail(archive, STATUS_NOT_FOUND,
-                            "the primary has not finished a switch, so the standby may lack its "
-                            "last writes; wait for `flotilla standby switch`, or leave out "
-                            "--planned");
+        backup_archive_fail(archive, STATUS_NOT_FOUND, BACKUP_NO_SWITCH_TEXT);
     else if (now->closed_by)
         backup_archive_succeed(archive);
+    else if (step->last_ts && step->last_ts < now->last_ts)
+        backup_archive_fail(archive, STATUS_NOT_FOUND,
+                            "the primary has switched again meanwhile; run the command again");
     else
         store(archive, (struct backup_handover){now->switch_id, now->last_ts, step->closed_by});
 }
@@ -39,8 +39,7 @@ static void decide(struct backup_archive *archive) {
     else if (now->closed_by && now->closed_by != step->closed_by)
         backup_archive_fail(archive, STATUS_LOCKED, "%s",
                             step->closed_by
-                                ? "another standby has been promoted from this backup; empty this "
-                                  "one, and let it follow that"
+                                ? BACKUP_OTHER_STANDBY_TEXT
                                 : "too late: a standby has been promoted from this backup");
     else if (step->closed_by)
         close_backup(archive, step);

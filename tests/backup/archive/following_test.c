@@ -1,4 +1,4 @@
-/* What a standby and its switch keep at the target: the steps of a handover, and bookmarks. */
+/* What a standby and its switch keep at the target: a handover, roll calls and bookmarks. */
 #include "backup/archive/following/following.h"
 #include "tests/backup/archive/fixture.h"
 
@@ -8,7 +8,7 @@ TestSuite(backup_following, .init = fixture_init, .fini = fixture_done);
 
 static const struct backup_handover mark = {.switch_id = 3, .last_ts = 10};
 static const struct backup_handover cancel = {.switch_id = 3};
-static const struct backup_handover planned = {.last_ts = 1, .closed_by = STANDBY_ID};
+static const struct backup_handover planned = {.last_ts = 10, .closed_by = STANDBY_ID};
 
 static enum status hand_over(struct backup_handover step) {
     struct backup_archive *archive = new_archive();
@@ -49,6 +49,32 @@ Test(backup_following, a_late_step_undoes_no_later_one) {
     cr_assert_eq(hand_over((struct backup_handover){4, 10}), STATUS_OK);
     cr_assert_eq(hand_over(cancel), STATUS_MISMATCH);
     cr_assert_eq(stored().last_ts, 10);
+}
+
+Test(backup_following, a_standby_that_lacks_the_last_write_closes_no_backup) {
+    add(new_writer(), 0, 10);
+    cr_assert_eq(hand_over(mark), STATUS_OK);
+    cr_assert_eq(hand_over((struct backup_handover){.last_ts = 9, .closed_by = STANDBY_ID}),
+                 STATUS_NOT_FOUND);
+    cr_assert_eq(hand_over(cancel), STATUS_OK);
+}
+
+static bool is_answered_at(struct backup_roll_call *call, uint64_t moment_ts) {
+    struct backup_archive *archive = new_archive();
+    MUST(backup_archive_call_roll, archive, call);
+    MUST(backup_archive_answer_roll_call, archive, moment_ts);
+    MUST(backup_archive_call_roll, archive, call);
+    kill_archive(archive);
+    return call->is_answered;
+}
+
+Test(backup_following, only_a_follower_that_has_its_moment_answers_a_roll_call) {
+    struct backup_roll_call left = {.ts = 10};
+    struct backup_roll_call call = {.ts = 20};
+    cr_assert_not(is_answered_at(&left, 9));
+    cr_assert_not(is_answered_at(&call, 10), "that answers only the call that was left");
+    cr_assert_not(is_answered_at(&call, 19));
+    cr_assert(is_answered_at(&call, 20));
 }
 
 /* Only a cancellation by force lets the primary write behind its mark. */

@@ -69,8 +69,8 @@ class Switches(unittest.TestCase):
 
     def follow(self, primary, second):
         backup = next(self.backups)
-        backup.wait_restorable(
-            self.launch(backup.agent(primary, "--continuous", "--interval", "100ms")))
+        self.agent = self.launch(backup.agent(primary, "--continuous", "--interval", "100ms"))
+        backup.wait_restorable(self.agent)
         standby = standbys.Standby(second, backup)
         standby.wait_moment(self.launch(standby.follower()))
         for site in primary, second:
@@ -124,7 +124,8 @@ class Switches(unittest.TestCase):
 
     def check_refusals(self, standby):
         for client in self.clients(standby):
-            for command in ("put a 1", "count a -", "increment a", "lease 5000", "hold a 5000"):
+            for command in ("put a 1", "count a -", "increment a", "lease 5000", "hold a 5000",
+                            "watch a 0"):
                 client.expect(command, "standby")
             client.expect("get a")
 
@@ -173,7 +174,9 @@ class Switches(unittest.TestCase):
         self.check_writes_reach(east, idlers + watchers, "back")
 
         west.empty()
-        self.assertFalse(self.follow(east, west).promote()["planned"])
+        standby = self.follow(east, west)
+        self.agent.kill()  # or it would close east
+        self.assertFalse(standby.promote()["planned"])
         wait_until("west tells of its promotion",
                    lambda: west.role().promoted_at > east.role().promoted_at, PATIENCE_S)
         self.check_writes_reach(east, self.clients(east, west), "new")

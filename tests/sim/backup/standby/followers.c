@@ -77,7 +77,8 @@ static void judge_failed_promotion(const struct follower *process,
     struct followers *all = process->all;
     const enum status status = report->own.status;
     const bool is_early = process->needs_switch && status == STATUS_NOT_FOUND;
-    if (has_excuse(all, status) && (!is_early || all->has_stopped || !all->site->sim->hurting))
+    const bool cannot_switch = is_early && all->has_stopped;
+    if (cannot_switch || (has_excuse(all, status) && (!is_early || !all->site->sim->hurting)))
         all->promotion = PROMOTION_FORCED;
     else if (!is_early && status != STATUS_LOCKED && !site_target_may_cause(status))
         sim_broken(all->site->sim, "a promotion completes", "%s", report->own.error);
@@ -112,6 +113,7 @@ static uint64_t tick_process(struct site_job *job, uint64_t host_us) {
                  report.role.moment_ts);
         all->published_ts = report.role.moment_ts;
     }
+    all->has_begun_copy |= report.copy.begun;
     all->has_undone |= report.activity == BACKUP_UNDOING;
     job->over = report.own.over;
     if (!report.own.over) return due_us;
@@ -211,7 +213,8 @@ static void take_over(struct sim *sim, struct sim_timer *timer) {
     struct followers *all = CONTAINER_OF(timer, struct followers, takeover);
     all->awaits_increment = false;
     if (all->promotion == PROMOTION_FORCED && sim_chance(sim, 800)) site_cut_off(all->site);
-    for (uint32_t i = 0; i < FOLLOWERS_AT_ONCE; i++)
+    /* A switch needs a follower. */
+    for (uint32_t i = all->promotion == PROMOTION_PLANNED; i < FOLLOWERS_AT_ONCE; i++)
         if (all->following[i].all && sim_chance(sim, 500)) site_retire(&all->following[i].job);
     add_processes(all, all->promoting, true);
     if (all->promotion != PROMOTION_CUT_SHORT) return;

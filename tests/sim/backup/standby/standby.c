@@ -110,8 +110,8 @@ static void start_operators(struct sim *sim) {
 
 /* ---- the phases ---- */
 
-static bool has_closed(void *ctx) {
-    return ((const struct run *)ctx)->followers.phase.number > 0;
+static bool has_begun_copy(void *ctx) {
+    return ((const struct run *)ctx)->followers.has_begun_copy;
 }
 
 static bool has_copied(void *ctx) {
@@ -132,7 +132,7 @@ static void copy(struct run *run) {
     /* A split inside a journal waits for a block cache, which some seeds lack. */
     if (run->ledger.journals) run->followers.config.restore.split_bytes = 0;
     readers_start(&run->readers, &run->followers, &run->ledger);
-    site_await(&run->standby, has_closed, run, "a standby takes its first copy");
+    site_await(&run->standby, has_begun_copy, run, "a standby takes its first copy");
     pruner->retired = !prunes;
     site_hasten(pruner, pruner->pause_us);
     if (sim_chance(sim, 300)) hurt_both(run);

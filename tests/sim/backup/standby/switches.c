@@ -54,6 +54,12 @@ static void take_success(struct switches_runner *runner,
     }
 }
 
+static void take_replacement(struct switches *all) {
+    if (!all->is_standing && all->silence_count < SWITCHES_SILENCES_MAX - 1)
+        begin_silence(all, all->site->sim->rules->last_timestamp,
+                      "a primary that has learned of its successor commits nothing");
+}
+
 static uint64_t tick_runner(struct site_job *job, uint64_t host_us) {
     struct switches_runner *runner = CONTAINER_OF(job, struct switches_runner, job);
     const uint64_t due_us = backup_standby_tick(runner->switching, host_us);
@@ -66,9 +72,12 @@ static uint64_t tick_runner(struct site_job *job, uint64_t host_us) {
              report.own.error, report.last_ts);
     if (status == STATUS_OK)
         take_success(runner, &report);
-    else if (status != STATUS_MISMATCH && status != STATUS_LOCKED && !site_target_may_cause(status))
-        sim_broken(job->site->sim, "only a rival or the target ends a switch", "%s",
-                   report.own.error);
+    else if (status == STATUS_LOCKED)
+        take_replacement(runner->all);
+    else if (status != STATUS_MISMATCH && !site_target_may_cause(status) &&
+             (status != STATUS_NOT_FOUND || report.is_demoted))
+        sim_broken(job->site->sim, "only a rival, the target or a silent standby ends a switch",
+                   "%s", report.own.error);
     return due_us;
 }
 

@@ -1,0 +1,78 @@
+#include "cmd/backup/standby_advice.h"
+
+#include <inttypes.h>
+
+#include "cmd/backup/moment.h"
+
+void standby_advise_replaced(const struct backup_standby_report *report, struct buf *out) {
+    buf_printf(out, "Cluster %016" PRIx64 " has replaced this one, which refuses clients. ",
+               report->successor);
+    if (report->last_ts)
+        buf_printf(out, "The backup has every write, so this one may be emptied once that one "
+                        "serves, unless that was opened with --force");
+    else
+        buf_printf(out,
+                   "That one lacks the writes after %s. Before you empty this one, list them here "
+                   "with `flotilla standby lost-writes --after %" PRIu64
+                   "`; if that was opened with "
+                   "--force, give the version that its promotion has printed",
+                   moment_format(report->lacks_after_ts).text, report->lacks_after_ts);
+    buf_printf(out, ". If it is not open yet, run `standby promote` there. Only if it will never "
+                    "open, stop this one's backup, reopen it with `flotilla standby switch "
+                    "--cancel --force`, and "
+                    "back it up to a new location");
+}
+
+static const char *at_primary(enum backup_task task, const struct backup_standby_report *report) {
+    if (report->successor)
+        return ". A standby was promoted from this backup; run the command again to close this "
+               "cluster";
+    if (report->is_demoted && task == BACKUP_CANCEL_SWITCH &&
+        report->own.status == STATUS_CORRUPTION)
+        return ". The cluster refuses clients; if no standby was promoted, cancel with --force "
+               "instead of --from";
+    if (report->is_demoted) return ". The cluster refuses clients; finish the switch, or cancel it";
+    const bool has_waited = !report->own.over || report->own.status == STATUS_NOT_FOUND;
+    return task == BACKUP_SWITCH && has_waited ? ". The cluster still serves clients" : "";
+}
+
+static const char *after_stop(enum backup_task task, const struct backup_standby_report *report) {
+    if (task == BACKUP_FOLLOW)
+        return ". Mend that and run the command again. If you cannot, and the primary is well, "
+               "follow with an emptied cluster; if the primary is lost, keep this one";
+    if (!report->has_closed_backup)
+        return ". Mend that and run the command again. If you cannot, and the primary has its "
+               "data, keep it: `standby switch --cancel` there, with the same --from, reopens it. "
+               "Only if it is lost, "
+               "open at that moment with --force instead of --from, which loses all later writes";
+    return ". The backup is closed. Mend that and run the command again. If you cannot, and the "
+           "primary has its data, keep it: stop its backup, reopen it with `flotilla standby "
+           "switch "
+           "--cancel --force`, back it up to a new location, and never open this cluster. Only if "
+           "it is lost, open at that moment with --force instead of --from, which loses all later "
+           "writes";
+}
+
+static const char *at_standby(enum backup_task task, bool may_force,
+                              const struct backup_standby_report *report) {
+    const enum status status = report->own.status;
+    if (status == STATUS_LOCKED) return "";
+    if (!report->own.over) return "; run the command again to go on";
+    if (report->has_stopped) return after_stop(task, report);
+    return may_force && report->role.moment_ts && status != STATUS_MISMATCH
+               ? ". " STANDBY_FORCE_ADVICE
+               : "";
+}
+
+void standby_advise(enum backup_task task, bool is_planned, bool is_forced,
+                    const struct backup_standby_report *report, struct buf *out) {
+    if (task == BACKUP_FOLLOW || task == BACKUP_PROMOTE) {
+        const bool may_force = task == BACKUP_PROMOTE && !is_planned && !is_forced;
+        buf_printf(out, "%s", at_standby(task, may_force, report));
+    } else if (report->successor && report->own.status == STATUS_LOCKED) {
+        buf_printf(out, ". ");
+        standby_advise_replaced(report, out);
+    } else {
+        buf_printf(out, "%s", at_primary(task, report));
+    }
+}
