@@ -41,7 +41,11 @@ NOT_RUN = {"commands/reference_test.py":
            "it compares the release's generated pages with the program, so each addition fails it"}
 # Only for a case that asserts a wrong result, since corrected, or that reaches into a client's
 # private parts. Any other failure is a break of compatibility: mend this tree.
-EXCUSES: list[Excuse] = []
+EXCUSES = [
+    Excuse("tests/cluster/clients/standby_clients_test.py",
+           ("test_there_and_back_and_no_further",),
+           "it ends by writing at a primary whose backup has learned that it was replaced"),
+]
 
 
 def link_entries(source: pathlib.Path, target: pathlib.Path) -> None:
@@ -92,9 +96,13 @@ def run_tests(names: list[str], program: pathlib.Path) -> Iterator[tuple[str, in
         yield name, int(code), log
 
 
+def excuses_of(name: str) -> list[Excuse]:
+    return [excuse for excuse in EXCUSES if excuse.test == f"tests/cluster/{name}"]
+
+
 def complaints(name: str, code: int, log: str) -> list[str]:
     failed = {"".join(groups).strip() for groups in FAILED_CASE.findall(log)} if code else set()
-    excused = {case for excuse in EXCUSES if excuse.test == name for case in excuse.cases}
+    excused = {case for excuse in excuses_of(name) for case in excuse.cases}
     found = [f"{case} fails" for case in sorted(failed - excused)]
     found += [f"{case} does not fail, so its excuse must go" for case in sorted(excused - failed)]
     if code and not (code == 1 and failed):
@@ -114,6 +122,6 @@ def own_tests(options: Any) -> Iterator[str]:
         if wrong := complaints(name, code, pathlib.Path(log).read_text(errors="replace")):
             broken.append(f"{name}: {'; '.join(wrong)}; see {log}")
         else:
-            reasons = [excuse.reason for excuse in EXCUSES if excuse.test == name]
+            reasons = [excuse.reason for excuse in excuses_of(name)]
             yield f"{name} passes" + "".join(f", except that {reason}" for reason in reasons)
     assert not broken, "\n" + "\n".join(broken)
