@@ -389,7 +389,9 @@ static void require_unlocked(struct sim *sim, struct slice key, const char *when
 /* The key beside the locked one is written, and read from any replica. */
 static void check_neighbour(struct sim *sim, const struct stalled_range *stall) {
     const struct sim_program *writer = sim_program_start(sim, "write put:b", OTHER_ROUTER);
-    run_stalled(sim, stall, sim->now_us + SIM_SECOND_US / 2);
+    /* A follower hears of the commit with a heartbeat, gathers commands for half a second, and
+     * applies them a tick later. */
+    run_stalled(sim, stall, sim->now_us + (SIM_SECOND_US / 2) + (SIM_SECOND_US / 8));
     const struct sim_program *reader = sim_program_start(sim, "stale get:b", OTHER_ROUTER);
     run_stalled(sim, stall, sim->now_us + SIM_SECOND_US / 4);
     if (writer->txn.commit_ts == 0 || reader->txn.steps[0].rows[1].version != writer->txn.commit_ts)
