@@ -260,7 +260,8 @@ Test(rpc_placement, a_directory_that_was_set_back_is_refused) {
     placement_client_beat(node.client);
     WAIT(placement_client_answered_us(node.client) > answered_us);
     WAIT(!node.client->heartbeats.in_flight);
-    rpc_timer_stop(loop, &node.client->heartbeats.timer); /* a heartbeat clears the mark */
+    /* A heartbeat would clear the mark. */
+    rpc_timer_stop(suite_client_loop(loop, CERTIFIED_NODE), &node.client->heartbeats.timer);
     node_init(&older, 1);
     older.store.synced_sequence = 499;
     node_begin(&older, "127.0.0.1:7101");
