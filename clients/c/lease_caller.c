@@ -257,13 +257,12 @@ static uint64_t share_of_us(const struct library_lease_caller *caller,
     return max_u64(call->timeout_us / router_count(caller) + 1, 2 * caller->usual_us);
 }
 
-/* Calls for a lock run one at a time: cancelling one of two would take the waiter out of the line.
- */
 static const struct attempt *try_once(struct library_lease_caller *caller, struct race *race,
                                       const struct library_lease_call *call, uint64_t left_us) {
     struct attempt *attempt = &race->attempts[race->overdue];
     struct library_route *route = library_client_route(caller->client);
     const bool has_own_router = route && library_route_router(route);
+    const uint64_t wait_us = call->lock ? call->lock->wait_ms * UINT64_C(1000) : 0;
     const uint64_t share_us = share_of_us(caller, call);
     const bool may_be_overdue = share_us + RETRY_PAUSE_US < left_us &&
                                 race->overdue + 1 < min_u64(router_count(caller), ATTEMPTS_MAX);
@@ -277,12 +276,9 @@ static const struct attempt *try_once(struct library_lease_caller *caller, struc
         lock_itself(attempt, call->lock);
     else if (has_own_router)
         try_itself(attempt, call->request, left_us);
-    else if (call->lock)
-        try_router(attempt, call, min_u64(share_us, left_us) + call->lock->wait_ms * UINT64_C(1000),
-                   UINT64_MAX);
     else
-        try_router(attempt, call, left_us,
-                   may_be_overdue ? attempt->began_us + share_us : UINT64_MAX);
+        try_router(attempt, call, wait_us + left_us,
+                   may_be_overdue ? attempt->began_us + wait_us + share_us : UINT64_MAX);
     if (has_own_router && attempt->code != ROUTER_UNAVAILABLE) race->winner = attempt;
     return attempt;
 }

@@ -25,7 +25,7 @@ type attempts struct {
 	ctx      context.Context
 	deadline time.Time
 	each     time.Duration // after which an attempt is overdue, unless all answers are so slow
-	alone    bool          // two attempts must not run at once, so each ends with its share
+	waitEnd  time.Time     // until then, the server is asked to wait before it answers
 	pauses   int
 
 	write         *kv.WriteRequest // nil if the call changes nothing
@@ -84,6 +84,8 @@ func (a *attempts) left() time.Duration {
 	return greater(time.Until(a.deadline), time.Millisecond)
 }
 
+func (a *attempts) wait() time.Duration { return greater(time.Until(a.waitEnd), 0) }
+
 func (a *attempts) patience() time.Duration {
 	return greater(a.each, 2*time.Duration(a.client.pace.usual.Load()))
 }
@@ -91,20 +93,9 @@ func (a *attempts) patience() time.Duration {
 func (a *attempts) share() time.Duration { return lesser(a.patience(), a.left()) }
 
 // limit is the time of an attempt in a race.
-func (a *attempts) limit() time.Duration {
-	if a.alone {
-		return a.share()
-	}
-	return lesser(a.left(), attemptTimeMax)
-}
+func (a *attempts) limit() time.Duration { return lesser(a.left(), attemptTimeMax) }
 
 func (a *attempts) lengthen() { a.each = lesser(2*a.each, attemptTimeMax) }
-
-// inPortions is for a call whose server works until the attempt's time is nearly over.
-func (a *attempts) inPortions() *attempts {
-	a.alone, a.each = true, attemptTime
-	return a
-}
 
 // nextPause returns false if no time is left for another attempt.
 func (a *attempts) nextPause(atLeast time.Duration) (time.Duration, bool) {
@@ -180,11 +171,13 @@ func (a *attempts) giveUp() error {
 }
 
 // unary returns an empty answer with an error.
-func unary[Answer any](a *attempts, method string, request proto.Message) (*Answer, error) {
+func unary[Answer any](a *attempts, method string, request proto.Message,
+	headers ...string) (*Answer, error) {
 	answer, err := race(a, func(ctx context.Context, l *link,
 		limit time.Duration) (*Answer, *failure) {
 		answer := new(Answer)
-		return answer, l.call(ctx, keyValue+method, request, any(answer).(proto.Message), limit)
+		return answer, l.call(ctx, keyValue+method, request, any(answer).(proto.Message), limit,
+			headers...)
 	})
 	if err != nil {
 		answer = new(Answer)

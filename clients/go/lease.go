@@ -202,16 +202,7 @@ func (l *Lock) Unlock(ctx context.Context) error {
 // acquire stands in line, a round at a time, until it has the token.
 func (l *Lock) acquire(ctx context.Context, value []byte, deadline time.Time) error {
 	for {
-		wait := greater(lesser(time.Until(deadline), lockRound), 0)
-		request := &kv.LockRequest{Lease: int64(l.lease.ID), Key: []byte(l.key), Value: value,
-			KeepPlace: wait > 0, WaitMs: uint32(toMillis(wait))}
-		a, answer := l.lease.client.reading(ctx), &kv.LeaseResponse{}
-		a.deadline = a.deadline.Add(wait)
-		err := a.retry(func(link *link) *failure {
-			f := link.call(ctx, keyValue+"Lock", request, answer, a.share()+wait)
-			request.WaitMs, wait = 0, 0 // the other attempts must fit into the time that is left
-			return f
-		})
+		answer, err := l.round(ctx, value, greater(lesser(time.Until(deadline), lockRound), 0))
 		switch l.Token = Version(answer.Write.GetVersion()); {
 		case err != nil || answer.Result == kv.LeaseResponse_DONE && l.lease.Alive():
 			return err
@@ -224,6 +215,21 @@ func (l *Lock) acquire(ctx context.Context, value []byte, deadline time.Time) er
 				cause: context.DeadlineExceeded}
 		}
 	}
+}
+
+// round stands in line for so long. It returns an empty answer with an error.
+func (l *Lock) round(ctx context.Context, value []byte, wait time.Duration) (*kv.LeaseResponse,
+	error) {
+	a := l.lease.client.reading(ctx)
+	a.deadline, a.waitEnd = a.deadline.Add(wait), time.Now().Add(wait)
+	answer, err := race(a, func(ctx context.Context, link *link,
+		limit time.Duration) (*kv.LeaseResponse, *failure) {
+		request := &kv.LockRequest{Lease: int64(l.lease.ID), Key: []byte(l.key), Value: value,
+			KeepPlace: wait > 0, WaitMs: uint32(toMillis(a.wait()))}
+		answer := &kv.LeaseResponse{}
+		return answer, link.call(ctx, keyValue+"Lock", request, answer, limit)
+	})
+	return either(answer, &kv.LeaseResponse{}), err
 }
 
 // watch gives the lock up as lost once it cannot tell that the key is unchanged.

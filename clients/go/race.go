@@ -120,13 +120,17 @@ func (r *racing[Answer]) begin() {
 	r.newest = each
 	r.running++
 	r.hadLink = r.hadLink || isClosed(each.link.ready)
-	r.plan(share, share+attemptTimeMin <= limit)
+	wait, toConnect := r.wait(), limit
+	if wait > 0 { // that time must not be spent on connecting
+		toConnect = share
+	}
+	r.plan(wait+share, wait+share+attemptTimeMin <= limit)
 	go func() {
 		end := time.Now().Add(limit)
-		each.failure = each.link.use(r.inner, limit, func(l *link) (f *failure) {
+		each.failure = each.link.use(r.inner, toConnect, func(l *link) (f *failure) {
 			began := time.Now()
 			each.answer, f = r.exchange(r.inner, l, greater(end.Sub(began), time.Millisecond))
-			if f == nil && !r.alone {
+			if f == nil && wait == 0 {
 				r.client.pace.note(time.Since(began))
 			}
 			return f

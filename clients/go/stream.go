@@ -88,10 +88,10 @@ func unsendable(ctx context.Context, request proto.Message) *failure {
 
 // call makes a unary call.
 func (l *link) call(ctx context.Context, method string, request, answer proto.Message,
-	timeout time.Duration) *failure {
+	timeout time.Duration, headers ...string) *failure {
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	s, f := l.open(limited, method, &grpc.StreamDesc{})
+	s, f := l.open(limited, method, &grpc.StreamDesc{}, headers...)
 	if f != nil {
 		return f
 	}

@@ -69,7 +69,7 @@ func (r *runs) run(l *link) (f *failure) {
 		}
 		r.inDoubt = false
 	}
-	s, f := l.open(r.ctx, keyValue+"Transact", bothWays, "flotilla-heartbeats", "1")
+	s, f := l.open(r.ctx, keyValue+"Transact", bothWays, "flotilla-heartbeats", "2")
 	if f != nil {
 		return f
 	}
@@ -100,11 +100,11 @@ func (r *runs) run(l *link) (f *failure) {
 }
 
 func (r *runs) begin() *kv.TransactRequest {
-	w, timeout, step := r.write, lesser(beforeTheEnd(r.left()), txnTimeMax), r.share()
+	w, timeoutUs := r.write, uint64(lesser(beforeTheEnd(r.left()), txnTimeMax).Microseconds())
 	return &kv.TransactRequest{Step: &kv.TransactRequest_Begin{Begin: &kv.Begin{
 		RequestId: w.GetRequestId(), IdempotencyKey: w.GetIdempotencyKey(),
 		Fingerprint: w.GetFingerprint(), SameSteps: w.GetSameSteps(), ReadOnly: w == nil,
-		TimeoutUs: uint64(timeout.Microseconds()), StepTimeoutUs: uint64(step.Microseconds())}}}
+		TimeoutUs: timeoutUs, StepTimeoutUs: timeoutUs}}}
 }
 
 // earlierOutcome returns the record that overrules the last run's error, or the error of the call.

@@ -172,10 +172,11 @@ func (t *Txn) exchange(ctx context.Context, step *kv.TransactRequest) *failure {
 	if f := unsendable(ctx, step); f != nil {
 		return f
 	}
-	// A wait for a lock outlasts a step's time-out, and servers before 0.4.0 are silent meanwhile.
+	// A step may take all of the time, while its server sends heartbeats. Servers before 0.4.0 are
+	// silent during a wait for a lock.
 	patience := greater(t.attempts.left(), time.Second)
 	if t.locks = t.locks || step.ForUpdate; !t.locks {
-		patience = lesser(patience, t.attempts.patience())
+		patience = lesser(patience, greater(t.attempts.patience(), time.Second))
 	} else if t.answer.SendsHeartbeats {
 		patience = lesser(patience, greater(t.attempts.patience(), attemptTime))
 	}

@@ -67,8 +67,9 @@ func (c *Client) DeleteSpan(ctx context.Context, span Span) (deleted uint64, _ e
 	request := &kv.DeleteSpanRequest{Start: []byte(span.Start), End: []byte(span.End),
 		ToLastKey: span.End == ""}
 	for hasBegun := false; ; hasBegun = true {
-		a := c.changing(ctx).inPortions()
-		answer, err := unary[kv.DeleteSpanResponse](a, "DeleteSpan", request)
+		// A server that worked until the deadline would always look overdue.
+		answer, err := unary[kv.DeleteSpanResponse](c.changing(ctx), "DeleteSpan", request,
+			"flotilla-brief", "1")
 		if hasBegun && errors.Is(err, ErrNotDone) {
 			err = unknown(err, nil, nil) // a part of the span is gone
 		}

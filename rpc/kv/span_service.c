@@ -1,6 +1,7 @@
 /* KeyValue.DeleteSpan: sends the requests of router/span_delete.h in the caller's name, until
  * the span is done or the call's time is nearly over. */
 #include "base/memory.h"
+#include "base/numbers.h"
 #include "base/prng.h"
 #include "base/resources/account.h"
 #include "router/span_delete.h"
@@ -11,6 +12,7 @@
 #define TIMEOUT_US_DEFAULT 5000000u
 /* A server does not learn that a unary call was cancelled, so this bounds what goes on unwanted. */
 #define TIMEOUT_US_MAX 30000000u
+#define BRIEF_US_MAX 2000000u
 
 struct span_call {
     struct kv_caller caller;
@@ -75,7 +77,7 @@ static void go_on(struct span_call *call) {
         answer(call);
         return;
     }
-    request.deadline_us = scans ? call->last_scan_us : call->deadline_us;
+    request.deadline_us = scans && call->answered_once ? call->last_scan_us : call->deadline_us;
     request.is_admitted = call->answered_once;
     charge(call, router_span_delete_portion_bytes(&call->deletion));
     kv_access_submit(&call->caller, &request, on_reply, call);
@@ -107,7 +109,8 @@ static void begin(const struct kv_backend *backend, struct rpc_call *rpc,
     struct span_call *call = MEMORY_NEW(struct span_call);
     call->caller = kv_caller_of_call(backend, rpc);
     access_policy_ref(call->caller.policy);
-    call->last_scan_us = now_us + timeout_us * 3 / 4;
+    call->last_scan_us = now_us + (rpc_call_is_brief(rpc) ? min_u64(timeout_us / 4, BRIEF_US_MAX)
+                                                          : timeout_us * 3 / 4);
     call->deadline_us = now_us + timeout_us * 19 / 20;
     const struct router_span_delete_config config = {
         .start = rpc_slice_from_bytes(request->start),

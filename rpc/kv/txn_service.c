@@ -53,7 +53,7 @@ struct session {
     enum { NEW, IDLE, BUSY, OVER } state;
     struct router_txn *txn; /* IDLE, BUSY */
     struct rpc_timer timer;
-    struct rpc_timer renewal; /* runs from its first lock on */
+    struct rpc_timer renewal; /* runs from its first lock on, or with heartbeats from its begin */
     bool locks;
     bool awaits_lock;  /* BUSY with a read for update */
     bool commits;      /* BUSY with the commit */
@@ -108,7 +108,7 @@ static void answer(struct session *session, const struct router_txn_outcome *out
     response.request_id = rpc_bytes_from_slice(view.request_id);
     response.anchor = rpc_bytes_from_slice(view.anchor);
     response.savepoint = view.savepoint;
-    response.sends_heartbeats = rpc_stream_peer(session->stream)->wants_heartbeats;
+    response.sends_heartbeats = rpc_stream_peer(session->stream)->heartbeats != RPC_HEARTBEATS_NONE;
     if (read) {
         kv_reply_to_proto(arena, session->read_case, read, &reply);
         response.read = &reply;
@@ -150,6 +150,11 @@ static void wait_for_router(struct session *session) {
     rpc_stream_hold(session->stream, true);
 }
 
+static void renew_later(struct session *session) {
+    struct rpc_loop *loop = session->service->backend.loop;
+    rpc_timer_start(loop, &session->renewal, rpc_loop_now_us(loop) + RANGE_CLAIM_RENEW_US);
+}
+
 static void begin(struct session *session, const Flotilla__V1__Begin *message) {
     char fresh[33];
     struct router_txn_options options = {.request_id = rpc_slice_from_bytes(message->request_id),
@@ -169,6 +174,7 @@ static void begin(struct session *session, const Flotilla__V1__Begin *message) {
         options.fresh_id = true;
     }
     session->txn = router_txn_new(&session->port, &options);
+    if (rpc_stream_peer(session->stream)->heartbeats == RPC_HEARTBEATS_ALWAYS) renew_later(session);
     answer(session, NULL, NULL);
 }
 
@@ -182,12 +188,6 @@ static Flotilla__V1__PipeCall call_of(const Flotilla__V1__TransactRequest *step)
     if (step->step_case == STEP(BATCH_GET))
         call.request_case = FLOTILLA__V1__PIPE_CALL__REQUEST_BATCH_GET;
     return call;
-}
-
-static void renew_later(struct session *session) {
-    struct rpc_loop *loop = session->service->backend.loop;
-    session->locks = true;
-    rpc_timer_start(loop, &session->renewal, rpc_loop_now_us(loop) + RANGE_CLAIM_RENEW_US);
 }
 
 static bool is_silent(struct session *session) {
@@ -207,11 +207,12 @@ static void release_locks(struct session *session) {
     router_txn_notify(&session->port, request);
 }
 
-/* A wait for a lock has no time-out of its own, by which a client could notice a frozen server. */
+/* A step may take all of the transaction's time, so no time-out reveals a frozen server. */
 static void send_heartbeat(struct session *session) {
     Flotilla__V1__TransactResponse message = FLOTILLA__V1__TRANSACT_RESPONSE__INIT;
     message.heartbeat = true;
-    if (session->state != BUSY || !rpc_stream_peer(session->stream)->wants_heartbeats ||
+    if (session->state != BUSY ||
+        rpc_stream_peer(session->stream)->heartbeats == RPC_HEARTBEATS_NONE ||
         rpc_stream_queued_bytes(session->stream) > 0)
         return;
     enum status status = rpc_stream_send_message(session->stream, &message.base);
@@ -224,7 +225,9 @@ static void on_renewal(struct rpc_timer *timer) {
     struct session *session = CONTAINER_OF(timer, struct session, renewal);
     if (!session->txn) return;
     renew_later(session);
-    if (session->commits || !is_silent(session)) {
+    if (!session->locks) {
+        send_heartbeat(session);
+    } else if (session->commits || !is_silent(session)) {
         session->released = false;
         send_heartbeat(session);
         router_txn_notify(&session->port, router_txn_renewal(session->txn));
@@ -274,6 +277,7 @@ static void read_or_write(struct session *session, const Flotilla__V1__TransactR
         wait_for_router(session);
         if (step->for_update && request.op == ROUTER_GET) {
             if (!session->locks) renew_later(session);
+            session->locks = true;
             session->awaits_lock = true;
             router_txn_lock(session->txn, &request, on_read, session);
         } else {

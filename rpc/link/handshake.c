@@ -18,6 +18,7 @@
 #define KEY_CERTIFICATE "flotilla-certificate"
 #define KEY_HINTS "flotilla-hints"
 #define KEY_HEARTBEATS "flotilla-heartbeats"
+#define KEY_BRIEF "flotilla-brief"
 #define KEY_PROGRAM "flotilla-program"
 #define KEY_FOR_CLIENTS "flotilla-for-clients"
 #define HINTS_ADVERTISED "advertised"
@@ -92,7 +93,7 @@ static enum rpc_hints read_hints(struct slice value) {
 }
 
 void rpc_handshake_read(const grpc_metadata_array *metadata, struct rpc_handshake *ret_handshake) {
-    uint64_t protocol = 0, member = 0, successor = 0, reasons = 0, heartbeats = 0;
+    uint64_t protocol = 0, member = 0, successor = 0, reasons = 0, heartbeats = 0, brief = 0;
     *ret_handshake = (struct rpc_handshake){0};
     for (size_t i = 0; i < metadata->count; i++) {
         struct slice key = rpc_slice_view(&metadata->metadata[i].key);
@@ -120,6 +121,8 @@ void rpc_handshake_read(const grpc_metadata_array *metadata, struct rpc_handshak
             (void)rpc_metadata_number(value, &ret_handshake->program);
         else if (slice_equal(key, SLICE_LITERAL(KEY_HEARTBEATS)))
             (void)rpc_metadata_number(value, &heartbeats);
+        else if (slice_equal(key, SLICE_LITERAL(KEY_BRIEF)))
+            (void)rpc_metadata_number(value, &brief);
         else if (slice_equal(key, SLICE_LITERAL(KEY_HINTS)))
             ret_handshake->hints = read_hints(value);
         else if (slice_equal(key, SLICE_LITERAL(KEY_FOR_CLIENTS)))
@@ -128,7 +131,9 @@ void rpc_handshake_read(const grpc_metadata_array *metadata, struct rpc_handshak
     ret_handshake->successor = successor != 0;
     ret_handshake->member = member != 0;
     ret_handshake->reads_reasons = reasons != 0;
-    ret_handshake->wants_heartbeats = heartbeats != 0;
+    ret_handshake->is_brief = brief != 0;
+    ret_handshake->heartbeats = heartbeats < RPC_HEARTBEATS_ALWAYS ? (enum rpc_heartbeats)heartbeats
+                                                                   : RPC_HEARTBEATS_ALWAYS;
     ret_handshake->protocol = protocol > UINT32_MAX ? UINT32_MAX : (uint32_t)protocol;
 }
 

@@ -16,7 +16,8 @@
  *   flotilla-certificate   request: 1, to hear of renewals; answer: the server's present digest
  *   flotilla-program       request of a client only: its process id, which tells callers on
  *                          loopback apart
- *   flotilla-heartbeats    request of a Transact only; 1: see `TransactResponse` in kv.proto
+ *   flotilla-heartbeats    request of a Transact only; 1 or 2: see `TransactResponse` in kv.proto
+ *   flotilla-brief         request of a DeleteSpan only; 1: see that method in kv.proto
  *
  * Two more are words, and serve hints (`Hint` in kv.proto):
  *
@@ -41,13 +42,15 @@ struct rpc_identity {
     const char *client_address; /* of a node; it outlives the server. NULL or empty: none */
 };
 
+enum rpc_heartbeats { RPC_HEARTBEATS_NONE, RPC_HEARTBEATS_WITH_LOCKS, RPC_HEARTBEATS_ALWAYS };
 enum rpc_hints { RPC_HINTS_NONE, RPC_HINTS_ADVERTISED, RPC_HINTS_ALL };
 
 /* What the other side said; `protocol` 0 when it said nothing. */
 struct rpc_handshake {
     uint32_t protocol;
     uint64_t cluster_id, node_id, to_node, incarnation, certificate, program;
-    bool member, successor, reads_reasons, wants_heartbeats;
+    bool member, successor, reads_reasons, is_brief;
+    enum rpc_heartbeats heartbeats;
     enum rpc_hints hints;
     struct slice client_address; /* borrowed from the call; not checked */
 };

@@ -4,6 +4,9 @@ import type { Session } from "./session";
 import { BEHIND_ALL_TUPLES, toSpan, type CallOptions, type Span } from "./values";
 import { KEY_VALUE } from "./wire";
 
+// A server that worked until the deadline would always look overdue.
+const DELETE_BRIEFLY = { ...KEY_VALUE.DeleteSpan, headers: { "flotilla-brief": "1" } };
+
 export interface DeleteSpanOptions extends CallOptions {
   /** Allows the span "" or the prefix of the empty tuple, which have every key. */
   everything?: boolean;
@@ -34,9 +37,9 @@ export async function deleteSpan(
   const { start, end } = toDoomedSpan(span, options.everything);
   const request = { start, end, toLastKey: end.length === 0, asOf: "0" };
   for (let deleted = 0, begun = false; ; begun = true) {
-    const attempts = session.writing(options).inPortions();
+    const attempts = session.writing(options);
     try {
-      const answer = await session.unary(KEY_VALUE.DeleteSpan, request, attempts);
+      const answer = await session.unary(DELETE_BRIEFLY, request, attempts);
       deleted += Number(answer.deleted);
       if (!answer.more) return deleted;
       [request.start, request.asOf] = [answer.resume, answer.asOf];

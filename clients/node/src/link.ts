@@ -196,8 +196,8 @@ export class Link {
     return new Promise((resolve, reject) => {
       let hasEnded = false;
       const call = this.start((client) => client.makeUnaryRequest(
-        method.path, asIs, method.responseDeserialize, encode(method, request), this.metadata(),
-        { deadline: Date.now() + timeoutMs },
+        method.path, asIs, method.responseDeserialize, encode(method, request),
+        this.metadata(method.headers), { deadline: Date.now() + timeoutMs },
         (error, answer) => {
           hasEnded = true;
           if (error) reject(this.failure(error.code, error.details, error.metadata));
@@ -213,8 +213,7 @@ export class Link {
   open<Answer>(
     method: Method<never, Answer>, headers: Record<string, string> = {},
   ): Stream<Answer> {
-    const metadata = this.metadata();
-    for (const [key, value] of Object.entries(headers)) metadata.set(key, value);
+    const metadata = this.metadata(headers);
     return new Stream(this, this.start((client) => client.makeBidiStreamRequest(
       method.path, asIs, method.responseDeserialize, metadata)));
   }
@@ -240,8 +239,9 @@ export class Link {
     });
   }
 
-  private metadata(): grpc.Metadata {
+  private metadata(headers: Record<string, string> = {}): grpc.Metadata {
     const metadata = new grpc.Metadata();
+    for (const [key, value] of Object.entries(headers)) metadata.set(key, value);
     if (this.#token) metadata.set("authorization", `Bearer ${this.#token}`);
     return metadata;
   }

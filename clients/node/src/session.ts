@@ -30,8 +30,8 @@ const ATTEMPT_MS_MIN = 50; // a shorter retry would only replace the real error 
  */
 export class Attempts {
   inDoubt = false;
-  /** Two attempts must not run at once, so each ends with its share. */
-  alone = false;
+  /** How long the server is asked to wait before it answers the next attempt. */
+  waitMs = 0;
   private unfailed = 0; // attempts that were sent, and are under way or have succeeded
   unimplementedAt?: Set<string>; // addresses
   private failures = 0;
@@ -50,25 +50,24 @@ export class Attempts {
     return Math.max(Math.ceil(this.deadline - performance.now()), 1);
   }
 
-  /** For a call whose server works until the attempt's time is nearly over. */
-  inPortions(): this {
-    [this.alone, this.share] = [true, ATTEMPT_MS];
-    return this;
-  }
-
   shareMs(): number {
     return Math.min(Math.ceil(Math.max(this.share, 2 * this.pace.usualMs)), this.leftMs());
   }
 
   /** The time of an attempt. */
   limitMs(): number {
-    return this.alone ? this.shareMs() : Math.min(this.leftMs(), ATTEMPT_MS_MAX);
+    return Math.min(this.leftMs(), ATTEMPT_MS_MAX);
+  }
+
+  /** An attempt that will wait at its server must not spend that time on connecting. */
+  connectMs(): number {
+    return this.waitMs > 0 ? this.shareMs() : this.limitMs();
   }
 
   /** For an attempt that begins now. There is no timer if no other could follow it in time. */
   whenOverdue(act: () => void): NodeJS.Timeout | undefined {
-    const shareMs = this.shareMs();
-    return shareMs + ATTEMPT_MS_MIN <= this.limitMs() ? setTimeout(act, shareMs) : undefined;
+    const dueMs = this.waitMs + this.shareMs();
+    return dueMs + ATTEMPT_MS_MIN <= this.limitMs() ? setTimeout(act, dueMs) : undefined;
   }
 
   /** Sends an attempt, unless the call is aborted or has its answer. */
@@ -76,10 +75,11 @@ export class Attempts {
     this.checkSignal();
     if (race.over) throw new Failure(Code.CANCELLED, "the call is over");
     const began = performance.now();
+    const waits = this.waitMs > 0;
     this.unfailed++;
     try {
       const answer = await attempt();
-      if (!this.alone) this.pace.note(performance.now() - began);
+      if (!waits) this.pace.note(performance.now() - began);
       return answer;
     } catch (error) {
       this.unfailed--;
@@ -276,7 +276,7 @@ export class Session {
         race.add(this.askHome(race, attempts, attempt));
       });
       try {
-        const open = link = await this.link(attempts, attempts.limitMs());
+        const open = link = await this.link(attempts, attempts.connectMs());
         return await attempts.answerOf(race, () => attempt(open, race, server));
       } catch (error) {
         clearTimeout(timer);

@@ -23,7 +23,7 @@ import {
 } from "./writes";
 
 const TIMEOUT_MS_MAX = 300_000;
-const OVERDUE_MS = 2500; // so long after a step's own time-out, its server counts as frozen
+const OVERDUE_MS = 2500; // so long after a step is overdue, a silent server counts as frozen
 const UPLOAD_BYTES_PER_MS = 250; // of a slow link; a server is silent until it has the whole step
 const KEY_BYTES_MAX = 4096;
 const NOT_DONE: Partial<Record<Outcome["state"], typeof NotDone>> = {
@@ -177,8 +177,7 @@ export class Attempt {
   private async take(step: TransactRequest, entries: Entry[]): Promise<TransactResponse> {
     if (!this.stream) {
       const timeoutUs = Math.min(this.attempts.leftMs(), TIMEOUT_MS_MAX) * 1000;
-      const stepTimeoutUs = this.attempts.shareMs() * 1000;
-      await this.exchange({ begin: { ...this.begin, timeoutUs, stepTimeoutUs } });
+      await this.exchange({ begin: { ...this.begin, timeoutUs, stepTimeoutUs: timeoutUs } });
     }
     await sendEntries(entries, promised(this.last), (each) => this.exchange(each));
     return this.exchange(step);
@@ -193,7 +192,7 @@ export class Attempt {
       if (!this.stream) {
         const link = await attempts.abortable(Promise.resolve(session.link(attempts)));
         if (this.error) throw this.error;
-        this.stream = link.open(KEY_VALUE.Transact, { "flotilla-heartbeats": "1" });
+        this.stream = link.open(KEY_VALUE.Transact, { "flotilla-heartbeats": "2" });
       }
       const message = encode(KEY_VALUE.Transact, step);
       this.stream.send(message);

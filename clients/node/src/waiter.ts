@@ -34,20 +34,26 @@ export class Waiter {
 
   private round(leftMs: number): Promise<LeaseResponse | undefined> {
     const keepPlace = leftMs > 0;
-    let waitMs = keepPlace ? Math.ceil(leftMs) : 0;
+    const waitMs = keepPlace ? Math.ceil(leftMs) : 0;
     const attempts = new Attempts(this.session.timeoutMs + waitMs, this.signal, this.session.pace);
-    attempts.alone = true; // cancelling one of two would take the waiter out of the line
-    return attempts.abortable(this.session.atHome(attempts, async (link) => {
+    attempts.waitMs = waitMs;
+    let unanswered = 0;
+    return attempts.abortable(this.session.atHome(attempts, async (link, race) => {
+      const request = { ...this.request, waitMs: attempts.waitMs, keepPlace };
+      attempts.waitMs = 0; // the other attempts must fit into the time that is left
+      unanswered++;
       try {
-        const request = { ...this.request, waitMs, keepPlace };
-        const answer = await link.call(KEY_VALUE.Lock, request, attempts.shareMs() + waitMs);
+        const answer = await link.call(KEY_VALUE.Lock, request, attempts.limitMs(), race);
         this.mayBeInLine = true;
         return answer;
       } catch (error) {
         const failure = asFailure(error);
-        if (failure.code === Code.UNIMPLEMENTED) return undefined;
+        unanswered--;
+        if (failure.code === Code.UNIMPLEMENTED) {
+          this.mayBeInLine ||= unanswered > 0;
+          return undefined;
+        }
         this.mayBeInLine ||= failure.inDoubt;
-        waitMs = 0; // the other attempts must fit into the time that is left
         throw failure;
       }
     }));

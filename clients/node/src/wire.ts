@@ -32,7 +32,7 @@ export type { WriteResponse__Output as WriteResponse } from "./generated/flotill
 export type Method<Request, Answer> = Pick<
   MethodDefinition<Request, unknown, unknown, Answer>,
   "path" | "requestSerialize" | "responseDeserialize"
->;
+> & { headers?: Record<string, string> };
 
 const protos = fromJSON(SCHEMA, { longs: String, enums: String, defaults: true });
 

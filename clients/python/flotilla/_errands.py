@@ -12,6 +12,9 @@ from ._values import (Data, KeyOutcome, Outcome, to_bytes, to_idempotency_key, t
 from ._writes import reason_of
 from .v1 import kv_pb2 as kv
 
+# A server that worked until the deadline would always look overdue.
+BRIEF = (("flotilla-brief", "1"),)
+
 
 def span_to_delete(prefix: Data | None, start: Data | None, end: Data | None,
                    everything: bool) -> kv.DeleteSpanRequest:
@@ -33,9 +36,8 @@ async def delete_span(session: Session, request: kv.DeleteSpanRequest,
     deleted, has_begun = 0, False
     while True:
         try:
-            attempts = session.writing(timeout).in_portions()
             answer = kv.DeleteSpanResponse.FromString(await session.unary(
-                "DeleteSpan", request.SerializeToString(), attempts, False))
+                "DeleteSpan", request.SerializeToString(), session.writing(timeout), False, BRIEF))
         except NotDone as error:
             if not has_begun:
                 raise

@@ -129,9 +129,11 @@ class Link:
     def failure(self, code: Code, text: str) -> Failure:
         return Failure(code, f"{self.address}: {text}", in_doubt=True)
 
-    async def call(self, method: str, request: bytes, timeout_s: float) -> bytes:
+    async def call(self, method: str, request: bytes, timeout_s: float,
+                   headers: tuple[tuple[str, str], ...] = ()) -> bytes:
         timeout_ms = min(math.ceil(timeout_s * 1000), TIMEOUT_MS_MAX)
-        stream = Stream(self, method, check_size(request), (("grpc-timeout", f"{timeout_ms}m"),))
+        stream = Stream(self, method, check_size(request),
+                        (("grpc-timeout", f"{timeout_ms}m"), *headers))
         try:
             return await stream.only_answer(timeout_s)
         finally:

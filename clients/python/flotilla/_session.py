@@ -38,7 +38,7 @@ class Attempts:
         self.deadline = time.monotonic() + timeout_s
         self.writes, self._write = writes, write
         self.is_piped = False  # so the outcome of its write is kept at the write's own anchor
-        self.alone = False  # two attempts must not run at once, so each ends with its share
+        self.wait_s = 0.0  # how long the server is asked to wait before it answers the next attempt
         self.unimplemented_at: tuple[str, ...] = ()  # addresses
         self._share_s = min(ATTEMPT_S, timeout_s / 2)  # a silent server must not take all of it
         self._pace = pace or Pace()
@@ -53,11 +53,6 @@ class Attempts:
         return self.writes and (self._has_failed_in_doubt or self._unanswered > 0
                                 or self._answered > 1)
 
-    def in_portions(self) -> "Attempts":
-        """For a call whose server works until the attempt's time is nearly over."""
-        self.alone, self._share_s = True, ATTEMPT_S
-        return self
-
     def left_s(self) -> float:
         return max(self.deadline - time.monotonic(), 0.001)
 
@@ -66,15 +61,19 @@ class Attempts:
 
     def limit_s(self) -> float:
         """The time of an attempt."""
-        return self.share_s() if self.alone else min(self.left_s(), ATTEMPT_S_MAX)
+        return min(self.left_s(), ATTEMPT_S_MAX)
+
+    def connect_s(self) -> float:
+        """An attempt that will wait at its server must not spend that time on connecting."""
+        return self.share_s() if self.wait_s else self.limit_s()
 
     def overdue_s(self) -> float | None:
         """When the next attempt begins beside one that begins now, if ever."""
-        share_s = self.share_s()
-        return share_s if share_s + ATTEMPT_S_MIN <= self.limit_s() else None
+        due_s = self.wait_s + self.share_s()
+        return due_s if due_s + ATTEMPT_S_MIN <= self.limit_s() else None
 
     async def answer_of(self, attempt: Awaitable[T]) -> T:
-        began = time.monotonic()
+        began, waits = time.monotonic(), self.wait_s > 0
         self._unanswered += 1
         try:
             answer = await attempt
@@ -83,7 +82,7 @@ class Attempts:
             raise
         self._unanswered -= 1
         self._answered += 1
-        if not self.alone:
+        if not waits:
             self._pace.note(time.monotonic() - began)
         return answer
 
@@ -290,7 +289,7 @@ class Session:
     async def _try_at(self, server: Server, attempts: Attempts,
                       attempt: Callable[[Server, Link], Awaitable[T]]) -> T:
         try:
-            link = await self._link_to(server, attempts.limit_s())
+            link = await self._link_to(server, attempts.connect_s())
             return await attempts.answer_of(attempt(server, link))
         except Failure as error:
             failure = self.judge(error, server.address, attempts)
@@ -367,11 +366,12 @@ class Session:
         finally:
             local.line.leave()
 
-    def unary(self, method: str, request: bytes, attempts: Attempts,
-              urgent: bool) -> Awaitable[bytes]:
-        return self.retry(
-            attempts, lambda _, link: link.call(KEY_VALUE + method, request, attempts.limit_s()),
-            urgent)
+    def unary(self, method: str, request: bytes, attempts: Attempts, urgent: bool,
+              headers: tuple[tuple[str, str], ...] = ()) -> Awaitable[bytes]:
+        def attempt(_: Server, link: Link) -> Awaitable[bytes]:
+            return link.call(KEY_VALUE + method, request, attempts.limit_s(), headers)
+
+        return self.retry(attempts, attempt, urgent)
 
     def spawn(self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
         """The task ends with the session at the latest."""

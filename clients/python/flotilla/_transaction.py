@@ -18,8 +18,8 @@ from ._turns import Turn
 from ._values import Data, Row, to_flag, to_int64, to_span
 from .v1 import kv_pb2 as kv
 
-HEADERS = (("flotilla-heartbeats", "1"),)
-OVERDUE_S = 3  # so long after a step's own time-out, its server counts as frozen
+HEADERS = (("flotilla-heartbeats", "2"),)
+OVERDUE_S = 3  # so long after a step is overdue, a silent server counts as frozen
 UPLOAD_BYTES_PER_S = 250_000  # of a slow link; a server is silent until it has the whole step
 TIMEOUT_S_MAX = 300
 KEY_BYTES_MAX = 4096
@@ -120,7 +120,7 @@ class Attempt:
 
     async def _send_begin(self) -> None:
         self._begin.timeout_us = int(min(self._attempts.left_s(), TIMEOUT_S_MAX) * 1e6)
-        self._begin.step_timeout_us = int(self._attempts.share_s() * 1e6)
+        self._begin.step_timeout_us = self._begin.timeout_us
         begun = await self._exchange(kv.TransactRequest(begin=self._begin))
         self._savepoints.append((0, begun.savepoint))
 

@@ -34,21 +34,25 @@ class Waiter:
     async def _round(self, wait_s: float) -> kv.LeaseResponse | None:
         request = self._request
         request.keep_place = wait_s > 0
-        request.wait_ms = math.ceil(wait_s * 1000) if request.keep_place else 0
-        attempts = Attempts(self._session.timeout_s(None) + request.wait_ms / 1000,
-                            pace=self._session.pace)
-        attempts.alone = True  # cancelling one of two would take the waiter out of the line
+        wait_s = max(wait_s, 0)
+        attempts = Attempts(self._session.timeout_s(None) + wait_s, pace=self._session.pace)
+        attempts.wait_s = wait_s
+        unanswered = 0
 
         async def attempt(_: Server, link: Link) -> kv.LeaseResponse | None:
+            nonlocal unanswered
+            unanswered += 1
+            request.wait_ms = math.ceil(attempts.wait_s * 1000)
+            attempts.wait_s = 0  # the other attempts must fit into the time that is left
             try:
                 answer: kv.LeaseResponse = kv.LeaseResponse.FromString(await link.call(
-                    KEY_VALUE + "Lock", request.SerializeToString(),
-                    attempts.share_s() + request.wait_ms / 1000))
+                    KEY_VALUE + "Lock", request.SerializeToString(), attempts.limit_s()))
             except Failure as failure:
+                unanswered -= 1
                 if failure.code is Code.UNIMPLEMENTED:
+                    self.may_be_in_line |= unanswered > 0
                     return None
                 self.may_be_in_line |= failure.in_doubt
-                request.wait_ms = 0  # the other attempts must fit into the time that is left
                 raise
             self.may_be_in_line = True
             return answer

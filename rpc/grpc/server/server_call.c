@@ -28,6 +28,7 @@ struct rpc_call {
     bool dismissed;     /* it was open when the clients were sent away */
     bool sent_away;     /* cancelled for that; its handler has yet to answer */
     bool released;      /* rpc_call_is_released */
+    bool is_brief;      /* rpc_call_is_brief */
     size_t request_bytes;
     struct account *account; /* counted, or NULL */
     grpc_byte_buffer *response;
@@ -81,6 +82,7 @@ void rpc_server_take_unary(struct rpc_server *server, struct rpc_accept *accept)
     call->deadline = accept->deadline;
     call->credentials = accept->credentials;
     call->released = !accept->handshake.reads_reasons;
+    call->is_brief = accept->handshake.is_brief;
     call->path = rpc_method_path(accept->method->method);
     call->role = accept->method->method->role;
     call->request_bytes = bytes;
@@ -286,6 +288,10 @@ uint64_t rpc_call_timeout_us(const struct rpc_call *call) {
 
 const struct principal *rpc_call_principal(const struct rpc_call *call) {
     return rpc_credentials_principal(&call->credentials);
+}
+
+bool rpc_call_is_brief(const struct rpc_call *call) {
+    return call->is_brief;
 }
 
 bool rpc_call_is_released(const struct rpc_call *call) {

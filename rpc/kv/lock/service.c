@@ -24,6 +24,7 @@ struct lock_call {
     struct lease_lock *lock;   /* NULL until the request has come */
     struct rpc_timer timer;
     bool keeps_place;
+    uint64_t wait_end_us;
     bool is_stopping; /* the server has ended it, so the client will ask another */
 };
 
@@ -111,6 +112,7 @@ static enum router_code begin(struct lock_call *call, const Flotilla__V1__LockRe
     const struct lease_env env = {call->backend->router, call->backend->loop, env_now_us,
                                   env_random};
     call->keeps_place = request.keeps_place;
+    call->wait_end_us = rpc_loop_now_us(call->backend->loop) + request.wait_ms * UINT64_C(1000);
     call->lock = lease_lock_new(&env, &request, &events, call);
     lease_lock_turn(call->lock);
     return ROUTER_OK;
@@ -147,7 +149,9 @@ static void on_stopping(void *ctx, struct rpc_stream *stream) {
 
 static void on_close(void *ctx, struct rpc_stream *stream, const struct rpc_status *status) {
     struct lock_call *call = ctx;
-    bool is_late = rpc_stream_timeout_us(stream) < DEADLINE_MARGIN_US;
+    /* A client also cancels an overdue call when another server has answered in its place. */
+    bool is_late = rpc_stream_timeout_us(stream) < DEADLINE_MARGIN_US ||
+                   rpc_loop_now_us(call->backend->loop) >= call->wait_end_us;
     lease_lock_free(call->lock, !call->is_stopping && !(call->keeps_place && is_late));
     rpc_timer_stop(call->backend->loop, &call->timer);
     memory_free(call);

@@ -57,6 +57,9 @@ const commands = {
       txn.put(counter, String((row?.number ?? 0n) + 1n));
     });
   },
+  async delete_span(prefix) {
+    await db.deleteSpan(prefix);
+  },
   async scan(prefix) {
     let count = 0;
     for await (const row of db.scan(prefix)) {

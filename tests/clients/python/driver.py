@@ -64,6 +64,9 @@ class Commands:
             txn.put(counter, str(row.number + 1 if row else 1))
         self.db.transact(step)
 
+    def delete_span(self, prefix):
+        self.db.delete_span(prefix)
+
     def scan(self, prefix):
         for number, row in enumerate(self.db.scan(prefix)):
             print(row.key.decode(), row.text)

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """In every client, an answer within the deadline counts, and slowness adds no work."""
 
-# Takes about 20 s.
+# Takes about 35 s.
 # Only in CI: it waits until attempts are overdue.
 
 import concurrent.futures
@@ -44,7 +44,7 @@ class Deadlines(unittest.TestCase):
                      TIMEOUT_MS) as driver):
             key = fresh()
             driver.expect("get none")
-            first.hold_answers()
+            first.hold_answers_after(key)
             driver.send(line.format(key=key))
             if language == "c" and line.startswith("reserve"):  # it stays with its pipe
                 time.sleep(TIMEOUT_MS / 1000 / 3)
@@ -52,7 +52,10 @@ class Deadlines(unittest.TestCase):
                 wait_until("a second attempt begins", lambda: select.select([second], [], [], 0)[0])
             first.pass_answers()
             check(driver, key)
-            self.assertEqual(first.requests_with(key), 1, f"{language}: {line}")
+            if line.startswith("lock"):  # its holder goes on to watch the key
+                self.assertEqual(driver.ask(""), "ok")
+            else:
+                self.assertEqual(first.requests_with(key), 1, f"{language}: {line}")
 
     def test_an_overdue_attempt_goes_on(self) -> None:
         def counted(driver: Driver, _: str) -> None:
@@ -69,12 +72,36 @@ class Deadlines(unittest.TestCase):
                            and not driver.lines.empty())
             self.assertEqual((driver.read(), driver.read()), (f"{key} end", "ok"))
 
+        def locked(driver: Driver, _: str) -> None:
+            self.assertRegex(driver.read(), r"^\d+$")
+
+        def deleted(driver: Driver, _: str) -> None:
+            self.assertEqual(driver.read(), "ok")
+
         lines = [("reserve {key} 9 -", counted), ("hold {key} 600000", held),
-                 ("watch {key} 0", watched)]
+                 ("watch {key} 0", watched), ("lock {key} 0 turns", locked),
+                 ("delete_span {key}", deleted)]
         trials = [(language, *line) for language in DRIVERS for line in lines
-                  if (language, line[1]) != ("c", watched)]
+                  if (language, line[1]) not in [("c", watched), ("c", deleted)]]
         with concurrent.futures.ThreadPoolExecutor(len(trials)) as pool:
             list(pool.map(lambda trial: self.answer_late(*trial), trials))
+
+    def test_a_slow_step_of_a_transaction_goes_on(self) -> None:
+        """The router lives, but its node stands still for longer than a server may be silent."""
+        with cluster.Cluster(nodes=1, ranges=1, secure=False) as c, contextlib.ExitStack() as stack:
+            router = stack.enter_context(contextlib.closing(Dropper(c.router.port)))
+            drivers = {fresh(): stack.enter_context(Driver(language, router.address, 60000))
+                       for language in DRIVERS if language != "c"}  # its steps have a time-out
+            for driver in drivers.values():
+                driver.expect("get none")
+            c.nodes[0].pause()
+            for name, driver in drivers.items():
+                driver.send(f"book booked-{driver.language} seat-{driver.language} {name}")
+            time.sleep(9)
+            c.nodes[0].resume()
+            for name, driver in drivers.items():
+                self.assertEqual(driver.read(), "ok", driver.language)
+                self.assertEqual(router.requests_with(name), 1, f"runs in {driver.language}")
 
     def test_answers_that_are_all_slow_are_asked_for_once(self) -> None:
         """Each takes more than half of the deadline. A busy machine only needs more rounds."""

@@ -24,6 +24,7 @@ class Dropper:
         self.swallows = False  # all messages vanish, while connections stay and answer pings
         self.latency_s = 0  # of each answer
         self.requests = []  # what has passed
+        self.hold_after = None  # answers are held once a request has these bytes
         self.held = None  # a list of (sink, frame), while answers are held
         self.drop(None, 0)
         threading.Thread(target=self._accept, daemon=True).start()
@@ -43,6 +44,9 @@ class Dropper:
         """Connections stay, and answer pings."""
         with self.lock:
             self.held = []
+
+    def hold_answers_after(self, text):
+        self.hold_after = text.encode()
 
     def pass_answers(self):
         with self.lock:
@@ -70,6 +74,9 @@ class Dropper:
     def _send(self, sink, kind, header, body):
         if header[3] == DATA and kind == "request":
             self.requests.append(body)
+            if self.hold_after and self.hold_after in body:
+                self.hold_after = None
+                self.hold_answers()
         elif header[3] == DATA and self.latency_s:
             time.sleep(self.latency_s)
         with self.lock:

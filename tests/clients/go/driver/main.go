@@ -71,6 +71,9 @@ var commands = map[string]func(w []string) (any, error){
 			return err
 		}))
 	},
+	"delete_span": func(w []string) (any, error) {
+		return nothing(db.DeleteSpan(ctx, flotilla.Prefix(w[0])))
+	},
 	"scan": func(w []string) (any, error) {
 		rows := db.Scan(ctx, flotilla.Prefix(w[0]), nil)
 		for first := true; rows.Next(); first = false {
