@@ -5,7 +5,8 @@
  *   cancel others, but must not free the port.
  * - Names are relative to the target, keep to [a-z0-9./-], and are copied by the call.
  * - An object is visible whole or not at all. Once a put or a removal has completed, it is durable,
- *   and every get and list sees it.
+ *   and every get and put sees it. A listing may trail: it shows the folder as it was a little
+ *   earlier. So only a get proves that an object is missing.
  * - A call is one attempt, in bounded time; retrying.h repeats it. UNAVAILABLE, TIMEOUT, BUSY, IO
  *   and NO_SPACE may pass, and a put or removal that ends so may still take effect. Any other
  *   failure is final, such as INVALID for refused credentials or a missing bucket. */

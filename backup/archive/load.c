@@ -1,6 +1,6 @@
 /* Brings the catalog up to date: finds the newest manifest, and reads up to it from the last one
- * known, or else from its summary. Only a listing says which is the newest, so a missing manifest
- * is never taken for the end of the chain. */
+ * known, or else from its summary. The search begins with a listing, so a missing manifest is never
+ * taken for the end of the chain. A listing may trail the puts, so gets look for what it lacks. */
 #include "backup/archive/state.h"
 #include "backup/archive/upkeep.h"
 #include "base/numbers.h"
@@ -8,7 +8,7 @@
 /* A prune may remove manifests while they are read. What stays missing is damage. */
 #define ATTEMPTS_MAX 4
 
-static backup_object_cb on_listed, on_probed;
+static backup_object_cb on_listed, on_probed, on_sought;
 
 static void list_after(struct backup_archive *archive, const char *after) {
     struct backup_objects *objects = archive->config.objects;
@@ -84,6 +84,38 @@ static void read_to_newest(struct backup_archive *archive) {
     }
 }
 
+static void seek(struct backup_archive *archive, uint64_t number) {
+    struct backup_objects *objects = archive->config.objects;
+    archive->load.sought = number;
+    objects->get(objects, backup_manifest_name(number).text, (struct backup_extent){0, 1},
+                 on_sought, archive);
+}
+
+/* A listing that has a writer's own put is new enough, which saves a get for each manifest. */
+static void seek_unlisted(struct backup_archive *archive) {
+    const struct backup_load *load = &archive->load;
+    if (load->expected && load->newest <= archive->head.number)
+        seek(archive, load->expected);
+    else if (archive->stored && load->newest >= archive->outgoing_number && !load->sought)
+        read_to_newest(archive);
+    else
+        seek(archive, load->newest + 1);
+}
+
+static void on_sought(void *ctx, const struct backup_object_result *result) {
+    struct backup_archive *archive = ctx;
+    struct backup_load *load = &archive->load;
+    if (result->status == STATUS_NOT_FOUND) {
+        read_to_newest(archive);
+    } else if (result->status != STATUS_OK) {
+        backup_archive_fail(archive, result->status, "cannot read a manifest: %s", result->error);
+    } else {
+        if (load->sought == load->expected) load->expected = 0;
+        load->newest = max_u64(load->newest, load->sought);
+        seek_unlisted(archive);
+    }
+}
+
 /* Skips most of a long listing: the stride doubles until it overshoots, and then halves. */
 static void probe(struct backup_archive *archive) {
     struct backup_objects *objects = archive->config.objects;
@@ -124,7 +156,7 @@ static void on_listed(void *ctx, const struct backup_object_result *result) {
         if (number == load->expected) load->expected = 0;
     }
     if (!result->more) {
-        read_to_newest(archive);
+        seek_unlisted(archive);
     } else if (number == 0) {
         list_after(archive, result->names[result->name_count - 1]);
     } else {

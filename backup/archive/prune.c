@@ -30,6 +30,7 @@ struct pruning {
     uint64_t writer; /* as of the last manifest that `listed` includes */
     struct listed_piece *listed;
     size_t listed_count, listed_cap;
+    size_t sought;     /* the pieces before this one are known to exist */
     struct buf cursor; /* of the listing of pieces */
 
     uint64_t inspected_ts; /* the pieces up to this moment are read; 0 if nothing is retired */
@@ -215,6 +216,36 @@ static void on_inspected(struct backup_archive *archive) {
         backup_archive_load(archive, retire);
 }
 
+static backup_object_cb on_sought;
+
+/* The listing may trail the newest pieces. */
+static void seek_unlisted(struct backup_archive *archive) {
+    struct pruning *pruning = archive->operation.state;
+    while (pruning->sought < pruning->listed_count && pruning->listed[pruning->sought].exists)
+        pruning->sought++;
+    if (pruning->sought == pruning->listed_count) {
+        backup_inspection_run(&pruning->inspection, on_inspected);
+        return;
+    }
+    const struct listed_piece *piece = &pruning->listed[pruning->sought];
+    struct backup_objects *objects = archive->config.objects;
+    objects->get(objects, backup_piece_name(piece->writer, piece->id).text,
+                 (struct backup_extent){0, 1}, on_sought, archive);
+}
+
+static void on_sought(void *ctx, const struct backup_object_result *result) {
+    struct backup_archive *archive = ctx;
+    struct pruning *pruning = archive->operation.state;
+    struct listed_piece *piece = &pruning->listed[pruning->sought];
+    if (result->status == STATUS_NOT_FOUND) {
+        backup_archive_fail(archive, STATUS_CORRUPTION, "%s is missing" NOTHING_PRUNED,
+                            backup_piece_name(piece->writer, piece->id).text);
+    } else if (!ended_by(archive, result)) {
+        piece->exists = true;
+        seek_unlisted(archive);
+    }
+}
+
 static void on_kept_listed(void *ctx, const struct backup_object_result *result) {
     struct backup_archive *archive = ctx;
     struct pruning *pruning = archive->operation.state;
@@ -225,18 +256,10 @@ static void on_kept_listed(void *ctx, const struct backup_object_result *result)
         struct listed_piece *listed = writer ? find_listed(pruning, id) : NULL;
         if (listed && listed->writer == writer) listed->exists = true;
     }
-    if (result->more) {
+    if (result->more)
         list(archive, BACKUP_PIECE_FOLDER, result->names[result->name_count - 1], on_kept_listed);
-        return;
-    }
-    for (size_t i = 0; i < pruning->listed_count; i++) {
-        const struct listed_piece *listed = &pruning->listed[i];
-        if (listed->exists) continue;
-        backup_archive_fail(archive, STATUS_CORRUPTION, "%s is missing" NOTHING_PRUNED,
-                            backup_piece_name(listed->writer, listed->id).text);
-        return;
-    }
-    backup_inspection_run(&pruning->inspection, on_inspected);
+    else
+        seek_unlisted(archive);
 }
 
 static void note_kept(struct pruning *pruning, const struct backup_piece *piece) {

@@ -23,7 +23,8 @@ struct backup_operation {
 struct backup_load {
     backup_step_fn *then;
     uint64_t newest;   /* the highest manifest seen */
-    uint64_t expected; /* a known manifest that the listing has yet to show; 0: none */
+    uint64_t expected; /* a known manifest that the target has yet to show; 0: none */
+    uint64_t sought;   /* the manifest that a get looks for, since the listing lacks it */
     uint64_t stride;   /* of the search past a long listing */
     bool overshot;
     uint32_t attempts;

@@ -183,6 +183,24 @@ static void go_on_after_last(struct files *files) {
         check_last(files);
 }
 
+static backup_object_cb on_next_probed;
+
+/* A listing may trail the puts, so only a get shows that no later file exists. */
+static void probe_next(struct files *files) {
+    files->objects->get(files->objects, name_of(files->last + 1).text, (struct backup_extent){0, 1},
+                        on_next_probed, files);
+}
+
+static void on_next_probed(void *ctx, const struct backup_object_result *result) {
+    struct files *files = ctx;
+    if (result->status == STATUS_NOT_FOUND) {
+        go_on_after_last(files);
+    } else if (!failed(files, result)) {
+        files->last++;
+        probe_next(files);
+    }
+}
+
 /* A year has millions of files, so it bisects instead of listing them all. */
 static void on_listed(void *ctx, const struct backup_object_result *result) {
     struct files *files = ctx;
@@ -196,7 +214,7 @@ static void on_listed(void *ctx, const struct backup_object_result *result) {
     else if (files->last < files->bound)
         list_above(files, files->last + (files->bound - files->last) / 2);
     else
-        go_on_after_last(files);
+        probe_next(files);
 }
 
 static void write_batch(struct backup_sink *self, const struct backup_feed_batch *batch,

@@ -105,11 +105,28 @@ static void answer(const struct memory_call *call, enum status status) {
     if (call->cb) call->cb(call->ctx, &result);
 }
 
+static void store_object(struct memory_objects *store, const struct memory_call *call) {
+    memory_objects_set(store, call->name, slice_from_buf(&call->bytes));
+    store->items[lower_bound(store, call->name)].put = ++store->puts;
+}
+
+/* A listing is the folder at one moment. So if it lacks this object, it has all earlier ones. */
+static void remove_from_folder(struct memory_objects *store, const char *name) {
+    const size_t folder_len = strcspn(name, "/");
+    memory_objects_erase(store, name);
+    for (size_t i = 0; i < store->count; i++)
+        if (strncmp(store->items[i].name, name, folder_len) == 0) store->items[i].put = 0;
+}
+
+static bool is_listed(const struct memory_objects *store, const struct memory_object *object) {
+    return object->put == 0 || object->put + store->faults.unlisted_puts <= store->puts;
+}
+
 static enum status do_put(struct memory_objects *store, const struct memory_call *call) {
     if (store->faults.full) return STATUS_NO_SPACE;
     if (memory_objects_find(store, call->name)) return STATUS_EXISTS;
-    memory_objects_set(store, call->name, slice_from_buf(&call->bytes));
-    if (store->twin) memory_objects_set(store->twin, call->name, slice_from_buf(&call->bytes));
+    store_object(store, call);
+    if (store->twin) store_object(store->twin, call);
     return STATUS_OK;
 }
 
@@ -142,6 +159,7 @@ static void do_list(const struct memory_objects *store, const struct memory_call
         const char *name = store->items[i].name;
         if (strncmp(name, call->name, folder_len) != 0) break;
         if (strchr(name + folder_len, '/') || strcmp(name, call->after) <= 0) continue;
+        if (!is_listed(store, &store->items[i])) continue;
         result.more = result.name_count == page;
         if (!result.more) names[result.name_count++] = name;
     }
@@ -152,8 +170,8 @@ static void perform(struct memory_objects *store, struct memory_call *call) {
     if (call->verb == PUT) {
         answer(call, do_put(store, call));
     } else if (call->verb == REMOVE) {
-        memory_objects_erase(store, call->name);
-        if (store->twin) memory_objects_erase(store->twin, call->name);
+        remove_from_folder(store, call->name);
+        if (store->twin) remove_from_folder(store->twin, call->name);
         answer(call, STATUS_OK);
     } else if (call->cb && call->verb == GET) {
         do_get(store, call);

@@ -8,16 +8,19 @@
 struct memory_object {
     char name[BACKUP_NAME_BYTES_MAX];
     struct buf bytes;
+    uint64_t put; /* which of the store's puts has made it; 0: every listing has it */
 };
 
 /* May be changed at any time. */
 struct memory_faults {
-    double refused;         /* the share of calls that fail without effect */
-    double reply_lost;      /* ... that take effect and report a timeout */
-    double late;            /* ... that report a timeout and take effect afterwards */
-    bool full;              /* puts fail with NO_SPACE */
-    uint64_t delay_us_max;  /* of each call */
-    size_t page_names;      /* of a listing; 0 for the port's maximum */
+    double refused;        /* the share of calls that fail without effect */
+    double reply_lost;     /* ... that take effect and report a timeout */
+    double late;           /* ... that report a timeout and take effect afterwards */
+    bool full;             /* puts fail with NO_SPACE */
+    uint64_t delay_us_max; /* of each call */
+    size_t page_names;     /* of a listing; 0 for the port's maximum */
+    uint64_t
+        unlisted_puts; /* listings lack so many of the last ones, back to a folder's last removal */
     const char *unreadable; /* gets of names with this prefix fail with IO; NULL: none */
 };
 
@@ -28,7 +31,7 @@ struct memory_objects {
         *twin; /* gets every put and removal, and has faults of its own; or NULL */
     struct memory_object *items; /* by name */
     size_t count, cap;
-    uint64_t calls_made, bytes_read;
+    uint64_t calls_made, bytes_read, puts;
     struct memory_call *calls;
     struct prng prng;
 };

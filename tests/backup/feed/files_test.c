@@ -63,6 +63,14 @@ Test(feed_files, another_feed_and_a_gap_are_refused) {
     cr_assert_eq(store->count, 1);
 }
 
+Test(feed_files, files_that_a_listing_lacks_are_found) {
+    store->faults.unlisted_puts = 2;
+    cr_assert_eq(WRITE(0, .after_ts = 10, .resolved_ts = 20), STATUS_OK);
+    cr_assert_eq(WRITE(0, .after_ts = 20, .resolved_ts = 30), STATUS_OK);
+    cr_assert_eq(WRITE(1, .after_ts = 30, .resolved_ts = 40, .continues = true), STATUS_OK);
+    cr_assert_not_null(memory_objects_find(store, name_of(3)));
+}
+
 Test(feed_files, a_replaced_writer_takes_no_number_twice_and_causes_no_gap) {
     cr_assert_eq(WRITE(0, .after_ts = 10, .resolved_ts = 20), STATUS_OK);
     cr_assert_eq(WRITE(1, .after_ts = 20, .resolved_ts = 40), STATUS_OK);

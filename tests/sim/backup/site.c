@@ -43,6 +43,7 @@ static void change_weather(struct sim *sim, struct sim_timer *timer) {
     if (sim_chance(sim, 400)) faults->delay_us_max = UINT64_C(20000) << prng_below(&sim->prng, 7);
     faults->full = sim_chance(sim, 200);
     faults->page_names = prng_below(&sim->prng, 8);
+    if (sim_chance(sim, 500)) faults->unlisted_puts = prng_between(&sim->prng, 1, 12);
 }
 
 void site_cut_off(struct site *site) {
