@@ -122,6 +122,7 @@ cmd_sources = files(
   'server/node_options.c',
   'server/identity/node_identity.c',
   'server/identity/node_predecessor.c',
+  'server/identity/node_role.c',
   'server/placement.c',
   'server/placement_backup.c',
   'server/placement_join.c',

@@ -175,6 +175,20 @@ struct placement_following {
     uint64_t next_us;   /* of the next look */
 };
 
+/* What the leading member of a standby has heard of its follower (service/follower.c). */
+struct placement_follower {
+    uint64_t heard_us;       /* from any follower; at first, when this member began to serve */
+    uint64_t owner_heard_us; /* from the one that owns the standby; 0: not yet */
+    int64_t ahead_ms;        /* by so much this member's wall clock is ahead of the primary's */
+    char stall[ROLE_TROUBLE_BYTES_MAX + 1];
+};
+
+/* A restored placement waits for the nodes' copies of the role (service/recall.c). */
+struct placement_recall {
+    bool waits;
+    uint64_t until_us; /* for a majority; 0 until the first node has registered */
+};
+
 struct placement_driver {
     struct placement_config config; /* split_keys: not kept */
     struct buf split_keys;          /* as FORM carries them */
@@ -214,6 +228,8 @@ struct placement_driver {
     struct placement_membership membership;
     struct placement_arrival *arrival; /* owned; NULL: the owner does not ask (arrival.h) */
     struct placement_following following;
+    struct placement_follower follower;
+    struct placement_recall recall;
     struct placement_view view;
     struct placement_planning planning;
     struct placement_round round;

@@ -120,6 +120,7 @@ struct placement_register_request {
     struct slice labels;
     /* The id or name in the caller's certificate; empty: plaintext. It does not enter the log. */
     struct slice certified;
+    struct slice role_copy; /* that the node has (state/role_copy.h), or empty. Likewise */
 };
 
 struct placement_register_reply {
@@ -230,6 +231,7 @@ struct placement_heartbeat_request {
     uint64_t address_book_version; /* newest that the node has; 0: none */
     uint64_t retention_ms;         /* of its versions; 0: for ever, or not told */
     uint64_t restore_phase;        /* the highest that it has heard */
+    uint64_t stored_phase;         /* of the copy of the role on its disk */
     uint32_t range_ids_wanted;     /* for ranges that it will split off; 0: it has enough */
     bool leaving;                  /* clean stop: not heard from again until it registers */
     bool complete;                 /* every replica is reported; else only those that changed */
@@ -287,7 +289,8 @@ struct placement_heartbeat_reply {
     struct slice settings;  /* those for nodes, as a list (base/control/settings.h) */
     uint64_t permitted_ts;  /* no safe point may pass it (state/history.h) */
     struct cluster_phase phase;
-    uint32_t wanted_count; /* ranges whose leader shall report the descriptor */
+    struct slice role_copy; /* for the node to store; from cluster version 8 */
+    uint32_t wanted_count;  /* ranges whose leader shall report the descriptor */
     const uint64_t *wanted;
     uint32_t order_count; /* for ranges that this node leads */
     const struct placement_order *orders;
@@ -407,9 +410,11 @@ struct placement_status {
     uint64_t policy_bytes, policy_bytes_max; /* of users and roles */
     bool restoring;
     struct role_record role;
-    uint64_t successor;      /* as in cluster_phase */
-    bool awaits_copy;        /* `restoring`, but no copy has begun */
-    uint64_t standby_lag_ms; /* of its moment behind the wall clock */
+    uint64_t successor;            /* as in cluster_phase */
+    bool awaits_copy;              /* `restoring`, but no copy has begun */
+    uint64_t standby_lag_ms;       /* of its moment behind the primary's present */
+    struct slice standby_stall;    /* why no follower advances it; empty: one does */
+    uint64_t node_with_newer_role; /* which a restored placement has not adopted; 0: none */
     uint32_t hold_count;
     const struct history_hold *holds; /* base/control/control.h */
     uint64_t now_ts;                  /* about what the oracle would say */

@@ -137,6 +137,8 @@ static void start_bases(struct backup_agent *agent, uint64_t cut_ts) {
 
 static void follow(struct backup_agent *agent) {
     uint64_t last_ts = agent->keeper.stamp_ts;
+    agent_follow_rouse(agent->follow,
+                       agent->pass.running ? UINT64_MAX : agent->keeper.roll_call.ts);
     agent_follow_tick(agent->follow, last_ts);
     uint64_t cut_ts = agent_follow_cut_ts(agent->follow);
     if (last_ts && cut_ts >= last_ts) {
@@ -178,6 +180,7 @@ uint64_t backup_agent_tick(struct backup_agent *agent, uint64_t now_us) {
     if (state->report.over) return UINT64_MAX;
     if (state->met_break) stop_reading(agent);
     agent->keeper.wants_stamp = agent->stopping && agent->phase == FOLLOWING;
+    agent->keeper.listens = agent->phase == FOLLOWING && agent_follow_rests(agent->follow);
     agent->keeper.gathers = agent->pass.reading;
     agent->keeper.wants_news =
         state->config.shares && agent->phase != ENDING && !agent->pass.reading;

@@ -10,6 +10,9 @@
 #include "backup/archive/archive.h"
 #include "router/router.h"
 
+/* While nothing is written, a continuous backup's moments may be so far apart. */
+#define BACKUP_AGENT_REST_US_MAX 20000000U
+
 struct backup_agent;
 
 struct backup_agent_config {

@@ -8,6 +8,8 @@
 #include "router/watch.h"
 
 #define STALLED_US 20000000U
+#define EMPTY_CUTS_BEFORE_REST 10U
+#define REST_CUTS_MAX 20U /* the longest pause, in usual ones */
 
 /* The changes in (after_ts, until_ts]. */
 struct interval {
@@ -24,7 +26,10 @@ struct agent_follow {
     struct interval closing; /* zeroed between cuts */
     struct interval open;    /* its `until_ts` rises with its rows */
     uint64_t progress_ts, progress_us;
-    uint64_t turn_at_us, cut_at_us;
+    uint64_t turn_at_us;
+    uint64_t cut_us;     /* when the last cut began */
+    uint64_t rest_us;    /* the pause before an empty cut; 0: it is the usual one */
+    uint32_t empty_cuts; /* in a row */
 };
 
 /* ---- the watch's events ---- */
@@ -49,6 +54,7 @@ static bool on_rows(void *ctx, struct slice rows) {
         follow->state->report.rows++;
     }
     ASSERT(!in.failed);
+    if (rows.len > 0) follow->rest_us = follow->empty_cuts = 0;
     follow->state->report.row_bytes += rows.len;
     return true;
 }
@@ -124,12 +130,25 @@ static void open_interval(struct agent_follow *follow, uint64_t after_ts) {
         .after_ts = after_ts, .until_ts = after_ts, .batch = agent_batch_new(follow->batches)};
 }
 
+/* A row that comes later starts the count again. */
+static void count_empty_cut(struct agent_follow *follow) {
+    const uint64_t usual_us = follow->state->config.cut_us;
+    if (follow->empty_cuts < EMPTY_CUTS_BEFORE_REST) {
+        follow->empty_cuts++;
+        return;
+    }
+    const uint64_t most_us = min_u64(REST_CUTS_MAX * usual_us, BACKUP_AGENT_REST_US_MAX);
+    follow->rest_us = min_u64(2 * max_u64(follow->rest_us, usual_us), most_us);
+}
+
 static void begin_cut(struct agent_follow *follow, uint64_t wanted_ts) {
     struct agent_state *state = follow->state;
     uint64_t cut_ts = max_u64(max_u64(follow->open.until_ts, follow->progress_ts), wanted_ts);
     if (follow->closing.batch || cut_ts == follow->open.after_ts) return;
-    if (wanted_ts <= follow->open.after_ts && !agent_is_due(state, follow->cut_at_us)) return;
-    follow->cut_at_us = state->now_us + state->config.cut_us;
+    const uint64_t due_us = follow->cut_us + max_u64(state->config.cut_us, follow->rest_us);
+    if (wanted_ts <= follow->open.after_ts && !agent_is_due(state, due_us)) return;
+    follow->cut_us = state->now_us;
+    count_empty_cut(follow);
     follow->closing = follow->open;
     follow->closing.until_ts = cut_ts;
     open_interval(follow, cut_ts);
@@ -163,7 +182,7 @@ struct agent_follow *agent_follow_new(struct agent_batches *batches, uint64_t af
                                     .batches = batches,
                                     .progress_ts = after_ts,
                                     .progress_us = state->now_us,
-                                    .cut_at_us = state->now_us + state->config.cut_us};
+                                    .cut_us = state->now_us};
     open_interval(follow, after_ts);
     follow->watch =
         router_watch_new(state->config.router, &all_keys, 1, after_ts, false, &events, follow);
@@ -196,6 +215,14 @@ void agent_follow_tick(struct agent_follow *follow, uint64_t wanted_ts) {
     if (held) follow->progress_us = state->now_us;
     if (state->now_us - follow->progress_us > STALLED_US)
         state->report.trouble = "a range does not report its changes; see `flotilla admin status`";
+}
+
+void agent_follow_rouse(struct agent_follow *follow, uint64_t ts) {
+    if (ts > follow->open.after_ts) follow->rest_us = follow->empty_cuts = 0;
+}
+
+bool agent_follow_rests(const struct agent_follow *follow) {
+    return follow->rest_us > follow->state->config.cut_us;
 }
 
 uint64_t agent_follow_cut_ts(const struct agent_follow *follow) {

@@ -9,6 +9,7 @@
 
 /* A daily run must be able to finish before the hold of the last one ends. */
 #define KEPT_HISTORY_MS (36ULL * 3600 * 1000)
+#define CUTS_PER_LISTENING 4U
 
 #define HOLD_LOST "the backup's history hold has expired or was dropped"
 #define HISTORY_BROKEN "an unsafe recovery has broken the cluster's history"
@@ -337,6 +338,15 @@ static void on_manifest(void *ctx, enum status status, const char *error) {
         keeper->step = take_stock(keeper);
 }
 
+/* A failure only makes a switch wait for the next manifest, which meets any fault that lasts. */
+static void on_listened(void *ctx, enum status status, const char *error) {
+    struct agent_keeper *keeper = ctx;
+    const struct agent_state *state = state_of(keeper);
+    keeper->calling = false;
+    keeper->listen_at_us = state->now_us + (CUTS_PER_LISTENING * state->config.cut_us);
+    keeper->step = AGENT_IDLE;
+}
+
 static void claim(struct agent_keeper *keeper) {
     const struct agent_state *state = state_of(keeper);
     struct backup_claim asked = {.cluster_id = keeper->facts.cluster_id,
@@ -355,6 +365,9 @@ static void append(struct agent_keeper *keeper) {
         pieces = agent_batches_pieces(keeper->batches, keeper->batch_count, &addition.piece_count);
         addition.pieces = pieces;
         addition.placement = slice_from_buf(&keeper->placement);
+        if (state_of(keeper)->config.continuous &&
+            feature_is_on(FEATURE_FOLLOWER_REPORTS, keeper->facts.cluster_version))
+            addition.stored_ts = keeper->facts.now_ts;
     }
     backup_archive_append(state_of(keeper)->config.archive, &addition, on_manifest, keeper);
     memory_free(pieces);
@@ -371,6 +384,8 @@ static enum agent_step next_task(struct agent_keeper *keeper) {
     keeper->batch_count = agent_batches_stored(keeper->batches);
     if (keeper->batch_count > 0) return AGENT_CHECK;
     if (keeper->wants_news && agent_is_due(state_of(keeper), keeper->look_at_us)) return AGENT_LOOK;
+    if (keeper->listens && agent_is_due(state_of(keeper), keeper->listen_at_us))
+        return AGENT_LISTEN;
     return keeper->wants_release && !keeper->batches->first ? AGENT_RELEASE : AGENT_IDLE;
 }
 
@@ -387,6 +402,9 @@ void agent_keeper_tick(struct agent_keeper *keeper) {
         claim(keeper);
     else if (keeper->step == AGENT_LOOK)
         backup_archive_open(state->config.archive, on_manifest, keeper);
+    else if (keeper->step == AGENT_LISTEN)
+        backup_archive_hear_roll_call(state->config.archive, &keeper->roll_call, on_listened,
+                                      keeper);
     else if (keeper->step == AGENT_APPEND || keeper->step == AGENT_PROBE)
         append(keeper);
     else

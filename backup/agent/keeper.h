@@ -4,6 +4,7 @@
  *   a manifest   CHECK, PLACEMENT, ANNOUNCE, APPEND, MOVE
  *   hold taken   PROBE, REGAIN, and the manifest from its beginning
  *   waiting      LOOK, for the manifests of agents that share the claim
+ *   resting      LISTEN, for the roll call of a switch
  *   a break      DATE_BREAK, MARK_BREAK, and the run ends
  *
  * 1. The hold moves only after the manifest that makes its history needless.
@@ -21,6 +22,7 @@
 #define FLOTILLA_BACKUP_AGENT_KEEPER_H
 
 #include "backup/agent/batches.h"
+#include "backup/archive/following/following.h"
 #include "backup/control.h"
 
 enum agent_step {
@@ -35,6 +37,7 @@ enum agent_step {
     AGENT_APPEND,
     AGENT_MOVE,
     AGENT_LOOK,
+    AGENT_LISTEN,
     AGENT_PROBE,
     AGENT_REGAIN,
     AGENT_STAMP,
@@ -49,6 +52,7 @@ struct agent_keeper {
     /* Set by the owner. */
     uint64_t needed_ts; /* a scan reads at this timestamp */
     bool gathers;       /* more batches are coming */
+    bool listens;       /* cuts are rare, but a switch must not wait for them */
     bool wants_news;
     bool wants_stamp;
     bool wants_release; /* cleared when that is done */
@@ -56,11 +60,12 @@ struct agent_keeper {
     uint64_t start_ts; /* the hold keeps its history; 0 until that is granted */
     uint64_t full_ts;  /* a full run renews the bases below this */
     uint64_t held_ts;
-    uint64_t stamp_ts; /* issued after `wants_stamp` was set */
+    uint64_t stamp_ts;                 /* issued after `wants_stamp` was set */
+    struct backup_roll_call roll_call; /* as last heard */
 
     enum agent_step step;
     bool calling;
-    uint64_t call_at_us, list_at_us, look_at_us;
+    uint64_t call_at_us, list_at_us, look_at_us, listen_at_us;
     struct buf trouble;
     struct control_facts facts; /* of the last reply */
     struct buf name;            /* these five are of the hold */

@@ -19,7 +19,7 @@ struct claim {
 struct append {
     uint64_t claim_id;
     uint32_t cluster_version;
-    uint64_t history_ts;
+    uint64_t history_ts, stored_ts;
     struct backup_manifest draft; /* its pieces and placement */
     struct arena arena;
 };
@@ -214,6 +214,7 @@ static void try_append(struct backup_archive *archive) {
         if (append->cluster_version > manifest.head.cluster_version)
             manifest.head.cluster_version = append->cluster_version;
         manifest.head.history_ts = max_u64(manifest.head.history_ts, append->history_ts);
+        manifest.head.stored_ts = max_u64(manifest.head.stored_ts, append->stored_ts);
         /* A switch was cancelled by force, while the target was away. */
         if (has_changes(&manifest)) manifest.head.handover.last_ts = 0;
         put_next(archive, manifest, try_append);
@@ -228,7 +229,8 @@ void backup_archive_append(struct backup_archive *archive, const struct backup_a
                            backup_done_cb *cb, void *ctx) {
     ASSERT(archive->claim_id != 0);
     struct append *append = MEMORY_NEW(struct append);
-    *append = (struct append){archive->claim_id, addition->cluster_version, addition->history_ts};
+    *append = (struct append){archive->claim_id, addition->cluster_version, addition->history_ts,
+                              addition->stored_ts};
     archive->claim_id = 0; /* only success gives it back */
     struct backup_manifest *draft = &append->draft;
     draft->placement = arena_copy(&append->arena, addition->placement);

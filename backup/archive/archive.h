@@ -83,8 +83,8 @@ struct backup_addition {
     const struct backup_piece *pieces;
     size_t piece_count;
     uint32_t cluster_version;
-    struct slice placement; /* placement's backup; empty if it has not changed */
-    uint64_t history_ts;    /* raises that of the catalog */
+    struct slice placement;         /* placement's backup; empty if it has not changed */
+    uint64_t history_ts, stored_ts; /* raise those of the catalog */
 };
 
 /* Stores the next manifest. `addition` is copied. After a failure the manifest may or may not be

@@ -55,6 +55,9 @@ struct backup_catalog {
     uint64_t history_ts;
     uint64_t full_ts;   /* not 0: the last claim is for a full copy, of bases from here on */
     uint64_t shared_ts; /* not 0: several writers take that copy, at this same timestamp */
+    /* The cluster's present when a continuous backup last stored pieces, which may be far behind
+     * it. A standby compares its clock with this. 0: not known. */
+    uint64_t stored_ts;
     struct backup_handover handover;
     struct backup_run *runs;
     size_t run_count, run_cap;

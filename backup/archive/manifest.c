@@ -7,7 +7,8 @@
 #define MAGIC SLICE_LITERAL("FLOTMANI")
 #define FORMAT 1
 #define FORMAT_OF_VERSION_7 2
-#define TAIL_FIELDS 6U
+#define FORMAT_OF_VERSION_8 3
+#define TAIL_FIELDS 7U
 
 void backup_manifest_done(struct backup_manifest *manifest) {
     memory_free(manifest->runs);
@@ -115,7 +116,7 @@ struct tail {
 static struct tail tail_of(const struct backup_head *head) {
     const struct backup_handover *handover = &head->handover;
     struct tail tail = {{head->history_ts, head->full_ts, head->shared_ts, handover->switch_id,
-                         handover->last_ts, handover->closed_by},
+                         handover->last_ts, handover->closed_by, head->stored_ts},
                         TAIL_FIELDS};
     while (tail.count > 0 && tail.fields[tail.count - 1] == 0)
         tail.count--;
@@ -130,9 +131,9 @@ static void encode_tail(struct buf *out, const struct backup_head *head) {
 
 static bool decode_tail(struct decoder *in, struct backup_head *head) {
     struct backup_handover *handover = &head->handover;
-    uint64_t *const fields[TAIL_FIELDS] = {&head->history_ts,  &head->full_ts,
-                                           &head->shared_ts,   &handover->switch_id,
-                                           &handover->last_ts, &handover->closed_by};
+    uint64_t *const fields[TAIL_FIELDS] = {
+        &head->history_ts,  &head->full_ts,       &head->shared_ts, &handover->switch_id,
+        &handover->last_ts, &handover->closed_by, &head->stored_ts};
     size_t count = 0;
     for (; count < TAIL_FIELDS && decoder_left(in) > 0; count++)
         *fields[count] = decode_varint(in);
@@ -167,6 +168,13 @@ bool backup_manifest_decode(struct slice body, struct backup_manifest *manifest)
     return decode_tail(&in, head) && decoder_finished(&in);
 }
 
+static uint8_t format_of(const struct backup_manifest *manifest) {
+    if (manifest->head.stored_ts) return FORMAT_OF_VERSION_8;
+    const bool is_new =
+        tail_of(&manifest->head).count > 0 || control_backup_is_addition(manifest->placement);
+    return is_new ? FORMAT_OF_VERSION_7 : FORMAT;
+}
+
 bool backup_manifest_seal(struct backup_sealer *sealer, const uint8_t *id,
                           const struct backup_manifest *manifest, struct buf *object) {
     struct buf body = {0};
@@ -174,9 +182,7 @@ bool backup_manifest_seal(struct backup_sealer *sealer, const uint8_t *id,
     bool fits = body.len <= BACKUP_BLOCK_CONTENTS_BYTES_MAX;
     if (fits) {
         buf_assign(object, MAGIC);
-        bool is_new =
-            tail_of(&manifest->head).count > 0 || control_backup_is_addition(manifest->placement);
-        encode_u8(object, is_new ? FORMAT_OF_VERSION_7 : FORMAT);
+        encode_u8(object, format_of(manifest));
         encode_u8(object, sealer->encrypts);
         buf_append(object, slice_make(id, BACKUP_ID_BYTES));
         backup_block_seal(sealer, id, slice_from_buf(&body), object);
@@ -203,7 +209,7 @@ enum status backup_manifest_open(struct backup_sealer *sealer, struct slice obje
     in = decoder_make(checked);
     decode_fixed(&in, MAGIC.len);
     uint8_t format = decode_u8(&in);
-    if (format != FORMAT && format != FORMAT_OF_VERSION_7)
+    if (format < FORMAT || format > FORMAT_OF_VERSION_8)
         return refuse(STATUS_UNSUPPORTED, "has a newer format; use a newer flotilla", ret_why);
     if (decode_u8(&in) != sealer->encrypts)
         return refuse(STATUS_MISMATCH,

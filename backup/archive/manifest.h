@@ -5,16 +5,16 @@
  *   body     = number ‖ SHA-256 of the manifest before ‖ backup id u64 ‖ cluster id u64 ‖
  *              cluster version u32 ‖ writer ‖ claim id u64 ‖ first ‖ summary ‖ newest ts ‖
  *              placement bytes ‖ count ‖ run* ‖ count ‖ piece* ‖ tail
- *   tail     = history ts ‖ full ts ‖ shared ts ‖ switch id ‖ last ts ‖ closed by,
+ *   tail     = history ts ‖ full ts ‖ shared ts ‖ switch id ‖ last ts ‖ closed by ‖ stored ts,
  *              without those at its end that are 0
  *   coverage = begin bytes ‖ end bytes ‖ after ts ‖ until ts
  *   run      = coverage ‖ first manifest ‖ last manifest ‖ pieces ‖ size
  *   piece    = coverage ‖ rows, and unless that is 0: size of rows ‖ size ‖ offset of the index ‖
  *              id 16 ‖ SHA-256
  *
- * The format is 2 with a tail or an addition to placement (from cluster version 7), otherwise 1.
- * Every later format keeps the first two fields and the last, so that a newer format, a wrong key
- * and damage can be told apart. */
+ * The format is 3 with a stored ts (from cluster version 8), 2 with any other tail or an addition
+ * to placement (from cluster version 7), and otherwise 1. Every later format keeps the first two
+ * fields and the last, so that a newer format, a wrong key and damage can be told apart. */
 #ifndef FLOTILLA_BACKUP_ARCHIVE_MANIFEST_H
 #define FLOTILLA_BACKUP_ARCHIVE_MANIFEST_H
 
@@ -33,7 +33,7 @@ struct backup_head {
     uint64_t first;            /* the oldest manifest that is not retired */
     uint64_t summary;          /* the last manifest that is a summary; it may be this one */
     uint64_t newest_ts;
-    uint64_t history_ts, full_ts, shared_ts; /* as in the catalog */
+    uint64_t history_ts, full_ts, shared_ts, stored_ts; /* as in the catalog */
     struct backup_handover handover;
 };
 

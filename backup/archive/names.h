@@ -3,7 +3,8 @@
  *   manifest/<number>
  *   piece/<the number of its writer's claim>-<its id in hex>
  *   standby/<its cluster id in hex>-<the timestamp from which it needs the backup, likewise>
- *   standby/roll-call */
+ *   standby/roll-call
+ *   standby/roll-answer */
 #ifndef FLOTILLA_BACKUP_ARCHIVE_NAMES_H
 #define FLOTILLA_BACKUP_ARCHIVE_NAMES_H
 
@@ -14,6 +15,7 @@
 #define BACKUP_PIECE_FOLDER "piece/"
 #define BACKUP_BOOKMARK_FOLDER "standby/"
 #define BACKUP_ROLL_CALL_NAME BACKUP_BOOKMARK_FOLDER "roll-call"
+#define BACKUP_ROLL_ANSWER_NAME BACKUP_BOOKMARK_FOLDER "roll-answer"
 
 struct backup_name {
     char text[BACKUP_NAME_BYTES_MAX];

@@ -106,6 +106,7 @@ void backup_archive_apply(struct backup_archive *archive, const struct backup_ma
     catalog->history_ts = head->history_ts;
     catalog->full_ts = head->full_ts;
     catalog->shared_ts = head->shared_ts;
+    catalog->stored_ts = head->stored_ts;
     catalog->handover = head->handover;
     control_backup_follow(&catalog->placement, manifest->placement);
     for (size_t i = 0; i < manifest->piece_count; i++) {

@@ -109,7 +109,8 @@ static enum status take_hold(struct backup_position *position, const struct cont
     const struct history_hold *hold = &reply->holds[0];
     position->op = CONTROL_MOVE;
     position->generation = hold->generation;
-    position->feed_id = feed_id(position, reply->facts.cluster_id);
+    position->feed_id =
+        feed_id(position, reply->origin_id ? reply->origin_id : reply->facts.cluster_id);
     position->start_ts = hold->ts;
     position->acquired_ts = reply->facts.now_ts;
     position->stored_ts = hold->progress_ts;

@@ -13,6 +13,7 @@ void backup_call_reset(struct backup_call *call) {
 void backup_call_done(struct backup_call *call) {
     backup_call_reset(call);
     buf_done(&call->text);
+    buf_done(&call->holds);
 }
 
 void backup_call_repeat(struct backup_call *call, uint64_t pause_us) {
@@ -48,6 +49,9 @@ static void placement_answered(void *ctx, const struct control_reply *reply) {
     if (!control_may_pass(reply->status)) { /* a member that does not lead may be far behind */
         if (reply->status == STATUS_OK || reply->has_role) call->facts = reply->facts;
         if (reply->has_role) call->role = reply->role;
+        buf_clear(&call->holds);
+        for (uint32_t i = 0; i < reply->hold_count; i++)
+            history_hold_encode(&call->holds, &reply->holds[i]);
         take_answer(call, reply->status, reply->text);
         return;
     }

@@ -13,6 +13,7 @@ struct backup_call {
     /* ---- when it is answered ---- */
     enum status status;
     struct buf text;
+    struct buf holds; /* of the answer, encoded one after the other */
     /* Of placement's last final answer that had them. */
     struct control_facts facts;
     struct role_record role;

@@ -3,7 +3,8 @@
  *   APPLY  the rows of the state's plan
  *   FENCE  nothing, to every range, which voids all earlier increments
  *   UNDO   removes the rows that the ranges have above the moment
- *   SEAL   begins a new history in every range
+ *   SEAL   the last entry of a standby, in every range; it begins a new history, except after a
+ *          planned switch
  *
  * The rows are cut where the router believes ranges to end, so that the ranges work side by side.
  * Where it is wrong, the sender goes on from range to range. */
@@ -20,7 +21,7 @@ struct backup_increment {
     enum step step;
     struct backup_sender sender;
     struct backup_answers answers;
-    bool is_sent;
+    bool begins_history, is_sent;
     /* ---- APPLY ---- */
     struct backup_layers layers;
     struct backup_merge *merge;
@@ -64,7 +65,7 @@ static void send(struct backup_increment *increment, struct slice end) {
                                      .start = slice_from_buf(&increment->first),
                                      .end = end,
                                      .rows = slice_from_buf(&increment->batch),
-                                     .seals = increment->step == SEAL,
+                                     .seals = increment->begins_history,
                                      .removes = increment->step == UNDO,
                                      .answers = &increment->answers};
     backup_sender_add(&increment->sender, &call);
@@ -165,6 +166,7 @@ enum step backup_increment_step(struct backup_standby *standby) {
     if (!standby->increment)
         standby->increment = increment_new(&standby->state, step, standby->own.moment_ts);
     struct backup_increment *increment = standby->increment;
+    increment->begins_history = step == SEAL && !standby->report.continues_history;
     /* A range has a later timestamp, so a part was void, and all needs a new one. */
     if (increment->answers.worst != RANGE_IMPORT_DONE) return step == APPLY ? BEGIN : CLOSE;
     if (!increment->is_sent)

@@ -2,6 +2,7 @@
  * can no longer cancel its switch, and closes when it hears. So the promotion first catches up, and
  * meets a gap, damage or a newer version while all can still stay as it is. */
 #include "backup/standby/steps.h"
+#include "base/control/features.h"
 
 static uint64_t promotion_id(const struct backup_standby *standby) {
     return standby->own.backup_id | UINT64_C(1) << 63;
@@ -57,11 +58,18 @@ enum step backup_promotion_close(struct backup_standby *standby) {
         return CLOSE;
     standby->own = call->role;
     standby->state.begun_ts = call->facts.now_ts;
+    /* An older primary has handed over no feeds, and its watches may be past its last write. */
+    standby->report.continues_history =
+        call->role.is_planned && standby->state.config.archive &&
+        feature_is_on(FEATURE_SEAMLESS_SWITCHES, catalog_of(standby)->cluster_version) &&
+        feature_is_on(FEATURE_SEAMLESS_SWITCHES, call->facts.cluster_version);
     return call->role.begun_ts > call->role.moment_ts ? FENCE : SEAL;
 }
 
 enum step backup_promotion_finish(struct backup_standby *standby) {
-    const struct control_request finish = {.op = CONTROL_RESTORE_FINISH,
-                                           .restore_id = promotion_id(standby)};
+    const struct control_request finish = {
+        .op = CONTROL_RESTORE_FINISH,
+        .restore_id = promotion_id(standby),
+        .above_ts = standby->report.continues_history ? standby->state.begun_ts : 0};
     return has_asked(standby, finish) ? OVER : FINISH;
 }

@@ -7,6 +7,7 @@
  * 4. A follower takes over only from a silent one, or two could keep taking a long increment from
  *    each other. One that stands still falls silent. Safety rests on neither. */
 #include "backup/standby/steps.h"
+#include "base/control/features.h"
 #include "base/memory.h"
 #include "base/numbers.h"
 #include "storage/mvcc.h"
@@ -14,13 +15,19 @@
 #define POLL_US 100000U
 #define BEAT_US 1000000U
 #define MISSED_BEATS_MAX 3U
-#define STILL_BEATS_MAX 5U
+#define POLL_BEATS_MAX 2U    /* between two looks at a backup that rests */
+#define STALLED_BEATS_MIN 3U /* it reports that it stands still */
+#define STILL_BEATS_MAX 5U   /* it lets a spare take over */
 #define ALLOWANCE_US_MAX 600000000U
 #define PIECES_MAX 16U
 #define BATCH_BYTES (256U << 10)
 #define LOST_TAKEOVERS_MAX 3U
 #define POLLS_PER_LISTING 50U
 #define BOOKMARK_STEP_TS (UINT64_C(60000) << MVCC_TS_COUNTER_BITS)
+/* A standby forgets in steps of an eighth of its retention, and keeps six at least. So one step is
+ * less than this share of what it keeps, beyond a minute. */
+#define KEPT_STEP_DIVISOR 5U
+#define KEPT_SPAN_TS_MIN (UINT64_C(60000) << MVCC_TS_COUNTER_BITS)
 
 static bool is_owner(const struct backup_standby *standby, const struct backup_call *call) {
     return call->role.role == CLUSTER_STANDBY && call->role.owner == standby->own.owner;
@@ -33,6 +40,34 @@ static bool is_promoted(const struct backup_call *call) {
 static bool is_being_promoted(const struct backup_call *call) {
     return call->role.role == CLUSTER_STANDBY &&
            (call->facts.restoring || call->role.owner & ROLE_OWNER_PROMOTES);
+}
+
+/* ---- what it reports of itself ---- */
+
+static struct slice stall_of(const struct backup_standby *standby) {
+    const struct backup_retrying *target = standby->config.target;
+    const char *trouble = target ? backup_retrying_trouble(target) : NULL;
+    if (trouble) return slice_from_text(trouble);
+    if (standby->last_trouble.len > 0) return slice_from_buf(&standby->last_trouble);
+    if (standby->step == APPLY)
+        return SLICE_LITERAL("the follower waits for the backup's location, or for the nodes");
+    return SLICE_LITERAL("the follower waits for the backup's location");
+}
+
+/* It borrows until the next turn. */
+static struct follower_report own_report(const struct backup_standby *standby) {
+    if (!feature_is_on(FEATURE_FOLLOWER_REPORTS, standby->call.facts.cluster_version))
+        return (struct follower_report){0};
+    const uint64_t now_us = standby->state.now_us;
+    struct follower_report report = backup_pace_report(&standby->pace, now_us);
+    if (now_us - standby->advanced_us > (uint64_t)standby->config.beat_us * STALLED_BEATS_MIN)
+        report.stall = stall_of(standby);
+    return report;
+}
+
+static void note_look(struct backup_standby *standby) {
+    backup_pace_note_look(&standby->pace, catalog_of(standby)->stored_ts, standby->call.first_us,
+                          standby->state.now_us);
 }
 
 /* ---- the start ---- */
@@ -63,8 +98,9 @@ static enum step step_ask(struct backup_standby *standby) {
 
 /* A follower waits for its target without limit, and a forced promotion needs none. */
 static enum step await_target(struct backup_standby *standby) {
+    const struct control_request request = {.op = CONTROL_ROLE, .follower = own_report(standby)};
     if (promotes(standby) || standby->call.role.role != CLUSTER_STANDBY ||
-        !backup_call_ask(&standby->beat, &(struct control_request){.op = CONTROL_ROLE}))
+        !backup_call_ask(&standby->beat, &request))
         return OPEN;
     backup_call_repeat(&standby->beat, standby->config.beat_us);
     return is_promoted(&standby->beat) ? OVER : OPEN;
@@ -74,6 +110,7 @@ static enum step step_open(struct backup_standby *standby) {
     struct backup_call *call = &standby->call;
     if (!backup_call_open(call)) return await_target(standby);
     backup_call_reset(&standby->beat); /* its answer may name an earlier owner */
+    note_look(standby);
     const bool is_standby = call->role.role == CLUSTER_STANDBY;
     const bool is_followed = call->role.backup_id == catalog_of(standby)->backup_id;
     if (is_standby && catalog_of(standby)->last_manifest == 0)
@@ -117,11 +154,34 @@ static enum step step_bookmark(struct backup_standby *standby) {
 
 /* ---- increments ---- */
 
+/* The count of heartbeats goes back only when placement was restored, with older users. */
 static bool has_told(struct backup_standby *standby, struct control_request request) {
     request.op = CONTROL_FOLLOW;
+    request.follower = own_report(standby);
     if (!has_asked(standby, request)) return false;
-    if (standby->call.role.role == CLUSTER_STANDBY) standby->own = standby->call.role;
+    const struct role_record *told = &standby->call.role;
+    if (told->role != CLUSTER_STANDBY) return true;
+    if (told->beats <= standby->own.beats) standby->must_configure_anew = true;
+    standby->own = *told;
     return true;
+}
+
+static enum step after_last_increment(struct backup_standby *standby) {
+    const struct backup_handover *handover = &catalog_of(standby)->handover;
+    standby->is_careful = false;
+    if (handover->closed_by && handover->closed_by != standby->call.facts.cluster_id)
+        return refuse(standby, STATUS_LOCKED, BACKUP_OTHER_STANDBY_TEXT);
+    return promotes(standby) ? backup_promotion_after_last_increment(standby) : WAIT;
+}
+
+/* A follower that has applied all that it has just listed spares the target another listing. */
+static enum step after_configuring(struct backup_standby *standby) {
+    const bool is_current =
+        standby->has_new_plan && !promotes(standby) &&
+        !backup_archive_damage(standby->state.config.archive) &&
+        standby->own.moment_ts >= backup_catalog_newest_moment(catalog_of(standby));
+    standby->has_new_plan = false;
+    return is_current ? after_last_increment(standby) : PLAN;
 }
 
 /* The first time, this takes over, or opens the copy as a standby. */
@@ -129,7 +189,9 @@ static enum step step_configure(struct backup_standby *standby) {
     struct backup_pages *pages = &standby->pages;
     const struct slice configuration = slice_from_buf(&catalog_of(standby)->placement);
     if (pages->page.len == 0) {
-        if ((checksum64(configuration) | 1U) == standby->configured) return PLAN;
+        if (standby->must_configure_anew) forget_configuration(standby);
+        if ((checksum64(configuration) | 1U) == standby->configured)
+            return after_configuring(standby);
         if (!control_backup_is_addition(configuration)) backup_pages_open(pages, configuration);
     }
     if (!has_told(standby, (struct control_request){.restore_id = standby->restore_id,
@@ -143,15 +205,7 @@ static enum step step_configure(struct backup_standby *standby) {
     buf_clear(&pages->page);
     standby->configured = checksum64(configuration) | 1U;
     standby->restore_id = 0;
-    return PLAN;
-}
-
-static enum step after_last_increment(struct backup_standby *standby) {
-    const struct backup_handover *handover = &catalog_of(standby)->handover;
-    standby->is_careful = false;
-    if (handover->closed_by && handover->closed_by != standby->call.facts.cluster_id)
-        return refuse(standby, STATUS_LOCKED, BACKUP_OTHER_STANDBY_TEXT);
-    return promotes(standby) ? backup_promotion_after_last_increment(standby) : WAIT;
+    return after_configuring(standby);
 }
 
 static enum step step_plan(struct backup_standby *standby) {
@@ -165,11 +219,15 @@ static enum step step_plan(struct backup_standby *standby) {
                                     backup_call_answer, call);
     }
     if (!backup_call_succeeded(call)) return PLAN;
+    note_look(standby);
     if (catalog_of(standby)->cluster_version > call->facts.cluster_version)
         return refuse(standby, STATUS_UNSUPPORTED,
                       "the primary has a newer cluster version; upgrade the standby first");
     if (catches_up(standby) && standby->own.moment_ts >= standby->goal_ts) return CLOSE_BACKUP;
     if (standby->next.ts <= standby->own.moment_ts) return after_last_increment(standby);
+    standby->has_new_plan = true;
+    backup_pace_note_increment(&standby->pace, standby->own.moment_ts, standby->next.ts,
+                               plan->piece_count > 0);
     return plan->piece_count > 0 ? BEGIN : PUBLISH;
 }
 
@@ -188,23 +246,39 @@ static enum step step_publish(struct backup_standby *standby) {
     return promotes(standby) ? CONFIGURE : ANSWER;
 }
 
+/* The history that the standby will still have when a switch that begins now has ended. */
+static uint64_t kept_ts(const struct backup_standby *standby) {
+    const uint64_t permitted_ts = standby->call.facts.permitted_ts;
+    const uint64_t sure_ts = permitted_ts + KEPT_SPAN_TS_MIN;
+    return permitted_ts +
+           ((max_u64(standby->own.moment_ts, sure_ts) - sure_ts) / KEPT_STEP_DIVISOR);
+}
+
 static enum step step_answer(struct backup_standby *standby) {
     struct backup_call *call = &standby->call;
-    if (backup_call_begins(call))
-        backup_archive_answer_roll_call(standby->state.config.archive, standby->own.moment_ts,
+    if (backup_call_begins(call)) {
+        standby->roll_call =
+            (struct backup_roll_call){.ts = standby->own.moment_ts, .kept_ts = kept_ts(standby)};
+        backup_archive_answer_roll_call(standby->state.config.archive, &standby->roll_call,
                                         backup_call_answer, call);
+    }
     if (!backup_call_succeeded(call)) return ANSWER;
+    if (standby->roll_call.is_answered) standby->pace.rest_us = 0; /* a switch may follow */
     return standby->own.moment_ts > standby->bookmark_ts + BOOKMARK_STEP_TS ? BOOKMARK : CONFIGURE;
 }
 
 static enum step step_wait(struct backup_standby *standby) {
+    const struct backup_standby_config *config = &standby->config;
     struct backup_call *call = &standby->call;
     if (backup_call_begins(call))
         backup_archive_peek(standby->state.config.archive, backup_call_answer, call);
     if (call->stage != BACKUP_CALL_ANSWERED) return WAIT;
     standby->state.has_advanced = true;
     if (++standby->polls % POLLS_PER_LISTING == 0) return PUBLISH;
-    return call->status == STATUS_NOT_FOUND ? repeat(standby, standby->config.poll_us) : PLAN;
+    if (call->status != STATUS_NOT_FOUND) return PLAN;
+    note_look(standby);
+    return repeat(standby, backup_pace_poll_us(&standby->pace, config->poll_us,
+                                               (uint64_t)config->beat_us * POLL_BEATS_MAX));
 }
 
 static enum step step_stop(struct backup_standby *standby) {
@@ -237,7 +311,8 @@ static void beat(struct backup_standby *standby) {
             standby->allowance_us + ((uint64_t)standby->config.beat_us * STILL_BEATS_MAX);
     const struct control_request request = {
         .op = backup_standby_stage(standby) != OPENING && !is_stuck ? CONTROL_FOLLOW : CONTROL_ROLE,
-        .role = {.backup_id = standby->own.backup_id, .owner = standby->own.owner}};
+        .role = {.backup_id = standby->own.backup_id, .owner = standby->own.owner},
+        .follower = own_report(standby)};
     if (!is_owner(standby, &standby->call) || !backup_call_ask(call, &request)) return;
     /* An operation of the archive cannot be dropped, and keeps no sender waiting. */
     const bool is_reading = standby->call.stage == BACKUP_CALL_UNDER_WAY && !is_promoted(call);
@@ -303,6 +378,8 @@ static backup_standby_step_fn *const standby_steps[OVER] = {[ASK] = step_ask,
                                                             [FINISH] = backup_promotion_finish};
 
 uint64_t backup_standby_tick(struct backup_standby *standby, uint64_t now_us) {
+    const char *trouble = standby->state.report.trouble;
+    buf_assign(&standby->last_trouble, slice_from_text(trouble ? trouble : ""));
     backup_restoring_begin_tick(&standby->state, now_us);
     while (standby->step != OVER) {
         enum step next = standby->step;
@@ -331,6 +408,7 @@ struct backup_standby_report backup_standby_report(const struct backup_standby *
     report.own = standby->state.report;
     report.own.over = standby->step == OVER;
     report.role = standby->call.role;
+    report.cluster_id = standby->call.facts.cluster_id;
     return report;
 }
 
@@ -358,6 +436,8 @@ void backup_standby_free(struct backup_standby *standby) {
     backup_call_done(&standby->call);
     backup_call_done(&standby->beat);
     backup_pages_done(&standby->pages);
+    buf_done(&standby->stranded_feeds);
+    buf_done(&standby->last_trouble);
     backup_restoring_done(&standby->state);
     memory_free(standby);
 }

@@ -8,6 +8,7 @@
 #define FLOTILLA_BACKUP_STANDBY_STANDBY_H
 
 #include "backup/restore/restore.h"
+#include "backup/retrying.h"
 
 enum backup_task {
     BACKUP_FOLLOW,
@@ -23,9 +24,12 @@ struct backup_standby_config {
      * a cancellation is forced. */
     struct backup_restore_config restore;
     enum backup_task task;
-    bool needs_switch; /* a promotion is refused unless the primary has finished a switch */
+    bool needs_switch;   /* a promotion is refused unless the primary has finished a switch */
+    bool abandons_feeds; /* a switch goes on although some feeds cannot */
+    uint64_t successor;  /* STEP_DOWN without an archive: the cluster that has replaced this one */
+    const struct backup_retrying *target; /* a follower tells placement its trouble; may be NULL */
     /* 0 for the defaults. */
-    uint32_t poll_us;    /* between looks at the target: 100 ms */
+    uint32_t poll_us;    /* between looks at the target, unless the backup rests: 100 ms */
     uint32_t beat_us;    /* between a follower's heartbeats: 1 s */
     uint32_t pieces_max; /* in an increment, where the backup has a moment after them: 16 */
 };
@@ -53,7 +57,10 @@ struct backup_standby_report {
     bool has_closed_backup;            /* a promotion is past its step of no return */
     /* A primary that is replaced: the cluster whose promotion has closed the backup, or 0. */
     uint64_t successor;
-    uint64_t lacks_after_ts; /* the backup lacks the writes after this; 0: it has all */
+    uint64_t lacks_after_ts;    /* the backup lacks the writes after this; 0: it has all */
+    const char *stranded_feeds; /* that end with a switch, as "a, b"; NULL: no feed does */
+    bool continues_history;     /* feeds and watches go on after this switch or promotion */
+    uint64_t cluster_id;
     /* ---- when it is over ---- */
     bool has_stopped;  /* the standby cannot go on, and its status says why */
     bool has_reopened; /* a cluster that awaited its first copy */

@@ -6,13 +6,15 @@
  *   a promotion      ASK OPEN, increments, CLOSE_BACKUP, increments, CLOSE SEAL FINISH
  *   a forced one     ASK CLOSE, after half an increment FENCE UNDO, and then SEAL FINISH
  *
- *   a switch         ASK OPEN CALL PROVE HEAR DEMOTE AWAIT MARK
+ *   a switch         ASK OPEN CALL PROVE HEAR FEEDS DEMOTE AWAIT MARK
  *   its undoing      ASK OPEN MARK REINSTATE
  *   a closed backup  ASK OPEN REPLACE
+ *   closing by hand  ASK REPLACE
  *
  * Invariants, whose reasons tests/models/sites.pml shows:
  * 1. A switch demotes an open cluster only when a follower has answered its roll call.
- * 2. Only a cancellation reinstates, and only the proof of a promotion replaces.
+ * 2. Only a cancellation reinstates, and only the proof of a promotion, or the operator's word,
+ *    replaces.
  * 3. A promotion closes the backup only when the standby has reached its goal, or it is closed.
  * 4. A promotion with a backup opens the cluster only when it has closed that backup. */
 #include "backup/standby/steps.h"
@@ -27,12 +29,13 @@ struct row {
 };
 
 static const struct row at_primary[OVER] = {
-    [ASK] = {STARTING, TO(OPEN) | TO(REINSTATE) | TO(REOPEN) | TO(OVER)},
+    [ASK] = {STARTING, TO(OPEN) | TO(REINSTATE) | TO(REPLACE) | TO(REOPEN) | TO(OVER)},
     [REOPEN] = {STARTING, TO(OVER)},
     [OPEN] = {STARTING, TO(CALL) | TO(DEMOTE) | TO(MARK) | TO(REPLACE) | TO(OVER)},
     [CALL] = {STARTING, TO(PROVE)},
     [PROVE] = {STARTING, TO(HEAR) | TO(ASK)},
-    [HEAR] = {STARTING, TO(DEMOTE)},
+    [HEAR] = {STARTING, TO(FEEDS)},
+    [FEEDS] = {STARTING, TO(DEMOTE)},
     [DEMOTE] = {STARTING, TO(AWAIT)},
     [AWAIT] = {STARTING, TO(MARK) | TO(ASK)},
     [MARK] = {STARTING, TO(REINSTATE) | TO(ASK) | TO(OVER)},
@@ -50,7 +53,7 @@ static const struct row at_standby[OVER] = {
     [COPY] = {STARTING, TO(ASK) | TO(CONFIGURE)},
     [SPARE] = {STARTING, TO(ASK) | TO(OVER)},
     [CLOSE_BACKUP] = {TAKING_OVER, TO(CONFIGURE)},
-    [CONFIGURE] = {TAKING_OVER, TO(PLAN)},
+    [CONFIGURE] = {TAKING_OVER, TO(PLAN) | TO(WAIT)},
     [PLAN] = {FOLLOWING, TO(BEGIN) | TO(PUBLISH) | TO(WAIT) | TO(CLOSE_BACKUP) | TO(CLOSE)},
     [BEGIN] = {FOLLOWING, TO(APPLY)},
     [APPLY] = {FOLLOWING, TO(PUBLISH) | TO(BEGIN)},
@@ -86,7 +89,8 @@ enum stage backup_standby_stage(const struct backup_standby *standby) {
 static bool may_enter(const struct backup_standby *standby, enum step next) {
     if (next == DEMOTE) return standby->report.is_demoted || standby->roll_call.is_answered;
     if (next == REINSTATE) return standby->config.task == BACKUP_CANCEL_SWITCH;
-    if (next == REPLACE) return catalog_of(standby)->handover.closed_by != 0;
+    if (next == REPLACE)
+        return standby->config.successor || catalog_of(standby)->handover.closed_by != 0;
     if (next == CLOSE_BACKUP)
         return promotes(standby) && standby->own.moment_ts >= standby->goal_ts;
     if (next == CLOSE && standby->step == PLAN)

@@ -5,6 +5,7 @@
 #include "backup/archive/following/following.h"
 #include "backup/restore/call.h"
 #include "backup/restore/pages.h"
+#include "backup/standby/pace.h"
 #include "backup/standby/standby.h"
 
 enum step {
@@ -15,6 +16,7 @@ enum step {
     CALL,
     PROVE,
     HEAR,
+    FEEDS,
     DEMOTE,
     AWAIT,
     MARK,
@@ -59,13 +61,16 @@ struct backup_standby {
     struct backup_call call;
     struct role_record own; /* what it tells placement */
     uint32_t polls;
+    struct backup_roll_call roll_call; /* or a follower's answer */
     /* ---- at the primary ---- */
-    struct backup_roll_call roll_call;
+    struct buf stranded_feeds;
     /* ---- at the standby ---- */
     struct backup_call beat;
-    uint32_t missed_beats; /* of the follower before it */
-    uint64_t advanced_us;  /* when it last got further */
-    uint64_t allowance_us; /* how much longer than usual it may stand still */
+    struct backup_pace pace;
+    uint32_t missed_beats;   /* of the follower before it */
+    uint64_t advanced_us;    /* when it last got further */
+    struct buf last_trouble; /* of the tick before */
+    uint64_t allowance_us;   /* how much longer than usual it may stand still */
     uint32_t refused_copies, lost_takeovers;
     bool is_shut;     /* it has seen that the cluster is closed, and had no data then */
     uint64_t goal_ts; /* a promotion closes the backup only when the standby has this moment */
@@ -73,7 +78,9 @@ struct backup_standby {
     uint64_t restore_id; /* of that copy, until the cluster is a standby */
     struct backup_pages pages;
     uint64_t configured; /* a checksum of the configuration that placement has */
+    bool must_configure_anew;
     struct backup_position next;
+    bool has_new_plan; /* `next` is from a listing since the last CONFIGURE */
     struct backup_increment *increment;
     bool is_careful; /* it has met damage, and takes one manifest at a time to get close to it */
     uint64_t bookmark_ts;
@@ -114,12 +121,20 @@ static inline bool catches_up(const struct backup_standby *standby) {
     return promotes(standby) && !(standby->own.owner & ROLE_OWNER_PROMOTES);
 }
 
-/* For when another process may have been the owner: all of the configuration will be sent again. */
-static inline void forget_ownership(struct backup_standby *standby) {
-    backup_call_reset(&standby->beat);
+/* All of the configuration will be sent again. */
+static inline void forget_configuration(struct backup_standby *standby) {
     backup_pages_done(&standby->pages);
     standby->pages = (struct backup_pages){.are_changes = true};
-    standby->configured = standby->restore_id = standby->missed_beats = 0;
+    standby->configured = 0;
+    standby->must_configure_anew = false;
+}
+
+/* For when another process may have been the owner. */
+static inline void forget_ownership(struct backup_standby *standby) {
+    backup_call_reset(&standby->beat);
+    forget_configuration(standby);
+    standby->restore_id = standby->missed_beats = 0;
+    standby->has_new_plan = false;
 }
 
 static inline const struct backup_catalog *catalog_of(const struct backup_standby *standby) {

@@ -3,27 +3,47 @@
  * cluster instead (REPLACE).
  *
  * PROVE waits for a new moment, and HEAR for a follower that has it, so that a stopped agent or
- * standby costs no outage. DEMOTE's answer has a timestamp above every write, since the oracle
- * tells the demotion with all later ones. A backup passes that timestamp only when the locks below
- * it are resolved, which its agent sees to. */
+ * standby costs no outage. FEEDS asks for consent if the standby lacks the history that a feed
+ * needs. DEMOTE's answer has a timestamp above every write, since the oracle tells the demotion
+ * with all later ones. A backup passes that timestamp only when the locks below it are resolved,
+ * which its agent sees to. */
 #include "backup/standby/steps.h"
 #include "base/control/features.h"
 
 /* A follower looks for a call every 50 polls at least, and may have to answer an old one first. */
 #define UNANSWERED_POLLS_MAX 150U
 
+/* Stands for the backup of a cluster that is closed without one. */
+#define NO_BACKUP_ID UINT64_MAX
+
+/* The operator says that a forced promotion has replaced the cluster. */
+static enum step begin_closing(struct backup_standby *standby) {
+    const struct control_facts *facts = &standby->call.facts;
+    if (standby->config.successor == facts->cluster_id)
+        return refuse(standby, STATUS_MISMATCH,
+                      "this cluster is the successor itself; give the old primary's --placement");
+    standby->report.successor = standby->config.successor;
+    standby->own.owner = facts->now_ts;
+    if (!standby->own.backup_id) standby->own.backup_id = NO_BACKUP_ID;
+    return REPLACE;
+}
+
 static enum step step_ask(struct backup_standby *standby) {
     const struct backup_call *call = &standby->call;
     if (!has_asked(standby, (struct control_request){.op = CONTROL_ROLE})) return ASK;
-    if (call->facts.restore_id == CONTROL_RESTORE_AWAITED && !standby->state.config.archive)
-        return REOPEN;
+    const bool cancels_by_force =
+        standby->config.task == BACKUP_CANCEL_SWITCH && !standby->state.config.archive;
+    if (call->facts.restore_id == CONTROL_RESTORE_AWAITED && cancels_by_force) return REOPEN;
     if (call->role.role == CLUSTER_STANDBY || call->facts.restoring)
         return refuse(standby, STATUS_MISMATCH,
                       "this cluster is not a primary; give the primary's --placement");
     standby->own = call->role;
     standby->report.is_demoted = call->role.role == CLUSTER_DEMOTED;
     if (!standby->report.is_demoted) standby->own.owner = call->facts.now_ts;
+    standby->report.continues_history =
+        feature_is_on(FEATURE_SEAMLESS_SWITCHES, call->facts.cluster_version);
     if (standby->state.config.archive) return OPEN;
+    if (standby->config.successor) return begin_closing(standby);
     return standby->report.is_demoted ? REINSTATE : OVER;
 }
 
@@ -78,11 +98,49 @@ static enum step step_call(struct backup_standby *standby) {
 static enum step step_hear(struct backup_standby *standby) {
     if (standby->polls > 0) standby->report.activity = BACKUP_AWAITS_STANDBY;
     if (!standby->roll_call.is_answered && !has_called(standby)) return HEAR;
-    if (standby->roll_call.is_answered) return DEMOTE;
+    if (standby->roll_call.is_answered) return FEEDS;
     if (standby->polls++ < UNANSWERED_POLLS_MAX) return repeat(standby, standby->config.poll_us);
     return refuse(standby, STATUS_NOT_FOUND,
                   "no standby has reached the backup's newest moment. See `flotilla admin status` "
                   "at the standby, and switch when its follower runs and has caught up");
+}
+
+/* A feed that has expired, and whose history the primary has lost too, is beyond help already. */
+static bool is_stranded(const struct backup_standby *standby, const struct history_hold *hold) {
+    if (hold->kind != HISTORY_HOLD_FEED || history_hold_is_dropped_feed(hold) ||
+        hold->ts < standby->call.facts.permitted_ts)
+        return false;
+    return !standby->report.continues_history || hold->ts < standby->roll_call.kept_ts;
+}
+
+static void name_stranded_feeds(struct backup_standby *standby) {
+    const struct slice prefix = SLICE_LITERAL("feed/"); /* of a hold's name */
+    struct buf *names = &standby->stranded_feeds;
+    struct decoder in = decoder_make(slice_from_buf(&standby->call.holds));
+    struct history_hold hold;
+    buf_clear(names);
+    while (decoder_left(&in) > 0 && history_hold_decode(&in, &hold)) {
+        if (!is_stranded(standby, &hold)) continue;
+        const size_t skipped = slice_has_prefix(hold.name, prefix) ? prefix.len : 0;
+        if (names->len > 0) buf_printf(names, ", ");
+        buf_append(names, slice_make(hold.name.data + skipped, hold.name.len - skipped));
+    }
+    standby->report.stranded_feeds = names->len > 0 ? buf_text(names) : NULL;
+}
+
+/* Before cluster version 8 every feed ends, and released scripts expect the switch to go on. */
+static enum step step_feeds(struct backup_standby *standby) {
+    if (!has_asked(standby, (struct control_request){.op = CONTROL_LIST})) return FEEDS;
+    name_stranded_feeds(standby);
+    const struct backup_standby_report *report = &standby->report;
+    if (!report->stranded_feeds || !report->continues_history || standby->config.abandons_feeds)
+        return DEMOTE;
+    backup_restoring_fail(&standby->state, STATUS_COMPACTED,
+                          "the standby lacks the history that these feeds still need: %.700s. Let "
+                          "them catch up, or add --abandon-feeds, after which they must begin "
+                          "again with --scan",
+                          report->stranded_feeds);
+    return FEEDS;
 }
 
 /* Until the backup has the timestamp of placement's last answer, or this switch has ended in it. */
@@ -140,14 +198,10 @@ static enum step step_replace(struct backup_standby *standby) {
     return OVER;
 }
 
-backup_standby_step_fn *const backup_switch_steps[OVER] = {[ASK] = step_ask,
-                                                           [OPEN] = step_open,
-                                                           [CALL] = step_call,
-                                                           [PROVE] = step_await,
-                                                           [HEAR] = step_hear,
-                                                           [DEMOTE] = step_demote,
-                                                           [AWAIT] = step_await,
-                                                           [MARK] = step_mark,
-                                                           [REINSTATE] = step_reinstate,
-                                                           [REPLACE] = step_replace,
-                                                           [REOPEN] = backup_first_copy_reopen};
+backup_standby_step_fn *const backup_switch_steps[OVER] = {
+    [ASK] = step_ask,         [OPEN] = step_open,
+    [CALL] = step_call,       [PROVE] = step_await,
+    [HEAR] = step_hear,       [FEEDS] = step_feeds,
+    [DEMOTE] = step_demote,   [AWAIT] = step_await,
+    [MARK] = step_mark,       [REINSTATE] = step_reinstate,
+    [REPLACE] = step_replace, [REOPEN] = backup_first_copy_reopen};

@@ -9,7 +9,10 @@
  *   facts    now ts, cluster id, permitted ts, restore id: varints ‖ cluster version u32 ‖
  *            node count u32 ‖ restoring u8
  *
- * From CONTROL_ROLE on, a request and its reply end with a role record (role.h). */
+ * From CONTROL_ROLE on, a request and its reply go on with a role record (role.h). From cluster
+ * version 8 on, such a request may end with a follower's report:
+ *
+ *   primary ts, least age in ms, greatest age in ms: varints ‖ stall bytes */
 #include "base/control/control.h"
 
 #define VERSION 1u
@@ -58,6 +61,22 @@ bool history_hold_decode(struct decoder *in, struct history_hold *ret_hold) {
     return !in->failed;
 }
 
+static void encode_follower(struct buf *out, const struct follower_report *report) {
+    encode_varint(out, report->primary_ts);
+    encode_varint(out, report->age_ms_min);
+    encode_varint(out, report->age_ms_max);
+    encode_bytes(out, report->stall);
+}
+
+static void decode_follower(struct decoder *in, struct follower_report *report) {
+    report->is_given = true;
+    report->primary_ts = decode_varint(in);
+    report->age_ms_min = decode_varint(in);
+    report->age_ms_max = decode_varint(in);
+    report->stall = decode_bytes(in);
+    if (report->age_ms_min > report->age_ms_max) in->failed = true;
+}
+
 void control_request_encode(struct buf *out, const struct control_request *request) {
     encode_u8(out, VERSION);
     encode_u8(out, (uint8_t)request->op);
@@ -66,7 +85,9 @@ void control_request_encode(struct buf *out, const struct control_request *reque
     encode_varint(out, request->restore_id);
     encode_varint(out, request->above_ts);
     encode_bytes(out, request->backup);
-    if (control_op_is_of_role(request->op)) role_record_encode(out, &request->role);
+    if (!control_op_is_of_role(request->op)) return;
+    role_record_encode(out, &request->role);
+    if (request->follower.is_given) encode_follower(out, &request->follower);
 }
 
 enum status control_request_decode(struct slice bytes, struct control_request *ret_request) {
@@ -79,7 +100,10 @@ enum status control_request_decode(struct slice bytes, struct control_request *r
     request.restore_id = decode_varint(&in);
     request.above_ts = decode_varint(&in);
     request.backup = decode_bytes(&in);
-    if (control_op_is_of_role(request.op)) role_record_decode(&in, &request.role);
+    if (control_op_is_of_role(request.op)) {
+        role_record_decode(&in, &request.role);
+        if (decoder_left(&in) > 0) decode_follower(&in, &request.follower);
+    }
     if (!decoder_finished(&in)) return STATUS_CORRUPTION;
     *ret_request = request;
     return STATUS_OK;

@@ -90,12 +90,14 @@ enum control_op {
      * under way, or this one has finished. */
     CONTROL_RESTORE_BEGIN,
     /* Adopts users, roles, rules and settings from `backup` (empty: none), ends all holds, and
-     * opens the cluster. MISMATCH: this restore has not begun. */
+     * opens the cluster. MISMATCH: this restore has not begun. From cluster version 8 on, a planned
+     * promotion that has begun no new history gives the stamp of its last increment as `above_ts`,
+     * and the holds stay. */
     CONTROL_RESTORE_FINISH,
     /* Opens the cluster as it is. Only for a restore that has imported nothing. */
     CONTROL_RESTORE_CANCEL,
     /* ---- since cluster version 7; their requests and replies have a `role` ---- */
-    /* Only asks for it. */
+    /* Only asks for it. The reply also has the hold of a continuous backup, if there is one. */
     CONTROL_ROLE,
     /* Records how far a standby is, and raises the oracle above that. Users, roles and some
      * settings become those of `backup` (empty: they stay). With `restore_id`, it first ends that
@@ -139,6 +141,7 @@ struct control_request {
     };
     struct slice backup; /* RESTORE_BEGIN, RESTORE_FINISH, FOLLOW; at most one page of parts */
     struct role_record role;
+    struct follower_report follower; /* ROLE, FOLLOW */
 };
 
 struct control_facts {
@@ -159,9 +162,14 @@ struct control_reply {
     bool denied;       /* INVALID: a permission is missing; set by the client, and not encoded */
     struct slice text; /* unless OK: the reason and the way out */
     struct control_facts facts; /* OK */
-    uint32_t hold_count;        /* LIST; 1 after ACQUIRE, MOVE and RELEASE */
+    uint32_t hold_count;        /* LIST, ROLE; 1 after ACQUIRE, MOVE and RELEASE */
     const struct history_hold *holds;
-    uint64_t digest;     /* BACKUP; never 0 */
+    union {
+        uint64_t digest; /* BACKUP; never 0 */
+        /* ACQUIRE: what feeds take for the cluster's id, since planned switches keep it; 0: that of
+         * the facts. */
+        uint64_t origin_id;
+    };
     struct slice backup; /* BACKUP; empty: the digest is the same */
     bool has_role;
     struct role_record role; /* after the request's effect */

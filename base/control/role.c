@@ -9,6 +9,30 @@ const char *cluster_role_name(enum cluster_role role) {
     return names[role];
 }
 
+static enum cluster_role decode_role(struct decoder *in) {
+    const uint8_t role = decode_u8(in);
+    if (role <= CLUSTER_DEMOTED) return (enum cluster_role)role;
+    in->failed = true;
+    return CLUSTER_PRIMARY;
+}
+
+void cluster_phase_encode(struct buf *out, struct cluster_phase phase) {
+    encode_varint(out, phase.number);
+    encode_u8(out, (uint8_t)phase.role);
+    encode_varint(out, phase.moment_ts);
+    encode_varint(out, phase.successor);
+    encode_varint(out, phase.promoted_ts);
+}
+
+struct cluster_phase cluster_phase_decode(struct decoder *in) {
+    struct cluster_phase phase = {.number = decode_varint(in)};
+    phase.role = decode_role(in);
+    phase.moment_ts = decode_varint(in);
+    phase.successor = decode_varint(in);
+    phase.promoted_ts = decode_varint(in);
+    return phase;
+}
+
 void role_record_set_trouble(struct role_record *record, struct slice text) {
     size_t len = min_u64(text.len, ROLE_TROUBLE_BYTES_MAX);
     while (len > 0 && len < text.len && (text.data[len] & 0xC0) == 0x80)
@@ -31,8 +55,7 @@ void role_record_encode(struct buf *out, const struct role_record *record) {
 }
 
 void role_record_decode(struct decoder *in, struct role_record *record) {
-    const uint8_t role = decode_u8(in);
-    record->role = role <= CLUSTER_DEMOTED ? (enum cluster_role)role : CLUSTER_PRIMARY;
+    record->role = decode_role(in);
     record->backup_id = decode_varint(in);
     record->owner = decode_varint(in);
     record->beats = decode_varint(in);
@@ -44,6 +67,5 @@ void role_record_decode(struct decoder *in, struct role_record *record) {
     record->is_planned = is_planned != 0;
     const struct slice trouble = decode_bytes(in);
     role_record_set_trouble(record, trouble);
-    if (role > CLUSTER_DEMOTED || is_planned > 1 || strlen(record->trouble) != trouble.len)
-        in->failed = true;
+    if (is_planned > 1 || strlen(record->trouble) != trouble.len) in->failed = true;
 }

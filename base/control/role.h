@@ -19,8 +19,9 @@ struct cluster_phase {
     uint64_t number; /* rises with each change of the role; odd while the cluster is closed */
     enum cluster_role role;
     uint64_t moment_ts; /* of a standby; it stays after the promotion */
-    uint64_t
-        successor; /* the id of the cluster that has replaced a demoted one; 0: none is known */
+    /* The id of the cluster that has replaced a demoted one; 0: none is known. */
+    uint64_t successor;
+    uint64_t promoted_ts; /* as in the record; told from cluster version 8 on */
 };
 
 /* A promotion's owner has this bit, so that no follower takes over from it. */
@@ -40,7 +41,23 @@ struct role_record {
     char trouble[ROLE_TROUBLE_BYTES_MAX + 1]; /* why the standby has stopped; empty: it has not */
 };
 
+/* What a follower tells placement's leader with its heartbeats, from cluster version 8 on. It is
+ * not replicated. */
+struct follower_report {
+    bool is_given;
+    /* The primary's present when it stored the newest manifest; 0: not known. By the follower's
+     * steady clock, that was between these two ages ago. The greater one may be UINT64_MAX. */
+    uint64_t primary_ts, age_ms_min, age_ms_max;
+    struct slice stall; /* why it has got no further for some seconds; empty: it advances */
+};
+
 const char *cluster_role_name(enum cluster_role role); /* "standby" */
+
+/* number varint ‖ role u8 ‖ moment ts, successor, promoted ts: varints */
+void cluster_phase_encode(struct buf *out, struct cluster_phase phase);
+/* A failure sticks to the decoder. */
+struct cluster_phase cluster_phase_decode(struct decoder *in);
+
 /* Cuts a text that is too long. */
 void role_record_set_trouble(struct role_record *record, struct slice text);
 

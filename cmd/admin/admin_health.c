@@ -319,10 +319,34 @@ static void find_replaced(struct verdict *verdict, const char *successor) {
     buf_done(&what);
 }
 
+static void find_newer_role(struct verdict *verdict, uint64_t node_id) {
+    struct buf what = {0};
+    buf_printf(&what,
+               "node %" PRIu64 " knows of a switch, promotion or restore that placement has lost",
+               node_id);
+    find(verdict, NULL, buf_text(&what), NULL,
+         "if `flotilla admin upgrade status` shows cluster version 7, keep the nodes running, and "
+         "restore placement from a newer backup, or finalize the upgrade if it was finalized "
+         "before; otherwise run the interrupted command again");
+    buf_done(&what);
+}
+
+static void find_stalled(struct verdict *verdict, const char *stall) {
+    struct buf what = {0};
+    buf_printf(&what, "the standby stands still: %s", stall);
+    find(
+        verdict, NULL, buf_text(&what), NULL,
+        "see that `flotilla standby follow` runs, and reaches the backup and the nodes; it goes on "
+        "by itself");
+    buf_done(&what);
+}
+
 static void judge_role(struct verdict *verdict, const cJSON *status) {
     const cJSON *standby = admin_item(status, "standby");
     const bool is_closed = cJSON_IsTrue(admin_item(status, "restoring"));
-    if (is_closed && cJSON_IsObject(standby))
+    if (admin_number(status, "node_with_newer_role") > 0)
+        find_newer_role(verdict, admin_number(status, "node_with_newer_role"));
+    else if (is_closed && cJSON_IsObject(standby))
         find(verdict, NULL, "the cluster is being promoted and serves no clients", NULL,
              "wait for `flotilla standby promote`; if it has stopped, run it again");
     else if (cJSON_IsTrue(admin_item(status, "awaits_copy")))
@@ -344,6 +368,8 @@ static void judge_role(struct verdict *verdict, const cJSON *status) {
         find(verdict, NULL, admin_text(standby, "stopped"), NULL,
              "the standby has stopped; mend that and run its last command again, or, if the "
              "primary is well, follow with an emptied cluster");
+    else if (cJSON_IsString(admin_item(standby, "stalled")))
+        find_stalled(verdict, admin_text(standby, "stalled"));
     else if (admin_number(standby, "lag_ms") > STANDBY_LAG_MS_MAX)
         find(verdict, NULL, "the standby is more than a minute behind", NULL,
              "check `flotilla standby follow`, its backup, and the primary's `backup run`");

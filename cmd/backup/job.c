@@ -194,6 +194,10 @@ int job_open_target(struct job *job, bool writes) {
     return CMD_OK;
 }
 
+const struct backup_retrying *job_retrying_target(struct job *job) {
+    return running_of(job)->retrying;
+}
+
 bool job_target_is_failing(struct job *job) {
     const struct backup_retrying *retrying = running_of(job)->retrying;
     return retrying && backup_retrying_trouble(retrying);

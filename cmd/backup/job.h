@@ -86,6 +86,7 @@ int job_connect(struct job *job) MUST_CHECK; /* waits for the first range map */
 int job_open_target(struct job *job, bool writes) MUST_CHECK;
 /* A call to it has failed, and is being repeated. */
 bool job_target_is_failing(struct job *job);
+const struct backup_retrying *job_retrying_target(struct job *job); /* NULL without a target */
 /* The archive at the open target. Free it before job_close. */
 struct backup_archive *job_archive_new(const struct job *job);
 /* The ports of a restore, which are the job's. The archive is NULL without an open target. */

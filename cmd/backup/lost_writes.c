@@ -29,7 +29,8 @@ static const struct config_table table = {
     .synopsis =
         "Prints the changes of a replaced primary that the new one lacks, as lines of JSON "
         "like those of a feed, in the order of their keys. Changes with the same version "
-        "belong to one write. Run `standby switch` first, which closes the cluster and "
+        "belong to one write. Run `standby switch` or `standby close` first, which closes the "
+        "cluster and "
         "prints the version. After a forced promotion, give the version that it has printed.",
     .examples =
         "  flotilla standby lost-writes --after 471411917979648003 --placement east1:7001\n",

@@ -4,19 +4,22 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
+#include "backup/agent/agent.h"
 #include "base/telemetry/log_output.h"
 #include "cmd/backup/moment.h"
 #include "cmd/backup/restore_progress.h"
 #include "cmd/backup/standby_advice.h"
 #include "cmd/backup/upkeep.h"
 
-#define QUIET_US 15000000U /* more than a backup's default interval */
+#define QUIET_US (BACKUP_AGENT_REST_US_MAX + 5000000U)
 
 struct options {
     struct job_options job;
     enum backup_task task;
-    bool planned, cancel, force, json;
+    bool planned, cancel, force, abandon_feeds, json;
+    char *successor;
 };
 
 #define FLAG(name, help) \
@@ -46,6 +49,8 @@ static const struct config_option switch_options[] = {
     FLAG(cancel,
          "serve clients again; if a promotion has closed the backup, close the cluster instead"),
     FLAG(force, "with --cancel and without --from: you know that no standby is open, or will be"),
+    OPTION_OF(struct options, "abandon-feeds", CONFIG_BOOL, abandon_feeds, "false", "", 0, 0,
+              "switch although some feeds are too far behind to go on at the standby"),
     JOB_RETRY_OPTION(struct options,
                      "give up when the backup stands still, or the cluster fails, for this long"),
     FLAG(json, "print the result as JSON"),
@@ -55,7 +60,8 @@ static const struct config_option switch_options[] = {
 static const struct config_table switch_table = {
     .command = "standby switch",
     .synopsis = "Begins a planned switch at the primary, provided that a standby follows and is "
-                "near. The cluster refuses clients from then on, also after a restart, and ends no "
+                "near, and has the history that each feed needs. The cluster refuses clients from "
+                "then on, also after a restart, and ends no "
                 "lease or hold. The command returns when the continuous backup has the cluster's "
                 "last write. Then run `standby promote --planned` at the standby. An interrupted "
                 "switch goes on when you run it again. If a standby has been promoted already, it "
@@ -92,6 +98,25 @@ static const struct config_table promote_table = {
     TABLE_OPTIONS(promote_options),
 };
 
+static const struct config_option close_options[] = {
+    OPTION_OF(struct options, "successor", CONFIG_TEXT, successor, "", "", 0, 0,
+              "the id of the new primary, as its promotion or `admin status` prints it"),
+    JOB_RETRY_OPTION(struct options, "give up when the cluster fails for this long"),
+    FLAG(json, "print the result as JSON"),
+    JOB_CLUSTER_OPTIONS(struct options),
+};
+
+static const struct config_table close_table = {
+    .command = "standby close",
+    .synopsis =
+        "Closes an old primary after `standby promote --force`, of which it cannot know. It "
+        "refuses clients from then on, and names the new primary. It keeps its data, so "
+        "that `standby lost-writes` can list what the new primary lacks. `standby switch "
+        "--cancel --force` opens it again.",
+    .examples = "  flotilla standby close --successor 5f3a9c0e71b2d846 --placement east1:7001\n",
+    TABLE_OPTIONS(close_options),
+};
+
 struct run {
     struct job *job;
     const struct options *options;
@@ -105,6 +130,13 @@ struct run {
 
 /* ---- while it runs ---- */
 
+static void add_promotion(cJSON *object, const struct backup_standby_report *report) {
+    char id[24];
+    (void)snprintf(id, sizeof id, "%016" PRIx64, report->cluster_id); /* it fits */
+    json_add_bool(object, "planned", report->role.is_planned);
+    json_add_text(object, "cluster_id", id);
+}
+
 static void print_moment(const struct run *run, const char *text) {
     const struct backup_standby_report *report = &run->report;
     if (run->options->json) {
@@ -112,8 +144,7 @@ static void print_moment(const struct run *run, const char *text) {
         upkeep_add_moment(object, "moment", report->role.moment_ts);
         json_add_u64(object, "rows", report->own.keys);
         json_add_u64(object, "row_bytes", report->own.row_bytes);
-        if (run->options->task == BACKUP_PROMOTE)
-            json_add_bool(object, "planned", report->role.is_planned);
+        if (run->options->task == BACKUP_PROMOTE) add_promotion(object, report);
         common_print_json_take(object);
     } else {
         printf("%s %s (version %" PRIu64 ")\n", text, moment_format(report->role.moment_ts).text,
@@ -162,19 +193,45 @@ static uint64_t tick(void *ctx, uint64_t now_us) {
 
 /* ---- its end ---- */
 
+static void print_what_is_kept(const struct backup_standby_report *report) {
+    puts(report->role.is_planned
+             ? "it has every write that the old primary acknowledged"
+             : "later writes of the old primary are lost; clients may send them again under "
+               "the same ids");
+    if (report->was_promoted) return;
+    puts(report->continues_history
+             ? "watches go on here; so does each feed that the switch has not named, once you run "
+               "it with this cluster's --placement"
+             : "watches must read their keys again, and feeds must be replaced");
+}
+
 static void print_promotion(const struct run *run) {
     const char *command = run->job->command;
     if (run->report.was_promoted) job_inform(command, "it was promoted before");
     print_moment(run, "promoted; the cluster is open, as of");
-    if (!run->options->json)
-        puts(run->report.role.is_planned
-                 ? "it has every write that the old primary acknowledged"
-                 : "later writes of the old primary are lost; clients may send them again under "
-                   "the same ids");
-    if (run->options->force && !run->report.was_promoted)
-        common_complain_text(command,
-                             "--force does not close the backup, or ask it whether another standby "
-                             "is promoted; keep all other clusters stopped");
+    if (!run->options->json) print_what_is_kept(&run->report);
+    if (!run->options->force || run->report.was_promoted) return;
+    struct buf warning = {0};
+    buf_printf(&warning,
+               "--force does not close the backup, or ask it whether another standby is promoted; "
+               "keep all other clusters stopped. If the old primary returns, close it with "
+               "`flotilla standby close --successor %016" PRIx64 "`",
+               run->report.cluster_id);
+    common_complain_text(command, buf_text(&warning));
+    buf_done(&warning);
+}
+
+static void warn_of_feeds(const struct run *run) {
+    if (!run->report.stranded_feeds) return;
+    struct buf warning = {0};
+    buf_printf(&warning,
+               "these feeds cannot go on at the standby, and must begin again with --scan: %s%s",
+               run->report.stranded_feeds,
+               run->report.continues_history
+                   ? ""
+                   : ". To keep them, cancel the switch, and finalize the upgrade at both sites");
+    common_complain_text(run->job->command, buf_text(&warning));
+    buf_done(&warning);
 }
 
 static void print_switch(const struct options *options,
@@ -194,6 +251,11 @@ static void print_switch(const struct options *options,
             puts("if a standby is open, the two now take different writes\n"
                  "run --cancel again with --from as soon as a lost backup is back; if a promotion "
                  "has closed it, back up to a new location instead");
+    } else if (options->task == BACKUP_STEP_DOWN) {
+        puts("the cluster refuses clients. Before you empty it, list the writes that the new "
+             "primary "
+             "lacks with `flotilla standby lost-writes --after VERSION`, where VERSION is the one "
+             "that the promotion has printed");
     } else if (report->successor) {
         struct buf advice = {0};
         standby_advise_replaced(report, &advice);
@@ -221,7 +283,8 @@ static int conclude(const struct run *run) {
         return report->own.denied ? CMD_DENIED : CMD_FAILED;
     }
     if (task == BACKUP_PROMOTE) print_promotion(run);
-    if (task == BACKUP_SWITCH || task == BACKUP_CANCEL_SWITCH) print_switch(run->options, report);
+    if (task != BACKUP_PROMOTE && task != BACKUP_FOLLOW) print_switch(run->options, report);
+    warn_of_feeds(run);
     if (task == BACKUP_FOLLOW && report->own.over)
         job_inform(run->job->command, "a promotion has taken over, so following ends");
     return CMD_OK;
@@ -249,7 +312,18 @@ void standby_step_down(struct job *job) {
 
 /* ---- the commands ---- */
 
+/* 0 unless it is the id of a cluster. */
+static uint64_t successor_of(const struct options *options) {
+    const char *text = options->successor ? options->successor : "";
+    if (strlen(text) != 16 || strspn(text, "0123456789abcdefABCDEF") != 16) return 0;
+    return strtoull(text, NULL, 16);
+}
+
 static const char *usage_problem(const struct options *options) {
+    if (options->task == BACKUP_STEP_DOWN)
+        return successor_of(options) ? NULL
+                                     : "give the new primary's id with --successor: the 16 digits "
+                                       "that `flotilla admin status` prints there";
     const bool has_target = options->job.url[0] != 0;
     const bool may_force = options->task == BACKUP_PROMOTE ? !options->planned : options->cancel;
     if (options->force ? may_force && !has_target : has_target) return NULL;
@@ -272,13 +346,18 @@ static int run_task(struct job *job, void *values) {
         job->patience_us = UINT64_MAX;
         if (log_output_start(&job->error) != STATUS_OK) return CMD_FAILED;
     }
-    int exit_code = options->force ? CMD_OK : job_open_target(job, false);
+    const bool has_target = !options->force && options->task != BACKUP_STEP_DOWN;
+    int exit_code = has_target ? job_open_target(job, false) : CMD_OK;
     if (exit_code != CMD_OK && options->task == BACKUP_PROMOTE)
         buf_printf(&job->error, ". %s", STANDBY_FORCE_ADVICE);
     if (exit_code == CMD_OK) exit_code = job_connect(job);
     if (exit_code != CMD_OK) return exit_code;
-    const struct backup_standby_config config = {job_restore_config(job), options->task,
-                                                 options->planned};
+    const struct backup_standby_config config = {.restore = job_restore_config(job),
+                                                 .task = options->task,
+                                                 .needs_switch = options->planned,
+                                                 .abandons_feeds = options->abandon_feeds,
+                                                 .successor = successor_of(options),
+                                                 .target = job_retrying_target(job)};
     struct run run = {job, options, backup_standby_new(&config),
                       .well_us = rpc_loop_now_us(job->loop)};
     restore_progress_init(&run.progress, job->command, false);
@@ -288,10 +367,14 @@ static int run_task(struct job *job, void *values) {
     return exit_code;
 }
 
+static enum backup_task task_of(const struct config_table *table) {
+    if (table == &follow_table) return BACKUP_FOLLOW;
+    if (table == &promote_table) return BACKUP_PROMOTE;
+    return table == &close_table ? BACKUP_STEP_DOWN : BACKUP_SWITCH;
+}
+
 static int run_command(const struct command_args *args) {
-    struct options options = {.task = args->table == &follow_table    ? BACKUP_FOLLOW
-                                      : args->table == &promote_table ? BACKUP_PROMOTE
-                                                                      : BACKUP_SWITCH};
+    struct options options = {.task = task_of(args->table)};
     if (options.task == BACKUP_FOLLOW) job_ignore_hangups();
     return job_main(args, &options, &options.job, run_task);
 }
@@ -309,8 +392,13 @@ static const struct command command_promote = {.name = "promote",
                                                .help = "make a standby the primary",
                                                .run = run_command,
                                                .table = &promote_table};
-static const struct command *const standby_parts[] = {&command_follow, &command_switch,
-                                                      &command_promote, &command_lost_writes, NULL};
+static const struct command command_close = {.name = "close",
+                                             .help =
+                                                 "close an old primary after a forced promotion",
+                                             .run = run_command,
+                                             .table = &close_table};
+static const struct command *const standby_parts[] = {
+    &command_follow, &command_switch, &command_promote, &command_close, &command_lost_writes, NULL};
 
 const struct command command_standby = {
     .name = "standby", .help = "run a second cluster that can take over", .parts = standby_parts};

@@ -24,6 +24,7 @@ void standby_advise_replaced(const struct backup_standby_report *report, struct 
 }
 
 static const char *at_primary(enum backup_task task, const struct backup_standby_report *report) {
+    if (task == BACKUP_STEP_DOWN) return report->own.over ? "" : "; run the command again";
     if (report->successor)
         return ". A standby was promoted from this backup; run the command again to close this "
                "cluster";
@@ -32,7 +33,8 @@ static const char *at_primary(enum backup_task task, const struct backup_standby
         return ". The cluster refuses clients; if no standby was promoted, cancel with --force "
                "instead of --from";
     if (report->is_demoted) return ". The cluster refuses clients; finish the switch, or cancel it";
-    const bool has_waited = !report->own.over || report->own.status == STATUS_NOT_FOUND;
+    const bool has_waited = !report->own.over || report->own.status == STATUS_NOT_FOUND ||
+                            report->own.status == STATUS_COMPACTED;
     return task == BACKUP_SWITCH && has_waited ? ". The cluster still serves clients" : "";
 }
 

@@ -433,6 +433,7 @@ struct write_ctx {
     const struct router_once_reply *told; /* of the answer; NULL: nothing */
     struct slice hold_key;                /* likewise: of a hold's step or give-back that refused */
     int exit_code;
+    bool met_standby;
 };
 
 static const char *const refusal_names[] = {
@@ -581,6 +582,7 @@ static int say_undecided(const struct write_ctx *write, enum router_code code, c
         cJSON *object = json_object();
         json_add_text(object, "outcome", unknown ? "unknown" : "not-done");
         if (code == ROUTER_DENIED) json_add_bool(object, "denied", true);
+        if (write->met_standby) json_add_bool(object, "standby", true);
         json_add_text(object, "text", why);
         add_identity(object, write);
         kv_print_json_take(write->session, object);
@@ -600,6 +602,7 @@ static int say_undecided(const struct write_ctx *write, enum router_code code, c
 
 static void write_done(void *ctx, const struct router_reply *reply) {
     struct write_ctx *write = ctx;
+    write->met_standby = reply->reason == REASON_STANDBY;
     if (reply->code == ROUTER_OK) {
         write->told = reply->once;
         write->hold_key = reply->hold_key;

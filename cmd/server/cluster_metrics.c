@@ -58,6 +58,14 @@ static void render_standby_lag(const struct placement_status *status, struct buf
         buf_printf(out, "%s %.3f\n", name, (double)status->standby_lag_ms / 1000);
 }
 
+static void render_standby_stall(const struct placement_status *status, struct buf *out) {
+    const char *name = "flotilla_cluster_standby_stalled";
+    prometheus_describe(out, name, "gauge",
+                        "1 while no follower advances a standby; absent on a primary");
+    if (status->role.role == CLUSTER_STANDBY)
+        buf_printf(out, "%s %d\n", name, status->standby_stall.len > 0 || status->role.trouble[0]);
+}
+
 /* The name of a hold has no character that needs escaping. */
 static void render_hold(const char *name, const struct history_hold *hold, double value,
                         struct buf *out) {
@@ -95,6 +103,7 @@ void cluster_metrics_render(struct placement_driver *driver, uint64_t now_us, st
     render_ranges(&status, out);
     render_nodes(&status, out);
     render_standby_lag(&status, out);
+    render_standby_stall(&status, out);
     const struct placement_holds holds = placement_status_holds(&status);
     render_backup_age(&holds, out);
     render_lags(&holds, out);

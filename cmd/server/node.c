@@ -23,6 +23,7 @@
 #include "cmd/server/disk_watch.h"
 #include "cmd/server/identity/node_identity.h"
 #include "cmd/server/identity/node_predecessor.h"
+#include "cmd/server/identity/node_role.h"
 #include "cmd/server/identity/roster_file.h"
 #include "cmd/server/node_options.h"
 #include "cmd/server/startup.h"
@@ -67,6 +68,7 @@ struct node_process {
     struct client_loops loops;
     struct policy_feed *policy;
     struct roster_file roster;
+    struct node_role *role; /* NULL until it serves */
     struct range_oracle oracle;
     struct range_store *store;
     pthread_t *workers;
@@ -156,6 +158,10 @@ static void end_book(void *ctx) {
     rpc_node_end_book(process->node);
     if (!process->catch_up && process->daemon.state <= DAEMON_SERVING)
         process->catch_up = rpc_catch_up_new(process->node);
+}
+
+static void store_role(void *ctx, struct slice role_copy) {
+    node_role_store(((struct node_process *)ctx)->role, role_copy);
 }
 
 static void fenced(void *ctx, struct slice text) {
@@ -335,6 +341,7 @@ static void registered(void *ctx, enum status status, struct slice text,
     };
     if (process->options.quiesce_ms == 0) rpc_node_keep_streams(process->node);
     rpc_node_start(process->node, process->store, &rpc_identity);
+    process->role = node_role_new(process->daemon.engine, process->placement);
     placement_client_start_node(process->placement, &(struct placement_client_node){
                                                         .store = process->store,
                                                         .data_directory = process->options.data_dir,
@@ -342,6 +349,7 @@ static void registered(void *ctx, enum status status, struct slice text,
                                                         .address = address_known,
                                                         .end_book = end_book,
                                                         .settings_heard = settings_heard,
+                                                        .store_role = store_role,
                                                         .fenced = fenced,
                                                     });
     disk_watch_start(&process->disk, process->daemon.loop, process->options.data_dir,
@@ -577,15 +585,20 @@ static enum status prepare(void *ctx, struct buf *error) {
 
 static enum status begin(void *ctx, struct buf *error) {
     struct node_process *process = ctx;
+    struct buf role_copy = {0};
+    const enum status status = node_role_load(process->daemon.engine, error, &role_copy);
     const struct placement_registration registration = {
         .identity = process->identity,
         .advertise = (const char *)process->daemon.address.data,
         .version = common_version(),
         .name = process->options.name,
         .labels = process->options.labels,
+        .role_copy = slice_from_buf(&role_copy),
     };
-    placement_client_register(process->placement, &registration, registered, process);
-    return STATUS_OK;
+    if (status == STATUS_OK)
+        placement_client_register(process->placement, &registration, registered, process);
+    buf_done(&role_copy);
+    return status;
 }
 
 /* ---- closing ---- */
@@ -614,6 +627,7 @@ static void close_node(void *ctx) {
         if (process->worker_count > 0) ASSERT(pthread_join(process->background, NULL) == 0);
         if (process->worker_count > 0) ASSERT(pthread_join(process->syncer, NULL) == 0);
     }
+    node_role_free(process->role);
     policy_feed_free(process->policy);
 }
 

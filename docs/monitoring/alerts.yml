@@ -105,6 +105,14 @@ groups:
           summary: "{{ $labels.job }}: the standby is {{ $value | humanizeDuration }} behind."
           description: "Check `flotilla standby follow`. If it has stopped, `admin status` says why."
 
+      - alert: FlotillaStandbyStalled
+        expr: max by (job) (flotilla_cluster_standby_stalled) > 0
+        for: 30s
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }}: no follower advances the standby."
+          description: "`flotilla admin status` at the standby says why."
+
       - alert: FlotillaFeedBehind
         expr: max by (job, name) (flotilla_cluster_hold_lag_seconds{kind="feed"}) > 300
         for: 5m

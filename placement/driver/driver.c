@@ -224,6 +224,8 @@ static void begin_serving(struct placement_driver *driver) {
         placement_view_learn(&driver->view, &driver->state.ranges[i].descriptor);
     placement_driver_begin_planning(driver);
     placement_driver_begin_following(driver);
+    placement_driver_begin_recall(driver);
+    driver->follower = (struct placement_follower){.heard_us = driver->now_us};
     metric_set(&metric_placement_leading, 1);
     log_info("placement_leader", "member=%" PRIu64 " term=%" PRIu64 " cluster=%016" PRIx64,
              driver->config.member_id, driver->serving_term, driver->state.cluster_id);

@@ -118,6 +118,9 @@ static void follow_command(struct placement_driver *driver, const struct placeme
             driver->planning.outdated = true;
         placement_driver_follow_control(driver, &command->control);
         return;
+    case PLACEMENT_RECALL:
+        placement_driver_follow_recall(driver, command->role_copy);
+        return;
     case PLACEMENT_FINALIZE:
         log_info("placement_finalized", "cluster_version=%u", state->range_version);
         return;

@@ -50,12 +50,19 @@ static void answer_take(struct control_call *call, enum status status) {
     memory_free(call);
 }
 
+static bool hands_over(const struct placement_state *state) {
+    return state->history.role.role == CLUSTER_DEMOTED &&
+           feature_is_on(FEATURE_SEAMLESS_SWITCHES, state->range_version);
+}
+
 /* ---- questions ---- */
 
 /* The low half is the policy's revision, and the high half stands for all else. Revisions compare
- * only within a term and a cluster version. */
+ * only within a term and a cluster version. A demotion counts as a change, so that the standby gets
+ * the last positions of the feeds. */
 static uint64_t digest_of(const struct placement_driver *driver, struct buf *scratch) {
     placement_configuration_encode(scratch, &driver->state, SLICE_EMPTY);
+    if (hands_over(&driver->state)) encode_u64(scratch, driver->state.history.restore_phase);
     encode_u64(scratch, driver->serving_term);
     encode_u32(scratch, driver->state.range_version);
     return (checksum64(slice_from_buf(scratch)) | 1) << 32 |
@@ -102,7 +109,17 @@ static void list_holds(struct control_call *call) {
     call->reply.hold_count = tenant.len > 0 ? count : history->hold_count;
 }
 
+static void name_continuous_backup(struct control_call *call) {
+    const struct placement_history *history = &call->driver->state.history;
+    for (uint32_t i = 0; i < history->hold_count; i++) {
+        if (history->holds[i].kind != HISTORY_HOLD_CONTINUOUS_BACKUP) continue;
+        call->reply.holds = &history->holds[i];
+        call->reply.hold_count = 1;
+    }
+}
+
 static enum status answer_question(struct control_call *call) {
+    if (call->control.request.op == CONTROL_ROLE) name_continuous_backup(call);
     if (call->control.request.op == CONTROL_BACKUP) return add_backup(call);
     if (call->control.request.op == CONTROL_LIST) list_holds(call);
     return STATUS_OK;
@@ -131,7 +148,33 @@ static void hold_changed(void *ctx, const struct placement_admin_reply *outcome)
         call->reply.holds =
             placement_history_find(&call->driver->state.history, call->control.request.hold.name);
     call->reply.hold_count = call->reply.holds != NULL;
+    const struct placement_state *state = &call->driver->state;
+    if (call->control.request.op == CONTROL_ACQUIRE && state->history.origin_shift)
+        call->reply.origin_id = state->cluster_id ^ state->history.origin_shift;
     answer_take(call, outcome->status);
+}
+
+/* A demoted primary gives a feed no changes, so the feed is told where they are. It may still store
+ * how far it has got. */
+static enum status check_feed_at_demoted(struct control_call *call) {
+    const struct placement_history *history = &call->driver->state.history;
+    const struct control_request *asked = &call->control.request;
+    if (history->role.role != CLUSTER_DEMOTED || asked->hold.kind != HISTORY_HOLD_FEED)
+        return STATUS_OK;
+    const struct history_hold *hold = placement_history_find(history, asked->hold.name);
+    const bool only_asks = asked->op == CONTROL_MOVE && hold &&
+                           asked->hold.progress_ts <= hold->progress_ts &&
+                           (asked->hold.note.len == 0 || slice_equal(asked->hold.note, hold->note));
+    if (asked->op != CONTROL_ACQUIRE && !only_asks) return STATUS_OK;
+    if (!history->successor) {
+        buf_printf(&call->text, "the cluster has switched over to its standby; once that is "
+                                "promoted, run the feed with its --placement");
+        return STATUS_BUSY;
+    }
+    buf_printf(&call->text,
+               "cluster %016" PRIx64 " has replaced this one; run the feed with its --placement",
+               history->successor);
+    return STATUS_INVALID;
 }
 
 static void change_hold(struct control_call *call) {
@@ -143,6 +186,7 @@ static void change_hold(struct control_call *call) {
         buf_printf(&call->text, "the cluster is a standby: run backups and feeds at its primary");
         status = STATUS_INVALID;
     }
+    if (status == STATUS_OK) status = check_feed_at_demoted(call);
     placement_history_limit_ended_scan(&call->control);
     if (status != STATUS_OK ||
         placement_history_can_skip(&driver->state.history, &call->control, driver->young_scan_ms))
@@ -204,6 +248,9 @@ static enum status encode_configuration(struct control_call *call) {
         access_policy_encode_whole(&policy, lost.state.policy);
     }
     placement_configuration_encode(&call->backup, &lost.state, slice_from_buf(&policy));
+    if (call->control.request.op == CONTROL_FOLLOW && hands_over(&lost.state) &&
+        feature_is_on(FEATURE_SEAMLESS_SWITCHES, call->driver->state.range_version))
+        placement_configuration_add_handover(&call->backup, &lost.state);
     placement_state_done(&lost.state);
     buf_done(&parts);
     buf_done(&policy);
@@ -221,6 +268,9 @@ static void propose_phase(struct control_call *call) {
         request.above_ts = max_u64(asked->above_ts, call->control.now_ts) + RESTORE_MARGIN_TS;
     if (asked->op == CONTROL_FOLLOW)
         request.above_ts = max_u64(asked->role.moment_ts, asked->role.begun_ts) + 1;
+    if (asked->op == CONTROL_RESTORE_FINISH &&
+        feature_is_on(FEATURE_SEAMLESS_SWITCHES, call->driver->state.range_version))
+        request.above_ts = min_u64(asked->above_ts, call->control.now_ts);
     request.more_parts =
         asked->more_parts && feature_is_on(FEATURE_POLICY_PARTS, call->driver->state.range_version);
     if (status != STATUS_OK)
@@ -284,6 +334,7 @@ static void stamped(void *ctx, enum status status, uint64_t first, uint32_t coun
     if (status == STATUS_NOT_LEADER)
         buf_assign(&call->text, placement_driver_not_leader_text(call->driver));
     if (status == STATUS_OK) status = check_cluster(call);
+    if (status == STATUS_OK) placement_driver_hear_follower(call->driver, &call->control.request);
     if (status != STATUS_OK)
         answer_take(call, status);
     else if (placement_control_is_of_hold(&call->control))

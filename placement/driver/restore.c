@@ -24,13 +24,15 @@ static enum status check_empty(struct storage_engine *engine, struct buf *error)
 }
 
 /* Holds stay, because their jobs may have moved them on and still run. If one was dropped since,
- * the ranges refuse to export what they have forgotten.
- */
+ * the ranges refuse to export what they have forgotten. Nodes that keep a copy of the role bring
+ * the later phases back, so those are not skipped. */
 static void skip_history(struct placement_state *state, uint64_t skipped) {
     struct placement_history *history = &state->history;
     if (history->permitted_ts == 0) return;
     history->last_generation += skipped;
-    history->restore_phase += 2 * skipped;
+    if (!feature_is_on(FEATURE_ROLE_COPIES, state->range_version))
+        history->restore_phase += 2 * skipped;
+    history->role.beats = 0; /* by which a follower knows that it must send its users again */
     if (history->role.role == CLUSTER_STANDBY) history->role.begun_ts = state->timestamp_bound;
     for (uint32_t i = 0; i < history->hold_count; i++)
         history->holds[i].moved_ts = state->timestamp_bound;

@@ -22,8 +22,10 @@
  *   damaged: [{range, unreadable_node (0: the replicas differ), since_ms_ago}]
  *   stalls.h has the field `stalls` of each node
  *   policy_bytes, policy_bytes_max (of users and roles)
- *   role (primary, standby, demoted), standby: null or {moment_version, lag_ms, stopped (or null)}
+ *   role (primary, standby, demoted),
+ *   standby: null or {moment_version, lag_ms, stopped (or null), stalled (or null)}
  *   successor (null, or the id of the cluster that has replaced this one), awaits_copy,
+ *   node_with_newer_role (0: none has a role that a restored placement lacks),
  *   restoring, and the fields of holds.h and majority.h
  * Not the ranges: there may be any number of them, and placement tells them in pages.
  * Keys are text in which any byte but printable ASCII, and the backslash, is \xHH. Whole numbers
@@ -315,6 +317,7 @@ void placement_status_add_node(const struct placement_status *status,
 static void add_role(const struct placement_status *status, cJSON *object) {
     json_add_text(object, "role", cluster_role_name(status->role.role));
     json_add_bool(object, "awaits_copy", status->awaits_copy);
+    json_add_u64(object, "node_with_newer_role", status->node_with_newer_role);
     char successor[24];
     snprintf(successor, sizeof(successor), "%016" PRIx64, status->successor);
     if (status->successor)
@@ -332,6 +335,7 @@ static void add_role(const struct placement_status *status, cJSON *object) {
         json_add_text(standby, "stopped", status->role.trouble);
     else
         json_add_null(standby, "stopped");
+    json_add_escaped_or_null(standby, "stalled", status->standby_stall);
 }
 
 static void add_alarms(const struct placement_status *status, cJSON *object) {

@@ -91,7 +91,9 @@ static enum status check_sender(struct placement_driver *driver,
                    request->node_id, (int)node->address.len, (const char *)node->address.data);
         return STATUS_EXISTS;
     }
-    if (node->unconfirmed) {
+    const bool has_newer_role = feature_is_on(FEATURE_ROLE_COPIES, driver->state.range_version) &&
+                                request->stored_phase > driver->state.history.restore_phase;
+    if (node->unconfirmed || has_newer_role) {
         buf_printf(text,
                    "placement has moved or was restored: node %" PRIu64 " has to register again",
                    request->node_id);

@@ -1,5 +1,6 @@
 #include "base/numbers.h"
 #include "placement/service/service.h"
+#include "placement/state/role_copy.h"
 
 /* The permitted point runs a quarter of the retention ahead of what a node wants to forget, and
  * rises in steps of an eighth. So without a hold it does not delay the node. */
@@ -8,9 +9,13 @@
 #define YOUNG_SCAN_DIVISOR 16U /* of the retention; the rest is for slow pages */
 #define QUICK_HEARTBEAT_MS 100u
 #define STANDBY_HEARTBEAT_MS 250U /* a promotion waits for one */
+/* A node's copy of the role stands for so many of its heartbeats, rounded up to a step. */
+#define ROLE_COPY_HEARTBEATS 3U
+#define ROLE_COPY_STEP_MS 2000U
 
 static void raise_permitted(struct placement_driver *driver, uint64_t retention_ms) {
-    if (driver->permit_index > driver->applied.index) return;
+    if (driver->permit_index > driver->applied.index || placement_driver_awaits_recall(driver))
+        return;
     uint64_t now_ms = placement_driver_timestamp_ms(driver);
     uint64_t step_ms = min_u64(retention_ms, now_ms) / STEPS_PER_RETENTION;
     uint64_t kept_ms = step_ms * (STEPS_PER_RETENTION - STEPS_AHEAD);
@@ -45,6 +50,19 @@ static uint64_t pause_ms_max(const struct placement_history *history,
     return min_u64(max_u64(retention_ms / STEPS_PER_RETENTION, QUICK_HEARTBEAT_MS), most_ms);
 }
 
+/* In the memory of the answer under way. */
+static struct slice role_copy(struct placement_driver *driver) {
+    const uint64_t until_ms = placement_driver_timestamp_ms(driver) +
+                              (ROLE_COPY_HEARTBEATS * driver->config.node_heartbeat_ms);
+    const uint64_t rounded_ms = until_ms - (until_ms % ROLE_COPY_STEP_MS) + ROLE_COPY_STEP_MS;
+    struct buf bytes = {0};
+    placement_role_copy_encode(&bytes, &driver->state.history,
+                               rounded_ms << PLACEMENT_TIMESTAMP_COUNTER_BITS);
+    const struct slice copy = arena_copy(&driver->answer, slice_from_buf(&bytes));
+    buf_done(&bytes);
+    return copy;
+}
+
 void placement_driver_tell_history(struct placement_driver *driver,
                                    const struct placement_heartbeat_request *request,
                                    struct placement_heartbeat_reply *reply) {
@@ -60,22 +78,37 @@ void placement_driver_tell_history(struct placement_driver *driver,
     raise_permitted(driver, settings.retention_ms);
     driver->young_scan_ms =
         settings.retention_ms ? settings.retention_ms / YOUNG_SCAN_DIVISOR : UINT64_MAX;
-    placement_view_node(&driver->view, request->node_id)->restore_phase = request->restore_phase;
+    struct placement_view_node *node = placement_view_node(&driver->view, request->node_id);
+    node->restore_phase = request->restore_phase;
+    node->stored_phase = request->stored_phase;
     reply->permitted_ts = history->permitted_ts;
-    reply->phase = placement_history_phase(history);
+    reply->phase = placement_history_phase(history, driver->state.range_version);
+    if (feature_is_on(FEATURE_ROLE_COPIES, driver->state.range_version))
+        reply->role_copy = role_copy(driver);
     reply->next_heartbeat_ms = (uint32_t)min_u64(
         reply->next_heartbeat_ms, pause_ms_max(history, request, settings.retention_ms));
 }
 
+/* One node whose disk hangs must not keep a promotion from ending. */
 uint64_t placement_driver_node_behind_restore(struct placement_driver *driver) {
-    for (uint32_t i = 0; i < driver->state.node_count; i++) {
-        const struct placement_node *node = &driver->state.nodes[i];
-        if (node->state != PLACEMENT_NODE_GONE &&
-            placement_view_alive(&driver->view, node->node_id, driver->now_us,
-                                 driver->config.silence_ms * 1000) &&
-            placement_view_node(&driver->view, node->node_id)->restore_phase <
-                driver->state.history.restore_phase)
-            return node->node_id;
+    const struct placement_state *state = &driver->state;
+    uint32_t live = 0;
+    uint32_t stored = 0;
+    uint64_t unstored_id = 0;
+    for (uint32_t i = 0; i < state->node_count; i++) {
+        const uint64_t node_id = state->nodes[i].node_id;
+        if (state->nodes[i].state == PLACEMENT_NODE_GONE ||
+            !placement_view_alive(&driver->view, node_id, driver->now_us,
+                                  driver->config.silence_ms * 1000))
+            continue;
+        const struct placement_view_node *node = placement_view_node(&driver->view, node_id);
+        if (node->restore_phase < state->history.restore_phase) return node_id;
+        live++;
+        if (node->stored_phase >= state->history.restore_phase)
+            stored++;
+        else
+            unstored_id = node_id;
     }
-    return 0;
+    const bool needs_stored = feature_is_on(FEATURE_ROLE_COPIES, state->range_version);
+    return needs_stored && 2 * stored <= live ? unstored_id : 0;
 }

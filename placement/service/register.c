@@ -212,7 +212,8 @@ static void propose(const struct register_call *call) {
         answer(call, STATUS_BUSY, RETRY_MS);
         return;
     }
-    if (placement_driver_propose(driver, &command, &id)) {
+    if (!placement_driver_recall(driver, call->request) ||
+        placement_driver_propose(driver, &command, &id)) {
         answer(call, STATUS_UNAVAILABLE, RETRY_MS);
         return;
     }
@@ -300,7 +301,7 @@ void placement_driver_answer_waiter(struct placement_driver *driver, struct raft
         .text = slice_from_buf(outcome->text),
         .cluster_id = driver->state.cluster_id,
         .node_id = outcome->node_id,
-        .phase = placement_history_phase(&driver->state.history),
+        .phase = placement_history_phase(&driver->state.history, driver->state.range_version),
     };
     end_waiter(driver, waiter, &reply);
 }

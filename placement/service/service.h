@@ -87,8 +87,30 @@ void placement_driver_note_synced(struct placement_driver *driver);
 void placement_driver_tell_history(struct placement_driver *driver,
                                    const struct placement_heartbeat_request *request,
                                    struct placement_heartbeat_reply *reply);
-/* A live node that has not confirmed the restore's phase; 0: there is none. */
+/* A live node that has not confirmed the phase; 0: there is none. From cluster version 8 on, most
+ * of them must have stored it too. */
 uint64_t placement_driver_node_behind_restore(struct placement_driver *driver);
+
+/* recall.c: a placement that was restored from a backup adopts the nodes' copies of the role
+ * (state/role_copy.h). It gives no timestamp before it has heard them, so it admits no write and
+ * answers no backup on the strength of an outdated role. */
+
+void placement_driver_begin_recall(struct placement_driver *driver);
+bool placement_driver_awaits_recall(struct placement_driver *driver);
+/* Proposes the node's copy, if that may be news. False: the proposal was dropped. */
+bool placement_driver_recall(struct placement_driver *driver,
+                             const struct placement_register_request *request) MUST_CHECK;
+/* What the applied command means to the member that serves. */
+void placement_driver_follow_recall(struct placement_driver *driver, struct slice role_copy);
+/* A live node that has heard a later phase than placement has; 0: there is none. */
+uint64_t placement_driver_node_with_newer_role(struct placement_driver *driver);
+
+/* follower.c: the lag of a standby, and whether its follower advances. Volatile. */
+
+void placement_driver_hear_follower(struct placement_driver *driver,
+                                    const struct control_request *request);
+void placement_driver_describe_standby(struct placement_driver *driver,
+                                       struct placement_status *status);
 
 /* rounds.c: the leading member plans, in rounds of the planner over a fresh survey.
  *

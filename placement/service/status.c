@@ -19,7 +19,7 @@ uint64_t placement_driver_roster(const struct placement_driver *driver, struct b
 }
 
 struct cluster_phase placement_driver_phase(const struct placement_driver *driver) {
-    return placement_history_phase(&driver->state.history);
+    return placement_history_phase(&driver->state.history, driver->state.range_version);
 }
 
 uint64_t placement_driver_site(const struct placement_driver *driver) {
@@ -257,8 +257,8 @@ struct placement_node_status *placement_status_begin(struct placement_driver *dr
     status.awaits_copy = state->history.restore_id == CONTROL_RESTORE_AWAITED;
     status.role = state->history.role;
     status.successor = state->history.successor;
-    const uint64_t moment_ms = status.role.moment_ts >> PLACEMENT_TIMESTAMP_COUNTER_BITS;
-    status.standby_lag_ms = max_u64(clock_wall_ms(driver->clock), moment_ms) - moment_ms;
+    status.node_with_newer_role = placement_driver_node_with_newer_role(driver);
+    placement_driver_describe_standby(driver, &status);
     const struct placement_policy_size policy = placement_policy_size(state);
     status.policy_bytes = policy.bytes;
     status.policy_bytes_max = policy.bytes_max;

@@ -2,7 +2,7 @@
 #include "placement/service/service.h"
 
 static bool take(struct placement_driver *driver, uint32_t count, uint64_t *ret_first) {
-    if (!placement_driver_may_answer(driver) ||
+    if (!placement_driver_may_answer(driver) || placement_driver_awaits_recall(driver) ||
         !placement_timestamps_take(&driver->timestamps, placement_driver_wall_ms(driver), count,
                                    ret_first))
         return false;

@@ -24,14 +24,17 @@
  *   6: PERMIT       now, wanted: u64 each
  *   6: CONTROL      now u64 ‖ request (base/control/control.c, restoring.h)
  *   8: RELOCATE     site u64
+ *   9: RECALL       a copy of the role (role_copy.h)
  *   6 and later: FINALIZE   cluster version varint, the one that has this version of commands
  *
  * Release d9f6cc8c wrote version 1. No release wrote version 2, and it is refused. */
 #include "placement/state/command.h"
 
 #include "base/assert.h"
+#include "placement/state/role_copy.h"
 
 #define VERSION_COPIES PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_COPY_CHECKS))
+#define VERSION_RECALL PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_ROLE_COPIES))
 
 static bool needs_ledgers(const struct placement_command *command) {
     if (command->kind == PLACEMENT_CONTROL) return command->control.request.hold.tenant.len > 0;
@@ -43,6 +46,7 @@ uint32_t placement_command_version(const struct placement_command *command) {
     if (command->kind == PLACEMENT_RELOCATE ||
         (command->kind == PLACEMENT_REGISTER && command->registration.predecessor))
         return VERSION_COPIES;
+    if (command->kind == PLACEMENT_RECALL) return VERSION_RECALL;
     if (command->kind == PLACEMENT_FINALIZE)
         return PLACEMENT_COMMAND_VERSION_OF(command->cluster_version);
     if (command->kind == PLACEMENT_CONTROL && control_op_is_of_role(command->control.request.op))
@@ -152,6 +156,9 @@ void placement_command_encode(struct buf *out, const struct placement_command *c
         return;
     case PLACEMENT_RELOCATE:
         encode_u64(out, command->site);
+        return;
+    case PLACEMENT_RECALL:
+        buf_append(out, command->role_copy);
         return;
     case PLACEMENT_PERMIT:
         encode_u64(out, command->permit.now_ts);
@@ -302,6 +309,13 @@ static void decode_control(struct decoder *in, struct placement_control *control
         in->failed = true;
 }
 
+static void decode_recall(struct decoder *in, uint8_t version, struct placement_command *command) {
+    struct placement_role_copy copy;
+    command->role_copy = decode_fixed(in, decoder_left(in));
+    if (version < VERSION_RECALL || !placement_role_copy_decode(command->role_copy, &copy))
+        in->failed = true;
+}
+
 enum status placement_command_decode(struct slice bytes, struct placement_command *ret_command) {
     struct decoder in = decoder_make(bytes);
     struct placement_command command = {0};
@@ -356,6 +370,9 @@ enum status placement_command_decode(struct slice bytes, struct placement_comman
     case PLACEMENT_RELOCATE:
         command.site = decode_u64(&in);
         if (!command.site || version < VERSION_COPIES) return STATUS_CORRUPTION;
+        break;
+    case PLACEMENT_RECALL:
+        decode_recall(&in, version, &command);
         break;
     case PLACEMENT_PERMIT:
         decode_permit(&in, &command.permit);

@@ -12,6 +12,14 @@ void placement_configuration_encode(struct buf *out, const struct placement_stat
             encode_bytes(out, state->history.holds[i].name);
 }
 
+void placement_configuration_add_handover(struct buf *out, const struct placement_state *state) {
+    encode_bytes(out, SLICE_EMPTY);
+    encode_u64(out, state->cluster_id ^ state->history.origin_shift);
+    for (uint32_t i = 0; i < state->history.hold_count; i++)
+        if (state->history.holds[i].kind == HISTORY_HOLD_FEED)
+            history_hold_encode(out, &state->history.holds[i]);
+}
+
 void placement_configuration_done(struct placement_configuration *configuration) {
     access_policy_unref(configuration->policy);
     placement_options_done(&configuration->options);
@@ -112,6 +120,27 @@ static enum status merge_options(struct placement_configuration *merged,
     return status;
 }
 
+static void decode_handover(struct decoder *in, struct placement_configuration *merged) {
+    merged->origin_id = decode_u64(in);
+    merged->handed = slice_make(in->at, decoder_left(in));
+    struct history_hold hold;
+    while (decoder_left(in) > 0 && history_hold_decode(in, &hold))
+        if (hold.kind != HISTORY_HOLD_FEED) in->failed = true;
+    if (!merged->follows || !merged->origin_id) in->failed = true;
+}
+
+static void decode_feeds(struct decoder *in, struct placement_configuration *merged) {
+    while (!in->failed && decoder_left(in) > 0) {
+        const struct slice name = decode_bytes(in);
+        if (name.len == 0)
+            decode_handover(in, merged);
+        else if (merged->feed_count < HISTORY_HOLDS_MAX)
+            merged->feeds[merged->feed_count++] = name;
+        else
+            in->failed = true;
+    }
+}
+
 enum status placement_configuration_merge(struct placement_configuration *merged,
                                           const struct placement_state *state, struct slice bytes,
                                           struct buf *why) {
@@ -122,8 +151,7 @@ enum status placement_configuration_merge(struct placement_configuration *merged
         policy = decode_bytes(&in);
         placement_options_decode(&in, &lost);
     }
-    while (!in.failed && !decoder_finished(&in) && merged->feed_count < HISTORY_HOLDS_MAX)
-        merged->feeds[merged->feed_count++] = decode_bytes(&in);
+    decode_feeds(&in, merged);
     enum status status = decoder_finished(&in) ? STATUS_OK : STATUS_CORRUPTION;
     if (!status) status = merge_options(merged, state, &lost);
     if (!status && policy.len > 0) status = merge_policies(merged, state, policy);
@@ -155,16 +183,33 @@ static void reserve_feed(struct placement_history *history, struct slice name) {
     buf_done(&why);
 }
 
-/* A standby has no feeds of its own, so these are names that its primary had before. */
-static void forget_feeds(struct placement_history *history) {
-    for (uint32_t i = history->hold_count; i-- > 0;)
-        if (history_hold_is_dropped_feed(&history->holds[i]))
-            placement_history_erase(history, &history->holds[i]);
+/* A standby has no feeds of its own, so these are those that its primary had before. */
+static void forget_feeds(struct placement_state *state) {
+    struct placement_history *history = &state->history;
+    const bool takes_handovers = feature_is_on(FEATURE_SEAMLESS_SWITCHES, state->range_version);
+    for (uint32_t i = history->hold_count; i-- > 0;) {
+        struct history_hold *hold = &history->holds[i];
+        if (takes_handovers ? hold->kind == HISTORY_HOLD_FEED : history_hold_is_dropped_feed(hold))
+            placement_history_erase(history, hold);
+    }
+    history->origin_shift = 0;
+}
+
+/* A feed whose history the standby lacks is left out, and so counts as dropped. */
+static void take_handover(const struct placement_configuration *merged,
+                          struct placement_state *state) {
+    struct decoder in = decoder_make(merged->handed);
+    struct history_hold hold;
+    state->history.origin_shift = state->cluster_id ^ merged->origin_id;
+    while (decoder_left(&in) > 0 && history_hold_decode(&in, &hold))
+        if (hold.ts >= state->history.permitted_ts) placement_history_adopt(&state->history, &hold);
 }
 
 void placement_configuration_adopt(struct placement_configuration *merged,
                                    struct placement_state *state) {
-    if (merged->follows) forget_feeds(&state->history);
+    if (merged->follows) forget_feeds(state);
+    if (merged->origin_id && state->history.role.role == CLUSTER_STANDBY)
+        take_handover(merged, state);
     for (uint32_t i = 0; i < merged->feed_count; i++)
         reserve_feed(&state->history, merged->feeds[i]);
     placement_options_done(&state->options);

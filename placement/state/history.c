@@ -325,6 +325,31 @@ enum status placement_history_apply(struct placement_history *history,
     return STATUS_OK;
 }
 
+/* ---- holds from elsewhere ---- */
+
+void placement_history_adopt(struct placement_history *history, const struct history_hold *hold) {
+    struct history_hold *own = placement_history_find(history, hold->name);
+    const bool is_sound =
+        is_name(hold->name) && hold->kind && hold->note.len <= HISTORY_HOLD_NOTE_BYTES_MAX;
+    const bool is_kept = hold->state != HISTORY_HOLD_ACTIVE || hold->ts >= history->permitted_ts;
+    if (!is_sound || !is_kept || (!own && history->hold_count == HISTORY_HOLDS_MAX)) return;
+    if (own) placement_history_erase(history, own);
+    insert(history, hold);
+    history->last_generation = max_u64(history->last_generation, hold->generation);
+}
+
+void placement_history_end_holds(struct placement_history *history, uint32_t cluster_version) {
+    const bool has_handover = history->role.role == CLUSTER_STANDBY &&
+                              feature_is_on(FEATURE_SEAMLESS_SWITCHES, cluster_version);
+    for (uint32_t i = 0; i < history->hold_count; i++) {
+        struct history_hold *hold = &history->holds[i];
+        if (history_hold_is_dropped_feed(hold)) continue;
+        const bool is_handed = has_handover && hold->kind == HISTORY_HOLD_FEED;
+        hold->state = is_handed ? HISTORY_HOLD_RELEASED : HISTORY_HOLD_EXPIRED;
+        if (is_handed) hold->ts = 0;
+    }
+}
+
 /* ---- the record ---- */
 
 void placement_history_encode(struct buf *out, const struct placement_history *history) {
@@ -336,7 +361,8 @@ void placement_history_encode(struct buf *out, const struct placement_history *h
     for (uint32_t i = 0; i < history->hold_count; i++)
         history_hold_encode(out, &history->holds[i]);
     if (history->role.backup_id) role_record_encode(out, &history->role);
-    if (history->successor) encode_u64(out, history->successor);
+    if (history->successor || history->origin_shift) encode_u64(out, history->successor);
+    if (history->origin_shift) encode_u64(out, history->origin_shift);
 }
 
 void placement_history_decode(struct decoder *in, struct placement_history *history) {
@@ -357,7 +383,9 @@ void placement_history_decode(struct decoder *in, struct placement_history *hist
     }
     if (!in->failed && decoder_left(in) > 0) {
         history->successor = decode_u64(in);
-        if (!history->successor) in->failed = true;
+        const bool has_shift = decoder_left(in) > 0;
+        if (has_shift) history->origin_shift = decode_u64(in);
+        if (!(has_shift ? history->origin_shift : history->successor)) in->failed = true;
     }
     if (!placement_history_valid(history)) in->failed = true;
 }
@@ -371,5 +399,6 @@ bool placement_history_valid(const struct placement_history *history) {
     }
     if (history->role.begun_ts < history->role.moment_ts) return false;
     if (history->successor && history->role.role != CLUSTER_DEMOTED) return false;
+    if (history->origin_shift && !history->role.backup_id) return false;
     return allowed_by_holds(history, UINT64_MAX) >= history->permitted_ts;
 }

@@ -2,14 +2,15 @@
  * the history holds (base/control/control.h), whether a restore is under way, and the role.
  *
  * Invariants (placement_history_valid):
- * 1. The permitted point only grows, except when an empty cluster becomes a standby. No range
- *    passes what its node has heard of it.
+ * 1. The permitted point only grows, except when an empty cluster becomes a standby, or a restored
+ *    placement learns that it has. No range passes what its node has heard of it.
  * 2. No active hold is below the permitted point. So a hold is true as soon as it is granted.
  * 3. A generation is given out once. */
 #ifndef FLOTILLA_PLACEMENT_STATE_HISTORY_H
 #define FLOTILLA_PLACEMENT_STATE_HISTORY_H
 
 #include "base/control/control.h"
+#include "base/control/features.h"
 
 /* A scan's hold lasts so long after its last page, whose answer may have been lost. */
 #define PLACEMENT_SCAN_END_MS 30000U
@@ -22,8 +23,11 @@ struct placement_history {
      * version 7, a restore that finishes raises it to the timestamp of that moment. */
     uint64_t restore_phase;
     uint64_t restore_id;
-    struct role_record role;    /* roles.h */
-    uint64_t successor;         /* as in cluster_phase; since cluster version 8 */
+    struct role_record role; /* roles.h */
+    uint64_t successor;      /* as in cluster_phase; since cluster version 8 */
+    /* The cluster's id, exclusive-or that of the cluster where its history began, which planned
+     * switches have handed on. So a copy with a new identity gets a new origin. Likewise. */
+    uint64_t origin_shift;
     struct history_hold *holds; /* ascending by name; it owns their names and notes */
     uint32_t hold_count, hold_cap;
 };
@@ -73,10 +77,14 @@ static inline bool placement_history_is_demoted_for(const struct placement_histo
     return history->successor == successor && history->role.owner >= owner;
 }
 
-static inline struct cluster_phase
-placement_history_phase(const struct placement_history *history) {
-    return (struct cluster_phase){history->restore_phase, history->role.role,
-                                  history->role.moment_ts, history->successor};
+static inline struct cluster_phase placement_history_phase(const struct placement_history *history,
+                                                           uint32_t cluster_version) {
+    const bool tells_promotion = feature_is_on(FEATURE_SEAMLESS_SWITCHES, cluster_version);
+    return (struct cluster_phase){.number = history->restore_phase,
+                                  .role = history->role.role,
+                                  .moment_ts = history->role.moment_ts,
+                                  .successor = history->successor,
+                                  .promoted_ts = tells_promotion ? history->role.promoted_ts : 0};
 }
 
 void placement_history_done(struct placement_history *history);
@@ -84,6 +92,11 @@ void placement_history_done(struct placement_history *history);
 struct history_hold *placement_history_find(const struct placement_history *history,
                                             struct slice name);
 void placement_history_erase(struct placement_history *history, struct history_hold *hold);
+/* Takes a copy of a hold that another placement has granted, in place of one with its name. It
+ * changes nothing if the hold is malformed, its history is not kept, or the table is full. */
+void placement_history_adopt(struct placement_history *history, const struct history_hold *hold);
+/* For when the cluster gets other data. The feeds of a standby's primary count as dropped. */
+void placement_history_end_holds(struct placement_history *history, uint32_t cluster_version);
 /* Copies the note into a hold of a history. */
 void placement_history_set_note(struct history_hold *hold, struct slice note);
 /* Whether `permit` would end a hold, or raise the permitted point by `step_ts` at least. */
@@ -107,7 +120,8 @@ enum status placement_history_apply(struct placement_history *history,
                                     struct buf *why) MUST_CHECK;
 
 /* permitted ts, last generation, restore phase, restore id, count: varints ‖ hold* ‖
- * a role record, if it names a backup */
+ * a role record, if it names a backup ‖ successor u64 ‖ origin shift u64; the last two without
+ * those at the end that are 0 */
 void placement_history_encode(struct buf *out, const struct placement_history *history);
 /* Into an empty one. A failure sticks to the decoder. */
 void placement_history_decode(struct decoder *in, struct placement_history *history);

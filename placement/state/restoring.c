@@ -12,22 +12,41 @@ void placement_restore_close(struct placement_state *state,
     state->timestamp_bound = max_u64(state->timestamp_bound, control->request.above_ts);
 }
 
-/* Imported rows have old versions, which a backup or feed of the empty cluster would miss. */
-void placement_restore_open(struct placement_state *state, uint64_t now_ts) {
+static void raise_phase_to_open(struct placement_state *state, uint64_t now_ts) {
     struct placement_history *history = &state->history;
-    for (uint32_t i = 0; i < history->hold_count; i++)
-        if (!history_hold_is_dropped_feed(&history->holds[i]))
-            history->holds[i].state = HISTORY_HOLD_EXPIRED;
-    placement_history_permit(history,
-                             (struct placement_permit){.now_ts = now_ts, .wanted_ts = now_ts});
     history->restore_phase++;
     if (feature_is_on(FEATURE_RESTORE_MOMENTS, state->range_version))
         history->restore_phase =
             max_u64(history->restore_phase, placement_history_open_phase_at(now_ts));
-    if (history->role.role != CLUSTER_STANDBY) return;
-    history->role.role = CLUSTER_PRIMARY;
-    history->role.promoted_ts = now_ts;
-    role_record_set_trouble(&history->role, SLICE_EMPTY);
+}
+
+static void become_primary(struct role_record *role, uint64_t promoted_ts) {
+    role->role = CLUSTER_PRIMARY;
+    role->promoted_ts = promoted_ts;
+    role_record_set_trouble(role, SLICE_EMPTY);
+}
+
+/* Imported rows have old versions, which a backup or feed of the empty cluster would miss. */
+void placement_restore_open(struct placement_state *state, uint64_t now_ts) {
+    struct placement_history *history = &state->history;
+    placement_history_end_holds(history, state->range_version);
+    history->origin_shift = 0;
+    placement_history_permit(history,
+                             (struct placement_permit){.now_ts = now_ts, .wanted_ts = now_ts});
+    raise_phase_to_open(state, now_ts);
+    if (history->role.role == CLUSTER_STANDBY) become_primary(&history->role, now_ts);
+}
+
+/* After a planned switch the history goes on, so the holds and the permitted point stay. */
+static void finish(struct placement_state *state, const struct placement_control *control) {
+    struct role_record *role = &state->history.role;
+    const uint64_t stamp_ts = control->request.above_ts;
+    if (role->role == CLUSTER_STANDBY && role->is_planned && stamp_ts > role->moment_ts) {
+        raise_phase_to_open(state, control->now_ts);
+        become_primary(role, stamp_ts);
+    } else {
+        placement_restore_open(state, control->now_ts);
+    }
 }
 
 static enum status begin(struct placement_state *state, const struct placement_control *control,
@@ -66,7 +85,7 @@ static enum status end(struct placement_state *state, const struct placement_con
         history->restore_id = 0;
         history->restore_phase++;
     } else if (restoring) {
-        if (!control->request.more_parts) placement_restore_open(state, control->now_ts);
+        if (!control->request.more_parts) finish(state, control);
         placement_configuration_adopt(merged, state);
     }
     return STATUS_OK;

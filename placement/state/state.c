@@ -8,6 +8,7 @@
 #include "placement/state/birth.h"
 #include "placement/state/policy.h"
 #include "placement/state/restoring.h"
+#include "placement/state/role_copy.h"
 #include "placement/state/roles.h"
 
 void placement_state_init(struct placement_state *state) {
@@ -468,6 +469,15 @@ static void apply_control(struct placement_state *state, const struct placement_
     if (state->policy) placement_put_policy(state, revision, batch);
 }
 
+static void apply_recall(struct placement_state *state, struct slice bytes,
+                         struct storage_batch *batch) {
+    struct placement_role_copy copy;
+    ASSERT(placement_role_copy_decode(bytes, &copy)); /* as when the command was decoded */
+    placement_role_copy_adopt(state, &copy);
+    if (state->history.permitted_ts > 0) placement_put_history(state, batch);
+    placement_put_small(state, batch);
+}
+
 void placement_state_apply(struct placement_state *state, const struct placement_command *command,
                            struct storage_batch *batch, struct placement_outcome *outcome) {
     outcome->status = STATUS_OK;
@@ -527,6 +537,9 @@ void placement_state_apply(struct placement_state *state, const struct placement
         return;
     case PLACEMENT_RELOCATE:
         apply_relocation(state, command->site, batch);
+        return;
+    case PLACEMENT_RECALL:
+        apply_recall(state, command->role_copy, batch);
         return;
     case PLACEMENT_PERMIT:
         placement_history_permit(&state->history, command->permit);

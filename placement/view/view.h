@@ -68,8 +68,8 @@ struct placement_view_node {
     uint64_t seen_us; /* last heartbeat or registration; when not seen: when the view began */
     uint64_t beat;    /* number of its last heartbeat; 0: none */
     bool set_back;    /* a registration was refused: placement_state_is_set_back */
-    uint64_t synced_sequence; /* newest of its heartbeats */
-    uint64_t restore_phase;   /* as its last heartbeat had it */
+    uint64_t synced_sequence;             /* newest of its heartbeats */
+    uint64_t restore_phase, stored_phase; /* as its last heartbeat had them */
     struct placement_heard_clock clock;
     struct placement_store_figures figures;
     struct plan_fitness fitness; /* symptoms.c writes these three */

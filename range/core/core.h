@@ -70,6 +70,7 @@ struct range_store {
     _Atomic uint64_t phase;             /* its number, and the role in the top two bits */
     _Atomic uint64_t moment_ts;         /* of a standby */
     _Atomic uint64_t successor;         /* as in cluster_phase */
+    _Atomic uint64_t promoted_ts;       /* likewise */
     _Atomic uint64_t signal, signal_us; /* packed, or 0; and when it came (requests/congestion.c) */
     _Atomic uint64_t data_bytes;        /* of all its replicas, roughly (size/size.c) */
     _Atomic uint64_t long_sync_us; /* of any worker's last sync, if it outlasted a tick; or 0 */

@@ -26,6 +26,7 @@ void range_store_set_phase(struct range_store *store, struct cluster_phase phase
     const uint64_t role = phase.role <= CLUSTER_DEMOTED ? phase.role : CLUSTER_DEMOTED;
     if (phase.moment_ts > atomic_load(&store->moment_ts))
         atomic_store(&store->moment_ts, phase.moment_ts);
+    if (phase.promoted_ts > 0) atomic_store(&store->promoted_ts, phase.promoted_ts);
     if (phase.number <= range_store_restore_phase(store)) return;
     atomic_store(&store->successor, phase.successor);
     atomic_store(&store->phase, (phase.number & PHASE_MASK) | role << ROLE_SHIFT);
@@ -49,10 +50,14 @@ uint64_t range_worker_present_ts(const struct range_worker *worker) {
     return atomic_load(&worker->store->moment_ts);
 }
 
-/* The first copy begins a history at its moment, and the promotion one above the last moment. */
+/* The first copy begins a history at its moment. A promotion ends with an entry in every range,
+ * which begins a later history, or after a planned switch has `promoted_ts` as its timestamp. */
 bool range_replica_is_of_standby(const struct range_replica *replica) {
-    const uint64_t moment_ts = atomic_load(&replica->worker->store->moment_ts);
-    return moment_ts > 0 && replica->range_state.history_ts <= moment_ts;
+    const struct range_store *store = replica->worker->store;
+    const uint64_t moment_ts = atomic_load(&store->moment_ts);
+    if (moment_ts == 0 || replica->range_state.history_ts > moment_ts) return false;
+    const uint64_t promoted_ts = atomic_load(&store->promoted_ts);
+    return promoted_ts == 0 || replica->applied.last_commit_ts < promoted_ts;
 }
 
 bool range_store_restoring(const struct range_store *store) {

@@ -216,7 +216,7 @@ static void look_at(struct range_worker *worker, struct closing *closing, uint32
     struct question *question = &closing->questions[index];
     struct range_close_result *result = &closing->results[index];
     struct range_pending *watch = find_watch(worker, closing, index);
-    if (!watch) {
+    if (!watch || range_watch_ends_by_demotion(watch)) {
         result->worker = range_owners_get(worker->store->owners, question->name.range_id);
         result->elsewhere = result->worker != worker->index;
         return;

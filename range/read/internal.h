@@ -229,7 +229,8 @@ struct range_worker_watches {
     struct range_closings closings;
 };
 
-void range_watch_closed(struct range_pending *pending); /* its index is applied */
+void range_watch_closed(struct range_pending *pending);           /* its index is applied */
+bool range_watch_ends_by_demotion(struct range_pending *pending); /* true: it has been refused */
 
 /* ---- watch_index.c ---- */
 

@@ -156,6 +156,18 @@ static bool is_of_earlier_history(const struct look *look) {
     return look->at.until > 0 && look->at.until < history_ts;
 }
 
+/* A watch goes on at the new primary after its last progress. So that must not pass the demotion,
+ * which a node hears with every later timestamp. Only the backup follows beyond it. */
+bool range_watch_ends_by_demotion(struct range_pending *pending) {
+    const struct range_store *store = pending->replica->worker->store;
+    if (range_store_role(store) != CLUSTER_DEMOTED || request_of(pending).watch->exports)
+        return false;
+    if (pending->sleeper) range_watch_wake(pending, 0);
+    range_pending_refuse_text(pending, RANGE_REPLY_UNAVAILABLE,
+                              slice_from_text(range_phase_closed_text(store).text));
+    return true;
+}
+
 /* False: there is nothing for it yet. A watch may wait for minutes, so each look asks anew whether
  * its user may read. */
 static bool look_at(struct look *look) {
@@ -164,6 +176,7 @@ static bool look_at(struct look *look) {
         range_pending_free(pending);
         return true;
     }
+    if (range_watch_ends_by_demotion(pending)) return true;
     if (look->at.after == RANGE_WATCH_FROM_NOW) {
         answer(look, (struct range_watch_answer){.position.after = look->closed});
         return true;
@@ -306,6 +319,7 @@ void range_watch_serve(struct range_worker *worker) {
  * (read_at.c). That wakes the range, so it is spared a watch whose router has a better way. */
 void range_watch_expire(struct range_pending *pending) {
     struct range_replica *replica = pending->replica;
+    if (range_watch_ends_by_demotion(pending)) return;
     bool by_rounds = pending->sleeper && range_watch_is_closed_by_rounds(pending);
     if (pending->sleeper) range_watch_wake(pending, replica->applied.last_commit_ts);
     if (by_rounds || !range_replica_may_propose(replica)) {

@@ -9,8 +9,8 @@
 #include "range/requests/requests.h"
 
 #define STANDBY_TEXT                                                                          \
-    "the cluster is a standby, and serves only reads; use its primary, or `flotilla standby " \
-    "promote`"
+    "the cluster is a standby, and serves only reads; use its primary, or, if that is lost, " \
+    "`flotilla standby promote`"
 
 struct range_phase_text range_phase_closed_text(const struct range_store *store) {
     static const char *const texts[] = {

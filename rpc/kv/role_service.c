@@ -17,12 +17,22 @@ struct role_service {
     size_t waiting_count, waiting_cap;
 };
 
+/* A standby needs a continuous backup, so a primary that has one has such a hold. Released programs
+ * of placement do not name it. */
+static bool is_unproven(const struct control_reply *reply) {
+    return reply->status == STATUS_OK &&
+           feature_is_on(FEATURE_CLOSED_SITES, reply->facts.cluster_version) &&
+           reply->role.role == CLUSTER_PRIMARY && reply->role.backup_id == 0 &&
+           reply->hold_count == 0 && !reply->facts.restoring;
+}
+
 /* A cluster that is too old for standbys was never promoted. */
 static void on_role(void *ctx, const struct control_reply *reply) {
     struct role_service *service = ctx;
     const bool is_known = reply->status == STATUS_OK || reply->status == STATUS_UNSUPPORTED;
     service->answer.promoted_at = reply->role.promoted_ts;
     service->answer.switched = reply->role.role == CLUSTER_PRIMARY && reply->role.is_planned;
+    service->answer.unproven = is_unproven(reply);
     if (is_known) service->kept_until_us = rpc_loop_now_us(service->loop) + KEPT_US;
     while (service->waiting_count > 0) {
         struct rpc_call *call = service->waiting[--service->waiting_count];

@@ -94,17 +94,19 @@ typedef void placement_registered_fn(void *ctx, enum status status, struct slice
  * what it waits for, at the first failure and every ten seconds). */
 struct placement_registration {
     struct placement_identity identity;
-    const char *advertise; /* this node's address for others; copied */
-    const char *version;   /* of the binary; copied */
-    const char *name;      /* of the node; NULL or empty: as placement has it. Copied */
-    const char *labels;    /* "region=eu,zone=a"; likewise */
+    const char *advertise;  /* this node's address for others; copied */
+    const char *version;    /* of the binary; copied */
+    const char *name;       /* of the node; NULL or empty: as placement has it. Copied */
+    const char *labels;     /* "region=eu,zone=a"; likewise */
+    struct slice role_copy; /* as `store_role` last got it; empty: never. Copied */
 };
 void placement_client_register(struct placement_client *client,
                                const struct placement_registration *registration,
                                placement_registered_fn *done, void *ctx);
 /* Of this process, from then on. */
 uint64_t placement_client_incarnation(const struct placement_client *client);
-/* As the registration told it: for range_store_set_phase, before the store serves. */
+/* As the registration told it, unless the copy of the role is newer: for range_store_set_phase,
+ * before the store serves. */
 struct cluster_phase placement_client_phase(const struct placement_client *client);
 
 /* ---- heartbeats (nodes, after registration) ---- */
@@ -116,6 +118,9 @@ struct placement_client_node {
     void (*address)(void *ctx, const struct placement_node_address *node);
     void (*end_book)(void *ctx);
     void (*settings_heard)(void *ctx); /* with every answer, after the store; may be NULL */
+    /* The copy of the cluster's role has changed (placement/state/role_copy.h). The owner makes it
+     * durable, and then calls placement_client_role_stored. NULL: it is kept in memory alone. */
+    void (*store_role)(void *ctx, struct slice role_copy);
     /* Placement says that another process has taken this node's place, or does not know it: the
      * node must stop; `text` is the reason. Called at most once. */
     void (*fenced)(void *ctx, struct slice text);
@@ -127,6 +132,8 @@ void placement_client_start_node(struct placement_client *client,
 /* A heartbeat now rather than at the next beat (leaders changed, ranges were created). Any thread;
  * cheap; calls that come together make one heartbeat. */
 void placement_client_beat(struct placement_client *client);
+/* A copy from `store_role` is durable. Any thread. */
+void placement_client_role_stored(struct placement_client *client, struct slice role_copy);
 /* When placement last answered a heartbeat, on the loop's clock; 0: never yet. */
 uint64_t placement_client_answered_us(const struct placement_client *client);
 /* Tells placement that this node stops on purpose, then calls back (also when that failed or took

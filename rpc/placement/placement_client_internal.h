@@ -26,6 +26,11 @@
 /* Any member answers it, and it changes nothing. */
 #define PLACEMENT_LIST_METHOD "/flotilla.v1.Member/List"
 
+/* Three kinds of answers tell the phase, in fields of the same names. */
+#define PLACEMENT_PHASE_OF(answer)                                                        \
+    ((struct cluster_phase){(answer)->restore_phase, (answer)->role, (answer)->moment_ts, \
+                            (answer)->successor, (answer)->promoted_ts})
+
 /* Doubling pauses with jitter, so that many clients do not come back at once. */
 struct placement_backoff {
     uint32_t next_ms; /* 0: begins anew */
@@ -172,6 +177,8 @@ struct placement_client {
     struct placement_identity identity;
     uint64_t incarnation;
     struct cluster_phase phase; /* at the registration */
+    struct buf role_copy;       /* the newest; it may not be durable yet */
+    _Atomic uint64_t stored_phase;
     char *advertise, *version, *name, *labels;
     placement_registered_fn *registered;
     void *registered_ctx;
@@ -269,6 +276,8 @@ void placement_oracle_init(struct placement_client *client);
 void placement_oracle_start(struct placement_client *client); /* registered: knows the cluster */
 void placement_oracle_done(struct placement_client *client);
 
+/* Of the client's copy of the role; zeros without one. */
+struct cluster_phase placement_client_copied_phase(const struct placement_client *client);
 /* As the same process, unless that is under way. `done` gets the client as its ctx. */
 void placement_client_register_again(struct placement_client *client,
                                      placement_registered_fn *done);

@@ -312,6 +312,7 @@ static void send_heartbeat(struct placement_client *client, bool leaving) {
     add_disk(heartbeats, &request);
     add_symptoms(&list, &request);
     add_history(heartbeats->node.store, &request);
+    request.stored_phase = atomic_load(&client->stored_phase);
     placement_distances_report(client, &list.arena, &request);
     heartbeats->in_flight = true;
     heartbeats->again = false;
@@ -385,9 +386,22 @@ static void follow_history(struct range_store *store,
                            const Flotilla__V1__HeartbeatResponse *response) {
     bool none_yet =
         !response->permitted_ts && feature_is_on(FEATURE_BACKUPS, response->range_version);
-    range_store_set_phase(store, (struct cluster_phase){response->restore_phase, response->role,
-                                                        response->moment_ts, response->successor});
+    range_store_set_phase(store, PLACEMENT_PHASE_OF(response));
     range_store_hold_history(store, none_yet ? RANGE_HISTORY_ALL : response->permitted_ts);
+}
+
+static void follow_role_copy(struct placement_client *client,
+                             const Flotilla__V1__HeartbeatResponse *response) {
+    const struct placement_client_node *node = &client->heartbeats.node;
+    const struct slice copy = rpc_slice_from_bytes(response->role_copy);
+    if (copy.len == 0 || slice_equal(copy, slice_from_buf(&client->role_copy)) ||
+        response->restore_phase < placement_client_copied_phase(client).number)
+        return;
+    buf_assign(&client->role_copy, copy);
+    if (node->store_role)
+        node->store_role(node->ctx, copy);
+    else
+        placement_client_role_stored(client, copy);
 }
 
 static void follow_settings(const struct placement_client_node *node,
@@ -423,6 +437,7 @@ static void follow_answer(struct placement_client *client,
     if (heartbeats->more && !heartbeats->left) heartbeats->again = true;
     follow_settings(&heartbeats->node, response); /* before anything lets the store forget */
     follow_history(heartbeats->node.store, response);
+    follow_role_copy(client, response);
     follow_verdict(heartbeats->node.store, response);
     range_store_set_version(heartbeats->node.store, response->range_version);
     follow_addresses(client, response); /* the version says which of them are dialled */
@@ -568,6 +583,13 @@ uint64_t placement_client_answered_us(const struct placement_client *client) {
 
 void placement_client_beat(struct placement_client *client) {
     rpc_loop_post(client->loop, &client->heartbeats.beat);
+}
+
+/* A switch or a promotion waits to hear this. */
+void placement_client_role_stored(struct placement_client *client, struct slice role_copy) {
+    struct decoder in = decoder_make(role_copy);
+    const uint64_t phase = cluster_phase_decode(&in).number;
+    if (atomic_exchange(&client->stored_phase, phase) != phase) placement_client_beat(client);
 }
 
 void placement_client_start_node(struct placement_client *client,

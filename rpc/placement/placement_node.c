@@ -22,6 +22,7 @@ static void node_done(struct placement_client *client) {
     memory_free(client->version);
     memory_free(client->name);
     memory_free(client->labels);
+    buf_done(&client->role_copy);
 }
 
 enum status placement_client_new(const struct placement_client_config *config, struct buf *error,
@@ -46,8 +47,16 @@ struct placement_uuid placement_uuid_new(void) {
     return uuid;
 }
 
+struct cluster_phase placement_client_copied_phase(const struct placement_client *client) {
+    struct decoder in = decoder_make(slice_from_buf(&client->role_copy));
+    const struct cluster_phase phase = cluster_phase_decode(&in);
+    return in.failed ? (struct cluster_phase){0} : phase;
+}
+
+/* A placement that was restored from before the upgrade cannot adopt the copy. */
 struct cluster_phase placement_client_phase(const struct placement_client *client) {
-    return client->phase;
+    const struct cluster_phase copied = placement_client_copied_phase(client);
+    return copied.number > client->phase.number ? copied : client->phase;
 }
 
 static void finish_registration(struct placement_client *client, enum status status,
@@ -99,8 +108,7 @@ static enum placement_verdict on_registered(void *ctx, enum status status, struc
         ASSERT(answer);
         client->identity.cluster_id = answer->cluster_id;
         client->identity.node_id = answer->node_id;
-        client->phase = (struct cluster_phase){answer->restore_phase, answer->role,
-                                               answer->moment_ts, answer->successor};
+        client->phase = PLACEMENT_PHASE_OF(answer);
         placement_oracle_start(client);
         finish_registration(client, STATUS_OK, SLICE_EMPTY);
     } else if (last && placement_client_is_misdirected(client)) {
@@ -136,6 +144,7 @@ static void send_registration(struct placement_client *client) {
     request.version = buf_text(&version);
     request.name = client->name;
     request.labels = client->labels;
+    request.role_copy = rpc_bytes_from_slice(slice_from_buf(&client->role_copy));
     placement_client_call(client, PLACEMENT_METHOD("RegisterNode"), &request.base, on_registered,
                           NULL, client);
     buf_done(&version);
@@ -176,6 +185,8 @@ void placement_client_register(struct placement_client *client,
     client->version = copy_text(registration->version);
     client->name = copy_text(name_of(client, registration));
     client->labels = copy_text(registration->labels);
+    buf_assign(&client->role_copy, registration->role_copy);
+    atomic_store(&client->stored_phase, placement_client_copied_phase(client).number);
     client->registered = done;
     client->registered_ctx = ctx;
     send_registration(client);

@@ -173,9 +173,7 @@ static void on_grants(void *ctx, struct rpc_stream *stream, struct slice bytes) 
         oracle->granted = true;
         if (worker == PROBE) continue;
         client->distances.timestamps += grant->count;
-        range_store_set_phase(store,
-                              (struct cluster_phase){response->restore_phase, response->role,
-                                                     response->moment_ts, response->successor});
+        range_store_set_phase(store, PLACEMENT_PHASE_OF(response));
         range_store_timestamps(store, worker, grant->first, grant->count);
     }
     /* Once, however many workers' asks were refused: with as many of them as members, the next one

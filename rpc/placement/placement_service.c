@@ -89,6 +89,7 @@ static void registered(void *ctx, const struct placement_register_reply *reply) 
     response.role = reply->phase.role;
     response.moment_ts = reply->phase.moment_ts;
     response.successor = reply->phase.successor;
+    response.promoted_ts = reply->phase.promoted_ts;
     if (reply->wrong_certificate) audit_wrong_certificate(registration->call, reply->text);
     rpc_call_reply_message(registration->call, &response.base);
     arena_done(&arena);
@@ -123,6 +124,7 @@ static void serve_register(void *ctx, struct rpc_call *call, struct slice bytes)
         .range_version = message->range_version,
         .name = slice_from_text(message->name),
         .labels = slice_from_text(message->labels),
+        .role_copy = rpc_slice_from_bytes(message->role_copy),
         .certified = slice_from_text(rpc_call_principal(call)->name),
     };
     /* Any other length leaves the uuid zero, which the driver refuses. */
@@ -199,6 +201,8 @@ static void reply_heartbeat(struct placement_service *service, struct rpc_call *
     response.role = reply->phase.role;
     response.moment_ts = reply->phase.moment_ts;
     response.successor = reply->phase.successor;
+    response.promoted_ts = reply->phase.promoted_ts;
+    response.role_copy = rpc_bytes_from_slice(reply->role_copy);
     response.all_current = reply->all_current;
     response.spreading = reply->spreading;
     response.settings = rpc_bytes_from_slice(reply->settings);
@@ -271,6 +275,7 @@ static void serve_heartbeat(void *ctx, struct rpc_call *call, struct slice bytes
         .range_ids_wanted = message->range_ids_wanted,
         .retention_ms = message->retention_ms,
         .restore_phase = message->restore_phase,
+        .stored_phase = message->stored_phase,
         .part = message->part,
         .more = message->more,
         .gone_count = (uint32_t)message->n_gone,
@@ -563,6 +568,7 @@ static void send_grants(struct placement_service *service) {
         response.role = phase.role;
         response.moment_ts = phase.moment_ts;
         response.successor = phase.successor;
+        response.promoted_ts = phase.promoted_ts;
         response.n_grants = stream->grant_count;
         /* All are refused for that, or none is. */
         if (stream->grants[0].code == FLOTILLA__V1__PLACEMENT_OUTCOME__CODE__NOT_LEADER)

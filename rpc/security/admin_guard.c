@@ -210,6 +210,8 @@ bool admin_guard_admit_control(const struct access_policy *policy, struct rpc_ca
                                struct control_request *request, struct admin_record *ret_record) {
     const struct principal *caller = rpc_call_principal(call);
     *ret_record = (struct admin_record){0};
+    if (!has(policy, caller, controls[CONTROL_FOLLOW].command.needs))
+        request->follower = (struct follower_report){0};
     if (suits_scan(policy, caller, request)) return true;
     if (request->op == CONTROL_ROLE && caller->kind != PRINCIPAL_USER) return true;
     struct admin_command command = controls[request->op].command;
@@ -237,7 +239,8 @@ bool admin_guard_admit_control(const struct access_policy *policy, struct rpc_ca
 
 void admin_guard_finish_control(const struct rpc_call *call, struct admin_record *record,
                                 const struct control_reply *reply) {
-    bool unchanged = reply->status == STATUS_OK && reply->digest && reply->backup.len == 0;
+    bool unchanged = reply->status == STATUS_OK && reply->hold_count == 0 && reply->digest &&
+                     reply->backup.len == 0;
     if (unchanged)
         buf_done(&record->detail);
     else

@@ -19,74 +19,77 @@ struct sim_options {
 };
 
 /* What the cluster lived through; a scenario whose numbers are zero tests little. */
-#define SIM_LIFE(X)                                              \
-    X(leaders, "leaders elected")                                \
-    X(transfers, "transfers asked for")                          \
-    X(commands, "admin commands that were disturbed")            \
-    X(commands_taken, "answers that accepted one")               \
-    X(crashes, "machines without power")                         \
-    X(kills, "processes killed")                                 \
-    X(deaths, "nodes that died for good")                        \
-    X(members_replaced, "members of placement replaced")         \
-    X(removals, "nodes removed by people")                       \
-    X(operators, "operators of placement")                       \
-    X(moves, "nodes that came back at another address")          \
-    X(drains, "processes told to stop")                          \
-    X(disk_failures, "processes ended by their disk")            \
-    X(pauses, "pauses")                                          \
-    X(snapshots, "snapshots installed")                          \
-    X(migrations, "replicas that changed their worker")          \
-    X(compacted, "log entries compacted")                        \
-    X(transfers_routed, "leaders handed over by routers")        \
-    X(interrupted, "ends in the middle of a change of replicas") \
-    X(stranded, "leaders that reached nobody who votes")         \
-    X(changes, "changes of replicas done")                       \
-    X(splits, "splits that were asked for")                      \
-    X(merges, "merges that were asked for")                      \
-    X(watched, "events that watches told")                       \
-    X(changes_routed, "of them by routers")                      \
-    X(removed, "replicas removed")                               \
-    X(reads_leased, "reads under a lease")                       \
-    X(reads_stale, "stale reads")                                \
-    X(pages, "pages of scans that were not over")                \
-    X(guards_held, "guards that held")                           \
-    X(guards_refused, "guards that did not")                     \
-    X(bounds_refused, "sums outside of their bounds")            \
-    X(works_refused, "commands of too much work")                \
-    X(moments_read, "reads at a moment")                         \
-    X(moments_refused, "moments that were too old")              \
-    X(txns_committed, "interactive transactions committed")      \
-    X(txns_in_conflict, "that met a conflict")                   \
-    X(txns_settled, "that were settled by their status")         \
-    X(group_prewrites, "prewrites of groups of several writes")  \
-    X(large_prewrites, "prewrites of large groups")              \
-    X(write_skews, "snapshot-isolated runs with write skew")     \
-    X(programs_committed, "programs committed")                  \
-    X(programs_refused, "programs refused for a reason")         \
-    X(early_steps, "commits announced to a range early")         \
-    X(reads_from_locks, "reads served from their locks")         \
-    X(programs_resent, "copies of their requests")               \
-    X(programs_asked, "answers about their status")              \
-    X(laggards, "ranges held back on one node")                  \
-    X(crash_points, "crash points")                              \
-    X(jobs, "agents, feeds, prunes and restores started")        \
-    X(agents_fenced, "agents that were fenced")                  \
-    X(manifests, "manifests stored")                             \
-    X(pieces_pruned, "pieces pruned")                            \
-    X(plans_checked, "plans of a restore that were checked")     \
-    X(fed, "changes that feeds delivered")                       \
-    X(restores, "restores completed")                            \
-    X(requests_kept, "commits that a restore kept")              \
-    X(requests_redone, "that were done anew after it")           \
-    X(standby_reads, "reads that standbys served")               \
-    X(standby_refusals, "writes that they refused")              \
-    X(standby_stops, "standbys that stopped at damage or a gap") \
-    X(late_increments, "entries of increments that came again")  \
-    X(promotions, "promotions")                                  \
-    X(promotions_undoing, "that removed half an increment")      \
-    X(promotions_planned, "that followed a switch")              \
-    X(switches_cancelled, "switches cancelled")                  \
-    X(busy, "requests refused by a full queue")                  \
+#define SIM_LIFE(X)                                                   \
+    X(leaders, "leaders elected")                                     \
+    X(transfers, "transfers asked for")                               \
+    X(commands, "admin commands that were disturbed")                 \
+    X(commands_taken, "answers that accepted one")                    \
+    X(crashes, "machines without power")                              \
+    X(kills, "processes killed")                                      \
+    X(deaths, "nodes that died for good")                             \
+    X(members_replaced, "members of placement replaced")              \
+    X(removals, "nodes removed by people")                            \
+    X(operators, "operators of placement")                            \
+    X(moves, "nodes that came back at another address")               \
+    X(drains, "processes told to stop")                               \
+    X(disk_failures, "processes ended by their disk")                 \
+    X(pauses, "pauses")                                               \
+    X(snapshots, "snapshots installed")                               \
+    X(migrations, "replicas that changed their worker")               \
+    X(compacted, "log entries compacted")                             \
+    X(transfers_routed, "leaders handed over by routers")             \
+    X(interrupted, "ends in the middle of a change of replicas")      \
+    X(stranded, "leaders that reached nobody who votes")              \
+    X(changes, "changes of replicas done")                            \
+    X(splits, "splits that were asked for")                           \
+    X(merges, "merges that were asked for")                           \
+    X(watched, "events that watches told")                            \
+    X(changes_routed, "of them by routers")                           \
+    X(removed, "replicas removed")                                    \
+    X(reads_leased, "reads under a lease")                            \
+    X(reads_stale, "stale reads")                                     \
+    X(pages, "pages of scans that were not over")                     \
+    X(guards_held, "guards that held")                                \
+    X(guards_refused, "guards that did not")                          \
+    X(bounds_refused, "sums outside of their bounds")                 \
+    X(works_refused, "commands of too much work")                     \
+    X(moments_read, "reads at a moment")                              \
+    X(moments_refused, "moments that were too old")                   \
+    X(txns_committed, "interactive transactions committed")           \
+    X(txns_in_conflict, "that met a conflict")                        \
+    X(txns_settled, "that were settled by their status")              \
+    X(group_prewrites, "prewrites of groups of several writes")       \
+    X(large_prewrites, "prewrites of large groups")                   \
+    X(write_skews, "snapshot-isolated runs with write skew")          \
+    X(programs_committed, "programs committed")                       \
+    X(programs_refused, "programs refused for a reason")              \
+    X(early_steps, "commits announced to a range early")              \
+    X(reads_from_locks, "reads served from their locks")              \
+    X(programs_resent, "copies of their requests")                    \
+    X(programs_asked, "answers about their status")                   \
+    X(laggards, "ranges held back on one node")                       \
+    X(crash_points, "crash points")                                   \
+    X(jobs, "agents, feeds, prunes and restores started")             \
+    X(agents_fenced, "agents that were fenced")                       \
+    X(manifests, "manifests stored")                                  \
+    X(pieces_pruned, "pieces pruned")                                 \
+    X(plans_checked, "plans of a restore that were checked")          \
+    X(fed, "changes that feeds delivered")                            \
+    X(restores, "restores completed")                                 \
+    X(requests_kept, "commits that a restore kept")                   \
+    X(requests_redone, "that were done anew after it")                \
+    X(standby_reads, "reads that standbys served")                    \
+    X(placements_lost, "placements that were restored from a backup") \
+    X(feeds_moved, "feeds that went on after a switch")               \
+    X(stray_commands, "commands that were refused at the wrong site") \
+    X(standby_refusals, "writes that they refused")                   \
+    X(standby_stops, "standbys that stopped at damage or a gap")      \
+    X(late_increments, "entries of increments that came again")       \
+    X(promotions, "promotions")                                       \
+    X(promotions_undoing, "that removed half an increment")           \
+    X(promotions_planned, "that followed a switch")                   \
+    X(switches_cancelled, "switches cancelled")                       \
+    X(busy, "requests refused by a full queue")                       \
     X(memory_mib, "MiB at most, all processes, summed over seeds")
 
 struct sim_life {

@@ -93,7 +93,14 @@ struct sim_book {
 };
 
 /* Of all ranges: in heartbeats, their answers, and maps. */
+/* As placement/state/role_copy.h has it. */
+struct sim_role_copy {
+    uint8_t bytes[512];
+    size_t len;
+};
+
 struct sim_lists {
+    struct sim_role_copy role_copy;
     struct placement_replica_report reports[SIM_RANGES_MAX];
     struct placement_descriptor descriptors[SIM_RANGES_MAX]; /* what reports point at */
     struct sim_create creates[SIM_RANGES_MAX];
@@ -127,7 +134,7 @@ struct sim_body {
     uint32_t range_version;               /* REGISTER, HEARTBEAT_ANSWER */
     uint32_t range_ids_wanted;            /* HEARTBEAT */
     uint64_t range_ids_first;             /* HEARTBEAT_ANSWER */
-    uint64_t retention_ms;                /* HEARTBEAT */
+    uint64_t retention_ms, stored_phase;  /* HEARTBEAT */
     uint64_t permitted_ts;                /* HEARTBEAT_ANSWER */
     struct cluster_phase phase;           /* REGISTERED, HEARTBEAT and its answer, GRANT */
     uint32_t range_ids_count;
@@ -259,7 +266,9 @@ struct sim_node {
     uint64_t accepted;            /* the last incarnation that was; 0: not recorded */
     uint32_t address;             /* 0: none yet */
     bool moves;                   /* with the next start, to another one */
+    struct sim_role_copy stored_role;
     /* Of the process: */
+    struct sim_role_copy role; /* as last heard */
     struct range_orphan_sweep sweep;
     struct sim_book book;
     uint64_t unreachable_us;   /* when the store may be told again that frames found no way */

@@ -44,7 +44,8 @@ NOT_RUN = {"commands/reference_test.py":
 EXCUSES = [
     Excuse("tests/cluster/clients/standby_clients_test.py",
            ("test_there_and_back_and_no_further",),
-           "it ends by writing at a primary whose backup has learned that it was replaced"),
+           "it expects a planned switch to end watches, and ends by writing at a primary whose "
+           "backup has learned that it was replaced"),
 ]
 
 

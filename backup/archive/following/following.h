@@ -27,19 +27,25 @@ void backup_archive_plan_changes(struct backup_archive *archive, struct backup_p
 void backup_archive_set_bookmark(struct backup_archive *archive, uint64_t cluster_id, uint64_t ts,
                                  bool replaces, backup_done_cb *cb, void *ctx);
 
-/* A roll call finds out whether a standby follows, and is near. It is one object with a timestamp,
- * which the first follower to reach that removes. Zeroed except `ts` is ready for use. */
+/* A roll call finds out whether a standby follows, and is near. Zeroed except `ts` is ready for
+ * use. */
 struct backup_roll_call {
-    uint64_t ts;
+    uint64_t ts; /* the first follower to reach it answers */
     bool is_made, is_answered;
+    uint64_t kept_ts; /* of the answer: the standby has the history from here on */
 };
 
 /* Makes the call, or looks whether it is answered. Repeat it until it is. `call` is borrowed. */
 void backup_archive_call_roll(struct backup_archive *archive, struct backup_roll_call *call,
                               backup_done_cb *cb, void *ctx);
-/* For a follower whose standby has `moment_ts`. */
-void backup_archive_answer_roll_call(struct backup_archive *archive, uint64_t moment_ts,
-                                     backup_done_cb *cb, void *ctx);
+/* For a follower, with its standby's moment as `ts`, and `kept_ts`. Sets `is_answered` if there was
+ * a call for it. `answer` is borrowed. */
+void backup_archive_answer_roll_call(struct backup_archive *archive,
+                                     struct backup_roll_call *answer, backup_done_cb *cb,
+                                     void *ctx);
+/* For an agent. Sets `heard->ts` to that of the call, or to 0 without one. `heard` is borrowed. */
+void backup_archive_hear_roll_call(struct backup_archive *archive, struct backup_roll_call *heard,
+                                   backup_done_cb *cb, void *ctx);
 
 #define BACKUP_NO_SWITCH_TEXT                                                                 \
     "the primary has not finished a switch, so the standby may lack its last writes; finish " \

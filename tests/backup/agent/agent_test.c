@@ -3,6 +3,7 @@
 
 #include <criterion/criterion.h>
 
+#include "backup/archive/names.h"
 #include "backup/archive/piece.h"
 #include "backup/archive/plan.h"
 #include "backup/archive/runs.h"
@@ -424,6 +425,47 @@ Test(backup_agent, renews_bases_when_they_are_old_or_on_request) {
     write_for(250);
     cr_assert_gt(oldest_base_ts(), ts);
     expect_restorable(ts);
+}
+
+static uint64_t manifests(void) {
+    return backup_archive_catalog(first.archive)->last_manifest;
+}
+
+static void rest_for(uint64_t ms) {
+    for (; ms > 0; ms--)
+        step();
+}
+
+/* The interval is 20 ms, and the longest rest twenty of them. */
+Test(backup_agent, rests_while_nothing_is_written_and_wakes_at_the_first_write) {
+    follow();
+    rest_for(2000);
+    const uint64_t before = manifests();
+    rest_for(4000);
+    cr_assert(manifests() >= before + 9 && manifests() <= before + 11);
+    const uint64_t last = manifests();
+    UNTIL(manifests() > last);
+    const uint64_t ts = source_put(0);
+    rest_for(60);
+    cr_assert_geq(first.report.moment_ts, ts);
+}
+
+Test(backup_agent, a_roll_call_ends_the_rest_once) {
+    follow();
+    rest_for(2000);
+    uint64_t last = manifests();
+    UNTIL(manifests() > last);
+    struct buf call = {0};
+    encode_u64(&call, backup_archive_catalog(first.archive)->newest_ts + MS_TS(30));
+    memory_objects_set(store, BACKUP_ROLL_CALL_NAME, slice_from_buf(&call));
+    buf_done(&call);
+    last = manifests();
+    rest_for(200);
+    cr_assert_geq(manifests(), last + 3);
+    rest_for(2000);
+    last = manifests();
+    rest_for(2000);
+    cr_assert_leq(manifests(), last + 6, "a call that nobody answers must not keep it awake");
 }
 
 Test(backup_agent, makes_a_last_cut_when_it_is_stopped) {

@@ -1,5 +1,6 @@
 /* What a standby and its switch keep at the target: a handover, roll calls and bookmarks. */
 #include "backup/archive/following/following.h"
+#include "backup/archive/names.h"
 #include "tests/backup/archive/fixture.h"
 
 #define STANDBY_ID 5
@@ -61,8 +62,9 @@ Test(backup_following, a_standby_that_lacks_the_last_write_closes_no_backup) {
 
 static bool is_answered_at(struct backup_roll_call *call, uint64_t moment_ts) {
     struct backup_archive *archive = new_archive();
+    struct backup_roll_call reply = {.ts = moment_ts, .kept_ts = moment_ts - 5};
     MUST(backup_archive_call_roll, archive, call);
-    MUST(backup_archive_answer_roll_call, archive, moment_ts);
+    MUST(backup_archive_answer_roll_call, archive, &reply);
     MUST(backup_archive_call_roll, archive, call);
     kill_archive(archive);
     return call->is_answered;
@@ -75,6 +77,43 @@ Test(backup_following, only_a_follower_that_has_its_moment_answers_a_roll_call) 
     cr_assert_not(is_answered_at(&call, 10), "that answers only the call that was left");
     cr_assert_not(is_answered_at(&call, 19));
     cr_assert(is_answered_at(&call, 20));
+    cr_assert_eq(call.kept_ts, 15);
+}
+
+Test(backup_following, a_listing_that_trails_is_no_damage_and_hides_nothing) {
+    for (uint64_t unlisted = 1; unlisted < 12; unlisted++) {
+        fixture_restart(unlisted);
+        store->faults.unlisted_puts = unlisted;
+        struct backup_archive *writer = new_writer();
+        add(writer, 0, 5);
+        add(writer, 0, 10);
+        add(writer, 10, 20);
+        struct backup_archive *reader = new_archive();
+        MUST(backup_archive_open, reader);
+        cr_assert_eq(backup_catalog_newest_moment(backup_archive_catalog(reader)), 20);
+        add(writer, 20, 30);
+        MUST(backup_archive_open, reader);
+        cr_assert_eq(backup_catalog_newest_moment(backup_archive_catalog(reader)), 30);
+        (void)prune(30); /* it fails the test unless it succeeds */
+    }
+}
+
+static size_t listed_bookmarks(void) {
+    size_t count = 0;
+    for (size_t i = 0; i < store->count; i++)
+        count += backup_bookmark_name_parse(store->items[i].name).ts > 0;
+    return count;
+}
+
+Test(backup_following, a_bookmark_stays_until_a_listing_has_the_next) {
+    struct backup_archive *archive = new_archive();
+    store->faults.unlisted_puts = 1;
+    MUST(backup_archive_set_bookmark, archive, STANDBY_ID, 10, true);
+    MUST(backup_archive_set_bookmark, archive, STANDBY_ID, 20, true);
+    cr_assert_eq(listed_bookmarks(), 2);
+    store->faults.unlisted_puts = 0;
+    MUST(backup_archive_set_bookmark, archive, STANDBY_ID, 30, true);
+    cr_assert_eq(listed_bookmarks(), 1);
 }
 
 /* Only a cancellation by force lets the primary write behind its mark. */
@@ -104,11 +143,12 @@ Test(backup_following, a_closed_backup_stays_closed_through_a_prune) {
 }
 
 Test(backup_following, a_manifest_keeps_each_field_of_its_tail) {
-    for (unsigned set = 0; set < 8; set++) {
+    for (unsigned set = 0; set < 16; set++) {
         const struct backup_manifest manifest = {.head = {.number = 1,
                                                           .writer = 1,
                                                           .first = 1,
                                                           .summary = 1,
+                                                          .stored_ts = set & 8,
                                                           .handover = {set & 1, set & 2, set & 4}}};
         struct backup_manifest decoded = {0};
         struct buf body = {0};
@@ -116,6 +156,7 @@ Test(backup_following, a_manifest_keeps_each_field_of_its_tail) {
         cr_assert(backup_manifest_decode(slice_from_buf(&body), &decoded));
         cr_assert_arr_eq(&decoded.head.handover, &manifest.head.handover,
                          sizeof(struct backup_handover));
+        cr_assert_eq(decoded.head.stored_ts, manifest.head.stored_ts);
         backup_manifest_done(&decoded);
         buf_done(&body);
     }

@@ -203,7 +203,7 @@ Test(backup_format, encryption_hides_rows_and_bounds_and_needs_its_key) {
 Test(backup_format, a_newer_format_is_not_taken_for_damage) {
     new_writer();
     struct buf *bytes = &store->items[0].bytes;
-    bytes->data[8] = 3;
+    bytes->data[8] = 4;
     bytes->len -= 8;
     encode_u64(bytes, checksum64(slice_from_buf(bytes)));
     cr_assert_eq(verify(), STATUS_UNSUPPORTED);

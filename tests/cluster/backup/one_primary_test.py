@@ -120,6 +120,18 @@ class ReplacedPrimary(Pair):
         self.assertEqual((code, json.loads(out)["key"], json.loads(out)["deleted"]), (0, "j", True))
         self.assertIn("is open", err)
 
+    def test_it_can_be_closed_after_a_forced_promotion(self):
+        code, _, err = self.standby_command("promote", self.second, "--force")
+        self.assertEqual(code, 0, err)
+        self.successor = self.second.status()["cluster_id"]
+        _, *closing = shlex.split(re.search(r"`flotilla (.*?)`", err)[1])
+        self.assertIn("successor itself",
+                      self.standby_command(closing[0], self.second, *closing[1:])[2])
+        self.assertEqual(self.standby_command(closing[0], self.primary, *closing[1:])[0], 0)
+        self.check_closed()
+        self.assertEqual(self.standby_command("switch", self.primary, "--cancel", "--force")[0], 0)
+        self.transfer(self.primary, "T-1")
+
     def test_only_a_finished_switch_lets_it_be_emptied(self):
         standbys.switch(self.primary, self.backup, *self.access(self.primary))
         self.standby.promote("--planned", *self.access(self.second))

@@ -30,6 +30,7 @@ RULES = (DOCS / "alerts.yml").read_text()
 BOARD = json.loads((DOCS / "grafana.json").read_text())
 MINUTES = 30
 STANDBY_LAG = "flotilla_cluster_standby_lag_seconds"  # a primary has none; standby_test.py reads it
+STANDBY_STALLED = "flotilla_cluster_standby_stalled"  # likewise; pair_life_test.py reads it
 FIRING = 'group by (alertname) (ALERTS{alertstate="firing", alertname=~"%s"})'
 
 
@@ -113,7 +114,7 @@ class Formats(unittest.TestCase):
     def test_every_metric_that_is_named_exists(self):
         served = {name_of(s) for process in c.processes() for s in scrape(process, c.certs("monitor"))}
         self.assertEqual(metrics_in(json.dumps(BOARD)) - served, set())
-        self.assertEqual(metrics_in(RULES) - served, {STANDBY_LAG})
+        self.assertEqual(metrics_in(RULES) - served, {STANDBY_LAG, STANDBY_STALLED})
 
     def test_the_queries_of_the_board_parse(self):
         rules = [{"record": f"panel{panel['id']}:{target['refId']}", "expr": target["expr"].replace("$__rate_interval", "1m")}
@@ -161,6 +162,12 @@ class Incidents(unittest.TestCase):
         self.provoked.add("FlotillaStandbyBehind")
         for lag_s, alerts in [(2, []), (90, ["FlotillaStandbyBehind"])]:
             later = {**self.before, f'{STANDBY_LAG}{{job="flotilla"}}': lag_s}
+            expect_firing(self.before, later, alerts, "FlotillaStandby.*")
+
+    def test_1_a_standby_stands_still(self):
+        self.provoked.add("FlotillaStandbyStalled")
+        for stalled, alerts in [(0, []), (1, ["FlotillaStandbyStalled"])]:
+            later = {**self.before, f'{STANDBY_STALLED}{{job="flotilla"}}': stalled}
             expect_firing(self.before, later, alerts, "FlotillaStandby.*")
 
     def test_1_a_give_back_is_refused(self):

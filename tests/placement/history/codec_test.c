@@ -58,6 +58,25 @@ Test(control_codec, requests) {
     }
 }
 
+Test(control_codec, reports_of_followers) {
+    prng_init(&prng, 3);
+    for (int i = 0; i < 500; i++) {
+        const uint64_t age_ms = number();
+        const struct control_request sent = {
+            .op = CONTROL_FOLLOW, .follower = {true, number(), age_ms / 2, age_ms, some_bytes()}};
+        struct control_request got;
+        struct buf bytes = {0};
+        control_request_encode(&bytes, &sent);
+        cr_assert_eq(control_request_decode(slice_from_buf(&bytes), &got), STATUS_OK);
+        cr_assert(got.follower.is_given && got.follower.primary_ts == sent.follower.primary_ts &&
+                  got.follower.age_ms_min == age_ms / 2 && got.follower.age_ms_max == age_ms &&
+                  slice_equal(got.follower.stall, sent.follower.stall));
+        bytes.len--;
+        cr_assert_eq(control_request_decode(slice_from_buf(&bytes), &got), STATUS_CORRUPTION);
+        buf_done(&bytes);
+    }
+}
+
 Test(control_codec, replies) {
     prng_init(&prng, 2);
     for (uint32_t i = 0; i < 500; i++) {

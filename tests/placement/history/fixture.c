@@ -44,8 +44,11 @@ uint64_t beat_for_ms(uint64_t ms) {
     for (uint64_t passed_ms = 0; passed_ms < ms; passed_ms += 100) {
         group_run(&group, 100000);
         for (uint64_t id = 1; id <= 3; id++)
-            heard = call_heartbeat((struct placement_heartbeat_request){
-                .node_id = id, .retention_ms = RETENTION_MS, .restore_phase = heard.phase.number});
+            heard = call_heartbeat(
+                (struct placement_heartbeat_request){.node_id = id,
+                                                     .retention_ms = RETENTION_MS,
+                                                     .restore_phase = heard.phase.number,
+                                                     .stored_phase = heard.phase.number});
         cr_assert_eq(heard.status, STATUS_OK);
     }
     return heard.permitted_ts;

@@ -156,6 +156,112 @@ Test(placement_roles, a_copy_takes_the_place_of_an_awaited_one_and_never_the_rev
     become_standby();
 }
 
+/* ---- feeds across a switch ---- */
+
+static struct buf back_up(void) {
+    cr_assert_eq(control((struct control_request){.op = CONTROL_BACKUP}), STATUS_OK);
+    return buf_from_slice(reply.backup);
+}
+
+static struct history_hold feed_at(const char *name, uint64_t ts) {
+    return (struct history_hold){
+        .name = slice_from_text(name), .kind = HISTORY_HOLD_FEED, .owner = 1, .ts = ts};
+}
+
+/* The cluster plays the primary, and then its standby, whose first copy lies between two feeds. */
+static uint64_t hand_over_two_feeds(void) {
+    finalize();
+    cr_assert_eq(on_hold(CONTROL_ACQUIRE, feed_at("feed/late", 0)), STATUS_OK);
+    const uint64_t copy_ts = now_ts();
+    cr_assert_eq(on_hold(CONTROL_ACQUIRE, feed_at("feed/near", 0)), STATUS_OK);
+    const uint64_t near_ts = reply.holds[0].ts;
+    cr_assert_eq(tell(CONTROL_DEMOTE, (struct role_record){.owner = now_ts()}), STATUS_OK);
+    cr_assert_eq(on_hold(CONTROL_ACQUIRE, feed_at("feed/near", 0)), STATUS_BUSY);
+    struct buf backup = back_up();
+    fixture_end();
+    begin();
+    finalize();
+    const struct control_request copy = {.restore_id = COPY_ID,
+                                         .role = {.owner = 1, .moment_ts = copy_ts}};
+    cr_assert_eq(ask(CONTROL_RESTORE_BEGIN, copy), STATUS_OK);
+    cr_assert_eq(ask(CONTROL_FOLLOW, copy), STATUS_OK);
+    const struct control_request last = {.backup = slice_from_buf(&backup),
+                                         .role = {.owner = 1, .moment_ts = near_ts}};
+    cr_assert_eq(ask(CONTROL_FOLLOW, last), STATUS_OK);
+    buf_done(&backup);
+    return near_ts;
+}
+
+static void promote(bool is_planned, bool continues) {
+    const struct role_record role = {.owner = promoter.owner, .is_planned = is_planned};
+    cr_assert_eq(tell(CONTROL_PROMOTE, role), STATUS_OK);
+    const struct control_request finish = {.restore_id = PROMOTION_ID,
+                                           .above_ts = continues ? reply.facts.now_ts : 0};
+    cr_assert_eq(ask(CONTROL_RESTORE_FINISH, finish), STATUS_OK);
+}
+
+static bool is_dropped(const char *name) {
+    return history_hold_is_dropped_feed(
+        placement_history_find(&driver->state.history, slice_from_text(name)));
+}
+
+Test(placement_roles, a_planned_promotion_keeps_the_feeds_whose_history_it_has) {
+    const uint64_t near_ts = hand_over_two_feeds();
+    promote(true, true);
+    assert_state_is_stored(&driver->state, driver->engine);
+    cr_assert(is_dropped("feed/late"));
+    cr_assert_eq(on_hold(CONTROL_ACQUIRE, feed_at("feed/near", 0)), STATUS_OK);
+    cr_assert_eq(reply.holds[0].ts, near_ts);
+}
+
+Test(placement_roles, a_promotion_that_begins_a_new_history_drops_the_feeds) {
+    for (int is_planned = 0; is_planned < 2; is_planned++) {
+        (void)hand_over_two_feeds();
+        promote(is_planned, !is_planned);
+        cr_assert(is_dropped("feed/late") && is_dropped("feed/near"));
+        fixture_end();
+        begin();
+    }
+}
+
+/* ---- what a follower reports ---- */
+
+static struct placement_status status_after(struct follower_report report) {
+    report.is_given = true;
+    const struct role_record role = {.owner = 1, .moment_ts = report.primary_ts};
+    cr_assert_eq(ask(CONTROL_FOLLOW, (struct control_request){.role = role, .follower = report}),
+                 STATUS_OK);
+    struct placement_status status;
+    placement_driver_status(driver, group.now_us, &status);
+    return status;
+}
+
+Test(placement_roles, the_lag_is_true_whatever_the_primarys_clock_shows) {
+    const uint64_t hour_ms = 3600000;
+    finalize();
+    become_standby();
+    const uint64_t wall_ms = clock_wall_ms(driver->clock);
+    const uint64_t clocks_ms[] = {wall_ms - hour_ms, wall_ms + hour_ms};
+    for (size_t i = 0; i < 2; i++) {
+        const struct follower_report report = {
+            .primary_ts = TS_OF_MS(clocks_ms[i]), .age_ms_min = 7000, .age_ms_max = 7100};
+        const uint64_t lag_ms = status_after(report).standby_lag_ms;
+        cr_assert(lag_ms >= 7000 && lag_ms <= 7200, "%lu", (unsigned long)lag_ms);
+    }
+}
+
+Test(placement_roles, a_follower_that_stalls_or_falls_silent_is_reported) {
+    finalize();
+    become_standby();
+    const struct follower_report stalled = {.stall = TEXT("the target is away")};
+    cr_assert(slice_equal(status_after(stalled).standby_stall, stalled.stall));
+    cr_assert_eq(status_after((struct follower_report){0}).standby_stall.len, 0);
+    beat_for_ms(5200);
+    struct placement_status status;
+    placement_driver_status(driver, group.now_us, &status);
+    cr_assert(slice_has_prefix(status.standby_stall, TEXT("no follower has been heard")));
+}
+
 /* ---- users and roles ---- */
 
 static void change(struct access_change access) {
@@ -176,11 +282,6 @@ static void add_roles(void) {
         access.permissions = ACCESS_READ;
         change(access);
     }
-}
-
-static struct buf back_up(void) {
-    cr_assert_eq(control((struct control_request){.op = CONTROL_BACKUP}), STATUS_OK);
-    return buf_from_slice(reply.backup);
 }
 
 /* Returns how many pages it has taken. */

@@ -86,6 +86,11 @@ static uint64_t tick_feed(struct site_job *job, uint64_t host_us) {
     job->over = report.ended;
     consumer->met_break |= report.broken;
     if (report.broken && job->site->sim->rules->history_broken) return due_us;
+    if (consumer->may_move && !consumer->left_ts && report.status == STATUS_INVALID) return due_us;
+    if (consumer->left_ts && report.status == STATUS_COMPACTED && !report.started) {
+        consumer->is_stranded = true;
+        return due_us;
+    }
     /* A process that was replaced may find that the hold has moved on without it. */
     bool replaced = report.status == STATUS_MISMATCH ||
                     (report.status == STATUS_COMPACTED && consumer->has_rival);
@@ -131,7 +136,7 @@ void consumer_start(struct consumer *consumer, struct site *site) {
 
 static bool has_caught_up(void *ctx) {
     const struct consumer *consumer = ctx;
-    return consumer->mark_ts >= consumer->goal_ts;
+    return consumer->mark_ts >= consumer->goal_ts || consumer->is_stranded;
 }
 
 void consumer_finish(struct consumer *consumer) {
@@ -140,6 +145,26 @@ void consumer_finish(struct consumer *consumer) {
     site_retire(&consumer->rival.job);
     consumer->goal_ts = site->sim->rules->last_timestamp;
     site_await(site, has_caught_up, consumer, "a feed catches up");
+}
+
+void consumer_stop(struct consumer *consumer) {
+    site_retire(&consumer->main.job);
+    site_retire(&consumer->rival.job);
+}
+
+void consumer_move(struct consumer *consumer, struct site *site, uint64_t left_ts) {
+    consumer->left_ts = left_ts;
+    consumer->has_rival = false;
+    consumer->moved = (struct consumer_runner){
+        .job = {consumer->main.job.kind, .life_us = 2000000, .pause_us = 50000},
+        .consumer = consumer,
+        .sink = {begin_write, cancel_write},
+        .timer.fire = end_write};
+    site_add(site, &consumer->moved.job);
+    consumer->goal_ts = site->sim->rules->last_timestamp;
+    site_await(site, has_caught_up, consumer, "a feed goes on after a planned switch");
+    site_retire(&consumer->moved.job);
+    site->sim->life.feeds_moved += !consumer->is_stranded;
 }
 
 void consumer_done(struct consumer *consumer) {
@@ -183,14 +208,17 @@ static void judge_event(const struct consumer *consumer, struct survey *survey,
 void consumer_judge(const struct consumer *consumer, const struct ledger *ledger,
                     const struct model *model) {
     struct survey survey = {ledger, model, UINT64_MAX};
+    /* The model is that of the first site. */
+    const uint64_t last_ts = consumer->left_ts ? consumer->left_ts : UINT64_MAX;
     uint32_t next = 0;
     for (size_t i = 0; i < consumer->count; i++) {
         const struct range_event *line = &consumer->lines[i];
         if (line->key.len == 0) {
             survey.rule = "a feed's mark follows every change up to it";
-            require_up_to(consumer, &survey, line->version, &next);
+            require_up_to(consumer, &survey, min_u64(line->version, last_ts), &next);
             continue;
         }
+        if (line->version > last_ts) continue;
         judge_event(consumer, &survey, line);
         if (consumer->config.definition.ordered && line->version > consumer->start_ts)
             require_up_to(consumer, &survey, line->version - 1, &next);

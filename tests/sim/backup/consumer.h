@@ -20,10 +20,13 @@ struct consumer_runner {
 };
 
 struct consumer {
-    struct consumer_runner main, rival;
+    struct consumer_runner main, rival, moved;
     struct backup_feed_config config;
     bool has_rival;
-    bool met_break; /* a run has ended for that reason */
+    bool met_break;   /* a run has ended for that reason */
+    bool may_move;    /* set by the owner: its cluster may be replaced */
+    bool is_stranded; /* it has moved, and was refused there */
+    uint64_t left_ts; /* what it has left has no later write; 0: it has not moved */
     struct arena arena;
     struct range_event *lines; /* as they arrived; a mark has a version and no key */
     size_t count, cap;
@@ -34,6 +37,10 @@ struct consumer {
 
 void consumer_start(struct consumer *consumer, struct site *site);
 void consumer_finish(struct consumer *consumer); /* runs the healed cluster */
+/* Ends the feed at its site. Once `left_ts` has reached the other one by a planned switch, it runs
+ * there until it has caught up, or is refused. */
+void consumer_stop(struct consumer *consumer);
+void consumer_move(struct consumer *consumer, struct site *site, uint64_t left_ts);
 void consumer_judge(const struct consumer *consumer, const struct ledger *ledger,
                     const struct model *model);
 void consumer_done(struct consumer *consumer);

@@ -12,8 +12,10 @@ sim_backup_sources = files(
   'recovery.c',
   'site.c',
   'standby/followers.c',
+  'standby/losses.c',
   'standby/readers.c',
   'standby/standby.c',
+  'standby/strays.c',
   'standby/switches.c',
   'survey.c',
 )

@@ -215,7 +215,7 @@ void recovery_judge(struct site *site, struct ledger *ledger, const struct model
         ledger_repeat(ledger);
     }
     judge_retries(site, ledger, loss);
-    judge_histories(sim, loss.lost_ts);
+    if (!loss.is_seamless) judge_histories(sim, loss.lost_ts);
     if (kept_tables(sim) > 0)
         sim_broken(sim, "a restore leaves no staged table behind", "%" PRIu64 " are left",
                    kept_tables(sim));

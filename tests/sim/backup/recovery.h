@@ -10,6 +10,7 @@ void recovery_run(struct ledger *ledger, const struct model *model, struct momen
 struct recovery_loss {
     uint64_t at_ts;   /* the moment that the new cluster has */
     uint64_t lost_ts; /* the last timestamp of the old cluster that the new one can know of */
+    bool is_seamless; /* after a planned switch, which may leave the old moments readable */
 };
 
 /* The last part alone, for a new cluster that is open and healed, and has the ledger's clients. */

@@ -257,8 +257,10 @@ static void receive_registration(struct sim_member *member, const struct sim_mes
     if (member->host.sim->config.plans) request.labels = slice_from_text(labels);
     sim_address_text(message->body->address, address, sizeof(address));
     request.address = slice_from_text(address);
-    ASSERT_CMP(message->frame.len, ==, sizeof(request.uuid.bytes));
+    ASSERT_CMP(message->frame.len, >=, sizeof(request.uuid.bytes));
     memcpy(request.uuid.bytes, message->frame.data, sizeof(request.uuid.bytes));
+    request.role_copy = slice_make(message->frame.data + sizeof(request.uuid.bytes),
+                                   message->frame.len - sizeof(request.uuid.bytes));
     placement_driver_register(member->driver, &request, sim_host_now_us(&member->host),
                               on_registered, asker_new(member, message));
     buf_done(&version);
@@ -294,6 +296,12 @@ static void copy_orders(const struct placement_heartbeat_reply *reply, struct si
     }
 }
 
+static void copy_role(struct slice bytes, struct sim_role_copy *copy) {
+    ASSERT_CMP(bytes.len, <=, sizeof(copy->bytes));
+    if (bytes.len > 0) memcpy(copy->bytes, bytes.data, bytes.len);
+    copy->len = bytes.len;
+}
+
 /* The scenario's own settings are there from the birth on, which no command could achieve. */
 static void tell_settings(const struct sim *sim, struct slice set, struct buf *list) {
     if (sim->config.spreading)
@@ -315,6 +323,7 @@ static void receive_heartbeat(struct sim_member *member, const struct sim_messag
                                                   .range_ids_wanted = asked->range_ids_wanted,
                                                   .retention_ms = asked->retention_ms,
                                                   .restore_phase = asked->phase.number,
+                                                  .stored_phase = asked->stored_phase,
                                                   .complete = asked->complete,
                                                   .part = asked->part,
                                                   .more = asked->more,
@@ -346,6 +355,7 @@ static void receive_heartbeat(struct sim_member *member, const struct sim_messag
         body->range_ids_count = reply.range_ids_count;
         body->permitted_ts = reply.permitted_ts;
         body->phase = reply.phase;
+        copy_role(reply.role_copy, &body->lists->role_copy);
         body->all_current = reply.all_current;
         body->unfit = reply.unfit;
         body->range_version = reply.range_version;

@@ -55,7 +55,14 @@ bool sim_nodes_upgrade(struct sim *sim) {
     return true;
 }
 
+static uint64_t phase_of(const struct sim_role_copy *copy) {
+    struct decoder in = decoder_make(slice_make(copy->bytes, copy->len));
+    return cluster_phase_decode(&in).number;
+}
+
 static void send_registration(struct sim_node *node) {
+    struct buf frame = buf_from_slice(slice_make(node->uuid.bytes, sizeof(node->uuid.bytes)));
+    buf_append(&frame, slice_make(node->role.bytes, node->role.len));
     struct sim_body *body = sim_body_new();
     body->cluster_id = node->cluster_id;
     body->node_id = node->node_id;
@@ -65,7 +72,8 @@ static void send_registration(struct sim_node *node) {
     body->address = node->address;
     body->range_version = range_version(node);
     sim_send(node->host.sim, SIM_REGISTER, node->host.index, member_host(node)->index,
-             slice_make(node->uuid.bytes, sizeof(node->uuid.bytes)), body, 0);
+             slice_from_buf(&frame), body, 0);
+    buf_done(&frame);
     node->member = sim_next_member(node->host.sim, node->member); /* unless it answers */
 }
 
@@ -80,6 +88,7 @@ static void send_heartbeat(struct sim_node *node) {
     if (node->host.sim->config.history_holds)
         body->retention_ms = range_store_settings(node->store).retention_ms;
     body->phase.number = range_store_restore_phase(node->store);
+    body->stored_phase = phase_of(&node->stored_role);
     body->range_ids_wanted = range_store_ids_wanted(node->store);
     body->wall_ms = clock_wall_ms(&node->host.clock);
     body->number = storage_synced_sequence(node->host.engine);
@@ -158,13 +167,17 @@ static void look(struct sim *sim, struct sim_timer *timer) {
         return;
     }
     ask_again(node);
-    bool news = node->beat_us == 0 && range_store_orders_ended(node->store) != node->orders_ended;
+    const bool stores_phase = phase_of(&node->role) > phase_of(&node->stored_role);
+    node->stored_role = node->role;
+    bool news = node->beat_us == 0 &&
+                (stores_phase || range_store_orders_ended(node->store) != node->orders_ended);
     if (news || sim->now_us >= node->next_heartbeat_us) send_heartbeat(node);
 }
 
 void sim_node_placement_start(struct sim_node *node) {
     struct sim *sim = node->host.sim;
     node->reports = (struct sim_reports){0};
+    node->role = node->stored_role;
     node->next_heartbeat_us = node->beat_us = node->orders_ended = 0;
     node->opened_sequence = storage_synced_sequence(node->host.engine);
     node->placement.fire = look;
@@ -227,6 +240,7 @@ static void heartbeat_answered(struct sim_node *node, const struct sim_message *
     if (body->status == STATUS_EXISTS || body->status == STATUS_MISMATCH)
         sim_broken(sim, "placement knows its nodes", "node %u is fenced: %s", node->host.number,
                    status_name(body->status));
+    if (body->status == STATUS_NOT_FOUND) send_registration(node); /* placement was restored */
     if (body->status != STATUS_OK) {
         node->member = sim_next_member(sim, node->member);
         node->next_heartbeat_us = sim->now_us + 100000;
@@ -243,6 +257,8 @@ static void heartbeat_answered(struct sim_node *node, const struct sim_message *
     range_store_set_version(node->store, version_in_force(node->host.sim, body->range_version));
     follow_verdict(node, &body->unfit);
     follow_history(node, body);
+    if (body->lists->role_copy.len > 0 && body->phase.number >= phase_of(&node->role))
+        node->role = body->lists->role_copy;
     if (body->all_current) range_store_all_current(node->store);
     range_store_give_ids(node->store, body->range_ids_first, body->range_ids_count);
     obey(node, body);

@@ -610,12 +610,14 @@ class RoleRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class RoleResponse(_message.Message):
-    __slots__ = ["promoted_at", "switched"]
+    __slots__ = ["promoted_at", "switched", "unproven"]
     PROMOTED_AT_FIELD_NUMBER: _ClassVar[int]
     SWITCHED_FIELD_NUMBER: _ClassVar[int]
+    UNPROVEN_FIELD_NUMBER: _ClassVar[int]
     promoted_at: int
     switched: bool
-    def __init__(self, promoted_at: _Optional[int] = ..., switched: bool = ...) -> None: ...
+    unproven: bool
+    def __init__(self, promoted_at: _Optional[int] = ..., switched: bool = ..., unproven: bool = ...) -> None: ...
 
 class Row(_message.Message):
     __slots__ = ["key", "value", "version"]

@@ -24,6 +24,7 @@ static void start_process(struct site_job *job) {
     if (process->promotes && all->promotion == PROMOTION_FORCED) config.restore.archive = NULL;
     process->needs_switch = config.needs_switch;
     all->may_lose |= !config.restore.archive;
+    config.target = job->retrying;
     process->rows = 0;
     process->standby = backup_standby_new(&config);
 }
@@ -113,7 +114,9 @@ static uint64_t tick_process(struct site_job *job, uint64_t host_us) {
                  report.role.moment_ts);
         all->published_ts = report.role.moment_ts;
     }
+    all->may_continue |= report.continues_history;
     all->has_begun_copy |= report.copy.begun;
+    all->has_rows |= report.copy.row_bytes > 0;
     all->has_undone |= report.activity == BACKUP_UNDOING;
     job->over = report.own.over;
     if (!report.own.over) return due_us;

@@ -34,11 +34,12 @@ struct followers {
     bool is_damaged; /* a piece is, or was */
     /* ---- what has happened ---- */
     struct cluster_phase phase; /* as of followers_look; it keeps the last moment */
-    bool has_begun_copy;
+    bool has_begun_copy, has_rows;
     bool has_rivals;       /* a process may be overtaken by another one */
     bool awaits_increment; /* the promotion begins in the midst of the next one */
     bool has_stopped;      /* a follower has told placement that it cannot go on */
     bool may_lose;         /* a forced promotion has run */
+    bool may_continue;     /* a promotion has set out to continue the primary's history */
     bool has_undone, is_planned;
     uint64_t published_ts; /* the newest moment that a process has reported */
     uint64_t promoted_ts;  /* the moment that a promotion has reported; 0: none has ended */

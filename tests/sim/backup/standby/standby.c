@@ -6,8 +6,11 @@
 
 #include "backup/archive/names.h"
 #include "base/numbers.h"
+#include "tests/sim/backup/consumer.h"
 #include "tests/sim/backup/recovery.h"
+#include "tests/sim/backup/standby/losses.h"
 #include "tests/sim/backup/standby/readers.h"
+#include "tests/sim/backup/standby/strays.h"
 #include "tests/sim/backup/standby/switches.h"
 #include "tests/sim/rules/rules.h"
 
@@ -15,6 +18,7 @@
 #define HEAD_START_US 1500000U
 #define SUFFERING_US (4 * SIM_SECOND_US) /* of a copy or a promotion, at most */
 #define AFTERMATH_US 700000U
+#define LOSS_PATIENCE_US 1500000U
 #define CLOCK_LEAD_MS_MAX 90000U
 
 struct run {
@@ -25,8 +29,11 @@ struct run {
     struct switches switches;
     struct followers followers;
     struct readers readers;
-    uint64_t goal_ts;                /* that the standby must reach */
-    struct sim_life life;            /* when that goal was set */
+    struct strays strays[2];
+    struct losses primary_losses, standby_losses;
+    struct consumer consumer; /* only in seeds that lose no placement, which may lack its feeds */
+    uint64_t goal_ts;         /* that the standby must reach */
+    struct sim_life life;     /* when that goal was set */
     struct memory_objects *harmless; /* the next piece that is not among these is damaged */
     struct backup_name damaged;
 };
@@ -102,6 +109,33 @@ static void suffer_until(struct run *run, bool (*condition)(void *run), const ch
     site_await(&run->standby, condition, run, rule);
 }
 
+static bool is_mended(void *losses) {
+    return losses_are_mended(losses);
+}
+
+static void lose_placement(struct run *run, struct losses *losses) {
+    struct sim *sim = run->standby.sim;
+    if (!losses->sim || sim_chance(sim, 500)) return;
+    const uint64_t until_us = sim->now_us + LOSS_PATIENCE_US;
+    while (!losses_may_strike(losses) && sim->now_us < until_us)
+        sim_run_us(sim, PACE_US);
+    if (!losses_may_strike(losses)) return;
+    const bool was_hurt = sim->hurting;
+    losses_strike(losses);
+    heal_both(run);
+    site_await(&run->standby, is_mended, losses, "a restored placement takes its nodes back");
+    if (was_hurt) hurt_both(run);
+}
+
+/* Other agents than a continuous one take a full copy after a loss, which stops the standby. */
+static void back_up_placements(struct run *run) {
+    const struct agents *agents = &run->agents;
+    if (run->consumer.main.job.site) return;
+    losses_take_backup(&run->standby_losses, run->standby.sim);
+    if (agents->continuous_per_mille == 1000 && !agents->has_sharers)
+        losses_take_backup(&run->primary_losses, run->primary.sim);
+}
+
 static void start_operators(struct sim *sim) {
     sim_operator_start(sim);
     sim_splitter_start(sim);
@@ -128,6 +162,9 @@ static void copy(struct run *run) {
     run->agents.config.keeps_history |= sim_chance(sim, 700);
     const bool prunes = !pruner->retired;
     site_retire(pruner);
+    run->consumer.may_move = sim->config.history_holds && sim_chance(sim, 600);
+    if (run->consumer.may_move) consumer_start(&run->consumer, &run->primary);
+    back_up_placements(run);
     followers_start(&run->followers, &run->standby, &run->agents);
     /* A split inside a journal waits for a block cache, which some seeds lack. */
     if (run->ledger.journals) run->followers.config.restore.split_bytes = 0;
@@ -171,11 +208,17 @@ static void follow(struct run *run) {
     hurt_both(run);
     start_operators(run->primary.sim);
     start_operators(sim);
+    if (sim_chance(sim, 500)) strays_start(&run->strays[0], &run->standby, false);
+    if (run->followers.has_rows && sim_chance(sim, 500))
+        strays_start(&run->strays[1], &run->primary, true);
+    if (sim_chance(sim, 400)) back_up_placements(run);
     sim_run_us(sim, half_us);
+    lose_placement(run, &run->standby_losses);
     if (sim_chance(sim, 200)) run->harmless = memory_objects_copy(run->standby.target);
     if (promotion == PROMOTION_PLANNED || sim_chance(sim, 200))
         switches_start(&run->switches, &run->primary, half_us / 2);
     sim_run_us(sim, half_us);
+    lose_placement(run, &run->primary_losses);
     if (sim_chance(sim, run->followers.is_damaged ? 700 : 250)) catch_up(run);
     if (run->followers.is_damaged && sim_chance(sim, 400)) repair(run);
     hurt_both(run);
@@ -198,6 +241,10 @@ static void promote(struct run *run) {
     suffer_until(run, is_promoted, "a promotion completes");
     sim->night_ms = run->primary.sim->night_ms; /* or time would stand still for locks */
     sim_run_us(sim, AFTERMATH_US);
+    lose_placement(run, &run->standby_losses);
+    strays_stop(&run->strays[0]);
+    strays_stop(&run->strays[1]);
+    if (run->consumer.may_move) consumer_stop(&run->consumer);
     ledger_stop(&run->ledger);
     readers_stop(&run->readers);
     switches_finish(&run->switches, followers->is_planned ? followers->promoted_ts : 0);
@@ -223,12 +270,23 @@ static void lose_primary(struct run *run) {
     run->ledger.sim = sim;
 }
 
+/* A feed that is refused has been told so. One that goes on must miss nothing. */
+static void judge_feed(struct run *run, const struct model *model) {
+    struct consumer *consumer = &run->consumer;
+    if (!consumer->may_move || consumer->start_ts == UINT64_MAX) return;
+    if (run->followers.may_continue && !run->followers.may_lose)
+        consumer_move(consumer, &run->standby, run->followers.promoted_ts);
+    consumer_judge(consumer, &run->ledger, model);
+}
+
 static void judge(struct run *run) {
     const uint64_t ts = run->followers.promoted_ts;
     struct model model;
     model_init(&model, &run->ledger, "reads and results hold at the commit");
     switches_judge(&run->switches, &run->ledger);
-    recovery_judge(&run->standby, &run->ledger, &model, (struct recovery_loss){ts, ts});
+    judge_feed(run, &model);
+    recovery_judge(&run->standby, &run->ledger, &model,
+                   (struct recovery_loss){ts, ts, run->followers.may_continue});
     readers_judge(&run->readers, &model);
     model_done(&model);
 }
@@ -259,6 +317,9 @@ uint64_t sim_standby_run(struct sim *sim) {
     memory_objects_free(read);
     memory_objects_free(run->harmless);
     readers_done(&run->readers);
+    losses_done(&run->primary_losses);
+    losses_done(&run->standby_losses);
+    consumer_done(&run->consumer);
     agents_done(&run->agents);
     ledger_done(&run->ledger);
     memory_free(run);

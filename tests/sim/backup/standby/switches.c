@@ -28,6 +28,7 @@ static void start_runner(struct site_job *job) {
                     .archive = all->is_forcing ? NULL : job->archive,
                     .retry_us = 25000},
         .task = cancels ? BACKUP_CANCEL_SWITCH : BACKUP_SWITCH,
+        .abandons_feeds = all->has_met_late_feed,
         .poll_us = 50000};
     all->is_contested = all->canceller.job.home != NULL;
     if (cancels) end_silences(all);
@@ -74,6 +75,8 @@ static uint64_t tick_runner(struct site_job *job, uint64_t host_us) {
         take_success(runner, &report);
     else if (status == STATUS_LOCKED)
         take_replacement(runner->all);
+    else if (status == STATUS_COMPACTED && report.stranded_feeds && !report.is_demoted)
+        runner->all->has_met_late_feed = true;
     else if (status != STATUS_MISMATCH && !site_target_may_cause(status) &&
              (status != STATUS_NOT_FOUND || report.is_demoted))
         sim_broken(job->site->sim, "only a rival, the target or a silent standby ends a switch",

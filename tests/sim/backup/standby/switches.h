@@ -25,9 +25,10 @@ struct switches {
     struct site *site;
     struct switches_runner switcher, canceller;
     uint32_t cancels_left;
-    bool is_contested; /* a cancellation has run beside this run of the switch */
-    bool is_standing;  /* the last silence has no end yet */
-    bool is_forcing;   /* the cancellation does not ask the backup */
+    bool is_contested;      /* a cancellation has run beside this run of the switch */
+    bool is_standing;       /* the last silence has no end yet */
+    bool is_forcing;        /* the cancellation does not ask the backup */
+    bool has_met_late_feed; /* so the next runs have consent to abandon it */
     struct switches_silence silences[SWITCHES_SILENCES_MAX];
     uint32_t silence_count;
 };

@@ -1,0 +1,73 @@
+#include <inttypes.h>
+
+#include "base/assert.h"
+#include "base/numbers.h"
+#include "placement/service/service.h"
+#include "placement/state/role_copy.h"
+
+/* Only a restore skips the ids of nodes (state/backup.h). */
+static bool was_restored(const struct placement_state *state) {
+    return feature_is_on(FEATURE_ROLE_COPIES, state->range_version) &&
+           state->next_node_id > state->node_count + 1;
+}
+
+void placement_driver_begin_recall(struct placement_driver *driver) {
+    driver->recall = (struct placement_recall){.waits = was_restored(&driver->state)};
+}
+
+/* A change of the role is complete only when most nodes have stored it, so most nodes know the last
+ * one. If too many stay away, the others must do. */
+bool placement_driver_awaits_recall(struct placement_driver *driver) {
+    struct placement_recall *recall = &driver->recall;
+    if (!recall->waits) return false;
+    const struct placement_state *state = &driver->state;
+    uint32_t heard = 0;
+    for (uint32_t i = 0; i < state->node_count; i++)
+        heard += state->nodes[i].state != PLACEMENT_NODE_GONE && !state->nodes[i].unconfirmed;
+    if (heard == 0) return true;
+    if (!recall->until_us) recall->until_us = driver->now_us + (driver->config.silence_ms * 1000);
+    recall->waits =
+        2 * heard <= placement_state_present(state) && driver->now_us < recall->until_us;
+    return recall->waits;
+}
+
+bool placement_driver_recall(struct placement_driver *driver,
+                             const struct placement_register_request *request) {
+    const struct placement_state *state = &driver->state;
+    struct placement_role_copy copy;
+    if (!feature_is_on(FEATURE_ROLE_COPIES, state->range_version) ||
+        !placement_role_copy_decode(request->role_copy, &copy))
+        return true;
+    const struct placement_node *node = placement_state_node_by_uuid(state, &request->uuid);
+    const bool is_first_since_restore = was_restored(state) && (!node || node->unconfirmed);
+    if (!is_first_since_restore && copy.phase.number <= state->history.restore_phase) return true;
+    const struct placement_command command = {.kind = PLACEMENT_RECALL,
+                                              .role_copy = request->role_copy};
+    return placement_driver_propose(driver, &command, NULL) == STATUS_OK;
+}
+
+void placement_driver_follow_recall(struct placement_driver *driver, struct slice role_copy) {
+    const struct placement_history *history = &driver->state.history;
+    struct placement_role_copy copy;
+    ASSERT(placement_role_copy_decode(role_copy, &copy)); /* as when the command was decoded */
+    if (copy.phase.number != history->restore_phase) return;
+    driver->timestamps.next = max_u64(driver->timestamps.next, placement_role_copy_floor_ts(&copy));
+    driver->planning.outdated = true;
+    log_info("placement_role_recalled", "role=%s restoring=%d backups=%" PRIu32,
+             cluster_role_name(history->role.role), placement_history_restoring(history),
+             copy.hold_count);
+}
+
+uint64_t placement_driver_node_with_newer_role(struct placement_driver *driver) {
+    const struct placement_state *state = &driver->state;
+    for (uint32_t i = 0; driver->serving_term && i < state->node_count; i++) {
+        const uint64_t node_id = state->nodes[i].node_id;
+        if (placement_view_beats(&driver->view, node_id) &&
+            placement_view_alive(&driver->view, node_id, driver->now_us,
+                                 driver->config.silence_ms * 1000) &&
+            placement_view_node(&driver->view, node_id)->restore_phase >
+                state->history.restore_phase)
+            return node_id;
+    }
+    return 0;
+}

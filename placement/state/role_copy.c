@@ -1,0 +1,165 @@
+#include "placement/state/role_copy.h"
+
+#include "base/assert.h"
+#include "base/numbers.h"
+#include "storage/mvcc.h"
+
+#define VERSION 1U
+#define TS_OF_MS(ms) ((uint64_t)(ms) << MVCC_TS_COUNTER_BITS)
+/* An agent that has announced no manifest for so long is taken to have stopped. */
+#define AGENT_SILENCE_TS TS_OF_MS(120000)
+/* The oracle of a standby stays near its moment, and a phase is a timestamp. */
+#define MARGIN_TS TS_OF_MS(10000)
+#define TS_MAX (UINT64_C(1) << 62) /* beyond any clock, and far from an overflow */
+
+/* ---- bytes ---- */
+
+/* A backup's note is above the timestamps of all its manifests (backup/agent/keeper.h). */
+static uint64_t noted_ts(const struct history_hold *hold) {
+    struct decoder note = decoder_make(hold->note);
+    return decode_u64_be(&note);
+}
+
+/* A running agent announces further manifests before the node hears again. Without them in the
+ * note, it would take the restored cluster for one that was set back, and copy all keys anew. */
+static void encode_hold(struct buf *out, struct history_hold hold, uint64_t until_ts) {
+    struct buf note = {0};
+    if (hold.state == HISTORY_HOLD_ACTIVE && noted_ts(&hold) + AGENT_SILENCE_TS > until_ts) {
+        encode_u64_be(&note, max_u64(noted_ts(&hold), until_ts));
+        hold.note = slice_from_buf(&note);
+    }
+    history_hold_encode(out, &hold);
+    buf_done(&note);
+}
+
+/* Returns their number. Those that have ended get the room that the others leave. */
+static uint32_t choose_holds(const struct placement_history *history,
+                             const struct history_hold *chosen[PLACEMENT_ROLE_COPY_HOLDS_MAX]) {
+    uint32_t count = 0;
+    for (uint32_t pass = 0; pass < 2; pass++) {
+        for (uint32_t i = 0; i < history->hold_count && count < PLACEMENT_ROLE_COPY_HOLDS_MAX;
+             i++) {
+            const struct history_hold *hold = &history->holds[i];
+            const bool is_due = (hold->state == HISTORY_HOLD_ACTIVE) == (pass == 0);
+            if (hold->kind == HISTORY_HOLD_CONTINUOUS_BACKUP && is_due) chosen[count++] = hold;
+        }
+    }
+    return count;
+}
+
+/* Each change costs every node a synced write, so what a restore can do without is left out. */
+void placement_role_copy_encode(struct buf *out, const struct placement_history *history,
+                                uint64_t until_ts) {
+    const struct history_hold *holds[PLACEMENT_ROLE_COPY_HOLDS_MAX];
+    const uint32_t hold_count = choose_holds(history, holds);
+    struct role_record role = history->role;
+    role.beats = 0;
+    role.begun_ts = role.moment_ts;
+    role_record_set_trouble(&role, SLICE_EMPTY);
+    cluster_phase_encode(out, placement_history_phase(history, CLUSTER_VERSION_NEWEST));
+    encode_u8(out, VERSION);
+    encode_varint(out, history->restore_id);
+    encode_varint(out, history->restore_phase > 0 || hold_count > 0 ? history->permitted_ts : 0);
+    encode_varint(out, history->origin_shift);
+    role_record_encode(out, &role);
+    for (uint32_t i = 0; i < hold_count; i++)
+        encode_hold(out, *holds[i], until_ts);
+}
+
+static uint64_t highest_ts(const struct placement_role_copy *copy) {
+    uint64_t ts = max_u64(copy->phase.number, max_u64(copy->role.begun_ts, copy->permitted_ts));
+    for (uint32_t i = 0; i < copy->hold_count; i++)
+        ts = max_u64(ts, max_u64(copy->holds[i].ts, noted_ts(&copy->holds[i])));
+    return ts;
+}
+
+static bool is_sound(const struct placement_role_copy *copy) {
+    const struct role_record *role = &copy->role;
+    const bool has_role = role->role != CLUSTER_PRIMARY || copy->origin_shift;
+    return copy->phase.role == role->role && role->begun_ts >= role->moment_ts &&
+           (role->backup_id || !has_role) &&
+           (!copy->phase.successor || role->role == CLUSTER_DEMOTED) &&
+           (copy->permitted_ts > 0 || (copy->phase.number == 0 && copy->hold_count == 0)) &&
+           highest_ts(copy) < TS_MAX;
+}
+
+bool placement_role_copy_decode(struct slice bytes, struct placement_role_copy *ret_copy) {
+    struct decoder in = decoder_make(bytes);
+    struct placement_role_copy copy = {.phase = cluster_phase_decode(&in)};
+    if (decode_u8(&in) != VERSION) return false;
+    copy.restore_id = decode_varint(&in);
+    copy.permitted_ts = decode_varint(&in);
+    copy.origin_shift = decode_varint(&in);
+    role_record_decode(&in, &copy.role);
+    while (!in.failed && decoder_left(&in) > 0 && copy.hold_count < PLACEMENT_ROLE_COPY_HOLDS_MAX) {
+        struct history_hold *hold = &copy.holds[copy.hold_count++];
+        if (!history_hold_decode(&in, hold) || hold->kind != HISTORY_HOLD_CONTINUOUS_BACKUP)
+            return false;
+    }
+    if (!decoder_finished(&in) || !is_sound(&copy)) return false;
+    *ret_copy = copy;
+    return true;
+}
+
+/* ---- adopting ---- */
+
+uint64_t placement_role_copy_floor_ts(const struct placement_role_copy *copy) {
+    return max_u64(highest_ts(copy) + 1,
+                   max_u64(copy->phase.number, copy->role.moment_ts) + MARGIN_TS);
+}
+
+static void adopt_role(struct placement_history *history, const struct placement_role_copy *copy) {
+    if (history->restore_id != copy->restore_id || history->role.role == CLUSTER_STANDBY)
+        placement_history_end_holds(history, feature_version(FEATURE_ROLE_COPIES));
+    if (copy->role.role == CLUSTER_STANDBY)
+        history->permitted_ts = min_u64(history->permitted_ts, copy->permitted_ts);
+    history->restore_phase = copy->phase.number;
+    history->restore_id = copy->restore_id;
+    history->role = copy->role;
+    history->successor = copy->phase.successor;
+    history->origin_shift = copy->origin_shift;
+}
+
+/* Once a follower has spoken, it may be applying older increments again, which must reach their
+ * end: they put back earlier records of requests. */
+static void adopt_moment(struct role_record *own, const struct role_record *copied) {
+    if (own->role != CLUSTER_STANDBY || own->beats > 0 || copied->moment_ts <= own->moment_ts)
+        return;
+    own->moment_ts = copied->moment_ts;
+    own->manifest = copied->manifest;
+}
+
+static bool is_newer(const struct history_hold *copied, const struct history_hold *own) {
+    if (!own) return true;
+    if (copied->generation != own->generation) return copied->generation > own->generation;
+    if (own->state != HISTORY_HOLD_ACTIVE) return false;
+    return copied->state != HISTORY_HOLD_ACTIVE || noted_ts(copied) > noted_ts(own);
+}
+
+static void adopt_holds(struct placement_state *state, const struct placement_role_copy *copy) {
+    for (uint32_t i = 0; i < copy->hold_count; i++) {
+        struct history_hold hold = copy->holds[i];
+        hold.moved_ts = state->timestamp_bound;
+        if (is_newer(&hold, placement_history_find(&state->history, hold.name)))
+            placement_history_adopt(&state->history, &hold);
+    }
+}
+
+void placement_role_copy_adopt(struct placement_state *state,
+                               const struct placement_role_copy *copy) {
+    struct placement_history *history = &state->history;
+    if (copy->phase.number < history->restore_phase) return;
+    const struct role_record before = history->role;
+    state->timestamp_bound = max_u64(state->timestamp_bound, placement_role_copy_floor_ts(copy));
+    if (history->permitted_ts == 0) history->permitted_ts = copy->permitted_ts;
+    if (copy->phase.number > history->restore_phase)
+        adopt_role(history, copy);
+    else if (!placement_history_restoring(history))
+        adopt_moment(&history->role, &copy->role);
+    /* The lost placement may have begun increments that the copy does not know. */
+    if (history->role.role == CLUSTER_STANDBY && history->role.moment_ts != before.moment_ts)
+        history->role.begun_ts = state->timestamp_bound;
+    history->role.begun_ts = max_u64(history->role.begun_ts, before.begun_ts);
+    adopt_holds(state, copy);
+    ASSERT(placement_history_valid(history));
+}

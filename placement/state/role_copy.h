@@ -1,0 +1,37 @@
+/* The copy of the cluster's role that each node keeps, from cluster version 8 on. A backup of
+ * placement may be older than the last switch or promotion, and than the hold of the continuous
+ * backup. So a node brings its copy when it registers, and the newer one wins.
+ *
+ *   phase (base/control/role.h) ‖ version u8 (1) ‖ restore id, permitted ts, origin shift: varints
+ * ‖ role record ‖ the holds of continuous backups (base/control/control.c)
+ *
+ * A node reads only the phase. */
+#ifndef FLOTILLA_PLACEMENT_STATE_ROLE_COPY_H
+#define FLOTILLA_PLACEMENT_STATE_ROLE_COPY_H
+
+#include "placement/state/state.h"
+
+#define PLACEMENT_ROLE_COPY_HOLDS_MAX 8U
+
+struct placement_role_copy {
+    struct cluster_phase phase;
+    uint64_t restore_id, permitted_ts, origin_shift;
+    struct role_record role;
+    uint32_t hold_count;
+    struct history_hold holds[PLACEMENT_ROLE_COPY_HOLDS_MAX]; /* they borrow from the bytes */
+};
+
+/* The copy is to stand for the state until `until_ts`, a few heartbeats from now. */
+void placement_role_copy_encode(struct buf *out, const struct placement_history *history,
+                                uint64_t until_ts);
+/* False unless a history could have it. */
+bool placement_role_copy_decode(struct slice bytes,
+                                struct placement_role_copy *ret_copy) MUST_CHECK;
+
+/* The lost oracle may have got so far. */
+uint64_t placement_role_copy_floor_ts(const struct placement_role_copy *copy);
+/* Takes from the copy what is newer than the state. The caller writes the records. */
+void placement_role_copy_adopt(struct placement_state *state,
+                               const struct placement_role_copy *copy);
+
+#endif
