@@ -121,7 +121,8 @@ static void list_addresses(struct flotilla *db, const struct flotilla_config *co
     if (first != all) buf_printf(list, ",%.*s", (int)(first - all - 1), all);
 }
 
-/* It runs in the first turn of the loop after a switch, before the pipes send anything. */
+/* It runs in the first turn of the loop after a switch, before the pipes send anything. So it does
+ * when the client begins or ceases to doubt which cluster is the primary. */
 static void move(struct rpc_task *task) {
     struct flotilla *db = CONTAINER_OF(task, struct flotilla, move);
     if (!db->standby) return; /* the connection is being closed */

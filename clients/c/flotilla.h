@@ -98,7 +98,7 @@ struct flotilla_config {
     /* If true, it begins at a random one of `addresses`, so that programs spread over them. */
     uint64_t spread;
     /* With `addresses`: those of the standby cluster, or NULL. The connection moves there after a
-     * planned switch, and back after the next. flotilla_connect asks it, for 1.5 s at most. */
+     * planned switch, and back after the next. flotilla_connect asks both, for 1.5 s at most. */
     const char *standby;
 };
 

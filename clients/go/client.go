@@ -25,10 +25,7 @@ import (
 	kv "example.org/flotilla/flotillav1"
 )
 
-const (
-	rolePeriod = time.Second // between the questions whether the other cluster has taken over
-	firstRound = 1500 * time.Millisecond
-)
+const firstRound = 1500 * time.Millisecond
 
 var scheme = regexp.MustCompile(`^(dns:(///)?|ipv4:|ipv6:)`) // of gRPC's names
 
@@ -72,7 +69,7 @@ func New(config Config) (*Client, error) {
 	}
 	if len(config.Standby) > 0 {
 		asking, hasAsked := context.WithTimeout(c.ctx, firstRound)
-		go c.follow(hasAsked)
+		go c.newSwitches().follow(hasAsked)
 		<-asking.Done()
 	}
 	return c, nil
@@ -89,22 +86,6 @@ func (c *Client) Ping(ctx context.Context) error {
 	// Only a leader can tell that a lease does not exist, and any user may ask.
 	_, err := callLease(c.reading(ctx), "GetLease", &kv.LeaseRequest{Id: randomInt63() | 1})
 	return err
-}
-
-// follow moves the client to the other cluster after each planned switch.
-func (c *Client) follow(hasAsked func()) {
-	addresses := [2][]string{c.config.Addresses, c.config.Standby}
-	askers := [2]*cluster{c.newCluster(addresses[0], false), c.newCluster(addresses[1], false)}
-	for used, promotedAt := 0, uint64(0); c.ctx.Err() == nil; sleep(c.ctx, rolePeriod) {
-		if other := askers[1-used].role(); other.Switched && other.PromotedAt > promotedAt {
-			promotedAt = greater(promotedAt, askers[used].role().PromotedAt)
-			if other.PromotedAt > promotedAt {
-				used, promotedAt = 1-used, other.PromotedAt
-				c.cluster.Swap(c.newCluster(addresses[used], true)).stop()
-			}
-		}
-		hasAsked()
-	}
 }
 
 // complete fills in the defaults, and checks the result.

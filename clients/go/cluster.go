@@ -32,6 +32,7 @@ type cluster struct {
 	pace      *pace
 	addresses []string
 	logsIn    bool            // false: it only asks for the role
+	withheld  string          // why no link may be made; empty: any may
 	ctx       context.Context // its end closes all links
 	stop      context.CancelFunc
 	token     atomic.Value // a string, of the last login; all servers accept it
@@ -114,22 +115,6 @@ func (l *link) use(ctx context.Context, timeout time.Duration,
 	return l.blame(ctx, f)
 }
 
-// role counts a cluster that does not answer as never promoted.
-func (cl *cluster) role() *kv.RoleResponse {
-	role := &kv.RoleResponse{}
-	ask := func(l *link) *failure {
-		return l.call(cl.ctx, keyValue+"Role", &kv.RoleRequest{}, role, rolePeriod)
-	}
-	for range cl.addresses {
-		if cl.use(cl.ctx, rolePeriod, ask) == nil {
-			return role
-		}
-	}
-	// All may just be slow to connect, so one link gets as long as it takes to succeed or fail.
-	_ = cl.use(cl.ctx, forever, ask)
-	return role
-}
-
 // blame retires the link if the failure, which may be nil, speaks against its server. Even with a
 // single address, a balancer may lead the next connection elsewhere.
 func (l *link) blame(ctx context.Context, f *failure) *failure {
@@ -174,6 +159,9 @@ func (l *link) run() {
 }
 
 func (l *link) connect() *failure {
+	if l.cluster.withheld != "" {
+		return &failure{code: codes.Unavailable, text: l.cluster.withheld}
+	}
 	host, port, _ := net.SplitHostPort(l.address) // New has checked it
 	ips, unresolved := net.DefaultResolver.LookupHost(l.ctx, host)
 	secure, err := l.cluster.config.readTLS() // the files may be in the middle of a renewal

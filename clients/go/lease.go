@@ -240,7 +240,7 @@ func (l *Lock) watch() {
 		if <-watch.Events(); !errors.Is(watch.Close(), ErrCompacted) {
 			return
 		}
-		rows := c.Scan(l.lost, Key(l.key), nil) // as after a switch to a standby
+		rows := c.Scan(l.lost, Key(l.key), nil) // as after an unsafe recovery
 		if !rows.Next() || rows.Row().Version != l.Token {
 			return
 		}

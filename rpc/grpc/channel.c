@@ -45,7 +45,10 @@ struct rpc_channel *rpc_channel_new(struct rpc_loop *loop, const char *address, 
     channel->connect_timeout_ms = connect_timeout_ms;
     struct buf target = {0};
     rpc_target_from_address(&target, address);
-    if (rpc_tls_dials_plaintext(rpc_loop_tls(loop))) {
+    if (strcmp(address, RPC_NO_PRIMARY_ADDRESS) == 0) {
+        channel->core = grpc_lame_client_channel_create(address, GRPC_STATUS_UNAVAILABLE,
+                                                        "failed to connect: " RPC_NO_PRIMARY_CAUSE);
+    } else if (rpc_tls_dials_plaintext(rpc_loop_tls(loop))) {
         grpc_channel_credentials *insecure = grpc_insecure_credentials_create();
         channel->core = new_core((const char *)target.data, insecure, connect_timeout_ms);
         grpc_channel_credentials_release(insecure);

@@ -10,6 +10,8 @@ static const struct {
     const char *words, *question;
 } hints[] = {
     {NO_NAME, "is the host name correct?"},
+    {RPC_NO_PRIMARY_CAUSE,
+     "does the other one run, and does the primary have a continuous backup?"},
     {"certificate verify failed",
      "has its certificate expired, or is its CA missing from ca.crt in " CERTS_DIR "?"},
     {"certificate is revoked", "does it need a new one, from `flotilla cert create-node`?"},

@@ -5,7 +5,12 @@
 
 #include "base/slice.h"
 
-#define RPC_NO_ANSWER "Deadline Exceeded"              /* as the core says it */
+#define RPC_NO_ANSWER "Deadline Exceeded" /* as the core says it */
+
+/* A client with two clusters dials this while it may use neither (rpc/kv/client/standby.h). Its
+ * calls then fail at once as unreachable, and nothing is sent. */
+#define RPC_NO_PRIMARY_ADDRESS "either cluster"
+#define RPC_NO_PRIMARY_CAUSE "it is not known which of them is the primary"
 #define RPC_NO_RANGE_MAP "no range map from placement" /* so begins a router that has none */
 #define RPC_PROXY_ANSWERED "a proxy answered with HTTP status " /* see rpc_trailers_settle */
 

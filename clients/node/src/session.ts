@@ -202,8 +202,10 @@ export class Session {
   link(attempts: Attempts, timeoutMs = attempts.shareMs()): Link | Promise<Link> {
     if (this.closed) throw new Failure(Code.INVALID_ARGUMENT, "the client is closed");
     attempts.checkSignal();
-    return this.firstRound(attempts)?.then(() => this.link(attempts))
-      ?? this.servers[0].link(timeoutMs);
+    const firstRound = this.firstRound(attempts);
+    if (firstRound) return firstRound.then(() => this.link(attempts));
+    this.switches?.check();
+    return this.servers[0].link(timeoutMs);
   }
 
   /** Undefined: it is known which cluster to use. */

@@ -1,23 +1,37 @@
 // Follows planned switches between two clusters (docs/clients.md, "A standby").
 import { setTimeout as sleep } from "node:timers/promises";
 
+import { asFailure, Code, Failure } from "./link";
 import type { Server } from "./server";
 import { KEY_VALUE } from "./wire";
 
-const PERIOD_MS = 1000; // between rounds, and for each answer
+const PERIOD_MS = 1000; // between rounds, and at first for each answer
+const PATIENCE_MS_MAX = 8000;
 
+interface Role { switched: boolean; unproven: boolean; promotedAt: bigint }
+
+/** A round asks the cluster in use, and then the other one. */
 export class Switches {
   private used = 0;
   private promotedAt = 0n; // of the cluster in use, as last heard
+  private patienceMs = PERIOD_MS;
+  private doubt?: string = "neither has answered"; // why the other may be the primary
   private closed = false;
   private firstRound?: Promise<void>;
 
-  /** `move` gets the index of the cluster to use. */
+  /** `move` gets the index of the cluster to dial anew. */
   constructor(private clusters: Server[][], private move: (used: number) => void) {}
 
   /** Resolves after the first round. */
   start(): Promise<void> {
     return this.firstRound ??= this.ask();
+  }
+
+  /** Fails an attempt while the client may use neither cluster. */
+  check(): void {
+    if (this.doubt === undefined) return;
+    throw new Failure(
+      Code.UNAVAILABLE, `it is not known which of the two clusters is the primary: ${this.doubt}`);
   }
 
   close(): void {
@@ -26,28 +40,61 @@ export class Switches {
   }
 
   private async ask(): Promise<void> {
-    const other = await this.roleOf(this.clusters[1 - this.used]);
-    if (other.switched && other.promotedAt > this.promotedAt) {
-      const { promotedAt } = await this.roleOf(this.clusters[this.used]);
-      if (promotedAt > this.promotedAt) this.promotedAt = promotedAt;
-      if (other.promotedAt > this.promotedAt && !this.closed) {
-        [this.used, this.promotedAt] = [1 - this.used, other.promotedAt];
-        this.move(this.used);
-      }
-    }
+    await this.askOther(await this.askOwn());
     if (!this.closed) void sleep(PERIOD_MS, null, { ref: false }).then(() => this.ask());
   }
 
-  /** A cluster that does not answer counts as never promoted. */
-  private async roleOf(servers: Server[]): Promise<{ switched: boolean; promotedAt: bigint }> {
+  /** Whether it is unproven. One that refuses this client tells its calls so itself. */
+  private async askOwn(): Promise<boolean> {
+    const own = await this.roleOf(this.clusters[this.used]);
+    if (own instanceof Failure) {
+      if (own.isFinal) this.endDoubt();
+      if (this.doubt === undefined) return false;
+      this.doubt = own.message;
+      this.patienceMs = Math.min(2 * this.patienceMs, PATIENCE_MS_MAX);
+      return false;
+    }
+    this.patienceMs = PERIOD_MS;
+    if (own.promotedAt > this.promotedAt) this.promotedAt = own.promotedAt;
+    if (!own.unproven) this.endDoubt();
+    return own.unproven;
+  }
+
+  private async askOther(isUnproven: boolean): Promise<void> {
+    const other = await this.roleOf(this.clusters[1 - this.used]);
+    const role = other instanceof Failure ? undefined : other;
+    if (this.closed) return;
+    if (role?.switched && role.promotedAt > this.promotedAt) {
+      [this.used, this.promotedAt] = [1 - this.used, role.promotedAt];
+      this.endDoubt();
+      this.move(this.used);
+    } else if (role?.promotedAt === 0n) {
+      this.endDoubt();
+    } else if (isUnproven) {
+      if (this.doubt === undefined) this.move(this.used);
+      this.doubt = "the one in use has no continuous backup, so it may have been emptied, and the "
+        + "other is silent or was promoted";
+    }
+  }
+
+  private endDoubt(): void {
+    this.doubt = undefined;
+    this.patienceMs = PERIOD_MS;
+  }
+
+  private async roleOf(servers: Server[]): Promise<Role | Failure> {
+    let failure = new Failure(Code.UNAVAILABLE, "the client is closed");
     for (let left = servers.length; left > 0 && !this.closed; left--) {
       try {
-        const role = await (await servers[0].link(PERIOD_MS)).call(KEY_VALUE.Role, {}, PERIOD_MS);
-        return { switched: role.switched, promotedAt: BigInt(role.promotedAt) };
-      } catch {
+        const link = await servers[0].link(this.patienceMs);
+        const { switched, unproven, promotedAt } = await link.call(
+          KEY_VALUE.Role, {}, this.patienceMs);
+        return { switched, unproven, promotedAt: BigInt(promotedAt) };
+      } catch (error) {
+        failure = asFailure(error);
         servers.push(...servers.splice(0, 1));
       }
     }
-    return { switched: false, promotedAt: 0n };
+    return failure;
   }
 }

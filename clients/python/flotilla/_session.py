@@ -18,7 +18,7 @@ from ._link import KEY_VALUE, Code, Failure, Link
 from ._route import Route
 from ._server import Server
 from ._spans import anchor_of
-from ._standby import follow
+from ._standby import Switches
 from ._threads import call_in, cancel
 from ._values import T, to_seconds
 from ._writes import cluster_version_for
@@ -119,6 +119,7 @@ class Local:
         """`servers_of` gets a cluster's index. With a standby, `askers` has servers of both."""
         self._servers_of, self._askers = servers_of, askers
         self.asked: asyncio.Future[None] | None = None  # calls wait until it is cancelled
+        self.switches: Switches | None = None
         self.line = Line()
         self.transactions: dict[int, Line] = {}  # by how deeply they are nested
         self.tasks: set[asyncio.Task[Any]] = set()
@@ -134,7 +135,8 @@ class Local:
         if self._askers:
             self.asked = loop.create_future()
             loop.call_later(FIRST_ROUND_S, self.asked.cancel)
-            self.tasks.add(loop.create_task(follow(self._askers, self.asked, self._move)))
+            self.switches = Switches(self._askers, self._move, self.asked)
+            self.tasks.add(loop.create_task(self.switches.follow()))
 
     async def _move(self, cluster: int) -> None:
         leaders, servers = self.leaders, self.servers
@@ -221,6 +223,8 @@ class Session:
     def _link_to(self, server: Server, timeout_s: float) -> Awaitable[Link]:
         if self.closed:
             raise Failure(Code.INVALID_ARGUMENT, "the client is closed")
+        if switches := self.here().switches:
+            switches.check()
         return server.link(timeout_s)
 
     def pass_over(self, address: str) -> None:

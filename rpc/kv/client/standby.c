@@ -2,43 +2,83 @@
 
 #include "base/memory.h"
 #include "base/numbers.h"
+#include "rpc/grpc/unreachable.h"
 #include "rpc/kv/kv_messages.h"
 #include "rpc/link/failover.h"
 #include "rpc/security/tls/tls.h"
 
-#define PERIOD_US 1000000U /* between rounds, and for each answer */
+#define PERIOD_US 1000000U /* between rounds, and at first for each answer */
+#define PATIENCE_US_MAX 8000000U
 #define FIRST_ROUND_US 1500000U
 
+struct role {
+    bool has_answered, is_unproven, has_switched;
+    uint64_t promoted_at;
+};
+
+/* A round asks the cluster in use, and then the other one. */
 struct kv_standby {
-    struct rpc_loop *loop, *owner; /* `owner` is NULL until the client has begun */
+    struct rpc_loop *loop;
+    struct rpc_loop *_Atomic owner; /* NULL until the client has begun */
     struct rpc_task *moved;
     struct rpc_timer timer;
     const char *addresses[2];
     struct rpc_failover *clusters[2];
-    _Atomic unsigned used; /* index of the client's cluster */
-    uint64_t promoted_at;  /* of that cluster, as last heard */
-    uint64_t offered_at;   /* that of the other, while the one in use is asked; otherwise 0 */
-    bool has_asked, closing;
+    const char *_Atomic current;
+    unsigned used;        /* index of the client's cluster */
+    uint64_t promoted_at; /* of that cluster, as last heard */
+    bool has_doubt;       /* the other one may be the primary instead */
+    struct role own;      /* in this round */
+    uint64_t patience_us;
+    bool asks_other, has_asked, closing;
 };
 
 static struct rpc_failover *asked(const struct kv_standby *standby) {
-    return standby->clusters[standby->offered_at > 0 ? standby->used : !standby->used];
+    return standby->clusters[standby->asks_other ? !standby->used : standby->used];
 }
 
-/* A cluster that does not answer counts as never promoted. */
-static void hear(struct kv_standby *standby, const Flotilla__V1__RoleResponse *role) {
-    if (standby->offered_at > 0 && role)
-        standby->promoted_at = max_u64(standby->promoted_at, role->promoted_at);
-    if (standby->offered_at > standby->promoted_at) {
-        standby->promoted_at = standby->offered_at;
+static void publish(struct kv_standby *standby) {
+    const char *current =
+        standby->has_doubt ? RPC_NO_PRIMARY_ADDRESS : standby->addresses[standby->used];
+    const char *before = atomic_exchange(&standby->current, current);
+    if (strcmp(before, current) != 0 && standby->owner)
+        rpc_loop_post(standby->owner, standby->moved);
+}
+
+static void hear_own(struct kv_standby *standby, struct role own) {
+    standby->own = own;
+    standby->promoted_at = max_u64(standby->promoted_at, own.promoted_at);
+    if (own.has_answered && !own.is_unproven) standby->has_doubt = false;
+}
+
+static void hear_other(struct kv_standby *standby, struct role other) {
+    if (other.has_switched && other.promoted_at > standby->promoted_at) {
         standby->used = !standby->used;
-        if (standby->owner) rpc_loop_post(standby->owner, standby->moved);
+        standby->promoted_at = other.promoted_at;
+        standby->has_doubt = false;
+    } else if (other.has_answered && other.promoted_at == 0) {
+        standby->has_doubt = false;
+    } else if (standby->own.is_unproven) {
+        standby->has_doubt = true;
     }
-    const bool is_offer = role && role->switched && role->promoted_at > standby->promoted_at;
-    standby->offered_at = is_offer ? role->promoted_at : 0;
-    standby->has_asked = !is_offer;
+    const bool may_be_slow = standby->has_doubt && !standby->own.has_answered;
+    standby->patience_us =
+        may_be_slow ? min_u64(2 * standby->patience_us, PATIENCE_US_MAX) : PERIOD_US;
+    standby->has_asked = true;
+}
+
+static void hear(struct kv_standby *standby, struct role role) {
+    (standby->asks_other ? hear_other : hear_own)(standby, role);
+    publish(standby);
+    standby->asks_other = !standby->asks_other;
     rpc_timer_start(standby->loop, &standby->timer,
-                    is_offer ? 0 : rpc_loop_now_us(standby->loop) + PERIOD_US);
+                    standby->asks_other ? 0 : rpc_loop_now_us(standby->loop) + PERIOD_US);
+}
+
+/* A cluster that refuses this client, or is too old to be asked, tells its calls so itself. */
+static bool is_refusal(const struct rpc_status *status) {
+    return status->code == RPC_UNIMPLEMENTED || status->code == RPC_UNAUTHENTICATED ||
+           status->code == RPC_PERMISSION_DENIED;
 }
 
 static void on_answer(void *ctx, const struct rpc_status *ended, struct slice bytes) {
@@ -48,17 +88,21 @@ static void on_answer(void *ctx, const struct rpc_status *ended, struct slice by
     struct arena arena = {.block_bytes = 256};
     const Flotilla__V1__RoleResponse *role =
         rpc_response_unpack(&status, &arena, &flotilla__v1__role_response__descriptor, bytes);
-    if (role) rpc_failover_taken(asked(standby));
-    if (!role && rpc_failover_end(asked(standby), &status) == RPC_FAILOVER_NEXT)
+    if (role) {
+        rpc_failover_taken(asked(standby));
+        hear(standby, (struct role){true, role->unproven, role->switched, role->promoted_at});
+    } else if (rpc_failover_end(asked(standby), &status) == RPC_FAILOVER_NEXT) {
         rpc_timer_start(standby->loop, &standby->timer, 0);
-    else
-        hear(standby, role);
+    } else {
+        hear(standby, (struct role){.has_answered = !standby->asks_other && is_refusal(&status)});
+    }
     arena_done(&arena);
 }
 
 static void ask(struct rpc_timer *timer) {
     struct kv_standby *standby = CONTAINER_OF(timer, struct kv_standby, timer);
-    const struct rpc_call_options options = {.timeout_us = PERIOD_US, .unexplained = true};
+    const struct rpc_call_options options = {.timeout_us = standby->patience_us,
+                                             .unexplained = true};
     rpc_client_call(rpc_failover_begin(asked(standby)), KV_METHOD("Role"), SLICE_EMPTY, &options,
                     on_answer, standby);
 }
@@ -66,7 +110,12 @@ static void ask(struct rpc_timer *timer) {
 struct kv_standby *kv_standby_new(const char *const addresses[2], struct rpc_loop *owner,
                                   struct rpc_task *moved) {
     struct kv_standby *standby = MEMORY_NEW(struct kv_standby);
-    *standby = (struct kv_standby){.loop = rpc_loop_new(), .moved = moved, .timer.fire = ask};
+    *standby = (struct kv_standby){.loop = rpc_loop_new(),
+                                   .moved = moved,
+                                   .timer.fire = ask,
+                                   .current = RPC_NO_PRIMARY_ADDRESS,
+                                   .has_doubt = true,
+                                   .patience_us = PERIOD_US};
     rpc_loop_take_tls(standby->loop, rpc_tls_copy(rpc_loop_tls(owner)));
     for (unsigned i = 0; i < 2; i++) {
         standby->addresses[i] = addresses[i];
@@ -91,5 +140,5 @@ void kv_standby_free(struct kv_standby *standby) {
 }
 
 const char *kv_standby_current(const struct kv_standby *standby) {
-    return standby->addresses[standby->used];
+    return standby->current;
 }

@@ -6,10 +6,11 @@
 #include "rpc/grpc/loop.h"
 
 /* Borrows all, and waits a moment for the first answers. It begins with the first list of
- * `addresses`. After each later switch it posts `moved` to `owner`, whose TLS it copies. */
+ * `addresses`. After each later change it posts `moved` to `owner`, whose TLS it copies. */
 struct kv_standby *kv_standby_new(const char *const addresses[2], struct rpc_loop *owner,
                                   struct rpc_task *moved);
-void kv_standby_free(struct kv_standby *standby);                 /* NULL is fine */
-const char *kv_standby_current(const struct kv_standby *standby); /* one of the two lists */
+void kv_standby_free(struct kv_standby *standby); /* NULL is fine */
+/* One of the two lists, or RPC_NO_PRIMARY_ADDRESS while the client may use neither. */
+const char *kv_standby_current(const struct kv_standby *standby);
 
 #endif

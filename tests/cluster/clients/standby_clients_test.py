@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """The clients follow planned switches between two clusters, and no other promotion."""
 
-# Takes about 20 s.
+# Takes about 35 s.
 # Only in CI: it needs several seconds of processor time.
 
 import concurrent.futures
@@ -14,6 +14,7 @@ import threading
 import unittest
 
 import cluster
+import drivers
 import standbys
 from backups import PATIENCE_S, Backup, stored_rows
 from cluster import Cluster, run, wait_until
@@ -142,6 +143,12 @@ class Switches(unittest.TestCase):
             wait_until("it knows", lambda client=client: client.ask("held?") == "false", PATIENCE_S)
             client.expect("end")
 
+    def check_watches_go_on(self, watchers, writer):
+        for client in watchers:
+            key = f"watched-{client.language}"
+            writer.expect(f"put {key} end")
+            self.assertEqual([client.read(), client.read().split()[0]], [f"{key} end", "ok"])
+
     def test_there_and_back_and_no_further(self):
         east, west = self.east, self.west
         standby = self.follow(east, west)
@@ -162,7 +169,7 @@ class Switches(unittest.TestCase):
             client.expect("held?", "true")
 
         self.switch(east, standby, adders, sums)
-        self.assertEqual([client.read() for client in watchers], ["history-broken"] * len(DRIVERS))
+        self.check_watches_go_on(watchers, idlers[0])
         for client, hold, lease in held:
             client.expect(f"confirm {hold}")
             client.expect(f"put leased 1 {lease}")
@@ -181,6 +188,29 @@ class Switches(unittest.TestCase):
                    lambda: west.role().promoted_at > east.role().promoted_at, PATIENCE_S)
         self.check_writes_reach(east, self.clients(east, west), "new")
         self.check_writes_reach(east, idlers, "old")
+
+
+class Doubt(unittest.TestCase):
+    def test_an_unproven_cluster_is_used_only_if_the_other_was_never_promoted(self):
+        own, other = (self.enterContext(Cluster(nodes=1, secure=False)) for _ in range(2))
+        other.router.kill()
+        clients = [self.enterContext(Driver(language, own.router_address, 2000,
+                                            standby=other.router_address)) for language in DRIVERS]
+
+        def await_answers(words):
+            drivers.each(lambda client: wait_until(
+                f"{client.language} hears {words}", lambda: client.ask("get a").startswith(words),
+                PATIENCE_S), clients)
+
+        drivers.each(lambda client: client.expect("put stray 1", "not-done"), clients)
+        self.assertFalse(stored_rows(own))
+        other.router.start()
+        await_answers("ok")
+        other.router.kill()
+        await_answers("not-done")
+        agent = Backup(own.path("copy")).agent(own, "--continuous").launch()
+        self.addCleanup(agent.kill)
+        await_answers("ok")
 
 
 if __name__ == "__main__":
