@@ -1,6 +1,7 @@
 #!/bin/sh
 # Waits until the cluster is complete and healthy, and prints its status. If the cluster has a
-# backup, this adds the backup's user where that is missing, and waits for the first copy.
+# backup, this adds the backup's user where that is missing, and waits for the first copy. A
+# standby is healthy once it has its primary's data, which may take longer than the default.
 #
 #     sh check.sh [SECONDS]     how long to wait; two minutes by default
 set -eu
@@ -42,12 +43,18 @@ has_backup() {
     flotilla admin status | grep '^Backup: .*restorable'
 }
 
+has_first_copy() {
+    status=$(flotilla admin status --json) || return
+    echo "$status" | grep -qE '"restoring": ?false' || flotilla admin status --check
+}
+
 command -v flotilla >/dev/null || {
     echo "check.sh: put flotilla on the PATH, and run this again" >&2
     exit 1
 }
 wait_for "placement's members" flotilla-placement@main has_three_voters
 [ ! -e backup-host ] || wait_for "the backup's user" flotilla-placement@main add_backup_user
+[ ! -e standby-host ] || wait_for "the follower on $(cat standby-host)" flotilla-standby@main has_first_copy
 wait_for "the nodes" flotilla-node@main flotilla admin status --check --node "$FLOTILLA_ROUTER"
 [ ! -e backup-host ] || wait_for "the backup on $(cat backup-host)" flotilla-backup@main has_backup
 wait_for "a healthy cluster" flotilla-node@main flotilla admin status --check

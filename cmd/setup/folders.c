@@ -18,7 +18,7 @@
 #define PLACEMENT_PORT "7001"
 #define NODE_PORT "7101"
 #define NODE_HTTP_PORT "8101"
-#define BACKUP_OPTIONS "backup-main.yaml"
+#define BACKUP_OPTIONS SETUP_BACKUP_OPTIONS
 
 /* ---- texts and failures ---- */
 
@@ -122,17 +122,22 @@ static void add_server(struct setup *setup, const struct setup_host *host, struc
     add(setup, folder, setup_text(setup, "flotilla-%s@.service", server.kind), server.unit);
     add_key(setup, certs, instance, &profile);
     const char *own_certs = setup_text(setup, "%s/%s", certs, instance);
-    if (is_backup && setup->s3_credentials.len && !pem_file_exists(own_certs, "s3-credentials"))
-        replace(setup, own_certs, "s3-credentials", slice_from_secret(&setup->s3_credentials));
+    if (is_backup && setup->s3_credentials.len && !pem_file_exists(own_certs, SETUP_S3_CREDENTIALS))
+        replace(setup, own_certs, SETUP_S3_CREDENTIALS, slice_from_secret(&setup->s3_credentials));
     add(setup, folder, setup_text(setup, "%s.yaml", instance), server.options);
 }
 
-static const char *backup_options(struct setup *setup) {
-    return setup_text(setup, "%s%splacement: \"%s\"\n", setup->backup,
-                      setup->s3_credentials.len
-                          ? "s3-credentials-file: /etc/flotilla/certs/backup-main/s3-credentials\n"
-                          : "",
+/* Of the backup's agent, or of a standby's follower. */
+static const char *job_options(struct setup *setup, const char *kind, const char *target) {
+    const char *credentials = setup_text(
+        setup, "s3-credentials-file: /etc/flotilla/certs/%s-main/" SETUP_S3_CREDENTIALS "\n", kind);
+    return setup_text(setup, "%s%splacement: \"%s\"\n", target,
+                      setup->s3_credentials.len ? credentials : "",
                       addresses(setup, SETUP_MEMBERS, PLACEMENT_PORT));
+}
+
+static const char *backup_options(struct setup *setup) {
+    return job_options(setup, "backup", setup->backup);
 }
 
 /* Servers listen on a wildcard, because a host may resolve its own name to loopback. */
@@ -143,8 +148,8 @@ static void write_host(struct setup *setup, size_t idx) {
     const char *placement = setup_text(
         setup,
         "listen: \"%s:" PLACEMENT_PORT "\"\nadvertise: \"%s:" PLACEMENT_PORT "\"\n"
-        "http-listen: \"%s:" SETUP_CONSOLE_PORT "\"\n%sjoin: \"%s\"\n",
-        any, host->bracketed, any,
+        "http-listen: \"%s:" SETUP_CONSOLE_PORT "\"\n%s%sjoin: \"%s\"\n",
+        any, host->bracketed, any, setup->followed ? "standby: true\n" : "",
         idx ? "" : "# This member creates the cluster. To replace its data, let it join:\n#",
         members);
     const char *node =
@@ -162,6 +167,11 @@ static void write_host(struct setup *setup, size_t idx) {
         add_server(setup, host,
                    (struct server){"backup", setup_file_flotilla_backup, backup_options(setup),
                                    (struct principal){PRINCIPAL_USER, "backup"}});
+    if (idx == 0 && setup->followed)
+        add_server(setup, host,
+                   (struct server){"standby", setup_file_flotilla_standby,
+                                   job_options(setup, "standby", setup->followed),
+                                   (struct principal){PRINCIPAL_USER, ACCESS_ROOT}});
     add(setup, folder_of(setup, host), "flotilla.sysusers", setup_file_flotilla);
     add(setup, folder_of(setup, host), "start.sh", setup_file_start);
 }
@@ -178,6 +188,18 @@ static void refuse_other_backup(struct setup *setup) {
                               "or delete that file and its copy in the host's /etc/flotilla",
                               folder));
     buf_done(&old);
+}
+
+/* The primary's clients would refuse the standby's servers. */
+static void refuse_other_authority(struct setup *setup, const char *folder) {
+    const char *ca_dir = setup_text(setup, "%s/ca", folder);
+    char absolute[PATH_MAX];
+    if (!setup->primary_ca || !realpath(ca_dir, absolute) ||
+        strcmp(absolute, setup->primary_ca) == 0)
+        return;
+    setup_fail(
+        setup, STATUS_INVALID,
+        setup_text(setup, "%s is not the primary's CA: name a new folder for the standby", ca_dir));
 }
 
 /* ---- the operator's folder ---- */
@@ -209,10 +231,18 @@ static void add_browser_file(struct setup *setup, const char *certs) {
     buf_done(&text);
 }
 
+/* A link, so that both clusters have one list of revoked certificates. */
+static void share_authority(struct setup *setup, const char *folder, const char *ca_dir) {
+    make_folder(setup, folder);
+    if (!setup->status)
+        check_call(setup, symlink(setup->primary_ca, ca_dir) == 0 || errno == EEXIST, ca_dir);
+}
+
 static void open_authority(struct setup *setup, const char *folder) {
     const char *ca_dir = setup_text(setup, "%s/ca", folder);
     add(setup, setup->directory, SETUP_HOST_LIST, "");
-    if (setup->is_new) add_key(setup, folder, "ca", NULL);
+    if (setup->is_new && setup->primary_ca) share_authority(setup, folder, ca_dir);
+    if (setup->is_new && !setup->primary_ca) add_key(setup, folder, "ca", NULL);
     if (!pem_file_exists(ca_dir, AUTHORITY_FILE_KEY))
         setup_fail(setup, STATUS_INVALID,
                    setup_text(setup, "the cluster's CA is missing from %s: put it back", ca_dir));
@@ -229,6 +259,7 @@ static void write_operator(struct setup *setup, const char *folder) {
     add_browser_file(setup, certs);
     add(setup, folder, "check.sh", setup_file_check);
     if (setup->backup) add(setup, folder, "backup-host", setup->hosts[0].name);
+    if (setup->followed) add(setup, folder, "standby-host", setup->hosts[0].name);
     const char *variables =
         setup_text(setup,
                    "# `flotilla setup` rewrites this file.\nexport FLOTILLA_CERTS_DIR=%s\n"
@@ -241,6 +272,7 @@ static void write_operator(struct setup *setup, const char *folder) {
 void setup_write_folders(struct setup *setup) {
     const char *folder = setup_text(setup, "%s/operator", setup->directory);
     refuse_other_backup(setup);
+    refuse_other_authority(setup, folder);
     open_authority(setup, folder);
     write_operator(setup, folder);
     for (size_t i = 0; i < setup->host_count; i++)

@@ -19,7 +19,7 @@
 
 struct setup_options {
     struct config_list operands;
-    char *backup, *s3_endpoint, *s3_region, *s3_credentials_file;
+    char *backup, *s3_endpoint, *s3_region, *s3_credentials_file, *standby_of;
 };
 
 static void refuse(struct setup *setup, const char *sentence) {
@@ -169,6 +169,19 @@ static void describe_backup(struct setup *setup, const struct setup_options *opt
     if (problem) refuse(setup, setup_text(setup, "--backup: %s", problem));
 }
 
+static void describe_standby(struct setup *setup, const struct setup_options *options) {
+    char own[PATH_MAX];
+    char primary[PATH_MAX];
+    if (setup->backup)
+        refuse(setup,
+               "a standby takes no backups: leave out --backup, and add it after a promotion");
+    else if (realpath(options->operands.items[0].text, own) &&
+             realpath(options->standby_of, primary) && strcmp(own, primary) == 0)
+        refuse(setup, "a cluster cannot be its own standby: name a new folder first");
+    else
+        setup_read_primary(setup, options->standby_of);
+}
+
 /* ---- the command ---- */
 
 /* Returns it locked, or NULL after a failure. Bad input must not leave a new directory behind. */
@@ -199,12 +212,22 @@ static DIR *open_directory(struct setup *setup, const struct config_list *operan
     return directory;
 }
 
+static void print_standby_notes(struct setup *setup) {
+    printf("It is a standby, with its primary's CA. The follower runs on %s, as the user root.\n",
+           setup->hosts[0].name);
+    if (!setup->is_new)
+        printf("The folder had a cluster already. Empty its hosts' data directories only when "
+               "`flotilla standby\nswitch` has said that you may. Then add `standby: true` to each "
+               "host's placement-main.yaml in\n/etc/flotilla, and disable flotilla-backup@main.\n");
+}
+
 static void print_steps(struct setup *setup) {
     const char *directory = setup_quote(setup, setup->directory);
     const struct setup_host *hosts = setup->hosts, *end = hosts + setup->host_count;
     printf("%s has a folder for each of %zu hosts. Placement runs on %s, %s and %s.\n"
            "Keep its folder operator/ secret, and off the hosts.\n",
            directory, setup->host_count, hosts[0].name, hosts[1].name, hosts[2].name);
+    if (setup->followed) print_standby_notes(setup);
     printf("\n1. Copy the folders to the hosts, which need Flotilla's package or archive:\n");
     for (const struct setup_host *host = hosts; host < end; host++)
         if (host->named)
@@ -226,7 +249,7 @@ static void set_up(struct setup *setup, const struct config_list *operands) {
     DIR *directory = open_directory(setup, operands);
     if (!setup->status) read_hosts(setup, directory);
     if (!setup->status) add_named_hosts(setup, operands);
-    if (setup->backup) setup->hosts[0].named = true;
+    if (setup->backup || setup->followed) setup->hosts[0].named = true;
     if (!setup->status) setup_write_folders(setup);
     if (!setup->status) print_steps(setup);
     if (directory) (void)closedir(directory); /* only read from */
@@ -242,6 +265,10 @@ static const struct config_option option_list[] = {
     OPTION("s3-region", CONFIG_TEXT, s3_region, "the region of the bucket"),
     OPTION("s3-credentials-file", CONFIG_PATH, s3_credentials_file,
            "copy the backup's S3 credentials from this file"),
+    OPTION(
+        "standby-of", CONFIG_PATH, standby_of,
+        "write a standby of the cluster in this folder: it shares that one's CA, is born closed, "
+        "and follows its backup"),
 };
 
 static const struct config_table table = {
@@ -251,7 +278,8 @@ static const struct config_table table = {
                 "prints how to copy, start and check them. A HOST is a DNS name or an IP address. "
                 "Run it again to add a host or a backup; it never replaces a key.",
     .examples = "  flotilla setup prod db1.example db2.example db3.example --backup /mnt/backups\n"
-                "  flotilla setup prod db4.example\n",
+                "  flotilla setup prod db4.example\n"
+                "  flotilla setup west dr1.example dr2.example dr3.example --standby-of prod\n",
     TABLE_OPTIONS(option_list),
     .operands = "DIR [HOST ...]",
     .operands_offset = offsetof(struct setup_options, operands),
@@ -266,6 +294,8 @@ static int run(const struct command_args *args) {
     if (loaded != COMMON_GO_ON) return loaded;
     secret_forbid_core_dumps();
     describe_backup(&setup, &options, options.backup[0] || common_is_given_empty(args, "--backup"));
+    if (!setup.status && (options.standby_of[0] || common_is_given_empty(args, "--standby-of")))
+        describe_standby(&setup, &options);
     if (!setup.status) set_up(&setup, &options.operands);
     if (setup.status) common_complain(table.command, &setup.error);
     int exit_code = common_exit_code(setup.status);

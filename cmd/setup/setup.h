@@ -1,5 +1,6 @@
-/* `flotilla setup`: setup.c checks what was asked for and prints the steps, and folders.c writes
- * the files. README.md has the rules. Threads: the main thread. */
+/* `flotilla setup`: setup.c checks what was asked for and prints the steps, primary.c reads the
+ * folder of a standby's primary, and folders.c writes the files. README.md has the rules. Threads:
+ * the main thread. */
 #ifndef FLOTILLA_CMD_SETUP_SETUP_H
 #define FLOTILLA_CMD_SETUP_SETUP_H
 
@@ -12,6 +13,8 @@
 #define SETUP_HOST_LIST "flotilla-hosts" /* the file that marks a folder as ours */
 #define SETUP_BROWSER_PASSWORD "flotilla"
 #define SETUP_CONSOLE_PORT "8001"
+#define SETUP_BACKUP_OPTIONS "backup-main.yaml"
+#define SETUP_S3_CREDENTIALS "s3-credentials"
 
 struct setup_host {
     const char *name;      /* a DNS name in lower case, or an IP address in its shortest form */
@@ -25,9 +28,11 @@ struct setup {
     const char *directory; /* absolute, once it is open */
     struct setup_host hosts[SETUP_HOSTS_MAX];
     size_t host_count;
-    bool is_new;                  /* no host is recorded, so no certificate has been issued */
-    const char *backup;           /* the target's lines of YAML; NULL: none was given */
-    struct secret s3_credentials; /* empty: none were given */
+    bool is_new;        /* no host is recorded, so no certificate has been issued */
+    const char *backup; /* the target's lines of YAML; NULL: none was given */
+    /* Of a standby: the same for the backup that it follows, and its primary's CA. Else NULL. */
+    const char *followed, *primary_ca;
+    struct secret s3_credentials; /* of either target; empty: there are none */
     struct authority *authority;
     enum status status; /* of the first failure; nothing is written after it */
     struct buf error;   /* its sentence */
@@ -42,12 +47,15 @@ const char *setup_text(struct setup *setup, const char *format, ...)
 const char *setup_quote(struct setup *setup, const char *word); /* for a shell */
 /* Records a failure, unless there already is one. */
 void setup_fail(struct setup *setup, enum status status, const char *sentence);
+/* For a standby: finds the CA and the backup in the folder of its primary. */
+void setup_read_primary(struct setup *setup, const char *folder);
 /* Writes whatever the open directory lacks. */
 void setup_write_folders(struct setup *setup);
 void setup_done(struct setup *setup);
 
 /* The scripts, and the packages' units and accounts, which embed.sh puts into the binary. */
 extern const char setup_file_start[], setup_file_check[], setup_file_flotilla[],
-    setup_file_flotilla_placement[], setup_file_flotilla_node[], setup_file_flotilla_backup[];
+    setup_file_flotilla_placement[], setup_file_flotilla_node[], setup_file_flotilla_backup[],
+    setup_file_flotilla_standby[];
 
 #endif

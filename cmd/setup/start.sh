@@ -47,26 +47,42 @@ install_new() { # file, owner, mode
 }
 
 install_server() { # kind
-    install -d -o "flotilla-$1" -g "flotilla-$1" -m 700 "/etc/flotilla/certs/$1-main"
-    for file in "certs/$1-main"/*; do install_new "$file" "flotilla-$1" 600; done
+    account=$(sed -n 's/^User=//p' "flotilla-$1@.service")
+    install -d -o "$account" -g "$account" -m 700 "/etc/flotilla/certs/$1-main"
+    for file in "certs/$1-main"/*; do install_new "$file" "$account" 600; done
     install_new "$1-main.yaml" root 644
     [ -z "$program" ] ||
         sed "s,^ExecStart=/usr/bin/flotilla,ExecStart=$program," "flotilla-$1@.service" \
             >"$units/flotilla-$1@.service"
 }
 
+let_unit_write() { # kind, directory
+    mkdir -p "$units/flotilla-$1@main.service.d"
+    printf '[Unit]\nRequiresMountsFor=%s\n[Service]\nReadWritePaths=%s\n' "$2" "$2" \
+        >"$units/flotilla-$1@main.service.d/directory.conf"
+}
+
 open_backup_directory() {
     directory=$(sed -n 's,^to: /,/,p' /etc/flotilla/backup-main.yaml)
     [ -n "$directory" ] || return 0
-    mkdir -p "$directory" "$units/flotilla-backup@main.service.d"
+    mkdir -p "$directory"
     if [ "$(stat -L -c %U "$directory")" != flotilla-backup ]; then
         [ -z "$(find "$directory/" -mindepth 1 -maxdepth 1 ! -name lost+found)" ] ||
             fail "$directory holds something else: name a new directory in /etc/flotilla/backup-main.yaml, and run this again"
         chown flotilla-backup: "$directory" ||
             fail "give $directory to the account flotilla-backup, and run this again"
     fi
-    printf '[Unit]\nRequiresMountsFor=%s\n[Service]\nReadWritePaths=%s\n' "$directory" "$directory" \
-        >"$units/flotilla-backup@main.service.d/directory.conf"
+    let_unit_write backup "$directory"
+}
+
+# The directory is the primary's, and only its owner can read the backup.
+open_followed_directory() {
+    directory=$(sed -n 's,^from: /,/,p' /etc/flotilla/standby-main.yaml)
+    [ -n "$directory" ] || return 0
+    [ -d "$directory" ] || fail "mount the primary's backup at $directory, and run this again"
+    [ "$(stat -L -c %U "$directory")" = flotilla-backup ] ||
+        fail "give the account flotilla-backup the user id $(stat -L -c %u "$directory"), which owns $directory, and run this again"
+    let_unit_write standby "$directory"
 }
 
 [ "$(id -u)" -eq 0 ] || fail "run this as root, for example with sudo"
@@ -76,10 +92,11 @@ refuse_other_cluster
 systemd-sysusers - <flotilla.sysusers
 mkdir -p /etc/flotilla/certs "$units"
 set --
-for kind in placement node backup; do
+for kind in placement node backup standby; do
     [ -e "$kind-main.yaml" ] || continue
     install_server "$kind"
     [ "$kind" != backup ] || open_backup_directory
+    [ "$kind" != standby ] || open_followed_directory
     set -- "$@" "flotilla-$kind@main"
 done
 systemctl daemon-reload

@@ -105,6 +105,33 @@ class Setup(unittest.TestCase):
                       b"s3-credentials-file: /etc/flotilla/certs/backup-main/s3-credentials\n",
                       files["backup-main.yaml"])
 
+    def test_a_standby_shares_the_ca_and_follows_the_backup(self):
+        credentials = self.top / "credentials"
+        credentials.touch(0o600)
+        credentials.write_text("[default]\n")
+        primary, hosts = self.folder, ("dr1.example", "dr2.example", "dr3.example")
+        self.set_up(*HOSTS)
+        self.refused("its own standby", "--standby-of", primary)
+        self.folder = self.top / "west"
+        self.refused("add one with", *hosts, "--standby-of", primary)
+        self.refused("is none", *hosts, "--standby-of", self.top)
+        self.folder = primary
+        self.set_up("--backup", "s3://a/b", "--s3-endpoint", "https://s3.example",
+                    "--s3-credentials-file", credentials)
+        self.folder = self.top / "west"
+        self.refused("takes no backups", *hosts, "--standby-of", primary, "--backup", "/mnt/a")
+        self.set_up(*hosts, "--standby-of", primary)
+        files = contents(self.folder / "host-dr1.example")
+        self.assertEqual(files["certs/node-main/ca.crt"], contents(primary)["operator/root/ca.crt"])
+        self.assertIn(b"standby: true\n", files["placement-main.yaml"])
+        self.assertEqual(files["certs/standby-main/s3-credentials"], b"[default]\n")
+        self.assertIn(b'from: s3://a/b\ns3-endpoint: "https://s3.example"\n',
+                      files["standby-main.yaml"])
+        self.assertIn(b"standby follow", files["flotilla-standby@.service"])
+        self.folder = self.top / "other"
+        self.set_up(*hosts)
+        self.refused("not the primary's CA", "--standby-of", primary)
+
     def test_a_second_run_completes_one_that_was_killed(self):
         """The first run dies at its first fsync, then at its second, and so on."""
         source, library = self.top / "die.c", self.top / "die.so"

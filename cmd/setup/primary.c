@@ -1,0 +1,77 @@
+/* What a standby takes from the folder that `flotilla setup` has written for its primary. */
+#include <limits.h>
+#include <stdlib.h>
+
+#include "cmd/setup/setup.h"
+#include "rpc/security/tls/pem.h"
+
+static void refuse(struct setup *setup, const char *sentence) {
+    setup_fail(setup, STATUS_INVALID, setup_text(setup, "--standby-of: %s", sentence));
+}
+
+/* Empty after a failure. */
+static char *read_text(struct setup *setup, const char *folder, const char *name) {
+    struct buf bytes = {0};
+    if (!setup->status) setup->status = pem_file_read(folder, name, &bytes, &setup->error);
+    char *text = (char *)setup_text(setup, "%s", buf_text(&bytes));
+    buf_done(&bytes);
+    return text;
+}
+
+static bool has_key(const char *line, const char *key) {
+    return strncmp(line, key, strlen(key)) == 0 && line[strlen(key)] == ':';
+}
+
+/* The options that say where the backup is, in the follower's words. */
+static void read_target(struct setup *setup, const char *host_folder) {
+    static const char *const shared[] = {"s3-endpoint", "s3-region", "s3-ca-file", "key-file"};
+    const char *from = NULL;
+    const char *others = "";
+    char *rest = read_text(setup, host_folder, SETUP_BACKUP_OPTIONS);
+    for (const char *line; (line = strsep(&rest, "\r\n"));) {
+        if (has_key(line, "to")) from = line + strlen("to");
+        for (size_t i = 0; i < sizeof shared / sizeof shared[0]; i++)
+            if (has_key(line, shared[i])) others = setup_text(setup, "%s%s\n", others, line);
+    }
+    if (from)
+        setup->followed = setup_text(setup, "from%s\n%s", from, others);
+    else
+        refuse(setup, setup_text(setup, "%s/" SETUP_BACKUP_OPTIONS " has no line `to: TARGET`",
+                                 host_folder));
+}
+
+static void read_credentials(struct setup *setup, const char *host_folder) {
+    const char *certs = setup_text(setup, "%s/certs/backup-main", host_folder);
+    if (setup->status || !pem_file_exists(certs, SETUP_S3_CREDENTIALS)) return;
+    setup->status = secret_read_file(setup_text(setup, "%s/" SETUP_S3_CREDENTIALS, certs),
+                                     &setup->error, &setup->s3_credentials);
+}
+
+void setup_read_primary(struct setup *setup, const char *folder) {
+    char absolute[PATH_MAX];
+    const char *ca_dir = setup_text(setup, "%s/operator/ca", folder);
+    if (!pem_file_exists(folder, SETUP_HOST_LIST)) {
+        refuse(setup, setup_text(setup,
+                                 "give the folder that `flotilla setup` has written for the "
+                                 "primary; '%s' is none",
+                                 folder));
+        return;
+    }
+    if (!pem_file_exists(ca_dir, AUTHORITY_FILE_KEY) || !realpath(ca_dir, absolute)) {
+        refuse(setup,
+               setup_text(setup, "the primary's CA is missing from %s: put it back", ca_dir));
+        return;
+    }
+    setup->primary_ca = setup_text(setup, "%s", absolute);
+    char *hosts = read_text(setup, folder, SETUP_HOST_LIST);
+    const char *host_folder = setup_text(setup, "%s/host-%s", folder, strsep(&hosts, "\n"));
+    if (!pem_file_exists(host_folder, SETUP_BACKUP_OPTIONS)) {
+        refuse(setup, setup_text(setup,
+                                 "a standby follows a backup, and the primary has none: add "
+                                 "one with `flotilla setup %s --backup TARGET`",
+                                 setup_quote(setup, folder)));
+        return;
+    }
+    read_target(setup, host_folder);
+    read_credentials(setup, host_folder);
+}
