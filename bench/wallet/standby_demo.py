@@ -1,11 +1,12 @@
 #!/usr/bin/python3
-"""Runs examples/wallet on a primary with a standby. It switches over and back, then destroys the
-primary, promotes the standby, and lets all clients retry. Commentary goes to standard error, one
-line of JSON to standard output."""
+"""Runs examples/wallet on a primary with a standby. It switches over and back, while a feed and a
+watch follow. Then it loses the primary, promotes the standby, lets all clients retry, and lets the
+lost primary return. Commentary goes to standard error, one line of JSON to standard output."""
 
 import argparse
 import contextlib
 import pathlib
+import re
 import shutil
 import sys
 import tempfile
@@ -22,9 +23,10 @@ import flotilla  # noqa: E402
 import standbys  # noqa: E402
 from backups import PATIENCE_S, Backup  # noqa: E402
 from payers import PAYERS, SHOP, Payers  # noqa: E402
+from subscribers import Subscribers  # noqa: E402
 from wallet import Wallet, available_key  # noqa: E402
 
-FINDINGS = "unbalanced", "lost", "doubled", "wrong_events"
+FINDINGS = "unbalanced", "lost", "doubled", "wrong_events", "missed_changes", "second_primaries"
 FINDINGS_SHOWN = 10
 
 
@@ -49,9 +51,13 @@ class Site:
         self.servers: Any = None
         self.job: Any = None
 
+    def lose_power(self) -> None:
+        for process in (self.job, *(self.servers.processes() if self.servers else ())):
+            if process and process.running():
+                process.kill()
+
     def destroy(self) -> None:
-        if self.job and self.job.running():
-            self.job.kill()
+        self.lose_power()
         if self.servers:
             self.servers.close()
         for data in self.directory.iterdir():
@@ -103,11 +109,14 @@ class Demo:
         assert self.second.job.wait(PATIENCE_S) == 0, self.second.job.tail()
         self.primary, self.second = self.second, self.primary
 
-    def switch(self, standby: standbys.Standby, payers: Payers) -> None:
+    def switch(self, standby: standbys.Standby, payers: Payers, subscribers: Subscribers) -> None:
+        subscribers.await_feed(standby.moment())  # a standby has no history before its first copy
         self.let_pay(payers)
         self.say(f"  {self.primary.name}$ flotilla standby switch")
         standbys.switch(self.primary.servers, standby.backup)
         self.promote(standby, "--planned")
+        self.say(f"  {self.primary.name}$ flotilla feed run")
+        subscribers.run_feed(self.primary.servers)
         self.figures["switches"] += 1
         self.let_pay(payers)
         self.say(f"The clients are at {self.primary.name}: {len(payers.payments):,} payments.")
@@ -121,8 +130,8 @@ class Demo:
     def lose_primary(self, standby: standbys.Standby, payers: Payers) -> None:
         with payers.paying():
             self.let_pay(payers)
-            self.say(f"{self.primary.name} is destroyed, with its disks.")
-            self.primary.destroy()
+            self.say(f"{self.primary.name} loses power.")
+            self.primary.lose_power()
             payers.is_abandoned = True
             self.promote(standby)
         payers.is_abandoned = False
@@ -136,7 +145,31 @@ class Demo:
                  f"All {len(payers.payments):,} are sent again.")
         payers.pay_all_again()
 
-    def play(self) -> None:
+    def let_old_primary_return(self) -> None:
+        old = self.second
+        self.say(f"{old.name} returns with its data, and its backup starts again.")
+        old.servers.start()
+        assert old.job.launch().wait(PATIENCE_S) == 1, old.job.tail()
+        advice = re.findall(r"`flotilla (standby lost-writes --after \d+)`", old.job.tail())[-1]
+        code, _, refusal = cluster.run(["put", "stray", "1", "--timeout-ms", "1000", "--router",
+                                        old.servers.router_address])
+        if code == 0:
+            self.findings.append(("second_primaries", f"{old.name} has taken a write"))
+        self.say(f"It closes itself. {refusal.strip()}")
+        code, lines, error = cluster.run([*advice.split(), "--placement",
+                                          old.servers.placement_address], PATIENCE_S)
+        assert code == 0, error
+        self.figures["changes_to_reconcile"] = count = len(lines.splitlines())
+        self.say(f"  {old.name}$ flotilla {advice}")
+        self.say(f"That lists {count:,} changes. The clients have sent those payments again.")
+
+    def judge_subscribers(self, subscribers: Subscribers) -> None:
+        count, findings = subscribers.finish()
+        self.figures["changes_followed"] = count
+        self.findings += findings
+        self.say(f"The feed and the watch are compared: {count:,} changes.")
+
+    def play(self, stack: contextlib.ExitStack) -> None:
         self.primary.start_empty()
         standby = self.set_up_standby()
         with flotilla.Client(self.primary.servers.router_address, timeout=5,
@@ -145,15 +178,21 @@ class Demo:
             cut = available_key(SHOP).hex()
             self.primary.servers.admin("range", "split", "--hex", "--key", cut)
             self.say(f"{PAYERS} clients that know both clusters transfer, authorize and capture.")
+            subscribers = Subscribers(db, self.directory)
+            stack.callback(subscribers.stop_feed)
+            subscribers.run_feed(self.primary.servers)
+            self.say("A feed and a watch follow every change.")
             with payers.paying():
-                self.switch(standby, payers)
-                self.switch(self.set_up_standby(), payers)
+                self.switch(standby, payers, subscribers)
+                self.switch(self.set_up_standby(), payers, subscribers)
+            self.judge_subscribers(subscribers)
             self.judge(payers)
             self.say("The books are checked against all that the clients were told.")
             self.lose_primary(self.set_up_standby(), payers)
         with flotilla.Client(self.primary.servers.router_address) as payers.wallet.db:
             self.retry(payers)
             self.judge(payers)
+        self.let_old_primary_return()
         self.figures.update(payers.ends())
 
 
@@ -164,7 +203,7 @@ def main(words: list[str]) -> int:
         demo = Demo(arguments, pathlib.Path(directory))
         stack.callback(demo.primary.destroy)
         stack.callback(demo.second.destroy)
-        demo.play()
+        demo.play(stack)
     for kind, what in demo.findings[:FINDINGS_SHOWN]:
         demo.say(f"  {kind}: {what}")
     demo.say("The books are WRONG." if demo.findings else

@@ -26,6 +26,7 @@ class Standby(unittest.TestCase):
         self.assertEqual(code, 0, figures)
         self.assertEqual(figures["switches"], 2)
         self.assertGreater(figures["paid"], 0, figures)
+        self.assertGreater(figures["changes_followed"], 0, figures)
 
 
 if __name__ == "__main__":
