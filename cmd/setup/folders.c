@@ -18,7 +18,6 @@
 #define PLACEMENT_PORT "7001"
 #define NODE_PORT "7101"
 #define NODE_HTTP_PORT "8101"
-#define BACKUP_OPTIONS SETUP_BACKUP_OPTIONS
 
 /* ---- texts and failures ---- */
 
@@ -57,6 +56,14 @@ void setup_done(struct setup *setup) {
 
 /* ---- files ---- */
 
+char *setup_read_text(struct setup *setup, const char *folder, const char *name) {
+    struct buf bytes = {0};
+    if (!setup->status) setup->status = pem_file_read(folder, name, &bytes, &setup->error);
+    char *text = (char *)setup_text(setup, "%s", buf_text(&bytes));
+    buf_done(&bytes);
+    return text;
+}
+
 static void replace(struct setup *setup, const char *folder, const char *name, struct slice bytes) {
     if (!setup->status) setup->status = pem_file_write(folder, name, bytes, &setup->error);
 }
@@ -70,6 +77,16 @@ static void check_call(struct setup *setup, bool succeeded, const char *path) {
     setup_fail(setup, STATUS_IO,
                setup_text(setup, "cannot write %s: %s; correct that, and run the command again",
                           path, strerror(errno)));
+}
+
+static void remove_file(struct setup *setup, const char *folder, const char *name) {
+    const char *path = setup_text(setup, "%s/%s", folder, name);
+    if (!setup->status) check_call(setup, unlink(path) == 0 || errno == ENOENT, path);
+}
+
+/* Empty if the file is missing. */
+static const char *text_of(struct setup *setup, const char *folder, const char *name) {
+    return pem_file_exists(folder, name) ? setup_read_text(setup, folder, name) : "";
 }
 
 static void make_folder(struct setup *setup, const char *path) {
@@ -136,10 +153,6 @@ static const char *job_options(struct setup *setup, const char *kind, const char
                       addresses(setup, SETUP_MEMBERS, PLACEMENT_PORT));
 }
 
-static const char *backup_options(struct setup *setup) {
-    return job_options(setup, "backup", setup->backup);
-}
-
 /* Servers listen on a wildcard, because a host may resolve its own name to loopback. */
 static void write_host(struct setup *setup, size_t idx) {
     const struct setup_host *host = &setup->hosts[idx];
@@ -165,7 +178,8 @@ static void write_host(struct setup *setup, size_t idx) {
                                    (struct principal){PRINCIPAL_PLACEMENT}});
     if (idx == 0 && setup->backup)
         add_server(setup, host,
-                   (struct server){"backup", setup_file_flotilla_backup, backup_options(setup),
+                   (struct server){"backup", setup_file_flotilla_backup,
+                                   job_options(setup, "backup", setup->backup),
                                    (struct principal){PRINCIPAL_USER, "backup"}});
     if (idx == 0 && setup->followed)
         add_server(setup, host,
@@ -176,18 +190,54 @@ static void write_host(struct setup *setup, size_t idx) {
     add(setup, folder_of(setup, host), "start.sh", setup_file_start);
 }
 
-static void refuse_other_backup(struct setup *setup) {
+/* ---- a folder that changes sides ---- */
+
+static void refuse_other_target(struct setup *setup, const char *kind, const char *target,
+                                const char *flag) {
     const char *folder = folder_of(setup, &setup->hosts[0]);
-    if (!setup->backup || !pem_file_exists(folder, BACKUP_OPTIONS)) return;
-    struct buf old = {0};
-    setup->status = pem_file_read(folder, BACKUP_OPTIONS, &old, &setup->error);
-    if (!strstr(buf_text(&old), backup_options(setup)))
+    const char *name = setup_text(setup, "%s-main.yaml", kind);
+    if (!target || !pem_file_exists(folder, name) ||
+        strstr(text_of(setup, folder, name), job_options(setup, kind, target)))
+        return;
+    setup_fail(setup, STATUS_INVALID,
+               setup_text(setup,
+                          "%s/%s describes another backup: leave out %s, or delete that file and "
+                          "its copy in the host's /etc/flotilla",
+                          folder, name, flag));
+}
+
+/* The promotion has closed that target. */
+static void refuse_followed_target(struct setup *setup) {
+    if (!setup->backup) return;
+    const char *place = setup->backup + strlen("to");
+    const char *line = setup_text(setup, "from%.*s\n", (int)strcspn(place, "\n"), place);
+    if (strstr(text_of(setup, folder_of(setup, &setup->hosts[0]), "standby-main.yaml"), line))
         setup_fail(setup, STATUS_INVALID,
-                   setup_text(setup,
-                              "%s/" BACKUP_OPTIONS " describes another backup: leave out --backup, "
-                              "or delete that file and its copy in the host's /etc/flotilla",
-                              folder));
-    buf_done(&old);
+                   "--backup: this cluster follows that target, which stays the old primary's; "
+                   "give a new one");
+}
+
+/* A cluster either takes a backup or follows one, and gets a new target whenever it changes. */
+static void retire_job(struct setup *setup, const char *kind) {
+    const char *folder = folder_of(setup, &setup->hosts[0]);
+    remove_file(setup, folder, setup_text(setup, "%s-main.yaml", kind));
+    remove_file(setup, folder, setup_text(setup, "certs/%s-main/" SETUP_S3_CREDENTIALS, kind));
+    remove_file(setup, setup->directory, setup_text(setup, "operator/%s-host", kind));
+}
+
+/* The folder may be a former primary's, with the scripts of a release that knew no standby. */
+static void make_standby(struct setup *setup) {
+    retire_job(setup, "backup");
+    replace(setup, setup_text(setup, "%s/operator", setup->directory), "check.sh",
+            slice_from_text(setup_file_check));
+    for (size_t i = 0; i < setup->host_count; i++) {
+        const char *folder = folder_of(setup, &setup->hosts[i]);
+        const char *options = text_of(setup, folder, "placement-main.yaml");
+        if (options[0] && !strstr(options, "\nstandby: true"))
+            replace(setup, folder, "placement-main.yaml",
+                    slice_from_text(setup_text(setup, "%s\nstandby: true\n", options)));
+        replace(setup, folder, "start.sh", slice_from_text(setup_file_start));
+    }
 }
 
 /* The primary's clients would refuse the standby's servers. */
@@ -271,10 +321,14 @@ static void write_operator(struct setup *setup, const char *folder) {
 
 void setup_write_folders(struct setup *setup) {
     const char *folder = setup_text(setup, "%s/operator", setup->directory);
-    refuse_other_backup(setup);
+    refuse_other_target(setup, "backup", setup->backup, "--backup");
+    refuse_other_target(setup, "standby", setup->followed, "--standby-of");
+    refuse_followed_target(setup);
     refuse_other_authority(setup, folder);
     open_authority(setup, folder);
     write_operator(setup, folder);
     for (size_t i = 0; i < setup->host_count; i++)
         write_host(setup, i);
+    if (setup->backup) retire_job(setup, "standby");
+    if (setup->followed) make_standby(setup);
 }

@@ -9,15 +9,6 @@ static void refuse(struct setup *setup, const char *sentence) {
     setup_fail(setup, STATUS_INVALID, setup_text(setup, "--standby-of: %s", sentence));
 }
 
-/* Empty after a failure. */
-static char *read_text(struct setup *setup, const char *folder, const char *name) {
-    struct buf bytes = {0};
-    if (!setup->status) setup->status = pem_file_read(folder, name, &bytes, &setup->error);
-    char *text = (char *)setup_text(setup, "%s", buf_text(&bytes));
-    buf_done(&bytes);
-    return text;
-}
-
 static bool has_key(const char *line, const char *key) {
     return strncmp(line, key, strlen(key)) == 0 && line[strlen(key)] == ':';
 }
@@ -27,7 +18,7 @@ static void read_target(struct setup *setup, const char *host_folder) {
     static const char *const shared[] = {"s3-endpoint", "s3-region", "s3-ca-file", "key-file"};
     const char *from = NULL;
     const char *others = "";
-    char *rest = read_text(setup, host_folder, SETUP_BACKUP_OPTIONS);
+    char *rest = setup_read_text(setup, host_folder, SETUP_BACKUP_OPTIONS);
     for (const char *line; (line = strsep(&rest, "\r\n"));) {
         if (has_key(line, "to")) from = line + strlen("to");
         for (size_t i = 0; i < sizeof shared / sizeof shared[0]; i++)
@@ -47,6 +38,14 @@ static void read_credentials(struct setup *setup, const char *host_folder) {
                                      &setup->error, &setup->s3_credentials);
 }
 
+void setup_refuse_primary_hosts(struct setup *setup) {
+    for (size_t i = 0; setup->primary_hosts && i < setup->host_count; i++) {
+        const char *name = setup->hosts[i].name;
+        if (strstr(setup->primary_hosts, setup_text(setup, "\n%s\n", name)))
+            refuse(setup, setup_text(setup, "%s is a host of the primary; name other hosts", name));
+    }
+}
+
 void setup_read_primary(struct setup *setup, const char *folder) {
     char absolute[PATH_MAX];
     const char *ca_dir = setup_text(setup, "%s/operator/ca", folder);
@@ -63,7 +62,8 @@ void setup_read_primary(struct setup *setup, const char *folder) {
         return;
     }
     setup->primary_ca = setup_text(setup, "%s", absolute);
-    char *hosts = read_text(setup, folder, SETUP_HOST_LIST);
+    char *hosts = setup_read_text(setup, folder, SETUP_HOST_LIST);
+    setup->primary_hosts = setup_text(setup, "\n%s", hosts);
     const char *host_folder = setup_text(setup, "%s/host-%s", folder, strsep(&hosts, "\n"));
     if (!pem_file_exists(host_folder, SETUP_BACKUP_OPTIONS)) {
         refuse(setup, setup_text(setup,

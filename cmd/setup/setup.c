@@ -196,6 +196,7 @@ static DIR *open_directory(struct setup *setup, const struct config_list *operan
                                      "folder of that name, write ./%s",
                                      path, path));
         add_named_hosts(setup, operands);
+        setup_refuse_primary_hosts(setup);
         setup->host_count = 0;
         if (!setup->status) setup->status = common_make_directory(path, &setup->error);
     }
@@ -216,9 +217,9 @@ static void print_standby_notes(struct setup *setup) {
     printf("It is a standby, with its primary's CA. The follower runs on %s, as the user root.\n",
            setup->hosts[0].name);
     if (!setup->is_new)
-        printf("The folder had a cluster already. Empty its hosts' data directories only when "
-               "`flotilla standby\nswitch` has said that you may. Then add `standby: true` to each "
-               "host's placement-main.yaml in\n/etc/flotilla, and disable flotilla-backup@main.\n");
+        printf("The folder had a cluster already. If `flotilla standby switch` there says that it "
+               "may be emptied,\nstop its units on all hosts, and move *-main out of "
+               "/var/lib/flotilla. Only then take these steps,\nwhich end its backup.\n");
 }
 
 static void print_steps(struct setup *setup) {
@@ -249,7 +250,10 @@ static void set_up(struct setup *setup, const struct config_list *operands) {
     DIR *directory = open_directory(setup, operands);
     if (!setup->status) read_hosts(setup, directory);
     if (!setup->status) add_named_hosts(setup, operands);
-    if (setup->backup || setup->followed) setup->hosts[0].named = true;
+    setup_refuse_primary_hosts(setup);
+    if (setup->backup) setup->hosts[0].named = true;
+    for (size_t i = 0; setup->followed && i < SETUP_MEMBERS; i++)
+        setup->hosts[i].named = true;
     if (!setup->status) setup_write_folders(setup);
     if (!setup->status) print_steps(setup);
     if (directory) (void)closedir(directory); /* only read from */

@@ -79,10 +79,32 @@ open_backup_directory() {
 open_followed_directory() {
     directory=$(sed -n 's,^from: /,/,p' /etc/flotilla/standby-main.yaml)
     [ -n "$directory" ] || return 0
-    [ -d "$directory" ] || fail "mount the primary's backup at $directory, and run this again"
+    if [ ! -d "$directory" ] || [ "$(stat -L -c %u "$directory")" -eq 0 ]; then
+        fail "mount the primary's backup at $directory, and run this again"
+    fi
     [ "$(stat -L -c %U "$directory")" = flotilla-backup ] ||
         fail "give the account flotilla-backup the user id $(stat -L -c %u "$directory"), which owns $directory, and run this again"
     let_unit_write standby "$directory"
+}
+
+put_aside() { # kind
+    [ -e "/etc/flotilla/$1-main.yaml" ] || return 0
+    systemctl disable --now "flotilla-$1@main"
+    for file in "$1-main.yaml" "certs/$1-main/s3-credentials"; do
+        [ ! -e "/etc/flotilla/$file" ] || mv "/etc/flotilla/$file" "/etc/flotilla/$file.old"
+    done
+}
+
+# The host may have served a primary, or have followed an earlier backup.
+become_standby() {
+    options=/etc/flotilla/placement-main.yaml
+    if [ -e "$options" ] && grep -q '^standby: true' placement-main.yaml; then
+        grep -q '^standby: true' "$options" || printf '\nstandby: true\n' >>"$options"
+    fi
+    [ -e standby-main.yaml ] || return 0
+    put_aside backup
+    grep -qsxF "$(grep '^from:' standby-main.yaml)" /etc/flotilla/standby-main.yaml ||
+        put_aside standby
 }
 
 [ "$(id -u)" -eq 0 ] || fail "run this as root, for example with sudo"
@@ -91,6 +113,7 @@ find_program
 refuse_other_cluster
 systemd-sysusers - <flotilla.sysusers
 mkdir -p /etc/flotilla/certs "$units"
+become_standby
 set --
 for kind in placement node backup standby; do
     [ -e "$kind-main.yaml" ] || continue

@@ -132,6 +132,26 @@ class Setup(unittest.TestCase):
         self.set_up(*hosts)
         self.refused("not the primary's CA", "--standby-of", primary)
 
+    def test_two_folders_change_sides(self):
+        east, west = self.folder, self.top / "west"
+        self.set_up(*HOSTS, "--backup", "/mnt/east")
+        self.folder = west
+        self.refused("a host of the primary", *HOSTS, "--standby-of", east)
+        self.set_up("dr1.example", "dr2.example", "dr3.example", "--standby-of", east)
+        self.refused("follows that target", "--backup", "/mnt/east")
+        self.set_up("--backup", "/mnt/west")
+        self.assertFalse({"host-dr1.example/standby-main.yaml", "operator/standby-host"}
+                         & set(contents(west)))
+        self.folder = east
+        self.set_up("--standby-of", west)
+        files = contents(east)
+        self.assertFalse({f"host-{HOSTS[0]}/backup-main.yaml", "operator/backup-host"} & set(files))
+        self.assertIn(b"from: /mnt/west\n", files[f"host-{HOSTS[0]}/standby-main.yaml"])
+        for host in HOSTS[:3]:
+            self.assertIn(b"\nstandby: true\n", files[f"host-{host}/placement-main.yaml"])
+        self.set_up("--standby-of", west)
+        self.assertEqual(contents(east), files)
+
     def test_a_second_run_completes_one_that_was_killed(self):
         """The first run dies at its first fsync, then at its second, and so on."""
         source, library = self.top / "die.c", self.top / "die.so"
