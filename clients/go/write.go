@@ -66,7 +66,7 @@ func (c *Client) DeleteSpan(ctx context.Context, span Span) (deleted uint64, _ e
 	}
 	request := &kv.DeleteSpanRequest{Start: []byte(span.Start), End: []byte(span.End),
 		ToLastKey: span.End == ""}
-	for hasBegun := false; ; hasBegun = true {
+	for hasBegun := false; ; {
 		// A server that worked until the deadline would always look overdue.
 		answer, err := unary[kv.DeleteSpanResponse](c.changing(ctx), "DeleteSpan", request,
 			"flotilla-brief", "1")
@@ -76,6 +76,7 @@ func (c *Client) DeleteSpan(ctx context.Context, span Span) (deleted uint64, _ e
 		if deleted += answer.Deleted; !answer.More {
 			return deleted, err
 		}
+		hasBegun = request.AsOf > 0 || answer.Portions > 0 // the first call may only get AsOf
 		request.Start, request.AsOf = answer.Resume, answer.AsOf
 	}
 }

@@ -20,6 +20,7 @@ struct span_call {
     uint64_t last_scan_us; /* no portion begins later, so that the last one has time to end */
     uint64_t deadline_us;  /* a little before the caller's */
     size_t charged_bytes;  /* for the portion that is being written */
+    bool only_dates;       /* it deletes nothing, and answers with the `as_of` of its first scan */
     bool answered_once;    /* a request has succeeded */
 };
 
@@ -66,7 +67,8 @@ static void fail(struct span_call *call, const struct router_reply *reply) {
 static void on_reply(void *ctx, const struct router_reply *reply);
 
 static void go_on(struct span_call *call) {
-    if (call->deletion.finished || rpc_call_is_cut_off(call->caller.call)) {
+    if (call->deletion.finished || rpc_call_is_cut_off(call->caller.call) ||
+        (call->only_dates && call->answered_once)) {
         answer(call);
         return;
     }
@@ -111,6 +113,9 @@ static void begin(const struct kv_backend *backend, struct rpc_call *rpc,
     access_policy_ref(call->caller.policy);
     call->last_scan_us = now_us + (rpc_call_is_brief(rpc) ? min_u64(timeout_us / 4, BRIEF_US_MAX)
                                                           : timeout_us * 3 / 4);
+    /* Such a client may have several attempts under way. One that began late would take a later
+     * `as_of`, and delete what the client has written since another one was answered. */
+    call->only_dates = rpc_call_is_brief(rpc) && request->as_of == 0;
     call->deadline_us = now_us + timeout_us * 19 / 20;
     const struct router_span_delete_config config = {
         .start = rpc_slice_from_bytes(request->start),

@@ -5188,7 +5188,8 @@ type KeyValueClient interface {
 	// atomic write; the whole is not. Keys that are written after it has begun are kept. It works until
 	// shortly before its deadline, for 30 seconds at most, and then says where to go on. After an error
 	// one portion may be gone; repeating the call is safe. Needs permission to read and write the keys.
-	// With the header `flotilla-brief: 1`, it begins no portion after a quarter of its time or 2 seconds.
+	// With the header `flotilla-brief: 1`, it begins no portion after a quarter of its time or 2 seconds,
+	// and none at all without `as_of`: the answer then gives the `as_of` to go on with.
 	DeleteSpan(ctx context.Context, in *DeleteSpanRequest, opts ...grpc.CallOption) (*DeleteSpanResponse, error)
 	// Checks guards and does operations, all or nothing, at one instant. Keys and intervals may lie in
 	// any ranges.
@@ -5609,7 +5610,8 @@ type KeyValueServer interface {
 	// atomic write; the whole is not. Keys that are written after it has begun are kept. It works until
 	// shortly before its deadline, for 30 seconds at most, and then says where to go on. After an error
 	// one portion may be gone; repeating the call is safe. Needs permission to read and write the keys.
-	// With the header `flotilla-brief: 1`, it begins no portion after a quarter of its time or 2 seconds.
+	// With the header `flotilla-brief: 1`, it begins no portion after a quarter of its time or 2 seconds,
+	// and none at all without `as_of`: the answer then gives the `as_of` to go on with.
 	DeleteSpan(context.Context, *DeleteSpanRequest) (*DeleteSpanResponse, error)
 	// Checks guards and does operations, all or nothing, at one instant. Keys and intervals may lie in
 	// any ranges.

@@ -36,12 +36,13 @@ export async function deleteSpan(
 ): Promise<number> {
   const { start, end } = toDoomedSpan(span, options.everything);
   const request = { start, end, toLastKey: end.length === 0, asOf: "0" };
-  for (let deleted = 0, begun = false; ; begun = true) {
+  for (let deleted = 0, begun = false; ;) {
     const attempts = session.writing(options);
     try {
       const answer = await session.unary(DELETE_BRIEFLY, request, attempts);
       deleted += Number(answer.deleted);
       if (!answer.more) return deleted;
+      begun = request.asOf !== "0" || Number(answer.portions) > 0; // the first may only get `asOf`
       [request.start, request.asOf] = [answer.resume, answer.asOf];
     } catch (error) {
       if (!begun || !(error instanceof NotDone)) throw error;

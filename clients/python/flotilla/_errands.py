@@ -45,7 +45,8 @@ async def delete_span(session: Session, request: kv.DeleteSpanRequest,
         deleted += answer.deleted
         if not answer.more:
             return deleted
-        request.start, request.as_of, has_begun = answer.resume, answer.as_of, True
+        has_begun = request.as_of > 0 or answer.portions > 0  # the first call may only get `as_of`
+        request.start, request.as_of = answer.resume, answer.as_of
 
 
 def question_of(asked: Data | Unknown, key: Data | None) -> kv.OutcomeRequest:

@@ -51,6 +51,15 @@ class Deleting(unittest.TestCase):
         self.assertEqual(self.delete_span(**span, as_of=as_of), (0, as_of))
         self.assertEqual(self.keys("grpc/"), ["grpc/00000", "grpc/00007", "grpc/02999"])
 
+    def test_a_brief_call_deletes_nothing_before_its_caller_has_the_moment(self):
+        self.fill(b"brief/", 3)
+        span = {"start": b"brief/", "end": b"brief0"}
+        answer = self.store.DeleteSpan(self.kv.DeleteSpanRequest(**span), timeout=60,
+                                       metadata=[("flotilla-brief", "1")])
+        self.assertEqual((answer.more, answer.resume, len(self.keys("brief/"))),
+                         (True, b"brief/", 3))
+        self.assertEqual(self.delete_span(**span, as_of=answer.as_of), (3, answer.as_of))
+
     def test_a_span_without_an_end_must_be_meant(self):
         import grpc
         self.fill(b"zz/", 3)
