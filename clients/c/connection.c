@@ -138,7 +138,8 @@ static void follow_switches(struct flotilla *db, const struct flotilla_config *c
     list_addresses(db, config, config->standby, &db->standby_addresses);
     const char *const both[] = {db->route.addresses, buf_text(&db->standby_addresses)};
     db->move.run = move;
-    db->standby = kv_standby_new(both, db->loop, &db->move);
+    db->standby =
+        kv_standby_new(both, is_set(config->user) && !config->fail_fast, db->loop, &db->move);
     db->route.addresses = kv_standby_current(db->standby);
 }
 

@@ -11,6 +11,10 @@ import (
 const (
 	rolePeriod  = time.Second // between rounds, and at first for each answer
 	patienceMax = 8 * time.Second
+
+	doubtUnproven = "the one in use has no continuous backup, so it may have been emptied, and " +
+		"the other is silent or was promoted"
+	doubtSilent = "the one in use is silent, and the other was promoted without a planned switch"
 )
 
 // switches asks the cluster in use, and then the other one, round after round.
@@ -22,6 +26,8 @@ type switches struct {
 	promotedAt uint64 // of the cluster in use, as last heard
 	patience   time.Duration
 	doubt      string // why the other may be the primary; empty: it is not
+	// The other has last said that it was never promoted.
+	isOtherHarmless bool
 }
 
 // newSwitches withholds the client's cluster until one of the two has answered.
@@ -42,37 +48,41 @@ func (s *switches) follow(hasAsked func()) {
 	}
 }
 
-// askOwn says whether it is unproven. One that refuses this client tells its calls so itself.
-func (s *switches) askOwn() bool {
+// askOwn returns nil if the cluster is silent. One that refuses this client tells its calls so
+// itself, and counts as proven.
+func (s *switches) askOwn() *kv.RoleResponse {
 	own, f := s.askers[s.used].role(s.patience)
-	switch {
-	case f == nil:
-		s.patience = rolePeriod
-		s.promotedAt = greater(s.promotedAt, own.PromotedAt)
-		if !own.Unproven {
-			s.setDoubt("")
+	if f != nil && f.kind == nil {
+		if s.doubt != "" {
+			s.setDoubt(f.text)
+			s.patience = lesser(2*s.patience, patienceMax)
 		}
-		return own.Unproven
-	case f.kind != nil:
-		s.setDoubt("")
-	case s.doubt != "":
-		s.setDoubt(f.text)
-		s.patience = lesser(2*s.patience, patienceMax)
+		return nil
 	}
-	return false
+	s.patience = rolePeriod
+	s.promotedAt = greater(s.promotedAt, own.PromotedAt)
+	if !own.Unproven {
+		s.setDoubt("")
+	} else if !s.isOtherHarmless {
+		s.setDoubt(doubtUnproven)
+	}
+	return own
 }
 
-func (s *switches) askOther(isUnproven bool) {
+func (s *switches) askOther(own *kv.RoleResponse) {
 	other, f := s.askers[1-s.used].role(s.patience)
+	isNewer := f == nil && other.PromotedAt > s.promotedAt
+	s.isOtherHarmless = f == nil && other.PromotedAt == 0
 	switch {
-	case f == nil && other.Switched && other.PromotedAt > s.promotedAt:
+	case isNewer && other.Switched:
 		s.used, s.promotedAt, s.doubt, s.patience = 1-s.used, other.PromotedAt, "", rolePeriod
 		s.dialAnew()
-	case f == nil && other.PromotedAt == 0:
+	case s.isOtherHarmless:
 		s.setDoubt("")
-	case isUnproven:
-		s.setDoubt("the one in use has no continuous backup, so it may have been emptied, and the " +
-			"other is silent or was promoted")
+	case own == nil && isNewer && s.doubt == "":
+		s.setDoubt(doubtSilent) // it may come back emptied
+	case own.GetUnproven():
+		s.setDoubt(doubtUnproven)
 	}
 }
 

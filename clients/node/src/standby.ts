@@ -7,6 +7,9 @@ import { KEY_VALUE } from "./wire";
 
 const PERIOD_MS = 1000; // between rounds, and at first for each answer
 const PATIENCE_MS_MAX = 8000;
+const UNPROVEN = "the one in use has no continuous backup, so it may have been emptied, and the "
+  + "other is silent or was promoted";
+const SILENT = "the one in use is silent, and the other was promoted without a planned switch";
 
 interface Role { switched: boolean; unproven: boolean; promotedAt: bigint }
 
@@ -15,6 +18,7 @@ export class Switches {
   private used = 0;
   private promotedAt = 0n; // of the cluster in use, as last heard
   private patienceMs = PERIOD_MS;
+  private otherMayLead = true; // unless it has last said that it was never promoted
   private doubt?: string = "neither has answered"; // why the other may be the primary
   private closed = false;
   private firstRound?: Promise<void>;
@@ -44,37 +48,46 @@ export class Switches {
     if (!this.closed) void sleep(PERIOD_MS, null, { ref: false }).then(() => this.ask());
   }
 
-  /** Whether it is unproven. One that refuses this client tells its calls so itself. */
-  private async askOwn(): Promise<boolean> {
+  /** One that refuses this client tells its calls so itself, and counts as proven. */
+  private async askOwn(): Promise<"silent" | "unproven" | "proven"> {
     const own = await this.roleOf(this.clusters[this.used]);
     if (own instanceof Failure) {
       if (own.isFinal) this.endDoubt();
-      if (this.doubt === undefined) return false;
-      this.doubt = own.message;
-      this.patienceMs = Math.min(2 * this.patienceMs, PATIENCE_MS_MAX);
-      return false;
+      if (this.doubt !== undefined) {
+        this.doubt = own.message;
+        this.patienceMs = Math.min(2 * this.patienceMs, PATIENCE_MS_MAX);
+      }
+      return own.isFinal ? "proven" : "silent";
     }
     this.patienceMs = PERIOD_MS;
     if (own.promotedAt > this.promotedAt) this.promotedAt = own.promotedAt;
     if (!own.unproven) this.endDoubt();
-    return own.unproven;
+    else if (this.otherMayLead) this.beginDoubt(UNPROVEN);
+    return own.unproven ? "unproven" : "proven";
   }
 
-  private async askOther(isUnproven: boolean): Promise<void> {
+  private async askOther(own: "silent" | "unproven" | "proven"): Promise<void> {
     const other = await this.roleOf(this.clusters[1 - this.used]);
     const role = other instanceof Failure ? undefined : other;
     if (this.closed) return;
-    if (role?.switched && role.promotedAt > this.promotedAt) {
+    const isNewer = role !== undefined && role.promotedAt > this.promotedAt;
+    this.otherMayLead = role?.promotedAt !== 0n;
+    if (isNewer && role.switched) {
       [this.used, this.promotedAt] = [1 - this.used, role.promotedAt];
       this.endDoubt();
       this.move(this.used);
-    } else if (role?.promotedAt === 0n) {
+    } else if (!this.otherMayLead) {
       this.endDoubt();
-    } else if (isUnproven) {
-      if (this.doubt === undefined) this.move(this.used);
-      this.doubt = "the one in use has no continuous backup, so it may have been emptied, and the "
-        + "other is silent or was promoted";
+    } else if (own === "silent" && isNewer) {
+      this.beginDoubt(SILENT); // it may come back emptied
+    } else if (own === "unproven") {
+      this.beginDoubt(UNPROVEN);
     }
+  }
+
+  private beginDoubt(reason: string): void {
+    if (this.doubt === undefined && !this.closed) this.move(this.used);
+    this.doubt = reason;
   }
 
   private endDoubt(): void {

@@ -9,13 +9,18 @@ from .v1 import kv_pb2 as kv
 
 PERIOD_S = 1.0  # between rounds, and at first for each answer
 PATIENCE_S_MAX = 8.0
+UNPROVEN = ("the one in use has no continuous backup, so it may have been emptied, and the other "
+            "is silent or was promoted")
+SILENT = "the one in use is silent, and the other was promoted without a planned switch"
 
 
 async def role_of(servers: list[Server], timeout_s: float) -> kv.RoleResponse | Failure:
     for server in list(servers):
         try:
             link = await server.link(timeout_s)
-            return kv.RoleResponse.FromString(await link.call(KEY_VALUE + "Role", b"", timeout_s))
+            answer = await link.call(KEY_VALUE + "Role", b"", timeout_s)
+            role: kv.RoleResponse = kv.RoleResponse.FromString(answer)
+            return role
         except Failure as error:
             failure = error
             server.pass_over()
@@ -33,13 +38,15 @@ class Switches:
         self._used = 0
         self._promoted_at = 0  # of the cluster in use, as last heard
         self._patience_s = PERIOD_S
+        self._other_may_lead = True  # unless it has last said that it was never promoted
         self._doubt: str | None = "neither has answered"  # why the other may be the primary
 
     def check(self) -> None:
         """Fails an attempt while the client may use neither cluster."""
         if self._doubt:
             raise Failure(Code.UNAVAILABLE,
-                          f"it is not known which of the two clusters is the primary: {self._doubt}")
+                          "it is not known which of the two clusters is the primary: "
+                          + self._doubt)
 
     async def follow(self) -> None:
         try:
@@ -51,36 +58,40 @@ class Switches:
             for server in self._clusters[0] + self._clusters[1]:
                 await server.close()
 
-    async def _ask_own(self) -> bool:
-        """Whether it is unproven. One that refuses this client tells its calls so itself."""
+    async def _ask_own(self) -> kv.RoleResponse | None:
+        """None: it is silent. One that refuses this client tells its calls so itself."""
         own = await role_of(self._clusters[self._used], self._patience_s)
-        if isinstance(own, Failure):
-            if own.is_final:
-                self._doubt = None
-            elif self._doubt:
+        if isinstance(own, Failure) and not own.is_final:
+            if self._doubt:
                 self._doubt = str(own)
                 self._patience_s = min(2 * self._patience_s, PATIENCE_S_MAX)
-            return False
+            return None
+        role = kv.RoleResponse() if isinstance(own, Failure) else own
         self._patience_s = PERIOD_S
-        self._promoted_at = max(self._promoted_at, own.promoted_at)
-        if not own.unproven:
+        self._promoted_at = max(self._promoted_at, role.promoted_at)
+        if not role.unproven:
             self._doubt = None
-        return own.unproven
+        elif self._other_may_lead:
+            await self._begin_doubt(UNPROVEN)
+        return role
 
-    async def _ask_other(self, is_unproven: bool) -> None:
-        other = await role_of(self._clusters[1 - self._used], self._patience_s)
-        had_doubt = self._doubt is not None
-        if not isinstance(other, Failure):
-            if other.switched and other.promoted_at > self._promoted_at:
-                self._used, self._promoted_at = 1 - self._used, other.promoted_at
-                self._doubt, self._patience_s = None, PERIOD_S
-                await self._move(self._used)
-                return
-            if other.promoted_at == 0:
-                self._doubt, self._patience_s = None, PERIOD_S
-                return
-        if is_unproven:
-            self._doubt = ("the one in use has no continuous backup, so it may have been emptied, "
-                           "and the other is silent or was promoted")
-            if not had_doubt:
-                await self._move(self._used)
+    async def _ask_other(self, own: kv.RoleResponse | None) -> None:
+        answer = await role_of(self._clusters[1 - self._used], self._patience_s)
+        other = None if isinstance(answer, Failure) else answer
+        is_newer = other is not None and other.promoted_at > self._promoted_at
+        self._other_may_lead = other is None or other.promoted_at > 0
+        if other and other.switched and is_newer:
+            self._used, self._promoted_at = 1 - self._used, other.promoted_at
+            self._doubt, self._patience_s = None, PERIOD_S
+            await self._move(self._used)
+        elif not self._other_may_lead:
+            self._doubt, self._patience_s = None, PERIOD_S
+        elif own is None and is_newer:
+            await self._begin_doubt(SILENT)  # it may come back emptied
+        elif own and own.unproven:
+            await self._begin_doubt(UNPROVEN)
+
+    async def _begin_doubt(self, reason: str) -> None:
+        had_doubt, self._doubt = self._doubt is not None, reason
+        if not had_doubt:
+            await self._move(self._used)

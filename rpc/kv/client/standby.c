@@ -10,6 +10,7 @@
 #define PERIOD_US 1000000U /* between rounds, and at first for each answer */
 #define PATIENCE_US_MAX 8000000U
 #define FIRST_ROUND_US 1500000U
+#define FIRST_CHOICE_US 10000000U
 
 struct role {
     bool has_answered, is_unproven, has_switched;
@@ -25,12 +26,13 @@ struct kv_standby {
     const char *addresses[2];
     struct rpc_failover *clusters[2];
     const char *_Atomic current;
-    unsigned used;        /* index of the client's cluster */
-    uint64_t promoted_at; /* of that cluster, as last heard */
-    bool has_doubt;       /* the other one may be the primary instead */
-    struct role own;      /* in this round */
+    unsigned used;          /* index of the client's cluster */
+    uint64_t promoted_at;   /* of that cluster, as last heard */
+    bool has_doubt;         /* the other one may be the primary instead */
+    bool is_other_harmless; /* it has last said that it was never promoted */
+    struct role own;        /* in this round */
     uint64_t patience_us;
-    bool asks_other, has_asked, closing;
+    bool asks_other, has_asked, has_chosen, closing;
 };
 
 static struct rpc_failover *asked(const struct kv_standby *standby) {
@@ -40,6 +42,7 @@ static struct rpc_failover *asked(const struct kv_standby *standby) {
 static void publish(struct kv_standby *standby) {
     const char *current =
         standby->has_doubt ? RPC_NO_PRIMARY_ADDRESS : standby->addresses[standby->used];
+    standby->has_chosen |= !standby->has_doubt;
     const char *before = atomic_exchange(&standby->current, current);
     if (strcmp(before, current) != 0 && standby->owner)
         rpc_loop_post(standby->owner, standby->moved);
@@ -49,17 +52,20 @@ static void hear_own(struct kv_standby *standby, struct role own) {
     standby->own = own;
     standby->promoted_at = max_u64(standby->promoted_at, own.promoted_at);
     if (own.has_answered && !own.is_unproven) standby->has_doubt = false;
+    if (own.is_unproven && !standby->is_other_harmless) standby->has_doubt = true;
 }
 
 static void hear_other(struct kv_standby *standby, struct role other) {
-    if (other.has_switched && other.promoted_at > standby->promoted_at) {
+    const bool is_newer = other.promoted_at > standby->promoted_at;
+    standby->is_other_harmless = other.has_answered && other.promoted_at == 0;
+    if (other.has_switched && is_newer) {
         standby->used = !standby->used;
         standby->promoted_at = other.promoted_at;
         standby->has_doubt = false;
-    } else if (other.has_answered && other.promoted_at == 0) {
+    } else if (standby->is_other_harmless) {
         standby->has_doubt = false;
-    } else if (standby->own.is_unproven) {
-        standby->has_doubt = true;
+    } else if (standby->own.is_unproven || (!standby->own.has_answered && is_newer)) {
+        standby->has_doubt = true; /* a silent one may come back emptied */
     }
     const bool may_be_slow = standby->has_doubt && !standby->own.has_answered;
     standby->patience_us =
@@ -107,8 +113,8 @@ static void ask(struct rpc_timer *timer) {
                     on_answer, standby);
 }
 
-struct kv_standby *kv_standby_new(const char *const addresses[2], struct rpc_loop *owner,
-                                  struct rpc_task *moved) {
+struct kv_standby *kv_standby_new(const char *const addresses[2], bool needs_choice,
+                                  struct rpc_loop *owner, struct rpc_task *moved) {
     struct kv_standby *standby = MEMORY_NEW(struct kv_standby);
     *standby = (struct kv_standby){.loop = rpc_loop_new(),
                                    .moved = moved,
@@ -123,6 +129,8 @@ struct kv_standby *kv_standby_new(const char *const addresses[2], struct rpc_loo
     }
     ask(&standby->timer);
     (void)rpc_loop_run_until(standby->loop, &standby->has_asked, FIRST_ROUND_US); /* it goes on */
+    if (needs_choice)
+        (void)rpc_loop_run_until(standby->loop, &standby->has_chosen, FIRST_CHOICE_US);
     standby->owner = owner;
     rpc_loop_spawn_without_signals(standby->loop);
     return standby;
