@@ -180,6 +180,8 @@ struct placement_follower {
     uint64_t heard_us;       /* from any follower; at first, when this member began to serve */
     uint64_t owner_heard_us; /* from the one that owns the standby; 0: not yet */
     int64_t ahead_ms;        /* by so much this member's wall clock is ahead of the primary's */
+    uint64_t compared_ts;    /* of the last manifest that gave a lower bound for that; 0: none */
+    int64_t least_ms;        /* that bound */
     char stall[ROLE_TROUBLE_BYTES_MAX + 1];
 };
 

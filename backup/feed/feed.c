@@ -81,6 +81,7 @@ static void write_batch(struct backup_feed *feed, bool with_mark) {
     const bool has_written = feed->position.stored_ts > 0 || feed->position.scan_key.len > 0;
     feed->batch = (struct backup_feed_batch){
         .feed_id = feed->position.feed_id,
+        .local_id = feed->position.local_id,
         .after_ts = max_u64(feed->position.start_ts, feed->position.delivered_ts),
         .continues = has_written && !feed->config.new_sink,
         .events = feed->events.items,

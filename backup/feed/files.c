@@ -79,6 +79,16 @@ static void refuse(struct files *files) {
     files->cb(files->ctx, STATUS_MISMATCH, buf_text(&files->error));
 }
 
+static void refuse_gap(struct files *files, uint64_t position_ts) {
+    buf_printf(&files->error,
+               "%s ends at version %" PRIu64 " and the feed is at %" PRIu64
+               ", so changes would be missing. To deliver them, drop the feed with --forget, and "
+               "run it with --after %" PRIu64 " and without --scan. To do without them, give "
+               "it an empty location, with --new-sink",
+               name_of(files->last).text, position_ts, files->batch->after_ts, position_ts);
+    files->cb(files->ctx, STATUS_MISMATCH, buf_text(&files->error));
+}
+
 static bool failed(struct files *files, const struct backup_object_result *result) {
     if (result->status != STATUS_OK) files->cb(files->ctx, result->status, result->error);
     return result->status != STATUS_OK;
@@ -138,16 +148,12 @@ static void on_header(void *ctx, const struct backup_object_result *result) {
     }
     if (failed(files, result)) return;
     if (!backup_files_header_decode(result->bytes, &header) ||
-        header.feed_id != files->batch->feed_id) {
+        (header.feed_id != files->batch->feed_id && header.feed_id != files->batch->local_id)) {
         buf_printf(&files->error, "%s is not a file of this feed and cluster",
                    name_of(files->last).text);
         refuse(files);
     } else if (header.position_ts < files->batch->after_ts) {
-        buf_printf(&files->error,
-                   "%s ends at version %" PRIu64 " and the feed is at %" PRIu64
-                   ", so changes would be missing",
-                   name_of(files->last).text, header.position_ts, files->batch->after_ts);
-        refuse(files);
+        refuse_gap(files, header.position_ts);
     } else {
         files->position_ts = header.position_ts;
         put_next(files);

@@ -66,8 +66,8 @@ static enum status check_definition(const struct backup_feed_config *config,
 static void explain_dropped(struct backup_position *position) {
     buf_printf(
         &position->text,
-        "feed %s was dropped or ended by a restore or an unsafe recovery, and a new one "
-        "would skip changes; run `flotilla feed drop %s --forget`, and begin again with --scan",
+        "feed %s was dropped, or ended by a restore, a promotion or an unsafe recovery, and a new "
+        "one would skip changes; run `flotilla feed drop %s --forget`, and begin again with --scan",
         position->config->name, position->config->name);
 }
 
@@ -111,6 +111,7 @@ static enum status take_hold(struct backup_position *position, const struct cont
     position->generation = hold->generation;
     position->feed_id =
         feed_id(position, reply->origin_id ? reply->origin_id : reply->facts.cluster_id);
+    position->local_id = feed_id(position, reply->facts.cluster_id);
     position->start_ts = hold->ts;
     position->acquired_ts = reply->facts.now_ts;
     position->stored_ts = hold->progress_ts;
@@ -124,7 +125,8 @@ static void explain(struct backup_position *position, const struct control_reply
     const char *name = position->config->name;
     const bool held = position->op == CONTROL_MOVE;
     if (held && reply->status == STATUS_MISMATCH)
-        buf_printf(&position->text, "another process has taken over feed %s", name);
+        buf_printf(&position->text,
+                   "another process has taken over feed %s, or placement was restored", name);
     else if (held && reply->status == STATUS_NOT_FOUND)
         buf_printf(&position->text, "feed %s was dropped", name);
     else if (held && reply->status == STATUS_COMPACTED)

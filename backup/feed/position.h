@@ -15,7 +15,7 @@ struct backup_position {
     uint64_t owner; /* chosen after the list */
 
     /* Once it is held. */
-    uint64_t generation, feed_id;
+    uint64_t generation, feed_id, local_id; /* the ids are those of sink.h */
     uint64_t start_ts, acquired_ts;
     uint64_t delivered_ts; /* the feed sets it to each mark that the sink acknowledges */
     uint64_t stored_ts;    /* the last mark that placement has; 0: none */

@@ -6,7 +6,8 @@
 #include "range/protocol/watch_message.h"
 
 struct backup_feed_batch {
-    uint64_t feed_id;  /* the same for the same cluster, name and prefix */
+    uint64_t feed_id;  /* the same for the same history, name and prefix */
+    uint64_t local_id; /* what a feed of 0.4.0 takes for that, since it knows only this cluster */
     uint64_t after_ts; /* the feed's position before this batch */
     bool continues;    /* the sink is known to have taken an earlier batch */
     const struct range_event *events;

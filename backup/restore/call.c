@@ -49,6 +49,7 @@ static void placement_answered(void *ctx, const struct control_reply *reply) {
     if (!control_may_pass(reply->status)) { /* a member that does not lead may be far behind */
         if (reply->status == STATUS_OK || reply->has_role) call->facts = reply->facts;
         if (reply->has_role) call->role = reply->role;
+        call->successor = reply->successor;
         buf_clear(&call->holds);
         for (uint32_t i = 0; i < reply->hold_count; i++)
             history_hold_encode(&call->holds, &reply->holds[i]);

@@ -13,7 +13,8 @@ struct backup_call {
     /* ---- when it is answered ---- */
     enum status status;
     struct buf text;
-    struct buf holds; /* of the answer, encoded one after the other */
+    struct buf holds;   /* of the answer, encoded one after the other */
+    uint64_t successor; /* of an answer to CONTROL_ROLE */
     /* Of placement's last final answer that had them. */
     struct control_facts facts;
     struct role_record role;

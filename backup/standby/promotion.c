@@ -58,9 +58,10 @@ enum step backup_promotion_close(struct backup_standby *standby) {
         return CLOSE;
     standby->own = call->role;
     standby->state.begun_ts = call->facts.now_ts;
-    /* An older primary has handed over no feeds, and its watches may be past its last write. */
+    /* An older primary has handed over no feeds, and its watches may be past its last write. So may
+     * those of one that was reopened by force, unless the operator vouches for the switch. */
     standby->report.continues_history =
-        call->role.is_planned && standby->state.config.archive &&
+        call->role.is_planned && standby->config.needs_switch &&
         feature_is_on(FEATURE_SEAMLESS_SWITCHES, catalog_of(standby)->cluster_version) &&
         feature_is_on(FEATURE_SEAMLESS_SWITCHES, call->facts.cluster_version);
     return call->role.begun_ts > call->role.moment_ts ? FENCE : SEAL;

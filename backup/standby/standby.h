@@ -57,7 +57,8 @@ struct backup_standby_report {
     bool has_closed_backup;            /* a promotion is past its step of no return */
     /* A primary that is replaced: the cluster whose promotion has closed the backup, or 0. */
     uint64_t successor;
-    uint64_t lacks_after_ts;    /* the backup lacks the writes after this; 0: it has all */
+    bool is_closed_by_hand;  /* only placement names the successor, so the backup tells nothing */
+    uint64_t lacks_after_ts; /* the backup lacks the writes after this; 0: it has all */
     const char *stranded_feeds; /* that end with a switch, as "a, b"; NULL: no feed does */
     bool continues_history;     /* feeds and watches go on after this switch or promotion */
     uint64_t cluster_id;

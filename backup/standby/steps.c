@@ -6,7 +6,7 @@
  *   a promotion      ASK OPEN, increments, CLOSE_BACKUP, increments, CLOSE SEAL FINISH
  *   a forced one     ASK CLOSE, after half an increment FENCE UNDO, and then SEAL FINISH
  *
- *   a switch         ASK OPEN CALL PROVE HEAR FEEDS DEMOTE AWAIT MARK
+ *   a switch         ASK OPEN CALL PROVE HEAR FEEDS DEMOTE ROUSE AWAIT MARK
  *   its undoing      ASK OPEN MARK REINSTATE
  *   a closed backup  ASK OPEN REPLACE
  *   closing by hand  ASK REPLACE
@@ -36,7 +36,8 @@ static const struct row at_primary[OVER] = {
     [PROVE] = {STARTING, TO(HEAR) | TO(ASK)},
     [HEAR] = {STARTING, TO(FEEDS)},
     [FEEDS] = {STARTING, TO(DEMOTE)},
-    [DEMOTE] = {STARTING, TO(AWAIT)},
+    [DEMOTE] = {STARTING, TO(ROUSE)},
+    [ROUSE] = {STARTING, TO(AWAIT)},
     [AWAIT] = {STARTING, TO(MARK) | TO(ASK)},
     [MARK] = {STARTING, TO(REINSTATE) | TO(ASK) | TO(OVER)},
     [REINSTATE] = {STARTING, TO(OVER)},

@@ -18,6 +18,7 @@ enum step {
     HEAR,
     FEEDS,
     DEMOTE,
+    ROUSE,
     AWAIT,
     MARK,
     REINSTATE,

@@ -71,6 +71,11 @@ static enum step step_open(struct backup_standby *standby) {
                       "this location holds no backup of this cluster; check --from");
     if (catalog->handover.closed_by) return begin_replacing(standby);
     if (standby->config.task == BACKUP_STEP_DOWN) return OVER;
+    if (standby->call.successor) {
+        standby->report.successor = standby->call.successor;
+        standby->report.is_closed_by_hand = true;
+        return refuse(standby, STATUS_LOCKED, "no promotion has closed this backup");
+    }
     if (is_demoted && catalog->backup_id != standby->own.backup_id)
         return refuse(standby, STATUS_MISMATCH,
                       "the switch has begun through another backup; check --from");
@@ -157,7 +162,14 @@ static enum step step_await(struct backup_standby *standby) {
 
 static enum step step_demote(struct backup_standby *standby) {
     standby->report.is_demoted = true;
-    return has_asked(standby, (struct control_request){.op = CONTROL_DEMOTE}) ? AWAIT : DEMOTE;
+    if (!has_asked(standby, (struct control_request){.op = CONTROL_DEMOTE})) return DEMOTE;
+    standby->roll_call = (struct backup_roll_call){.ts = standby->call.facts.now_ts};
+    return ROUSE;
+}
+
+/* The agent may have begun to rest since the first call, and clients are waiting now. */
+static enum step step_rouse(struct backup_standby *standby) {
+    return has_called(standby) ? AWAIT : ROUSE;
 }
 
 static enum step step_mark(struct backup_standby *standby) {
@@ -198,10 +210,16 @@ static enum step step_replace(struct backup_standby *standby) {
     return OVER;
 }
 
-backup_standby_step_fn *const backup_switch_steps[OVER] = {
-    [ASK] = step_ask,         [OPEN] = step_open,
-    [CALL] = step_call,       [PROVE] = step_await,
-    [HEAR] = step_hear,       [FEEDS] = step_feeds,
-    [DEMOTE] = step_demote,   [AWAIT] = step_await,
-    [MARK] = step_mark,       [REINSTATE] = step_reinstate,
-    [REPLACE] = step_replace, [REOPEN] = backup_first_copy_reopen};
+backup_standby_step_fn *const backup_switch_steps[OVER] = {[ASK] = step_ask,
+                                                           [OPEN] = step_open,
+                                                           [CALL] = step_call,
+                                                           [PROVE] = step_await,
+                                                           [HEAR] = step_hear,
+                                                           [FEEDS] = step_feeds,
+                                                           [DEMOTE] = step_demote,
+                                                           [ROUSE] = step_rouse,
+                                                           [AWAIT] = step_await,
+                                                           [MARK] = step_mark,
+                                                           [REINSTATE] = step_reinstate,
+                                                           [REPLACE] = step_replace,
+                                                           [REOPEN] = backup_first_copy_reopen};

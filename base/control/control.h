@@ -169,6 +169,7 @@ struct control_reply {
         /* ACQUIRE: what feeds take for the cluster's id, since planned switches keep it; 0: that of
          * the facts. */
         uint64_t origin_id;
+        uint64_t successor; /* ROLE: the cluster that has replaced this one; 0: none is known */
     };
     struct slice backup; /* BACKUP; empty: the digest is the same */
     bool has_role;

@@ -315,7 +315,8 @@ static void find_replaced(struct verdict *verdict, const char *successor) {
     struct buf what = {0};
     buf_printf(&what, "the cluster was replaced by cluster %s and serves no clients", successor);
     find(verdict, NULL, buf_text(&what), NULL,
-         "before you empty it, `flotilla standby switch` says which writes that one lacks");
+         "before you empty it, run `flotilla standby switch` with its backup's --from, which says "
+         "whether the new primary lacks writes, and how to reopen this one");
     buf_done(&what);
 }
 
@@ -366,8 +367,8 @@ static void judge_role(struct verdict *verdict, const cJSON *status) {
              "its data until the standby serves");
     else if (cJSON_IsString(admin_item(standby, "stopped")))
         find(verdict, NULL, admin_text(standby, "stopped"), NULL,
-             "the standby has stopped; mend that and run its last command again, or, if the "
-             "primary is well, follow with an emptied cluster");
+             "the standby has stopped; if you can mend that, run its last command again; otherwise "
+             "follow with an emptied cluster, but only if the primary has all its data");
     else if (cJSON_IsString(admin_item(standby, "stalled")))
         find_stalled(verdict, admin_text(standby, "stalled"));
     else if (admin_number(standby, "lag_ms") > STANDBY_LAG_MS_MAX)

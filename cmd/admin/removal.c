@@ -23,6 +23,11 @@ static void print_missing(const cJSON *answer, struct buf *out) {
 void admin_advise_on_majority(const cJSON *answer, struct buf *out) {
     const cJSON *id = NULL;
     print_missing(answer, out);
+    if (cJSON_IsObject(admin_item(answer, "standby"))) {
+        buf_printf(out, "; if they are gone for good, and the primary has all its data, empty this "
+                        "standby and let it follow again");
+        return;
+    }
     buf_printf(out, "; only if they are gone for good, run `flotilla admin unsafe-recover");
     cJSON_ArrayForEach(id, admin_item(answer, "missing_nodes")) {
         buf_printf(out, " %.0f", id->valuedouble);

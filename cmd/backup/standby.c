@@ -193,29 +193,33 @@ static uint64_t tick(void *ctx, uint64_t now_us) {
 
 /* ---- its end ---- */
 
-static void print_what_is_kept(const struct backup_standby_report *report) {
-    puts(report->role.is_planned
-             ? "it has every write that the old primary acknowledged"
-             : "later writes of the old primary are lost; clients may send them again under "
-               "the same ids");
+static void print_what_is_kept(const struct run *run) {
+    const struct backup_standby_report *report = &run->report;
+    if (!report->role.is_planned)
+        puts("later writes of the old primary are lost; clients may send them again under the "
+             "same ids");
+    else
+        printf("it has every write that the old primary acknowledged%s\n",
+               run->options->planned ? "" : ", unless its switch was cancelled with --force");
     if (report->was_promoted) return;
     puts(report->continues_history
              ? "watches go on here; so does each feed that the switch has not named, once you run "
                "it with this cluster's --placement"
              : "watches must read their keys again, and feeds must be replaced");
+    puts("now back up this cluster: its data to a new location, and its placement");
 }
 
 static void print_promotion(const struct run *run) {
     const char *command = run->job->command;
     if (run->report.was_promoted) job_inform(command, "it was promoted before");
     print_moment(run, "promoted; the cluster is open, as of");
-    if (!run->options->json) print_what_is_kept(&run->report);
+    if (!run->options->json) print_what_is_kept(run);
     if (!run->options->force || run->report.was_promoted) return;
     struct buf warning = {0};
     buf_printf(&warning,
                "--force does not close the backup, or ask it whether another standby is promoted; "
                "keep all other clusters stopped. If the old primary returns, close it with "
-               "`flotilla standby close --successor %016" PRIx64 "`",
+               "`flotilla standby close --successor %016" PRIx64 "` and its own --placement",
                run->report.cluster_id);
     common_complain_text(command, buf_text(&warning));
     buf_done(&warning);
@@ -252,10 +256,8 @@ static void print_switch(const struct options *options,
                  "run --cancel again with --from as soon as a lost backup is back; if a promotion "
                  "has closed it, back up to a new location instead");
     } else if (options->task == BACKUP_STEP_DOWN) {
-        puts("the cluster refuses clients. Before you empty it, list the writes that the new "
-             "primary "
-             "lacks with `flotilla standby lost-writes --after VERSION`, where VERSION is the one "
-             "that the promotion has printed");
+        puts("the cluster refuses clients. " STANDBY_LOST_WRITES_ADVICE "\nIf you have closed the "
+             "wrong cluster, open it again with `flotilla standby switch --cancel --force`");
     } else if (report->successor) {
         struct buf advice = {0};
         standby_advise_replaced(report, &advice);

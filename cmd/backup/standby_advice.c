@@ -4,23 +4,29 @@
 
 #include "cmd/backup/moment.h"
 
-void standby_advise_replaced(const struct backup_standby_report *report, struct buf *out) {
-    buf_printf(out, "Cluster %016" PRIx64 " has replaced this one, which refuses clients. ",
-               report->successor);
-    if (report->last_ts)
-        buf_printf(out, "The backup has every write, so this one may be emptied once that one "
-                        "serves, unless that was opened with --force");
+static void tell_what_is_lost(const struct backup_standby_report *report, struct buf *out) {
+    if (report->is_closed_by_hand)
+        buf_printf(out, "%s", STANDBY_LOST_WRITES_ADVICE);
+    else if (report->last_ts)
+        buf_printf(out, "The backup has every write. The old primary may be emptied as soon as the "
+                        "new one serves clients, unless the new one was promoted with --force.");
     else
         buf_printf(out,
-                   "That one lacks the writes after %s. Before you empty this one, list them here "
-                   "with `flotilla standby lost-writes --after %" PRIu64
-                   "`; if that was opened with "
-                   "--force, give the version that its promotion has printed",
+                   "The new primary lacks the writes after %s. Before you empty the old primary, "
+                   "list them with `flotilla standby lost-writes --after %" PRIu64 "`. If the new "
+                   "one was promoted with --force, give the version that its promotion printed.",
                    moment_format(report->lacks_after_ts).text, report->lacks_after_ts);
-    buf_printf(out, ". If it is not open yet, run `standby promote` there. Only if it will never "
-                    "open, stop this one's backup, reopen it with `flotilla standby switch "
-                    "--cancel --force`, and "
-                    "back it up to a new location");
+}
+
+void standby_advise_replaced(const struct backup_standby_report *report, struct buf *out) {
+    buf_printf(out,
+               "This is the old primary, and it refuses clients. The new primary is cluster "
+               "%016" PRIx64 ".\n",
+               report->successor);
+    tell_what_is_lost(report, out);
+    buf_printf(out, "\nIf the new primary is not open yet, run `standby promote` there. Only if it "
+                    "will never open, go back to the old one: stop its backup, run `flotilla "
+                    "standby switch --cancel --force`, and back it up to a new location");
 }
 
 static const char *at_primary(enum backup_task task, const struct backup_standby_report *report) {
@@ -40,8 +46,9 @@ static const char *at_primary(enum backup_task task, const struct backup_standby
 
 static const char *after_stop(enum backup_task task, const struct backup_standby_report *report) {
     if (task == BACKUP_FOLLOW)
-        return ". Mend that and run the command again. If you cannot, and the primary is well, "
-               "follow with an emptied cluster; if the primary is lost, keep this one";
+        return ". If you can mend that, run the command again. Otherwise follow with an emptied "
+               "cluster, but only if the primary has all its data: after a loss or an unsafe "
+               "recovery there, this standby may be the better copy";
     if (!report->has_closed_backup)
         return ". Mend that and run the command again. If you cannot, and the primary has its "
                "data, keep it: `standby switch --cancel` there, with the same --from, reopens it. "

@@ -9,6 +9,10 @@
     "If the primary is lost, and the backup is lost or damaged for good, let `standby follow` " \
     "apply what it can, and then promote with --force instead of --from"
 
+#define STANDBY_LOST_WRITES_ADVICE                                                             \
+    "Before you empty the old primary, list the writes that the new one lacks with `flotilla " \
+    "standby lost-writes --after VERSION`, where VERSION is the one that the promotion printed."
+
 /* Appends to the reason of a failure. */
 void standby_advise(enum backup_task task, bool is_planned, bool is_forced,
                     const struct backup_standby_report *report, struct buf *out);

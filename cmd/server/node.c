@@ -161,7 +161,8 @@ static void end_book(void *ctx) {
 }
 
 static void store_role(void *ctx, struct slice role_copy) {
-    node_role_store(((struct node_process *)ctx)->role, role_copy);
+    struct node_process *process = ctx;
+    if (process->role) node_role_store(process->role, role_copy); /* else the node is stopping */
 }
 
 static void fenced(void *ctx, struct slice text) {
@@ -628,6 +629,7 @@ static void close_node(void *ctx) {
         if (process->worker_count > 0) ASSERT(pthread_join(process->syncer, NULL) == 0);
     }
     node_role_free(process->role);
+    process->role = NULL;
     policy_feed_free(process->policy);
 }
 

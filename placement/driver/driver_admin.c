@@ -131,7 +131,8 @@ static void tell_backup(const struct admin_call *call) {
         refuse(call, STATUS_INVALID);
     } else if (placement_history_restoring(&driver->state.history)) {
         /* Nobody could tell later whether that restore has finished. */
-        buf_printf(&driver->text, "the cluster is being restored: wait for `flotilla restore`");
+        buf_printf(&driver->text, "the cluster is being restored: wait for `flotilla restore`, or "
+                                  "until `flotilla standby follow` has its first copy");
         refuse(call, STATUS_INVALID);
     } else if (bytes.len > PLACEMENT_BACKUP_BYTES_MAX / 2) { /* in hexadecimal */
         buf_printf(&driver->text,

@@ -119,7 +119,10 @@ static void name_continuous_backup(struct control_call *call) {
 }
 
 static enum status answer_question(struct control_call *call) {
-    if (call->control.request.op == CONTROL_ROLE) name_continuous_backup(call);
+    if (call->control.request.op == CONTROL_ROLE) {
+        name_continuous_backup(call);
+        call->reply.successor = call->driver->state.history.successor;
+    }
     if (call->control.request.op == CONTROL_BACKUP) return add_backup(call);
     if (call->control.request.op == CONTROL_LIST) list_holds(call);
     return STATUS_OK;
@@ -172,7 +175,8 @@ static enum status check_feed_at_demoted(struct control_call *call) {
         return STATUS_BUSY;
     }
     buf_printf(&call->text,
-               "cluster %016" PRIx64 " has replaced this one; run the feed with its --placement",
+               "cluster %016" PRIx64 " has replaced this one. After a planned switch, run the feed "
+               "with that cluster's --placement; otherwise replace the feed there",
                history->successor);
     return STATUS_INVALID;
 }

@@ -1,9 +1,6 @@
 /* The two sites' clocks may differ by any amount. Each report says what the primary's clock showed
  * between two ages ago, which bounds the difference from both sides. The estimate begins at 0, and
  * moves only as far as these bounds force it. */
-#include <inttypes.h>
-#include <stdio.h>
-
 #include "base/numbers.h"
 #include "placement/service/service.h"
 
@@ -22,7 +19,13 @@ static void compare_clocks(struct placement_driver *driver, const struct followe
     if (follower->ahead_ms > most_ms) follower->ahead_ms = most_ms;
     if (report->age_ms_max >= PLACEMENT_WALL_MS_MAX) return;
     const int64_t least_ms = apparent_ms - (int64_t)report->age_ms_max;
-    if (follower->ahead_ms < least_ms - UPLOAD_MS) follower->ahead_ms = least_ms;
+    if (report->primary_ts == follower->compared_ts) return;
+    /* One manifest that was slow to appear looks like a clock that is behind, so it takes two. */
+    const int64_t sure_ms = least_ms < follower->least_ms ? least_ms : follower->least_ms;
+    if (follower->compared_ts && follower->ahead_ms < sure_ms - UPLOAD_MS)
+        follower->ahead_ms = sure_ms;
+    follower->compared_ts = report->primary_ts;
+    follower->least_ms = least_ms;
 }
 
 /* A follower that cannot take over, as without its target, is heard while the owner is silent. */
@@ -52,10 +55,7 @@ void placement_driver_describe_standby(struct placement_driver *driver,
         (int64_t)clock_wall_ms(driver->clock) - follower->ahead_ms - ms_of(history->role.moment_ts);
     status->standby_lag_ms = lag_ms > 0 ? (uint64_t)lag_ms : 0;
     if (!driver->serving_term || history->role.role != CLUSTER_STANDBY) return;
-    const uint64_t silent_us = driver->now_us - follower->heard_us;
-    if (silent_us >= SILENCE_US)
-        (void)snprintf(follower->stall, sizeof follower->stall,
-                       "no follower has been heard for %" PRIu64 " s",
-                       silent_us / 1000000); /* fits */
-    status->standby_stall = slice_from_text(follower->stall);
+    const bool is_silent = driver->now_us - follower->heard_us >= SILENCE_US;
+    status->standby_stall =
+        slice_from_text(is_silent ? "no follower has been heard lately" : follower->stall);
 }

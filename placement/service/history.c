@@ -12,6 +12,9 @@
 /* A node's copy of the role stands for so many of its heartbeats, rounded up to a step. */
 #define ROLE_COPY_HEARTBEATS 3U
 #define ROLE_COPY_STEP_MS 2000U
+#define ROLE_COPY_AHEAD_MS                                                 \
+    10000U /* a restore's usual margin covers an oracle that is less ahead \
+            */
 
 static void raise_permitted(struct placement_driver *driver, uint64_t retention_ms) {
     if (driver->permit_index > driver->applied.index || placement_driver_awaits_recall(driver))
@@ -52,12 +55,13 @@ static uint64_t pause_ms_max(const struct placement_history *history,
 
 /* In the memory of the answer under way. */
 static struct slice role_copy(struct placement_driver *driver) {
-    const uint64_t until_ms = placement_driver_timestamp_ms(driver) +
-                              (ROLE_COPY_HEARTBEATS * driver->config.node_heartbeat_ms);
+    const uint64_t now_ms = placement_driver_timestamp_ms(driver);
+    const bool is_ahead = now_ms > clock_wall_ms(driver->clock) + ROLE_COPY_AHEAD_MS;
+    const uint64_t until_ms = now_ms + (ROLE_COPY_HEARTBEATS * driver->config.node_heartbeat_ms);
     const uint64_t rounded_ms = until_ms - (until_ms % ROLE_COPY_STEP_MS) + ROLE_COPY_STEP_MS;
+    const uint64_t until_ts = rounded_ms << PLACEMENT_TIMESTAMP_COUNTER_BITS;
     struct buf bytes = {0};
-    placement_role_copy_encode(&bytes, &driver->state.history,
-                               rounded_ms << PLACEMENT_TIMESTAMP_COUNTER_BITS);
+    placement_role_copy_encode(&bytes, &driver->state.history, until_ts, is_ahead ? until_ts : 0);
     const struct slice copy = arena_copy(&driver->answer, slice_from_buf(&bytes));
     buf_done(&bytes);
     return copy;

@@ -26,8 +26,12 @@ bool placement_driver_awaits_recall(struct placement_driver *driver) {
         heard += state->nodes[i].state != PLACEMENT_NODE_GONE && !state->nodes[i].unconfirmed;
     if (heard == 0) return true;
     if (!recall->until_us) recall->until_us = driver->now_us + (driver->config.silence_ms * 1000);
-    recall->waits =
-        2 * heard <= placement_state_present(state) && driver->now_us < recall->until_us;
+    const bool has_majority = 2 * heard > placement_state_present(state);
+    recall->waits = !has_majority && driver->now_us < recall->until_us;
+    if (!recall->waits && !has_majority)
+        log_warn("placement_role_unconfirmed",
+                 "heard=%" PRIu32 " reason=\"most nodes are away, and may know of a later switch\"",
+                 heard);
     return recall->waits;
 }
 

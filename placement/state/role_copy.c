@@ -49,7 +49,7 @@ static uint32_t choose_holds(const struct placement_history *history,
 
 /* Each change costs every node a synced write, so what a restore can do without is left out. */
 void placement_role_copy_encode(struct buf *out, const struct placement_history *history,
-                                uint64_t until_ts) {
+                                uint64_t until_ts, uint64_t ahead_ts) {
     const struct history_hold *holds[PLACEMENT_ROLE_COPY_HOLDS_MAX];
     const uint32_t hold_count = choose_holds(history, holds);
     struct role_record role = history->role;
@@ -61,6 +61,7 @@ void placement_role_copy_encode(struct buf *out, const struct placement_history 
     encode_varint(out, history->restore_id);
     encode_varint(out, history->restore_phase > 0 || hold_count > 0 ? history->permitted_ts : 0);
     encode_varint(out, history->origin_shift);
+    encode_varint(out, ahead_ts);
     role_record_encode(out, &role);
     for (uint32_t i = 0; i < hold_count; i++)
         encode_hold(out, *holds[i], until_ts);
@@ -68,6 +69,7 @@ void placement_role_copy_encode(struct buf *out, const struct placement_history 
 
 static uint64_t highest_ts(const struct placement_role_copy *copy) {
     uint64_t ts = max_u64(copy->phase.number, max_u64(copy->role.begun_ts, copy->permitted_ts));
+    ts = max_u64(ts, copy->ahead_ts);
     for (uint32_t i = 0; i < copy->hold_count; i++)
         ts = max_u64(ts, max_u64(copy->holds[i].ts, noted_ts(&copy->holds[i])));
     return ts;
@@ -90,6 +92,7 @@ bool placement_role_copy_decode(struct slice bytes, struct placement_role_copy *
     copy.restore_id = decode_varint(&in);
     copy.permitted_ts = decode_varint(&in);
     copy.origin_shift = decode_varint(&in);
+    copy.ahead_ts = decode_varint(&in);
     role_record_decode(&in, &copy.role);
     while (!in.failed && decoder_left(&in) > 0 && copy.hold_count < PLACEMENT_ROLE_COPY_HOLDS_MAX) {
         struct history_hold *hold = &copy.holds[copy.hold_count++];
@@ -104,8 +107,8 @@ bool placement_role_copy_decode(struct slice bytes, struct placement_role_copy *
 /* ---- adopting ---- */
 
 uint64_t placement_role_copy_floor_ts(const struct placement_role_copy *copy) {
-    return max_u64(highest_ts(copy) + 1,
-                   max_u64(copy->phase.number, copy->role.moment_ts) + MARGIN_TS);
+    const uint64_t near_ts = max_u64(copy->phase.number, copy->role.moment_ts);
+    return max_u64(highest_ts(copy) + 1, max_u64(near_ts, copy->ahead_ts) + MARGIN_TS);
 }
 
 static void adopt_role(struct placement_history *history, const struct placement_role_copy *copy) {

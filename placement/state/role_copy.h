@@ -2,8 +2,9 @@
  * placement may be older than the last switch or promotion, and than the hold of the continuous
  * backup. So a node brings its copy when it registers, and the newer one wins.
  *
- *   phase (base/control/role.h) ‖ version u8 (1) ‖ restore id, permitted ts, origin shift: varints
- * ‖ role record ‖ the holds of continuous backups (base/control/control.c)
+ *   phase (base/control/role.h) ‖ version u8 (1) ‖
+ *   restore id, permitted ts, origin shift, ahead ts: varints ‖
+ *   role record ‖ the holds of continuous backups (base/control/control.c)
  *
  * A node reads only the phase. */
 #ifndef FLOTILLA_PLACEMENT_STATE_ROLE_COPY_H
@@ -16,6 +17,8 @@
 struct placement_role_copy {
     struct cluster_phase phase;
     uint64_t restore_id, permitted_ts, origin_shift;
+    uint64_t
+        ahead_ts; /* the oracle, while it is well ahead of the clock as after a restore; or 0 */
     struct role_record role;
     uint32_t hold_count;
     struct history_hold holds[PLACEMENT_ROLE_COPY_HOLDS_MAX]; /* they borrow from the bytes */
@@ -23,7 +26,7 @@ struct placement_role_copy {
 
 /* The copy is to stand for the state until `until_ts`, a few heartbeats from now. */
 void placement_role_copy_encode(struct buf *out, const struct placement_history *history,
-                                uint64_t until_ts);
+                                uint64_t until_ts, uint64_t ahead_ts);
 /* False unless a history could have it. */
 bool placement_role_copy_decode(struct slice bytes,
                                 struct placement_role_copy *ret_copy) MUST_CHECK;

@@ -478,6 +478,20 @@ static void apply_recall(struct placement_state *state, struct slice bytes,
     placement_put_small(state, batch);
 }
 
+static void apply_extend(struct placement_state *state, uint64_t bound,
+                         struct storage_batch *batch) {
+    if (bound <= state->timestamp_bound) return; /* an older leader's */
+    state->timestamp_bound = bound;
+    placement_put_small(state, batch);
+}
+
+static void apply_join_token(struct placement_state *state, const struct placement_command *command,
+                             struct storage_batch *batch, struct placement_outcome *outcome) {
+    outcome->status =
+        placement_join_tokens_apply(&state->join_tokens, &command->join_token, outcome->text);
+    if (outcome->status == STATUS_OK) placement_put_join_tokens(state, batch);
+}
+
 void placement_state_apply(struct placement_state *state, const struct placement_command *command,
                            struct storage_batch *batch, struct placement_outcome *outcome) {
     outcome->status = STATUS_OK;
@@ -499,9 +513,7 @@ void placement_state_apply(struct placement_state *state, const struct placement
         apply_confirm(state, command, batch, outcome);
         return;
     case PLACEMENT_EXTEND:
-        if (command->timestamp_bound <= state->timestamp_bound) return; /* an older leader's */
-        state->timestamp_bound = command->timestamp_bound;
-        placement_put_small(state, batch);
+        apply_extend(state, command->timestamp_bound, batch);
         return;
     case PLACEMENT_SYNCED:
         apply_synced(state, command, batch);
@@ -528,9 +540,7 @@ void placement_state_apply(struct placement_state *state, const struct placement
         placement_put_options(state, batch);
         return;
     case PLACEMENT_JOIN_TOKEN:
-        outcome->status =
-            placement_join_tokens_apply(&state->join_tokens, &command->join_token, outcome->text);
-        if (outcome->status == STATUS_OK) placement_put_join_tokens(state, batch);
+        apply_join_token(state, command, batch, outcome);
         return;
     case PLACEMENT_FINALIZE:
         apply_finalize(state, command->cluster_version, batch);

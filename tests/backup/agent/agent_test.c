@@ -438,6 +438,7 @@ static void rest_for(uint64_t ms) {
 
 /* The interval is 20 ms, and the longest rest twenty of them. */
 Test(backup_agent, rests_while_nothing_is_written_and_wakes_at_the_first_write) {
+    source.cluster_version = 8;
     follow();
     rest_for(2000);
     const uint64_t before = manifests();
@@ -451,6 +452,7 @@ Test(backup_agent, rests_while_nothing_is_written_and_wakes_at_the_first_write) 
 }
 
 Test(backup_agent, a_roll_call_ends_the_rest_once) {
+    source.cluster_version = 8;
     follow();
     rest_for(2000);
     uint64_t last = manifests();

@@ -128,6 +128,10 @@ class ReplacedPrimary(Pair):
         self.assertIn("successor itself",
                       self.standby_command(closing[0], self.second, *closing[1:])[2])
         self.assertEqual(self.standby_command(closing[0], self.primary, *closing[1:])[0], 0)
+        for options in [], ["--cancel"]:
+            code, _, err = self.standby_command(
+                "switch", self.primary, "--from", self.backup.url, *options)
+            self.assertTrue(code == 1 and "lost-writes --after VERSION" in err, err)
         self.check_closed()
         self.assertEqual(self.standby_command("switch", self.primary, "--cancel", "--force")[0], 0)
         self.transfer(self.primary, "T-1")

@@ -24,13 +24,13 @@ class LostPlacement(Sites):
                               servers.placement_address])[0], 0)
         return path
 
-    def lose(self, servers, backup, restarts_node=True):
+    def lose(self, servers, backup, restarts_node=True, margin_ms=5000):
         servers.placement.kill()
         if restarts_node:
             servers.nodes[0].kill()
         shutil.rmtree(servers.path("placement"))
         self.assertEqual(run(["placement", "--restore", backup, "--data-dir",
-                              servers.path("placement"), "--restore-margin-ms", "5000"])[0], 0)
+                              servers.path("placement"), "--restore-margin-ms", margin_ms])[0], 0)
         servers.placement.start()
         if restarts_node:
             servers.nodes[0].start()
@@ -45,6 +45,17 @@ class LostPlacement(Sites):
         self.assertEqual(self.primary.status()["role"], "demoted")
         code, _, err = self.call(self.primary, "put", "stray", "1", "--timeout-ms", "1000")
         self.assertTrue(code != 0 and "switched over" in err, err)
+
+    def test_a_second_restore_does_not_turn_time_back(self):
+        servers = self.enterContext(Cluster(nodes=1, secure=False))
+        backup = self.back_up(servers)
+        self.lose(servers, backup, margin_ms=3600000)
+        self.must(servers, "put", "a", "1")
+        servers.nodes[0].stop()  # by which it has stored its copy of the role
+        self.lose(servers, backup, restarts_node=False)
+        servers.nodes[0].start()
+        self.must(servers, "put", "b", "1")
+        self.assertEqual(set(stored_rows(servers)), {b"a", b"b"})
 
     def test_the_pair_goes_on_with_backups_from_before_it_began(self):
         primary = self.enterContext(Cluster(nodes=1, secure=False))

@@ -20,7 +20,7 @@ TestSuite(placement_role_copy, .init = begin, .fini = end);
 static void adopt(const struct placement_history *lost) {
     struct buf bytes = {0};
     struct placement_role_copy copy;
-    placement_role_copy_encode(&bytes, lost, NOW_TS);
+    placement_role_copy_encode(&bytes, lost, NOW_TS, 0);
     cr_assert(placement_role_copy_decode(slice_from_buf(&bytes), &copy));
     placement_role_copy_adopt(&state, &copy);
     buf_done(&bytes);
@@ -94,7 +94,7 @@ Test(placement_role_copy, damaged_bytes_are_refused_or_harmless) {
     for (int i = 0; i < 5000; i++) {
         struct buf bytes = {0};
         struct placement_role_copy copy;
-        placement_role_copy_encode(&bytes, &lost, NOW_TS);
+        placement_role_copy_encode(&bytes, &lost, NOW_TS, 0);
         bytes.data[prng_below(&prng, bytes.len)] = (uint8_t)prng_below(&prng, 160);
         if (placement_role_copy_decode(slice_from_buf(&bytes), &copy))
             placement_role_copy_adopt(&state, &copy);

@@ -243,11 +243,24 @@ Test(placement_roles, the_lag_is_true_whatever_the_primarys_clock_shows) {
     const uint64_t wall_ms = clock_wall_ms(driver->clock);
     const uint64_t clocks_ms[] = {wall_ms - hour_ms, wall_ms + hour_ms};
     for (size_t i = 0; i < 2; i++) {
-        const struct follower_report report = {
+        struct follower_report report = {
             .primary_ts = TS_OF_MS(clocks_ms[i]), .age_ms_min = 7000, .age_ms_max = 7100};
+        (void)status_after(report);
+        report.primary_ts++;
         const uint64_t lag_ms = status_after(report).standby_lag_ms;
-        cr_assert(lag_ms >= 7000 && lag_ms <= 7200, "%lu", (unsigned long)lag_ms);
+        cr_assert(lag_ms >= 6900 && lag_ms <= 7300, "%lu", (unsigned long)lag_ms);
     }
+}
+
+Test(placement_roles, one_slow_upload_hides_no_lag) {
+    finalize();
+    become_standby();
+    const uint64_t wall_ms = clock_wall_ms(driver->clock);
+    (void)status_after((struct follower_report){
+        .primary_ts = TS_OF_MS(wall_ms - 61000), .age_ms_min = 60900, .age_ms_max = 61100});
+    const struct follower_report late = {.primary_ts = TS_OF_MS(wall_ms - 60000),
+                                         .age_ms_max = 100};
+    cr_assert_geq(status_after(late).standby_lag_ms, 60000);
 }
 
 Test(placement_roles, a_follower_that_stalls_or_falls_silent_is_reported) {

@@ -27,8 +27,8 @@ static uint64_t tick_command(struct site_job *job, uint64_t host_us) {
     const struct backup_standby_report report = backup_standby_report(strays->command);
     const bool has_succeeded =
         report.own.over && report.own.status == STATUS_OK && strays->task != BACKUP_CANCEL_SWITCH;
-    if (has_succeeded || report.is_demoted || report.has_closed_backup || report.copy.begun ||
-        report.has_stopped)
+    if (has_succeeded || report.successor || report.is_demoted || report.has_closed_backup ||
+        report.copy.begun || report.has_stopped)
         sim_broken(sim, "a command at the wrong site changes nothing", "task %d",
                    (int)strays->task);
     job->over = report.own.over;
