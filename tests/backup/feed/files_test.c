@@ -58,9 +58,10 @@ Test(feed_files, a_file_has_a_header_the_events_and_the_mark) {
 
 Test(feed_files, another_feed_and_a_gap_are_refused) {
     cr_assert_eq(WRITE(0, .after_ts = 10, .resolved_ts = 20), STATUS_OK);
-    cr_assert_eq(WRITE(1, .feed_id = 1, .after_ts = 20), STATUS_MISMATCH);
+    cr_assert_eq(WRITE(1, .feed_id = 1, .local_id = 2, .after_ts = 20), STATUS_MISMATCH);
     cr_assert_eq(WRITE(2, .after_ts = 21), STATUS_MISMATCH);
     cr_assert_eq(store->count, 1);
+    cr_assert_eq(WRITE(2, .feed_id = 1, .local_id = 0, .after_ts = 20), STATUS_OK, "as by 0.4.0");
 }
 
 Test(feed_files, files_that_a_listing_lacks_are_found) {
