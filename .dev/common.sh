@@ -7,12 +7,13 @@
 packages_build="gcc g++ dpkg-dev patch libc6-dev meson ninja-build pkg-config libgrpc-dev librocksdb-dev libprotobuf-c-dev
     protobuf-c-compiler protobuf-compiler libcriterion-dev libjemalloc-dev libyaml-dev libxxhash-dev
     libcjson-dev libedit-dev libargon2-dev libssl-dev openssl libmicrohttpd-dev libgnutls28-dev
-    libzstd-dev libcurl4-openssl-dev libexpat1-dev librdkafka-dev"
+    libzstd-dev libcurl4-openssl-dev libexpat1-dev librdkafka-dev lld ccache"
 packages_clang="clang libclang-rt-dev"
 packages_go="golang-go golang-google-grpc-dev protoc-gen-go-1-3"
-packages_test="git $packages_go $packages_clang lld llvm valgrind python3 python3-grpcio python3-protobuf
-    protobuf-compiler-grpc iproute2 spin zsh fish mandoc man-db chromium chromium-driver kcat curl
-    nftables etcd-client esbuild gnuplot-nox ccache python3-h2 python3-gevent gunicorn systemd"
+packages_test="git $packages_go $packages_clang llvm python3 python3-grpcio python3-protobuf
+    protobuf-compiler-grpc iproute2 spin zsh fish mandoc man-db curl nftables etcd-client gnuplot-nox
+    python3-h2 systemd"
+packages_long_test="valgrind chromium chromium-driver kcat esbuild python3-gevent gunicorn"
 packages_model="spin gcc libc6-dev python3"
 packages_libraries="cmake liblz4-dev libprotobuf-dev libprotoc-dev"
 packages_compare="etcd-server etcd-client gnuplot-nox python3"
@@ -77,13 +78,14 @@ missing_packages() { # names...
 package_manager_wait_s=120
 package_manager_poll_s=2
 
-# apt-get; another caller's lock (another ./dev, the nightly upgrade) is waited for.
+# apt-get, whose output shows only if it fails. Another caller's lock (another ./dev, the nightly
+# upgrade) is waited for.
 package_manager() { # apt-get's arguments...
     local as_root=() log waited_s=0
     [[ $(id -u) -eq 0 ]] || as_root=(sudo)
     log=$(mktemp)
-    until "${as_root[@]}" env LC_ALL=C DEBIAN_FRONTEND=noninteractive apt-get "$@" </dev/null 2>&1 |
-        tee "$log" >&2; do
+    until "${as_root[@]}" env LC_ALL=C DEBIAN_FRONTEND=noninteractive apt-get "$@" </dev/null >"$log" 2>&1; do
+        tail -n 30 "$log" >&2
         if ! grep -q 'Could not get lock\|Unable to lock\|Unable to acquire' "$log"; then
             rm -f "$log"
             return 1
@@ -117,7 +119,7 @@ need() { # a list of package names
     [[ ${#missing[@]} -gt 0 ]] || return 0
     why=$(obstacle_to_installing)
     if [[ -z $why ]]; then
-        say "Installing ${#missing[@]} packages: ${missing[*]}"
+        say "Installing ${#missing[@]} packages and what they need: ${missing[*]}"
         if ! package_manager update -q; then
             why="apt-get update failed (may you use sudo, and is the network there?)"
         elif ! package_manager install -y -q --no-install-recommends "${missing[@]}"; then
@@ -203,21 +205,59 @@ use_compiler_cache() {
     export CCACHE_NOHASHDIR=1 CCACHE_DEPEND=1
 }
 
-# Without jemalloc: valgrind must see every allocation. Cluster tests start the program thousands of
-# times, which takes half as long with a static gRPC.
-configure_debug() {
-    need lld ccache
+# Passes ninja's output on, and shows each fifth of a long build as progress on descriptor 3.
+show_progress() { # build name
+    local line part last=0
+    while IFS= read -r line; do
+        echo "$line"
+        [[ $line =~ ^\[([0-9]+)/([0-9]{3,})\] ]] || continue
+        part=$((5 * BASH_REMATCH[1] / BASH_REMATCH[2]))
+        [[ $part -eq $last ]] || echo "    build/$1: $((20 * part))%" >&3
+        last=$part
+    done
+}
+
+# Configures and builds in a few lines. Only a failure shows what the tools have said.
+build() { # build name, function that configures it, targets...
+    local log=build/logs/$1.log
+    mkdir -p build/logs
+    [[ -f build/$1/build.ninja ]] || say "Building in build/$1, which takes minutes once; the log is $log"
+    if ! "$2" >"$log"; then
+        tail -n 30 "$log" >&2
+        die "configuring failed; see above"
+    fi
+    if ! ninja -C "build/$1" "${@:3}" | show_progress "$1" 3>&2 >>"$log"; then
+        sed -n '/^FAILED\|^ninja: /,$p' "$log" >&2
+        die "the build failed; see above"
+    fi
+}
+
+# The one build of the demo, of ./dev serve and of the tests: optimized and hardened, with all
+# assertions, over the system's libraries. Without link-time optimization an edit costs seconds.
+configure_release() {
     use_compiler_cache
-    configure debug gcc -Djemalloc=false -Dstatic_grpc=true -Dc_link_args=-fuse-ld=lld
+    configure release gcc --buildtype=release -Doptimization=2 -Ddebug=true \
+        -Dc_link_args=-fuse-ld=lld || return
+    # The manual of earlier releases has both names.
+    [[ -L build/debug ]] || { rm -rf build/debug && ln -s release build/debug; }
 }
 
-build_debug() { # targets...
+build_release() { # targets...
     need "$packages_build"
-    configure_debug >&2 || die "configuring failed; see above"
-    ninja -C build/debug "$@" >&2 || die "the build failed; see above"
+    build release configure_release "$@"
 }
 
-tested_build=debug
+# As ./dev upgrade-test builds the releases, so that a benchmark compares the code alone.
+configure_comparable() {
+    use_compiler_cache
+    configure comparable gcc -Djemalloc=false -Dstatic_grpc=true -Dtests=disabled \
+        -Dc_link_args=-fuse-ld=lld
+}
+
+tested_build=release
+
+cluster_programs=(cmd/flotilla clients/c/libflotilla.so.1.0.0 tests/clients/c/{calls,driver}
+    tests/backup/io/target_check examples/{transfer,reserve,seats})
 
 # What a test of real processes expects: the program, and the harness that starts it.
 cluster_test_environment() {
@@ -225,20 +265,13 @@ cluster_test_environment() {
     export PYTHONPATH=$root/bench/harness:$root/tests/cluster/support
 }
 
-release_options=(--buildtype=release -Doptimization=3 -Ddebug=true -Db_lto=true "-Db_lto_threads=$(nproc)")
-
-# Optimised, over the system's libraries: quick to make.
-build_release() { # targets...
-    need "$packages_build"
-    configure release gcc "${release_options[@]}" >&2 || die "configuring failed; see above"
-    ninja -C build/release "$@" >&2 || die "the build failed; see above"
-}
+lto_options=(--buildtype=release -Doptimization=3 -Ddebug=true -Db_lto=true "-Db_lto_threads=$(nproc)")
 
 # The tests are switched in place, so that the program is not compiled and linked again for them.
 configure_production() { # whether the tests are enabled or disabled
     local libraries
     libraries=$(production_path) || exit
-    configure production gcc "${release_options[@]}" "-Dpkg_config_path=$libraries" || return
+    configure production gcc "${lto_options[@]}" "-Dpkg_config_path=$libraries" || return
     grep -qx "tests = $1" build/production/meson-private/cmd_line.txt ||
         meson configure build/production "-Dtests=$1"
 }
@@ -250,11 +283,13 @@ build_production() { # targets...
 }
 
 # Many hours of virtual time are worth a build of their own, optimised as far as it goes.
+configure_simulator() {
+    configure simulator gcc "${lto_options[@]}"
+}
+
 build_simulator() {
     need "$packages_build"
-    configure simulator gcc "${release_options[@]}" >&2 ||
-        die "configuring failed; see above"
-    ninja -C build/simulator tests/sim/flotilla_sim >&2 || die "the build failed; see above"
+    build simulator configure_simulator tests/sim/flotilla_sim
 }
 
 # For figures that are to be published. Sets $flotilla.

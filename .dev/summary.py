@@ -109,6 +109,7 @@ def main() -> int:
     parser.add_argument("directory", type=pathlib.Path)
     parser.add_argument("--wall-s", type=float, default=0, help="of the whole run")
     parser.add_argument("--allowed-skips", type=pathlib.Path, help="any other skip is a failure")
+    parser.add_argument("--remark", default="", help="what the run has left out")
     options = parser.parse_args()
     allowed = set(options.allowed_skips.read_text().splitlines()) if options.allowed_skips else None
     say(f"{'stage':24}{'wall s':>8}{'processor s':>13}")
@@ -122,6 +123,8 @@ def main() -> int:
     passed, failed, skipped = (cases.count(found, outcome) for outcome in ("PASS", "FAIL", "SKIP"))
     if not passed and not failed:
         say("FAILED no test ran")
+    if options.remark:
+        say(options.remark)
     print(json.dumps({"passed": passed, "failed": failed, "skipped": skipped,
                       "wall_s": options.wall_s}, separators=(",", ":")))
     print(f"{passed} passed, {failed} failed")

@@ -21,16 +21,18 @@ if criterion_dep.found()
   no_pie = get_option('b_sanitize') == 'thread' ? [] : '-no-pie'
   # Criterion's assertions are large macros, and most run once: optimising them takes longer than it
   # saves. What tests spend their time in stands in the libraries below.
+  test_support = static_library('test_support', 'same_session.c', sanitized ? 'sanitizers.c' : [],
+    dependencies: [criterion_dep, base_dep], build_by_default: false)
   criterion_dep = declare_dependency(dependencies: [criterion_dep, seeds_dep, memory_engine_dep],
     compile_args: '-O0',
-    link_with: without_libgit2,
-    link_args: [no_pie, '-Wl,--push-state,--no-as-needed,@0@,--pop-state'.format(without_libgit2.full_path())],
-    sources: files('same_session.c') + (sanitized ? files('sanitizers.c') : []))
+    link_with: without_libgit2, link_whole: test_support,
+    link_args: [no_pie, '-Wl,--push-state,--no-as-needed,@0@,--pop-state'.format(without_libgit2.full_path())])
 endif
 
 # For programs that the thread sanitizer leaves out although they link code that can start threads.
-single_threaded_dep = declare_dependency(sources: 'single_threaded.c',
-  link_args: '-Wl,--wrap=pthread_create')
+single_threaded_dep = declare_dependency(link_args: '-Wl,--wrap=pthread_create',
+  link_whole: static_library('single_threaded', 'single_threaded.c', dependencies: base_dep,
+    build_by_default: false))
 
 # Simulations that several programs share, compiled once.
 raft_simulation_dep = declare_dependency(dependencies: raft_dep,

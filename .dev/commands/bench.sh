@@ -68,8 +68,8 @@ run_experiment() { # name, options...
         need_node_etcd3
     fi
     if [[ $1 == scale-out && ($* != *--groups* || $* =~ beats|oracle) ]]; then
-        build_debug tests/sim/idle_beats tests/placement_sim/flotilla_{placement_sim,oracle_pauses}
-        set -- "$@" --simulators build/debug/tests
+        build_release tests/sim/idle_beats tests/placement_sim/flotilla_{placement_sim,oracle_pauses}
+        set -- "$@" --simulators build/release/tests
     fi
     [[ -n ${FLOTILLA_BIN:-} ]] || build_for_comparison
     run_script "$@"
@@ -100,9 +100,9 @@ run_comparison() { # options...
         scan=(--release "$release")
     fi
     if [[ -z ${FLOTILLA_BIN:-} ]]; then
-        if [[ -n ${release:-} ]]; then # it is built as build/debug is
-            build_debug cmd/flotilla
-            scan+=(--like-release build/debug/cmd/flotilla)
+        if [[ -n ${release:-} ]]; then
+            build comparable configure_comparable cmd/flotilla
+            scan+=(--like-release build/comparable/cmd/flotilla)
         fi
         build_for_comparison
     fi
@@ -113,8 +113,8 @@ run_regressions() { # options...
     local previous
     need "$packages_build git lld $packages_scale"
     previous=$(binary_of_release 019a49df) || exit 1
-    build_debug cmd/flotilla
-    FLOTILLA_BIN=$root/build/debug/cmd/flotilla run_script compare \
+    build comparable configure_comparable cmd/flotilla
+    FLOTILLA_BIN=$root/build/comparable/cmd/flotilla run_script compare \
         --previous "$previous" --systems flotilla --rows main,ycsb,own,etcd "$@"
 }
 

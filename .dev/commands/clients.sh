@@ -45,7 +45,7 @@ command_run() {
         need "$packages_build git python3-grpcio python3-mypy golang-go golang-google-grpc-dev"
         need protoc-gen-go-1-3
         build_client_packages
-        build_debug cmd/flotilla
+        build_release cmd/flotilla
         cluster_test_environment
         exec tests/clients/install_test.py
         ;;

@@ -17,10 +17,10 @@ command_run() {
     local tests=(tests/cluster/*/"${1:-}"_test.py)
     [[ -x ${tests[0]} ]] || die "cluster-test: name one of the files tests/cluster/*/NAME_test.py"
     need "$packages_build $packages_test"
-    need_program_of etcd-server etcd
-    build_debug cmd/flotilla clients/c/libflotilla.so.1.0.0 tests/clients/c/{calls,driver} \
-        examples/transfer examples/reserve
-    ! grep -q -e clients/node -e '^from drivers' "${tests[0]}" || build_node_client
+    # shellcheck source=.dev/test/clusters.sh
+    source .dev/test/clusters.sh
+    prepare_cluster_tests "${tests[0]}"
+    build_release "${cluster_programs[@]}"
     cluster_test_environment
     exec "${tests[0]}" "${@:2}"
 }

@@ -70,7 +70,7 @@ command_run() {
     if [[ $ETCD_TEST_AGAINST == etcd ]]; then
         need_program_of etcd-server etcd
     else
-        build_debug cmd/flotilla
+        build_release cmd/flotilla
     fi
     cluster_test_environment
     run_etcd_tests "${files[@]}"

@@ -14,7 +14,7 @@ command_run() {
     need "$packages_build python3 python3-grpcio python3-h2 default-jdk-headless libgrpc-java
         libprotobuf-java libguava-java libnetty-java libperfmark-java
         libgeronimo-annotation-1.3-spec-java protobuf-compiler-grpc-java-plugin"
-    build_debug cmd/flotilla
+    build_release cmd/flotilla
     cluster_test_environment
     exec tests/clients/java_test.py "$@"
 }

@@ -44,7 +44,6 @@ shellcheck_all() {
 }
 
 # In a subshell: a build that fails is a finding, and the other checks go on.
-# The symbols too: the builds of ./dev test have no jemalloc that the library could bring along.
 hardening_all() (
     local library=clients/c/libflotilla.so.1.0.0
     build_release cmd/flotilla "$library" && .dev/hardening.sh build/release &&
@@ -52,9 +51,9 @@ hardening_all() (
 )
 
 lint_new_files() ( # options of lint_new.py...
-    { configure_debug && ninja -C build/debug; } >&2 || die "the build failed; see above"
+    build_release
     build_node_client
-    .dev/lint_new.py build/debug "$@"
+    .dev/lint_new.py build/release "$@"
 )
 
 run_lint() {

@@ -34,7 +34,7 @@ command_run() {
     need_proxy haproxy
     want_from_conda_forge traefik traefik traefik
     PATH=$PATH:$cache/traefik/bin
-    build_debug cmd/flotilla tests/clients/c/{driver,writer}
+    build_release cmd/flotilla tests/clients/c/{driver,writer}
     build_node_client
     cluster_test_environment
     PYTHONPATH+=:$root/clients/python:$root/bench/wallet:$root/examples/wallet

@@ -14,8 +14,7 @@ TEXT
 command_run() {
     [[ $# -eq 0 ]] || die "reference: unexpected argument '$1'; see ./dev reference --help"
     need "$packages_build python3"
-    configure_debug >&2 || die "configuring failed; see above"
-    ninja -C build/debug cmd/flotilla >&2 || die "the build failed; see above"
+    build_release cmd/flotilla
     cluster_test_environment
     exec .dev/reference.py docs/reference
 }

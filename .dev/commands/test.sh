@@ -5,16 +5,17 @@ source .dev/test/stages.sh
 source .dev/test/builds.sh
 source .dev/test/unit.sh
 source .dev/test/clusters.sh
+source .dev/test/paths.sh
 
-quick=false serial=false sanitizers=false ci=false filter="" clusters_secure=${FLOTILLA_TEST_SECURE:-0}
+quick=false serial=false sanitizers=false ci=false filter="" paths=() clusters_secure=${FLOTILLA_TEST_SECURE:-0}
 
 # ---- the schedule: tests that wait run beside work that computes ---------------------------------
 
 usual_clusters() { stage clusters run_cluster_tests "${usual_tests[@]}"; }
 long_clusters() { stage clusters_long run_cluster_tests "${long_tests[@]}"; }
-realtime_with_gcc() { test_builds realtime debug; }
+realtime_with_gcc() { test_builds realtime release; }
 realtime_with_sanitizers() { test_builds realtime asan tsan; }
-unit_with_gcc() { test_builds unit debug; }
+unit_with_gcc() { test_builds unit release; }
 unit_with_sanitizers() { test_builds unit asan tsan; }
 all_with_gcc() { together realtime_with_gcc unit_with_gcc; }
 all_with_sanitizers() { together realtime_with_sanitizers unit_with_sanitizers; }
@@ -23,17 +24,19 @@ sanitized_clusters() { stage clusters_sanitized run_cluster_tests "${sanitized_t
 
 long_simulation() {
     [[ simulated_clusters == *"$filter"* ]] || return 0
-    stage simulation_long nice build/debug/tests/sim/flotilla_sim --scenario all --seconds 6 --seeds 200
+    # The unit tests have run the seeds before.
+    stage simulation_long nice build/release/tests/sim/flotilla_sim --scenario all --seconds 6 \
+        --from 36 --seeds 165
 }
 
 linters() {
     [[ linters == *"$filter"* ]] || return 0
-    stage linters nice .dev/lint_new.py build/debug --changed
+    stage linters nice .dev/lint_new.py build/release --changed
 }
 
 run_stages() {
-    stage build_debug build_with_gcc
-    has_passed build_debug || return 0
+    stage build_release build_with_gcc
+    has_passed build_release || return 0
     if [[ $quick == true ]]; then
         all_with_gcc
     else
@@ -47,8 +50,6 @@ run_stages() {
     elif [[ $sanitizers == true ]]; then
         build_with_sanitizers
         all_with_sanitizers
-    else
-        say "./dev test --ci adds the long tests, the sanitizers and the linters"
     fi
 }
 
@@ -77,33 +78,51 @@ read_options() {
             shift
             ;;
         --filter=*) filter=${1#*=} ;;
-        *) die "test: unknown option '$1'; see ./dev test --help" ;;
+        -*) die "test: unknown option '$1'; see ./dev test --help" ;;
+        *) paths+=("$1") ;;
         esac
         shift
     done
-    [[ $tested_build == debug || $sanitizers == false ]] ||
+    [[ $tested_build == release || $sanitizers == false ]] ||
         die "test: the production build has no sanitizers; choose --production or --sanitizers"
+    [[ ${#paths[@]} -eq 0 || $tested_build-$sanitizers-$ci-$filter == release-false-false- ]] ||
+        die "test: a path goes only with --quick, --serial and --secure; otherwise choose with --filter"
+}
+
+what_is_left_out() {
+    local count=${#long_tests[@]} all=(tests/cluster/*/*_test.py)
+    [[ $ci == false && -z $filter && ${#paths[@]} -eq 0 ]] || return 0
+    [[ $quick == false ]] || count=${#all[@]}
+    echo "Left out: $count of the ${#all[@]} files of cluster tests. ./dev test tests/cluster runs all" \
+        "of them, and ./dev test --ci also the sanitizers and the linters."
 }
 
 run_tests() {
-    local start=$EPOCHREALTIME strict=()
+    local start=$EPOCHREALTIME strict=() schedule=run_stages
     [[ $ci == false ]] || strict=(--allowed-skips .dev/test/allowed_skips.txt)
+    [[ $tested_build == release ]] || schedule=run_production_stages
+    [[ ${#paths[@]} -eq 0 ]] || schedule=run_chosen_stages
     export PYTHONDONTWRITEBYTECODE=1
     rm -rf "$stages"
     mkdir -p "$stages"
-    list_cluster_tests
     sanitizer_environment
-    if [[ $tested_build == debug ]]; then interruptibly run_stages; else interruptibly run_production_stages; fi
-    .dev/summary.py "$stages" --wall-s "$(seconds_since "$start")" "${strict[@]}"
+    interruptibly "$schedule"
+    .dev/summary.py "$stages" --wall-s "$(seconds_since "$start")" --remark "$(what_is_left_out)" \
+        "${strict[@]}"
 }
 
 command_help() {
     cat <<'TEXT'
 ./dev test [--quick] [--serial] [--sanitizers] [--ci] [--production] [--secure] [--filter TEXT]
+./dev test [--quick] [--serial] [--secure] PATH...
 
 Builds with gcc, and runs the unit tests, the simulations and the tests of real clusters side by
 side. Ends with the time of each stage, the cases that were skipped or failed, a line of JSON and a
 line of text.
+
+With a PATH from the repository's root, it builds and runs only the tests of that file or folder.
+For range/locks/lock_wait.c these are in the first of tests/range/**/lock_wait_test.c,
+tests/range/locks/ and tests/range/ that exists. The last includes its folder in tests/cluster/.
 
     --quick          no tests of real clusters
     --serial         one stage and one cluster test at a time: for a busy machine
@@ -125,15 +144,14 @@ TEXT
 command_run() {
     read_options "$@"
     need "$packages_build $packages_test"
-    [[ $ci == false ]] || need "$packages_lint_new"
-    need_program_of "promtool prometheus" promtool
-    need_program_of etcd-server etcd
-    want_from_conda_forge minio minio minio-server
     use_compiler_cache
-    build_node_client
-    # Tests build their own Go programs, but none should spend its time on compiling grpc-go.
-    .dev/go.sh build example.org/flotilla || die "the Go client does not build; see above"
-    [[ $ci == false ]] || .dev/go.sh build -race example.org/flotilla net/http/httptest testing ||
-        die "the Go client does not build with the race detector; see above"
+    if [[ ${#paths[@]} -gt 0 ]]; then choose_by_paths "${paths[@]}"; else list_cluster_tests; fi
+    [[ $ci == false ]] || need "$packages_lint_new"
+    if [[ $ci == true ]]; then
+        prepare_cluster_tests "${usual_tests[@]}" "${long_tests[@]}" "${sanitized_tests[@]}"
+        build_node_client
+    elif [[ $quick == false ]]; then
+        prepare_cluster_tests "${usual_tests[@]}"
+    fi
     run_tests
 }

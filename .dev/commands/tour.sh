@@ -14,6 +14,6 @@ TEXT
 command_run() {
     [[ $# -eq 0 ]] || die "tour: unexpected argument '$1'; see ./dev tour --help"
     need "$packages_build python3"
-    build_debug tests/sim/flotilla_sim
-    exec tests/tour/tour.py build/debug/tests/sim/flotilla_sim docs/tour
+    build_release tests/sim/flotilla_sim
+    exec tests/tour/tour.py build/release/tests/sim/flotilla_sim docs/tour
 }

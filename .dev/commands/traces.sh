@@ -16,10 +16,10 @@ TEXT
 command_run() {
     local code=0 log=build/logs/traces.log
     [[ $# -eq 0 || ($# -eq 1 && $1 == --rewrite) ]] || die "traces: unexpected argument '$1'; see ./dev traces --help"
-    build_debug tests/raft/test_raft
+    build_release tests/raft/test_raft
     mkdir -p build/logs
     [[ $# -eq 0 ]] || export FLOTILLA_REWRITE_TRACES=1
-    build/debug/tests/raft/test_raft --filter='raft_traces/*' >"$log" 2>&1 || code=$?
+    build/release/tests/raft/test_raft --filter='raft_traces/*' >"$log" 2>&1 || code=$?
     cat "$log" >&2
     echo "{\"traces\":$(find tests/raft/traces -name '*.trace' | wc -l),\"failed\":$(grep -c '^\[FAIL\]' "$log"),\"rewritten\":$(grep -c '^rewritten: ' "$log")}"
     return "$code"

@@ -142,7 +142,7 @@ command_run() {
         add_release "$commit" "${binaries[$commit]:-}"
     done
     if [[ ${chosen[0]} == "${releases[0]}" && ${only:-own-tests} == own-tests ]]; then
-        need "$packages_test"
+        need "$packages_test $packages_long_test"
         build_node_client
         targets+=(clients/c/libflotilla.so.1.0.0)
     fi
@@ -151,7 +151,7 @@ command_run() {
         mended=$(mended_rocksdb_path) || exit
         options+=(--engines "$mended" "$(production_rocksdb_entry)/lib/pkgconfig")
     else
-        build_debug "${targets[@]}"
+        build_release "${targets[@]}"
     fi
     cluster_test_environment
     exec tests/upgrade/upgrade_test.py "${options[@]}"

@@ -21,7 +21,7 @@ sanitizer_options=("-Dc_args=-g1 -fno-sanitize-recover=all" -Dc_link_args=-fuse-
     -Db_lundef=false -Djemalloc=false)
 
 build_with_gcc() {
-    configure_debug && ninja -C build/debug | show_progress debug
+    configure_release && ninja -C build/release | show_progress release
 }
 
 storage_tests=(storage storage_damage storage_late_flush storage_manifest)
@@ -29,8 +29,7 @@ storage_tests=(storage storage_damage storage_late_flush storage_manifest)
 # Only what the tests of storage and of clusters run: each link with gRPC takes minutes.
 build_for_production() {
     local targets=("${storage_tests[@]/#/tests/storage/test_}")
-    [[ $quick == true ]] || targets+=(cmd/flotilla clients/c/libflotilla.so.1.0.0
-        tests/clients/c/{calls,driver} tests/backup/io/target_check examples/{transfer,reserve,seats})
+    [[ $quick == true ]] || targets+=("${cluster_programs[@]}")
     configure_production enabled 2>&3 && ninja -C build/production "${targets[@]}" | show_progress production
 }
 

@@ -1,9 +1,10 @@
 # Chooses and runs the tests of real processes.
 # shellcheck shell=bash disable=SC2154 # ./dev and its command set the shared variables
 
-# What --ci runs once more, as patterns of tests/cluster/PATTERN_test.py.
+# What --ci runs once more, or on other programs, as patterns of tests/cluster/PATTERN_test.py.
 also_with_tls=('*/'{admin,bindings,catch_up,drain,export,outage,relay,transactions,watch})
-also_with_asan=('backup/*' 'etcd/*' 'leases/*' clients/library)
+also_with_asan=(clients/library)
+only_with_asan=('backup/*' 'etcd/*' 'leases/*')
 also_with_tsan=(clients/threads)
 
 is_left_to_ci() { # file
@@ -20,19 +21,37 @@ variants() { # variant, patterns...
 
 # Sets $usual_tests, and for --ci $long_tests and $sanitized_tests.
 list_cluster_tests() {
-    local file again
+    local file again moved=""
     usual_tests=() long_tests=() sanitized_tests=()
+    [[ $ci == false || $tested_build != release || -n $filter ]] || moved=$(variants asan "${only_with_asan[@]}")
     for file in tests/models/*_test.sh tests/cluster/*/*_test.py; do
         [[ -x $file ]] || die "$file is not executable; run chmod +x on it"
-        [[ $file == *"$filter"* ]] || continue
+        [[ $file == *"$filter"* && $moved != *"$file"@* ]] || continue
         if is_left_to_ci "$file"; then long_tests+=("$file"); else usual_tests+=("$file"); fi
     done
-    again=$(variants tls "${also_with_tls[@]}" && variants asan "${also_with_asan[@]}" &&
+    [[ $ci == true ]] || return 0
+    again=$(variants tls "${also_with_tls[@]}" && variants asan "${also_with_asan[@]}" "${only_with_asan[@]}" &&
         variants tsan "${also_with_tsan[@]}")
     for file in $again; do
         [[ $file == *"$filter"* ]] || continue
         if [[ $file == *@tls ]]; then long_tests+=("$file"); else sanitized_tests+=("$file"); fi
     done
+}
+
+# Installs and builds what these tests need. Only those that are left to CI need the large packages.
+prepare_cluster_tests() { # tests...
+    [[ $# -gt 0 ]] || return 0
+    if grep -q '^# Only in CI: ' "${@%@*}"; then
+        need "$packages_long_test"
+        need_program_of "promtool prometheus" promtool
+        want_from_conda_forge minio minio minio-server
+    fi
+    need_program_of etcd-server etcd
+    build_node_client
+    # Tests build their own Go programs, but none should spend its time on compiling grpc-go.
+    .dev/go.sh build example.org/flotilla || die "the Go client does not build; see above"
+    [[ $* != *go_client_test* ]] || .dev/go.sh build -race example.org/flotilla net/http/httptest testing ||
+        die "the Go client does not build with the race detector; see above"
 }
 
 run_cluster_tests() { # tests...

@@ -23,18 +23,6 @@ has_passed() { # name of a stage
     grep -qs '^0 ' "$stages/$1.stage"
 }
 
-# Passes ninja's output on, and shows every tenth part of a long build as progress.
-show_progress() { # build name
-    local line part last=0
-    while IFS= read -r line; do
-        echo "$line"
-        [[ $line =~ ^\[([0-9]+)/([0-9]{3,})\] ]] || continue
-        part=$((10 * BASH_REMATCH[1] / BASH_REMATCH[2]))
-        [[ $part -eq $last ]] || echo "    build/$1: $((10 * part))%" >&3
-        last=$part
-    done
-}
-
 # Runs two functions at once, or with --serial one after the other.
 together() { # function, function
     if [[ $serial == true ]]; then

@@ -245,6 +245,30 @@ class ThreadSanitizer(unittest.TestCase):
                                 f"{program}: give it single_threaded_dep, or let the thread sanitizer run it")
 
 
+class Paths(unittest.TestCase):
+    def chosen(self, path):
+        if not BUILD:
+            self.skipTest("the build directory is not given")
+        done = subprocess.run([f"{ROOT}/.dev/tests_of.py", BUILD, path], cwd=ROOT, text=True,
+                              capture_output=True, check=False)
+        return done.stderr or [line.split("\t")[1:3] for line in done.stdout.splitlines()]
+
+    def test_a_file_gets_its_namesake_or_else_its_folder(self):
+        self.assertEqual(self.chosen("range/drain.c"), [["range", "@(range_drain)/*"]])
+        (program, pattern), = self.chosen("range/snapshot")
+        self.assertEqual(program, "range")
+        self.assertIn("range_snapshots", pattern)
+
+    def test_a_top_folder_gets_its_cluster_tests_and_no_program_that_borrows_a_fixture(self):
+        self.assertIn(["tests/cluster/leases/leases_test.py"], self.chosen("leases"))
+        self.assertIn(["range", "-"], self.chosen("range"))
+        self.assertNotIn("router", [name for name, *_ in self.chosen("range")])
+
+    def test_a_path_without_tests_is_an_error(self):
+        self.assertIn("no test belongs", self.chosen("README.md"))
+        self.assertIn("there is no", self.chosen("rnage"))
+
+
 class Filter(unittest.TestCase):
     def test_only_criterions_programs_get_a_filter(self):
         """`--filter` is an argument that any other program refuses: those are in the suite `program`."""

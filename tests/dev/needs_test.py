@@ -69,9 +69,9 @@ class Machine(unittest.TestCase):
         self.debian()
         self.program("id", "echo 0")
         command = 'need "$packages_clang llvm"'
-        self.assertIn("recommends clang libclang-rt-dev llvm\n", self.dev(command).stderr)
+        self.assertIn("need: clang libclang-rt-dev llvm\n", self.dev(command).stderr)
         self.program("clang", "[[ $1 == -dumpversion ]] && echo 23.1.0")
-        self.assertIn("recommends clang libclang-rt-23-dev llvm-23\n", self.dev(command).stderr)
+        self.assertIn("need: clang libclang-rt-23-dev llvm-23\n", self.dev(command).stderr)
 
     def test_without_clang_the_sanitizers_of_another_do_not_count(self) -> None:
         self.debian()
@@ -79,7 +79,7 @@ class Machine(unittest.TestCase):
         (self.path / "find").unlink()
         self.program("find", "echo /lib/llvm-13/libclang_rt.asan.a")
         done = self.dev('need "$packages_clang"')
-        self.assertIn("recommends clang libclang-rt-dev\n", done.stderr)
+        self.assertIn("need: clang libclang-rt-dev\n", done.stderr)
 
     def test_a_program_comes_from_the_first_package_that_apt_knows(self) -> None:
         self.debian('echo "$*"; exit 1')

@@ -51,6 +51,8 @@ fuzz_targets = [
   ['txn_short_form', [txn_dep]],
 ]
 
+replay_main = static_library('replay_main', 'replay_main.c', dependencies: base_dep, build_by_default: false)
+
 foreach target : fuzz_targets
   name = target[0]
   prefix = name.split('_')[0]
@@ -60,7 +62,7 @@ foreach target : fuzz_targets
     executable('fuzz_' + name, fuzz_source, include_directories: target.get(3, []), dependencies: target[1], link_args: '-fsanitize=fuzzer')
   else
     test('fuzz_' + name,
-      executable('fuzz_' + name + '_replay', fuzz_source, 'replay_main.c', include_directories: target.get(3, []), dependencies: [target[1], base_dep]),
+      executable('fuzz_' + name + '_replay', fuzz_source, link_whole: replay_main, include_directories: target.get(3, []), dependencies: [target[1], base_dep]),
       args: meson.current_source_dir() / 'corpus' / name, suite: 'program', timeout: 60)
   endif
 endforeach

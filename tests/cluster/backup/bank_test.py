@@ -3,7 +3,7 @@
 the rows and versions that the cluster had at those moments, and the balances add up to zero."""
 
 # Takes about 15 s.
-# Only in CI: it needs several seconds of processor time.
+# Only in CI: it needs MinIO.
 
 import collections
 import signal

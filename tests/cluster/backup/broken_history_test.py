@@ -2,7 +2,6 @@
 """A restore or unsafe recovery reaches every watch, feed and backup that may have lost writes."""
 
 # Takes about 20 s.
-# Only in CI: it needs several seconds of processor time.
 
 import json
 import unittest

@@ -1,7 +1,6 @@
 #!/usr/bin/python3
 """A prefix that was deleted by mistake comes back, by the steps that the commands suggest."""
 
-# Only in CI: it needs several seconds of processor time.
 
 import datetime
 import json

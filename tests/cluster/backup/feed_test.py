@@ -2,7 +2,7 @@
 """Feeds deliver every change to each kind of sink, whatever is killed on the way."""
 
 # Takes about 18 s.
-# Only in CI: it needs several seconds of processor time.
+# Only in CI: it needs kcat.
 
 import ctypes
 import itertools

@@ -1,7 +1,6 @@
 #!/usr/bin/python3
 """History holds and the restoring state on real servers, across restarts, and who may use them."""
 
-# Only in CI: it needs several seconds of processor time.
 
 import json
 import time

@@ -2,7 +2,6 @@
 """Whatever an operator runs at either site, one cluster takes the writes, and none is lost."""
 
 # Takes about 70 s.
-# Only in CI: a switch waits 15 s for a standby that has stopped.
 
 import json
 import os

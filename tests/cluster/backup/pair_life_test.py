@@ -2,7 +2,6 @@
 """A pair of sites outlives the loss of either placement, and its feeds outlive a planned switch."""
 
 # Takes about 50 s.
-# Only in CI: it starts a dozen clusters.
 
 import json
 import os

@@ -1,7 +1,6 @@
 #!/usr/bin/python3
 """`flotilla restore` into new clusters and a live one, from an encrypted backup of a lost one."""
 
-# Only in CI: it needs several seconds of processor time.
 
 import json
 import os

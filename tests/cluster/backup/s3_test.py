@@ -2,7 +2,6 @@
 """Only S3's own answers count, refusals allow a restart, and credentials are found and renewed."""
 
 # Takes about 15 s.
-# Only in CI: it needs several seconds of processor time.
 
 import json
 import os

@@ -1,6 +1,5 @@
 #!/usr/bin/python3
 """A restore stages large tables beside the log, whoever dies, and processes can share it."""
-# Only in CI: it moves a few hundred megabytes.
 # Loads the machine: every replica builds large tables at once.
 
 import json

@@ -2,7 +2,6 @@
 """A follower that is stuck gives way to the spare, and followers that are only slow get through."""
 
 # Takes about 70 s.
-# Only in CI: it waits for several takeovers.
 
 import json
 import os

@@ -2,7 +2,6 @@
 """A standby follows a continuous backup, serves whole moments, and takes over."""
 
 # Takes about 50 s.
-# Only in CI: it needs several seconds of processor time.
 
 import itertools
 import json

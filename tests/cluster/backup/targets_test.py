@@ -2,7 +2,7 @@
 """A directory and MinIO keep the contract of a target, and servers that do not are refused."""
 
 # Takes about 10 s.
-# Only in CI: it needs several seconds of processor time.
+# Only in CI: it needs MinIO.
 
 import hashlib
 import http.server

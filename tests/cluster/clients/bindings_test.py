@@ -2,7 +2,6 @@
 """The own tests of the Python and Node clients, and the programs that the manual prints."""
 
 # Takes about 40 s.
-# Only in CI: it takes over a minute.
 
 import concurrent.futures
 import contextlib

@@ -2,7 +2,6 @@
 """A thousand TLS handshakes at once hold up no call, and take no leader."""
 
 # Takes about 50 s.
-# Only in CI: it keeps a processor busy for long.
 # Loads the machine: two thousand handshakes.
 
 import contextlib

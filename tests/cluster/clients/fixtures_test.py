@@ -2,7 +2,6 @@
 """The throw-away clusters of flotilla.testing and flotilla-client/testing."""
 
 # Takes about 25 s.
-# Only in CI: it starts over a dozen clusters.
 
 import contextlib
 import os

@@ -2,7 +2,6 @@
 """A transaction that waits for a lock tells a live server from a frozen one, without pings."""
 
 # Takes about 20 s.
-# Only in CI: it needs several seconds of processor time.
 
 import contextlib
 import queue

@@ -2,7 +2,6 @@
 """clients/go passes its own tests under the race detector, and builds as a module."""
 
 # Takes about 60 s.
-# Only in CI: it compiles grpc-go as a module.
 
 import json
 import os

@@ -2,7 +2,6 @@
 """Which replies have a hint, what it shows, and that the load generator follows it."""
 
 # Takes about 6 s.
-# Only in CI: it needs several seconds of processor time.
 
 import concurrent.futures
 import json

@@ -2,7 +2,6 @@
 """An HTTP status without grpc-status is a proxy's word: every client tries again."""
 
 # Takes about 5 s.
-# Only in CI: it needs several seconds of processor time.
 
 import itertools
 import sys

@@ -2,7 +2,6 @@
 """libflotilla, clients/python and clients/node send to the leader, and get by without."""
 
 # Takes about 25 s.
-# Only in CI: three libraries each wait for pipes that fail.
 
 import contextlib
 import itertools

@@ -2,7 +2,6 @@
 """libflotilla as a stranger gets it: installed, found by pkg-config, and used against a cluster, by
 way of a router and with a router of its own, in plaintext and with TLS."""
 
-# Only in CI: it needs several seconds of processor time.
 
 import concurrent.futures
 import ctypes

@@ -2,7 +2,6 @@
 """Nodes and a router that serve clients on several loop threads."""
 
 # Takes about 15 s.
-# Only in CI: it needs several seconds of processor time.
 
 import contextlib
 import pathlib

@@ -2,7 +2,6 @@
 """Clients that stop reading, or ask for too much, stay within one share of --memory."""
 
 # Takes about 15 s.
-# Only in CI: it needs several seconds of processor time.
 
 import concurrent.futures
 import contextlib

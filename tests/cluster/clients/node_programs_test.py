@@ -2,7 +2,7 @@
 """The client of clients/node in real programs: bundled, aborted, in crowds, and sent away."""
 
 # Takes about 15 s.
-# Only in CI: it needs several seconds of processor time.
+# Only in CI: it needs esbuild.
 
 import pathlib
 import subprocess

@@ -2,7 +2,7 @@
 """The Python client where programs host it, its calls beyond reads and writes, and its HTTP/2."""
 
 # Takes about 15 s.
-# Only in CI: it takes over 3 seconds of a processor.
+# Only in CI: it needs gevent.
 
 import os
 import subprocess

@@ -3,7 +3,6 @@
 connections break, after the keepalive where packets vanish; nothing is lost or doubled, and nobody else notices."""
 
 # Takes about 20 s.
-# Only in CI: it needs several seconds of processor time.
 
 import sys
 import time

@@ -2,7 +2,6 @@
 """One table of scenarios for the C, Python, Node and Go clients; see tests/clients/README.md."""
 
 # Takes about 90 s.
-# Only in CI: it takes over a minute.
 
 import concurrent.futures
 import contextlib

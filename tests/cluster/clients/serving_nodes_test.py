@@ -3,7 +3,6 @@
 leaders move and nodes die. Told not to, they say so."""
 
 # Takes about 30 s.
-# Only in CI: it needs several seconds of processor time.
 
 import os
 import signal

@@ -2,7 +2,6 @@
 """The clients follow planned switches between two clusters, and no other promotion."""
 
 # Takes about 35 s.
-# Only in CI: it needs several seconds of processor time.
 
 import concurrent.futures
 import contextlib

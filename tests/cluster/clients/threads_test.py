@@ -3,7 +3,6 @@
 their leaders. Its main use is under the thread sanitizer, where ./dev test --ci runs it too."""
 
 # Takes about 15 s.
-# Only in CI: it needs several seconds of processor time.
 # Loads the machine: sanitized servers cannot keep up with its rate.
 
 import base64

@@ -2,7 +2,7 @@
 """examples/ticket_shop: its own tests, and a sale under gunicorn while nodes and workers die."""
 
 # Takes about 20 s.
-# Only in CI: its buyers wait for several elections.
+# Only in CI: it needs gunicorn.
 
 import collections
 import concurrent.futures
