@@ -10,7 +10,7 @@ packages_build="gcc g++ dpkg-dev patch libc6-dev meson ninja-build pkg-config li
     libzstd-dev libcurl4-openssl-dev libexpat1-dev librdkafka-dev lld ccache"
 packages_clang="clang libclang-rt-dev"
 packages_go="golang-go golang-google-grpc-dev protoc-gen-go-1-3"
-packages_test="git $packages_go $packages_clang llvm python3 python3-grpcio python3-protobuf
+packages_test="git $packages_go $packages_clang python3 python3-grpcio python3-protobuf
     protobuf-compiler-grpc iproute2 spin zsh fish mandoc man-db curl nftables etcd-client gnuplot-nox
     python3-h2 systemd"
 packages_long_test="valgrind chromium chromium-driver kcat esbuild python3-gevent gunicorn"

@@ -147,6 +147,7 @@ command_run() {
     use_compiler_cache
     if [[ ${#paths[@]} -gt 0 ]]; then choose_by_paths "${paths[@]}"; else list_cluster_tests; fi
     [[ $ci == false ]] || need "$packages_lint_new"
+    [[ $ci$sanitizers == falsefalse ]] || need llvm # it gives the sanitizers' reports their names
     if [[ $ci == true ]]; then
         prepare_cluster_tests "${usual_tests[@]}" "${long_tests[@]}" "${sanitized_tests[@]}"
         build_node_client

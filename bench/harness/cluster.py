@@ -35,6 +35,8 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)
 TESTING = sys.argv[0].endswith("_test.py")
 BIN = os.environ.get("FLOTILLA_BIN", "" if TESTING else os.path.join(ROOT, "build/release/cmd/flotilla"))
 COARSE_CLOCK = ("--tick-ms", 50, "--heartbeat-ms", 100, "--election-timeout-ms", 300)
+# For tests that lose no leader: a busy machine then deposes none either.
+PATIENT_CLOCK = ("--tick-ms", 50, "--heartbeat-ms", 100, "--election-timeout-ms", 2000)
 DEFAULT_CLOCK = ()
 BURSTS_PER_S = 5
 PATIENCE_MS = 30000  # the deadline of a call that must succeed

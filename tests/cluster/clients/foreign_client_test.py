@@ -375,7 +375,7 @@ class Abuse(unittest.TestCase):
 
 def main():
     global kv, c, stub, grpc
-    with Cluster(nodes=3, ranges=8) as c_:
+    with Cluster(nodes=3, ranges=8, clock=cluster.PATIENT_CLOCK) as c_:
         c = c_
         kv, services = cluster.generated_client(c.directory)
         import grpc as grpc_

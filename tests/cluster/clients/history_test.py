@@ -5,13 +5,11 @@
 
 import json
 import sys
-import time
 import unittest
 
 import cluster
 from cluster import Cluster
 
-RETENTION_S = 15  # for eight commands, also on a busy machine
 c = None
 
 
@@ -27,6 +25,9 @@ def put(key, value):
 
 class History(unittest.TestCase):
     def test_what_was_there_is_read_until_it_is_too_old(self):
+        c.admin("settings", "set", "retention", "1h")  # overrides the nodes' one second
+        cluster.wait_until("the nodes have heard it", lambda: all(
+            "node_options_ignored" in node.log() for node in c.nodes))
         first = put("a", "one")
         put("z", "one")
         second = put("a", "two")
@@ -37,9 +38,9 @@ class History(unittest.TestCase):
         code, out, err = flotilla("scan", "--at", second)
         self.assertEqual((code, out), (0, "a\ttwo\nz\tone\n"), err)
         self.assertEqual(flotilla("scan", "--at", "now")[1], "a\ttwo\nz\tone\n")
-        deadline = time.monotonic() + 4 * RETENTION_S
-        while flotilla("get", "a", "--at", first)[0] == 0 and time.monotonic() < deadline:
-            time.sleep(2)
+        c.admin("settings", "set", "retention", "")
+        cluster.wait_until("the history is gone",
+                           lambda: flotilla("get", "a", "--at", first)[0] != 0, 60, 0.2)
         code, _, err = flotilla("get", "a", "--at", first)
         self.assertEqual(code, 2)
         self.assertRegex(err, "too old.*longer retention")
@@ -55,8 +56,8 @@ class History(unittest.TestCase):
 
 def main():
     global c
-    with Cluster(nodes=3, split_keys="m",
-                 node_options=("--retention-s", RETENTION_S, "--testing-short-retention")) as c_:
+    with Cluster(nodes=3, split_keys="m", clock=cluster.PATIENT_CLOCK,
+                 node_options=("--retention-s", 1, "--testing-short-retention")) as c_:
         c = c_
         return 0 if unittest.main(verbosity=2, exit=False).result.wasSuccessful() else 1
 

@@ -224,6 +224,9 @@ class BeforeTheRetention(GatewayTest):
         self.cluster.nodes[0].kill()
         self.cluster.nodes[0].start()
         cluster.wait_until("the channel reconnects", lambda: self.is_too_old(last - 1))
+        self.cluster.admin("settings", "set", "retention", "1h")  # the safe point stays from here
+        cluster.wait_until("the node has heard it",
+                           lambda: "node_options_ignored" in self.cluster.nodes[0].log())
         changed = self.put(b"quiet/a")
         for prefix in b"gone", b"replaced":
             stream = Stream(self)

@@ -1,6 +1,8 @@
 #!/usr/bin/python3
-"""A write that occupies its leader's link for three election time-outs deposes no leader, and goes
-to each follower once. A lost packet is repeated before followers give their leader up."""
+"""A write that occupies its leader's link for a second goes to each follower once. A lost packet is
+repeated before followers give their leader up.
+
+That heartbeats overtake such a write is checked in virtual time, by tests/range/lanes/."""
 
 import os
 import re
@@ -15,10 +17,6 @@ from cluster import Cluster
 MIB = 1 << 20
 WRITE_MIB = 4
 TCP_RTO_MIN_US = 45
-
-
-def elections(c):
-    return sum(node.log().count(" range_leader ") for node in c.nodes)
 
 
 def sent_bytes(places):
@@ -37,9 +35,8 @@ def write_over_slow_links(c, places):
     values = {b"large/%d" % i: os.urandom(MIB) for i in range(WRITE_MIB)}
     operations = [kv.Operation(key=key, put=value)
                   for key, value in values.items()]
-    elected, sent = elections(c), sent_bytes(places)
+    sent = sent_bytes(places)
     store.Write(kv.WriteRequest(request_id=b"large", operations=operations), timeout=30)
-    assert elections(c) == elected, f"{elections(c) - elected} elections"
     assert sent_bytes(places) - sent < 2.9 * WRITE_MIB * MIB, sent_bytes(places) - sent
     assert store.Get(kv.GetRequest(key=b"large/3"), timeout=30).value == values[b"large/3"]
 
@@ -65,7 +62,7 @@ def check_retransmissions(node, place):
 def main():
     if not zones.enter() or not shutil.which("tc"):
         cluster.skip("links of a limited speed cannot be made here (iproute2, unshare)")
-    c = Cluster(nodes=3, ranges=6, node_options=["--election-timeout-ms", 600])
+    c = Cluster(nodes=3, ranges=6, clock=cluster.PATIENT_CLOCK)
     places = [zones.Zone(number, c.directory) for number in (1, 2, 3)]
     zones.place(c, dict(zip(c.nodes, places)))
     with c:

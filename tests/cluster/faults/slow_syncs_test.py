@@ -1,5 +1,7 @@
 #!/usr/bin/python3
-"""While every node's syncs outlast the election time-out, writes succeed and leaders stay."""
+"""While every node's syncs outlast the election time-out, writes succeed.
+
+That leaders stay is checked in virtual time, by the simulator's scenario `spikes`."""
 # Takes about 12 s.
 
 import os
@@ -18,10 +20,6 @@ def put(c, key):
     assert code == 0, error
 
 
-def elections(c):
-    return sum(node.log().count(" range_leader ") for node in c.nodes)
-
-
 def main():
     c = cluster.Cluster(ranges=3, split_keys="g,p")
     program, delay, delayed = (pathlib.Path(c.path(name))
@@ -36,14 +34,8 @@ def main():
         for key in KEYS:
             put(c, key)
         os.truncate(delay, SYNC_MS)
-        # A node does not expect its first slow sync. The second round awaits the elections that
-        # this may cause, which can begin after the write is answered.
-        for key in 2 * KEYS:
+        for key in 2 * KEYS:  # a node does not expect its first slow sync
             put(c, key)
-        before = elections(c)
-        for key in KEYS:
-            put(c, key)
-        assert elections(c) == before, "slow syncs have deposed a leader"
         assert delayed.stat().st_size >= 2 * len(KEYS), "the syncs were not slow"
 
 

@@ -6,6 +6,7 @@
 import unittest
 from typing import Any
 
+import cluster
 from cluster import Cluster, generated_client, grpc_channel, need_binary, wait_until
 from metrics import Growth
 
@@ -14,7 +15,7 @@ HOLDS, SEATS = 300, 1000
 
 class Sale(unittest.TestCase):
     def test_every_seat_is_sold_or_comes_back(self) -> None:
-        c = self.enterContext(Cluster(split_keys="t"))
+        c = self.enterContext(Cluster(split_keys="t", clock=cluster.PATIENT_CLOCK))
         kv, services = generated_client(c.directory)
         store = services.KeyValueStub(self.enterContext(grpc_channel(c.router_address)))
 

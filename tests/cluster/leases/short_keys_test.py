@@ -3,6 +3,7 @@
 
 # Takes about 3 s.
 
+import cluster
 from cluster import Cluster, run
 from metrics import Growth
 
@@ -11,7 +12,7 @@ PREFIX_BYTES = 4096
 
 
 def main() -> None:
-    with Cluster(split_keys="m") as c:
+    with Cluster(split_keys="m", clock=cluster.PATIENT_CLOCK) as c:
         def shell(*words: str) -> str:
             code, out, err = run([*words, "--router", c.router_address, "--timeout-ms", "60000"])
             assert code == 0, err

@@ -81,7 +81,8 @@ def check_data(c: Cluster, clients: Clients) -> None:
 
 
 def main() -> None:
-    with Cluster(ranges=1, schedulers=True, node_options=["--split-bytes", 1 << 17],
+    with Cluster(ranges=1, schedulers=True, clock=cluster.PATIENT_CLOCK,
+                 node_options=["--split-bytes", 1 << 17],
                  placement_options=["--node-heartbeat-ms", 200]) as c:
         clients = Clients(c)
 
