@@ -42,6 +42,7 @@ from slow_reads import SlowReads  # noqa: E402
 
 STORE_GROUPS = ["gets", "puts", "slow-disk", "memory"]
 SIZING = manual.PAGE.with_name("sizing.md")
+GUIDE = pathlib.Path(__file__).with_name("README.md")
 MIB = 1 << 20
 VALUE_BYTES = 256
 ROW_BYTES = VALUE_BYTES + len("kv/000000000")
@@ -301,7 +302,7 @@ def large_trial(options: argparse.Namespace, failed: list[str]) -> list[Figure]:
         if options.publish and (options.from_results or "replica" in steps):
             picture = size_large_report.draw(points, SIZING.parent)
             manual.publish("size large", results["command"], results_table(figures) + caveat,
-                           page=SIZING)
+                           page=GUIDE)
             manual.publish("size doublings", results["command"], f"{picture}\n\n{table}{caveat}",
                            page=SIZING)
     return figures
@@ -320,7 +321,7 @@ def measure(options: argparse.Namespace, failed: list[str]) -> Iterator[Figure]:
             say(f"size: cannot measure the group repair: {error}")
             failed.append("repair")
             return
-        publish("repair", results_table(figures), options, SIZING)
+        publish("repair", results_table(figures), options, GUIDE)
         yield from figures
 
 
@@ -349,8 +350,8 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--from-results", action="store_true",
                         help="judge or publish the large trial in that file, and measure nothing")
     parser.add_argument("--publish", action="store_true",
-                        help="write the tables of large and repair into docs/sizing.md, and that "
-                        "of gets into docs/performance.md")
+                        help="write the tables of large and repair into docs/sizing.md and "
+                        "bench/experiments/README.md, and that of gets into docs/performance.md")
     options = parser.parse_args()
     if options.gb and not 0.01 <= options.gb <= 1000:
         parser.error("--gb must lie between 0.01 and 1000")
