@@ -1,8 +1,18 @@
-// The runs of a transaction are the attempts of one write. After a commit whose answer is lost:
+// The retries of a transaction. A run calls the function once and then commits. The runs of one
+// call are the attempts of one write, and they keep these invariants:
 //
-//   - Under a request id, the function does not run again until that commit is settled. A run that
-//     has read is kept out by askForRecord, and one that has not is sent again.
-//   - Under an idempotency key, the function runs again, and the key's record overrules it.
+//  1. All runs have the same request id or idempotency key, and only one runs at a time. The
+//     cluster keeps a record under that name, so at most one of them commits.
+//  2. Only a commit can be in doubt. A run that fails at any other step has written nothing.
+//  3. Under a request id, the function does not run again while a commit is in doubt. So if the
+//     client has made the id up, the function's last run is the one that commits.
+//     a. If the run in doubt has read, askForRecord finds its commit or keeps it out for good.
+//     b. If it has not read, nothing keeps it out, so later runs send the same writes again.
+//  4. Under an idempotency key, the function does run again, and the key's record overrules it.
+//  5. A run may give up because it has seen the writes of an earlier commit: one that is in doubt,
+//     or that of another call under the same name. If there can be such a commit, earlierOutcome
+//     looks for its record before the run's error is returned.
+//  6. A call that ends with a commit still in doubt returns an UnknownError, never ErrNotDone.
 
 package flotilla
 
@@ -32,131 +42,245 @@ func (c *Client) Transact(ctx context.Context, function func(*Txn) error,
 	if err := r.retry(r.run); err != nil {
 		return Written{}, err
 	}
-	answer, err := r.answer, r.gaveUp
-	if err != nil && (r.inDoubt || !r.ownsID) {
-		answer, err = r.earlierOutcome()
+	answer, err := r.outcome()
+	if err != nil {
+		return Written{}, err
 	}
-	if r.inDoubt && r.write.SameSteps && answer.GetRefusal() == kv.Refusal_REFUSAL_MISMATCH {
-		err = &UnknownError{IdempotencyKey: string(r.write.IdempotencyKey), text: "the run that " +
-			"used the idempotency key may be this call's own, whose answer was lost; ask LookUp"}
+	if isRefused(answer) {
+		return Written{}, r.refusal(answer)
 	}
 	done := written(answer)
-	done.Replayed = done.Replayed && !r.ownsID // no other run can have committed
-	return done, either(err, refusalOf(nil, answer, r.last.answer.GetOutcome().GetKey()))
+	if r.ownsID {
+		done.Replayed = false // what the function has computed last is valid (invariant 3)
+	}
+	return done, nil
 }
 
 // View is like Transact for a function that only reads, and needs no permission to write. It
 // returns the version of the snapshot, or 0 if nothing was read.
 func (c *Client) View(ctx context.Context, function func(*Txn) error) (Version, error) {
 	r := &runs{attempts: c.reading(ctx), function: function}
-	err := r.retry(r.run)
-	return Version(r.answer.GetVersion()), either(err, r.gaveUp)
+	if err := r.retry(r.run); err != nil {
+		return 0, err
+	}
+	return Version(r.answer.GetVersion()), r.gaveUp
 }
 
+// runs is the state of one call of Transact or View. In a View, the write of its attempts is nil.
+// When the retries end without an error, either answer or gaveUp is set.
 type runs struct {
 	*attempts
 	function func(*Txn) error
-	last     *Txn
-	answer   *kv.WriteResponse // of the last run, unless it gave up
-	gaveUp   error             // why; no record of the id or key has this
+	last     *Txn              // the newest run
+	answer   *kv.WriteResponse // a commit or a refusal
+	// gaveUp is the function's error or errLeaseEnded. The cluster keeps no record of either.
+	gaveUp error
 }
 
-func (r *runs) run(l *link) (f *failure) {
-	if r.inDoubt && r.write.RequestId != nil && r.last.hasRead {
-		var err error
-		if r.answer, err = r.askForRecord(); r.answer != nil || errors.As(err, &f) {
+// run makes one attempt. It returns nil once it has set r.answer or r.gaveUp to the call's result.
+func (r *runs) run(l *link) *failure {
+	if r.inDoubt && r.write.RequestId != nil && r.last.hasRead { // invariant 3a
+		record, err := r.askForRecord()
+		if record != nil {
+			r.answer = record
+			return nil
+		}
+		var f *failure
+		if errors.As(err, &f) { // askForRecord has no other errors, since it changes nothing
 			return f
 		}
 		r.inDoubt = false
 	}
+
 	s, f := l.open(r.ctx, keyValue+"Transact", bothWays, "flotilla-heartbeats", "2")
 	if f != nil {
 		return f
 	}
 	t := &Txn{attempts: r.attempts, stream: s, result: r.write.GetResult()}
-	t.Reader, r.last = t.reader(false), t
+	t.Reader = t.reader(false)
+	r.last = t
 	defer t.end(txnOver)
-	if _, f = t.send(r.ctx, r.begin()); f != nil {
+	if _, f := t.send(r.ctx, r.begin()); f != nil {
 		return f
 	}
-	if r.gaveUp = r.function(t); r.gaveUp != nil {
-		if f = t.end(txnOver); !f.final() {
-			return f
-		}
-		return nil
+
+	r.gaveUp = r.function(t)
+	if r.gaveUp == nil {
+		return r.commit(t)
 	}
+	// The function's error ends the call, unless a step has failed in a way that a retry may mend.
+	if first := t.end(txnOver); !first.final() {
+		return first
+	}
+	return nil
+}
+
+// begin returns the first step of a run.
+func (r *runs) begin() *kv.TransactRequest {
+	timeout := lesser(beforeTheEnd(r.left()), txnTimeMax)
+	begin := &kv.Begin{
+		RequestId:      r.write.GetRequestId(),
+		IdempotencyKey: r.write.GetIdempotencyKey(),
+		Fingerprint:    r.write.GetFingerprint(),
+		SameSteps:      r.write.GetSameSteps(),
+		ReadOnly:       r.write == nil,
+		TimeoutUs:      uint64(timeout.Microseconds()),
+		StepTimeoutUs:  uint64(timeout.Microseconds()),
+	}
+	return &kv.TransactRequest{Step: &kv.TransactRequest_Begin{Begin: begin}}
+}
+
+// commit sends the last step of a run, and keeps its outcome in r.answer or r.gaveUp.
+func (r *runs) commit(t *Txn) *failure {
 	commit := &kv.TransactRequest_Commit{Commit: &kv.Commit{Result: t.result}}
 	answer, f := t.send(r.ctx, &kv.TransactRequest{Step: commit})
-	switch o := answer.Outcome; {
-	case f == nil && o.LeaseEnded:
-		r.gaveUp = errLeaseEnded
-	case f == nil:
-		r.answer = &kv.WriteResponse{Refusal: o.Refusal, Text: o.Text, Version: o.Version,
-			Replayed: o.Replayed, Result: o.Result, StepsDiffered: o.StepsDiffered}
-	case f.inDoubt && r.write.GetRequestId() != nil && !t.hasRead:
-		r.function = func(again *Txn) error { again.writes = t.sent; return nil }
-	}
-	return f
-}
-
-func (r *runs) begin() *kv.TransactRequest {
-	w, timeoutUs := r.write, uint64(lesser(beforeTheEnd(r.left()), txnTimeMax).Microseconds())
-	return &kv.TransactRequest{Step: &kv.TransactRequest_Begin{Begin: &kv.Begin{
-		RequestId: w.GetRequestId(), IdempotencyKey: w.GetIdempotencyKey(),
-		Fingerprint: w.GetFingerprint(), SameSteps: w.GetSameSteps(), ReadOnly: w == nil,
-		TimeoutUs: timeoutUs, StepTimeoutUs: timeoutUs}}}
-}
-
-// earlierOutcome returns the record that overrules the last run's error, or the error of the call.
-func (r *runs) earlierOutcome() (*kv.WriteResponse, error) {
-	first, err := r.askForRecord()
-	// If the user may not ask, it matters only where an earlier write may have misled the function.
-	isHarmless := !r.last.hasRead && (errors.Is(err, ErrDenied) || errors.Is(err, ErrInvalid))
-	if first != nil {
-		first.Replayed, first.StepsDiffered = true, r.write.IdempotencyKey != nil
-		return first, nil
-	} else if r.inDoubt || err != nil && !isHarmless {
-		return nil, unknown(either(err, r.gaveUp), r.write, r.anchor)
-	}
-	return nil, r.gaveUp
-}
-
-// askForRecord sends an attempt whose guards contradict each other, so only a record can answer it
-// with anything but a conflict. That conflict keeps out runs that have read, but uses no id up.
-func (r *runs) askForRecord() (*kv.WriteResponse, error) {
-	id, key := r.write.RequestId, r.write.IdempotencyKey
-	readable := either(r.last.key, string(id)+string(key))
-	if r.write.SameSteps { // a run that gave up has no steps that could be the same
-		if first, err := r.client.LookUp(r.ctx, string(key)); first == nil && ReasonOf(err) == "" {
-			return nil, err
+	if f != nil {
+		if f.inDoubt && r.write.GetRequestId() != nil && !t.hasRead { // invariant 3b
+			r.function = t.repeatWrites
 		}
-		return &kv.WriteResponse{Refusal: kv.Refusal_REFUSAL_MISMATCH, Text: "an earlier run has " +
-			"used the idempotency key, and this one gave up, so no steps can be compared"}, nil
-	} else if key != nil {
-		id = newRequestID()
+		return f
 	}
-	write := &kv.WriteRequest{RequestId: id, IdempotencyKey: key, Fingerprint: r.write.Fingerprint}
-	anchor := Guard{Key: id, Condition: &kv.Guard_Anchor{Anchor: math.MaxUint64}}
-	answer, err := r.client.reading(r.ctx).pipedWrite(
-		withSteps(write, anchor, IfExists(readable), IfAbsent(readable)))
-	isConflict := answer.GetRefusal() == kv.Refusal_REFUSAL_GUARD && !answer.Replayed
-	if err != nil || isConflict || key == nil && isRefused(answer) {
+	outcome := answer.Outcome
+	if outcome.LeaseEnded {
+		r.gaveUp = errLeaseEnded
+		return nil
+	}
+	r.answer = &kv.WriteResponse{
+		Refusal:       outcome.Refusal,
+		Text:          outcome.Text,
+		Version:       outcome.Version,
+		Replayed:      outcome.Replayed,
+		Result:        outcome.Result,
+		StepsDiffered: outcome.StepsDiffered,
+	}
+	return nil
+}
+
+// outcome returns the commit or the refusal that decides the call, or else the call's error.
+func (r *runs) outcome() (*kv.WriteResponse, error) {
+	if r.gaveUp == nil {
+		return r.answer, nil
+	}
+	if r.ownsID && !r.inDoubt { // there can be no earlier commit
+		return nil, r.gaveUp
+	}
+	return r.earlierOutcome()
+}
+
+// earlierOutcome decides a call whose last run gave up (invariant 5). It returns the record of an
+// earlier run if there is one. It returns the last run's error if that is known to stand, and
+// otherwise an UnknownError.
+func (r *runs) earlierOutcome() (*kv.WriteResponse, error) {
+	record, err := r.askForRecord()
+	if record != nil {
+		record.Replayed = true
+		record.StepsDiffered = r.write.IdempotencyKey != nil
+		return record, nil
+	}
+	if err == nil {
+		if r.inDoubt {
+			return nil, unknown(r.gaveUp, r.write, r.anchor)
+		}
+		return nil, r.gaveUp
+	}
+	// A user who may not ask still gets the run's error if the run has read nothing, since no
+	// earlier commit can have misled the function then.
+	mayNotAsk := errors.Is(err, ErrDenied) || errors.Is(err, ErrInvalid)
+	if mayNotAsk && !r.last.hasRead && !r.inDoubt {
+		return nil, r.gaveUp
+	}
+	return nil, unknown(err, r.write, r.anchor)
+}
+
+// refusal returns the error for an answer that refuses the transaction.
+func (r *runs) refusal(answer *kv.WriteResponse) error {
+	if r.inDoubt && r.write.SameSteps && answer.Refusal == kv.Refusal_REFUSAL_MISMATCH {
+		return &UnknownError{
+			IdempotencyKey: string(r.write.IdempotencyKey),
+			text: "the run that used the idempotency key may be this call's own, " +
+				"whose answer was lost; ask LookUp",
+		}
+	}
+	return refusalOf(nil, answer, r.last.answer.GetOutcome().GetKey())
+}
+
+// askForRecord returns the outcome of an earlier run under the call's request id or idempotency
+// key, or nil if there is none. Under a request id, only a commit counts as such an outcome.
+//
+// It sends a probe: an attempt whose guards contradict each other. If there is a record, the
+// cluster replays that. Otherwise the guards refuse the probe. That refusal keeps out earlier runs
+// of the request id that have read, but does not use the id up.
+func (r *runs) askForRecord() (*kv.WriteResponse, error) {
+	if r.write.SameSteps {
+		return r.lookUpMismatch()
+	}
+	answer, err := r.client.reading(r.ctx).pipedWrite(r.probe())
+	if err != nil {
 		return nil, err
+	}
+	if answer.GetRefusal() == kv.Refusal_REFUSAL_GUARD && !answer.Replayed {
+		return nil, nil // the probe's own guards have refused it
+	}
+	if r.write.IdempotencyKey == nil && isRefused(answer) {
+		return nil, nil
 	}
 	return answer, nil
 }
 
-var notDoneKinds = map[kv.Outcome_State]error{kv.Outcome_CONFLICT: ErrConflict,
-	kv.Outcome_ABORTED: ErrUnavailable, kv.Outcome_DEADLINE: ErrUnavailable,
-	kv.Outcome_TOO_LARGE: ErrInvalid, kv.Outcome_INVALID: ErrInvalid, kv.Outcome_DENIED: ErrDenied}
-
-// failureOf reads an outcome that decides nothing.
-func failureOf(outcome *kv.Outcome) *failure {
-	f := &failure{kind: notDoneKinds[outcome.GetState()], text: outcome.GetText()}
-	if outcome.GetStandby() {
-		f.kind = ErrStandby
-	} else if f.kind == nil {
-		f.code, f.inDoubt = codes.Unknown, outcome.GetState() != kv.Outcome_UNAVAILABLE
+// probe returns the write that askForRecord sends.
+func (r *runs) probe() *kv.WriteRequest {
+	write := &kv.WriteRequest{
+		RequestId:      r.write.RequestId,
+		IdempotencyKey: r.write.IdempotencyKey,
+		Fingerprint:    r.write.Fingerprint,
 	}
-	return f
+	// The user must be allowed to read the key of the guards, so one of the last run is preferred.
+	readable := r.last.key
+	if readable == "" {
+		readable = string(write.RequestId) + string(write.IdempotencyKey)
+	}
+	if write.IdempotencyKey != nil {
+		write.RequestId = newRequestID()
+	}
+	// This guard makes the write an attempt of the request id, with a later snapshot than any run.
+	anchor := Guard{Key: write.RequestId, Condition: &kv.Guard_Anchor{Anchor: math.MaxUint64}}
+	return withSteps(write, anchor, IfExists(readable), IfAbsent(readable))
+}
+
+// lookUpMismatch does the work of askForRecord under SameSteps. A run that gave up has no steps
+// that could be the same, so any record of the idempotency key is a mismatch.
+func (r *runs) lookUpMismatch() (*kv.WriteResponse, error) {
+	first, err := r.client.LookUp(r.ctx, string(r.write.IdempotencyKey))
+	isUsed := first != nil || ReasonOf(err) != ""
+	if !isUsed {
+		return nil, err
+	}
+	return &kv.WriteResponse{
+		Refusal: kv.Refusal_REFUSAL_MISMATCH,
+		Text: "an earlier run has used the idempotency key, and this one gave up, " +
+			"so no steps can be compared",
+	}, nil
+}
+
+// notDoneKinds has the states that say why a transaction has not committed.
+var notDoneKinds = map[kv.Outcome_State]error{
+	kv.Outcome_CONFLICT:  ErrConflict,
+	kv.Outcome_ABORTED:   ErrUnavailable,
+	kv.Outcome_DEADLINE:  ErrUnavailable,
+	kv.Outcome_TOO_LARGE: ErrInvalid,
+	kv.Outcome_INVALID:   ErrInvalid,
+	kv.Outcome_DENIED:    ErrDenied,
+}
+
+// failureOf returns the failure for an outcome that is neither a commit nor a refusal. The outcome
+// may be nil. A state that this client does not know leaves the attempt in doubt.
+func failureOf(outcome *kv.Outcome) *failure {
+	state, text := outcome.GetState(), outcome.GetText()
+	if outcome.GetStandby() {
+		return &failure{kind: ErrStandby, text: text}
+	}
+	if kind, ok := notDoneKinds[state]; ok {
+		return &failure{kind: kind, text: text}
+	}
+	return &failure{code: codes.Unknown, text: text, inDoubt: state != kv.Outcome_UNAVAILABLE}
 }
