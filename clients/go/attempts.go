@@ -26,17 +26,19 @@ type attempts struct {
 	deadline time.Time
 	each     time.Duration // after which an attempt is overdue, unless all answers are so slow
 	waitEnd  time.Time     // until then, the server is asked to wait before it answers
-	pauses   int
+	pauses   int           // so far; each doubles the range of the next
 
-	write         *kv.WriteRequest // nil if the call changes nothing
-	ownsID        bool             // the client has made up its request id
-	anchor        []byte           // where the outcome of the write can be asked for
-	inDoubt       bool
-	lacking       int      // servers that do not have the method
-	last, ofProxy *failure // the last that says more than "too late", and a proxy's
-	err           error    // the call ends with this before its first attempt
+	write   *kv.WriteRequest // nil if the call changes nothing
+	ownsID  bool             // the client has made up its request id
+	anchor  []byte           // where the outcome of the write can be asked for
+	inDoubt bool             // an attempt that has failed may have written all the same
+	lacking int              // servers that do not have the method
+	last    *failure         // the one to report: the last that says more than "too late"
+	ofProxy *failure         // the last that came from a proxy
+	err     error            // the call ends with this before its first attempt
 }
 
+// reading begins a call that changes nothing, and so is never in doubt.
 func (c *Client) reading(ctx context.Context) *attempts {
 	timeout := c.config.Timeout
 	if deadline, ok := ctx.Deadline(); ok {
@@ -45,13 +47,14 @@ func (c *Client) reading(ctx context.Context) *attempts {
 	return c.trying(ctx, timeout)
 }
 
-// changing is for a change that has no request id.
+// changing begins a change that has no request id.
 func (c *Client) changing(ctx context.Context) *attempts {
 	a := c.reading(ctx)
 	a.write = &kv.WriteRequest{}
 	return a
 }
 
+// writing begins a write. It makes up a request id, unless the options give an id or a key.
 func (c *Client) writing(ctx context.Context, steps []Step, options ...Option) *attempts {
 	a := c.changing(ctx)
 	w := withSteps(a.write, steps...)
@@ -62,18 +65,25 @@ func (c *Client) writing(ctx context.Context, steps []Step, options ...Option) *
 		a.require(given == nil || len(given) > 0, // a forgotten key must not pass for no key
 			"an idempotency key, a fingerprint or a request id cannot be empty")
 	}
-	if a.ownsID = w.RequestId == nil && w.IdempotencyKey == nil; a.ownsID {
+	if w.RequestId == nil && w.IdempotencyKey == nil {
 		w.RequestId = newRequestID()
+		a.ownsID = true
 	}
 	return a
 }
 
+// trying begins a call with this much time. An attempt is overdue after half of that or sooner, so
+// that a silent server does not take it all.
 func (c *Client) trying(ctx context.Context, timeout time.Duration) *attempts {
-	// A silent server must not take all of the time.
-	return &attempts{client: c, ctx: ctx, deadline: time.Now().Add(timeout),
-		each: lesser(attemptTime, greater(timeout/2, attemptTimeMin))}
+	return &attempts{
+		client:   c,
+		ctx:      ctx,
+		deadline: time.Now().Add(timeout),
+		each:     lesser(attemptTime, greater(timeout/2, attemptTimeMin)),
+	}
 }
 
+// require checks an argument. After a check that fails, the call is invalid and makes no attempt.
 func (a *attempts) require(holds bool, otherwise string) {
 	if !holds && a.err == nil {
 		a.err = invalid("%s", otherwise)
@@ -84,37 +94,43 @@ func (a *attempts) left() time.Duration {
 	return greater(time.Until(a.deadline), time.Millisecond)
 }
 
+// wait returns how long the server may still hold its answer back, as it does for a lock.
 func (a *attempts) wait() time.Duration { return greater(time.Until(a.waitEnd), 0) }
 
+// patience returns the time after which an attempt is overdue.
 func (a *attempts) patience() time.Duration {
 	return greater(a.each, 2*time.Duration(a.client.pace.usual.Load()))
 }
 
+// share is like patience, but ends with the call's time.
 func (a *attempts) share() time.Duration { return lesser(a.patience(), a.left()) }
 
-// limit is the time of an attempt in a race.
+// limit returns how long an attempt in a race may go on, even when it is overdue.
 func (a *attempts) limit() time.Duration { return lesser(a.left(), attemptTimeMax) }
 
 func (a *attempts) lengthen() { a.each = lesser(2*a.each, attemptTimeMax) }
 
-// nextPause returns false if no time is left for another attempt.
-func (a *attempts) nextPause(atLeast time.Duration) (time.Duration, bool) {
+// nextPause returns a random pause before the next attempt, and whether time is left for that.
+func (a *attempts) nextPause(atLeast time.Duration) (pause time.Duration, hasTime bool) {
 	a.pauses++
-	d := atLeast + time.Duration(randomInt63())%(2*time.Millisecond<<lesser(a.pauses, 8))
-	return d, d+attemptTimeMin <= a.left()
+	jitterMax := 2 * time.Millisecond << lesser(a.pauses, 8)
+	pause = atLeast + time.Duration(randomInt63())%jitterMax
+	return pause, pause+attemptTimeMin <= a.left()
 }
 
 // obstacle returns why no attempt can begin, or nil.
 func (a *attempts) obstacle() *failure {
 	if a.client.ctx.Err() != nil {
 		return closed
-	} else if a.ctx.Err() != nil {
+	}
+	if a.ctx.Err() != nil {
 		return cancelled(a.ctx)
 	}
 	return nil
 }
 
-// judge takes a method that one server lacks for a final failure only when all servers lack it.
+// judge returns the failure as it counts for the call. A missing method is final only once every
+// server has been tried.
 func (a *attempts) judge(cl *cluster, f *failure) *failure {
 	if f != nil && f.code == codes.Unimplemented && a.lacking < len(cl.addresses)-1 {
 		a.lacking++
@@ -123,43 +139,72 @@ func (a *attempts) judge(cl *cluster, f *failure) *failure {
 	return f
 }
 
+// note records the failure of an attempt.
 func (a *attempts) note(f *failure) {
-	a.inDoubt = a.inDoubt || f.inDoubt && a.write != nil
+	if f.inDoubt && a.write != nil {
+		a.inDoubt = true
+	}
 	if f.code == codes.DeadlineExceeded || f.code == codes.Unknown {
 		a.lengthen()
 	}
 	if f.ofProxy {
 		a.ofProxy = f
 	}
-	hidesConflict := a.last != nil && a.last.kind == ErrConflict && f.kind == ErrUnavailable
-	if a.last == nil || f.final() || a.ctx.Err() == nil && !hidesConflict {
+	if a.saysMore(f) {
 		a.last = f
 	}
 }
 
+// saysMore tells whether the caller should hear of this failure rather than of a.last.
+func (a *attempts) saysMore(f *failure) bool {
+	if a.last == nil || f.final() {
+		return true
+	}
+	if a.ctx.Err() != nil { // the attempt was only cut short
+		return false
+	}
+	hidesConflict := a.last.kind == ErrConflict && f.kind == ErrUnavailable
+	return !hidesConflict
+}
+
 // retry is like race for attempts that must run one at a time, in the caller's goroutine.
 func (a *attempts) retry(attempt func(*link) *failure) error {
-	for a.err == nil {
-		f := a.obstacle()
-		if f == nil {
-			cluster := a.client.cluster.Load()
-			f = a.judge(cluster, cluster.use(a.ctx, a.share(), attempt))
-		}
+	if a.err != nil {
+		return a.err
+	}
+	for {
+		f := a.tryOnce(attempt)
 		if f == nil {
 			return nil
 		}
 		a.note(f)
-		if pause, hasTime := a.nextPause(f.pause); f.final() || !hasTime || !sleep(a.ctx, pause) {
+		pause, hasTime := a.nextPause(f.pause)
+		if f.final() || !hasTime {
+			return a.giveUp()
+		}
+		if !sleep(a.ctx, pause) {
 			return a.giveUp()
 		}
 	}
-	return a.err
 }
 
+func (a *attempts) tryOnce(attempt func(*link) *failure) *failure {
+	if f := a.obstacle(); f != nil {
+		return f
+	}
+	cluster := a.client.cluster.Load()
+	f := cluster.use(a.ctx, a.share(), attempt)
+	return a.judge(cluster, f)
+}
+
+// giveUp returns the call's error: an UnknownError if an attempt is in doubt, and else a failure.
 func (a *attempts) giveUp() error {
 	f := &failure{kind: a.last.class(), text: a.last.text, cause: a.last.cause}
-	if !f.final() {
-		f.cause = either(a.ctx.Err(), context.DeadlineExceeded)
+	if !f.final() { // the call has ended only because its context or its time has
+		f.cause = a.ctx.Err()
+		if f.cause == nil {
+			f.cause = context.DeadlineExceeded
+		}
 	}
 	if a.ofProxy != nil && a.ofProxy.text != f.text {
 		f.text += "; before that, " + a.ofProxy.text
@@ -170,19 +215,20 @@ func (a *attempts) giveUp() error {
 	return f
 }
 
-// unary returns an empty answer with an error.
+// unary makes a unary call of the KeyValue service, with retries. The answer is never nil: after an
+// error, it is empty.
 func unary[Answer any](a *attempts, method string, request proto.Message,
 	headers ...string) (*Answer, error) {
-	answer, err := race(a, func(ctx context.Context, l *link,
-		limit time.Duration) (*Answer, *failure) {
+	attempt := func(ctx context.Context, l *link, limit time.Duration) (*Answer, *failure) {
 		answer := new(Answer)
-		return answer, l.call(ctx, keyValue+method, request, any(answer).(proto.Message), limit,
-			headers...)
-	})
-	if err != nil {
-		answer = new(Answer)
+		f := l.call(ctx, keyValue+method, request, any(answer).(proto.Message), limit, headers...)
+		return answer, f
 	}
-	return answer, err
+	answer, err := race(a, attempt)
+	if err != nil {
+		return new(Answer), err
+	}
+	return answer, nil
 }
 
 // beforeTheEnd puts the server's deadline before the call's, since only the server can say what was
@@ -191,19 +237,20 @@ func beforeTheEnd(limit time.Duration) time.Duration {
 	return limit - lesser(limit/8, attemptTimeMin)
 }
 
+// piped makes a call through the pipe, with retries. The reply is nil after an error.
 func (a *attempts) piped(call *kv.PipeCall) (*kv.PipeReply, error) {
 	write := call.GetWrite()
 	steps := len(write.GetGuards()) + len(write.GetOperations()) + len(write.GetHoldEnds())
-	a.require(steps+len(call.GetBatchGet().GetKeys()) <= partsMax,
-		"the request has over 10,000 keys or steps; split it")
-	return race(a, func(ctx context.Context, l *link,
-		limit time.Duration) (*kv.PipeReply, *failure) {
+	keys := len(call.GetBatchGet().GetKeys())
+	a.require(steps+keys <= partsMax, "the request has over 10,000 keys or steps; split it")
+	attempt := func(ctx context.Context, l *link, limit time.Duration) (*kv.PipeReply, *failure) {
 		reply, f := l.openPipe().call(ctx, call, beforeTheEnd(limit))
 		if f == nil && reply.Response == nil {
 			return nil, l.failed(codes.Internal, "the reply is empty")
 		}
 		return reply, f
-	})
+	}
+	return race(a, attempt)
 }
 
 func (a *attempts) pipedWrite(write *kv.WriteRequest) (*kv.WriteResponse, error) {

@@ -89,48 +89,69 @@ func (c *Client) Ping(ctx context.Context) error {
 }
 
 // complete fills in the defaults, and checks the result.
-func (config *Config) complete() (err error) {
-	router := "127.0.0.1:7000"
-	if !config.IgnoreEnvironment {
-		router = either(os.Getenv("FLOTILLA_ROUTER"), router)
-		config.CertsDir = either(config.CertsDir, os.Getenv("FLOTILLA_CERTS_DIR"))
-	}
-	if len(config.Addresses) == 0 {
-		config.Addresses = []string{router}
-	}
-	if config.Timeout = either(config.Timeout, 15*time.Second); config.Timeout < 0 {
+func (config *Config) complete() error {
+	config.setDefaults()
+	if config.Timeout < 0 {
 		return invalid("a timeout cannot be %v", config.Timeout)
 	}
-	if config.User+config.Password != "" &&
-		(config.User == "" || config.Password == "" || config.CertsDir == "") {
+	logsIn := config.User != "" || config.Password != ""
+	if logsIn && (config.User == "" || config.Password == "" || config.CertsDir == "") {
 		return invalid("a login needs User, Password, and CertsDir with ca.crt")
 	}
-	// It only looks for the files, whose contents may be in the middle of a renewal.
-	if _, err := config.readTLS(); errors.As(err, new(*os.PathError)) {
-		return invalid("CertsDir needs ca.crt, and without User also tls.key and tls.crt: %v", err)
+	if err := config.completeCertsDir(); err != nil {
+		return err
 	}
-	if absolute, err := filepath.Abs(config.CertsDir); err == nil && config.CertsDir != "" {
-		config.CertsDir = absolute // the program may change its directory
-	}
-	if config.Addresses, err = config.checkAddresses(config.Addresses); err != nil {
+	var err error
+	config.Addresses, err = config.checkAddresses(config.Addresses)
+	if err != nil {
 		return err
 	}
 	config.Standby, err = config.checkAddresses(config.Standby)
 	return err
 }
 
-func (config *Config) checkAddresses(given []string) (addresses []string, _ error) {
+func (config *Config) setDefaults() {
+	router := "127.0.0.1:7000"
+	if !config.IgnoreEnvironment {
+		if given := os.Getenv("FLOTILLA_ROUTER"); given != "" {
+			router = given
+		}
+		if config.CertsDir == "" {
+			config.CertsDir = os.Getenv("FLOTILLA_CERTS_DIR")
+		}
+	}
+	if len(config.Addresses) == 0 {
+		config.Addresses = []string{router}
+	}
+	if config.Timeout == 0 {
+		config.Timeout = 15 * time.Second
+	}
+}
+
+// completeCertsDir checks that the files of TLS can be read. It accepts any contents, since the
+// files may be in the middle of a renewal.
+func (config *Config) completeCertsDir() error {
+	if config.CertsDir == "" {
+		return nil
+	}
+	var unreadable *os.PathError
+	if _, err := config.readTLS(); errors.As(err, &unreadable) {
+		return invalid("CertsDir needs ca.crt, and without User also tls.key and tls.crt: %v", err)
+	}
+	if absolute, err := filepath.Abs(config.CertsDir); err == nil {
+		config.CertsDir = absolute // the program may change its directory
+	}
+	return nil
+}
+
+// checkAddresses splits lists with commas, and returns each address as HOST:PORT.
+func (config *Config) checkAddresses(given []string) ([]string, error) {
+	var addresses []string
 	for _, list := range given {
 		for _, address := range strings.Split(list, ",") {
 			address = scheme.ReplaceAllString(strings.TrimSpace(address), "")
-			host, port, _ := net.SplitHostPort(address) // both are empty after an error
-			number, _ := strconv.ParseUint(port, 10, 32)
-			if host == "" || strings.Contains(host, "/") || number < 1 || number > 65535 {
-				return nil, invalid("%q is not an address of the form HOST:PORT", address)
-			}
-			isLoopback := host == "localhost" || net.ParseIP(host).IsLoopback()
-			if config.CertsDir == "" && !config.Insecure && !isLoopback {
-				return nil, invalid("%s is not on loopback: set CertsDir or Insecure", address)
+			if err := config.checkAddress(address); err != nil {
+				return nil, err
 			}
 			addresses = append(addresses, address)
 		}
@@ -138,7 +159,20 @@ func (config *Config) checkAddresses(given []string) (addresses []string, _ erro
 	return addresses, nil
 }
 
-// readTLS returns nil for plaintext.
+func (config *Config) checkAddress(address string) error {
+	host, port, _ := net.SplitHostPort(address) // both are empty after an error
+	number, _ := strconv.ParseUint(port, 10, 32)
+	if host == "" || strings.Contains(host, "/") || number < 1 || number > 65535 {
+		return invalid("%q is not an address of the form HOST:PORT", address)
+	}
+	isLoopback := host == "localhost" || net.ParseIP(host).IsLoopback()
+	if config.CertsDir == "" && !config.Insecure && !isLoopback {
+		return invalid("%s is not on loopback: set CertsDir or Insecure", address)
+	}
+	return nil
+}
+
+// readTLS reads the files in CertsDir. It returns nil for plaintext.
 func (config *Config) readTLS() (*tls.Config, error) {
 	if config.CertsDir == "" {
 		return nil, nil

@@ -27,6 +27,7 @@ const (
 	windowBytes = 4 << 20
 )
 
+// A cluster is the addresses of one cluster, and the link to the one in use.
 type cluster struct {
 	config    *Config
 	pace      *pace
@@ -38,9 +39,9 @@ type cluster struct {
 	token     atomic.Value // a string, of the last login; all servers accept it
 
 	mu       sync.Mutex
-	link     *link // nil after it was retired
-	turn     int   // an index into addresses
-	openedAt map[int]time.Time
+	link     *link             // nil after it was retired
+	turn     int               // an index into addresses
+	openedAt map[int]time.Time // by that index, when the last link was opened
 }
 
 // A link is a connection, which grpc-go may dial again. Once it is retired, it closes when its last
@@ -63,8 +64,13 @@ type link struct {
 }
 
 func (c *Client) newCluster(addresses []string, logsIn bool) *cluster {
-	cl := &cluster{config: &c.config, pace: &c.pace, addresses: addresses, logsIn: logsIn,
-		openedAt: map[int]time.Time{}}
+	cl := &cluster{
+		config:    &c.config,
+		pace:      &c.pace,
+		addresses: addresses,
+		logsIn:    logsIn,
+		openedAt:  map[int]time.Time{},
+	}
 	cl.ctx, cl.stop = context.WithCancel(c.ctx)
 	if c.config.Spread {
 		cl.turn = int(randomInt63() % int64(len(addresses)))
@@ -77,16 +83,22 @@ func (cl *cluster) use(ctx context.Context, timeout time.Duration,
 	return cl.enter().use(ctx, timeout, attempt)
 }
 
-// enter returns the link for one attempt, whose use must follow.
+// enter returns the link for one attempt, and opens one if there is none. The caller becomes a user
+// of the link, and must call link.use once.
 func (cl *cluster) enter() *link {
 	cl.mu.Lock()
 	defer cl.mu.Unlock()
 	if cl.link == nil {
-		l := &link{cluster: cl, address: cl.addresses[cl.turn], previous: cl.openedAt[cl.turn],
-			ready: make(chan struct{})}
+		l := &link{
+			cluster:  cl,
+			address:  cl.addresses[cl.turn],
+			previous: cl.openedAt[cl.turn],
+			ready:    make(chan struct{}),
+		}
 		l.ctx, l.close = context.WithCancel(cl.ctx)
-		l.users.Add(1)
-		cl.link, cl.openedAt[cl.turn] = l, time.Now()
+		l.users.Add(1) // for l.run, while it connects
+		cl.link = l
+		cl.openedAt[cl.turn] = time.Now()
 		go l.run()
 	}
 	cl.link.users.Add(1)
@@ -104,48 +116,66 @@ func (l *link) use(ctx context.Context, timeout time.Duration,
 		f.code = codes.DeadlineExceeded
 		l.blameDelay(ctx)
 		return f
-	} else if l.failure != nil {
+	}
+	if l.failure != nil {
 		return l.failure
 	}
 	wasSlowToOpen := time.Since(began) > timeout/4
 	f := attempt(l)
-	if f != nil && f.code == codes.DeadlineExceeded && wasSlowToOpen {
+	if f == nil {
+		return nil
+	}
+	if f.code == codes.DeadlineExceeded && wasSlowToOpen {
 		return f // the next link would take as long, and so would never answer in time either
 	}
-	return l.blame(ctx, f)
-}
-
-// blame retires the link if the failure, which may be nil, speaks against its server. Even with a
-// single address, a balancer may lead the next connection elsewhere.
-func (l *link) blame(ctx context.Context, f *failure) *failure {
-	if f != nil && f.kind == nil && f.pause == 0 && f.code != codes.ResourceExhausted &&
-		ctx.Err() == nil && time.Since(l.previous) >= sparedTime ||
-		f != nil && f.code == codes.Unimplemented && len(l.cluster.addresses) > 1 {
-		l.retire()
-	}
+	l.blame(ctx, f)
 	return f
 }
 
-// blameDelay lets the only address go on connecting, since beginning again would take longer.
+// blame retires the link if the failure speaks against its server. Even with a single address, a
+// balancer may lead the next connection elsewhere.
+func (l *link) blame(ctx context.Context, f *failure) {
+	if f.code == codes.Unimplemented && len(l.cluster.addresses) > 1 {
+		l.retire() // another server may have the method
+		return
+	}
+	isBusy := f.pause != 0 || f.code == codes.ResourceExhausted
+	isServersFault := f.kind == nil && !isBusy && ctx.Err() == nil
+	if isServersFault && time.Since(l.previous) >= sparedTime {
+		l.retire()
+	}
+}
+
+// blameDelay blames the link for an attempt that is overdue. It spares a link that is still
+// connecting to the only address, since beginning again would take longer.
 func (l *link) blameDelay(ctx context.Context) {
 	if isClosed(l.ready) || len(l.cluster.addresses) > 1 {
 		l.blame(ctx, l.givenUp(ctx))
 	}
 }
 
+// retire sends later attempts to the next address. Those under way keep this link until they end.
 func (l *link) retire() {
 	cl := l.cluster
 	cl.mu.Lock()
 	defer cl.mu.Unlock()
-	if cl.link == l {
-		cl.link, cl.turn = nil, (cl.turn+1)%len(cl.addresses)
-		go func() { l.users.Wait(); l.close() }()
+	if cl.link != l {
+		return // it is retired already
 	}
+	cl.link = nil
+	cl.turn = (cl.turn + 1) % len(cl.addresses)
+	go func() {
+		l.users.Wait()
+		l.close()
+	}()
 }
 
+// run is the link's goroutine. It connects, and closes the connection when the link ends.
 func (l *link) run() {
-	if l.failure = l.connect(); l.failure != nil {
-		l.failure.inDoubt = false
+	l.failure = l.connect()
+	if l.failure != nil {
+		l.failure.inDoubt = false // no attempt has been sent
+
 		if l.failure.code == codes.Unauthenticated && l.token == "" { // no login can help
 			l.failure.kind = ErrDenied
 		}
@@ -153,7 +183,9 @@ func (l *link) run() {
 	}
 	close(l.ready)
 	l.users.Done()
-	if <-l.ctx.Done(); l.conn != nil {
+
+	<-l.ctx.Done()
+	if l.conn != nil {
 		l.conn.Close()
 	}
 }
@@ -162,66 +194,102 @@ func (l *link) connect() *failure {
 	if l.cluster.withheld != "" {
 		return &failure{code: codes.Unavailable, text: l.cluster.withheld}
 	}
-	host, port, _ := net.SplitHostPort(l.address) // New has checked it
-	ips, unresolved := net.DefaultResolver.LookupHost(l.ctx, host)
-	secure, err := l.cluster.config.readTLS() // the files may be in the middle of a renewal
-	if err = either(unresolved, err); err != nil {
-		return l.unsent(err.Error())
-	}
-	security := grpc.WithInsecure()
-	if secure != nil {
-		security = grpc.WithTransportCredentials(credentials.NewTLS(secure))
-	}
-	dial := func(ctx context.Context, _ string) (socket net.Conn, err error) {
-		// It begins at a random one, so that a frozen one is not always the first.
-		for i, first := 0, int(randomInt63()>>40); i < len(ips) && socket == nil; i++ {
-			socket, err = new(net.Dialer).DialContext(ctx, "tcp",
-				net.JoinHostPort(ips[(first+i)%len(ips)], port))
-		}
-		return socket, err
-	}
-	l.conn, err = grpc.Dial("passthrough:///"+l.address, security, grpc.WithContextDialer(dial),
-		grpc.WithUserAgent("flotilla-go"), grpc.WithDisableRetry(),
-		grpc.WithInitialWindowSize(windowBytes), grpc.WithInitialConnWindowSize(windowBytes),
-		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second,
-			Timeout: 5 * time.Second}),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(messageBytesMax)))
-	if err != nil {
+	if err := l.dial(); err != nil {
 		return l.unsent(err.Error())
 	}
 	return l.greet()
 }
 
-// greet logs in unless there is a token, or if the server rejects that.
+// dial sets l.conn, and does not wait for the server.
+func (l *link) dial() error {
+	host, port, _ := net.SplitHostPort(l.address) // New has checked it
+	ips, err := net.DefaultResolver.LookupHost(l.ctx, host)
+	if err != nil {
+		return err
+	}
+	secure, err := l.cluster.config.readTLS()
+	if err != nil {
+		return err // the files may be in the middle of a renewal, so the next link tries again
+	}
+	security := grpc.WithInsecure()
+	if secure != nil {
+		security = grpc.WithTransportCredentials(credentials.NewTLS(secure))
+	}
+	dialer := func(ctx context.Context, _ string) (net.Conn, error) {
+		return dialAny(ctx, ips, port)
+	}
+	pings := keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}
+	l.conn, err = grpc.Dial("passthrough:///"+l.address,
+		security,
+		grpc.WithContextDialer(dialer),
+		grpc.WithUserAgent("flotilla-go"),
+		grpc.WithDisableRetry(),
+		grpc.WithInitialWindowSize(windowBytes),
+		grpc.WithInitialConnWindowSize(windowBytes),
+		grpc.WithKeepaliveParams(pings),
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(messageBytesMax)))
+	return err
+}
+
+// dialAny connects to one of a host's IP addresses, or returns the last error. It begins at a
+// random one, so that a frozen server is not always the first.
+func dialAny(ctx context.Context, ips []string, port string) (socket net.Conn, err error) {
+	var dialer net.Dialer
+	first := int(randomInt63() >> 40) // small enough for an int of 32 bits
+	for i := range ips {
+		ip := ips[(first+i)%len(ips)]
+		socket, err = dialer.DialContext(ctx, "tcp", net.JoinHostPort(ip, port))
+		if err == nil {
+			break
+		}
+	}
+	return socket, err
+}
+
+// greet makes a first call, to see that the server answers. A user logs in before that, unless the
+// cluster has a token that the server still accepts.
 func (l *link) greet() *failure {
-	cl, method := l.cluster, "/grpc.health.v1.Health/Check"
+	cl := l.cluster
 	stored, _ := cl.token.Load().(string)
-	if l.token = stored; !cl.logsIn {
-		method = keyValue + "Role"
-	} else if l.token == "" && cl.config.User != "" {
-		request := &kv.LoginRequest{User: cl.config.User, Password: []byte(cl.config.Password)}
-		var answer kv.LoginResponse
-		if f := l.call(l.ctx, "/flotilla.v1.Auth/Login", request, &answer, loginTime); f != nil {
-			if f.code == codes.ResourceExhausted {
-				f.pause = time.Second
-			}
+	l.token = stored
+	if cl.logsIn && stored == "" && cl.config.User != "" {
+		if f := l.logIn(); f != nil {
 			return f
 		}
-		l.token = answer.Token
-		cl.token.Store(l.token)
+	}
+	method := "/grpc.health.v1.Health/Check"
+	if !cl.logsIn {
+		method = keyValue + "Role"
 	}
 	began := time.Now()
 	f := l.call(l.ctx, method, &empty.Empty{}, &empty.Empty{}, connectTime)
-	if f == nil || f.code == codes.Unimplemented {
+	if f == nil || f.code == codes.Unimplemented { // a server without the method has answered too
 		if cl.logsIn {
 			cl.pace.noteGreeting(time.Since(began))
 		}
 		return nil
-	} else if f.code == codes.Unauthenticated && stored != "" {
+	}
+	if f.code == codes.Unauthenticated && stored != "" {
 		cl.token.CompareAndSwap(stored, "")
 		return l.greet()
 	}
 	return f
+}
+
+// logIn gets a token for this link and for later ones.
+func (l *link) logIn() *failure {
+	config := l.cluster.config
+	request := &kv.LoginRequest{User: config.User, Password: []byte(config.Password)}
+	var answer kv.LoginResponse
+	if f := l.call(l.ctx, "/flotilla.v1.Auth/Login", request, &answer, loginTime); f != nil {
+		if f.code == codes.ResourceExhausted {
+			f.pause = time.Second
+		}
+		return f
+	}
+	l.token = answer.Token
+	l.cluster.token.Store(l.token)
+	return nil
 }
 
 // withAdvice completes the text of a failure to connect.

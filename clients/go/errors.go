@@ -74,9 +74,11 @@ func (e *RefusedError) Is(target error) bool { return target == ErrRefused }
 
 // ReasonOf returns the reason of the refusal in err, or "" if err is not a refusal.
 func ReasonOf(err error) Reason {
-	refusal := &RefusedError{}
-	errors.As(err, &refusal)
-	return refusal.Reason
+	var refusal *RefusedError
+	if errors.As(err, &refusal) {
+		return refusal.Reason
+	}
+	return ""
 }
 
 // An UnknownError means that the write may have been applied, or may still be. Repeat the call with
@@ -99,14 +101,16 @@ func unknown(why error, write *kv.WriteRequest, anchor []byte) error {
 	if e.IdempotencyKey != "" {
 		e.text += fmt.Sprintf(" with the idempotency key %q", e.IdempotencyKey)
 	} else if len(write.GetRequestId()) > 0 {
-		e.RequestID, e.Anchor = string(write.RequestId), string(anchor)
+		e.RequestID = string(write.RequestId)
+		e.Anchor = string(anchor)
 		e.text += fmt.Sprintf(" with the request id %q", e.RequestID)
 	}
-	text := why.Error()
-	if f, ok := why.(*failure); ok { // the words "not done" would mislead
-		text, e.cause = f.text, f.cause
+	if f, ok := why.(*failure); ok {
+		e.text += ": " + f.text // f.Error() has the words "not done", which would mislead
+		e.cause = f.cause
+	} else {
+		e.text += ": " + why.Error()
 	}
-	e.text += ": " + text
 	return e
 }
 
@@ -123,4 +127,5 @@ var advice = map[Reason]string{
 	ReasonHoldEnded:       "; HoldStatus tells what became of it",
 }
 
+// wordOf turns the name of an enumerator, such as REFUSAL_TOO_OLD, into a word, such as too_old.
 func wordOf(name, prefix string) string { return strings.ToLower(strings.TrimPrefix(name, prefix)) }

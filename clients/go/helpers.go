@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// decode reads a number of an answer. Its wide form stands in place of the other, unless empty.
+// decode reads a number that an answer has in two forms. The wide one counts, unless it is empty.
 func decode(wide string, narrow int64) *big.Int {
 	if number, ok := new(big.Int).SetString(wide, 10); ok {
 		return number
@@ -17,14 +17,18 @@ func decode(wide string, narrow int64) *big.Int {
 	return big.NewInt(narrow)
 }
 
-// toMillis rounds up. The server refuses 0 as a time to live.
+// toMillis converts a duration. It rounds up, since the server refuses 0 as a time to live.
 func toMillis(d time.Duration) uint64 {
-	return uint64(greater(lesser(d, forever)+time.Millisecond-1, 0) / time.Millisecond)
+	if d <= 0 {
+		return 0
+	}
+	roundedUp := lesser(d, forever) + time.Millisecond - 1
+	return uint64(roundedUp / time.Millisecond)
 }
 
 func fromMillis(ms uint64) time.Duration { return time.Duration(ms) * time.Millisecond }
 
-// await returns false if the time or the context ends before the channel is closed.
+// await waits until the channel is closed. It returns false if the time or the context ends first.
 func await(ctx context.Context, timeout time.Duration, channel <-chan struct{}) bool {
 	if isClosed(channel) {
 		return true
@@ -39,7 +43,7 @@ func await(ctx context.Context, timeout time.Duration, channel <-chan struct{}) 
 	return isClosed(channel)
 }
 
-// sleep returns false if the context ends first.
+// sleep waits for so long. It returns false if the context ends first.
 func sleep(ctx context.Context, d time.Duration) bool { return !await(ctx, d, ctx.Done()) }
 
 func isClosed(channel <-chan struct{}) bool {
@@ -70,14 +74,7 @@ func convert[From, To any](items []From, function func(From) To) (results []To) 
 	return results
 }
 
-// either returns the first of the two that is not zero. Like the next two, Go 1.19 lacks it.
-func either[T any](a, b T) T {
-	if any(a) == any(*new(T)) {
-		return b
-	}
-	return a
-}
-
+// lesser and greater stand in for min and max, which Go 1.19 lacks.
 func lesser[T ~int | ~int64 | ~uint64](a, b T) T {
 	if a < b {
 		return a

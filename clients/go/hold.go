@@ -84,11 +84,15 @@ type HoldStatus struct {
 
 // Hold makes a reservation.
 func (c *Client) Hold(ctx context.Context, r Reservation, options ...Option) (Hold, error) {
-	a, wire := c.writing(ctx, r.Steps, options...), Operation.wire
-	answer, err := changeHold(a, "ReserveHold", &kv.LeaseRequest{Write: a.write,
-		TtlMs: toMillis(r.TTL), GiveBackIgnoresBounds: r.GiveBackIgnoresBounds,
-		OnConfirm: convert(r.OnConfirm, wire), OnRelease: convert(r.OnRelease, wire),
-		OnLapse: convert(r.OnLapse, wire)})
+	a := c.writing(ctx, r.Steps, options...)
+	answer, err := changeHold(a, "ReserveHold", &kv.LeaseRequest{
+		Write:                 a.write,
+		TtlMs:                 toMillis(r.TTL),
+		GiveBackIgnoresBounds: r.GiveBackIgnoresBounds,
+		OnConfirm:             convert(r.OnConfirm, Operation.wire),
+		OnRelease:             convert(r.OnRelease, Operation.wire),
+		OnLapse:               convert(r.OnLapse, Operation.wire),
+	})
 	return Hold{written(answer.Write), HoldID(answer.Lease.GetId()), stateOf(answer)}, err
 }
 
@@ -101,8 +105,12 @@ func (c *Client) Confirm(ctx context.Context, id HoldID, how Confirmation,
 	}
 	a := c.writing(ctx, how.Steps, options...)
 	a.require(how.Keep == nil || len(how.Keep) > 0, "Keep is empty; to keep nothing, use Release")
-	request := &kv.LeaseRequest{Id: int64(id), Write: a.write, Keep: convert(how.Keep, wire),
-		StepAmounts: convert(how.StepAmounts, wire)}
+	request := &kv.LeaseRequest{
+		Id:          int64(id),
+		Write:       a.write,
+		Keep:        convert(how.Keep, wire),
+		StepAmounts: convert(how.StepAmounts, wire),
+	}
 	if how.KeepAmount != nil {
 		request.KeepAmount = how.KeepAmount.String()
 	}
@@ -114,9 +122,12 @@ func (c *Client) Confirm(ctx context.Context, id HoldID, how Confirmation,
 func (c *Client) Release(ctx context.Context, id HoldID) (HoldStatus, error) {
 	a := c.changing(ctx)
 	answer, err := changeHold(a, "ReleaseHold", &kv.LeaseRequest{Id: int64(id)})
-	if e, ok := err.(*RefusedError); ok && a.inDoubt && e.Reason == ReasonEnded &&
-		e.State != HoldConfirmed && e.State != HoldLapsed {
-		err = &UnknownError{text: "the hold has ended, perhaps by this call"}
+	// A release has no request id, so a retry is refused if an attempt in doubt was done.
+	if refusal, ok := err.(*RefusedError); ok && refusal.Reason == ReasonEnded {
+		endedOtherwise := refusal.State == HoldConfirmed || refusal.State == HoldLapsed
+		if a.inDoubt && !endedOtherwise {
+			err = &UnknownError{text: "the hold has ended, perhaps by this call"}
+		}
 	}
 	return statusOf(answer.Lease, stateOf(answer), answer.StepsSkipped), err
 }
@@ -138,35 +149,53 @@ func (c *Client) HoldStatus(ctx context.Context, id HoldID) (HoldStatus, error) 
 // Holds lists the holds whose amounts are neither kept nor back. It reads them in pages, each at
 // its own moment.
 func (c *Client) Holds(ctx context.Context) (holds []HoldStatus, _ error) {
-	for request := (&kv.LeaseRequest{}); ; {
+	request := &kv.LeaseRequest{}
+	for {
 		page, err := callLease(c.reading(ctx), "ListHolds", request)
+		if err != nil {
+			return holds, err
+		}
 		for _, hold := range page.List {
 			state := HoldOpen
 			if hold.Refusal != "" {
 				state = HoldGiveBackRefused
 			}
-			holds, request.Id = append(holds, statusOf(hold, state, false)), hold.Id
+			holds = append(holds, statusOf(hold, state, false))
+			request.Id = hold.Id // the next page begins behind it
 		}
 		if !page.More {
-			return holds, err
+			return holds, nil
 		}
 	}
 }
 
+// changeHold makes a call that changes a hold. After an error or a refusal, the answer is empty.
 func changeHold(a *attempts, method string, request *kv.LeaseRequest) (*kv.LeaseResponse, error) {
 	answer, err := callLease(a, method, request)
-	e, _ := refusalOf(a.write, answer.Write, answer.RefusedKey).(*RefusedError)
-	switch {
-	case answer.Result == kv.LeaseResponse_NOT_FOUND:
-		e = &RefusedError{Reason: ReasonEnded, text: "the hold has ended, or never existed; " +
-			"its state is " + string(stateOf(answer))}
-	case answer.Result == kv.LeaseResponse_EXISTS:
-		e = &RefusedError{Reason: ReasonRequestIDReused, text: "another hold has this request id"}
-	case e == nil:
+	if err != nil {
 		return answer, err
 	}
-	e.State, e.StepsSkipped = stateOf(answer), answer.StepsSkipped
-	return &kv.LeaseResponse{}, e
+	refusal := holdRefusalOf(a.write, answer)
+	if refusal == nil {
+		return answer, nil
+	}
+	refusal.State = stateOf(answer)
+	refusal.StepsSkipped = answer.StepsSkipped
+	return &kv.LeaseResponse{}, refusal
+}
+
+// holdRefusalOf returns the refusal in the answer to a call on a hold, or nil.
+func holdRefusalOf(write *kv.WriteRequest, answer *kv.LeaseResponse) *RefusedError {
+	switch answer.Result {
+	case kv.LeaseResponse_NOT_FOUND:
+		text := "the hold has ended, or never existed; its state is " + string(stateOf(answer))
+		return &RefusedError{Reason: ReasonEnded, text: text}
+	case kv.LeaseResponse_EXISTS:
+		text := "another hold has this request id"
+		return &RefusedError{Reason: ReasonRequestIDReused, text: text}
+	}
+	refusal, _ := refusalOf(write, answer.Write, answer.RefusedKey).(*RefusedError)
+	return refusal
 }
 
 func stateOf(answer *kv.LeaseResponse) HoldState {
@@ -177,6 +206,12 @@ func statusOf(hold *kv.Lease, state HoldState, stepsSkipped bool) HoldStatus {
 	giveBack := convert(hold.GetGiveBack(), func(add *kv.GiveBack) Amount {
 		return Amount{string(add.Key), decode(add.WideDelta, add.Delta)}
 	})
-	return HoldStatus{HoldID(hold.GetId()), state, fromMillis(hold.GetLeftMs()), giveBack,
-		hold.GetRefusal(), stepsSkipped}
+	return HoldStatus{
+		ID:           HoldID(hold.GetId()),
+		State:        state,
+		TimeLeft:     fromMillis(hold.GetLeftMs()),
+		GiveBack:     giveBack,
+		Refusal:      hold.GetRefusal(),
+		StepsSkipped: stepsSkipped,
+	}
 }

@@ -45,9 +45,15 @@ type Statement struct {
 // Statement returns a page of the counter's journaled adds.
 func (c *Client) Statement(ctx context.Context, key string,
 	query StatementQuery) (Statement, error) {
-	page, err := unary[kv.StatementResponse](c.reading(ctx), "Statement", &kv.StatementRequest{
-		Key: []byte(key), After: uint64(query.After), Until: uint64(query.Until),
-		NewestFirst: query.NewestFirst, Cursor: query.Cursor, Limit: query.Limit})
+	request := &kv.StatementRequest{
+		Key:         []byte(key),
+		After:       uint64(query.After),
+		Until:       uint64(query.Until),
+		NewestFirst: query.NewestFirst,
+		Cursor:      query.Cursor,
+		Limit:       query.Limit,
+	}
+	page, err := unary[kv.StatementResponse](c.reading(ctx), "Statement", request)
 	return Statement{convert(page.Entries, entryOf), page.Cursor, balanceOf(page.Closing)}, err
 }
 
@@ -59,8 +65,15 @@ func (c *Client) Balance(ctx context.Context, key string, at Version) (*Balance,
 }
 
 func entryOf(e *kv.JournalEntry) Entry {
-	return Entry{Version(e.Version), int(e.Position), decode(e.Delta, 0), decode(e.Sum, 0),
-		string(e.Note), e.Gap, e.Rewritten}
+	return Entry{
+		Version:   Version(e.Version),
+		Position:  int(e.Position),
+		Delta:     decode(e.Delta, 0),
+		Sum:       decode(e.Sum, 0),
+		Note:      string(e.Note),
+		Gap:       e.Gap,
+		Rewritten: e.Rewritten,
+	}
 }
 
 func balanceOf(b *kv.BalanceResponse) *Balance {

@@ -32,15 +32,19 @@ func (c *Client) Grant(ctx context.Context, ttl time.Duration) (*Lease, error) {
 	until := time.Now().Add(ttl)
 	// A lease that is granted twice does no harm: the other one expires.
 	answer, err := callLease(c.reading(ctx), "GrantLease", &kv.LeaseRequest{TtlMs: toMillis(ttl)})
-	l := &Lease{ID: LeaseID(answer.Lease.GetId()), client: c, ttl: ttl}
-	if l.until.Store(&until); err == nil && l.left() < ttl/2 { // the grant had to fail over
-		err = l.Renew(ctx)
-	}
 	if err != nil {
 		return nil, err
 	}
-	ctx, l.StopRenewing = context.WithCancel(c.ctx)
-	go l.keepAlive(ctx)
+	l := &Lease{ID: LeaseID(answer.Lease.GetId()), client: c, ttl: ttl}
+	l.until.Store(&until)
+	if l.left() < ttl/2 { // the grant had to fail over
+		if err := l.Renew(ctx); err != nil {
+			return nil, err
+		}
+	}
+	renewing, stop := context.WithCancel(c.ctx)
+	l.StopRenewing = stop
+	go l.keepAlive(renewing)
 	return l, nil
 }
 
@@ -48,7 +52,12 @@ func (c *Client) Grant(ctx context.Context, ttl time.Duration) (*Lease, error) {
 func (l *Lease) Alive() bool { return l.Err() != errLeaseEnded && l.left() > 0 }
 
 // Err returns why the lease has ended, or why the client cannot renew it; otherwise nil.
-func (l *Lease) Err() error { return *either(l.err.Load(), new(error)) }
+func (l *Lease) Err() error {
+	if err := l.err.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
 
 // Renew restarts the time to live. It is refused if the lease has ended.
 func (l *Lease) Renew(ctx context.Context) error {
@@ -85,6 +94,8 @@ func (l *Lease) ask(ctx context.Context, method string) (left time.Duration, _ e
 	return fromMillis(answer.Lease.GetLeftMs()), err
 }
 
+// keepAlive renews the lease whenever a third of its time has passed. It outlasts an outage, and
+// stops at any other error.
 func (l *Lease) keepAlive(ctx context.Context) {
 	margin := l.ttl / 3 * 2
 	for sleep(ctx, greater(l.left()-margin, attemptTimeMin)) {
@@ -111,139 +122,50 @@ func (c *Client) PutWithTTL(ctx context.Context, key string, value []byte, ttl t
 	options ...Option) (Written, error) {
 	a := c.writing(ctx, []Step{Put(key, value)}, options...)
 	a.require(a.write.IdempotencyKey == nil, "PutWithTTL takes no IdempotencyKey; give a RequestID")
+	if a.err != nil {
+		return Written{}, a.err
+	}
 	// The id of the lease comes from the request, since a repeat must be the same write.
 	digest := sha256.Sum256(fmt.Appendf(nil, "%x %x %d", a.write.RequestId, key, toMillis(ttl)))
-	id, granting := int64(binary.BigEndian.Uint64(digest[:])>>1|1), c.reading(ctx)
-	granting.err = a.err
-	answer, err := callLease(granting, "GrantLease", &kv.LeaseRequest{Id: id, TtlMs: toMillis(ttl)})
-	if answer.Result == kv.LeaseResponse_EXISTS {
-		// A repeat must not prolong the key. A user who may not see the keys cannot know.
-		answer, err = callLease(granting, "GetLease", &kv.LeaseRequest{Id: id, WithKeys: true})
-		if errors.Is(err, ErrDenied) || err == nil && len(answer.Keys) == 0 {
-			_, err = callLease(granting, "RenewLease", &kv.LeaseRequest{Id: id})
-		}
+	id := int64(binary.BigEndian.Uint64(digest[:])>>1 | 1) // above 0
+	if err := c.grantForPut(ctx, id, ttl); err != nil {
+		return Written{}, err
 	}
-	a.err = err
 	return a.withLease(id) // a lease that stays empty expires all the same
 }
 
+// grantForPut creates the lease of a PutWithTTL. If an earlier attempt has created it, its time
+// starts again, unless it has the key already: a repeat must not prolong the key.
+func (c *Client) grantForPut(ctx context.Context, id int64, ttl time.Duration) error {
+	a := c.reading(ctx)
+	answer, err := callLease(a, "GrantLease", &kv.LeaseRequest{Id: id, TtlMs: toMillis(ttl)})
+	if err != nil {
+		return err
+	}
+	if answer.Result != kv.LeaseResponse_EXISTS {
+		return nil
+	}
+	answer, err = callLease(a, "GetLease", &kv.LeaseRequest{Id: id, WithKeys: true})
+	// A user who may not see the keys cannot know, and takes the lease for empty.
+	if err != nil && !errors.Is(err, ErrDenied) {
+		return err
+	}
+	if len(answer.Keys) > 0 {
+		return nil
+	}
+	_, err = callLease(a, "RenewLease", &kv.LeaseRequest{Id: id})
+	return err
+}
+
+// withLease sends the call's write under a lease.
 func (a *attempts) withLease(id int64) (Written, error) {
 	a.require(id != 0, "no lease has the id 0")
 	answer, err := callLease(a, "WriteWithLease", &kv.LeaseRequest{Id: id, Write: a.write})
+	if err != nil {
+		return Written{}, err
+	}
 	if answer.Result == kv.LeaseResponse_NOT_FOUND {
 		return Written{}, errLeaseEnded
 	}
-	return written(answer.Write), either(err, refusalOf(a.write, answer.Write, nil))
-}
-
-const (
-	lockTTL   = 10 * time.Second
-	lockRound = 10 * time.Second // the next call finds out whether the server still serves
-)
-
-// A Lock is a key that one holder has, under a lease. A holder that pauses can lose it unawares, so
-// add Guard to its writes, or give Token to another system.
-type Lock struct {
-	Token Version // each holder has a greater one than those before it
-	key   string
-	lease *Lease          // its end also takes a waiter out of the line
-	lost  context.Context // ends when the key has changed, or at Unlock
-	lose  context.CancelFunc
-}
-
-// LockOptions say how a lock is taken.
-type LockOptions struct {
-	Wait  time.Duration // in line; 0 sets no limit, and a negative one takes only a free lock
-	TTL   time.Duration // by which the lock outlives a dead holder; 0 stands for 10 seconds
-	Value []byte        // of the key, such as the name of its holder
-}
-
-// Lock waits in line for the key until ctx ends, and then holds it until Unlock. If its turn does
-// not come in time, the error is ErrConflict. The options may be nil.
-func (c *Client) Lock(ctx context.Context, key string, options *LockOptions) (*Lock, error) {
-	o := either(options, &LockOptions{})
-	wait := lesser(either(o.Wait, forever), forever)
-	if deadline, ok := ctx.Deadline(); ok { // the last answer and the revocation need time too
-		left := time.Until(deadline)
-		wait = lesser(wait, left-lesser(left/4, 250*time.Millisecond))
-	}
-	for deadline := time.Now().Add(wait); ; {
-		lease, err := c.Grant(ctx, either(o.TTL, lockTTL))
-		if err == nil {
-			l := &Lock{key: key, lease: lease}
-			if err = l.acquire(ctx, o.Value, deadline); err == nil {
-				l.lost, l.lose = context.WithCancel(c.ctx)
-				go l.watch()
-				return l, nil
-			}
-			left := make(chan struct{}) // if that fails, the lease expires
-			go func() { _ = lease.Revoke(c.ctx); close(left) }()
-			await(ctx, attemptTime, left)
-		}
-		if err != errLeaseEnded { // which an outage may cause
-			return nil, err
-		}
-	}
-}
-
-// Guard refuses a write once the lock is lost.
-func (l *Lock) Guard() Guard { return IfVersion(l.key, l.Token) }
-
-// Held tells whether the lease is alive, and the key has not been seen to change. It lags behind
-// the cluster, so only Guard protects a write.
-func (l *Lock) Held() bool { return l.lease.Alive() && l.lost.Err() == nil }
-
-// Unlock gives the key up. If the call fails, the lock ends with its TTL.
-func (l *Lock) Unlock(ctx context.Context) error {
-	l.lose()
-	return l.lease.Revoke(ctx)
-}
-
-// acquire stands in line, a round at a time, until it has the token.
-func (l *Lock) acquire(ctx context.Context, value []byte, deadline time.Time) error {
-	for {
-		answer, err := l.round(ctx, value, greater(lesser(time.Until(deadline), lockRound), 0))
-		switch l.Token = Version(answer.Write.GetVersion()); {
-		case err != nil || answer.Result == kv.LeaseResponse_DONE && l.lease.Alive():
-			return err
-		case answer.Result == kv.LeaseResponse_DONE: // that may have been a late replay
-			return l.lease.Renew(ctx)
-		case answer.Result == kv.LeaseResponse_NOT_FOUND:
-			return errLeaseEnded
-		case time.Until(deadline) <= 0:
-			return &failure{kind: ErrConflict, text: fmt.Sprintf("%q is still locked", l.key),
-				cause: context.DeadlineExceeded}
-		}
-	}
-}
-
-// round stands in line for so long. It returns an empty answer with an error.
-func (l *Lock) round(ctx context.Context, value []byte, wait time.Duration) (*kv.LeaseResponse,
-	error) {
-	a := l.lease.client.reading(ctx)
-	a.deadline, a.waitEnd = a.deadline.Add(wait), time.Now().Add(wait)
-	answer, err := race(a, func(ctx context.Context, link *link,
-		limit time.Duration) (*kv.LeaseResponse, *failure) {
-		request := &kv.LockRequest{Lease: int64(l.lease.ID), Key: []byte(l.key), Value: value,
-			KeepPlace: wait > 0, WaitMs: uint32(toMillis(a.wait()))}
-		answer := &kv.LeaseResponse{}
-		return answer, link.call(ctx, keyValue+"Lock", request, answer, limit)
-	})
-	return either(answer, &kv.LeaseResponse{}), err
-}
-
-// watch gives the lock up as lost once it cannot tell that the key is unchanged.
-func (l *Lock) watch() {
-	defer l.lose()
-	for c, since := l.lease.client, l.Token; ; {
-		watch, _ := c.Watch(l.lost, Key(l.key), &WatchOptions{Since: since}) // errors come later
-		if <-watch.Events(); !errors.Is(watch.Close(), ErrCompacted) {
-			return
-		}
-		rows := c.Scan(l.lost, Key(l.key), nil) // as after an unsafe recovery
-		if !rows.Next() || rows.Row().Version != l.Token {
-			return
-		}
-		since = rows.Version()
-	}
+	return written(answer.Write), refusalOf(a.write, answer.Write, nil)
 }

@@ -45,22 +45,32 @@ func (l *link) openPipe() *pipe {
 	return l.pipe
 }
 
-// call leaves the request to the pipe, which may read it even after the call has failed.
+// call makes one attempt, and waits for its reply. The caller must not change the request
+// afterwards, since the pipe may read it even after the attempt has failed.
 func (p *pipe) call(ctx context.Context, request *kv.PipeCall,
 	timeout time.Duration) (*kv.PipeReply, *failure) {
-	request = &kv.PipeCall{Id: p.ids.Add(1), TimeoutUs: uint64(timeout.Microseconds()) + 1,
-		Request: request.Request}
-	f := unsendable(ctx, request)
+	request = &kv.PipeCall{
+		Id:        p.ids.Add(1),
+		TimeoutUs: uint64(timeout.Microseconds()) + 1,
+		Request:   request.Request,
+	}
+	if f := unsendable(ctx, request); f != nil {
+		return nil, f
+	}
 	replies := make(chan *kv.PipeReply, 1)
 	p.waiting.Store(request.Id, replies)
 	defer p.waiting.Delete(request.Id)
 	timer := time.NewTimer(withGrace(timeout))
 	defer timer.Stop()
-	calls := p.calls // nil once the call is sent
+
+	calls := p.calls
+	isSent := false
+	var f *failure
 	for f == nil {
 		select {
 		case calls <- request:
-			calls = nil
+			isSent = true
+			calls = nil // this case is never chosen again
 		case reply := <-replies:
 			return reply, failureIn(reply)
 		case <-p.broken:
@@ -69,34 +79,43 @@ func (p *pipe) call(ctx context.Context, request *kv.PipeCall,
 			f = p.link.givenUp(ctx)
 		case <-ctx.Done():
 			f = p.link.givenUp(ctx)
-			// Callers that cancel early never time out, so they judge the pipe by its silence.
-			if at := p.owedSince.Load(); at != nil && time.Since(*at) > withGrace(attemptTime) {
-				p.link.retire()
-			}
+			p.retireIfSilent()
 		}
 	}
-	own := *f
+	own := *f // all calls of the pipe share p.cause
 	// A server without this method has read no call. Any other end says nothing about them.
-	own.inDoubt = calls == nil && f.code != codes.Unimplemented
+	own.inDoubt = isSent && f.code != codes.Unimplemented
 	return nil, &own
 }
 
+// retireIfSilent retires the link if the server has owed a message for too long. Callers that
+// cancel early never time out, so they would otherwise stay with a frozen server.
+func (p *pipe) retireIfSilent() {
+	since := p.owedSince.Load()
+	if since != nil && time.Since(*since) > withGrace(attemptTime) {
+		p.link.retire()
+	}
+}
+
+// run is the pipe's goroutine. It opens the stream, and hands out replies until that breaks.
 func (p *pipe) run() {
 	defer close(p.broken)
 	// Hints are ignored, but only a pipe that asks for them hears that its server is leaving.
 	s, f := p.link.open(p.link.ctx, keyValue+"Pipe", bothWays,
 		"flotilla-hints", "advertised", "flotilla-program", strconv.Itoa(os.Getpid()))
-	if p.cause = f; f != nil {
+	if f != nil {
+		p.cause = f
 		return
 	}
 	defer s.close()
 	go p.send(s)
 	for {
 		var message kv.PipeResponse
-		if p.cause = s.receive(&message); p.cause != nil {
-			if p.cause.code == codes.InvalidArgument {
-				p.cause.kind = nil // an old server lacks a field, perhaps of another call
+		if f := s.receive(&message); f != nil {
+			if f.code == codes.InvalidArgument {
+				f.kind = nil // not final: an old server lacks a field, perhaps of another call
 			}
+			p.cause = f
 			return
 		}
 		p.owedSince.Store(nil)
@@ -124,13 +143,16 @@ func (p *pipe) send(s *stream) {
 	}
 }
 
+// gather returns a batch of this call and of those that wait to be sent.
 func (p *pipe) gather(first *kv.PipeCall) *kv.PipeRequest {
 	runtime.Gosched() // callers that are ready to run join this batch
 	batch := &kv.PipeRequest{Calls: []*kv.PipeCall{first}}
-	for size := proto.Size(first); size < batchBytes; {
+	size := proto.Size(first)
+	for size < batchBytes {
 		select {
 		case next := <-p.calls:
-			batch.Calls, size = append(batch.Calls, next), size+proto.Size(next)
+			batch.Calls = append(batch.Calls, next)
+			size += proto.Size(next)
 		default:
 			return batch
 		}
@@ -138,20 +160,28 @@ func (p *pipe) gather(first *kv.PipeCall) *kv.PipeRequest {
 	return batch
 }
 
-// failureIn returns nil if the call has succeeded. A reply's code always comes from the server.
+// failureIn returns the failure in a reply, or nil if the call has succeeded. A reply's code comes
+// from the server, never from a proxy or from gRPC, so some codes prove that nothing was written.
 func failureIn(reply *kv.PipeReply) *failure {
 	code := codes.Code(reply.GetCode())
 	if code == codes.OK {
 		return nil
 	}
-	f := &failure{code: code, kind: finalKinds[code], text: reply.Text,
-		pause: time.Duration(reply.RetryAfterUs) * time.Microsecond}
+	f := &failure{
+		code:  code,
+		kind:  finalKinds[code],
+		text:  reply.Text,
+		pause: time.Duration(reply.RetryAfterUs) * time.Microsecond,
+	}
 	if reply.Reason == kv.Reason_REASON_STANDBY {
 		f.kind = ErrStandby
 	}
-	f.inDoubt = !f.final() && reply.Reason != kv.Reason_REASON_NOT_WRITTEN &&
-		code != codes.ResourceExhausted && code != codes.Unavailable &&
-		code != codes.DeadlineExceeded
+	switch code {
+	case codes.ResourceExhausted, codes.Unavailable, codes.DeadlineExceeded:
+		f.inDoubt = false
+	default:
+		f.inDoubt = !f.final() && reply.Reason != kv.Reason_REASON_NOT_WRITTEN
+	}
 	return f
 }
 

@@ -10,18 +10,28 @@ import (
 
 // pace tells how long a client's answers take. While all are slow, none is overdue, so slowness
 // adds no work. One slow answer among quick ones changes nothing.
-type pace struct{ usual, last atomic.Int64 }
-
-func (p *pace) note(took time.Duration) {
-	p.usual.Store(lesser(int64(took), either(p.last.Swap(int64(took)), int64(took))))
+type pace struct {
+	usual atomic.Int64 // in nanoseconds
+	last  atomic.Int64 // the time of the last answer; 0 before the first
 }
 
-// noteGreeting only slows the pace: a server that greets at once may still be slow to answer.
+// note records the time of an answer. The usual time is the shorter of the last two.
+func (p *pace) note(took time.Duration) {
+	usual := int64(took)
+	before := p.last.Swap(int64(took))
+	if before != 0 && before < usual {
+		usual = before
+	}
+	p.usual.Store(usual)
+}
+
+// noteGreeting records the time of a link's first call. That can only slow the pace, since a server
+// that greets at once may still be slow to answer.
 func (p *pace) noteGreeting(took time.Duration) {
 	p.usual.Store(greater(p.usual.Load(), int64(took)))
 }
 
-// An exchange is one attempt, which may take so long. Several may run at once.
+// An exchange is one attempt, which may take the given time. Several may run at once.
 type exchange[Answer any] func(context.Context, *link, time.Duration) (Answer, *failure)
 
 // A runner is an exchange in a goroutine of its own.
@@ -32,99 +42,130 @@ type runner[Answer any] struct {
 	failure *failure
 }
 
+// racing is the state of one race. Only the goroutine of its caller changes it.
 type racing[Answer any] struct {
 	*attempts
 	exchange exchange[Answer]
-	inner    context.Context // it ends the runners
-	ended    chan *runner[Answer]
-	running  int
-	hadLink  bool            // an attempt did not have to wait for its connection
-	newest   *runner[Answer] // nil once it has ended
-	next     *time.Timer     // of the next attempt; nil: none follows
+	inner    context.Context      // its end stops the runners
+	ended    chan *runner[Answer] // each runner sends itself here
+	running  int                  // runners that have not been received from ended
+	hadLink  bool                 // an attempt did not have to wait for its connection
+	newest   *runner[Answer]      // nil once it has ended
+	next     *time.Timer          // of the next attempt; nil: none follows
 }
 
 // race makes attempts until one succeeds, one fails for good, or the time is up. All of them have
 // ended when it returns.
-func race[Answer any](a *attempts, attempt exchange[Answer]) (answer Answer, _ error) {
+func race[Answer any](a *attempts, attempt exchange[Answer]) (Answer, error) {
+	var none Answer
 	if a.err != nil {
-		return answer, a.err
+		return none, a.err
 	}
 	inner, cancel := context.WithCancel(a.ctx)
-	r := &racing[Answer]{attempts: a, exchange: attempt, inner: inner,
-		ended: make(chan *runner[Answer])}
-	winner := r.run()
-	r.plan(0, false)
-	for cancel(); r.running > 0; r.running-- {
-		late := <-r.ended
-		if late.failure == nil && winner == nil {
-			winner = late
-		} else if late.failure == nil || late.failure.inDoubt {
-			a.inDoubt = a.write != nil
-		}
+	r := &racing[Answer]{
+		attempts: a,
+		exchange: attempt,
+		inner:    inner,
+		ended:    make(chan *runner[Answer]),
 	}
+	winner := r.run()
+	r.cancelNext()
+	cancel()
+	winner = r.awaitRunners(winner)
 	if winner != nil {
 		return winner.answer, nil
 	}
 	if a.ctx.Err() == context.DeadlineExceeded && r.hadLink {
-		// The end of a context blames no server, so the next call must find out in time.
+		// The end of a context blames no server. Forget the pace, so that the next call finds a
+		// silent server overdue in time.
 		a.client.pace.usual.Store(0)
 	}
-	return answer, a.giveUp()
+	return none, a.giveUp()
 }
 
-// run returns nil if no attempt has succeeded.
+// awaitRunners waits for the runners that are left, and returns the winner. If there was none, one
+// of them may still win. Any other that may have written leaves the call in doubt.
+func (r *racing[Answer]) awaitRunners(winner *runner[Answer]) *runner[Answer] {
+	for r.running > 0 {
+		late := <-r.ended
+		r.running--
+		if late.failure == nil && winner == nil {
+			winner = late
+		} else if late.failure == nil || late.failure.inDoubt {
+			r.inDoubt = r.write != nil
+		}
+	}
+	return winner
+}
+
+// run begins attempts as they fall due, and returns the first that succeeds, or nil if none does.
+// Others may still be running then.
 func (r *racing[Answer]) run() *runner[Answer] {
-	for r.begin(); r.running > 0 || r.next != nil; {
+	r.begin()
+	for r.running > 0 || r.next != nil {
 		var due <-chan time.Time
-		var givenUp <-chan struct{} // runners see that themselves
 		if r.next != nil {
 			due = r.next.C
 		}
-		if r.running == 0 {
+		var givenUp <-chan struct{}
+		if r.running == 0 { // otherwise the runners see the end of the context, and report it
 			givenUp = r.ctx.Done()
 		}
 		select {
 		case <-givenUp:
 			return nil
 		case <-due:
-			if r.newest != nil {
+			if r.newest != nil { // it is overdue
 				r.newest.link.blameDelay(r.ctx)
 				r.lengthen()
 			}
 			r.begin()
 		case each := <-r.ended:
-			if r.running--; each.failure == nil {
+			r.running--
+			if each.failure == nil {
 				return each
 			}
 			f := r.judge(each.cluster, each.failure)
-			if r.note(f); f.final() {
+			r.note(f)
+			if f.final() {
 				return nil
-			} else if each == r.newest {
+			}
+			if each == r.newest {
 				r.newest = nil
-				r.plan(r.nextPause(f.pause))
+				r.cancelNext()
+				if pause, hasTime := r.nextPause(f.pause); hasTime {
+					r.next = time.NewTimer(pause)
+				}
 			}
 		}
 	}
 	return nil
 }
 
+// begin starts an attempt, and plans the next one for the moment at which this one is overdue.
 func (r *racing[Answer]) begin() {
 	r.newest = nil
+	r.cancelNext()
 	if f := r.obstacle(); f != nil {
 		r.note(f)
-		r.plan(0, false)
 		return
 	}
-	cluster, share, limit := r.client.cluster.Load(), r.share(), r.limit()
+	cluster := r.client.cluster.Load()
+	share, limit := r.share(), r.limit()
 	each := &runner[Answer]{cluster: cluster, link: cluster.enter()}
 	r.newest = each
 	r.running++
-	r.hadLink = r.hadLink || isClosed(each.link.ready)
-	wait, toConnect := r.wait(), limit
-	if wait > 0 { // that time must not be spent on connecting
+	if isClosed(each.link.ready) {
+		r.hadLink = true
+	}
+	wait := r.wait()
+	toConnect := limit
+	if wait > 0 { // the time in line must not be spent on connecting
 		toConnect = share
 	}
-	r.plan(wait+share, wait+share+attemptTimeMin <= limit)
+	if overdue := wait + share; overdue+attemptTimeMin <= limit {
+		r.next = time.NewTimer(overdue)
+	}
 	go func() {
 		end := time.Now().Add(limit)
 		each.failure = each.link.use(r.inner, toConnect, func(l *link) (f *failure) {
@@ -139,12 +180,10 @@ func (r *racing[Answer]) begin() {
 	}()
 }
 
-// plan sets when the next attempt begins, if there is to be one.
-func (r *racing[Answer]) plan(after time.Duration, follows bool) {
+// cancelNext drops the plan for the next attempt, if there is one.
+func (r *racing[Answer]) cancelNext() {
 	if r.next != nil {
 		r.next.Stop()
-	}
-	if r.next = nil; follows {
-		r.next = time.NewTimer(after)
+		r.next = nil
 	}
 }

@@ -55,10 +55,12 @@ func Everything() Span { return Span{Start: "\x00"} }
 
 // Prefix returns the keys that begin with these bytes.
 func Prefix(prefix string) Span {
-	for end := []byte(prefix); len(end) > 0; end = end[:len(end)-1] {
-		if last := &end[len(end)-1]; *last != 0xff {
-			*last++
-			return Span{prefix, string(end)}
+	// The end is the prefix up to its last byte that can grow, with that byte increased.
+	end := []byte(prefix)
+	for last := len(end) - 1; last >= 0; last-- {
+		if end[last] != 0xff {
+			end[last]++
+			return Span{prefix, string(end[:last+1])}
 		}
 	}
 	return Span{Start: prefix}
@@ -93,7 +95,8 @@ func (r Reader) Get(ctx context.Context, key string) (*Row, error) {
 
 // GetInMode is like Get. A transaction takes no other mode than the default.
 func (r Reader) GetInMode(ctx context.Context, key string, mode Mode) (*Row, error) {
-	rows, err := Reader{r.ask, r.at, mode}.GetMany(ctx, []string{key})
+	r.mode = mode
+	rows, err := r.GetMany(ctx, []string{key})
 	if err != nil {
 		return nil, err
 	}
@@ -103,15 +106,19 @@ func (r Reader) GetInMode(ctx context.Context, key string, mode Mode) (*Row, err
 // GetMany returns the row or nil for each of up to 10,000 keys, all as of one moment.
 func (r Reader) GetMany(ctx context.Context, keys []string) ([]*Row, error) {
 	rows := make([]*Row, len(keys))
+	at := r.at
 	for done := 0; done < len(keys); { // an answer may not have room for all
-		request := &kv.BatchGetRequest{At: r.at, Mode: r.mode}
+		request := &kv.BatchGetRequest{At: at, Mode: r.mode}
 		for _, key := range keys[done:] {
 			request.Keys = append(request.Keys, []byte(key))
 		}
 		reply, err := r.ask(ctx, &kv.PipeCall{Request: &kv.PipeCall_BatchGet{BatchGet: request}})
+		if err != nil {
+			return nil, err
+		}
 		results := reply.GetBatchGet().GetResults()
-		if err != nil || len(results) == 0 || len(results) > len(request.Keys) {
-			return nil, either[error](err, &failure{text: "the answer is malformed"})
+		if len(results) == 0 || len(results) > len(request.Keys) {
+			return nil, &failure{text: "the answer is malformed"}
 		}
 		for _, result := range results {
 			if result.Found {
@@ -119,7 +126,9 @@ func (r Reader) GetMany(ctx context.Context, keys []string) ([]*Row, error) {
 			}
 			done++
 		}
-		r.at = either(r.at, reply.GetBatchGet().AsOf)
+		if at == 0 { // the rest is read at the moment of the first answer
+			at = reply.GetBatchGet().AsOf
+		}
 	}
 	return rows, nil
 }
@@ -135,21 +144,45 @@ type ScanOptions struct {
 // Scan returns the rows of a span in order, as of one moment. It reads them in pages as they are
 // needed. The options may be nil.
 func (r Reader) Scan(ctx context.Context, span Span, options *ScanOptions) *Rows {
-	o := *either(options, &ScanOptions{})
-	if o.After != "" && o.Reverse && (span.End == "" || o.After < span.End) {
-		span.End = o.After
-	} else if o.After != "" && !o.Reverse && o.After >= span.Start {
-		span.Start = o.After + "\x00"
+	var o ScanOptions
+	if options != nil {
+		o = *options
 	}
-	if o.After != "" && span.End != "" && span.Start >= span.End {
-		return &Rows{}
+	if o.After != "" {
+		span = span.behind(o.After, o.Reverse)
+		if span.End != "" && span.Start >= span.End {
+			return &Rows{}
+		}
 	}
-	page := func(rows int, token []byte) (*kv.PipeReply, error) {
-		return r.ask(ctx, &kv.PipeCall{Request: &kv.PipeCall_Scan{Scan: &kv.ScanRequest{
-			Start: []byte(span.Start), End: []byte(span.End), Reverse: o.Reverse, Mode: Snapshot,
-			KeysOnly: o.KeysOnly, At: r.at, RowLimit: uint32(rows), PageToken: token}}})
+	askForPage := func(rows int, token []byte) (*kv.PipeReply, error) {
+		request := &kv.ScanRequest{
+			Start:     []byte(span.Start),
+			End:       []byte(span.End),
+			Reverse:   o.Reverse,
+			Mode:      Snapshot,
+			KeysOnly:  o.KeysOnly,
+			At:        r.at,
+			RowLimit:  uint32(rows),
+			PageToken: token,
+		}
+		return r.ask(ctx, &kv.PipeCall{Request: &kv.PipeCall_Scan{Scan: request}})
 	}
-	return &Rows{ask: page, left: either(int(o.Limit), math.MaxInt)}
+	if o.Limit == 0 {
+		return &Rows{ask: askForPage, left: math.MaxInt}
+	}
+	return &Rows{ask: askForPage, left: int(o.Limit)}
+}
+
+// behind returns the part of the span that a scan in this direction reaches after the key.
+func (s Span) behind(key string, reverse bool) Span {
+	if reverse {
+		if s.End == "" || key < s.End {
+			s.End = key
+		}
+	} else if key >= s.Start {
+		s.Start = key + "\x00"
+	}
+	return s
 }
 
 // Rows iterates over a scan, as sql.Rows does over a query. It is for one goroutine.
@@ -165,15 +198,29 @@ type Rows struct {
 // Next moves to the next row. It returns false at the end, or after an error; see Err.
 func (r *Rows) Next() bool {
 	for len(r.rest) == 0 {
-		if r.left <= 0 || r.err != nil || r.page != nil && !r.page.More {
+		wasLastPage := r.page != nil && !r.page.More
+		if wasLastPage || r.left <= 0 || r.err != nil {
 			return false
 		}
-		reply, err := r.ask(lesser(r.left, pageRows), r.page.GetNextPageToken())
-		r.page, r.rest, r.err = either(reply.GetScan(), r.page), reply.GetScan().GetRows(), err
-		r.left -= len(r.rest)
+		r.readPage()
 	}
-	r.row, r.rest = r.rest[0], r.rest[1:]
+	r.row = r.rest[0]
+	r.rest = r.rest[1:]
 	return true
+}
+
+// readPage asks for the next page. After an error, r.page stays, so that Version still answers.
+func (r *Rows) readPage() {
+	reply, err := r.ask(lesser(r.left, pageRows), r.page.GetNextPageToken())
+	if err != nil {
+		r.err = err
+		return
+	}
+	if page := reply.GetScan(); page != nil {
+		r.page = page
+		r.rest = page.Rows
+		r.left -= len(page.Rows)
+	}
 }
 
 // Row returns the current row, after Next has returned true. It stays valid.

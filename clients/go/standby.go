@@ -22,7 +22,7 @@ type switches struct {
 	client     *Client
 	addresses  [2][]string
 	askers     [2]*cluster
-	used       int
+	used       int    // the index of the cluster in use
 	promotedAt uint64 // of the cluster in use, as last heard
 	patience   time.Duration
 	doubt      string // why the other may be the primary; empty: it is not
@@ -41,15 +41,19 @@ func (c *Client) newSwitches() *switches {
 	return s
 }
 
+// follow asks both clusters until the client is closed. It calls hasAsked after each round.
 func (s *switches) follow(hasAsked func()) {
-	for ctx := s.client.ctx; ctx.Err() == nil; sleep(ctx, rolePeriod) {
-		s.askOther(s.askOwn())
+	ctx := s.client.ctx
+	for ctx.Err() == nil {
+		own := s.askOwn()
+		s.askOther(own)
 		hasAsked()
+		sleep(ctx, rolePeriod)
 	}
 }
 
-// askOwn returns nil if the cluster is silent. One that refuses this client tells its calls so
-// itself, and counts as proven.
+// askOwn asks the cluster in use for its role, and returns nil if it is silent. A cluster that
+// refuses this client counts as proven, so that the client's calls reach it and get its refusal.
 func (s *switches) askOwn() *kv.RoleResponse {
 	own, f := s.askers[s.used].role(s.patience)
 	if f != nil && f.kind == nil {
@@ -69,23 +73,29 @@ func (s *switches) askOwn() *kv.RoleResponse {
 	return own
 }
 
+// askOther asks the cluster that is not in use, and moves to it after a planned switch. own is the
+// result of askOwn in this round.
 func (s *switches) askOther(own *kv.RoleResponse) {
 	other, f := s.askers[1-s.used].role(s.patience)
 	isNewer := f == nil && other.PromotedAt > s.promotedAt
 	s.isOtherHarmless = f == nil && other.PromotedAt == 0
 	switch {
 	case isNewer && other.Switched:
-		s.used, s.promotedAt, s.doubt, s.patience = 1-s.used, other.PromotedAt, "", rolePeriod
+		s.used = 1 - s.used
+		s.promotedAt = other.PromotedAt
+		s.doubt = ""
+		s.patience = rolePeriod
 		s.dialAnew()
 	case s.isOtherHarmless:
 		s.setDoubt("")
 	case own == nil && isNewer && s.doubt == "":
-		s.setDoubt(doubtSilent) // it may come back emptied
+		s.setDoubt(doubtSilent) // the one in use may come back emptied
 	case own.GetUnproven():
 		s.setDoubt(doubtUnproven)
 	}
 }
 
+// setDoubt withholds the client's cluster for this reason, or releases it if the reason is empty.
 func (s *switches) setDoubt(doubt string) {
 	if doubt == "" {
 		s.patience = rolePeriod
@@ -96,6 +106,7 @@ func (s *switches) setDoubt(doubt string) {
 	}
 }
 
+// dialAnew replaces the client's cluster, and closes the links of the old one.
 func (s *switches) dialAnew() {
 	next := s.client.newCluster(s.addresses[s.used], true)
 	if s.doubt != "" {
@@ -104,7 +115,7 @@ func (s *switches) dialAnew() {
 	s.client.cluster.Swap(next).stop()
 }
 
-// role tries each address once.
+// role asks the cluster for its role. It tries each address in turn.
 func (cl *cluster) role(timeout time.Duration) (*kv.RoleResponse, *failure) {
 	role := &kv.RoleResponse{}
 	ask := func(l *link) *failure {

@@ -47,14 +47,23 @@ type failure struct {
 	cause   error         // a context's error, or nil
 	pause   time.Duration // that the server asks for
 	inDoubt bool          // the attempt may have written all the same
-	ofProxy bool
+	ofProxy bool          // a proxy has caused it, or may have
 }
 
 func (f *failure) Error() string        { return "flotilla: " + f.class().Error() + ": " + f.text }
 func (f *failure) Is(target error) bool { return errors.Is(f.class(), target) }
 func (f *failure) Unwrap() error        { return f.cause }
-func (f *failure) class() error         { return either(f.kind, ErrUnavailable) }
-func (f *failure) final() bool          { return !f.Is(ErrUnavailable) && !f.Is(ErrConflict) }
+
+// class returns the kind of ErrNotDone that the failure matches.
+func (f *failure) class() error {
+	if f.kind == nil {
+		return ErrUnavailable
+	}
+	return f.kind
+}
+
+// final tells whether another attempt would be in vain.
+func (f *failure) final() bool { return !f.Is(ErrUnavailable) && !f.Is(ErrConflict) }
 
 var closed = &failure{kind: ErrInvalid, text: "the client is closed"}
 
@@ -62,25 +71,33 @@ func cancelled(ctx context.Context) *failure {
 	return &failure{code: codes.Canceled, text: ctx.Err().Error(), cause: ctx.Err()}
 }
 
+// failed is the failure of a call that was sent. It is in doubt unless its code is final.
 func (l *link) failed(code codes.Code, text string) *failure {
 	kind := finalKinds[code]
 	return &failure{code: code, kind: kind, text: l.address + ": " + text, inDoubt: kind == nil}
 }
 
+// unsent is the failure of a call that has not left the client.
 func (l *link) unsent(text string) *failure {
 	return &failure{code: codes.Unavailable, text: l.address + ": " + text}
 }
 
 // givenUp is the failure of a call whose context or time has ended.
 func (l *link) givenUp(ctx context.Context) *failure {
-	return &failure{code: codes.DeadlineExceeded, cause: ctx.Err(), inDoubt: true,
-		text: l.address + ": " + either(ctx.Err(), errors.New("no answer came in time")).Error()}
+	cause := ctx.Err()
+	text := l.address + ": no answer came in time"
+	if cause != nil {
+		text = l.address + ": " + cause.Error()
+	}
+	return &failure{code: codes.DeadlineExceeded, text: text, cause: cause, inDoubt: true}
 }
 
+// unsendable returns why the request must not be sent, or nil.
 func unsendable(ctx context.Context, request proto.Message) *failure {
 	if ctx.Err() != nil {
 		return cancelled(ctx)
-	} else if proto.Size(request) > messageBytesMax {
+	}
+	if proto.Size(request) > messageBytesMax {
 		return &failure{kind: ErrInvalid, text: "the request has more than 10 MiB; split it"}
 	}
 	return nil
@@ -107,28 +124,32 @@ type stream struct {
 	sentBytes atomic.Int64
 }
 
-// open sends no message, so its failure is never in doubt. The caller must be a user of the link.
+// open begins a call. It sends no message, so its failure is never in doubt. The caller must be a
+// user of the link.
 func (l *link) open(ctx context.Context, method string, kind *grpc.StreamDesc,
 	headers ...string) (*stream, *failure) {
 	if l.token != "" {
 		headers = append(headers, "authorization", "Bearer "+l.token)
 	}
-	// The caller's own metadata is meant for other services.
-	inner, cancel := context.WithCancel(metadata.NewOutgoingContext(ctx,
-		metadata.Pairs(headers...)))
-	full := time.AfterFunc(streamWait, cancel)
-	if !isClosed(l.ready) { // it is still connecting
-		full.Stop()
+	// The caller's own metadata is meant for other services, so the headers replace it.
+	withHeaders := metadata.NewOutgoingContext(ctx, metadata.Pairs(headers...))
+	inner, cancel := context.WithCancel(withHeaders)
+	tooSlow := time.AfterFunc(streamWait, cancel)
+	if !isClosed(l.ready) { // a link that is still connecting may take longer
+		tooSlow.Stop()
 	}
 	opened, err := l.conn.NewStream(inner, kind, method)
-	if full.Stop(); err == nil && inner.Err() == nil {
+	tooSlow.Stop()
+	if err == nil && inner.Err() == nil {
 		return &stream{link: l, grpc: opened, close: cancel}, nil
 	}
+
 	defer cancel()
 	if ctx.Err() != nil {
 		return nil, l.unsent("no connection was ready in time")
 	}
-	if l.retire(); inner.Err() != nil {
+	l.retire()
+	if inner.Err() != nil {
 		return nil, l.unsent("the connection has no free stream, or is lost")
 	}
 	return nil, l.unsent(l.withAdvice(status.Convert(err).Message()))
@@ -137,10 +158,11 @@ func (l *link) open(ctx context.Context, method string, kind *grpc.StreamDesc,
 // exchange sends the request, unless that is nil, and receives an answer. A proxy answers pings in
 // place of a frozen server, so only the timeout shows whether the server lives.
 func (s *stream) exchange(ctx context.Context, request, answer proto.Message,
-	timeout time.Duration) (f *failure) {
+	timeout time.Duration) *failure {
 	if f := unsendable(ctx, request); f != nil {
 		return f
 	}
+	var f *failure // set before done is closed
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -152,45 +174,63 @@ func (s *stream) exchange(ctx context.Context, request, answer proto.Message,
 	inTime := await(ctx, timeout, done)
 	if !inTime {
 		s.close()
+		<-done // the answer may still have come first
 	}
-	if <-done; f != nil && (!inTime || ctx.Err() != nil) {
+	if f != nil && (!inTime || ctx.Err() != nil) {
 		return s.link.givenUp(ctx)
 	}
 	return f
 }
 
-// send leaves it to receive to report an error, since any error ends the stream.
+// send sends one message. An error ends the stream, so the next receive reports it.
 func (s *stream) send(request proto.Message) {
 	s.sentBytes.Add(int64(proto.Size(request)))
 	_ = s.grpc.SendMsg(request)
 }
 
+// receive reads the next message. After a failure, the answer is empty.
 func (s *stream) receive(answer proto.Message) *failure {
 	err := s.grpc.RecvMsg(answer)
 	if err == nil {
 		return nil
-	} else if answer.Reset(); err == io.EOF {
+	}
+	answer.Reset()
+	if err == io.EOF {
 		return s.link.failed(codes.Unavailable, "the server has ended the stream")
 	}
-	end, trailers := status.Convert(err), s.grpc.Trailer()
-	f := s.link.failed(end.Code(), end.Message())
+	trailers := s.grpc.Trailer()
 	reason := strings.Join(trailers.Get("flotilla-reason"), "")
-	isCut := reason == "" && !f.final() && s.sentBytes.Load() >= proxyCutBytes
-	switch match := httpStatus.FindStringSubmatch(end.Message()); {
-	case reason == "STANDBY":
-		f.kind, f.inDoubt = ErrStandby, false
-	case reason == "" && match != nil:
-		f = s.link.failed(codes.Unavailable,
+	retryAfter := strings.Join(trailers.Get("flotilla-retry-after-us"), "")
+	pauseUs, _ := strconv.ParseUint(retryAfter, 10, 32) // 0 if the server asks for no pause
+
+	f := s.failureAtEnd(status.Convert(err), reason)
+	f.pause = time.Duration(pauseUs) * time.Microsecond
+	return f
+}
+
+// failureAtEnd judges the status that has ended the stream, and the server's reason for it. Without
+// a reason, the status may come from a proxy.
+func (s *stream) failureAtEnd(end *status.Status, reason string) *failure {
+	const cutAdvice = "; if a proxy limits the size of a stream, see docs/proxies.md"
+	if match := httpStatus.FindStringSubmatch(end.Message()); reason == "" && match != nil {
+		f := s.link.failed(codes.Unavailable,
 			"the answer has the HTTP status "+match[1]+", and no status of gRPC")
-		f.ofProxy, isCut = true, match[1] == "413"
-	case reason == "NOT_WRITTEN" || reason == "" && notWritten.MatchString(f.text):
-		f.inDoubt, isCut = false, false
+		f.ofProxy = true
+		if match[1] == "413" {
+			f.text += cutAdvice
+		}
+		return f
 	}
-	if isCut {
-		f.text += "; if a proxy limits the size of a stream, see docs/proxies.md"
+	f := s.link.failed(end.Code(), end.Message())
+	switch {
+	case reason == "STANDBY":
+		f.kind = ErrStandby
+		f.inDoubt = false
+	case reason == "NOT_WRITTEN", reason == "" && notWritten.MatchString(f.text):
+		f.inDoubt = false
+	case reason == "" && !f.final() && s.sentBytes.Load() >= proxyCutBytes:
+		f.text += cutAdvice
 		f.ofProxy = true
 	}
-	pause, _ := strconv.ParseUint(strings.Join(trailers.Get("flotilla-retry-after-us"), ""), 10, 32)
-	f.pause = time.Duration(pause) * time.Microsecond
 	return f
 }

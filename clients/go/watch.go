@@ -48,26 +48,40 @@ type Watch struct {
 // Watch reports the changes in a span, until ctx ends or the watch is closed. The options may be
 // nil. A watch from now has begun when the call returns.
 func (c *Client) Watch(ctx context.Context, span Span, options *WatchOptions) (*Watch, error) {
-	o := either(options, &WatchOptions{})
+	if options == nil {
+		options = &WatchOptions{}
+	}
 	inner, stop := context.WithCancel(ctx)
 	begun, begin := context.WithCancel(context.Background())
-	w := &Watch{events: make(chan Event), stop: stop, done: make(chan struct{}), begin: begin,
-		attempts: c.trying(inner, c.config.Timeout), newest: map[string]uint64{}}
-	w.request = &kv.WatchRequest{Ordered: o.Ordered, PreviousValues: o.PreviousValues,
-		Intervals: []*kv.Interval{{Start: []byte(span.Start), End: []byte(span.End)}}}
-	if o.Since > 0 {
-		w.advance(uint64(o.Since))
+	w := &Watch{
+		events:   make(chan Event),
+		stop:     stop,
+		done:     make(chan struct{}),
+		attempts: c.trying(inner, c.config.Timeout),
+		request: &kv.WatchRequest{
+			Ordered:        options.Ordered,
+			PreviousValues: options.PreviousValues,
+			Intervals:      []*kv.Interval{{Start: []byte(span.Start), End: []byte(span.End)}},
+		},
+		begin:  begin,
+		newest: map[string]uint64{},
+	}
+	if options.Since > 0 {
+		w.advance(uint64(options.Since))
 	}
 	go func() {
-		if err := w.run(); inner.Err() == nil || ctx.Err() != nil {
-			w.err = err // Close has not ended it
+		err := w.run()
+		endedByClose := inner.Err() != nil && ctx.Err() == nil
+		if !endedByClose {
+			w.err = err
 		}
 		stop()
 		close(w.done)
 		close(w.events)
 		begin()
 	}()
-	if <-begun.Done(); o.Since == 0 && isClosed(w.done) {
+	<-begun.Done()
+	if options.Since == 0 && isClosed(w.done) {
 		return nil, w.Close()
 	}
 	return w, nil
@@ -88,6 +102,7 @@ func (w *Watch) Close() error {
 	return w.err
 }
 
+// run delivers the events of one stream after another, and returns why the watch has ended.
 func (w *Watch) run() error {
 	if w.request.After == 0 {
 		first, err := w.openNow()
@@ -96,7 +111,9 @@ func (w *Watch) run() error {
 		}
 		f := w.follow(first.stream, first.answer)
 		first.close()
-		if w.attempts.note(first.stream.link.blame(w.attempts.ctx, f)); f.final() {
+		first.stream.link.blame(w.attempts.ctx, f)
+		w.attempts.note(f)
+		if f.final() {
 			return w.attempts.giveUp()
 		}
 	}
@@ -114,7 +131,8 @@ func (o *opening) close() {
 	o.stream.link.users.Done()
 }
 
-// openNow may open several streams at once. The first that answers stays.
+// openNow opens the first stream of a watch from now. Its attempts race, so several streams may
+// answer. It closes all but the winner.
 func (w *Watch) openNow() (*opening, error) {
 	var mu sync.Mutex
 	var answered []*opening
@@ -161,35 +179,44 @@ func (w *Watch) read(l *link) *failure {
 	return w.follow(s, &answer)
 }
 
-// follow delivers this answer and all later ones.
-func (w *Watch) follow(s *stream, answer *kv.WatchResponse) (f *failure) {
-	for f == nil {
-		if f = w.deliver(answer); f == nil {
-			f = s.exchange(w.attempts.ctx, nil, answer, w.attempts.share())
+// follow delivers this answer and all later ones, until there is a failure.
+func (w *Watch) follow(s *stream, answer *kv.WatchResponse) *failure {
+	for {
+		if f := w.deliver(answer); f != nil {
+			return f
+		}
+		if f := s.exchange(w.attempts.ctx, nil, answer, w.attempts.share()); f != nil {
+			return f
 		}
 	}
-	return f
 }
 
+// deliver hands the new events of an answer to the receiver, and then notes its progress.
 func (w *Watch) deliver(answer *kv.WatchResponse) *failure {
 	const wayOut = "; scan the keys, and watch since the scan's version"
 	if answer.HistoryBroken {
 		return &failure{kind: ErrHistoryBroken,
 			text: "a restore or an unsafe recovery may have undone reported events" + wayOut}
-	} else if answer.Compacted != 0 {
+	}
+	if answer.Compacted != 0 {
 		return &failure{kind: ErrCompacted,
 			text: fmt.Sprintf("the history up to version %d is gone%s", answer.Compacted, wayOut)}
 	}
 	for _, e := range answer.Events {
 		key := string(e.Key)
 		if e.Version <= w.newest[key] {
-			continue
+			continue // an earlier stream has delivered it
 		}
 		w.newest[key] = e.Version
 		w.begin()
+		event := Event{
+			Row:             Row{key, e.Value, Version(e.Version)},
+			Deleted:         e.Deleted,
+			PreviousVersion: Version(e.PreviousVersion),
+			PreviousValue:   e.PreviousValue,
+		}
 		select {
-		case w.events <- Event{Row{key, e.Value, Version(e.Version)}, e.Deleted,
-			Version(e.PreviousVersion), e.PreviousValue}:
+		case w.events <- event:
 		case <-w.attempts.ctx.Done():
 			return cancelled(w.attempts.ctx)
 		case <-w.attempts.client.ctx.Done():
@@ -205,7 +232,8 @@ func (w *Watch) deliver(answer *kv.WatchResponse) *failure {
 // advance sets the version at which a new stream goes on. From then on, the watch never gives up.
 func (w *Watch) advance(progress uint64) {
 	*w.attempts = *w.attempts.client.trying(w.attempts.ctx, forever)
-	w.attempts.each, w.request.After = watchSilence, progress
+	w.attempts.each = watchSilence
+	w.request.After = progress
 	w.progress.Store(progress)
 	for key, version := range w.newest {
 		if version <= progress {

@@ -50,7 +50,10 @@ func (c *Client) Write(ctx context.Context, steps []Step, options ...Option) (Wr
 	a := c.writing(ctx, steps, options...)
 	a.anchor = anchorOf(a.write)
 	answer, err := a.pipedWrite(a.write)
-	return written(answer), either(err, refusalOf(a.write, answer, nil))
+	if err != nil {
+		return Written{}, err
+	}
+	return written(answer), refusalOf(a.write, answer, nil)
 }
 
 // Put is a Write that sets one key.
@@ -64,20 +67,29 @@ func (c *Client) DeleteSpan(ctx context.Context, span Span) (deleted uint64, _ e
 	if span == (Span{}) {
 		return 0, invalid("the span to delete has no limits; to delete all keys, give Everything()")
 	}
-	request := &kv.DeleteSpanRequest{Start: []byte(span.Start), End: []byte(span.End),
-		ToLastKey: span.End == ""}
-	for hasBegun := false; ; {
-		// A server that worked until the deadline would always look overdue.
+	request := &kv.DeleteSpanRequest{
+		Start:     []byte(span.Start),
+		End:       []byte(span.End),
+		ToLastKey: span.End == "",
+	}
+	hasBegun := false
+	for {
+		// Ask for brief calls: a server that worked until the deadline would always look overdue.
 		answer, err := unary[kv.DeleteSpanResponse](c.changing(ctx), "DeleteSpan", request,
 			"flotilla-brief", "1")
 		if hasBegun && errors.Is(err, ErrNotDone) {
-			err = unknown(err, nil, nil) // a part of the span is gone
+			return deleted, unknown(err, nil, nil) // a part of the span is gone
 		}
-		if deleted += answer.Deleted; !answer.More {
+		if err != nil {
 			return deleted, err
 		}
+		deleted += answer.Deleted
+		if !answer.More {
+			return deleted, nil
+		}
 		hasBegun = request.AsOf > 0 || answer.Portions > 0 // the first call may only get AsOf
-		request.Start, request.AsOf = answer.Resume, answer.AsOf
+		request.Start = answer.Resume
+		request.AsOf = answer.AsOf
 	}
 }
 
@@ -107,30 +119,42 @@ func (c *Client) Outcome(ctx context.Context, requestID, anchor string) (Version
 func (c *Client) LookUp(ctx context.Context, idempotencyKey string) (*Written, error) {
 	request := &kv.LookUpRequest{IdempotencyKey: []byte(idempotencyKey)}
 	answer, err := unary[kv.LookUpResponse](c.reading(ctx), "LookUp", request)
-	if !answer.Found || isRefused(answer.Outcome) {
-		return nil, either(err, refusalOf(nil, answer.Outcome, nil))
+	if err != nil {
+		return nil, err
+	}
+	if isRefused(answer.Outcome) {
+		return nil, refusalOf(nil, answer.Outcome, nil)
+	}
+	if !answer.Found {
+		return nil, nil
 	}
 	first := written(answer.Outcome)
 	return &first, nil
 }
 
-// anchorOf returns nil for a write that ends holds, since their steps decide its anchor.
+// anchorOf returns the key at which the cluster keeps the outcome of a write; see Client.Outcome.
+// It returns nil for a write that ends holds, since their steps decide its anchor.
 func anchorOf(write *kv.WriteRequest) []byte {
-	if len(write.HoldEnds) > 0 || len(write.Operations)+len(write.Guards) == 0 {
+	if len(write.HoldEnds) > 0 {
 		return nil
-	} else if len(write.Operations) == 0 {
-		return write.Guards[0].Key
 	}
 	for _, operation := range write.Operations {
 		if operation.GetInsert() != nil {
 			return operation.Key
 		}
 	}
-	return write.Operations[0].Key
+	if len(write.Operations) > 0 {
+		return write.Operations[0].Key
+	}
+	if len(write.Guards) > 0 {
+		return write.Guards[0].Key
+	}
+	return nil
 }
 
 func isRefused(answer *kv.WriteResponse) bool { return answer.GetRefusal() != 0 }
 
+// written describes the write of an answer. It is empty if the answer is nil or a refusal.
 func written(answer *kv.WriteResponse) Written {
 	if answer == nil || isRefused(answer) {
 		return Written{}
@@ -139,34 +163,51 @@ func written(answer *kv.WriteResponse) Written {
 	if len(answer.WideNumbers) > 0 {
 		numbers = convert(answer.WideNumbers, func(wide string) *big.Int { return decode(wide, 0) })
 	}
-	return Written{Version(answer.Version), numbers, answer.Replayed, answer.Result,
-		answer.StepsDiffered}
+	return Written{
+		Version:       Version(answer.Version),
+		Numbers:       numbers,
+		Replayed:      answer.Replayed,
+		Result:        answer.Result,
+		StepsDiffered: answer.StepsDiffered,
+	}
 }
 
-// refusalOf names the step of the write that the answer's index points at. Without a write, or for
-// a step that the server has added, it takes the given key.
+// refusalOf returns the RefusedError of an answer, or nil. The error names the step of the write
+// that the answer's index points at. Without a write, or for a step that the server has added, it
+// names the given key.
 func refusalOf(write *kv.WriteRequest, answer *kv.WriteResponse, key []byte) error {
 	if !isRefused(answer) {
 		return nil
 	}
-	reason := Reason(wordOf(either(kv.Refusal_name[int32(answer.Refusal)], "OTHER"), "REFUSAL_"))
-	e := &RefusedError{Reason: reason, Key: string(key), Replayed: answer.Replayed,
-		StepsDiffered: answer.StepsDiffered, text: answer.Text + advice[reason]}
-	index := int(answer.Index)
-	if reason == ReasonGuard || reason == ReasonTooOld || reason == ReasonWork {
-		index -= len(write.GetGuards()) // those count the guards first
-	} else if reason == ReasonBound && write != nil {
+	reason := ReasonOther
+	if name, ok := kv.Refusal_name[int32(answer.Refusal)]; ok {
+		reason = Reason(wordOf(name, "REFUSAL_"))
+	}
+	e := &RefusedError{
+		Reason:        reason,
+		Key:           string(key),
+		Replayed:      answer.Replayed,
+		StepsDiffered: answer.StepsDiffered,
+		text:          answer.Text + advice[reason],
+	}
+	if reason == ReasonBound && write != nil {
 		e.Number = decode(answer.WideNumber, answer.Number)
+	}
+
+	index := int(answer.Index)
+	guards := 0 // that the index counts before the operations
+	if reason == ReasonGuard || reason == ReasonTooOld || reason == ReasonWork {
+		guards = len(write.GetGuards())
 	}
 	switch {
 	case answer.StepsDiffered || reason == ReasonMismatch || reason == ReasonRequestIDReused:
-		e.Key = ""
+		e.Key = "" // no step of this write is the cause
 	case reason == ReasonHoldEnded && index < len(write.GetHoldEnds()):
 		e.text = fmt.Sprintf("%v: %s", HoldID(write.HoldEnds[index].Id), e.text)
-	case index < 0:
-		e.Key = string(write.Guards[answer.Index].Key)
-	case index < len(write.GetOperations()):
-		e.Key = string(write.Operations[index].Key)
+	case index < guards:
+		e.Key = string(write.Guards[index].Key)
+	case index-guards < len(write.GetOperations()):
+		e.Key = string(write.Operations[index-guards].Key)
 	}
 	return e
 }
