@@ -25,13 +25,24 @@ type UUID [16]byte
 // The first byte of each element. An integer of up to 8 bytes has codeZero plus or minus their
 // number.
 const (
-	codeNil, codeBytes, codeText, codeNested     = '\x00', '\x01', '\x02', '\x05'
-	codeLongNegative, codeZero, codeLongPositive = '\x0b', '\x14', '\x1d'
-	codeFloat, codeDouble                        = '\x20', '\x21'
-	codeFalse, codeTrue, codeUUID                = '\x26', '\x27', '\x30'
+	codeNil          = '\x00'
+	codeBytes        = '\x01'
+	codeText         = '\x02'
+	codeNested       = '\x05'
+	codeLongNegative = '\x0b'
+	codeZero         = '\x14'
+	codeLongPositive = '\x1d'
+	codeFloat        = '\x20'
+	codeDouble       = '\x21'
+	codeFalse        = '\x26'
+	codeTrue         = '\x27'
+	codeUUID         = '\x30'
+)
 
-	end, escapedZero = "\x00", "\x00\xff"
-	depthMax         = 100
+const (
+	end         = "\x00"     // of a string or a nested tuple
+	escapedZero = "\x00\xff" // a zero byte in a string, or nil in a nested tuple
+	depthMax    = 100
 )
 
 // Pack returns the key of the elements. An integer is of any of Go's types, or a *big.Int.
@@ -56,7 +67,8 @@ func Prefix(key string) flotilla.Span {
 func Unpack(key string) (_ Tuple, err error) {
 	defer catch(&err)
 	elements := Tuple{}
-	for r := (&reader{key}); r.rest != ""; {
+	r := &reader{rest: key}
+	for r.rest != "" {
 		elements = append(elements, r.element(0))
 	}
 	return elements, nil
@@ -71,6 +83,7 @@ func require(holds bool, otherwise problem) {
 	}
 }
 
+// catch turns a problem into an error. Its caller must defer it.
 func catch(err *error) {
 	if caught := recover(); caught != nil {
 		*err = fmt.Errorf("flotilla: %w: tuple key: %s", flotilla.ErrInvalid, caught.(problem))
@@ -94,7 +107,10 @@ func pack(element any, depth int) string {
 	case nil:
 		return string(codeNil)
 	case bool:
-		return string(map[bool]rune{false: codeFalse, true: codeTrue}[e])
+		if e {
+			return string(codeTrue)
+		}
+		return string(codeFalse)
 	case []byte:
 		return string(codeBytes) + strings.ReplaceAll(string(e), end, escapedZero) + end
 	case string:
@@ -113,12 +129,15 @@ func pack(element any, depth int) string {
 	case Tuple:
 		return string(codeNested) + packAll(e, depth+1) + end
 	}
-	if value := reflect.ValueOf(element); value.CanInt() {
+	// Integers of any type are left, and types that are defined as a string.
+	value := reflect.ValueOf(element)
+	switch {
+	case value.CanInt():
 		return packInteger(big.NewInt(value.Int()))
-	} else if value.Kind() == reflect.String {
-		return pack(value.String(), depth)
-	} else if value.CanUint() {
+	case value.CanUint():
 		return packInteger(new(big.Int).SetUint64(value.Uint()))
+	case value.Kind() == reflect.String:
+		return pack(value.String(), depth)
 	}
 	panic(problem(fmt.Sprintf("an element cannot be a %T", element)))
 }
@@ -127,15 +146,22 @@ func packInteger(number *big.Int) string {
 	require(number != nil && number.BitLen() <= 8*255, "an integer is nil, or has over 255 bytes")
 	body := number.Bytes()
 	distance := len(body) // of its code from codeZero
-	if distance > 8 {
-		body, distance = append([]byte{byte(len(body))}, body...), codeLongPositive-codeZero
+
+	if len(body) > 8 { // a long integer begins with its size
+		body = append([]byte{byte(len(body))}, body...)
+		distance = codeLongPositive - codeZero
 	}
-	return string(codeZero+rune(number.Sign()*distance)) + string(invert(body, number.Sign() < 0))
+	code := codeZero + rune(number.Sign()*distance)
+	return string(code) + string(invert(body, number.Sign() < 0))
 }
 
+// invert complements the bytes of a negative number in place, so that a greater magnitude sorts
+// first. It leaves those of other numbers as they are.
 func invert(data []byte, negative bool) []byte {
-	for i := 0; negative && i < len(data); i++ {
-		data[i] ^= 0xff
+	if negative {
+		for i := range data {
+			data[i] ^= 0xff
+		}
 	}
 	return data
 }
@@ -175,12 +201,15 @@ func (r *reader) element(depth int) any {
 		return *(*UUID)(r.take(16))
 	default:
 		require(codeLongNegative <= code && code <= codeLongPositive, "a type is unknown")
-		return r.integer(int(math.Abs(float64(code)-codeZero)), code < codeZero)
+		if code < codeZero {
+			return r.integer(int(codeZero-code), true)
+		}
+		return r.integer(int(code-codeZero), false)
 	}
 }
 
 func (r *reader) integer(size int, negative bool) any {
-	if size > 8 {
+	if size > 8 { // a long integer has its size in the next byte
 		size = int(invert(r.take(1), negative)[0])
 	}
 	number := new(big.Int).SetBytes(invert(r.take(size), negative))
@@ -195,13 +224,17 @@ func (r *reader) integer(size int, negative bool) any {
 
 // list reads the items of a nested tuple or a string. An escaped zero is a zero item in both.
 func list[T any](r *reader, item func() T) []T {
-	for items := []T{}; ; {
-		if strings.HasPrefix(r.rest, escapedZero) {
-			items, r.rest = append(items, *new(T)), r.rest[len(escapedZero):]
-		} else if strings.HasPrefix(r.rest, end) {
+	items := []T{}
+	for {
+		switch {
+		case strings.HasPrefix(r.rest, escapedZero):
+			var zero T
+			items = append(items, zero)
+			r.rest = r.rest[len(escapedZero):]
+		case strings.HasPrefix(r.rest, end):
 			r.rest = r.rest[len(end):]
 			return items
-		} else {
+		default:
 			items = append(items, item())
 		}
 	}
@@ -209,8 +242,10 @@ func list[T any](r *reader, item func() T) []T {
 
 func (r *reader) next() byte { return r.take(1)[0] }
 
-func (r *reader) take(size int) (data []byte) {
+// take returns a copy of the next bytes, which the caller may change.
+func (r *reader) take(size int) []byte {
 	require(size <= len(r.rest), "it ends inside an element")
-	data, r.rest = []byte(r.rest[:size]), r.rest[size:]
+	data := []byte(r.rest[:size])
+	r.rest = r.rest[size:]
 	return data
 }
