@@ -5,6 +5,7 @@ package flotillatest
 
 import (
 	"context"
+	_ "embed"
 	"fmt"
 	"hash/maphash"
 	"io"
@@ -18,24 +19,18 @@ import (
 )
 
 const (
-	firstPort, ports = 10000, 1800 // the kernel gives higher ones to outgoing connections
-	attempts         = 12          // only the servers' own bind can tell that a port is free
+	// A cluster takes a random one of these ports. The kernel gives higher ones to outgoing
+	// connections.
+	firstPort = 10000
+	ports     = 1800
+	// Only the servers' own bind can tell that a port is free, so a start that fails is repeated.
+	attempts = 12
 )
 
-// keeper runs a cluster until its input ends, as that does when the tests die in whatever way.
-// Only the cluster keeps the output open, and it prints nothing there until it is ready.
-const keeper = `
-program=${1:-${FLOTILLA_BIN:-flotilla}} directory=$2
-command -v "$program" >/dev/null || echo "put flotilla on the PATH, or check FLOTILLA_BIN" >&2
-unset $(env | grep -o '^FLOTILLA_[A-Z0-9_]*')
-mkdir -m 700 "$directory" || exit
-"$program" dev-cluster --data-dir="$directory/data" --nodes="$3" --port="$4" </dev/null &
-trap '' HUP INT TERM
-exec >/dev/null 2>&1
-read -r line
-kill -TERM 0
-wait
-rm -rf "$directory"`
+// keeperScript runs a cluster until its input ends.
+//
+//go:embed keeper.sh
+var keeperScript string
 
 // Options describe a cluster. Other FLOTILLA_ variables than the one below have no effect on it.
 type Options struct {
@@ -49,7 +44,7 @@ type Cluster struct {
 	Config    flotilla.Config // for flotilla.New; its one address is the router's
 	Directory string          // has the servers' data and logs
 	keeper    *exec.Cmd
-	input     io.Closer
+	input     io.Closer // of the keeper
 }
 
 // New starts a cluster of one node that ends with the test, and returns a client of it.
@@ -69,14 +64,17 @@ func New(t testing.TB) *flotilla.Client {
 }
 
 // Start returns when the cluster is ready. ctx bounds only the start.
-func Start(ctx context.Context, options Options) (_ *Cluster, err error) {
-	for attempt := 0; attempt == 0 || attempt < attempts && ctx.Err() == nil; attempt++ {
+func Start(ctx context.Context, options Options) (*Cluster, error) {
+	for attempt := 1; ; attempt++ {
 		cluster := &Cluster{}
-		if err = cluster.start(ctx, options); err == nil {
+		err := cluster.start(ctx, options)
+		if err == nil {
 			return cluster, nil
 		}
+		if attempt == attempts || ctx.Err() != nil {
+			return nil, fmt.Errorf("flotillatest: flotilla dev-cluster did not start: %w", err)
+		}
 	}
-	return nil, fmt.Errorf("flotillatest: flotilla dev-cluster did not start: %w", err)
 }
 
 // Close stops the servers, and removes their files. Call it once.
@@ -85,35 +83,49 @@ func (c *Cluster) Close() error {
 	return c.keeper.Wait()
 }
 
+// start makes one attempt, with a random port and a new directory.
 func (c *Cluster) start(ctx context.Context, options Options) error {
-	dice := new(maphash.Hash).Sum64() // random, since each hash has a seed of its own
-	port, root := fmt.Sprint(firstPort+dice%ports), fmt.Sprint(os.TempDir(), "/flotilla-", dice)
+	random := new(maphash.Hash).Sum64() // each hash has a random seed of its own
+	port := fmt.Sprint(firstPort + random%ports)
+	root := fmt.Sprintf("%s/flotilla-%d", os.TempDir(), random)
 	c.Config = flotilla.Config{Addresses: []string{"127.0.0.1:" + port}, IgnoreEnvironment: true}
 	c.Directory = root + "/data"
-	c.keeper = exec.Command("/bin/sh", "-c", keeper, "flotilla-keeper", options.Program, root,
-		fmt.Sprint(options.Nodes), port)
+
+	var complaints strings.Builder
+	c.keeper = exec.Command("/bin/sh", "-c", keeperScript, "flotilla-keeper",
+		options.Program, root, fmt.Sprint(options.Nodes), port)
+	c.keeper.Stderr = &complaints
 	// In a session of its own, the keeper outlives a signal to the tests' process group.
-	c.keeper.SysProcAttr, c.keeper.Stderr = &syscall.SysProcAttr{Setsid: true}, &strings.Builder{}
+	c.keeper.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	output, err := c.keeper.StdoutPipe()
-	if err == nil {
-		c.input, err = c.keeper.StdinPipe()
-	}
-	if err == nil {
-		err = c.keeper.Start()
-	}
 	if err != nil {
 		return err
 	}
-	ready := make(chan error, 1)
-	go func() { _, err := output.Read(make([]byte, 1)); ready <- err }()
-	select {
-	case err = <-ready:
-	case <-ctx.Done():
-		err = ctx.Err()
-	}
+	c.input, err = c.keeper.StdinPipe()
 	if err != nil {
+		return err
+	}
+	if err := c.keeper.Start(); err != nil {
+		return err
+	}
+	if err := awaitFirstByte(ctx, output); err != nil {
 		c.Close()
-		return fmt.Errorf("%w\n%s", err, c.keeper.Stderr)
+		return fmt.Errorf("%w\n%s", err, complaints.String())
 	}
 	return nil
+}
+
+// awaitFirstByte waits until the cluster prints something, which says that it is ready.
+func awaitFirstByte(ctx context.Context, output io.Reader) error {
+	done := make(chan error, 1)
+	go func() {
+		_, err := output.Read(make([]byte, 1))
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
