@@ -8,74 +8,126 @@ import re
 import sys
 
 import flotilla
-from wallet import Wallet, available_key
+from wallet import Event, Wallet, available_key
 
 PLACES = 18
 
 
 def amount(text: str) -> int:
-    parts = re.fullmatch(rf"([0-9]+)(?:\.([0-9]{{1,{PLACES}}}))?", text)
-    if not parts:
-        raise argparse.ArgumentTypeError(f"write an amount such as 12.50, not {text!r}")
-    return int(parts[1] + (parts[2] or "").ljust(PLACES, "0"))
+    """Reads a decimal such as 12.50 as a whole number of the smallest units."""
+    parts = re.fullmatch(r"([0-9]+)(?:\.([0-9]+))?", text)
+    if parts:
+        whole, fraction = parts.groups(default="")
+        if len(fraction) <= PLACES:
+            return int(whole + fraction.ljust(PLACES, "0"))
+    raise argparse.ArgumentTypeError(f"write an amount such as 12.50, not {text!r}")
 
 
 def show(units: int) -> str:
+    """Writes an amount as a decimal, with at least two places."""
+    sign = "-" if units < 0 else ""
     whole, fraction = divmod(abs(units), 10**PLACES)
-    return f"{'-' * (units < 0)}{whole}.{f'{fraction:0{PLACES}}'.rstrip('0'):0<2}"
+    all_places = str(fraction).zfill(PLACES)
+    places = all_places.rstrip("0").ljust(2, "0")
+    return f"{sign}{whole}.{places}"
 
 
 def moment(text: str) -> datetime.datetime:
-    """Such as 2026-12-30T14:05, which is local time unless it has a zone."""
+    """Reads a time such as 2026-12-30T14:05, which is local unless it has a zone."""
     return datetime.datetime.fromisoformat(text).astimezone()
 
 
 def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__)
     commands = parser.add_subparsers(dest="command", required=True)
-    for command, names in {"open": "name", "transfer": "payment payer payee amount",
-                           "authorize": "payment payer payee amount",
-                           "capture": "authorization amount", "void": "authorization",
-                           "balance": "name --at", "statement": "name --after --until",
-                           "relay": "", "audit": ""}.items():
-        each = commands.add_parser(command)
-        for name in names.split():
-            each.add_argument(name, type=moment if name.startswith("--") else
-                              amount if name == "amount" else
-                              int if name == "authorization" else str)
+
+    command = commands.add_parser("open")
+    command.add_argument("name")
+
+    for name in "transfer", "authorize":
+        command = commands.add_parser(name)
+        command.add_argument("payment")
+        command.add_argument("payer")
+        command.add_argument("payee")
+        command.add_argument("amount", type=amount)
+
+    command = commands.add_parser("capture")
+    command.add_argument("authorization", type=int)
+    command.add_argument("amount", type=amount)
+
+    command = commands.add_parser("void")
+    command.add_argument("authorization", type=int)
+
+    command = commands.add_parser("balance")
+    command.add_argument("name")
+    command.add_argument("--at", type=moment)
+
+    command = commands.add_parser("statement")
+    command.add_argument("name")
+    command.add_argument("--after", type=moment)
+    command.add_argument("--until", type=moment)
+
+    commands.add_parser("relay")
+    commands.add_parser("audit")
     return parser.parse_args()
 
 
+def require_accounts(wallet: Wallet, *names: str) -> None:
+    for name in names:
+        if not wallet.exists(name):
+            sys.exit(f"there is no account {name}; open it first")
+
+
+def print_entry(entry: flotilla.Entry) -> None:
+    line = f"{entry.time:%F %T} {show(entry.delta):>12} {show(entry.sum):>12} {entry.note.decode()}"
+    if entry.gap:
+        line += " (behind a gap)"
+    print(line)
+
+
+def print_event(event: Event) -> None:
+    # The relay removes the event afterwards, so it must not stay in a buffer.
+    print(json.dumps(event), flush=True)
+
+
 def run(wallet: Wallet, given: argparse.Namespace) -> None:
-    for role in ("name", "payer", "payee") if given.command != "open" else ():
-        if role in given and not wallet.exists(getattr(given, role)):
-            sys.exit(f"there is no account {getattr(given, role)}; open it first")
     match given.command:
         case "open":
-            print("opened" if wallet.open(given.name) else "exists already")
+            if wallet.open(given.name):
+                print("opened")
+            else:
+                print("exists already")
         case "transfer":
+            require_accounts(wallet, given.payer, given.payee)
             wallet.transfer(given.payment, given.payer, given.payee, given.amount)
         case "authorize":
-            print(wallet.authorize(given.payment, given.payer, given.payee, given.amount))
+            require_accounts(wallet, given.payer, given.payee)
+            authorization = wallet.authorize(given.payment, given.payer, given.payee, given.amount)
+            print(authorization)
         case "capture":
             wallet.capture(given.authorization, given.amount)
         case "void":
             wallet.void(given.authorization)
         case "balance":
+            require_accounts(wallet, given.name)
             available, held = wallet.balance(given.name, given.at)
             print(f"{show(available)} available, {show(held)} held")
         case "statement":
+            require_accounts(wallet, given.name)
             for entry in wallet.statement(available_key(given.name), given.after, given.until):
-                print(f"{entry.time:%F %T} {show(entry.delta):>12} {show(entry.sum):>12}",
-                      entry.note.decode(), *["(behind a gap)"] * entry.gap)
+                print_entry(entry)
         case "relay":
-            while wallet.relay(lambda event: print(json.dumps(event), flush=True)):
-                continue
+            while True:
+                delivered = wallet.relay(print_event)
+                if delivered == 0:
+                    break
         case "audit":
-            sys.exit("\n".join(wallet.audit()) or None)
+            problems = list(wallet.audit())
+            if problems:
+                sys.exit("\n".join(problems))
 
 
-if __name__ == "__main__":
+def main() -> None:
     arguments = parse_arguments()
     try:
         with flotilla.Client() as db:
@@ -84,3 +136,7 @@ if __name__ == "__main__":
         sys.exit(f"{unknown}\nRun the same command again.")
     except (flotilla.Error, ValueError) as error:
         sys.exit(str(error))
+
+
+if __name__ == "__main__":
+    main()
