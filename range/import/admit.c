@@ -7,50 +7,106 @@
 
 #include "txn/request_record.h"
 
+enum import_kind {
+    IMPORT_MALFORMED,   /* or outside of the range */
+    IMPORT_ROWS,        /* rows or a seal, from a restore that runs alone */
+    IMPORT_SHARED_ROWS, /* rows from a claimant */
+    IMPORT_CLAIM,       /* a claimant without rows, which may seal */
+    IMPORT_TABLE_PART,  /* for this replica to stage; stage.c checks its rows */
+    IMPORT_TABLE,       /* installs a table that was staged */
+    IMPORT_INCREMENT,   /* for a standby */
+};
+
+/* ---- decoding and checking ---- */
+
+static enum import_kind decode_import(const struct range_replica *replica, struct slice bytes,
+                                      struct range_import *ret_import) {
+    if (range_import_stages(bytes, ret_import)) return IMPORT_TABLE_PART;
+    if (!range_import_decode(bytes, ret_import)) return IMPORT_MALFORMED;
+    if (ret_import->table.number) return IMPORT_TABLE;
+    if (!range_import_fits(replica, ret_import)) return IMPORT_MALFORMED;
+    if (ret_import->is_increment) return IMPORT_INCREMENT;
+    if (!ret_import->claimant) return IMPORT_ROWS;
+    return ret_import->first_key.len > 0 ? IMPORT_SHARED_ROWS : IMPORT_CLAIM;
+}
+
+static enum status check_standby(const struct range_store *store, struct buf *text) {
+    if (range_store_role(store) == CLUSTER_STANDBY && range_store_has(store, FEATURE_STANDBYS))
+        return STATUS_OK;
+    buf_printf(text, "this node does not know its cluster as a standby");
+    return STATUS_UNAVAILABLE;
+}
+
+static enum status check_restore(const struct range_store *store, enum feature feature,
+                                 struct buf *text) {
+    if (range_store_role(store) != CLUSTER_STANDBY && range_store_restoring(store) &&
+        range_store_has(store, feature))
+        return STATUS_OK;
+    buf_printf(text, "this node knows of no restore that is under way");
+    return STATUS_UNAVAILABLE;
+}
+
+/* UNAVAILABLE: as far as this node knows, its cluster takes no such import now. */
+static enum status check_cluster(const struct range_store *store, enum import_kind kind,
+                                 struct buf *text) {
+    switch (kind) {
+    case IMPORT_INCREMENT:
+        return check_standby(store, text);
+    case IMPORT_SHARED_ROWS:
+    case IMPORT_CLAIM:
+    case IMPORT_TABLE_PART:
+    case IMPORT_TABLE:
+        return check_restore(store, FEATURE_STAGED_TABLES, text);
+    case IMPORT_ROWS:
+    case IMPORT_MALFORMED:
+        break;
+    }
+    return check_restore(store, FEATURE_BACKUPS, text);
+}
+
+static bool is_readable(const struct range_export_row *row, struct arena *arena) {
+    struct txn_request_record record;
+    struct slice value;
+    if (row->kind == RANGE_EXPORT_DELETION) return true;
+    if (row->kind == RANGE_EXPORT_RECORD)
+        return txn_request_record_decode(row->value, arena, &record) == STATUS_OK;
+    return range_export_row_user_value(row, &value);
+}
+
 /* A row that this program cannot read would stop every replica at the first command for its key. */
-static bool is_readable(struct slice rows) {
+static bool are_readable(struct slice rows) {
     struct decoder in = decoder_make(rows);
     struct arena arena = {0};
     struct range_export_row row;
-    struct txn_request_record record;
-    struct slice value;
     bool readable = true;
     while (readable && range_export_row_decode(&in, &row))
-        readable =
-            row.kind == RANGE_EXPORT_RECORD
-                ? txn_request_record_decode(row.value, &arena, &record) == STATUS_OK
-                : row.kind == RANGE_EXPORT_DELETION || range_export_row_user_value(&row, &value);
+        readable = is_readable(&row, &arena);
     arena_done(&arena);
     return readable;
 }
 
-static enum status open_import(const struct range_replica *replica, struct slice bytes,
-                               struct buf *text, struct range_import *ret_import) {
-    const struct range_store *store = replica->worker->store;
-    bool stages = range_import_stages(bytes, ret_import); /* those rows are checked later */
-    bool is_sound = (stages || range_import_decode(bytes, ret_import)) &&
-                    (ret_import->table.number || range_import_fits(replica, ret_import));
-    bool is_new = is_sound && (ret_import->claimant || ret_import->table.number);
-    bool is_increment = is_sound && ret_import->is_increment;
-    bool is_standby = range_store_role(store) == CLUSTER_STANDBY;
-    if (is_increment && !(is_standby && range_store_has(store, FEATURE_STANDBYS))) {
-        buf_printf(text, "this node does not know its cluster as a standby");
-        return STATUS_UNAVAILABLE;
-    }
-    if (!is_increment &&
-        (is_standby || !range_store_restoring(store) ||
-         !range_store_has(store, is_new ? FEATURE_STAGED_TABLES : FEATURE_BACKUPS))) {
-        buf_printf(text, "this node knows of no restore that is under way");
-        return STATUS_UNAVAILABLE;
-    }
-    if (!is_sound) {
+/* INVALID: the import's rows must not reach the log. */
+static enum status check_rows(enum import_kind kind, const struct range_import *import,
+                              struct buf *text) {
+    switch (kind) {
+    case IMPORT_MALFORMED:
         buf_printf(text, "the imported rows are malformed, or lie outside of the range");
         return STATUS_INVALID;
+    case IMPORT_ROWS:
+    case IMPORT_SHARED_ROWS:
+    case IMPORT_INCREMENT:
+        if (import->removes || are_readable(import->rows)) break;
+        buf_printf(text, "the backup has rows that this release cannot read; upgrade the nodes");
+        return STATUS_INVALID;
+    case IMPORT_CLAIM:
+    case IMPORT_TABLE_PART:
+    case IMPORT_TABLE:
+        break;
     }
-    if (stages || ret_import->removes || is_readable(ret_import->rows)) return STATUS_OK;
-    buf_printf(text, "the backup has rows that this release cannot read; upgrade the nodes");
-    return STATUS_INVALID;
+    return STATUS_OK;
 }
+
+/* ---- proposing ---- */
 
 /* A sender that hears nothing sends its import again. Another entry would be as slow as the first,
  * and keep the next copies waiting, so the copy waits for the first. */
@@ -90,7 +146,9 @@ static enum status propose(struct range_replica *replica, struct range_import im
     return STATUS_OK;
 }
 
-/* For a claim, and for a claimant's seal, which needs no claim. */
+/* ---- claims ---- */
+
+/* Gives the range to the claimant for a while. A seal also takes it from another claimant. */
 static enum range_import_answer claim(struct range_replica *replica,
                                       const struct range_request *request,
                                       const struct range_import *import) {
@@ -106,26 +164,36 @@ static enum range_import_answer claim(struct range_replica *replica,
     return RANGE_IMPORT_DONE;
 }
 
-enum status range_import_admit(struct range_replica *replica, struct range_client *client,
-                               const struct range_request *request, struct buf *text,
+/* Answers a claim at once, or proposes its seal. */
+static enum status admit_claim(struct range_replica *replica, struct range_client *client,
+                               const struct range_request *request,
+                               const struct range_import *import, struct buf *text,
                                struct raft_log_id *ret_id) {
     const struct range_state *state = &replica->range_state;
-    struct range_import import;
-    enum status status = open_import(replica, request->import, text, &import);
-    if (status != STATUS_OK) return status;
-    *ret_id = (struct raft_log_id){0};
-    if (import.table.number && import.rows.len > 0)
-        return range_import_stage(replica, client, request, &import);
-    if (!range_replica_may_propose(replica)) return STATUS_BUSY;
-    if (!import.claimant || import.first_key.len > 0)
-        return propose(replica, import, request->import, ret_id);
     if (state->safe_point > 0 && state->safe_point != state->history_ts) { /* no seal did that */
         buf_printf(text, "a range was written to or recovered meanwhile; restore without --share");
         return STATUS_INVALID;
     }
-    enum range_import_answer answer = claim(replica, request, &import);
-    if (import.seals && answer == RANGE_IMPORT_DONE)
-        return propose(replica, import, request->import, ret_id);
+    enum range_import_answer answer = claim(replica, request, import);
+    if (import->seals && answer == RANGE_IMPORT_DONE)
+        return propose(replica, *import, request->import, ret_id);
     range_import_answer(replica->worker, client, request->call_id, answer);
     return STATUS_OK;
+}
+
+/* ---- the request ---- */
+
+enum status range_import_admit(struct range_replica *replica, struct range_client *client,
+                               const struct range_request *request, struct buf *text,
+                               struct raft_log_id *ret_id) {
+    struct range_import import;
+    const enum import_kind kind = decode_import(replica, request->import, &import);
+    enum status status = check_cluster(replica->worker->store, kind, text);
+    if (status == STATUS_OK) status = check_rows(kind, &import, text);
+    if (status != STATUS_OK) return status;
+    *ret_id = (struct raft_log_id){0};
+    if (kind == IMPORT_TABLE_PART) return range_import_stage(replica, client, request, &import);
+    if (!range_replica_may_propose(replica)) return STATUS_BUSY;
+    if (kind == IMPORT_CLAIM) return admit_claim(replica, client, request, &import, text, ret_id);
+    return propose(replica, import, request->import, ret_id);
 }
