@@ -2,7 +2,16 @@
  *  L1  The entries have every change up to `through_ts`, of the places before the cut.
  *  L2  A waiter is at an entry only if its place is before the cut and created by `through_ts`. The
  *      line then knows all keys before it, because a new key goes to the end of the queue.
- *  L3  The first of `waiters` lends the line its clock and its timer. */
+ *  L3  The first of `waiters` lends the line its clock and its timer.
+ *  L4  A scan is under way exactly while the line is SCANNING, and the line has no watch then. A
+ *      line that is WATCHING has one.
+ *  L5  A waiter gets one verdict at most. A line is freed only after its last waiter has left.
+ *  L6  The entries of all lines are counted in `lines->bytes`.
+ *
+ *   UNREAD -> SCANNING            line_turn
+ *   SCANNING -> WATCHING          follow, after the last page
+ *   SCANNING, WATCHING -> UNREAD  read_again: after a failure or a compaction, or when all entries
+ *                                 before the cut are gone */
 #include "etcd/lock/line.h"
 
 #include "base/assert.h"
@@ -56,6 +65,7 @@ static void wake_at(void *ctx, uint64_t at_us) {
 }
 
 static void decide(struct line_waiter *waiter, enum line_verdict verdict) {
+    ASSERT(waiter->verdict == LINE_WAITING && verdict != LINE_WAITING); /* L5 */
     list_remove(&waiter->link);
     waiter->verdict = verdict;
     waiter->caller->io->wake_at(waiter->caller->ctx, now_us(waiter->line));
@@ -94,25 +104,30 @@ static bool is_cut_off(const struct line *line, struct line_place place) {
     return line->cut && line_place_compare(place, line->cut->place) >= 0;
 }
 
-/* Its waiters become unplaced, and the caller owns it. */
+static size_t entry_bytes(struct line_place place) {
+    return sizeof(struct entry) + place.key.len;
+}
+
+/* Takes the entry out of the line, for the caller to own. Its waiters become unplaced. */
 static struct entry *take_entry(struct line *line, struct entry *entry) {
     for (struct list_node *link; (link = list_pop_front(&entry->waiters)) != NULL;)
         list_push_back(&line->unplaced, link);
     tree_remove(&line->order, &entry->in_order);
     bytesmap_remove(&line->by_key, entry->place.key);
-    line->lines->bytes -= sizeof(*entry) + entry->place.key.len;
+    ASSERT_CMP(line->lines->bytes, >=, entry_bytes(entry->place)); /* L6 */
+    line->lines->bytes -= entry_bytes(entry->place);
     return entry;
 }
 
 static void add_entry(struct line *line, struct line_place place) {
     if (is_cut_off(line, place)) return;
-    struct entry *entry = memory_zalloc(sizeof(*entry) + place.key.len);
+    struct entry *entry = memory_zalloc(entry_bytes(place));
     memcpy(entry->bytes, place.key.data, place.key.len);
     entry->place = (struct line_place){place.create_ts, slice_make(entry->bytes, place.key.len)};
     list_init(&entry->waiters);
     tree_insert(&line->order, &entry->in_order);
     bytesmap_put(&line->by_key, &entry->by_key, entry->place.key);
-    line->lines->bytes += sizeof(*entry) + place.key.len;
+    line->lines->bytes += entry_bytes(place);
     while (line->lines->bytes > line->lines->bytes_max && line->by_key.count > 1) {
         memory_free(line->cut);
         line->cut = take_entry(line, last_entry(line));
@@ -130,6 +145,7 @@ static void forget_queue(struct line *line) {
 }
 
 static void line_free(struct line *line) {
+    ASSERT(list_empty(&line->waiters) && list_empty(&line->unplaced)); /* L5 */
     forget_queue(line);
     bytesmap_done(&line->by_key);
     buf_done(&line->start);
@@ -172,6 +188,7 @@ static void place_waiter(struct line *line, struct line_waiter *waiter) {
 
 static void settle(struct line *line) {
     if (line->state != LINE_WATCHING) return;
+    ASSERT(line->watch); /* L4 */
     LIST_FOR_EACH_SAFE (link, &line->unplaced)
         place_waiter(line, waiter_of(link));
     struct entry *first = first_entry(line);
@@ -230,6 +247,7 @@ static void scan(struct line *line, struct slice start);
 
 static void scanned(void *ctx, const struct router_reply *reply) {
     struct line *line = ctx;
+    ASSERT(line->state == LINE_SCANNING && !line->watch); /* L4 */
     if (list_empty(&line->waiters)) {
         line_free(line);
         return;
@@ -248,6 +266,7 @@ static void scanned(void *ctx, const struct router_reply *reply) {
 }
 
 static void scan(struct line *line, struct slice start) {
+    ASSERT(line->state == LINE_SCANNING && !line->watch); /* L4 */
     const struct router_request request = {.op = ROUTER_SCAN,
                                            .deadline_us = now_us(line) + LINE_REQUEST_US,
                                            .read_mode = RANGE_READ_AT,

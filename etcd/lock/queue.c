@@ -32,10 +32,11 @@ static void withdrawn(void *ctx, const struct router_reply *reply) {
     /* Nobody is left to hear of a failure. The key then ends with its lease. */
 }
 
-/* Another call with the same lease, such as the client's retry at another gateway, may have been
- * told that it holds the lock. So the key is deleted only while an entry before it stands, or if
- * no other call has put it. */
+/* Deletes the key of a contender that has given up. Another call with the same lease, such as the
+ * client's retry at another gateway, may have been told that it holds the lock. So the key is
+ * deleted only while an entry before it stands, or if no other call has put it. */
 static void withdraw(struct etcd_lock_call *call) {
+    ASSERT_CMP(call->role, ==, QUEUE_CONTENDER);
     struct slice key = slice_from_buf(&call->own.key);
     struct txn_guard guards[] = {
         {.kind = TXN_GUARD_VERSION, .key = key, .version = call->entered_ts},
@@ -78,7 +79,7 @@ static void replied(void *ctx, const struct router_reply *reply) {
     call->on_reply = NULL;
     call->is_admitted = true;
     /* A contender's only write is its entry. */
-    if (call->own.key.len > 0 && reply->code == ROUTER_OK && reply->outcome &&
+    if (call->role == QUEUE_CONTENDER && reply->code == ROUTER_OK && reply->outcome &&
         reply->outcome->result == TXN_DONE)
         call->entered_ts = reply->outcome->commit_ts;
     if (call->state == QUEUE_CLOSED)
@@ -141,11 +142,16 @@ static bool is_before(const struct range_row *row, const struct queue_entry *ent
     return line_place_compare(place, place_of(entry)) < 0;
 }
 
+/* An observer looks for the first row, and a contender for the last one before its own. */
+static bool is_better_find(const struct etcd_lock_call *call, const struct range_row *row) {
+    const bool is_first_find = call->found.version == 0;
+    if (call->role == QUEUE_OBSERVER) return is_first_find || is_before(row, &call->found);
+    if (!is_before(row, &call->own)) return false;
+    return is_first_find || !is_before(row, &call->found);
+}
+
 static void consider(struct etcd_lock_call *call, const struct range_row *row) {
-    bool contends = call->own.key.len > 0;
-    if (contends && !is_before(row, &call->own)) return;
-    /* A contender looks for the last of these rows, and others for the first. */
-    if (call->found.version && is_before(row, &call->found) == contends) return;
+    if (!is_better_find(call, row)) return;
     buf_assign(&call->found.key, row->key);
     buf_assign(&call->found.value, row->value);
     call->found.version = row->version;
@@ -163,7 +169,7 @@ static void scanned(struct etcd_lock_call *call, const struct router_reply *repl
     if (call->ts == RANGE_AT_NOW) call->ts = reply->as_of;
     for (uint32_t i = 0; i < reply->row_count; i++)
         consider(call, &reply->rows[i]);
-    if (call->own.key.len > 0 && (call->found.version || reply->row_count >= GLANCE_ROWS)) {
+    if (call->role == QUEUE_CONTENDER && (call->found.version || reply->row_count >= GLANCE_ROWS)) {
         call->waiter.caller = &call->caller;
         call->waiter.place = place_of(&call->own);
         line_join(call->lines, call->span, &call->waiter);
@@ -175,7 +181,7 @@ static void scanned(struct etcd_lock_call *call, const struct router_reply *repl
 }
 
 static void scan(struct etcd_lock_call *call, struct slice start) {
-    bool contends = call->own.key.len > 0;
+    const bool contends = call->role == QUEUE_CONTENDER;
     const struct router_request request = {.op = ROUTER_SCAN,
                                            .read_mode = RANGE_READ_AT,
                                            .at = call->ts,
@@ -215,7 +221,7 @@ static void look(struct etcd_lock_call *call) {
     call->found.version = 0;
     /* An observer steps from change to change, so that it misses no proclamation. */
     call->ts = call->changed_ts ? call->changed_ts : RANGE_AT_NOW;
-    if (key.len > 0)
+    if (call->role == QUEUE_CONTENDER)
         submit(call, get, own_read);
     else
         scan(call, call->span.start);
@@ -228,13 +234,15 @@ static struct slice followed_by(struct arena *arena, struct slice head, uint8_t 
     return slice_make(bytes, head.len + 1);
 }
 
-static void set_name(struct etcd_lock_call *call, struct slice name) {
+static void take_role(struct etcd_lock_call *call, enum queue_role role, struct slice name) {
+    ASSERT_CMP(call->role, ==, QUEUE_WRITER);
+    call->role = role;
     call->span.start = followed_by(&call->arena, name, '/');
     call->span.end = followed_by(&call->arena, name, '/' + 1);
 }
 
 void queue_find_head(struct etcd_lock_call *call, struct slice name, queue_step_fn *then) {
-    set_name(call, name);
+    take_role(call, QUEUE_OBSERVER, name);
     call->then = then;
     look(call);
 }
@@ -254,7 +262,7 @@ void queue_contend(struct etcd_lock_call *call, struct slice name, int64_t lease
                   "a lock or a campaign needs a lease; grant one first");
         return;
     }
-    set_name(call, name);
+    take_role(call, QUEUE_CONTENDER, name);
     call->then = then;
     buf_assign(&call->own.key, call->span.start);
     buf_printf(&call->own.key, "%s%" PRIx64, lease < 0 ? "-" : "",
@@ -281,6 +289,7 @@ static void leave_line(struct etcd_lock_call *call) {
 
 static void turn_in_line(struct etcd_lock_call *call) {
     const struct line_waiter *waiter = &call->waiter;
+    ASSERT_CMP(call->role, ==, QUEUE_CONTENDER);
     if (waiter->verdict == LINE_WAITING) {
         line_turn(waiter->line);
         return;
@@ -348,6 +357,7 @@ void queue_wait(struct etcd_lock_call *call) {
     static const struct router_watch_events events = {
         .changed = on_changed, .progress = on_progress, .over = on_over, .wake_at = wake_at};
     ASSERT(call->state == QUEUE_RUNNING && !call->on_reply && !call->watch);
+    ASSERT_CMP(call->role, ==, QUEUE_OBSERVER);
     const char *problem = router_interval_problem(&call->span);
     if (problem) {
         fail(call, ROUTER_INVALID, slice_from_text(problem));

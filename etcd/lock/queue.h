@@ -8,6 +8,12 @@
 
 typedef void queue_step_fn(struct etcd_lock_call *call);
 
+enum queue_role {
+    QUEUE_WRITER,    /* looks at no queue: Unlock, Proclaim, Resign, and any call at first */
+    QUEUE_CONTENDER, /* has a key in the queue, and waits in a line: Lock, Campaign */
+    QUEUE_OBSERVER,  /* reads the head, and may wait with a watch: Leader, Observe */
+};
+
 struct queue_entry {
     struct buf key, value;
     uint64_t version; /* 0: there is no such entry */
@@ -27,6 +33,7 @@ struct etcd_lock_call {
     struct queue_entry found; /* the head; for a contender, an entry before its own */
     uint64_t told_version;    /* of an observer: the head that it has sent */
     /* ---- queue.c's own ---- */
+    enum queue_role role; /* set once, by queue_contend or queue_find_head */
     struct router_interval span;
     queue_step_fn *then;
     void (*on_reply)(struct etcd_lock_call *call,
