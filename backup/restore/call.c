@@ -1,4 +1,16 @@
+/* The stages of a call:
+ *
+ *   NONE -> UNDER_WAY      backup_call_begins, not before `retry_us`
+ *   UNDER_WAY -> ANSWERED  take_answer
+ *   UNDER_WAY -> NONE      placement_answered, after a failure that may pass
+ *   any -> NONE            backup_call_reset
+ *
+ * 1. Placement has one request of a call at most, and none while the stage is NONE. An operation of
+ *    the archive cannot be dropped, so this does not hold for the archive.
+ * 2. A failure of placement that may pass is never the call's answer. */
 #include "backup/restore/call.h"
+
+#include "base/assert.h"
 
 /* Closing and opening wait for a heartbeat of each node, which is no trouble. */
 #define QUIET_RETRIES_US 15000000U
@@ -43,17 +55,23 @@ void backup_call_answer(void *call, enum status status, const char *error) {
     take_answer(call, status, slice_from_text(error));
 }
 
+static void take_final_reply(struct backup_call *call, const struct control_reply *reply) {
+    ASSERT(!control_may_pass(reply->status)); /* invariant 2 */
+    if (reply->status == STATUS_OK || reply->has_role) call->facts = reply->facts;
+    if (reply->has_role) call->role = reply->role;
+    call->successor = reply->successor;
+    buf_clear(&call->holds);
+    for (uint32_t i = 0; i < reply->hold_count; i++)
+        history_hold_encode(&call->holds, &reply->holds[i]);
+    take_answer(call, reply->status, reply->text);
+}
+
 static void placement_answered(void *ctx, const struct control_reply *reply) {
     struct backup_call *call = ctx;
     const struct backup_restoring *state = call->state;
-    if (!control_may_pass(reply->status)) { /* a member that does not lead may be far behind */
-        if (reply->status == STATUS_OK || reply->has_role) call->facts = reply->facts;
-        if (reply->has_role) call->role = reply->role;
-        call->successor = reply->successor;
-        buf_clear(&call->holds);
-        for (uint32_t i = 0; i < reply->hold_count; i++)
-            history_hold_encode(&call->holds, &reply->holds[i]);
-        take_answer(call, reply->status, reply->text);
+    ASSERT(call->stage != BACKUP_CALL_NONE); /* invariant 1 */
+    if (!control_may_pass(reply->status)) {  /* a member that does not lead may be far behind */
+        take_final_reply(call, reply);
         return;
     }
     call->stage = BACKUP_CALL_NONE;

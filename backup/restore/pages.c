@@ -42,6 +42,7 @@ void backup_pages_open(struct backup_pages *pages, struct slice backup) {
 }
 
 void backup_pages_turn(struct backup_pages *pages) {
-    ASSERT(pages->next_part > 0 &&
-           add_parts(pages) == STATUS_OK); /* the first page read them all */
+    ASSERT_CMP(pages->next_part, >, 0);
+    enum status status = add_parts(pages);
+    ASSERT(status == STATUS_OK); /* the first page read them all */
 }

@@ -1,5 +1,17 @@
+/* The steps of a span, each of which returns the next one. `transitions` lists what may follow.
+ *
+ *   COMPARE  exports what the cluster has in the span, and compares its hash
+ *   STAGE    sends the table to all replicas, part by part
+ *   INSTALL  waits for the entry that installs the table
+ *   IMPORT   sends the versions through the log
+ *
+ * 1. A step runs only when all earlier calls are answered. Only INSTALL begins with a call open.
+ * 2. Only COMPARE has an export.
+ * 3. A table has at most TABLE_ATTEMPTS, and none once versions have gone through the log.
+ * 4. A table is installed, and imported versions are compared, only after all rows were sent. */
 #include "backup/restore/span.h"
 
+#include "base/assert.h"
 #include "base/memory.h"
 #include "base/numbers.h"
 #include "range/protocol/descriptor.h"
@@ -9,6 +21,15 @@
 #define SHUNNED_RETRIES 600U
 
 enum step { COMPARE, STAGE, INSTALL, IMPORT, FILLED };
+
+#define TO(step) (1U << (step))
+
+static const unsigned transitions[FILLED] = {
+    [COMPARE] = TO(STAGE) | TO(IMPORT) | TO(FILLED),
+    [STAGE] = TO(INSTALL) | TO(COMPARE),
+    [INSTALL] = TO(FILLED) | TO(COMPARE),
+    [IMPORT] = TO(COMPARE),
+};
 
 struct backup_span {
     struct backup_restoring *state;
@@ -36,7 +57,8 @@ struct backup_span {
 
 /* ---- comparing ---- */
 
-static enum step count(struct backup_span *span, bool was_kept) {
+/* Adds the span to the report. `was_kept`: the cluster had its versions already. */
+static enum step report_filled(struct backup_span *span, bool was_kept) {
     struct backup_restore_report *report = &span->state->report;
     report->keys += span->keys;
     report->records += span->records;
@@ -45,7 +67,8 @@ static enum step count(struct backup_span *span, bool was_kept) {
     return FILLED;
 }
 
-/* The export has just shown the router the range's replicas. */
+/* Addresses the table to the replicas of its range, which the export has just shown the router.
+ * False: the span cannot be staged there. */
 static bool choose_replicas(struct backup_span *span) {
     struct backup_restoring *state = span->state;
     uint64_t leader_node = 0;
@@ -65,8 +88,8 @@ static bool choose_replicas(struct backup_span *span) {
     return true;
 }
 
-static enum step judge(struct backup_span *span) {
-    if (span->found_hash == span->table.hash) return count(span, !span->imported);
+static enum step choose_after_comparing(struct backup_span *span) {
+    if (span->found_hash == span->table.hash) return report_filled(span, !span->imported);
     if (span->imported) {
         backup_restoring_fail_as_used(span->state);
         return COMPARE;
@@ -75,7 +98,8 @@ static enum step judge(struct backup_span *span) {
     return may_stage && choose_replicas(span) ? STAGE : IMPORT;
 }
 
-/* All history counts, since a client's deletion would hide the version that is restored. */
+/* Hashes what the cluster has in the span. All history counts, since a client's deletion would hide
+ * the version that is restored. */
 static enum step step_compare(struct backup_span *span) {
     struct backup_restoring *state = span->state;
     const struct router_export_config config = {.start = slice_from_buf(&span->start),
@@ -92,15 +116,17 @@ static enum step step_compare(struct backup_span *span) {
     while ((progress = backup_restoring_poll(state, span->export, &page)) == ROUTER_EXPORT_PAGE) {
         struct decoder rows = decoder_make(page.rows);
         struct range_export_row row;
-        for (; range_export_row_decode(&rows, &row); span->found_any = true)
+        while (range_export_row_decode(&rows, &row)) {
             span->found_hash = range_import_hash(span->found_hash, &row);
+            span->found_any = true;
+        }
     }
     if (progress == ROUTER_EXPORT_WAITING || state->report.over) return COMPARE;
     router_export_free(span->export);
     span->export = NULL;
-    if (progress == ROUTER_EXPORT_DONE) return judge(span);
+    if (progress == ROUTER_EXPORT_DONE) return choose_after_comparing(span);
     /* Of a shared restore's span, another process may have sealed only one of several ranges. */
-    if (state->claimant && span->imported) return count(span, true);
+    if (state->claimant && span->imported) return report_filled(span, true);
     if (state->claimant) return IMPORT;
     if (span->newest_only)
         backup_restoring_fail(state, STATUS_LOCKED, "another run of this restore has overtaken it");
@@ -118,7 +144,7 @@ static struct backup_send import_of(struct backup_span *span) {
                                 .answers = &span->answers};
 }
 
-/* At least one row. */
+/* Takes the next rows that fit into `bytes`, and at least one. */
 static struct slice next_part(struct backup_span *span, size_t bytes) {
     const struct slice rest = slice_make(span->rows.data + span->sent, span->rows.len - span->sent);
     struct decoder in = decoder_make(rest);
@@ -164,7 +190,8 @@ static enum step step_stage(struct backup_span *span) {
 
 /* Each replica reads the table back by itself. */
 static enum step step_install(struct backup_span *span) {
-    return span->answers.worst == RANGE_IMPORT_DONE ? count(span, false) : give_table_up(span);
+    return span->answers.worst == RANGE_IMPORT_DONE ? report_filled(span, false)
+                                                    : give_table_up(span);
 }
 
 static enum step step_import(struct backup_span *span) {
@@ -178,6 +205,20 @@ static enum step step_import(struct backup_span *span) {
 
 /* ---- the owner's side ---- */
 
+static void enter_step(struct backup_span *span, enum step next) {
+    ASSERT(transitions[span->step] & TO(next));
+    ASSERT(!span->export);                                                         /* invariant 2 */
+    if (next == STAGE) ASSERT(span->attempts < TABLE_ATTEMPTS && !span->imported); /* invariant 3 */
+    if (next == INSTALL || span->step == IMPORT)
+        ASSERT_CMP(span->sent, ==, span->rows.len); /* invariant 4 */
+    span->step = next;
+    span->sent = 0;
+    if (next == INSTALL) return;
+    ASSERT_CMP(span->answers.open, ==, 0); /* invariant 1 */
+    buf_done(&span->answers.reached);
+    span->answers = (struct backup_answers){0};
+}
+
 bool backup_span_poll(struct backup_span *span) {
     static enum step (*const steps[FILLED])(struct backup_span *) = {[COMPARE] = step_compare,
                                                                      [STAGE] = step_stage,
@@ -187,11 +228,7 @@ bool backup_span_poll(struct backup_span *span) {
     while (span->step != FILLED && span->answers.open == 0 && state->now_us >= span->due_us) {
         enum step next = steps[span->step](span);
         if (next == span->step) break;
-        span->step = next;
-        span->sent = 0;
-        if (next == INSTALL) continue;
-        buf_done(&span->answers.reached);
-        span->answers = (struct backup_answers){0};
+        enter_step(span, next);
     }
     if (state->now_us < span->due_us) backup_restoring_wait(state, span->due_us, SLICE_EMPTY);
     return span->step == FILLED;

@@ -5,7 +5,14 @@
  *
  * The engine keeps the table across restarts, until the replica has read its rows back, is sealed,
  * or is removed. So whoever applies the entry has the table or its rows: a replica that joins later
- * begins with a snapshot from behind the entry, or makes the entry void by joining before it. */
+ * begins with a snapshot from behind the entry, or makes the entry void by joining before it.
+ *
+ * A staging is idle, or its job writes one part: from range_import_stage until part_written.
+ *
+ * 1. A worker has at most STAGING_MAX stagings.
+ * 2. A staging holds a session exactly while it has a part to answer.
+ * 3. The parts are written in order, each where the last one has ended.
+ * 4. A staging ends with its last part, or with the first that is not sound. */
 #include "range/import/internal.h"
 
 #include "base/assert.h"
@@ -69,7 +76,8 @@ static void write_part(struct range_job *job) {
     struct range_import_rows *rows = &staging->rows;
     enum status status = STATUS_OK;
     bool is_decoded = range_import_stages(slice_from_buf(&staging->part), &staging->import);
-    ASSERT(is_decoded); /* as on arrival */
+    ASSERT(is_decoded);                            /* as on arrival */
+    ASSERT_CMP(table->offset, ==, staging->bytes); /* invariant 3 */
     rows->in = decoder_make(staging->import.rows);
     while (status == STATUS_OK && range_import_rows_next(rows)) {
         staging->is_sound = rows->for_table && belongs_to(table, &rows->row);
@@ -93,9 +101,9 @@ static void part_written(struct range_job *job) {
     struct range_worker *worker = job->worker;
     const struct storage_table name = staging->name;
     const struct range_replica *replica = range_worker_find(worker, name.owner);
-    enum range_import_answer answer = replica && staging->is_sound
-                                          ? range_import_judge_table(replica, &staging->import)
-                                          : RANGE_IMPORT_CHANGED;
+    ASSERT(staging->session); /* invariant 2 */
+    enum range_import_answer answer = RANGE_IMPORT_CHANGED;
+    if (replica && staging->is_sound) answer = range_import_judge_table(replica, &staging->import);
     bool goes_on = answer == RANGE_IMPORT_DONE && staging->bytes < staging->import.table.bytes;
     struct range_client *client = range_client_get(worker, staging->session);
     range_import_answer(worker, client, staging->call_id, answer);
@@ -121,10 +129,11 @@ static bool has_room(const struct range_worker *worker) {
     uint32_t count = 0;
     LIST_FOR_EACH (node, &worker->staging)
         count++;
+    ASSERT_CMP(count, <=, STAGING_MAX); /* invariant 1 */
     return count < STAGING_MAX;
 }
 
-/* BUSY, or as storage_ingest_keep. */
+/* Adds an idle staging for the table. BUSY: there is no room; or as storage_ingest_keep. */
 static enum status begin_table(struct range_worker *worker,
                                const struct range_import_table *table) {
     const struct storage_table name = range_import_name(table);
@@ -163,6 +172,8 @@ enum status range_import_stage(struct range_replica *replica, struct range_clien
         range_import_answer(worker, client, request->call_id, answer);
         return STATUS_OK;
     }
+    ASSERT(!staging->session);                        /* invariant 2 */
+    ASSERT(staging->bytes == 0 || staging->is_sound); /* invariant 4 */
     buf_assign(&staging->part, request->import);
     staging->session = client->session;
     staging->session->retain(staging->session);
