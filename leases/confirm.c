@@ -9,7 +9,10 @@
  *      an extension rewrites: a refusal uses up the request id, so only an ended hold may cause it.
  *  C2  A retry must match the first attempt's request record, even once the timer is gone. So every
  *      command has the fingerprint, the anchor and the index of the marker's guard of the *legacy
- *      command*, which release 0.2.0 sends and which does not depend on the timer. */
+ *      command*, which release 0.2.0 sends and which does not depend on the timer.
+ *  C3  A call guesses at most once, before any read. The marker's guard is the guess's only guard,
+ *      so a refusal by a guard means that the guess was wrong.
+ *  C4  The command fits into the room that the legacy command has made. */
 #include "leases/holds.h"
 
 #include "base/assert.h"
@@ -68,6 +71,9 @@ static bool make_command(struct lease_call *call, uint64_t marker_version, struc
     if (!lease_ending_confirm(command, &call->scratch, call->name.id, &call->timer, &call->request,
                               &call->waiver, error))
         return false;
+    const uint32_t room = lease_ending_room(&call->timer);
+    ASSERT_CMP(command->guard_count, <=, own->guard_count + room); /* C4 */
+    ASSERT_CMP(command->op_count, <=, own->op_count + room);
     lease_ending_tell_missing(&call->env, command);
     return true;
 }
@@ -140,7 +146,7 @@ static void read_droppable(struct lease_call *call) {
     lease_call_submit(call, request, droppable_read);
 }
 
-/* It writes even if the hold is gone: an earlier attempt may have confirmed it (C2). */
+/* Goes on to the write, even if the hold is gone: an earlier attempt may have confirmed it (C2). */
 static void rows_read(struct lease_call *call, const struct router_reply *reply) {
     if (!lease_call_take_timer(call, reply)) {
         call->guess_is_void = true;
@@ -171,6 +177,7 @@ static void read_rows(struct lease_call *call) {
 /* ---- guessing the timer ---- */
 
 static void guessed(struct lease_call *call, const struct router_reply *reply) {
+    ASSERT(!call->has_guessed); /* C3 */
     if (reply->outcome->result != TXN_REFUSED_GUARD || reply->outcome->replayed) {
         written(call, reply);
         return;
@@ -185,7 +192,9 @@ static void guess(struct lease_call *call) {
     struct buf error = {0};
     call->timer = (struct lease_timer){.owner = call->request.user};
     call->version = LEASE_IMPOSSIBLE_VERSION; /* present, but not read */
-    ASSERT(make_command(call, 0, &error));    /* only amounts and steps can be wrong */
+    bool fits = make_command(call, 0, &error);
+    ASSERT(fits);                              /* only amounts and steps can be wrong */
+    ASSERT_CMP(call->sent.guard_count, ==, 1); /* C3 */
     call->sent.guards->presumed = true;
     lease_call_write(call, call->sent, call->request.user, guessed);
 }

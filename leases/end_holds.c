@@ -6,7 +6,11 @@
  *
  * A retry must hear the first outcome, although the timers are gone by then. So it is sent even if
  * a hold has ended, under a guard that fails. The fingerprint, the anchor and the meaning of a
- * refusal's index depend on the request alone. */
+ * refusal's index depend on the request alone.
+ *
+ * 1. The holds are read once, and the command is made once, after that read.
+ * 2. The guard of hold `i` has the index `own.guard_count + i`, whatever the steps add.
+ * 3. The command fits into the room that its holds' timers have asked for. */
 #include <inttypes.h>
 
 #include "base/assert.h"
@@ -75,16 +79,21 @@ static struct slice encode_request(struct write *write, const struct txn_command
 
 /* ---- the outcome ---- */
 
+/* Turns the index of a refusal in `sent` into one that the request alone explains. */
 static void explain(void *ctx, struct txn_outcome *outcome) {
     struct write *write = ctx;
     const struct txn_command *own = &write->own, *sent = &write->sent;
     if (outcome->result == TXN_REFUSED_GUARD && outcome->index >= own->guard_count) {
         uint32_t hold = outcome->index - own->guard_count;
-        bool ended = hold < write->ends.count;
-        if (!ended && outcome->index < sent->guard_count)
+        if (hold < write->ends.count) {
+            outcome->result = TXN_REFUSED_HOLD_ENDED;
+            outcome->index = hold;
+            return;
+        }
+        if (outcome->index < sent->guard_count)
             write->refused_key = sent->guards[outcome->index].key;
-        outcome->result = ended ? TXN_REFUSED_HOLD_ENDED : TXN_REFUSED_EXISTS;
-        outcome->index = ended ? hold : own->op_count;
+        outcome->result = TXN_REFUSED_EXISTS;
+        outcome->index = own->op_count;
     } else if (lease_refusal_is_of_op(outcome->result) && outcome->index > own->op_count) {
         if (outcome->index < sent->op_count) write->refused_key = sent->ops[outcome->index].key;
         outcome->index = own->op_count;
@@ -130,6 +139,7 @@ static bool make_command(struct write *write, struct buf *error) {
     const struct router_hold_ends *ends = &write->ends;
     struct txn_command *command = &write->sent;
     uint32_t room = 0;
+    ASSERT(write->holds && !command->guards); /* invariant 1 */
     for (size_t i = 0; i < ends->count; i++)
         room += lease_ending_room(&write->holds[i].timer);
     *command = write->own;
@@ -152,6 +162,9 @@ static bool make_command(struct write *write, struct buf *error) {
         *guard = lease_ending_guard(&write->arena, id, &hold->timer, hold->marker_version);
         if (!add_end(write, &ends->items[i], hold, error)) return false;
     }
+    ASSERT_CMP(command->guard_count, >=, write->own.guard_count + ends->count); /* invariant 2 */
+    ASSERT_CMP(command->guard_count, <=, write->own.guard_count + room);        /* invariant 3 */
+    ASSERT_CMP(command->op_count, <=, write->own.op_count + room);
     lease_ending_tell_missing(&write->env, command);
     return true;
 }
@@ -225,6 +238,7 @@ static enum router_code take_hold(struct write *write, const struct range_row *r
 
 static void rows_read(void *ctx, const struct router_reply *reply) {
     struct write *write = ctx;
+    ASSERT(!write->holds); /* invariant 1 */
     write->request.is_admitted = true;
     if (reply->code != ROUTER_OK) {
         finish(write, reply);
@@ -254,8 +268,8 @@ static bool check(const struct router_request *request, struct buf *error) {
     ASSERT(request->op == ROUTER_WRITE && ends->count > 0 && ends->count <= ROUTER_HOLD_ENDS_MAX);
     for (uint32_t i = 0; i < ends->count; i++) {
         const struct router_hold_end *end = &ends->items[i];
-        const char *wrong =
-            end->release && end->keeps_amount ? "is released, so it keeps no amount" : NULL;
+        const char *wrong = NULL;
+        if (end->release && end->keeps_amount) wrong = "is released, so it keeps no amount";
         for (uint32_t earlier = 0; earlier < i; earlier++)
             if (ends->items[earlier].id == end->id) wrong = "is named twice, but can end only once";
         if (!wrong) continue;
@@ -287,7 +301,8 @@ static void keep_request(struct write *write, const struct router_request *reque
     struct buf encoded = {0};
     txn_command_encode(&encoded, request->command);
     struct slice kept = arena_copy(arena, slice_from_buf(&encoded));
-    ASSERT(txn_command_decode(kept, arena, &write->own) == STATUS_OK); /* encoded here */
+    enum status status = txn_command_decode(kept, arena, &write->own);
+    ASSERT(status == STATUS_OK); /* encoded here */
     buf_done(&encoded);
     write->ends = *request->hold_ends;
     /* Without `claim_age`, since the claim does not hold the keys of the holds. */

@@ -7,8 +7,13 @@
  *
  * A span has two. `renewals` governs all timers. Holds need `confirmations` as well, because a
  * renewal may use the reserve of full disks and a confirmation may not. One probe answers for both
- * until `confirmations` is DOWN. That then gets probes of its own, so leases go on ending. */
+ * until `confirmations` is DOWN. That then gets probes of its own, so leases go on ending.
+ *
+ * 1. Each of the two has at most one probe in flight, and each answer belongs to that probe.
+ * 2. Only an insert changes the state of `confirmations`. */
 #include "leases/reaper/span.h"
+
+#include "base/assert.h"
 
 #define PROBE_INTERVAL_US UINT64_C(500000)
 
@@ -23,23 +28,27 @@ void lease_span_take_probe(struct lease_span *span, const struct router_reply *r
     struct lease_probe *probe = &span->renewals;
     uint64_t now = lease_span_now_us(span);
     bool ok = reply->code == ROUTER_OK;
+    ASSERT(probe->in_flight); /* invariant 1 */
     probe->in_flight = false;
     if (!ok && probe->state != PROBE_DOWN && span->holds.count > 0)
         lease_give_backs_withdraw(span->give_backs);
     note_answer(probe, ok, probe->sent_us, now);
     if (probe->kind == PROBE_INSERT) note_answer(&span->confirmations, ok, probe->sent_us, now);
-    span->failed_probes += !ok;
+    if (!ok) span->failed_probes++;
 }
 
 static void confirmations_probed(void *ctx, const struct router_reply *reply) {
     struct lease_span *span = ctx;
     if (!lease_span_return(span)) return;
     struct lease_probe *probe = &span->confirmations;
+    ASSERT(probe->in_flight);                  /* invariant 1 */
+    ASSERT_CMP(probe->kind, ==, PROBE_INSERT); /* invariant 2 */
     probe->in_flight = false;
     note_answer(probe, reply->code == ROUTER_OK, probe->sent_us, lease_span_now_us(span));
 }
 
-/* The key is no timer's, and never exists, so the insert is refused by its guard. */
+/* Sends a probe, unless the last one is in flight or recent. Its key is no timer's, and never
+ * exists, so the insert is refused by its guard. */
 static void send_if_due(struct lease_span *span, struct lease_probe *probe,
                         enum lease_probe_kind kind, router_done_fn *done) {
     if (probe->in_flight || span->turn_us < probe->sent_us + PROBE_INTERVAL_US) return;

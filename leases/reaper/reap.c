@@ -3,7 +3,12 @@
  *   IN_MEMORY  a batch writes their checkpoints (checkpoint.c)
  *   LOGGED     a batch ends them (finish.c)
  *   ALONE      an *expiry*, which is a call for one lease, ends it
- *   HOLDS      they go to the give-backs */
+ *   HOLDS      they go to the give-backs
+ *
+ * 1. An entry in a heap is neither busy nor refused.
+ * 2. `under_way` counts each batch and expiry from its beginning to its end. A queue has at most
+ *    BATCHES_MAX batches, or EXPIRIES_MAX expiries.
+ * 3. Batches and expiries begin only within `reap`, which does not nest. */
 #include "leases/reaper/span.h"
 
 #include <stdlib.h>
@@ -36,7 +41,7 @@ static struct lease_entry *take_due(struct lease_span *span, enum lease_queue qu
     }
     while (heap_min(heap) && heap_min(heap)->key <= now) {
         struct lease_entry *entry = CONTAINER_OF(heap_pop(heap), struct lease_entry, by_time);
-        ASSERT(!entry->busy && !entry->refused);
+        ASSERT(!entry->busy && !entry->refused); /* invariant 1 */
         uint64_t grace_us = outage_us + entry->grace_ms * UINT64_C(1000);
         if (outage_us > 0 && grace_us > now) {
             heap_push(heap, &entry->by_time, grace_us);
@@ -57,8 +62,21 @@ static struct lease_entry *take_due(struct lease_span *span, enum lease_queue qu
 
 /* ---- leases ---- */
 
+static void count_begun(struct lease_span *span, enum lease_queue queue) {
+    const uint32_t under_way_max = queue == LEASE_ALONE ? EXPIRIES_MAX : BATCHES_MAX;
+    ASSERT_CMP(span->under_way[queue], <, under_way_max); /* invariant 2 */
+    ASSERT(span->reaping);                                /* invariant 3 */
+    span->under_way[queue]++;
+    span->calls++;
+}
+
+static void count_ended(struct lease_span *span, enum lease_queue queue) {
+    ASSERT_CMP(span->under_way[queue], >, 0); /* invariant 2 */
+    span->under_way[queue]--;
+}
+
 static void batch_over(const struct lease_batch *batch) {
-    batch->span->under_way[batch->queue]--;
+    count_ended(batch->span, batch->queue);
     reap(batch->span, false);
 }
 
@@ -75,19 +93,25 @@ static void begin_batch(struct lease_span *span, enum lease_queue queue, struct 
             .id = (int64_t)due->by_id.id, .version = due->version, .grace_ms = due->grace_ms};
     } while (batch->count < SPAN_BATCH_LEASES && (due = take_due(span, queue)) != NULL);
     qsort(batch->items, batch->count, sizeof(*batch->items), lease_compare_ids);
-    span->calls++;
-    span->under_way[queue]++;
+    count_begun(span, queue);
     if (queue == LEASE_IN_MEMORY)
         lease_batch_checkpoint(batch);
     else
         lease_batch_finish(batch);
 }
 
+/* How many batches may begin now. */
+static uint32_t room_for_batches(uint32_t under_way, bool in_turn) {
+    if (under_way < BATCHES) return BATCHES - under_way;
+    return in_turn && under_way < BATCHES_MAX ? 1 : 0;
+}
+
 static void begin_batches(struct lease_span *span, enum lease_queue queue, bool in_turn) {
-    uint32_t under_way = span->under_way[queue];
-    uint32_t room = under_way < BATCHES ? BATCHES - under_way : in_turn && under_way < BATCHES_MAX;
-    for (struct lease_entry *entry; room > 0 && (entry = take_due(span, queue)) != NULL; room--)
+    for (uint32_t room = room_for_batches(span->under_way[queue], in_turn); room > 0; room--) {
+        struct lease_entry *entry = take_due(span, queue);
+        if (!entry) return;
         begin_batch(span, queue, entry);
+    }
 }
 
 struct expiry {
@@ -100,7 +124,7 @@ static void expired(void *ctx, const struct lease_reply *reply) {
     struct lease_span *span = expiry.span;
     memory_free(ctx);
     if (!lease_span_return(span)) return;
-    span->under_way[LEASE_ALONE]--;
+    count_ended(span, LEASE_ALONE);
     bool ok = reply->code == ROUTER_OK;
     metric_add(&metric_lease_expired_total, ok && reply->result == LEASE_DONE);
     /* An open lease may also have been spared, because a probe has failed. */
@@ -114,16 +138,20 @@ static void expired(void *ctx, const struct lease_reply *reply) {
     if (ok) reap(span, false);
 }
 
+/* How many expiries may begin now, as far as EXPIRIES_MAX allows. */
+static uint32_t room_for_expiries(uint32_t under_way, bool in_turn) {
+    if (in_turn) return EXPIRIES;
+    return under_way < EXPIRIES ? EXPIRIES - under_way : 0;
+}
+
 static void begin_expiries(struct lease_span *span, bool in_turn) {
-    uint32_t *under_way = &span->under_way[LEASE_ALONE];
-    uint32_t room = in_turn ? EXPIRIES : *under_way < EXPIRIES ? EXPIRIES - *under_way : 0;
-    for (; room > 0 && *under_way < EXPIRIES_MAX; room--) {
+    uint32_t room = room_for_expiries(span->under_way[LEASE_ALONE], in_turn);
+    for (; room > 0 && span->under_way[LEASE_ALONE] < EXPIRIES_MAX; room--) {
         const struct lease_entry *entry = take_due(span, LEASE_ALONE);
         if (!entry) return;
         struct expiry *expiry = MEMORY_NEW(struct expiry);
         *expiry = (struct expiry){span, entry->version};
-        (*under_way)++;
-        span->calls++;
+        count_begun(span, LEASE_ALONE);
         const struct lease_name name = {LEASE_KIND_LEASE, (int64_t)entry->by_id.id};
         const struct lease_due due = {entry->version, &span->failed_probes, span->failed_probes};
         lease_expire(&span->env, name, due, expired, expiry);
