@@ -1,3 +1,13 @@
+/* The phases of a page, through which `advance` goes:
+ *
+ *   COUNTER  reads the counter, which fixes the snapshot
+ *   PAGE     scans the page's entries, and the neighbour `beyond` them
+ *   BACK     scans the other way, for the neighbour `back`; left out if nothing needs that
+ *
+ * 1. The phase only rises, and a finished statement takes no further answer.
+ * 2. After COUNTER, `after` <= `until` <= `as_of`.
+ * 3. A page has at most `limit` entries. A scan ends with the first neighbour that it finds.
+ * 4. All pauses together last at most ROUTER_STATEMENT_WAIT_US_MAX. */
 #include "router/statement.h"
 
 #include <stdio.h>
@@ -21,7 +31,8 @@ static struct slice cursor_of(struct router_statement *statement, struct txn_jou
     uint8_t *text = arena_alloc(&statement->arena, CURSOR_BYTES + 1);
     uint16_t tag = (uint16_t)(checksum64(request->key) + request->newest_first);
     txn_journal_name_format(name, text);
-    ASSERT(snprintf((char *)text + TXN_JOURNAL_NAME_BYTES, 5, "%04x", tag) == 4);
+    int tag_len = snprintf((char *)text + TXN_JOURNAL_NAME_BYTES, 5, "%04x", tag);
+    ASSERT_CMP(tag_len, ==, 4);
     return slice_make(text, CURSOR_BYTES);
 }
 
@@ -140,6 +151,9 @@ static const struct txn_journal_entry *entry_at(const struct router_statement *s
 }
 
 static void finish(struct router_statement *statement) {
+    ASSERT_CMP(statement->request.after, <=, statement->request.until); /* invariant 2 */
+    ASSERT_CMP(statement->request.until, <=, statement->as_of);
+    ASSERT_CMP(statement->count, <=, statement->request.limit); /* invariant 3 */
     bool newest_first = statement->request.newest_first;
     bool more = statement->count > 0 && is_wanted(statement, statement->beyond);
     int64_t older = newest_first ? 1 : -1;
@@ -197,7 +211,7 @@ static void advance(struct router_statement *statement) {
             finish(statement);
             return;
         }
-        statement->phase++;
+        statement->phase = statement->phase == STATEMENT_COUNTER ? STATEMENT_PAGE : STATEMENT_BACK;
         statement->start = scans_older(statement) ? statement->edge : statement->top;
         statement->end = scans_older(statement) ? statement->bottom : statement->edge;
     } while (slice_compare(statement->start, statement->end) >= 0);
@@ -250,7 +264,8 @@ static void take_counter(struct router_statement *statement, const struct router
     statement->edge = edge_of_page(statement);
 }
 
-/* False: the phase has all that it needs. A row that is no entry is passed over. */
+/* Keeps a row as an entry of the page or as its neighbour. A row that is no entry is passed over.
+ * False: the phase has all that it needs. */
 static bool take_row(struct router_statement *statement, const struct range_row *row) {
     struct txn_journal_entry entry;
     struct slice counter;
@@ -267,7 +282,13 @@ static bool take_row(struct router_statement *statement, const struct range_row 
     struct txn_journal_entry *neighbour = arena_alloc(&statement->arena, sizeof(*neighbour));
     *neighbour = entry;
     neighbour->note = SLICE_EMPTY;
-    *(statement->phase == STATEMENT_PAGE ? &statement->beyond : &statement->back) = neighbour;
+    if (statement->phase == STATEMENT_PAGE) {
+        ASSERT(!statement->beyond); /* invariant 3 */
+        statement->beyond = neighbour;
+    } else {
+        ASSERT(!statement->back);
+        statement->back = neighbour;
+    }
     return false;
 }
 
@@ -276,14 +297,18 @@ static bool take_rows(struct router_statement *statement, const struct router_re
     for (uint32_t i = 0; i < reply->row_count; i++)
         if (!take_row(statement, &reply->rows[i])) return false;
     if (!reply->more) return false;
-    *(scans_older(statement) ? &statement->start : &statement->end) =
-        arena_copy(&statement->arena, reply->resume);
+    const struct slice rest = arena_copy(&statement->arena, reply->resume);
+    if (scans_older(statement))
+        statement->start = rest;
+    else
+        statement->end = rest;
     return true;
 }
 
 uint64_t router_statement_take(struct router_statement *statement, const struct router_reply *reply,
                                uint64_t left_us) {
     ASSERT_CMP(reply->code, ==, ROUTER_OK);
+    ASSERT(!statement->finished); /* invariant 1 */
     if (statement->phase != STATEMENT_COUNTER) {
         if (!take_rows(statement, reply)) advance(statement);
         return 0;
@@ -292,7 +317,7 @@ uint64_t router_statement_take(struct router_statement *statement, const struct 
     if (pause_us > 0) {
         statement->pauses++;
         statement->waited_us += pause_us;
-        ASSERT_CMP(statement->waited_us, <=, ROUTER_STATEMENT_WAIT_US_MAX);
+        ASSERT_CMP(statement->waited_us, <=, ROUTER_STATEMENT_WAIT_US_MAX); /* invariant 4 */
         return pause_us;
     }
     take_counter(statement, reply);

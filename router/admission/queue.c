@@ -1,3 +1,15 @@
+/* The states of a ticket:
+ *
+ *   UNCOUNTED -> OPEN, THROTTLED  admission_enter
+ *   THROTTLED -> OPEN             admission_open, in its turn or out of it
+ *   OPEN -> OVERDUE               admission_review
+ *   any other -> UNCOUNTED        admission_leave
+ *
+ * 1. A tenant's `tickets` counts those that have entered and not left, and `throttled_tickets` the
+ *    THROTTLED ones. Exactly the OPEN ones are in its list `open` and in its `open_work`.
+ * 2. A ticket waits in one line at most. It does not enter, open or leave while it waits.
+ * 3. `waiting` counts the tickets in lines, and `waiting_for_permits` those that are not THROTTLED.
+ * 4. `throttled` counts the throttled tenants that are not bulk. */
 #include "router/admission/queue.h"
 
 #include "base/assert.h"
@@ -59,8 +71,15 @@ struct admission_tenant {
 /* ---- tenants ---- */
 
 static void set_throttled(struct admission_tenant *tenant, bool is_throttled) {
-    if (!tenant->is_bulk) tenant->queue->throttled += (uint32_t)is_throttled - tenant->is_throttled;
+    if (tenant->is_throttled == is_throttled) return;
     tenant->is_throttled = is_throttled;
+    if (tenant->is_bulk) return;
+    if (is_throttled) {
+        tenant->queue->throttled++;
+    } else {
+        ASSERT_CMP(tenant->queue->throttled, >, 0); /* invariant 4 */
+        tenant->queue->throttled--;
+    }
 }
 
 static void tenant_free(struct admission_tenant *tenant) {
@@ -229,10 +248,14 @@ static bool has_room(const struct admission_tenant *tenant, uint64_t now_us) {
 
 /* ---- tickets ---- */
 
+/* Takes the ticket out of what its tenant counts for its present state. */
 static void uncount(struct admission_ticket *ticket, uint64_t now_us) {
     struct admission_tenant *tenant = ticket->tenant;
-    if (ticket->state == TICKET_THROTTLED && --tenant->throttled_tickets == 0)
-        list_remove(&tenant->in_blocked);
+    if (ticket->state == TICKET_THROTTLED) {
+        ASSERT_CMP(tenant->throttled_tickets, >, 0); /* invariant 1 */
+        tenant->throttled_tickets--;
+        if (tenant->throttled_tickets == 0) list_remove(&tenant->in_blocked);
+    }
     if (ticket->state != TICKET_OPEN) return;
     ASSERT_CMP(tenant->open_work, >=, ticket->work);
     measure_load(tenant, now_us);
@@ -242,7 +265,8 @@ static void uncount(struct admission_ticket *ticket, uint64_t now_us) {
 
 void admission_open(struct admission_ticket *ticket, uint64_t now_us) {
     struct admission_tenant *tenant = ticket->tenant;
-    ASSERT(!ticket->line);
+    ASSERT(ticket->state == TICKET_UNCOUNTED || ticket->state == TICKET_THROTTLED);
+    ASSERT(!ticket->line); /* invariant 2 */
     uncount(ticket, now_us);
     ticket->state = TICKET_OPEN;
     ticket->opened_us = now_us;
@@ -259,12 +283,13 @@ void admission_open(struct admission_ticket *ticket, uint64_t now_us) {
 
 bool admission_enter(struct admission_queue *queue, struct admission_ticket *ticket,
                      uint64_t now_us) {
-    ASSERT(ticket->state == TICKET_UNCOUNTED);
+    ASSERT(ticket->state == TICKET_UNCOUNTED && !ticket->line);
     ticket->is_guessed = ticket->work == 0;
     if (ticket->is_guessed)
         ticket->work = use_tenant(queue, ticket->tenant_id, false, now_us)->guess;
-    struct admission_tenant *tenant = ticket->tenant =
+    struct admission_tenant *tenant =
         use_tenant(queue, ticket->tenant_id, ticket->work >= ADMISSION_BULK_WORK, now_us);
+    ticket->tenant = tenant;
     tenant->tickets++;
     follow_signal(tenant, now_us);
     queue->has_heavy |=
@@ -301,6 +326,7 @@ void admission_leave(struct admission_ticket *ticket, uint32_t work_done, uint64
     if (work_done > 0 && ticket->state != TICKET_THROTTLED) note_served(ticket, now_us);
     if (work_done > 0 && ticket->is_guessed)
         use_tenant(tenant->queue, tenant->id, false, now_us)->guess = work_done;
+    ASSERT_CMP(tenant->tickets, >, tenant->throttled_tickets); /* invariant 1 */
     tenant->tickets--;
     *ticket = (struct admission_ticket){0};
 }
@@ -324,6 +350,12 @@ void admission_give_back(struct admission_permit *permit) {
 
 /* ---- waiting ---- */
 
+static bool waits_in_later_rank(const struct admission_tenant *tenant, uint32_t rank) {
+    for (uint32_t later = rank + 1; later < ADMISSION_RANKS; later++)
+        if (tenant->lines[later][0].tenant || tenant->lines[later][1].tenant) return true;
+    return false;
+}
+
 uint64_t admission_wait(struct admission_queue *queue, struct admission_ticket *ticket,
                         uint32_t rank, uint64_t now_us) {
     ASSERT(!ticket->line && rank < ADMISSION_RANKS);
@@ -331,7 +363,8 @@ uint64_t admission_wait(struct admission_queue *queue, struct admission_ticket *
     struct admission_tenant *tenant =
         is_throttled ? ticket->tenant : use_tenant(queue, ticket->tenant_id, false, now_us);
     ASSERT(tenant->queue == queue);
-    struct admission_line *line = ticket->line = &tenant->lines[rank][is_throttled];
+    struct admission_line *line = &tenant->lines[rank][is_throttled];
+    ticket->line = line;
     if (!line->tenant) {
         line->tenant = tenant;
         list_init(&line->tickets);
@@ -339,14 +372,13 @@ uint64_t admission_wait(struct admission_queue *queue, struct admission_ticket *
     }
     list_push_back(&line->tickets, &ticket->in_line);
     queue->waiting++;
-    queue->waiting_for_permits += !is_throttled;
+    if (!is_throttled) queue->waiting_for_permits++;
     if (tenant->pace.queued == 0) tenant->queued_us = now_us;
     uint64_t wait_us = min_u64(pace_wait_us(&tenant->pace, now_us),
                                FORESIGHT_FACTOR * (now_us - tenant->queued_us));
     pace_enter(&tenant->pace, 1, now_us);
-    while (++rank < ADMISSION_RANKS) /* it passes those, so their wait says nothing of its own */
-        if (tenant->lines[rank][0].tenant || tenant->lines[rank][1].tenant) return 0;
-    return wait_us;
+    /* The ticket passes those of later ranks, so their wait says nothing of its own. */
+    return waits_in_later_rank(tenant, rank) ? 0 : wait_us;
 }
 
 struct pace *admission_pace(const struct admission_ticket *ticket) {
@@ -355,8 +387,11 @@ struct pace *admission_pace(const struct admission_ticket *ticket) {
 
 static void leave_line(struct admission_ticket *ticket) {
     struct admission_line *line = ticket->line;
-    line->tenant->queue->waiting--;
-    line->tenant->queue->waiting_for_permits -= ticket->state != TICKET_THROTTLED;
+    struct admission_queue *queue = line->tenant->queue;
+    ASSERT_CMP(queue->waiting, >, 0); /* invariant 3 */
+    queue->waiting--;
+    if (ticket->state != TICKET_THROTTLED) queue->waiting_for_permits--;
+    ASSERT_CMP(queue->waiting_for_permits, <=, queue->waiting);
     ticket->line = NULL;
     list_remove(&ticket->in_line);
     if (!list_empty(&line->tickets)) return;
@@ -369,7 +404,8 @@ void admission_stop_waiting(struct admission_ticket *ticket) {
     leave_line(ticket);
 }
 
-/* Returns when the tenant may next have room, if none of its requests ends before. */
+/* Takes the tenant's overdue tickets out of its open work. Returns when it may next have room, if
+ * none of its requests ends before. */
 static uint64_t review_tenant(struct admission_tenant *tenant, uint64_t now_us) {
     const struct admission_window *window = &tenant->queue->window;
     uint64_t usual_us = window->descent.phase == DESCENT_OVER ? window->throttled.base_us
@@ -378,6 +414,7 @@ static uint64_t review_tenant(struct admission_tenant *tenant, uint64_t now_us) 
     LIST_FOR_EACH_SAFE (node, &tenant->open) {
         struct admission_ticket *oldest = CONTAINER_OF(node, struct admission_ticket, in_open);
         if (now_us < oldest->opened_us + life_us) return oldest->opened_us + life_us;
+        ASSERT_CMP(oldest->state, ==, TICKET_OPEN); /* invariant 1 */
         uncount(oldest, now_us);
         oldest->state = TICKET_OVERDUE;
     }

@@ -1,5 +1,15 @@
+/* The phases of the share's descent:
+ *
+ *   any -> STEPPING               descend
+ *   STEPPING -> CONFIRMING        go_on_descending, after a step that has gained nothing
+ *   STEPPING, CONFIRMING -> OVER  end_descent
+ *
+ * 1. A period ends with a step of the descent, or, once that is OVER, with resize_share.
+ * 2. A period that has ended has a mean above 0. So has the base, once a descent has ended.
+ * 3. `permits_peak` is at least `permits_taken`. */
 #include "router/admission/window.h"
 
+#include "base/assert.h"
 #include "base/numbers.h"
 #include "range/protocol/congestion.h"
 
@@ -31,7 +41,8 @@ static void begin_period(struct admission_latency *latency, uint64_t now_us) {
 static bool add_sample(struct admission_latency *latency, uint64_t sample_us, uint32_t latencies,
                        uint64_t now_us) {
     latency->total_us += sample_us;
-    uint64_t mean_us = max_u64(latency->total_us / ++latency->answers, 1);
+    latency->answers++;
+    uint64_t mean_us = max_u64(latency->total_us / latency->answers, 1);
     if (now_us < latency->since_us + max_u64(latencies * mean_us, PERIOD_US_MIN)) return false;
     latency->mean_us = mean_us;
     begin_period(latency, now_us);
@@ -54,13 +65,16 @@ void admission_window_take(struct admission_window *window, uint64_t now_us) {
         window->least_us = UINT64_MAX;
         begin_period(&window->prewrites, now_us);
     }
-    if (++window->permits_taken > window->permits_peak) window->permits_peak++;
+    ASSERT_CMP(window->permits_peak, >=, window->permits_taken); /* invariant 3 */
+    window->permits_taken++;
+    if (window->permits_taken > window->permits_peak) window->permits_peak++;
 }
 
 /* The latency of a queue is proportional to its length. A period halves or doubles the permits at
  * most, and adds some only if all were used. */
 static void resize_permits(struct admission_window *window, uint64_t queue_us) {
     const struct admission_latency *latency = &window->prewrites;
+    ASSERT_CMP(latency->mean_us, >, 0); /* invariant 2 */
     uint64_t used = min_u64(window->permits_peak, window->permits);
     uint64_t permits = used * (latency->base_us + queue_us) / latency->mean_us;
     permits = min_u64(max_u64(permits, used / 2), 2 * used);
@@ -110,10 +124,22 @@ static void descend(struct admission_window *window, const struct admission_samp
     window->descent.phase = DESCENT_STEPPING;
 }
 
-/* One step may gain nothing because the tenant still fills the node through other routers. */
+/* The latency that the descent has reached becomes the base. */
+static void end_descent(struct admission_window *window, uint64_t now_us) {
+    const uint64_t mean_us = window->throttled.mean_us;
+    ASSERT_CMP(mean_us, >, 0); /* invariant 2 */
+    window->descent.phase = DESCENT_OVER;
+    window->descent.repeat_us = now_us + max_u64(FORGET_US, REPEAT_LATENCIES * mean_us);
+    window->throttled.base_us = mean_us;
+    window->confirmed_us = now_us;
+}
+
+/* Takes the next step, or ends the descent. A step in vain is confirmed by a second one, because
+ * the tenant may still fill the node through other routers. */
 static void go_on_descending(struct admission_window *window,
                              const struct admission_sample *sample) {
     struct admission_descent *descent = &window->descent;
+    ASSERT(descent->phase != DESCENT_OVER); /* invariant 1 */
     bool in_vain = descent->has_shrunk && window->throttled.mean_us > LONG_US &&
                    8 * window->throttled.mean_us > 7 * descent->latency_before_us;
     if (in_vain && descent->phase == DESCENT_STEPPING) {
@@ -125,11 +151,7 @@ static void go_on_descending(struct admission_window *window,
         descend(window, sample);
     } else {
         if (in_vain) window->share = descent->share_before;
-        descent->phase = DESCENT_OVER;
-        descent->repeat_us =
-            sample->now_us + max_u64(FORGET_US, REPEAT_LATENCIES * window->throttled.mean_us);
-        window->throttled.base_us = window->throttled.mean_us;
-        window->confirmed_us = sample->now_us;
+        end_descent(window, sample->now_us);
     }
 }
 
@@ -144,6 +166,7 @@ static void follow_base(struct admission_window *window, const struct admission_
 }
 
 static void resize_share(struct admission_window *window, const struct admission_sample *sample) {
+    ASSERT(window->descent.phase == DESCENT_OVER); /* invariant 1 */
     follow_base(window, sample);
     uint64_t mean_us = window->throttled.mean_us, base_us = window->throttled.base_us;
     bool is_signalled = sample->signal_age_us < RANGE_SIGNAL_FRESH_US;
@@ -177,10 +200,9 @@ void admission_window_throttle(struct admission_window *window, uint64_t open_wo
 void admission_window_note_throttled(struct admission_window *window,
                                      const struct admission_sample *sample) {
     bool is_steady = window->descent.phase == DESCENT_OVER;
-    if (sample->opened_us < window->throttled.since_us ||
-        !add_sample(&window->throttled, sample->now_us - sample->opened_us, is_steady ? 2 : 1,
-                    sample->now_us))
-        return;
+    if (sample->opened_us < window->throttled.since_us) return;
+    uint64_t latency_us = sample->now_us - sample->opened_us;
+    if (!add_sample(&window->throttled, latency_us, is_steady ? 2 : 1, sample->now_us)) return;
     if (is_steady)
         resize_share(window, sample);
     else

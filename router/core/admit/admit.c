@@ -1,8 +1,16 @@
-/* A write that needs permits of several full queues waits in only one, the longest. When its turn
+/* Lets a client's call in. Its stage goes from NEW to PASSED, through PAID if its user has a rate
+ * (user_limits.c). Any other call is PASSED from the start. Beside the invariants of admit.h:
+ *
+ *  A1  A call enters one queue's load at most, once, as it becomes PASSED.
+ *  A2  Only a call that has PASSED waits in a queue, and `waits_in` names that queue.
+ *  A3  A call is not throttled when it takes permits after a wait.
+ *
+ * A write that needs permits of several full queues waits in only one, the longest. When its turn
  * comes there, it may overdraw the others up to OVERDRAFT times their permits. Otherwise it would
  * need room in all of them at one moment, which steady load never leaves. */
 #include <inttypes.h>
 
+#include "base/assert.h"
 #include "base/numbers.h"
 #include "base/resources/reached.h"
 #include "base/resources/tenants.h"
@@ -119,7 +127,7 @@ static struct router_queue *find_full(struct router_call *call, uint32_t factor)
 static void shed(struct router_call *call) {
     struct router_admittance *own = &call->admittance;
     struct buf text = {0};
-    ASSERT(!own->has_begun && !router_call_part(call)->uncertain); /* invariant 2 */
+    ASSERT(!own->has_begun && !router_call_part(call)->uncertain); /* admit.h, invariant 2 */
     call->retry_after_us =
         pace_refuse(admission_pace(&own->ticket), call->router->now_us, &call->router->prng);
     if (own->ticket.state == TICKET_THROTTLED) {
@@ -154,6 +162,7 @@ static uint64_t wait_us_max(struct router_call *call, uint64_t node_id) {
 static bool keep_waiting(struct router_call *call, uint64_t expected_us) {
     struct router_admittance *own = &call->admittance;
     struct router *router = call->router;
+    ASSERT(own->stage == ADMITTANCE_PASSED && own->ticket.line && own->waits_in); /* A2 */
     bool is_throttled = own->ticket.state == TICKET_THROTTLED;
     bool is_crowded = router->outstanding > router->config.outstanding_max / 2 ||
                       router->outstanding_bytes > router->config.outstanding_bytes_max / 2;
@@ -195,6 +204,7 @@ static bool wait_in(struct router_queue *queue, struct router_call *call) {
 /* A write that has had its turn here goes to the front of a queue that it would overdraw. */
 static void let_in(struct router_call *call) {
     struct router_admittance *own = &call->admittance;
+    ASSERT(!own->ticket.line && own->ticket.state != TICKET_THROTTLED); /* A3 */
     struct router_queue *next = find_full(call, OVERDRAFT);
     if (next) {
         own->waits_in = next;
@@ -240,6 +250,7 @@ bool router_admit_call(struct router_part *part, const struct route *route) {
     if (own->ticket.line) return keep_waiting(call, 0);
     if (own->stage == ADMITTANCE_PASSED) return true;
     if (!router_admit_user(part)) return false;
+    ASSERT(!own->counts_in && own->ticket.state == TICKET_UNCOUNTED); /* A1 */
     own->stage = ADMITTANCE_PASSED;
     own->ticket.tenant_id = tenant_of(call);
     if (route->leader_node == 0 || route->searching || call->claim || call->holds_claims)
