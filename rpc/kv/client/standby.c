@@ -1,5 +1,11 @@
+/* Asks both clusters for their roles, in rounds, and publishes the address that the client uses.
+ *
+ * 1. One question is under way at most. A round hears the cluster in use first, then the other.
+ * 2. `promoted_at` never falls, so the client never returns to a cluster of an earlier promotion.
+ * 3. The patience for an answer stays between PERIOD_US and PATIENCE_US_MAX. */
 #include "rpc/kv/client/standby.h"
 
+#include "base/assert.h"
 #include "base/memory.h"
 #include "base/numbers.h"
 #include "rpc/grpc/unreachable.h"
@@ -32,7 +38,11 @@ struct kv_standby {
     bool is_other_harmless; /* it has last said that it was never promoted */
     struct role own;        /* in this round */
     uint64_t patience_us;
-    bool asks_other, has_asked, has_chosen, closing;
+    bool is_asking;  /* a question is under way */
+    bool asks_other; /* that question, or the next, goes to the cluster that is not in use */
+    bool has_asked;  /* a whole round is over */
+    bool has_chosen; /* an address has been published */
+    bool closing;
 };
 
 static struct rpc_failover *asked(const struct kv_standby *standby) {
@@ -74,7 +84,14 @@ static void hear_other(struct kv_standby *standby, struct role other) {
 }
 
 static void hear(struct kv_standby *standby, struct role role) {
-    (standby->asks_other ? hear_other : hear_own)(standby, role);
+    const uint64_t promoted_before = standby->promoted_at;
+    if (standby->asks_other)
+        hear_other(standby, role);
+    else
+        hear_own(standby, role);
+    ASSERT_CMP(standby->promoted_at, >=, promoted_before); /* invariant 2 */
+    ASSERT_CMP(standby->patience_us, >=, PERIOD_US);       /* invariant 3 */
+    ASSERT_CMP(standby->patience_us, <=, PATIENCE_US_MAX);
     publish(standby);
     standby->asks_other = !standby->asks_other;
     rpc_timer_start(standby->loop, &standby->timer,
@@ -90,6 +107,8 @@ static bool is_refusal(const struct rpc_status *status) {
 static void on_answer(void *ctx, const struct rpc_status *ended, struct slice bytes) {
     struct kv_standby *standby = ctx;
     if (standby->closing) return;
+    ASSERT(standby->is_asking); /* invariant 1 */
+    standby->is_asking = false;
     struct rpc_status status = *ended;
     struct arena arena = {.block_bytes = 256};
     const Flotilla__V1__RoleResponse *role =
@@ -109,6 +128,8 @@ static void ask(struct rpc_timer *timer) {
     struct kv_standby *standby = CONTAINER_OF(timer, struct kv_standby, timer);
     const struct rpc_call_options options = {.timeout_us = standby->patience_us,
                                              .unexplained = true};
+    ASSERT(!standby->is_asking); /* invariant 1 */
+    standby->is_asking = true;
     rpc_client_call(rpc_failover_begin(asked(standby)), KV_METHOD("Role"), SLICE_EMPTY, &options,
                     on_answer, standby);
 }

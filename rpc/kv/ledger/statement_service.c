@@ -1,5 +1,10 @@
+/* A call alternates between reads and pauses until its statement is finished.
+ *
+ * 1. A call has one read under way or is paused, never both. Its timer runs only in a pause.
+ * 2. Its account is charged only during a read or a pause, so a call that ends owes nothing. */
 #include "rpc/kv/ledger/statement_service.h"
 
+#include "base/assert.h"
 #include "base/memory.h"
 #include "base/numbers.h"
 #include "base/resources/account.h"
@@ -30,7 +35,13 @@ static void charge(struct statement_call *call, size_t bytes) {
                      bytes);
 }
 
+static bool is_paused(const struct statement_call *call) {
+    return call->timer.node.slot != 0;
+}
+
 static void statement_call_free(struct statement_call *call) {
+    ASSERT(!is_paused(call));               /* invariant 1 */
+    ASSERT_CMP(call->charged_bytes, ==, 0); /* invariant 2 */
     router_statement_done(&call->statement);
     access_policy_unref(call->caller.policy);
     memory_free(call);
@@ -81,6 +92,7 @@ static ProtobufCMessage *write_page(struct arena *arena, const struct router_sta
 static void on_reply(void *ctx, const struct router_reply *reply);
 
 static void read_on(struct statement_call *call) {
+    ASSERT(!is_paused(call)); /* invariant 1 */
     struct router_request request = router_statement_next(&call->statement);
     request.deadline_us = call->deadline_us;
     charge(call, call->statement.arena.used_bytes);

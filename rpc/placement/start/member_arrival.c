@@ -1,4 +1,9 @@
-/* Carries the questions of a member's start to the others (placement/arrival.h). */
+/* Carries the questions of a member's start to the others (placement/arrival.h). A round pauses,
+ * asks every address, and finishes in a turn of its own once no answer is missing.
+ *
+ * 1. A round begins without calls, and makes at most one for each of the driver's addresses.
+ * 2. `waiting` counts the calls whose answer has yet to come. */
+#include "base/assert.h"
 #include "base/memory.h"
 #include "rpc/placement/member_internal.h"
 #include "rpc/placement/placement_messages.h"
@@ -16,6 +21,7 @@ static void ask_all(struct member_service *service) {
         .timeout_us =
             placement_driver_has_moved(service->driver) ? MOVED_PATIENCE_US : PATIENCE_US};
     for (const char *address; (address = placement_driver_next_to_ask(service->driver)) != NULL;) {
+        ASSERT_CMP(round->count, <, PLACEMENT_ARRIVAL_ADDRESSES_MAX); /* invariant 1 */
         struct member_call *call = &round->calls[round->count++];
         *call = (struct member_call){service, rpc_client_new_patient(service->loop, address)};
         round->waiting++;
@@ -31,6 +37,7 @@ static void on_list(void *ctx, const struct rpc_status *status, struct slice res
     struct member_service *service = call->service;
     struct placement_member_list list;
     struct slice text;
+    ASSERT_CMP(service->round.waiting, >, 0); /* invariant 2 */
     service->round.waiting--;
     if (!service->round.done) return;
     arena_reset(&service->arena);
@@ -55,6 +62,7 @@ static void begin(struct rpc_timer *timer) {
 void member_round_start(struct member_service *service, uint64_t pause_us, member_round_fn *done) {
     struct member_round *round = &service->round;
     if (round->done) return;
+    ASSERT_CMP(round->count, ==, 0); /* invariant 1 */
     round->done = done;
     round->timer.fire = begin;
     rpc_timer_start(service->loop, &round->timer, rpc_loop_now_us(service->loop) + pause_us);
