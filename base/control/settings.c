@@ -4,7 +4,40 @@
 
 #include "base/codec.h"
 
-#define ROW(field, kind, ...) {SETTING_##kind, .name = __VA_ARGS__},
+/* The help of each field stands here, because nearly everything includes the header. */
+#define HELP_balance_interval_ms \
+    "balancing sends a node at most one replica per this interval; 0s: no limit"
+#define HELP_follow_writers_after_ms \
+    "placement's lead moves to a member that was nearer to the writers this long; 0s: never"
+#define HELP_keep_lead \
+    "the member that keeps placement's lead, as `members transfer-leader` sets it; 0: none"
+#define HELP_large_policy \
+    "let users and roles grow past 512 KiB; routers of 0.3.0 and older then refuse their users"
+#define HELP_leaders_after_ms \
+    "a node gets no leaderships for this long after it starts, in case it stops again"
+#define HELP_levels \
+    "labels that give a node's location, widest first; replicas are spread over them"
+#define HELP_merge_after_ms "a range counts as cold after it has been nearly idle for this long"
+#define HELP_merge_bytes \
+    "merge two adjacent cold ranges that together are smaller than this; 0: never"
+#define HELP_moves_max "most replica moves at a time in the whole cluster"
+#define HELP_node_moves_max "most replica moves at a time to or from one node"
+#define HELP_operator_ms "abandon an operator that takes longer than this"
+#define HELP_paused "schedulers that start no operators"
+#define HELP_range_bytes                                                                          \
+    "ranges split at this size, except on nodes with --split-bytes; placement doubles it, up to " \
+    "512MiB, when the data exceeds 1,024 times this size"
+#define HELP_replace_after_ms "replace the replicas of a node that has been silent for this long"
+#define HELP_request_window_ms                                                                   \
+    "how long request ids, idempotency keys and the ends of holds are remembered; a write that " \
+    "is retried later may be applied twice"
+#define HELP_retention_ms \
+    "how long to keep versions after they are replaced or deleted; 0s: forever"
+#define HELP_spread_leases \
+    "split the rows of leases and holds; programs of 0.2.0 can then neither use nor back them up"
+#define HELP_transfers_max "most leader transfers at a time"
+
+#define ROW(field, kind, ...) {SETTING_##kind, .help = HELP_##field, .name = __VA_ARGS__},
 static const struct setting_row table[] = {SETTINGS(ROW)};
 
 const struct setting_row *setting_row(size_t index) {
