@@ -114,6 +114,7 @@ rpc_sources = files(
   'link/peers.c',
   'link/protocol_probe.c',
   'node/lock_wait_messages.c',
+  'node/lock_wait_print.c',
   'node/lock_waits.c',
   'node/node_activity.c',
   'node/node_maintenance.c',

@@ -7,6 +7,7 @@
 #include "cmd/admin/print.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
+#include "cmd/dial.h"
 #include "rpc/standard/services.h"
 
 struct admin_options {
@@ -96,7 +97,7 @@ static int run(const struct command_args *args) {
     struct admin admin = {0};
     int loaded = common_load(args->table, args, &admin.options, &admin.options.common);
     if (loaded != COMMON_GO_ON) return loaded;
-    admin.loop = admin_loop_new();
+    admin.loop = dial_loop_new();
     run_metrics(&admin);
     rpc_loop_free(admin.loop);
     config_free_values(args->table, &admin.options);

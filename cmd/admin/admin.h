@@ -5,6 +5,7 @@
 #include "base/config/config.h"
 #include "base/json.h"
 #include "base/slice.h"
+#include "cmd/cli/confirm.h"
 #include "cmd/common.h"
 #include "placement/state/members.h"
 #include "rpc/grpc/loop.h"
@@ -41,29 +42,13 @@ void admin_judge_health(cJSON *status, uint64_t now_ms, struct admin_last_look *
 /* What one node knows (admin_status_node.c). `address`: where it was asked. */
 void admin_print_node(const struct rpc_node_status *node, const char *address, struct buf *out);
 void admin_add_node(cJSON *object, const struct rpc_node_status *node);
-const char *admin_node_state(const struct rpc_node_status *node);
 /* admin_status_limits.c. A line is printed for each limit that was reached `within_ms`. */
 void admin_print_limits(const struct rpc_node_status *node, uint64_t within_ms, struct buf *out);
 void admin_add_limits(cJSON *object, const struct rpc_node_status *node);
-
-/* confirm.c: what cannot be undone is asked about first, unless the command was given --yes. */
-
-/* Entry of an option table whose struct has `bool yes`. */
-#define CONFIRM_OPTION(type) \
-    { "yes", CONFIG_BOOL, offsetof(type, yes), "false", "", 0, 0, "do not ask for confirmation" }
-
-/* Whether `command` may go on. `format` makes a sentence, without a full stop, that says what will
- * happen. Unless `yes`, blocks until the terminal answers; standard input that is no terminal is
- * not read, and means no. A no is explained on standard error; the caller exits with CMD_FAILED. */
-bool confirm(const char *command, bool yes, const char *format, ...)
-    __attribute__((format(printf, 3, 4))) MUST_CHECK;
-
-/* refused.c: a command that waits patiently for an election must not wait so for a wrong
- * address. */
-
-/* True, with a sentence: each of placement's comma-separated addresses refuses a connection. One
- * that is silent, or cannot be resolved, does not refuse. It blocks to resolve and to connect. */
-bool refused_by_placement(const char *addresses, struct buf *error);
+/* admin_status_clients.c. Adds a node's busiest clients to its JSON. */
+void admin_add_clients(cJSON *object, const struct rpc_node_status *node);
+/* Sums those of all nodes into `status`, and appends the first few for people to `lines`. */
+void admin_sum_clients(cJSON *status, struct buf *lines);
 
 /* admin_security.c: the part of `flotilla admin status` that says who accepts plaintext and when
  * certificates expire.

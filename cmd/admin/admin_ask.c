@@ -6,20 +6,15 @@
 #include "base/table.h"
 #include "cmd/admin/print.h"
 #include "cmd/common.h"
+#include "cmd/dial.h"
 
 #define WATCH_US 1000000u
 #define ELECTION_PAUSE_US 100000u
 
-struct rpc_loop *admin_loop_new(void) {
-    /* The answer speaks for itself; connections coming and going do not matter here. */
-    if (log_level_current == LOG_INFO) log_set_level(LOG_ERROR);
-    return security_loop_new();
-}
-
 bool admin_asker_init(struct admin_asker *asker, const char *command, const char *placement,
                       uint64_t timeout_ms) {
     *asker = (struct admin_asker){
-        .command = command, .loop = admin_loop_new(), .timeout_us = timeout_ms * 1000};
+        .command = command, .loop = dial_loop_new(), .timeout_us = timeout_ms * 1000};
     const struct placement_client_config config = {
         .loop = asker->loop, .addresses = placement, .timeout_ms = (uint32_t)timeout_ms};
     if (placement_client_new(&config, &asker->text, &asker->client) == STATUS_OK) return true;

@@ -7,9 +7,6 @@
 #include "rpc/grpc/loop.h"
 #include "rpc/placement/placement_client.h"
 
-/* The loop of a command, which logs only errors unless told otherwise. */
-struct rpc_loop *admin_loop_new(void);
-
 /* A connection to placement, and its last answer. */
 struct admin_asker {
     const char *command; /* for complaints */

@@ -13,10 +13,10 @@
 #include "base/prng.h"
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
-#include "cmd/admin/maintenance.h"
 #include "cmd/admin/print.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
+#include "cmd/maintenance.h"
 
 #define POLL_US_MIN 2000u
 #define POLL_US_MAX 200000u

@@ -2,20 +2,16 @@
  *
  * JSON: waits: [{node, range, key, kind (read, write, transaction), waiter (null: no transaction),
  *                holder, anchor, waited_ms}] */
-#include "cmd/admin/admin_contention.h"
-
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "base/memory.h"
-#include "base/printable.h"
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
+#include "rpc/node/lock_wait_print.h"
 #include "rpc/placement/placement_client.h"
-
-#define ID_BYTES_SHOWN 8u
 
 struct contention_options {
     struct common_options common;
@@ -61,52 +57,6 @@ struct contention {
     cJSON *waits;
 };
 
-struct id_text {
-    char text[2 * ID_BYTES_SHOWN + 1];
-};
-
-/* Folded, since neither half tells ids apart: an attempt's has a date, and a claim's an age. */
-static struct id_text id_text(struct slice id) {
-    struct id_text hex = {""};
-    uint8_t folded[ID_BYTES_SHOWN] = {0};
-    for (size_t i = 0; i < id.len; i++)
-        folded[i % ID_BYTES_SHOWN] ^= id.data[i];
-    for (size_t i = 0; i < id.len && i < ID_BYTES_SHOWN; i++)
-        (void)snprintf(hex.text + 2 * i, 3, "%02x", folded[i]); /* it fits */
-    return hex;
-}
-
-static const char *kind_of(const struct range_contention *wait) {
-    return wait->reads ? "read" : wait->waiter.len > 0 ? "transaction" : "write";
-}
-
-static void add_wait(const struct asked *asked, const struct range_contention *wait) {
-    struct buf *out = &asked->command->text;
-    struct id_text waiter = id_text(wait->waiter), holder = id_text(wait->holder);
-    const char *kind = kind_of(wait);
-    buf_printf(out, "node %" PRIu64 ", range %" PRIu64 ", key ", asked->node_id, wait->range_id);
-    printable_append(out, wait->key);
-    buf_printf(out, ": %s%s%s has waited %" PRIu64 " ms for transaction %s, anchor ", kind,
-               wait->waiter.len > 0 ? " " : "", waiter.text, wait->waited_us / 1000, holder.text);
-    printable_append(out, wait->anchor);
-    buf_append_byte(out, '\n');
-    admin_contention_add_json(asked->node_id, wait, asked->command->waits);
-}
-
-void admin_contention_add_json(uint64_t node_id, const struct range_contention *wait,
-                               cJSON *waits) {
-    struct id_text waiter = id_text(wait->waiter), holder = id_text(wait->holder);
-    cJSON *object = json_add_object(waits, NULL);
-    json_add_u64(object, "node", node_id);
-    json_add_u64(object, "range", wait->range_id);
-    json_add_escaped(object, "key", wait->key);
-    json_add_text(object, "kind", kind_of(wait));
-    json_add_text(object, "waiter", wait->waiter.len > 0 ? waiter.text : NULL);
-    json_add_text(object, "holder", holder.text);
-    json_add_escaped(object, "anchor", wait->anchor);
-    json_add_u64(object, "waited_ms", wait->waited_us / 1000);
-}
-
 static void node_answered(void *ctx, const struct rpc_status *status,
                           const struct rpc_node_status *node) {
     struct asked *asked = ctx;
@@ -120,8 +70,10 @@ static void node_answered(void *ctx, const struct rpc_status *status,
         command->exit_code = CMD_FAILED;
         return;
     }
-    for (uint32_t i = 0; i < node->lock_wait_count; i++)
-        add_wait(asked, &node->lock_waits[i]);
+    for (uint32_t i = 0; i < node->lock_wait_count; i++) {
+        rpc_lock_wait_print(asked->node_id, &node->lock_waits[i], &command->text);
+        rpc_lock_wait_add_json(asked->node_id, &node->lock_waits[i], command->waits);
+    }
 }
 
 static void map_came(void *ctx, enum status status, struct slice text,

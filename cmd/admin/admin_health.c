@@ -11,7 +11,7 @@
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
 #include "cmd/admin/removal.h"
-#include "cmd/admin/way_out/way_out.h"
+#include "cmd/admin/way_out.h"
 #include "placement/plan/plan.h"
 #include "placement/state/policy.h"
 #include "rpc/link/other_protocol.h"

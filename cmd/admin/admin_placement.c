@@ -12,7 +12,7 @@
 #include "cmd/admin/admin_ask.h"
 #include "cmd/admin/print.h"
 #include "cmd/admin/removal.h"
-#include "cmd/admin/way_out/way_out.h"
+#include "cmd/admin/way_out.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
 #include "placement/state/settings.h"

@@ -13,6 +13,7 @@
 #include "cmd/admin/print.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
+#include "cmd/dial.h"
 #include "range/replica_goal.h"
 #include "txn/reserved.h"
 

@@ -4,6 +4,7 @@
 #include "cmd/admin/admin_ask.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
+#include "cmd/dial.h"
 #include "cmd/kv/kv.h"
 
 #define REQUEST_US 2000000u
@@ -157,7 +158,7 @@ static int run(const struct command_args *args) {
     int exit_code = CMD_USAGE;
     int loaded = common_load(table, args, &split.options, &split.options.common);
     if (loaded != COMMON_GO_ON) return loaded;
-    split.loop = admin_loop_new();
+    split.loop = dial_loop_new();
     split.deadline_us = rpc_loop_now_us(split.loop) + split.options.timeout_s * 1000000;
     if (!read_key(&split, &error))
         exit_code = CMD_USAGE;

@@ -18,10 +18,10 @@
 #include "base/memory.h"
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
-#include "cmd/admin/status/clients.h"
-#include "cmd/admin/way_out/way_out.h"
+#include "cmd/admin/way_out.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
+#include "cmd/dial.h"
 #include "range/replica_goal.h"
 #include "rpc/link/other_protocol.h"
 #include "rpc/link/protocol_probe.h"
@@ -142,7 +142,7 @@ static void node_answered(void *ctx, const struct rpc_status *status,
         asked->bare_cluster_id = node->cluster_id;
     if (node->other_protocol.len) add_other_protocol(asked->command, node->other_protocol);
     admin_security_add(asked->command->json, slice_from_text(asked->address));
-    asked->state = admin_node_state(node);
+    asked->state = rpc_node_state_name(node->state);
     if (node->state != RPC_NODE_SERVING) buf_printf(&asked->problem, "it is %s", asked->state);
     admin_add_limits(asked->json, node);
     admin_add_clients(asked->json, node);
@@ -416,7 +416,7 @@ static int run_status(const struct command_args *args) {
         config_free_values(&status_table, &command.options);
         return CMD_USAGE;
     }
-    command.loop = admin_loop_new();
+    command.loop = dial_loop_new();
     int exit_code;
     do {
         if (command.options.node[0])

@@ -13,14 +13,6 @@
 
 #include "cmd/admin/admin.h"
 
-const char *admin_node_state(const struct rpc_node_status *node) {
-    static const char *const names[] = {[RPC_NODE_STARTING] = "starting",
-                                        [RPC_NODE_SERVING] = "serving",
-                                        [RPC_NODE_STOPPING] = "stopping"};
-    bool known = (size_t)node->state < sizeof(names) / sizeof(names[0]);
-    return known ? names[node->state] : "in a state that this version does not know";
-}
-
 static const char *hearing_text(enum range_hearing hearing) {
     if (hearing == RANGE_HEARS) return "heard";
     return hearing == RANGE_HEARS_NOT ? "NOT HEARD" : "not known whether heard";
@@ -59,7 +51,7 @@ void admin_print_node(const struct rpc_node_status *node, const char *address, s
         leads += node->replicas[i].leads;
     buf_printf(out,
                "node %" PRIu64 " at %s of cluster %016" PRIx64 ": %s%s, %u replicas, leads %u\n",
-               node->node_id, address, node->cluster_id, admin_node_state(node),
+               node->node_id, address, node->cluster_id, rpc_node_state_name(node->state),
                node->serves_clients ? "" : " no clients", node->replica_count, leads);
     if (node->advertise_client.len > 0)
         buf_printf(out, "  advertises %.*s to clients\n", (int)node->advertise_client.len,
@@ -130,7 +122,7 @@ void admin_add_node(cJSON *object, const struct rpc_node_status *node) {
     snprintf(cluster_id, sizeof(cluster_id), "%016" PRIx64, node->cluster_id);
     json_add_u64(object, "id", node->node_id);
     json_add_text(object, "cluster_id", cluster_id);
-    json_add_text(object, "state", admin_node_state(node));
+    json_add_text(object, "state", rpc_node_state_name(node->state));
     json_add_bool(object, "serves_clients", node->serves_clients);
     json_add_escaped_or_null(object, "advertise_client", node->advertise_client);
     add_known(object, "placement_answered_ms_ago", node->placement_answered_ms != UINT64_MAX,

@@ -18,10 +18,10 @@
 #include "base/table.h"
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
-#include "cmd/admin/maintenance.h"
 #include "cmd/backup/followers.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
+#include "cmd/maintenance.h"
 #include "range/unsafe_plan.h"
 #include "storage/mvcc.h"
 

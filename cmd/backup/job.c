@@ -19,6 +19,7 @@
 #include "cmd/admin/admin.h"
 #include "cmd/backup/scratch.h"
 #include "cmd/cli/output.h"
+#include "cmd/dial.h"
 #include "cmd/signals.h"
 
 #define PATIENCE_US 30000000u

@@ -1,7 +1,7 @@
 #include "cmd/console/collector.h"
 
 #include "base/memory.h"
-#include "cmd/admin/admin.h"
+#include "rpc/node/node_status.h"
 
 #define ROUND_US 1000000u
 #define ASK_TIMEOUT_US 1000000u /* as `flotilla admin status` waits */
@@ -78,8 +78,7 @@ static void take(struct console_node *node, const struct rpc_node_activity *acti
     node->hearing = CONSOLE_TOLD;
     node->figures = figures_of(activity);
     if (activity->state != RPC_NODE_SERVING)
-        buf_printf(&node->problem, "it is %s",
-                   admin_node_state(&(struct rpc_node_status){.state = activity->state}));
+        buf_printf(&node->problem, "it is %s", rpc_node_state_name(activity->state));
     add_to_column(&collector->column, activity);
     add_sample(&collector->column, node);
     for (uint32_t i = 0; i < activity->store.slow_count; i++)

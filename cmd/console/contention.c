@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
-#include "cmd/admin/admin_contention.h"
+#include "rpc/node/lock_wait_print.h"
 
 struct row {
     uint64_t node_id;
@@ -44,7 +44,7 @@ void console_add_contention(const struct console_collector *collector,
     cJSON *list = json_add_array(object, "waits");
     for (uint64_t i = page.offset; i < rows.count && placement_page_has(page, i); i++) {
         const struct range_contention seen = rpc_lock_wait_redact(viewer, rows.items[i].wait);
-        admin_contention_add_json(rows.items[i].node_id, &seen, list);
+        rpc_lock_wait_add_json(rows.items[i].node_id, &seen, list);
     }
     memory_free(rows.items);
 }

@@ -4,9 +4,9 @@
 #include <unistd.h>
 
 #include "base/resources/whole_file.h"
-#include "cmd/admin/maintenance.h"
 #include "cmd/common.h"
 #include "cmd/kv/kv.h"
+#include "cmd/maintenance.h"
 #include "cmd/server/identity/member_identity.h"
 #include "cmd/server/startup.h"
 

@@ -12,6 +12,7 @@
 #include "cmd/cli/terminal.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
+#include "cmd/dial.h"
 #include "cmd/signals.h"
 #include "cmd/top/top.h"
 #include "rpc/placement/console_service.h"
@@ -238,7 +239,7 @@ static int run_top(const struct command_args *args) {
     struct top top = {0};
     int exit_code = common_load(&top_table, args, &top.options, &top.options.common);
     if (exit_code != COMMON_GO_ON) return exit_code;
-    top.loop = admin_loop_new();
+    top.loop = dial_loop_new();
     struct signals *signals = signals_watch(top.loop, signal_caught, &top);
     dial_members(&top);
     exit_code = show(&top);

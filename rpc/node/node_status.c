@@ -358,3 +358,11 @@ void rpc_node_status_ask(struct rpc_client *client, bool brief, uint64_t timeout
     const struct rpc_call_options options = {.timeout_us = timeout_us, .retry_slow_connect = true};
     rpc_client_call_message(client, STATUS_METHOD, &request.base, &options, answered, question);
 }
+
+const char *rpc_node_state_name(enum rpc_node_state state) {
+    static const char *const names[] = {[RPC_NODE_STARTING] = "starting",
+                                        [RPC_NODE_SERVING] = "serving",
+                                        [RPC_NODE_STOPPING] = "stopping"};
+    bool known = (size_t)state < sizeof(names) / sizeof(names[0]);
+    return known ? names[state] : "in a state that this version does not know";
+}

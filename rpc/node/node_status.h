@@ -50,6 +50,9 @@ struct rpc_node_status {
     struct slice other_protocol; /* a sentence on a peer that speaks one; empty: there is none */
 };
 
+/* A static text that completes "it is ...". */
+const char *rpc_node_state_name(enum rpc_node_state state);
+
 /* Everything is valid during the callback; `node` is NULL unless the code is OK. */
 typedef void rpc_node_status_fn(void *ctx, const struct rpc_status *status,
                                 const struct rpc_node_status *node);

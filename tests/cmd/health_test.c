@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 
 #include "cmd/admin/admin.h"
-#include "cmd/admin/way_out/way_out.h"
+#include "cmd/admin/way_out.h"
 
 static cJSON *status;
 

@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cmd/admin/admin.h"
+#include "cmd/cli/confirm.h"
 #include "cmd/common.h"
 #include "cmd/server/identity/member_identity.h"
 #include "cmd/server/identity/node_identity.h"

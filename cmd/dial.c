@@ -1,3 +1,5 @@
+#include "cmd/dial.h"
+
 #include <errno.h>
 #include <netdb.h>
 #include <stdio.h>
@@ -5,9 +7,16 @@
 #include <unistd.h>
 
 #include "base/address.h"
-#include "cmd/admin/admin.h"
+#include "base/log.h"
+#include "cmd/security_options.h"
 
 #define CONNECT_TIMEOUT_US 500000
+
+struct rpc_loop *dial_loop_new(void) {
+    /* The answer speaks for itself; connections coming and going do not matter here. */
+    if (log_level_current == LOG_INFO) log_set_level(LOG_ERROR);
+    return security_loop_new();
+}
 
 static bool socket_refuses(const struct addrinfo *to) {
     const struct timeval timeout = {.tv_usec = CONNECT_TIMEOUT_US};

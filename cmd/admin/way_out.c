@@ -1,4 +1,4 @@
-#include "cmd/admin/way_out/way_out.h"
+#include "cmd/admin/way_out.h"
 
 #include <inttypes.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-#include "cmd/admin/maintenance.h"
+#include "cmd/maintenance.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -6,8 +6,7 @@
 
 #include "base/log.h"
 #include "base/memory.h"
-#include "cmd/admin/admin.h"
-#include "cmd/admin/admin_ask.h"
+#include "cmd/dial.h"
 #include "cmd/security_options.h"
 
 #define TIMEOUT_US 5000000u
@@ -22,7 +21,7 @@ struct question {
 };
 
 bool maintenance_open(struct maintenance *session, const char *placement) {
-    session->loop = admin_loop_new();
+    session->loop = dial_loop_new();
     if (refused_by_placement(placement, &session->error)) return false;
     const struct placement_client_config config = {.loop = session->loop, .addresses = placement};
     return placement_client_new(&config, &session->error, &session->placement) == STATUS_OK;

@@ -2,13 +2,12 @@
  *
  * JSON: busiest_clients: [{name, requests_per_s, bytes_per_s, limited_per_s}], the busiest first,
  * of each node that answers and of the cluster. A name is a user's, or "host ADDRESS". */
-#include "cmd/admin/status/clients.h"
-
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "base/memory.h"
+#include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
 
 #define LIST "busiest_clients"

@@ -1,10 +1,11 @@
+#include "cmd/cli/confirm.h"
+
 #include <stdarg.h>
 #include <stdio.h>
 #include <strings.h>
 #include <unistd.h>
 
-#include "cmd/admin/admin.h"
-#include "cmd/admin/print.h"
+#include "base/printable.h"
 #include "cmd/common.h"
 
 bool confirm(const char *command, bool yes, const char *format, ...) {
@@ -19,7 +20,10 @@ bool confirm(const char *command, bool yes, const char *format, ...) {
         common_complain_text(command, "%s; nothing was changed: add --yes to proceed", sentence);
         return false;
     }
-    admin_printf(stderr, "%s. Proceed? [y/N] ", sentence);
+    struct buf question = {0};
+    printable_append_lines(&question, slice_from_text(sentence));
+    (void)fprintf(stderr, "%s. Proceed? [y/N] ", buf_text(&question)); /* nobody else to tell */
+    buf_done(&question);
     if (fgets(answer, sizeof(answer), stdin) &&
         (strcasecmp(answer, "y\n") == 0 || strcasecmp(answer, "yes\n") == 0))
         return true;
