@@ -28,17 +28,6 @@ enum status admin_router_new(struct rpc_loop *loop, const char *placement,
                              struct placement_client *client, uint64_t timeout_us,
                              struct buf *error, struct router_runtime **ret_runtime) MUST_CHECK;
 
-/* What `status --watch` found the last time. Zeroed: nothing. */
-struct admin_last_look {
-    cJSON *findings; /* owned */
-    uint64_t at_ms;  /* steady clock */
-};
-/* Adds what the verdict needs to know of placement's members. `list` NULL: none has answered. */
-void admin_count_members(cJSON *status, const struct placement_member_list *list);
-/* Adds the verdict to the JSON of a status and to `lines`, and renews `last` (admin_health.c). */
-void admin_judge_health(cJSON *status, uint64_t now_ms, struct admin_last_look *last,
-                        struct buf *lines);
-
 /* What one node knows (admin_status_node.c). `address`: where it was asked. */
 void admin_print_node(const struct rpc_node_status *node, const char *address, struct buf *out);
 void admin_add_node(cJSON *object, const struct rpc_node_status *node);

@@ -61,11 +61,28 @@ bool admin_ask(struct admin_asker *asker, const struct placement_admin_request *
     return asker->status == STATUS_OK;
 }
 
+bool admin_decode_nodes(const struct admin_asker *asker, struct placement_report *answer,
+                        struct buf *why) {
+    placement_report_decode_nodes(answer, asker->json);
+    if (!answer->unreadable) return true;
+    buf_printf(why, "placement's answer has no readable field %s; is it from another version?",
+               answer->unreadable);
+    return false;
+}
+
+static uint64_t id_of_subject(const cJSON *json) {
+    struct placement_report answer = {0};
+    placement_report_decode_nodes(&answer, json);
+    uint64_t id = placement_report_subject(&answer)->id;
+    placement_report_done(&answer);
+    return id;
+}
+
 bool admin_find_node(struct admin_asker *asker, const char *name, uint64_t *ret_id) {
     const struct placement_admin_request request = {.what = PLACEMENT_ADMIN_NODES,
                                                     .node = slice_from_text(name)};
     if (!name[0] || admin_ask(asker, &request)) {
-        *ret_id = name[0] ? admin_number(admin_first(asker->json, "nodes"), "id") : 0;
+        *ret_id = name[0] ? id_of_subject(asker->json) : 0;
         return true;
     }
     if (asker->status == STATUS_NOT_FOUND)

@@ -4,6 +4,7 @@
 #define FLOTILLA_CMD_ADMIN_ASK_H
 
 #include "base/json.h"
+#include "placement/report/report.h"
 #include "rpc/grpc/loop.h"
 #include "rpc/placement/placement_client.h"
 
@@ -27,6 +28,10 @@ void admin_asker_done(struct admin_asker *asker);
 
 /* False: it was refused, or nobody answered; `status` and `text` say why. */
 bool admin_ask(struct admin_asker *asker, const struct placement_admin_request *request) MUST_CHECK;
+/* Replaces `answer` by the last answer, which is one about nodes. False: it cannot be read, and a
+ * sentence was appended to `why`. */
+bool admin_decode_nodes(const struct admin_asker *asker, struct placement_report *answer,
+                        struct buf *why) MUST_CHECK;
 /* The id of the node of this name, address or id; 0 for "". False: the reason was said. */
 bool admin_find_node(struct admin_asker *asker, const char *name, uint64_t *ret_id) MUST_CHECK;
 

@@ -11,10 +11,10 @@
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
 #include "cmd/admin/print.h"
-#include "cmd/admin/removal.h"
 #include "cmd/admin/way_out.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
+#include "placement/report/removal.h"
 #include "placement/state/settings.h"
 
 #define LOOK_US 300000u
@@ -122,6 +122,7 @@ struct session {
     const struct ask *ask;
     struct ask_options options;
     struct admin_asker asker;
+    struct placement_report answer; /* the last one about nodes that was decoded */
     uint64_t began_us;
     char node_id[24]; /* of the operand NODE: its name may change or go */
     struct buf told;  /* the last line of progress */
@@ -161,29 +162,29 @@ static struct placement_admin_request request_of(const struct session *session) 
 enum progress { UNDER_WAY, REACHED, FAILED };
 
 /* "node 2: leaders 3, replicas 7", and a line for each range that is stuck. */
-static enum progress judge_node(const cJSON *node, enum goal goal, struct buf *out) {
-    const cJSON *problem;
-    const char *state = admin_text(node, "state");
-    uint64_t leaders = admin_number(node, "leaders"), replicas = admin_number(node, "replicas");
-    buf_printf(out, "node %" PRIu64 ": leaders %" PRIu64 ", replicas %" PRIu64,
-               admin_number(node, "id"), leaders, replicas);
-    cJSON_ArrayForEach(problem, admin_item(node, "problems")) {
-        uint64_t range_id = admin_number(problem, "range");
+static enum progress judge_node(const struct placement_report_node *node, enum goal goal,
+                                struct buf *out) {
+    buf_printf(out, "node %" PRIu64 ": leaders %" PRIu64 ", replicas %" PRIu64, node->id,
+               node->leaders, node->replicas);
+    for (size_t i = 0; i < node->problem_count; i++) {
+        const struct placement_report_problem *problem = &node->problems[i];
         buf_printf(out, NEXT_LINE);
-        if (range_id) buf_printf(out, "range %" PRIu64 " ", range_id);
-        buf_printf(out, "%s", admin_text(problem, "text"));
+        if (problem->range) buf_printf(out, "range %" PRIu64 " ", problem->range);
+        buf_printf(out, "%s", problem->text);
     }
-    if (strcmp(state, "up") == 0) {
+    if (placement_report_node_is(node, PLACEMENT_NODE_UP)) {
         buf_printf(out, "; the node was undrained meanwhile: run the command again to continue");
         return FAILED;
     }
-    if (goal == FORGOTTEN) return strcmp(state, "forgotten") == 0 ? REACHED : UNDER_WAY;
-    return leaders == 0 && (goal == LEADS_NOTHING || replicas == 0) ? REACHED : UNDER_WAY;
+    if (goal == FORGOTTEN)
+        return placement_report_node_is(node, PLACEMENT_NODE_GONE) ? REACHED : UNDER_WAY;
+    return node->leaders == 0 && (goal == LEADS_NOTHING || node->replicas == 0) ? REACHED
+                                                                                : UNDER_WAY;
 }
 
 /* Who drains a node stops it next. */
-static enum progress judge_quorum(const cJSON *json, struct buf *out) {
-    uint64_t ranges = admin_number(json, "quorum_needs");
+static enum progress judge_quorum(const struct placement_report *answer, struct buf *out) {
+    uint64_t ranges = answer->quorum_needs;
     if (ranges == 0) return REACHED;
     buf_printf(
         out,
@@ -194,16 +195,15 @@ static enum progress judge_quorum(const cJSON *json, struct buf *out) {
     return UNDER_WAY;
 }
 
-static enum progress judge_lag(const struct admin_asker *asker, struct buf *out) {
+static enum progress judge_lag(const struct admin_asker *asker,
+                               const struct placement_report *answer, struct buf *out) {
     /* Only a leader can tell who is caught up. A range without a majority will not get one. */
-    if (admin_number(asker->json, "ranges_without_leader") >
-        admin_number(asker->json, "ranges_without_majority")) {
+    if (answer->ranges_without_leader > answer->ranges_without_majority) {
         buf_printf(out, NEXT_LINE "some of its ranges have no known leader: wait, or give --force");
         return UNDER_WAY;
     }
     struct buf why = {0};
-    bool may =
-        admin_may_stop_node(asker, admin_number(admin_first(asker->json, "nodes"), "id"), &why);
+    bool may = admin_may_stop_node(asker, placement_report_subject(answer)->id, &why);
     if (!may) buf_printf(out, NEXT_LINE "%s", buf_text(&why));
     buf_done(&why);
     return may ? REACHED : UNDER_WAY;
@@ -219,9 +219,15 @@ static enum progress judge_operator(const cJSON *operator_, struct buf *out) {
     return FAILED;
 }
 
+/* A new leader of placement does not know at once where the replicas are. */
+static bool is_incomplete(const struct placement_report *answer) {
+    return answer->complete.known && !answer->complete.value;
+}
+
 /* What the last answer says of the goal; printed when it is new. */
 static enum progress judge(struct session *session) {
     const cJSON *json = session->asker.json;
+    struct placement_report *answer = &session->answer;
     enum goal goal = session->ask->goal;
     struct buf line = {0};
     enum progress progress = UNDER_WAY;
@@ -233,13 +239,15 @@ static enum progress judge(struct session *session) {
         buf_assign(&line, slice_from_buf(&session->asker.text));
     } else if (goal == OPERATOR_ENDED) {
         progress = judge_operator(admin_first(json, "operators"), &line);
-    } else if (cJSON_IsFalse(admin_item(json, "complete"))) {
+    } else if (!admin_decode_nodes(&session->asker, answer, &line)) {
+        progress = FAILED;
+    } else if (is_incomplete(answer)) {
         buf_printf(&line, "placement does not know yet which nodes have which replicas");
     } else {
-        progress = judge_node(admin_first(json, "nodes"), goal, &line);
+        progress = judge_node(placement_report_subject(answer), goal, &line);
         bool stops = goal == LEADS_NOTHING && !session->options.force;
-        if (progress == REACHED && stops) progress = judge_quorum(json, &line);
-        if (progress == REACHED && stops) progress = judge_lag(&session->asker, &line);
+        if (progress == REACHED && stops) progress = judge_quorum(answer, &line);
+        if (progress == REACHED && stops) progress = judge_lag(&session->asker, answer, &line);
     }
     if (!session->options.json &&
         !slice_equal(slice_from_buf(&line), slice_from_buf(&session->told))) {
@@ -280,7 +288,7 @@ static int wait_for_goal(struct session *session) {
     enum progress progress;
     bool answered = true;
     while ((progress = judge(session)) == UNDER_WAY && rpc_loop_now_us(asker->loop) < deadline_us) {
-        bool empty = answered && admin_number(admin_first(asker->json, "nodes"), "replicas") == 0;
+        bool empty = answered && placement_report_subject(&session->answer)->replicas == 0;
         rpc_loop_pause(asker->loop, LOOK_US);
         answered = admin_ask(asker, goal == FORGOTTEN && empty ? &forget : &look);
     }
@@ -333,17 +341,20 @@ static bool find_nodes(struct session *session, struct placement_admin_request *
 }
 
 /* Renews the answer about the node until a new leader of placement knows where the replicas are.
- * If that takes too long, what it knows by then must do. False: `asker.text` says why. */
-static bool await_reports(struct session *session) {
+ * If that takes too long, what it knows by then must do. False: `why` has a sentence. */
+static bool await_reports(struct session *session, struct buf *why) {
     struct admin_asker *asker = &session->asker;
     const struct placement_admin_request look = {.what = PLACEMENT_ADMIN_NODES,
                                                  .node = slice_from_text(session->node_id)};
     uint64_t deadline_us =
         rpc_loop_now_us(asker->loop) + min_u64(session->options.timeout_s, REPORTS_S) * 1000000;
-    while (cJSON_IsFalse(admin_item(asker->json, "complete")) &&
-           rpc_loop_now_us(asker->loop) < deadline_us) {
+    while (is_incomplete(&session->answer) && rpc_loop_now_us(asker->loop) < deadline_us) {
         rpc_loop_pause(asker->loop, LOOK_US);
-        if (!admin_ask(asker, &look)) return false;
+        if (!admin_ask(asker, &look)) {
+            buf_append(why, slice_from_buf(&asker->text));
+            return false;
+        }
+        if (!admin_decode_nodes(asker, &session->answer, why)) return false;
     }
     return true;
 }
@@ -351,20 +362,20 @@ static bool await_reports(struct session *session) {
 /* By the answer about the node. */
 static bool find_obstacle(struct session *session, struct buf *why) {
     const struct ask *asked = session->ask;
+    struct placement_report *answer = &session->answer;
+    if (asked->what != PLACEMENT_ADMIN_NODE_SET || !session->asker.json) return false;
+    if (!admin_decode_nodes(&session->asker, answer, why)) return true;
     if (asked->table.options == forget_options)
-        return admin_removal_lacks_majority(session->asker.json, why);
+        return placement_removal_lacks_majority(answer, why);
     if ((asked->goal != FORGOTTEN && asked->goal != HAS_NOTHING) || session->options.force)
         return false;
-    if (!await_reports(session)) {
-        buf_append(why, slice_from_buf(&session->asker.text));
-        return true;
-    }
-    const cJSON *json = session->asker.json;
+    if (!await_reports(session, why)) return true;
     /* To mark a dead node ahead of its successor's start neither stalls nor does harm. */
     bool only_marks = asked->goal == HAS_NOTHING && !session->options.wait &&
-                      cJSON_IsTrue(admin_item(admin_first(json, "nodes"), "down"));
-    return admin_removal_lacks_majority(json, why) ||
-           (!only_marks && admin_removal_lacks_nodes(json, why)) || admin_removal_crowds(json, why);
+                      placement_report_subject(answer)->down;
+    return placement_removal_lacks_majority(answer, why) ||
+           (!only_marks && placement_removal_lacks_nodes(answer, why)) ||
+           placement_removal_crowds(answer, why);
 }
 
 static bool refuses_removal(struct session *session) {
@@ -405,11 +416,11 @@ static int carry_out(struct session *session) {
     if (!find_nodes(session, &request)) return CMD_FAILED;
     if (refuses_removal(session)) return CMD_FAILED;
     if (asked->goal == FORGOTTEN || asked->table.options == forget_options) {
-        const cJSON *node = admin_first(asker->json, "nodes");
-        if (strcmp(admin_text(node, "state"), "forgotten") == 0) return print(session);
+        const struct placement_report_node *node = placement_report_subject(&session->answer);
+        if (placement_report_node_is(node, PLACEMENT_NODE_GONE)) return print(session);
         if (!confirm(asker->command, options->yes,
                      "node %s (%s) and its data directory can never rejoin the cluster",
-                     session->node_id, admin_text(node, "name")))
+                     session->node_id, node->name))
             return CMD_FAILED;
     }
     if (request.rule.followers_only && options->replicas_in[0]) {
@@ -447,6 +458,7 @@ static int run(const struct command_args *args) {
         } while (admin_watch_again(session.asker.loop, options->watch, options->json));
     }
     admin_asker_done(&session.asker);
+    placement_report_done(&session.answer);
     buf_done(&session.told);
     buf_done(&session.value);
     config_free_values(&asked->table, options);

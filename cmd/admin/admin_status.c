@@ -22,6 +22,7 @@
 #include "cmd/commands.h"
 #include "cmd/common.h"
 #include "cmd/dial.h"
+#include "placement/report/health.h"
 #include "range/replica_goal.h"
 #include "rpc/link/other_protocol.h"
 #include "rpc/link/protocol_probe.h"
@@ -77,8 +78,9 @@ struct asked {
     bool answered, ok;
     uint64_t bare_cluster_id; /* its answer had ids alone, as in the first protocol; else 0 */
     struct buf text, problem;
-    const char *state; /* static; NULL: none */
-    cJSON *json;       /* what is known of it goes here */
+    const char *state;                  /* static; NULL: none */
+    cJSON *json;                        /* what is known of it goes here */
+    struct placement_report_node *node; /* and here, for the verdict; NULL with --node */
 };
 
 struct status_command {
@@ -87,7 +89,8 @@ struct status_command {
     int exit_code;
     bool answered; /* placement has */
     struct buf text;
-    cJSON *json;
+    cJSON *json;                    /* is printed */
+    struct placement_report report; /* is judged */
     struct asked *nodes;
     uint32_t count, waiting;
     bool all_answered;
@@ -103,6 +106,7 @@ static void forget_answers(struct status_command *command) {
     }
     memory_free(command->nodes);
     cJSON_Delete(command->json);
+    placement_report_done(&command->report);
     buf_done(&command->text);
     *command = (struct status_command){.options = command->options, .loop = command->loop};
 }
@@ -112,6 +116,7 @@ static void forget_answers(struct status_command *command) {
 static void add_other_protocol(struct status_command *command, struct slice sentence) {
     cJSON *list = admin_item(command->json, "other_protocol");
     json_add_escaped(list ? list : json_add_array(command->json, "other_protocol"), NULL, sentence);
+    placement_report_add_trouble(&command->report, sentence, RPC_PROTOCOL_WAY_OUT);
 }
 
 static void probe_protocol(struct asked *asked) {
@@ -147,7 +152,9 @@ static void node_answered(void *ctx, const struct rpc_status *status,
     admin_add_limits(asked->json, node);
     admin_add_clients(asked->json, node);
     admin_add_way_out(asked->json, node);
-    if (!asked->command->options.node[0]) {
+    if (asked->node) {
+        asked->node->probe.disk_at_reserve = node->disk_at_reserve;
+        admin_mark_followers(&asked->command->report, node);
         admin_print_limits(node, LIMITS_RECENT_MS, &asked->text);
         return;
     }
@@ -155,10 +162,11 @@ static void node_answered(void *ctx, const struct rpc_status *status,
     admin_add_node(asked->json, node);
 }
 
-static void add_asked(struct status_command *command, struct slice address, cJSON *json) {
+static void add_asked(struct status_command *command, struct slice address, cJSON *json,
+                      struct placement_report_node *node) {
     command->nodes = memory_realloc(command->nodes, (command->count + 1) * sizeof(*command->nodes));
     struct asked *asked = &command->nodes[command->count++];
-    *asked = (struct asked){.command = command, .json = json};
+    *asked = (struct asked){.command = command, .json = json, .node = node};
     asked->address = memory_zalloc(address.len + 1);
     memcpy(asked->address, address.data, address.len);
 }
@@ -193,6 +201,9 @@ static void ask_nodes(struct status_command *command) {
         if (asked->bare_cluster_id) probe_protocol(asked);
         json_add_bool(asked->json, "answers", asked->ok);
         json_add_escaped_or_null(asked->json, "problem", slice_from_buf(&asked->problem));
+        if (!asked->node) continue;
+        asked->node->probe.answers = asked->ok;
+        asked->node->probe.has_problem = asked->problem.len > 0;
     }
 }
 
@@ -204,6 +215,7 @@ static void status_came(void *ctx, enum status status, struct slice text, struct
     if (status == STATUS_OK) {
         buf_append(&command->text, text);
         command->json = cJSON_ParseWithLength((const char *)json.data, json.len);
+        placement_report_decode_status(&command->report, command->json);
         if (command->json) return;
         text = SLICE_LITERAL("its JSON cannot be read; is it from another version?");
     }
@@ -239,7 +251,7 @@ static void members_came(void *ctx, enum status status, struct slice text,
                          const struct placement_member_list *list) {
     struct status_command *command = ctx;
     command->answered = true;
-    admin_count_members(command->json, list);
+    placement_report_count_members(&command->report, list, command->json);
     for (uint32_t i = 0; list && i < list->count; i++) {
         const struct placement_member_status *member = &list->members[i];
         if (member->alive || member->member_id == list->self)
@@ -259,7 +271,7 @@ static void ranges_came(void *ctx, enum status status, struct slice text,
 
 /* Only placement of the first protocol tells a status without the version of ranges. */
 static bool is_of_first_protocol(struct status_command *command) {
-    if (admin_item(command->json, "range_version")) return false;
+    if (command->report.range_version.known) return false;
     struct buf sentence = {0};
     buf_printf(&sentence, "placement");
     rpc_protocol_print(RPC_PROTOCOL_FIRST, &sentence);
@@ -309,8 +321,7 @@ static void print_with_answers(struct status_command *command) {
         if (asked->ok && asked->problem.len == 0)
             answering++;
         else
-            buf_printf(&out, "node %" PRIu64 " at %s DOES NOT SERVE: %.*s\n",
-                       admin_number(asked->json, "id"),
+            buf_printf(&out, "node %" PRIu64 " at %s DOES NOT SERVE: %.*s\n", asked->node->id,
                        is_void(asked) ? "an unknown address" : asked->address,
                        (int)asked->problem.len, (const char *)asked->problem.data);
     }
@@ -328,43 +339,42 @@ static void print_json(struct status_command *command) {
 
 static void ask_cluster(struct status_command *command) {
     if (!ask_placement(command)) return;
-    cJSON *node;
-    cJSON_ArrayForEach(node, admin_item(command->json, "nodes")) {
-        const char *address = cJSON_GetStringValue(admin_item(node, "address"));
-        if (address) add_asked(command, slice_from_text(address), node);
+    cJSON *object = admin_first(command->json, "nodes"); /* they are in the report's order */
+    for (size_t i = 0; i < command->report.node_count; i++) {
+        struct placement_report_node *node = &command->report.nodes[i];
+        if (cJSON_IsObject(object))
+            add_asked(command, slice_from_text(node->address), object, node);
+        object = object->next;
     }
     ask_nodes(command);
 }
 
-static void run_cluster(struct status_command *command, struct admin_last_look *last) {
+static void run_cluster(struct status_command *command, struct placement_health *health) {
     ask_cluster(command);
-    if (admin_is_any_node_unconfirmed(command->json)) {
+    if (placement_is_any_node_unconfirmed(&command->report)) {
         forget_answers(command);
         rpc_loop_pause(command->loop, SECOND_LOOK_US);
         ask_cluster(command);
     }
     if (!command->json) {
         if (command->exit_code == CMD_OK) command->exit_code = CMD_FAILED;
-        cJSON_Delete(last->findings);
-        last->findings = NULL;
+        placement_health_done(health);
         return;
     }
     for (uint32_t i = 0; i < command->count; i++) {
         const struct asked *asked = &command->nodes[i];
-        json_add_text(asked->json, "wanted_state", admin_text(asked->json, "state"));
+        json_add_text(asked->json, "wanted_state", asked->node->state);
         cJSON_DeleteItemFromObjectCaseSensitive(asked->json, "state");
         json_add_text(asked->json, "state", asked->state);
-        json_add_bool(asked->json, "healthy",
-                      cJSON_IsTrue(admin_item(asked->json, "alive")) &&
-                          !cJSON_IsTrue(admin_item(asked->json, "set_back")) && asked->ok &&
-                          asked->problem.len == 0);
+        json_add_bool(asked->json, "healthy", placement_node_is_healthy(asked->node));
     }
     struct buf verdict = {0};
     admin_sum_clients(command->json, &verdict);
     admin_security_report(command->loop, ASK_TIMEOUT_US_MAX, command->json, &verdict);
-    admin_judge_health(command->json, rpc_loop_now_us(command->loop) / 1000, last, &verdict);
-    if (command->options.check && !cJSON_IsTrue(admin_item(command->json, "healthy")))
-        command->exit_code = CMD_FAILED;
+    placement_health_judge(health, &command->report, rpc_loop_now_us(command->loop) / 1000);
+    placement_health_add_json(health, command->json);
+    placement_health_print(health, &verdict);
+    if (command->options.check && !health->healthy) command->exit_code = CMD_FAILED;
     if (command->options.json) {
         print_json(command);
     } else {
@@ -383,7 +393,7 @@ static void run_nodes(struct status_command *command) {
         struct slice address = slice_next_item(&rest);
         cJSON *object = json_add_object(list, NULL);
         json_add_escaped(object, "address", address);
-        add_asked(command, address, object);
+        add_asked(command, address, object, NULL);
     }
     ask_nodes(command);
     for (uint32_t i = 0; i < command->count; i++) {
@@ -408,7 +418,7 @@ static void run_nodes(struct status_command *command) {
 
 static int run_status(const struct command_args *args) {
     struct status_command command = {0};
-    struct admin_last_look last = {0};
+    struct placement_health health = {0};
     int loaded = common_load(&status_table, args, &command.options, &command.options.common);
     if (loaded != COMMON_GO_ON) return loaded;
     if (command.options.check && command.options.watch) {
@@ -422,11 +432,11 @@ static int run_status(const struct command_args *args) {
         if (command.options.node[0])
             run_nodes(&command);
         else
-            run_cluster(&command, &last);
+            run_cluster(&command, &health);
         exit_code = command.exit_code;
         forget_answers(&command);
     } while (admin_watch_again(command.loop, command.options.watch, command.options.json));
-    cJSON_Delete(last.findings);
+    placement_health_done(&health);
     rpc_loop_free(command.loop);
     config_free_values(&status_table, &command.options);
     return exit_code;

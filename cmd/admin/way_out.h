@@ -6,18 +6,12 @@
 #define FLOTILLA_CMD_ADMIN_WAY_OUT_H
 
 #include "cmd/admin/admin_ask.h"
+#include "placement/report/report.h"
 #include "rpc/node/node_status.h"
 
 void admin_add_way_out(cJSON *object, const struct rpc_node_status *node);
-
-/* `node` is NULL if the finding concerns no node in particular. */
-typedef void admin_way_out_fn(void *ctx, const cJSON *node, const char *what, const char *advice);
-/* Tells each finding of a status. */
-void admin_find_ways_out(const cJSON *status, admin_way_out_fn *found, void *ctx);
-
-/* Whether a node that serves has yet to show that it is caught up. That is so for a moment after
- * every split and change of a leader. */
-bool admin_is_any_node_unconfirmed(const cJSON *status);
+/* Marks the nodes of `status` that `leader` reports as lagging or unconfirmed followers. */
+void admin_mark_followers(struct placement_report *status, const struct rpc_node_status *leader);
 
 /* Whether every range keeps a quorum of caught-up voters without that node. If not, or if that is
  * not known, a sentence is appended to `why`. It blocks for a few seconds at most, and leaves the

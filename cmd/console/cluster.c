@@ -2,7 +2,6 @@
 
 #include "base/assert.h"
 #include "base/telemetry/process.h"
-#include "cmd/admin/admin_ask.h"
 #include "cmd/common.h"
 #include "placement/report/status_print.h"
 #include "placement/state/members.h"
@@ -18,7 +17,8 @@
 
 void console_status_done(struct console_status *status) {
     cJSON_Delete(status->json);
-    cJSON_Delete(status->last.findings);
+    placement_report_done(&status->report);
+    placement_health_done(&status->health);
     *status = (struct console_status){0};
 }
 
@@ -52,50 +52,62 @@ static void add_figures(const struct console_node_figures *figures, cJSON *objec
 }
 
 /* What a node said before its good-bye does not show that it still runs. */
-static bool is_outdated(const struct console_node *node, const cJSON *object, uint64_t now_us) {
-    return cJSON_IsTrue(admin_item(object, "down")) && admin_item(object, "seen_ms_ago") &&
-           (now_us - node->heard_us) / 1000 >= admin_number(object, "seen_ms_ago");
+static bool is_outdated(const struct console_node *node,
+                        const struct placement_report_node *reported, uint64_t now_us) {
+    return reported->down && reported->seen_ms_ago.known &&
+           (now_us - node->heard_us) / 1000 >= reported->seen_ms_ago.value;
 }
 
-/* `answers` and `problem` are what the judgement reads. */
-static void complete_node(const struct console_node *node, uint64_t now_us, cJSON *object) {
+/* Adds what the collector knows of a node to its report and its JSON. `node` NULL: nothing is
+ * known. Returns whether the node has said that it accepts plaintext. */
+static bool complete_node(const struct console_node *node, uint64_t now_us,
+                          struct placement_report_node *reported, cJSON *object) {
     enum console_hearing hearing =
-        node && !is_outdated(node, object, now_us) ? node->hearing : CONSOLE_NOT_ASKED;
+        node && !is_outdated(node, reported, now_us) ? node->hearing : CONSOLE_NOT_ASKED;
+    reported->probe.answers = hearing != CONSOLE_NOT_ASKED && hearing != CONSOLE_SILENT;
+    reported->probe.has_problem = node && node->problem.len > 0;
     if (hearing == CONSOLE_NOT_ASKED)
         json_add_null(object, "answers");
     else
-        json_add_bool(object, "answers", hearing != CONSOLE_SILENT);
+        json_add_bool(object, "answers", reported->probe.answers);
     json_add_escaped_or_null(object, "problem",
                              node ? slice_from_buf(&node->problem) : SLICE_EMPTY);
     if (hearing == CONSOLE_TOLD)
         add_figures(&node->figures, json_add_object(object, "activity"));
     else
         json_add_null(object, "activity");
+    return hearing == CONSOLE_TOLD && node->figures.insecure;
+}
+
+static cJSON *first_node_json(const struct console_status *status) {
+    return cJSON_GetObjectItemCaseSensitive(status->json, "nodes")->child;
 }
 
 static void complete_nodes(const struct console_collector *collector, uint64_t now_us,
-                           cJSON *status) {
+                           struct console_status *status) {
     bool insecure = atomic_load(&metric_rpc_insecure.value) != 0;
     bool any_size = false;
-    uint64_t count = 0, alive = 0, data_bytes = 0;
-    cJSON *node;
-    cJSON_ArrayForEach(node, admin_item(status, "nodes")) {
-        complete_node(console_collector_node(collector, admin_number(node, "id")), now_us, node);
-        insecure = insecure || cJSON_IsTrue(admin_item(admin_item(node, "activity"), "insecure"));
-        count++;
-        alive += cJSON_IsTrue(admin_item(node, "alive")) != 0;
-        any_size = any_size || admin_item(node, "data_bytes");
-        data_bytes += admin_number(node, "data_bytes");
+    uint64_t alive = 0, data_bytes = 0;
+    cJSON *object = first_node_json(status);
+    for (size_t i = 0; i < status->report.node_count; i++) {
+        struct placement_report_node *node = &status->report.nodes[i];
+        if (complete_node(console_collector_node(collector, node->id), now_us, node, object))
+            insecure = true;
+        alive += node->alive;
+        any_size = any_size || node->data_bytes.known;
+        data_bytes += node->data_bytes.value;
+        object = object->next;
     }
-    json_add_bool(status, "insecure", insecure);
-    json_add_u64(status, "node_count", count);
-    json_add_u64(status, "nodes_alive", alive);
-    json_add_known(status, "data_bytes", any_size ? data_bytes : UINT64_MAX);
+    json_add_bool(status->json, "insecure", insecure);
+    json_add_u64(status->json, "node_count", status->report.node_count);
+    json_add_u64(status->json, "nodes_alive", alive);
+    json_add_known(status->json, "data_bytes", any_size ? data_bytes : UINT64_MAX);
 }
 
-static void add_members(struct placement_driver *driver, uint64_t now_us, cJSON *status) {
+static void add_members(struct placement_driver *driver, uint64_t now_us,
+                        struct console_status *status) {
     struct placement_member_list list;
-    cJSON *members = json_add_array(status, "members");
+    cJSON *members = json_add_array(status->json, "members");
     placement_driver_members(driver, now_us, &list);
     for (uint32_t i = 0; i < list.count; i++) {
         const struct placement_member_status *member = &list.members[i];
@@ -109,7 +121,7 @@ static void add_members(struct placement_driver *driver, uint64_t now_us, cJSON 
         else
             json_add_null(object, "alive");
     }
-    admin_count_members(status, &list);
+    placement_report_count_members(&status->report, &list, status->json);
 }
 
 static void add_newest_load(const struct console_history *history, uint64_t now_us, cJSON *status) {
@@ -120,42 +132,38 @@ static void add_newest_load(const struct console_history *history, uint64_t now_
         json_add_null(status, "load");
 }
 
-/* As `flotilla admin status` gets it, which is what the judgement reads. */
-static cJSON *placement_status_json(struct placement_driver *driver, uint64_t now_us) {
-    struct placement_status status;
-    struct buf text = {0};
-    placement_driver_status(driver, now_us, &status);
-    placement_status_print_json(&status, &text);
-    cJSON *json = cJSON_ParseWithLength((const char *)text.data, text.len);
-    if (!json) fatal("out of memory");
-    json_add_u64(json, "range_count", status.range_count);
-    buf_done(&text);
-    return json;
+/* Replaces the JSON and the report by placement's status, as `flotilla admin status` gets it. */
+static void take_status(struct placement_driver *driver, uint64_t now_us,
+                        struct console_status *status) {
+    struct placement_status told;
+    placement_driver_status(driver, now_us, &told);
+    cJSON_Delete(status->json);
+    status->json = placement_status_json(&told);
+    placement_report_decode_status(&status->report, status->json);
+    json_add_u64(status->json, "range_count", told.range_count);
 }
 
 void console_status_renew(struct console_status *status, const struct console_collector *collector,
                           uint64_t now_us) {
-    struct buf lines = {0};
     bool leads = placement_driver_is_current(collector->driver, now_us);
     if (now_us < status->until_us && leads == status->made_leading) return;
     uint64_t before_us = process_thread_us();
     if (now_us > status->until_us + WATCH_PAUSE_US_MAX) console_status_done(status);
-    cJSON_Delete(status->json);
-    status->json = placement_status_json(collector->driver, now_us);
-    complete_nodes(collector, now_us, status->json);
-    add_members(collector->driver, now_us, status->json);
+    take_status(collector->driver, now_us, status);
+    complete_nodes(collector, now_us, status);
+    add_members(collector->driver, now_us, status);
     if (leads)
         placement_inspect_availability(collector->driver,
                                        json_add_object(status->json, "availability"));
     else
         json_add_null(status->json, "availability");
     add_newest_load(&collector->history, now_us, status->json);
-    admin_judge_health(status->json, now_us / 1000, &status->last, &lines);
+    placement_health_judge(&status->health, &status->report, now_us / 1000);
+    placement_health_add_json(&status->health, status->json);
     uint64_t serves_us = SERVES_TIMES * (process_thread_us() - before_us);
     status->made_leading = leads;
     status->made_us = now_us;
     status->until_us = now_us + (serves_us > SERVES_US_MIN ? serves_us : SERVES_US_MIN);
-    buf_done(&lines);
 }
 
 /* ---- views ---- */
@@ -202,10 +210,10 @@ void console_add_nodes(const struct console_status *status, uint64_t node_id,
         "replicas", "leaders", "behind_entries", "data_bytes", "disk_bytes", "disk_free_bytes",
         "activity", "unfit",   "unfit_ms",       NULL};
     cJSON *list = json_add_array(object, "nodes");
-    const cJSON *node;
+    const cJSON *node = first_node_json(status);
     uint64_t count = 0;
-    cJSON_ArrayForEach(node, admin_item(status->json, "nodes")) {
-        if (node_id && admin_number(node, "id") != node_id) continue;
+    for (size_t i = 0; i < status->report.node_count; i++, node = node->next) {
+        if (node_id && status->report.nodes[i].id != node_id) continue;
         if (placement_page_has(page, count)) refer_to(node, names, json_add_object(list, NULL));
         count++;
     }

@@ -3,16 +3,17 @@
 #ifndef FLOTILLA_CMD_CONSOLE_CLUSTER_H
 #define FLOTILLA_CMD_CONSOLE_CLUSTER_H
 
-#include "cmd/admin/admin.h"
 #include "cmd/console/collector.h"
+#include "placement/report/health.h"
 #include "placement/report/inspect.h"
 
 /* A status walks all ranges, so one serves for a while. Zeroed: there is none. */
 struct console_status {
-    cJSON *json; /* owned */
+    cJSON *json;                    /* owned; the views borrow from it */
+    struct placement_report report; /* the same, with the nodes in the same order */
     uint64_t made_us, until_us;
     bool made_leading;
-    struct admin_last_look last;
+    struct placement_health health;
 };
 
 void console_status_done(struct console_status *status);

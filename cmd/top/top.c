@@ -8,7 +8,6 @@
 
 #include "base/memory.h"
 #include "cmd/admin/admin.h"
-#include "cmd/admin/admin_ask.h"
 #include "cmd/cli/terminal.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
@@ -55,6 +54,13 @@ static const struct config_table top_table = {
     TABLE_OPTIONS(option_list),
 };
 
+/* The answers of one member of placement. */
+struct answers {
+    cJSON *json; /* owned; what --json prints */
+    struct top_figures figures;
+    struct arena arena; /* has the texts and lists of `figures` */
+};
+
 struct top {
     struct top_options options;
     struct rpc_loop *loop;
@@ -70,8 +76,8 @@ struct top {
     struct buf error; /* why the last one failed; empty: it did not */
     enum rpc_code code;
 
-    cJSON *figures;      /* the last that came; NULL: none yet */
-    uint64_t figures_us; /* when */
+    struct answers last; /* that came; zeroed: none yet */
+    uint64_t last_us;    /* when */
 };
 
 /* ---- asking ---- */
@@ -120,9 +126,19 @@ static void attend(struct top *top, const bool *done) {
     if (screen_resized(top->screen)) draw(top);
 }
 
-/* Adds the answer to `figures`. False: there is none. */
+static void answers_done(struct answers *answers) {
+    cJSON_Delete(answers->json);
+    arena_done(&answers->arena);
+}
+
+/* A field that cannot be read shows as unknown, and the cluster is healthy only if it says so. */
+static void decode(struct answers *answers) {
+    (void)placement_decode(answers->json, &top_figures_shape, &answers->arena, &answers->figures);
+}
+
+/* Adds the answer to `answers`. False: there is none. */
 static bool ask(struct top *top, const struct rpc_console_query *query, const char *name,
-                cJSON *figures) {
+                struct answers *answers) {
     if (top->ending) return false;
     top->answered = false;
     top->asked = top->members[top->member];
@@ -130,12 +146,12 @@ static bool ask(struct top *top, const struct rpc_console_query *query, const ch
                     top);
     while (!top->answered && !top->ending)
         attend(top, &top->answered);
-    bool added = top->answer && cJSON_AddItemToObject(figures, name, top->answer);
+    bool added = top->answer && cJSON_AddItemToObject(answers->json, name, top->answer);
     top->answer = NULL;
     return added;
 }
 
-static bool ask_member(struct top *top, cJSON *figures) {
+static bool ask_member(struct top *top, struct answers *answers) {
     static const struct rpc_console_query overview = {"overview"};
     static const struct rpc_console_query nodes = {"nodes", 1, {{"limit", "500"}}};
     static const struct rpc_console_query heat_map = {
@@ -144,25 +160,29 @@ static bool ask_member(struct top *top, cJSON *figures) {
     (void)snprintf(limit, sizeof(limit), "%" PRIu64, top->options.ranges); /* it fits */
     const struct rpc_console_query ranges = {
         "ranges", 3, {{"sort", "load"}, {"order", "descending"}, {"limit", limit}}};
-    if (!ask(top, &overview, "overview", figures)) return false;
-    if (!cJSON_IsTrue(admin_item(admin_item(figures, "overview"), "member_leads"))) return true;
-    return ask(top, &nodes, "nodes", figures) && ask(top, &ranges, "ranges", figures) &&
-           ask(top, &heat_map, "heat_map", figures);
+    if (!ask(top, &overview, "overview", answers)) return false;
+    decode(answers);
+    if (!answers->figures.overview.member_leads) return true;
+    if (!ask(top, &nodes, "nodes", answers) || !ask(top, &ranges, "ranges", answers) ||
+        !ask(top, &heat_map, "heat_map", answers))
+        return false;
+    decode(answers);
+    return true;
 }
 
 /* One attempt at each member, until one has the leader's word. False: none has answered. */
 static bool renew(struct top *top) {
     bool renewed = false;
     for (uint32_t i = 0; i < top->member_count && !top->ending; i++) {
-        cJSON *figures = json_object();
-        if (ask_member(top, figures)) {
-            cJSON_Delete(top->figures);
-            top->figures = figures;
-            top->figures_us = rpc_loop_now_us(top->loop);
+        struct answers answers = {.json = json_object()};
+        if (ask_member(top, &answers)) {
+            answers_done(&top->last);
+            top->last = answers;
+            top->last_us = rpc_loop_now_us(top->loop);
             renewed = true;
-            if (admin_item(figures, "nodes")) break;
+            if (answers.figures.nodes.known) break;
         } else {
-            cJSON_Delete(figures);
+            answers_done(&answers);
         }
         top->member = (top->member + 1) % top->member_count;
     }
@@ -180,11 +200,11 @@ static void draw(const struct top *top) {
     struct buf frame = {0};
     if (top->error.len > 0) {
         buf_printf(&frame, "STALE for %" PRIu64 " s: ",
-                   (rpc_loop_now_us(top->loop) - top->figures_us) / 1000000);
+                   (rpc_loop_now_us(top->loop) - top->last_us) / 1000000);
         json_append_escaped(&frame, slice_from_buf(&top->error));
         buf_printf(&frame, "\n");
     }
-    top_print_frame(top->figures, style, &frame);
+    top_print_frame(&top->last.figures, style, &frame);
     screen_draw(top->screen, slice_from_buf(&frame));
     buf_done(&frame);
 }
@@ -210,12 +230,12 @@ static void keep_showing(struct top *top) {
 
 static void print_once(struct top *top) {
     if (top->options.json) {
-        common_print_json_take(top->figures);
-        top->figures = NULL;
+        common_print_json_take(top->last.json);
+        top->last.json = NULL;
         return;
     }
     struct buf frame = {0};
-    top_print_frame(top->figures,
+    top_print_frame(&top->last.figures,
                     (struct top_style){terminal_takes_colour(STDOUT_FILENO), UINT32_MAX}, &frame);
     printf("%.*s", (int)frame.len, (const char *)frame.data);
     buf_done(&frame);
@@ -248,7 +268,7 @@ static int run_top(const struct command_args *args) {
         rpc_client_free(top.members[i]);
     rpc_loop_free(top.loop);
     memory_free(top.members);
-    cJSON_Delete(top.figures);
+    answers_done(&top.last);
     buf_done(&top.error);
     config_free_values(&top_table, &top.options);
     return exit_code;

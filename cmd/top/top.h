@@ -4,8 +4,8 @@
 
 #include <termios.h>
 
-#include "base/json.h"
 #include "base/slice.h"
+#include "cmd/top/figures.h"
 
 /* screen.c: the terminal as a whole screen that is drawn again and again, and put back as it was.
  * Standard output must be a terminal; keys are read when standard input is one, too. */
@@ -42,8 +42,6 @@ struct top_style {
     uint32_t nodes_max; /* that are listed */
 };
 
-/* `figures` has answers of the console (docs/reference/console-api.md) as overview, nodes, ranges
- * and heat_map. All but the first may be missing. */
-void top_print_frame(const cJSON *figures, struct top_style style, struct buf *out);
+void top_print_frame(const struct top_figures *figures, struct top_style style, struct buf *out);
 
 #endif

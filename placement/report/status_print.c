@@ -350,7 +350,7 @@ static void add_alarms(const struct placement_status *status, cJSON *object) {
         json_add_u64(object, names[i], status->alarms_ms[i]);
 }
 
-void placement_status_print_json(const struct placement_status *status, struct buf *out) {
+cJSON *placement_status_json(const struct placement_status *status) {
     char cluster_id[24];
     cJSON *object = json_object();
     snprintf(cluster_id, sizeof(cluster_id), "%016" PRIx64, status->cluster_id);
@@ -390,5 +390,9 @@ void placement_status_print_json(const struct placement_status *status, struct b
     cJSON *nodes = json_add_array(object, "nodes");
     for (uint32_t i = 0; i < status->node_count; i++)
         placement_status_add_node(status, &status->nodes[i], nodes);
-    json_print_take(out, object);
+    return object;
+}
+
+void placement_status_print_json(const struct placement_status *status, struct buf *out) {
+    json_print_take(out, placement_status_json(status));
 }

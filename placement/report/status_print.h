@@ -6,6 +6,9 @@
 #include "placement/messages.h"
 #include "placement/report/holds.h"
 
+/* What placement_status_print_json prints. The caller deletes it. */
+cJSON *placement_status_json(const struct placement_status *status);
+
 /* The nodes of a status as a table, and what stands in their way. */
 void placement_status_print_nodes(const struct placement_status *status, struct buf *out);
 void placement_status_add_node(const struct placement_status *status,

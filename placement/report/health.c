@@ -1,0 +1,547 @@
+#include "placement/report/health.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "base/numbers.h"
+#include "placement/plan/plan.h"
+#include "placement/report/removal.h"
+#include "placement/state/policy.h"
+
+/* What placement notices so soon after an election may be older than its leader: nodes count as
+ * alive at first, for three seconds by default, and rounds are up to two seconds apart. */
+#define INHERITED_MS 5000u
+#define USUAL_REPLICAS 3u
+#define FULL_POLICY_PERCENT 80u
+#define STANDBY_LAG_MS_MAX 60000U
+/* A feed that runs is behind by about a second. */
+#define FEED_STOPPED_MS 10000U
+#define FEED_PREFIX "feed/"
+
+/* For a finding of which placement does not know when it began. */
+#define UNKNOWN_TIME ((struct placement_figure){0})
+
+struct verdict {
+    struct placement_health *health; /* being made */
+    const struct placement_health *last;
+    const struct placement_report *status;
+};
+
+/* ---- recording ---- */
+
+/* `node` may be NULL. */
+static struct placement_finding *add(struct verdict *verdict, struct placement_findings *list,
+                                     const struct placement_report_node *node, const char *what,
+                                     const char *advice) {
+    struct arena *arena = &verdict->health->arena;
+    MEMORY_RESERVE(list->items, list->cap, list->count + 1);
+    struct placement_finding *finding = &list->items[list->count++];
+    *finding =
+        (struct placement_finding){.what = arena_copy_text(arena, slice_from_text(what)),
+                                   .advice = arena_copy_text(arena, slice_from_text(advice))};
+    if (node) {
+        finding->node_id = node->id;
+        finding->node_name = arena_copy_text(arena, slice_from_text(node->name));
+    }
+    return finding;
+}
+
+/* For how long the verdicts have had this finding without a break. */
+static uint64_t watched_ms(const struct verdict *verdict, const struct placement_finding *finding) {
+    const struct placement_health *last = verdict->last;
+    for (size_t i = 0; i < last->findings.count; i++) {
+        const struct placement_finding *before = &last->findings.items[i];
+        if (before->node_id == finding->node_id && strcmp(before->what, finding->what) == 0)
+            return before->since_ms_ago.value + verdict->health->at_ms - last->at_ms;
+    }
+    return 0;
+}
+
+static void find(struct verdict *verdict, const struct placement_report_node *node,
+                 const char *what, struct placement_figure since_ms_ago, const char *advice) {
+    struct placement_finding *finding =
+        add(verdict, &verdict->health->findings, node, what, advice);
+    if (since_ms_ago.known) {
+        finding->since_ms_ago = since_ms_ago;
+        finding->since_at_least =
+            since_ms_ago.value + INHERITED_MS >= verdict->status->leader_ms.value;
+    } else {
+        uint64_t ms = watched_ms(verdict, finding);
+        finding->since_ms_ago = (struct placement_figure){.known = ms > 0, .value = ms};
+        finding->since_at_least = true;
+    }
+}
+
+static void note(struct verdict *verdict, const struct placement_report_node *node,
+                 const char *what, const char *advice) {
+    add(verdict, &verdict->health->notes, node, what, advice);
+}
+
+/* ---- nodes ---- */
+
+enum placement_node_condition placement_node_condition(struct placement_node_signs signs) {
+    if (!signs.alive) return signs.down ? PLACEMENT_CONDITION_DOWN : PLACEMENT_CONDITION_LATE;
+    return signs.has_problem ? PLACEMENT_CONDITION_FAILING : PLACEMENT_CONDITION_SERVING;
+}
+
+bool placement_node_is_healthy(const struct placement_report_node *node) {
+    return node->alive && !node->set_back && node->probe.answers && !node->probe.has_problem;
+}
+
+static bool lacks_majority(const struct placement_report *status) {
+    return status->ranges_without_majority > 0;
+}
+
+static bool lacks_nodes(const struct placement_report *status) {
+    uint64_t alive = 0;
+    for (size_t i = 0; i < status->node_count; i++) {
+        const struct placement_report_node *node = &status->nodes[i];
+        alive += node->alive && placement_report_node_is(node, PLACEMENT_NODE_UP);
+    }
+    return alive < status->replication_factor;
+}
+
+/* A decommission needs a majority of each range, and a node to move the replicas to. */
+static void find_lost(struct verdict *verdict, const struct placement_report_node *node,
+                      const char *what, struct placement_figure since_ms_ago, const char *remedy) {
+    struct buf advice = {0};
+    buf_printf(&advice, "%s; if it is gone for good, ", remedy);
+    if (lacks_majority(verdict->status))
+        buf_printf(&advice, "follow the advice on the lost majority");
+    else
+        buf_printf(&advice, "%srun `flotilla admin node decommission %" PRIu64 "`",
+                   lacks_nodes(verdict->status) ? "start a new node with an empty directory, then "
+                                                : "",
+                   node->id);
+    find(verdict, node, what, since_ms_ago, buf_text(&advice));
+    buf_done(&advice);
+}
+
+static void judge_fitness(struct verdict *verdict, const struct placement_report_node *node) {
+    for (enum plan_ailment ailment = PLAN_FIT + 1; ailment < PLAN_AILMENTS; ailment++) {
+        const struct plan_ailment_words *words = plan_ailment_words(ailment);
+        char what[PLAN_REASON_BYTES_MAX];
+        if (strcmp(node->unfit, words->name) != 0) continue;
+        (void)snprintf(what, sizeof(what), "is unfit: %s", words->what); /* it fits */
+        find(verdict, node, what, node->unfit_ms, words->advice);
+    }
+}
+
+static void judge_node(struct verdict *verdict, const struct placement_report_node *node) {
+    struct placement_figure seen =
+        node->seen_ms_ago.known ? node->seen_ms_ago : verdict->status->leader_ms;
+    if (node->set_back)
+        find_lost(verdict, node, "has a data directory that was set back in time",
+                  node->set_back_ms, "put its newest directory back");
+    else if (!node->alive && node->probe.answers)
+        find(verdict, node, "runs, but placement does not hear it", seen,
+             "check its --placement and the network between them");
+    else if (!node->alive)
+        find_lost(verdict, node, "is silent", seen,
+                  "start it if it has stopped; else check whether its machine is overloaded");
+    else if (node->probe.has_problem)
+        find(verdict, node, "does not serve clients", UNKNOWN_TIME,
+             "placement still hears it, so do not restart it yet: check whether its machine is "
+             "overloaded, read its log, and check its --advertise and the network to it");
+    if (node->disk_free_bytes.value <
+        node->disk_bytes.value / 100 * PLACEMENT_DISK_FREE_PERCENT_MIN)
+        find(verdict, node, "has a disk that is nearly full", node->disk_full_ms,
+             "free space, or add a node");
+}
+
+static void judge_stalls(struct verdict *verdict, const struct placement_report_node *node) {
+    for (size_t i = 0; i < node->stall_count; i++) {
+        const struct placement_report_stall *stall = &node->stalls[i];
+        if (stall->unhealthy) find(verdict, node, stall->what, stall->since_ms_ago, stall->advice);
+    }
+}
+
+/* ---- ranges and placement ---- */
+
+static bool is_from_leader(const struct placement_report *status) {
+    return status->leader_member == status->member;
+}
+
+/* For how long an alarm has held. Only the leading member knows. */
+static struct placement_figure since(const struct placement_report *status,
+                                     struct placement_figure alarm_ms) {
+    return is_from_leader(status) ? alarm_ms : UNKNOWN_TIME;
+}
+
+/* The majority has been lost at least since the last of the nodes that are down fell silent. */
+static struct placement_figure shortest_silence(const struct placement_report *status) {
+    struct placement_figure shortest = UNKNOWN_TIME;
+    for (size_t i = 0; i < status->node_count; i++) {
+        const struct placement_report_node *node = &status->nodes[i];
+        if (!node->down || !node->seen_ms_ago.known) continue;
+        if (!shortest.known || node->seen_ms_ago.value < shortest.value)
+            shortest = node->seen_ms_ago;
+    }
+    return shortest;
+}
+
+static bool is_any_node_unheard(const struct placement_report *status) {
+    for (size_t i = 0; i < status->node_count; i++) {
+        const struct placement_report_node *node = &status->nodes[i];
+        if (node->down && node->probe.answers) return true;
+    }
+    return false;
+}
+
+static void judge_majority(struct verdict *verdict, const struct placement_report *status) {
+    if (!lacks_majority(status)) return;
+    struct buf what = {0}, advice = {0};
+    buf_printf(&what, "%" PRIu64 " ranges have lost their majority and are unavailable",
+               status->ranges_without_majority);
+    if (is_any_node_unheard(status))
+        buf_printf(&advice, "first reconnect placement with the nodes below that still run");
+    else
+        placement_advise_on_majority(status, &advice);
+    find(verdict, NULL, buf_text(&what), shortest_silence(status), buf_text(&advice));
+    buf_done(&what);
+    buf_done(&advice);
+}
+
+static void judge_counts(struct verdict *verdict, const struct placement_report *status) {
+    const struct placement_report_alarms *alarms = &status->alarms_ms;
+    const struct {
+        uint64_t count;
+        struct placement_figure alarm_ms;
+        const char *what, *advice;
+    } counts[] = {
+        {status->ranges_without_leader, alarms->ranges_without_leader,
+         "ranges have no known leader",
+         "start the nodes of their replicas: `flotilla admin ranges --problems`"},
+        {status->ranges_under_replicated, alarms->ranges_under_replicated,
+         lacks_majority(status) ? "ranges are under-replicated, counting those without a majority"
+                                : "ranges are under-replicated",
+         lacks_majority(status)
+             ? "repair needs a majority: follow the advice on that first"
+             : "start or add nodes, or wait for repair: `flotilla admin ranges --problems`"},
+        {status->members.behind, UNKNOWN_TIME, "members of placement are not caught up",
+         "stop no other member, and wait: `flotilla admin members list`"},
+        {status->problems_total, alarms->problems_total, "problems are blocking placement",
+         "see the PROBLEM lines of `flotilla admin status`"},
+        {status->clock_ahead_ms, alarms->clock_ahead_ms, "ms is how far placement's clock is ahead",
+         status->clock_unconfirmed
+             ? "start the remaining members and nodes, since a majority must confirm the time; if "
+               "all run, correct the clock of the leading member's machine"
+             : "correct the clock of the leading member's machine"},
+    };
+    for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++) {
+        char what[96];
+        uint64_t count = counts[i].count;
+        (void)snprintf(what, sizeof(what), "%" PRIu64 " %s", count, counts[i].what); /* it fits */
+        if (count) find(verdict, NULL, what, since(status, counts[i].alarm_ms), counts[i].advice);
+    }
+}
+
+static void judge_damage(struct verdict *verdict, const struct placement_report *status) {
+    uint64_t unnamed = status->ranges_damaged;
+    char what[96], advice[128]; /* all texts fit */
+    for (size_t i = 0; i < status->damaged_count; i++) {
+        const struct placement_report_damage *range = &status->damaged[i];
+        uint64_t id = range->range, node = range->unreadable_node;
+        if (node)
+            (void)snprintf(what, sizeof(what),
+                           "node %" PRIu64 " cannot read its replica of range %" PRIu64, node, id);
+        else
+            (void)snprintf(what, sizeof(what), "the replicas of range %" PRIu64 " differ", id);
+        (void)snprintf(advice, sizeof(advice),
+                       "run `flotilla admin check --range %" PRIu64 "`, and follow its advice", id);
+        find(verdict, NULL, what, range->since_ms_ago, advice);
+        if (unnamed > 0) unnamed--;
+    }
+    (void)snprintf(what, sizeof(what), "%" PRIu64 " more ranges are damaged", unnamed);
+    if (unnamed)
+        find(verdict, NULL, what, UNKNOWN_TIME, "`flotilla admin ranges --problems` lists them");
+}
+
+/* ---- what only the nodes know: full disks, and replicas that are behind ---- */
+
+static bool is_lagging(const struct placement_report_node *node) {
+    return node->alive && node->probe.lagging;
+}
+
+/* Nothing shows that the node is far behind, but nothing shows yet that it is not. */
+static bool is_unconfirmed(const struct placement_report_node *node) {
+    if (!node->alive || node->probe.has_problem || is_lagging(node)) return false;
+    return node->unreported || node->probe.unconfirmed;
+}
+
+bool placement_is_any_node_unconfirmed(const struct placement_report *status) {
+    for (size_t i = 0; i < status->node_count; i++)
+        if (is_unconfirmed(&status->nodes[i])) return true;
+    return false;
+}
+
+static bool is_stopped_feed(const struct placement_report_hold *hold) {
+    if (strcmp(hold->kind, "feed") != 0 || strcmp(hold->state, "active") != 0) return false;
+    return !hold->lag_ms.known || hold->lag_ms.value >= FEED_STOPPED_MS;
+}
+
+static void find_stopped_feeds(struct verdict *verdict, const struct placement_report *status) {
+    for (size_t i = 0; i < status->hold_count; i++) {
+        if (!is_stopped_feed(&status->holds[i])) continue;
+        const char *name = status->holds[i].name;
+        if (strncmp(name, FEED_PREFIX, strlen(FEED_PREFIX)) == 0) name += strlen(FEED_PREFIX);
+        struct buf what = {0}, advice = {0};
+        buf_printf(&what, "feed %s is behind, and keeps old versions on disks that are full", name);
+        buf_printf(&advice, "run it again, or give it up with `flotilla feed drop %s`", name);
+        find(verdict, NULL, buf_text(&what), UNKNOWN_TIME, buf_text(&advice));
+        buf_done(&what);
+        buf_done(&advice);
+    }
+}
+
+static void judge_probes(struct verdict *verdict, const struct placement_report *status) {
+    uint32_t full = 0, running = 0; /* a node that this program cannot reach may have room */
+    for (size_t i = 0; i < status->node_count; i++) {
+        const struct placement_report_node *node = &status->nodes[i];
+        running += node->probe.answers || node->alive;
+        full += node->probe.disk_at_reserve;
+    }
+    if (full > 0 && full == running)
+        find(verdict, NULL, "the cluster is full, and takes no new data", UNKNOWN_TIME,
+             "enlarge the disks, or delete keys (`flotilla delete-span`) and wait for the "
+             "retention; `flotilla admin holds list` shows what keeps old versions longer");
+    for (size_t i = 0; i < status->node_count; i++) {
+        const struct placement_report_node *node = &status->nodes[i];
+        bool named =
+            strcmp(node->unfit, plan_ailment_words(PLAN_FULL)->name) == 0; /* by placement */
+        if (full < running && !named && node->probe.disk_at_reserve)
+            find(verdict, node, "is down to the reserve of its disk", UNKNOWN_TIME,
+                 "enlarge the disk, add a node, or delete keys and wait for the retention");
+        if (is_lagging(node))
+            find(verdict, node, "has replicas that need a snapshot or are far behind", UNKNOWN_TIME,
+                 "stop no other node until it has caught up; if that does not happen, check its "
+                 "disk, its network and --snapshot-bytes-per-s");
+        if (is_unconfirmed(node))
+            find(verdict, node, "has not yet shown that it is caught up", UNKNOWN_TIME,
+                 "stop no other node, and wait; if it persists, check its disk and its network to "
+                 "the other nodes");
+    }
+    if (full > 0) find_stopped_feeds(verdict, status);
+}
+
+/* ---- notes ---- */
+
+/* A client that keeps others waiting within its rights is no fault of the cluster. */
+static void note_stalls(struct verdict *verdict, const struct placement_report_node *node) {
+    for (size_t i = 0; i < node->stall_count; i++) {
+        const struct placement_report_stall *stall = &node->stalls[i];
+        if (!stall->unhealthy) note(verdict, node, stall->what, stall->advice);
+    }
+}
+
+/* A drain outlasts restarts and is easily forgotten. It is no finding, because a rolling restart
+ * waits for health before it undrains. */
+static void note_drained(struct verdict *verdict, const struct placement_report_node *node) {
+    bool removing = placement_report_node_is(node, PLACEMENT_NODE_REMOVING);
+    if (!removing && !placement_report_node_is(node, PLACEMENT_NODE_DRAINING)) return;
+    const char *what =
+        removing ? "is marked for removal" : "is drained, and gets no leaders or new replicas";
+    uint64_t id = node->id;
+    struct buf advice = {0};
+    buf_printf(&advice, "`flotilla admin node undrain %" PRIu64 "` returns it to service", id);
+    if (removing)
+        buf_printf(&advice, "; `flotilla admin node decommission %" PRIu64 "` retires it", id);
+    note(verdict, node, what, buf_text(&advice));
+    buf_done(&advice);
+}
+
+/* Every write needs a timestamp, so no key outlasts more failures than placement does. A single
+ * member beside the usual replicas is common in development, and is not mentioned. */
+static void note_few_members(struct verdict *verdict, const struct placement_report *status) {
+    uint64_t replicas = status->replicas_max;
+    uint64_t voters = status->members.voting;
+    uint64_t wanted = min_u64(replicas, PLACEMENT_MEMBERS_MAX);
+    uint64_t usual = min_u64(status->replication_factor, USUAL_REPLICAS);
+    if (voters == 0 || voters >= wanted || replicas <= usual) return;
+    struct buf what = {0}, advice = {0};
+    buf_printf(&what,
+               "placement has too few members for %" PRIu64
+               " replicas: all writes stop if it loses ",
+               replicas);
+    if (voters == 1)
+        buf_printf(&what, "its only member");
+    else
+        buf_printf(&what, "%" PRIu64 " of its %" PRIu64, (voters + 1) / 2, voters);
+    buf_printf(&advice, "run %" PRIu64 " members: `flotilla admin members add`", wanted);
+    note(verdict, NULL, buf_text(&what), buf_text(&advice));
+    buf_done(&what);
+    buf_done(&advice);
+}
+
+static void note_full_policy(struct verdict *verdict, const struct placement_report *status) {
+    uint64_t bytes_max = status->policy_bytes_max;
+    uint64_t percent = bytes_max ? status->policy_bytes * 100 / bytes_max : 0;
+    if (percent < FULL_POLICY_PERCENT) return;
+    struct buf what = {0};
+    buf_printf(&what, "users and roles take %" PRIu64 "%% of their limit of %" PRIu64 " KiB",
+               percent, bytes_max >> 10);
+    note(verdict, NULL, buf_text(&what), placement_policy_way_out(bytes_max));
+    buf_done(&what);
+}
+
+static void note_standby(struct verdict *verdict, const struct placement_report *status) {
+    const struct placement_report_standby *standby = &status->standby;
+    if (!standby->known) return;
+    struct buf what = {0};
+    buf_printf(&what, "this is a standby, %.1f s behind", (double)standby->lag_ms / 1000);
+    note(verdict, NULL, buf_text(&what),
+         "it serves reads; `flotilla standby promote` opens it for writes");
+    buf_done(&what);
+}
+
+/* ---- the role of the cluster ---- */
+
+static void find_replaced(struct verdict *verdict, const char *successor) {
+    struct buf what = {0};
+    buf_printf(&what, "the cluster was replaced by cluster %s and serves no clients", successor);
+    find(verdict, NULL, buf_text(&what), UNKNOWN_TIME,
+         "before you empty it, run `flotilla standby switch` with its backup's --from, which says "
+         "whether the new primary lacks writes, and how to reopen this one");
+    buf_done(&what);
+}
+
+static void find_newer_role(struct verdict *verdict, uint64_t node_id) {
+    struct buf what = {0};
+    buf_printf(&what,
+               "node %" PRIu64 " knows of a switch, promotion or restore that placement has lost",
+               node_id);
+    find(verdict, NULL, buf_text(&what), UNKNOWN_TIME,
+         "if `flotilla admin upgrade status` shows cluster version 7, keep the nodes running, and "
+         "restore placement from a newer backup, or finalize the upgrade if it was finalized "
+         "before; otherwise run the interrupted command again");
+    buf_done(&what);
+}
+
+static void find_stalled(struct verdict *verdict, const char *stall) {
+    struct buf what = {0};
+    buf_printf(&what, "the standby stands still: %s", stall);
+    find(
+        verdict, NULL, buf_text(&what), UNKNOWN_TIME,
+        "see that `flotilla standby follow` runs, and reaches the backup and the nodes; it goes on "
+        "by itself");
+    buf_done(&what);
+}
+
+static void judge_role(struct verdict *verdict, const struct placement_report *status) {
+    const struct placement_report_standby *standby = &status->standby;
+    const bool is_closed = status->restoring;
+    if (status->node_with_newer_role > 0)
+        find_newer_role(verdict, status->node_with_newer_role);
+    else if (is_closed && standby->known)
+        find(verdict, NULL, "the cluster is being promoted and serves no clients", UNKNOWN_TIME,
+             "wait for `flotilla standby promote`; if it has stopped, run it again");
+    else if (status->awaits_copy)
+        find(
+            verdict, NULL, "the cluster awaits its first copy and serves no clients", UNKNOWN_TIME,
+            "run `flotilla standby follow`, and its primary's `backup run --continuous`; only if "
+            "it is meant to be a primary, open it with `flotilla standby switch --cancel --force`");
+    else if (status->successor[0])
+        find_replaced(verdict, status->successor);
+    else if (is_closed)
+        find(verdict, NULL, "the cluster is being restored and serves no clients", UNKNOWN_TIME,
+             "wait for `flotilla restore` or `standby follow`; if it has stopped, run it again "
+             "without --at");
+    else if (strcmp(status->role, cluster_role_name(CLUSTER_DEMOTED)) == 0)
+        find(verdict, NULL, "the cluster has switched over and serves no clients", UNKNOWN_TIME,
+             "promote its standby with --planned, or run `flotilla standby switch --cancel`; keep "
+             "its data until the standby serves");
+    else if (standby->stopped[0])
+        find(verdict, NULL, standby->stopped, UNKNOWN_TIME,
+             "the standby has stopped; if you can mend that, run its last command again; otherwise "
+             "follow with an emptied cluster, but only if the primary has all its data");
+    else if (standby->stalled[0])
+        find_stalled(verdict, standby->stalled);
+    else if (standby->lag_ms > STANDBY_LAG_MS_MAX)
+        find(verdict, NULL, "the standby is more than a minute behind", UNKNOWN_TIME,
+             "check `flotilla standby follow`, its backup, and the primary's `backup run`");
+}
+
+/* ---- the verdict ---- */
+
+/* A reader's own trouble, such as another protocol, already explains an unreadable status. */
+static void judge_reading(struct verdict *verdict, const struct placement_report *status) {
+    for (size_t i = 0; i < status->trouble_count; i++)
+        find(verdict, NULL, status->troubles[i].what, UNKNOWN_TIME, status->troubles[i].advice);
+    if (!status->unreadable || status->trouble_count > 0) return;
+    struct buf what = {0};
+    buf_printf(&what, "placement's status has no readable field %s", status->unreadable);
+    find(verdict, NULL, buf_text(&what), UNKNOWN_TIME,
+         "ask with a program of the same version as placement's");
+    buf_done(&what);
+}
+
+static struct placement_figure leaderless_ms(const struct placement_report *status) {
+    return status->leader_member == 0 ? status->leader_ms : UNKNOWN_TIME;
+}
+
+/* Only a leader that serves a born cluster knows enough of the nodes and ranges. */
+static void judge_cluster(struct verdict *verdict, const struct placement_report *status) {
+    if (!is_from_leader(status)) {
+        find(verdict, NULL, "no leader of placement answers", leaderless_ms(status),
+             "start a majority of its members: `flotilla admin members list`");
+    } else if (status->serves.known && !status->serves.value) {
+        find(verdict, NULL, "placement's leader holds no lease", UNKNOWN_TIME,
+             "if it persists, the members answer each other too slowly: check their disks and the "
+             "network, or raise their --election-timeout-ms");
+    } else if (!status->born) {
+        find(verdict, NULL, "the cluster is not born yet", status->leader_ms,
+             "start the missing nodes");
+    } else {
+        judge_majority(verdict, status);
+        for (size_t i = 0; i < status->node_count; i++) {
+            const struct placement_report_node *node = &status->nodes[i];
+            judge_node(verdict, node);
+            judge_stalls(verdict, node);
+            judge_fitness(verdict, node);
+        }
+        judge_counts(verdict, status);
+        judge_damage(verdict, status);
+        judge_probes(verdict, status);
+    }
+}
+
+static void judge_members(struct verdict *verdict, const struct placement_report *status) {
+    const char *what = "a member of placement is silent";
+    if (status->members.silent == 0) return;
+    if (leaderless_ms(status).known)
+        find(verdict, NULL, what, leaderless_ms(status),
+             "start it; if a majority is gone for good, see \"A placement member is lost\" in "
+             "docs/troubleshooting.md");
+    else
+        find(verdict, NULL, what, since(status, status->alarms_ms.members_silent),
+             "start or replace it: `flotilla admin members list`");
+}
+
+void placement_health_judge(struct placement_health *health, const struct placement_report *status,
+                            uint64_t now_ms) {
+    struct placement_health last = *health;
+    struct verdict verdict = {.health = health, .last = &last, .status = status};
+    *health = (struct placement_health){.at_ms = now_ms};
+    judge_reading(&verdict, status);
+    judge_cluster(&verdict, status);
+    judge_role(&verdict, status);
+    judge_members(&verdict, status);
+    note_standby(&verdict, status);
+    note_few_members(&verdict, status);
+    note_full_policy(&verdict, status);
+    for (size_t i = 0; i < status->node_count; i++) {
+        note_drained(&verdict, &status->nodes[i]);
+        note_stalls(&verdict, &status->nodes[i]);
+    }
+    health->healthy = health->findings.count == 0;
+    placement_health_done(&last);
+}
+
+void placement_health_done(struct placement_health *health) {
+    arena_done(&health->arena);
+    memory_free(health->findings.items);
+    memory_free(health->notes.items);
+    *health = (struct placement_health){0};
+}
