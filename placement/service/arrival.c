@@ -11,7 +11,11 @@
  *
  *   ASKING -> SETTLED      by 3 and 4
  *   ASKING -> RELOCATING   by 5 and 6
- *   RELOCATING -> SETTLED  when the new site or its new address is applied */
+ *   RELOCATING -> SETTLED  when the new site or its new address is applied
+ *
+ * Invariants:
+ * A1  The verdict that ends ASKING is reached once, and no RELOCATE is proposed before it.
+ * A2  A proposed site begins after all that the member has applied, which rule 6 relies on. */
 #include "placement/arrival.h"
 
 #include <inttypes.h>
@@ -105,6 +109,7 @@ bool placement_driver_complete_arrival(struct placement_driver *driver) {
     const struct placement_command command = {
         .kind = PLACEMENT_RELOCATE,
         .site = placement_site(driver->applied.index + 1, prng_next(&driver->prng))};
+    ASSERT_CMP(placement_site_index(command.site), >, driver->applied.index); /* A2 */
     /* Dropped: the next turn tries again. */
     if (placement_driver_propose(driver, &command, NULL) == STATUS_OK)
         driver->arrival->proposed_term = raft_term(driver->raft);
@@ -324,6 +329,7 @@ static enum phase choose(struct placement_driver *driver) {
 
 static enum status admit(struct placement_driver *driver, struct buf *why) {
     struct placement_arrival *arrival = driver->arrival;
+    ASSERT(arrival->phase == ASKING && arrival->proposed_term == 0); /* A1 */
     arrival->phase = choose(driver);
     if (arrival->phase == ASKING) {
         buf_printf(why, "this member has moved, and waits until the others miss its former "
