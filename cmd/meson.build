@@ -1,5 +1,3 @@
-subdir('console/web')
-
 cmd_sources = files(
   'commands.c',
   'common.c',
@@ -51,19 +49,6 @@ cmd_sources = files(
   'cli/progress.c',
   'cli/suggest.c',
   'cli/terminal.c',
-  'console/cluster.c',
-  'console/collector.c',
-  'console/console.c',
-  'console/contention.c',
-  'console/heat_map.c',
-  'console/history.c',
-  'console/http.c',
-  'console/leases.c',
-  'console/node_history.c',
-  'console/parameters.c',
-  'console/relay.c',
-  'console/routers.c',
-  'console/views.c',
   'kv/delete.c',
   'kv/delete_span.c',
   'kv/export.c',
@@ -139,7 +124,7 @@ cmd_sources = files(
   'top/text.c',
   'top/top.c',
   'top/top_frame.c',
-) + web_source
+) + console_sources
 subdir('backup')
 subdir('setup')
 

@@ -5,9 +5,9 @@ import typescript from "typescript-eslint";
 
 export default typescript.config(
   js.configs.recommended,
-  { files: ["cmd/console/**"], languageOptions: { globals: globals.browser } },
+  { files: ["console/**"], languageOptions: { globals: globals.browser } },
   {
-    ignores: ["cmd/console/**"],
+    ignores: ["console/**"],
     languageOptions: { globals: globals.node },
     rules: { "max-len": ["error", 100] },
   },

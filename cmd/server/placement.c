@@ -11,11 +11,11 @@
 
 #include "base/assert.h"
 #include "base/prng.h"
-#include "cmd/console/console.h"
 #include "cmd/server/cluster_metrics.h"
 #include "cmd/server/daemon.h"
 #include "cmd/server/disk_watch.h"
 #include "cmd/server/startup.h"
+#include "console/console.h"
 #include "placement/arrival.h"
 #include "placement/metrics.h"
 #include "placement/report/ignored.h"

@@ -4,11 +4,11 @@
 
 #include "base/memory.h"
 #include "cmd/admin/admin_ask.h"
-#include "cmd/console/budget.h"
-#include "cmd/console/cluster.h"
-#include "cmd/console/history.h"
-#include "cmd/console/routers.h"
 #include "cmd/top/top.h"
+#include "console/budget.h"
+#include "console/cluster.h"
+#include "console/history.h"
+#include "console/routers.h"
 
 static struct console_history *history;
 static struct console_selection selection;

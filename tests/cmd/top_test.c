@@ -3,8 +3,8 @@
 
 #include "base/log.h"
 #include "base/memory.h"
-#include "cmd/console/cluster.h"
 #include "cmd/top/top.h"
+#include "console/cluster.h"
 #include "tests/placement/harness/group.h"
 #include "tests/placement/harness/shapes.h"
 

@@ -1,0 +1,279 @@
+#include "console/console.h"
+
+#include "base/memory.h"
+#include "base/telemetry/process.h"
+#include "console/budget.h"
+#include "console/http.h"
+#include "console/views.h"
+#include "placement/state/members.h"
+
+#define FORWARD_TIMEOUT_US 2000000u
+#define RELAY_TIMEOUT_US 1500000u /* within that of a member that has forwarded the question */
+#define FORWARDS_MAX 64u
+
+struct console {
+    struct rpc_loop *loop;
+    const struct rpc_server *server; /* for its policy */
+    struct placement_driver *driver;
+    struct rpc_console_service service;
+    struct console_http http;
+    struct console_collector collector;
+    struct console_status status;
+    struct rpc_router_listener router_listener;
+    struct console_routers routers;
+    struct console_budget budget;
+    struct rpc_client *leader; /* NULL: nothing was forwarded yet */
+    uint32_t forward_count;    /* under way */
+    struct console_relay relay;
+    uint32_t relay_count; /* under way */
+    bool stopped;
+};
+
+/* A query, and who waits for its answer. */
+struct question {
+    struct console *console;
+    const struct console_view *view;
+    struct rpc_console_query query;
+    struct arena texts; /* of the query, while it is forwarded */
+    struct console_relayed relayed;
+    rpc_console_answer_fn *done;
+    void *ctx;
+};
+
+static void refuse(const struct question *question, enum rpc_code code, struct slice text) {
+    question->done(question->ctx, &(struct rpc_status){code, text}, SLICE_EMPTY);
+}
+
+/* ---- answering here ---- */
+
+static void refuse_without_leader(const struct question *question) {
+    struct buf text = {0};
+    buf_append(&text, placement_driver_not_leader_text(question->console->driver));
+    buf_printf(&text, "; no leader answers: start a majority of the members, or ask another one");
+    refuse(question, RPC_UNAVAILABLE, slice_from_buf(&text));
+    buf_done(&text);
+}
+
+static void add_origin(struct console_call *call, bool leads) {
+    struct placement_member_list members;
+    placement_driver_members(call->collector->driver, call->now_us, &members);
+    json_add_u64(call->json, "member", members.self);
+    json_add_bool(call->json, "member_leads", leads);
+    json_add_u64(call->json, "now_ms", call->wall_offset_ms + call->now_us / 1000);
+}
+
+static void answer(const struct question *question, bool leads, uint64_t now_us) {
+    struct console *console = question->console;
+    struct buf json = {0};
+    struct console_call call = {
+        .collector = &console->collector,
+        .status = &console->status,
+        .routers = &console->routers,
+        .relayed = &question->relayed,
+        .parameters = {.query = &question->query},
+        .viewer = {rpc_server_policy(console->server), question->query.user},
+        .now_us = now_us,
+        .wall_offset_ms = clock_wall_ms(clock_system()) - now_us / 1000,
+        .json = json_object()};
+    add_origin(&call, leads);
+    question->view->answer(&call);
+    json_print_take(&json, call.json);
+    if (call.parameters.error.len > 0)
+        refuse(question, RPC_INVALID_ARGUMENT, slice_from_buf(&call.parameters.error));
+    else
+        question->done(question->ctx, &(struct rpc_status){RPC_OK}, slice_from_buf(&json));
+    buf_done(&call.parameters.error);
+    buf_done(&json);
+}
+
+static void answer_in_budget(const struct question *question, bool leads, uint64_t now_us) {
+    uint64_t before_us = process_thread_us();
+    answer(question, leads, now_us);
+    console_budget_spend(&question->console->budget, now_us, process_thread_us() - before_us);
+}
+
+static void node_answered(void *ctx, const struct rpc_status *status, struct slice json) {
+    struct question *question = ctx;
+    question->console->relay_count--;
+    question->relayed.status = *status;
+    question->relayed.json = json;
+    console_relay_note(&question->console->relay, &question->relayed);
+    if (status->code == RPC_RESOURCE_EXHAUSTED)
+        refuse(question, status->code, status->text);
+    else
+        answer_in_budget(question, true, clock_monotonic_us(clock_system()));
+    memory_free(question);
+}
+
+static void ask_node(const struct question *asked, uint64_t now_us) {
+    struct console *console = asked->console;
+    if (console->relay_count == FORWARDS_MAX) {
+        refuse(asked, RPC_RESOURCE_EXHAUSTED,
+               SLICE_LITERAL("too many requests are waiting for a node; try again later"));
+        return;
+    }
+    if (console->stopped || !console_relay_choose(&console->relay, &console->collector)) {
+        answer_in_budget(asked, true, now_us);
+        return;
+    }
+    struct rpc_console_query onward = asked->query;
+    onward.forwarded = true;
+    struct question *question = MEMORY_NEW(struct question);
+    *question = *asked;
+    question->query = (struct rpc_console_query){.user = ""}; /* the node redacts */
+    question->relayed.node_id = console->relay.node_id;
+    console->relay_count++;
+    rpc_console_ask_node(console->relay.client, &onward, RELAY_TIMEOUT_US, node_answered, question);
+}
+
+static void answer_here(const struct question *question, uint64_t now_us) {
+    struct console *console = question->console;
+    bool leads = placement_driver_is_current(console->driver, now_us);
+    if (!leads && (question->query.forwarded || !question->view->without_leader)) {
+        refuse_without_leader(question);
+    } else if (!console_budget_allows(&console->budget, now_us)) {
+        refuse(question, RPC_RESOURCE_EXHAUSTED,
+               SLICE_LITERAL(
+                   "the console has used up its share of placement's time; poll less often"));
+    } else if (question->view->from_node) {
+        ask_node(question, now_us);
+    } else {
+        answer_in_budget(question, leads, now_us);
+    }
+}
+
+/* ---- forwarding ---- */
+
+static void leader_answered(void *ctx, const struct rpc_status *status, struct slice json) {
+    struct question *question = ctx;
+    question->console->forward_count--;
+    if (status->code == RPC_OK || status->code == RPC_INVALID_ARGUMENT ||
+        status->code == RPC_RESOURCE_EXHAUSTED)
+        question->done(question->ctx, status, json);
+    else
+        answer_here(question, clock_monotonic_us(clock_system()));
+    arena_done(&question->texts);
+    memory_free(question);
+}
+
+static const char *copy_text(struct arena *arena, const char *text) {
+    return arena_copy_text(arena, slice_from_text(text));
+}
+
+/* Freeing the client of a former leader answers its questions, which calls the driver. */
+static void dial_leader(struct console *console) {
+    struct buf address = buf_from_slice(placement_driver_leader_address(console->driver));
+    const char *text = buf_text(&address);
+    if (!console->leader || strcmp(rpc_client_address(console->leader), text) != 0) {
+        if (console->leader) rpc_client_free(console->leader);
+        console->leader = rpc_client_new(console->loop, text);
+    }
+    buf_done(&address);
+}
+
+static void forward(const struct question *asked) {
+    struct console *console = asked->console;
+    if (console->forward_count == FORWARDS_MAX) {
+        refuse(
+            asked, RPC_UNAVAILABLE,
+            SLICE_LITERAL("too many requests are waiting for placement's leader; try again later"));
+        return;
+    }
+    struct question *question = MEMORY_NEW(struct question);
+    *question = *asked;
+    arena_init(&question->texts, 1024);
+    question->query.view = console_view_name(asked->view);
+    question->query.user = copy_text(&question->texts, asked->query.user);
+    for (uint32_t i = 0; i < question->query.count; i++) {
+        struct rpc_console_parameter *parameter = &question->query.parameters[i];
+        parameter->name = copy_text(&question->texts, parameter->name);
+        parameter->value = copy_text(&question->texts, parameter->value);
+    }
+    struct rpc_console_query onward = question->query;
+    onward.forwarded = true;
+    dial_leader(console);
+    console->forward_count++;
+    rpc_console_ask(console->leader, &onward, FORWARD_TIMEOUT_US, leader_answered, question);
+}
+
+static bool another_leads(struct console *console, uint64_t now_us) {
+    struct placement_member_list members;
+    placement_driver_members(console->driver, now_us, &members);
+    return members.leader != members.self &&
+           placement_driver_leader_address(console->driver).len > 0;
+}
+
+/* ---- asking ---- */
+
+static bool takes(const struct console_view *view, const char *name) {
+    for (const char *const *known = view->parameters; *known; known++)
+        if (strcmp(*known, name) == 0) return true;
+    return false;
+}
+
+/* NULL: there is none that takes all of the query's parameters. */
+static const struct console_view *view_of(const struct rpc_console_query *query) {
+    const struct console_view *view = NULL;
+    for (size_t i = 0; i < console_view_count; i++)
+        if (strcmp(console_view_name(&console_views[i]), query->view) == 0)
+            view = &console_views[i];
+    for (uint32_t i = 0; view && i < query->count; i++)
+        if (!takes(view, query->parameters[i].name)) return NULL;
+    return view;
+}
+
+static void ask(void *ctx, const struct rpc_console_query *query, rpc_console_answer_fn *done,
+                void *done_ctx) {
+    struct console *console = ctx;
+    uint64_t now_us = clock_monotonic_us(clock_system());
+    const struct question question = {
+        .console = console, .view = view_of(query), .query = *query, .done = done, .ctx = done_ctx};
+    if (!question.view)
+        refuse(&question, RPC_INVALID_ARGUMENT,
+               SLICE_LITERAL("unknown view or parameter; check that the versions match"));
+    else if (!query->forwarded && !console->stopped && another_leads(console, now_us))
+        forward(&question);
+    else
+        answer_here(&question, now_us);
+}
+
+/* ---- life ---- */
+
+static void hear_router(void *routers, const struct rpc_router_report *report) {
+    console_routers_hear(routers, report, clock_monotonic_us(clock_system()));
+}
+
+struct console *console_new(struct rpc_loop *loop, struct rpc_server *server,
+                            struct placement_driver *driver) {
+    struct console *console = MEMORY_NEW(struct console);
+    console->loop = loop;
+    console->server = server;
+    console->driver = driver;
+    console->service = (struct rpc_console_service){.ask = ask, .ctx = console};
+    rpc_console_serve(server, &console->service);
+    console->router_listener = (struct rpc_router_listener){hear_router, &console->routers};
+    rpc_router_reports_serve(server, &console->router_listener);
+    console_collector_start(&console->collector, loop, driver);
+    return console;
+}
+
+void console_serve_http(struct console *console, struct http_server *server) {
+    console_http_init(&console->http, server, &console->service);
+}
+
+void console_stop(struct console *console) {
+    if (!console) return;
+    console->stopped = true;
+    if (console->leader) rpc_client_free(console->leader);
+    console->leader = NULL;
+    console_relay_done(&console->relay);
+}
+
+void console_free(struct console *console) {
+    if (!console) return;
+    console_collector_done(&console->collector);
+    console_status_done(&console->status);
+    console_routers_done(&console->routers);
+    console_http_done(&console->http);
+    memory_free(console);
+}

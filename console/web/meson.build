@@ -1,0 +1,10 @@
+# The console's pages, as a C file for cmd/ (console/files.h).
+web_source = custom_target('web_files',
+  input: files(
+    'index.html', 'style.css', 'icon.svg',
+    'app.js', 'api.js', 'dom.js', 'format.js', 'route.js', 'widgets.js', 'chart.js',
+    'overview.js', 'nodes.js', 'ranges.js', 'heat_map.js', 'heat_plot.js', 'operators.js',
+    'slow_writes.js', 'events.js', 'text.js', 'availability.js', 'contention.js',
+    'node_history.js', 'routers.js', 'leases.js'),
+  output: 'web_files.c',
+  command: [find_program('embed.sh'), '@OUTPUT@', '@INPUT@'])
