@@ -6,9 +6,9 @@
 #include "clients/c/flotilla.h"
 #include "cmd/cli/output.h"
 #include "cmd/cli/password.h"
-#include "cmd/server/cluster_age.h"
 #include "rpc/security/login/login.h"
 #include "rpc/security/tls/loopback.h"
+#include "server/cluster_age.h"
 
 /* How long a client waits to hear whether a cluster beyond loopback is from before TLS. */
 #define AGE_PATIENCE_US 3000000u

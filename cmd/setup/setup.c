@@ -13,9 +13,9 @@
 #include "backup/io/url.h"
 #include "base/address.h"
 #include "cmd/common.h"
-#include "cmd/server/startup.h"
 #include "rpc/security/tls/loopback.h"
 #include "rpc/security/tls/pem.h"
+#include "server/startup.h"
 
 struct setup_options {
     struct config_list operands;

@@ -1,7 +1,7 @@
 /* How a node hears of its disk, with a disk and a clock that are made up. */
 #include <criterion/criterion.h>
 
-#include "cmd/server/disk_watch.h"
+#include "server/disk_watch.h"
 #include "storage/disk_space.h"
 
 #define MEGABYTE UINT64_C(1000000)

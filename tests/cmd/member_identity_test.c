@@ -1,6 +1,6 @@
 #include <criterion/criterion.h>
 
-#include "cmd/server/identity/member_identity.h"
+#include "server/identity/member_identity.h"
 #include "tests/memory_engine/memory_engine.h"
 
 /* A directory that cannot be read must not pass for a fresh one, which may found a cluster. */

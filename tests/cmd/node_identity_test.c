@@ -1,6 +1,6 @@
 #include <criterion/criterion.h>
 
-#include "cmd/server/identity/node_identity.h"
+#include "server/identity/node_identity.h"
 #include "tests/memory_engine/memory_engine.h"
 
 static const struct placement_identity sample = {.cluster_id = 0x1111222233334444u,
