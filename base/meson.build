@@ -10,6 +10,7 @@ base_sources = files(
   'payload.c',
   'printable.c',
   'prng.c',
+  'reason.c',
   'slice.c',
   'status.c',
   'table.c',
@@ -56,7 +57,6 @@ base_sources = files(
   'telemetry/rotating_file.c',
   'telemetry/trace.c',
   'telemetry/trace_file.c',
-  'wire/reason.c',
 )
 
 base_lib = static_library('base', base_sources,

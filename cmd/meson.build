@@ -3,6 +3,7 @@ cmd_sources = files(
   'common.c',
   'dial.c',
   'maintenance.c',
+  'moment.c',
   'security_options.c',
   'signals.c',
   'admin/admin.c',

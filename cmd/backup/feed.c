@@ -7,7 +7,7 @@
 #include "backup/feed/definition.h"
 #include "base/table.h"
 #include "cmd/admin/admin.h"
-#include "cmd/backup/moment.h"
+#include "cmd/moment.h"
 #include "storage/mvcc.h"
 
 #define RETRY_US 200000u

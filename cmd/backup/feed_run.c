@@ -11,9 +11,9 @@
 #include "base/prng.h"
 #include "base/telemetry/log_output.h"
 #include "cmd/backup/feed.h"
-#include "cmd/backup/moment.h"
 #include "cmd/cli/progress.h"
 #include "cmd/kv/kv.h"
+#include "cmd/moment.h"
 
 #define COMMAND "feed run"
 #define BATCH_BYTES (4u << 20)

@@ -5,9 +5,9 @@
 #include "backup/agent/hold.h"
 #include "base/memory.h"
 #include "base/table.h"
-#include "cmd/backup/moment.h"
 #include "cmd/backup/upkeep.h"
 #include "cmd/cli/progress.h"
+#include "cmd/moment.h"
 
 struct list_options {
     struct job_options job;

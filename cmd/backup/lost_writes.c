@@ -5,8 +5,8 @@
 
 #include "backup/feed/lines.h"
 #include "backup/restore/call.h"
-#include "cmd/backup/moment.h"
 #include "cmd/backup/standby.h"
+#include "cmd/moment.h"
 #include "txn/reserved.h"
 
 struct options {

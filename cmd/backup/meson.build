@@ -7,7 +7,6 @@ cmd_sources += files(
   'job.c',
   'list.c',
   'lost_writes.c',
-  'moment.c',
   'prune.c',
   'restore.c',
   'restore_progress.c',

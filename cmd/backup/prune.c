@@ -4,9 +4,9 @@
 
 #include "base/clock.h"
 #include "base/numbers.h"
-#include "cmd/backup/moment.h"
 #include "cmd/backup/upkeep.h"
 #include "cmd/cli/progress.h"
+#include "cmd/moment.h"
 
 struct prune_options {
     struct job_options job;

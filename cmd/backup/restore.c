@@ -8,10 +8,10 @@
 #include "base/printable.h"
 #include "cmd/backup/give_backs.h"
 #include "cmd/backup/job.h"
-#include "cmd/backup/moment.h"
 #include "cmd/backup/restore_progress.h"
 #include "cmd/backup/uncovered.h"
 #include "cmd/kv/kv.h"
+#include "cmd/moment.h"
 
 struct restore_options {
     struct job_options job;

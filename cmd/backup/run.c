@@ -6,9 +6,9 @@
 #include "base/numbers.h"
 #include "base/telemetry/log_output.h"
 #include "cmd/backup/job.h"
-#include "cmd/backup/moment.h"
 #include "cmd/backup/standby.h"
 #include "cmd/cli/progress.h"
+#include "cmd/moment.h"
 
 #define STOP_US 20000000u
 

@@ -8,10 +8,10 @@
 
 #include "backup/agent/agent.h"
 #include "base/telemetry/log_output.h"
-#include "cmd/backup/moment.h"
 #include "cmd/backup/restore_progress.h"
 #include "cmd/backup/standby_advice.h"
 #include "cmd/backup/upkeep.h"
+#include "cmd/moment.h"
 
 #define QUIET_US (BACKUP_AGENT_REST_US_MAX + 5000000U)
 

@@ -2,7 +2,7 @@
 
 #include <inttypes.h>
 
-#include "cmd/backup/moment.h"
+#include "cmd/moment.h"
 
 static void tell_what_is_lost(const struct backup_standby_report *report, struct buf *out) {
     if (report->is_closed_by_hand)

@@ -4,7 +4,7 @@
 
 #include "backup/agent/hold.h"
 #include "base/memory.h"
-#include "cmd/backup/moment.h"
+#include "cmd/moment.h"
 
 struct question {
     struct job *job;

@@ -1,6 +1,6 @@
 #include "cmd/backup/upkeep.h"
 
-#include "cmd/backup/moment.h"
+#include "cmd/moment.h"
 
 void upkeep_answer(void *ctx, enum status status, const char *error) {
     struct upkeep *upkeep = ctx;

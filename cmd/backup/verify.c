@@ -3,9 +3,9 @@
 #include <stdio.h>
 
 #include "base/printable.h"
-#include "cmd/backup/moment.h"
 #include "cmd/backup/upkeep.h"
 #include "cmd/cli/progress.h"
+#include "cmd/moment.h"
 
 struct verify_options {
     struct job_options job;

@@ -10,10 +10,10 @@
 #include "base/clock.h"
 #include "base/codec.h"
 #include "clients/c/retry.h"
-#include "cmd/backup/moment.h"
 #include "cmd/cli/progress.h"
 #include "cmd/commands.h"
 #include "cmd/kv/span.h"
+#include "cmd/moment.h"
 #include "cmd/rows/export_file.h"
 #include "cmd/rows/json_row.h"
 

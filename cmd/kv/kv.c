@@ -12,9 +12,9 @@
 
 #include "base/clock.h"
 #include "clients/c/retry.h"
-#include "cmd/backup/moment.h"
 #include "cmd/cli/output.h"
 #include "cmd/commands.h"
+#include "cmd/moment.h"
 #include "cmd/signals.h"
 #include "leases/ending.h"
 

@@ -3,9 +3,9 @@
 
 #include "base/numbers.h"
 #include "clients/c/retry.h"
-#include "cmd/backup/moment.h"
 #include "cmd/commands.h"
 #include "cmd/kv/kv.h"
+#include "cmd/moment.h"
 
 struct statement_options {
     struct kv_options kv;

@@ -1,5 +1,5 @@
 /* A typed time means one moment, or is refused. */
-#include "cmd/backup/moment.h"
+#include "cmd/moment.h"
 
 #include "base/prng.h"
 

@@ -1,6 +1,6 @@
 /* Any bytes are refused with a reason, or are a moment that reads back from its printed form. */
 #include "base/assert.h"
-#include "cmd/backup/moment.h"
+#include "cmd/moment.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -5,8 +5,8 @@
  *   -10m, -1h30m, 10m ago         before now, in ms, s, m, h and d
  *   471411917979648003            a version
  */
-#ifndef FLOTILLA_CMD_BACKUP_MOMENT_H
-#define FLOTILLA_CMD_BACKUP_MOMENT_H
+#ifndef FLOTILLA_CMD_MOMENT_H
+#define FLOTILLA_CMD_MOMENT_H
 
 #include "base/slice.h"
 #include "base/status.h"

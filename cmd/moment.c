@@ -1,6 +1,6 @@
 /* strptime is too lenient here: it reads February 30 as a day in March and ignores names of zones,
  * and either would restore the wrong moment. */
-#include "cmd/backup/moment.h"
+#include "cmd/moment.h"
 
 #include "base/assert.h"
 #include "storage/mvcc.h"
