@@ -7,7 +7,7 @@ source .dev/test/unit.sh
 source .dev/test/clusters.sh
 source .dev/test/paths.sh
 
-quick=false serial=false sanitizers=false ci=false filter="" paths=() clusters_secure=${FLOTILLA_TEST_SECURE:-0}
+quick=false serial=false sanitizers=false ci=false filter="" paths=() long_tests=() clusters_secure=${FLOTILLA_TEST_SECURE:-0}
 
 # ---- the schedule: tests that wait run beside work that computes ---------------------------------
 
