@@ -25,6 +25,8 @@ UNIT_FOLDERS = {".dev": "dev", "dev": "dev", "server": "cmd", "console": "cmd"}
 CLUSTER_FOLDERS = {"cmd": "commands", "txn": "transactions", "console": "monitoring"}
 SUITE = re.compile(r"^(?:Parameterized)?Test\((?:[^,]*\*\w*, *)?(\w+),", re.MULTILINE)
 
+ENGINE_SUITES = {"memory_engine", "rocksdb_engine"}  # of ENGINE_TEST in tests/storage/harness.h
+
 
 @dataclasses.dataclass
 class Program:
@@ -45,10 +47,12 @@ def programs(build: pathlib.Path) -> list[Program]:
                    for group in target["target_sources"] for source in group.get("sources", [])]
         inputs = [word for word in command if word.startswith(str(TESTS))]  # a script, or a corpus
         is_criterion = not any(suite.endswith(":program") for suite in test["suite"])
-        found.append(Program(
-            test["name"], [pathlib.Path(file).resolve() for file in sources + inputs],
-            [str(pathlib.Path(target["filename"][0]).relative_to(build)) for target in needed],
-            is_criterion and "--filter" not in command))
+        built = [str(pathlib.Path(target["filename"][0]).relative_to(build)) for target in needed]
+        if str(build) in command:  # it looks at the programs of all tests
+            built.append("meson-test-prereq")
+        files = [pathlib.Path(file).resolve() for file in sources + inputs]
+        takes_filter = is_criterion and "--filter" not in command
+        found.append(Program(test["name"], files, built, takes_filter))
     return found
 
 
@@ -57,7 +61,8 @@ def is_within(file: pathlib.Path, places: list[pathlib.Path]) -> bool:
 
 
 def suites_in(file: pathlib.Path) -> set[str]:
-    return set(SUITE.findall(file.read_text())) if file.suffix == ".c" else set()
+    text = file.read_text() if file.suffix == ".c" else ""
+    return set(SUITE.findall(text)) | (ENGINE_SUITES if "\nENGINE_TEST(" in text else set())
 
 
 def unit_line(program: Program, places: list[pathlib.Path]) -> str | None:

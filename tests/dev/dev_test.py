@@ -259,6 +259,9 @@ class Paths(unittest.TestCase):
         self.assertEqual(program, "range")
         self.assertIn("range_snapshots", pattern)
 
+    def test_cases_that_a_macro_defines_count(self):
+        self.assertIn("memory_engine|", self.chosen("storage/mvcc.c")[0][1])
+
     def test_a_top_folder_gets_its_cluster_tests_and_no_program_that_borrows_a_fixture(self):
         self.assertIn(["tests/cluster/leases/leases_test.py"], self.chosen("leases"))
         self.assertIn(["range", "-"], self.chosen("range"))
