@@ -115,7 +115,7 @@ mended_flags="-std=c++17 -O2 -fPIC -w -fstack-protector-strong -fstack-clash-pro
 # The mended files go into the program, where their symbols take precedence over those of the shared
 # library. The rest stays shared, because the thread sanitizer can only excuse whole libraries.
 compile_mended_files() {
-    local file symbol wanted=""
+    local file job symbol wanted="" jobs=()
     if pkg-config --exact-version="$pinned_rocksdb" rocksdb; then
         fetch_pinned_rocksdb
     else
@@ -125,10 +125,14 @@ compile_mended_files() {
     while read -r file; do
         say "Compiling RocksDB's $file with storage/patches/"
         # shellcheck disable=SC2086 # the flags are words
-        g++ $mended_flags -Irocksdb -Irocksdb/include -c "rocksdb/$file" -o "${file##*/}.o" >>"$log" 2>&1 &&
-            symbol=$(nm --defined-only "${file##*/}.o" | awk '$2 == "T" && !seen++ { print $3 }') || return
-        wanted+=",--undefined=$symbol"
+        g++ $mended_flags -Irocksdb -Irocksdb/include -c "rocksdb/$file" -o "${file##*/}.o" >>"$log" 2>&1 &
+        jobs+=("$!")
     done < <(sed -n 's|^+++ b/||p' "$(rocksdb_patch)")
+    for job in "${jobs[@]}"; do wait "$job" || return; done
+    for file in ./*.o; do
+        symbol=$(nm --defined-only "$file" | awk '$2 == "T" && !seen++ { print $3 }') || return
+        wanted+=",--undefined=$symbol"
+    done
     ar rcs "$entry/lib/librocksdb_mended.a" ./*.o || return
     cat >"$entry/lib/pkgconfig/rocksdb.pc" <<PC
 flotilla_build=of the system, patched
