@@ -5,7 +5,7 @@ project('flotilla', 'c',
                     'b_ndebug=false', 'default_library=static'])
 
 add_project_arguments(
-  '-D_GNU_SOURCE', '-fno-strict-aliasing', '-fmacro-prefix-map=../../=', '-Wshadow', '-Wstrict-prototypes',
+  '-pipe', '-D_GNU_SOURCE', '-fno-strict-aliasing', '-fmacro-prefix-map=../../=', '-Wshadow', '-Wstrict-prototypes',
   '-Wmissing-prototypes', '-Wpointer-arith', '-Wvla', '-Wundef', '-Wno-unused-parameter',
   '-Wno-missing-field-initializers',
   language: 'c')

@@ -2,13 +2,10 @@
 # A program also starts in half the time, which cluster tests ask for.
 grpc_static = (get_option('buildtype') == 'release' or get_option('static_grpc')) and not sanitized
 grpc_core_dep = dependency('grpc', include_type: 'system')
-# That of ./dev libraries has only archives, and what it takes from the system must stay shared.
-if grpc_static and grpc_core_dep.get_variable('flotilla_build', default_value: '') == ''
-  grpc_core_dep = dependency('grpc', include_type: 'system', static: true)
-endif
 grpc_dep = [grpc_core_dep]
 # OpenSSL stays a shared library, so that the system's updates reach it. Debian's description of the
-# core would link it statically, so its parts are named one by one; that of ./dev libraries is right.
+# core would link it statically, so its parts are named one by one. That of ./dev libraries is right,
+# and has only archives.
 if grpc_static and grpc_core_dep.get_variable('flotilla_build', default_value: '') == ''
   grpc_dep = [meson.get_compiler('c').find_library('grpc', static: true)]
   foreach name : run_command('pkg-config', '--print-requires', 'grpc', check: true).stdout().split()
