@@ -6,7 +6,7 @@
 #include "base/memory.h"
 #include "base/telemetry/process.h"
 
-#define RECORD_KEY SLICE_LITERAL("\0m")
+#define RECORD_KEY SLICE_LITERAL("\0o")
 
 struct node_role {
     struct storage_engine *engine;

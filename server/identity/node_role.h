@@ -2,7 +2,7 @@
  * writes it, so that a slow disk keeps no heartbeat or client waiting. Written from cluster version
  * 8 on.
  *
- *   family meta, key 0x00 ‖ 'm'
+ *   family meta, key 0x00 ‖ 'o'
  *   value  the copy, as placement has sent it */
 #ifndef FLOTILLA_CMD_NODE_ROLE_H
 #define FLOTILLA_CMD_NODE_ROLE_H
