@@ -221,7 +221,7 @@ static void print_promotion(const struct run *run) {
                "keep all other clusters stopped. If the old primary returns, close it with "
                "`flotilla standby close --successor %016" PRIx64 "` and its own --placement",
                run->report.cluster_id);
-    common_complain_text(command, buf_text(&warning));
+    common_complain(command, &warning);
     buf_done(&warning);
 }
 
@@ -234,7 +234,7 @@ static void warn_of_feeds(const struct run *run) {
                run->report.continues_history
                    ? ""
                    : ". To keep them, cancel the switch, and finalize the upgrade at both sites");
-    common_complain_text(run->job->command, buf_text(&warning));
+    common_complain(run->job->command, &warning);
     buf_done(&warning);
 }
 
