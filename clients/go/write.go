@@ -87,7 +87,7 @@ func (c *Client) DeleteSpan(ctx context.Context, span Span) (deleted uint64, _ e
 		if !answer.More {
 			return deleted, nil
 		}
-		hasBegun = request.AsOf > 0 || answer.Portions > 0 // the first call may only get AsOf
+		hasBegun = request.AsOf > 0 || answer.Deleted > 0 // the first call may only get AsOf
 		request.Start = answer.Resume
 		request.AsOf = answer.AsOf
 	}

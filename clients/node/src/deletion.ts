@@ -42,7 +42,7 @@ export async function deleteSpan(
       const answer = await session.unary(DELETE_BRIEFLY, request, attempts);
       deleted += Number(answer.deleted);
       if (!answer.more) return deleted;
-      begun = request.asOf !== "0" || Number(answer.portions) > 0; // the first may only get `asOf`
+      begun = request.asOf !== "0" || deleted > 0; // the first may only get `asOf`
       [request.start, request.asOf] = [answer.resume, answer.asOf];
     } catch (error) {
       if (!begun || !(error instanceof NotDone)) throw error;

@@ -45,7 +45,7 @@ async def delete_span(session: Session, request: kv.DeleteSpanRequest,
         deleted += answer.deleted
         if not answer.more:
             return deleted
-        has_begun = request.as_of > 0 or answer.portions > 0  # the first call may only get `as_of`
+        has_begun = request.as_of > 0 or answer.deleted > 0  # the first call may only get `as_of`
         request.start, request.as_of = answer.resume, answer.as_of
 
 
