@@ -236,9 +236,8 @@ build() { # build name, function that configures it, targets...
 # assertions, over the system's libraries. Without link-time optimization an edit costs seconds.
 configure_release() {
     use_compiler_cache
-    # Following each variable through the optimizer, for debuggers, takes a tenth of the time.
     configure release gcc --buildtype=release -Doptimization=2 -Ddebug=true \
-        -Dc_args=-fno-var-tracking-assignments -Dc_link_args=-fuse-ld=lld || return
+        -Dc_link_args=-fuse-ld=lld || return
     # The manual of earlier releases has both names.
     [[ -L build/debug ]] || { rm -rf build/debug && ln -s release build/debug; }
 }

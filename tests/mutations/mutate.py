@@ -26,7 +26,7 @@ COPY = WORK / "tree"
 # The same place and options as in `./dev test`, so that a compiler cache serves both.
 BUILD = COPY / "build" / "release"
 MESON_OPTIONS = ["--buildtype=release", "-Doptimization=2", "-Ddebug=true",
-                 "-Dc_args=-fno-var-tracking-assignments", "-Dc_link_args=-fuse-ld=lld"]
+                 "-Dc_link_args=-fuse-ld=lld"]
 # A bug may leave a variable or a function unused.
 COMPILER = '#!/bin/sh\ngcc "$@" || exec gcc "$@" -Wno-error\n'
 SEED_TIMEOUT_S = 300
