@@ -307,6 +307,11 @@ static void send_write(struct run *run, struct txn_command command, struct arena
 
 /* ---- the move to TLS ---- */
 
+bool router_may_have_plaintext_runs(const struct router *router) {
+    (void)router; /* no router knows better */
+    return true;
+}
+
 static void send_kept_write(struct run *run) {
     struct arena scratch = {.block_bytes = SCRATCH_BLOCK_BYTES};
     struct txn_command command;
@@ -437,7 +442,7 @@ void router_once_submit(struct router *router, const struct router_request *requ
     struct run *run = run_new(router, request);
     run->done = done;
     run->ctx = ctx;
-    if (request->user.len > 0)
+    if (request->user.len > 0 && router_may_have_plaintext_runs(router))
         look_among_plaintext(run, request->command);
     else
         send_write(run, *request->command, &scratch);
