@@ -195,6 +195,9 @@ struct placement_store_figures {
     uint32_t unapplied_entries; /* committed, of the replica that has most */
     uint32_t link_count;
     struct placement_link links[PLACEMENT_LINKS_MAX];
+    /* From cluster version 8. */
+    uint32_t workers;
+    uint64_t split_operations_per_s; /* the load at which it splits a range; 0: never */
 };
 
 /* ---- orders: what placement wants of a range, told to the node that leads it ---- */

@@ -148,6 +148,7 @@ enum status range_store_open(const struct range_store_config *config, struct sto
 void range_store_free(struct range_store *store);
 
 uint32_t range_store_worker_count(const struct range_store *store);
+uint64_t range_store_split_operations_per_s(const struct range_store *store); /* of its config */
 struct range_worker *range_store_worker(struct range_store *store, uint32_t worker);
 
 /* ---- driving a worker: one thread at a time ---- */

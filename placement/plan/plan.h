@@ -59,8 +59,10 @@ struct plan_node {
     /* Where it is, from the widest level to the narrowest (settings.levels): equal numbers are the
      * same place within the same wider one; 0: not said. */
     uint32_t places[PLAN_LEVELS_MAX];
-    uint64_t started_ms_ago;   /* a node that has just come gets its leaders back slowly */
-    enum plan_ailment ailment; /* with one, it leads nothing and gets nothing */
+    uint64_t started_ms_ago;         /* a node that has just come gets its leaders back slowly */
+    enum plan_ailment ailment;       /* with one, it leads nothing and gets nothing */
+    uint32_t workers;                /* 0: it has not said, nor the next field */
+    uint64_t split_operations_per_s; /* the load at which it splits a range; 0: never */
 };
 
 enum plan_role { PLAN_VOTER, PLAN_LEARNER, PLAN_CHANGING /* of a joint configuration */ };
@@ -77,6 +79,7 @@ struct plan_range {
     uint32_t writes_per_s, reads_per_s; /* averages of the last minute, from its leader */
     bool hot_key;                       /* nearly all of its load is on one key: no split helps */
     uint64_t merge_bytes_max;           /* its leader would split a larger merge; 0: none */
+    bool begins_at_birth_key;           /* the cluster was born with a boundary at its start */
     bool damaged;                       /* its replicas differ, or one cannot be read */
     uint32_t rule;                      /* index into plan_view.rules */
     struct slice border;                /* where another rule begins within it; empty: none does */
@@ -111,7 +114,8 @@ struct plan_view {
     uint32_t rule_count;
     const struct plan_rule *rules; /* at least one */
     struct cluster_settings settings;
-    bool filling; /* a restore stages tables, which a move would void */
+    bool filling;         /* a restore stages tables, which a move would void */
+    bool merge_bytes_set; /* a person has set settings.merge_bytes, so no merge is larger */
 };
 
 /* ---- what is done ---- */
@@ -124,7 +128,7 @@ enum plan_scheduler {
     PLAN_BALANCE_LEADERS,
     PLAN_BALANCE_REPLICAS,
     PLAN_HOT,   /* load */
-    PLAN_MERGE, /* replicas of cold neighbours are brought together, then merged */
+    PLAN_MERGE, /* replicas of small neighbours are brought together, then merged */
     /* New ones come last: an older program reads the setting `paused` up to a name that it lacks.
      */
     PLAN_COLOCATE, /* ranges that commit together are led on one node */

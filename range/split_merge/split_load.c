@@ -69,6 +69,10 @@ static uint64_t load_per_s(const struct range_replica *replica) {
                : range_rates_operations_per_s(replica);
 }
 
+uint64_t range_store_split_operations_per_s(const struct range_store *store) {
+    return store->config.split_operations_per_s;
+}
+
 void range_split_load_look(struct range_replica *replica) {
     uint64_t most = replica->worker->store->config.split_operations_per_s;
     if (most == 0 || !replica->leads || load_per_s(replica) < most) {
