@@ -245,7 +245,7 @@ struct range_replica {
     /* What components report to other threads (status.c). */
     struct {
         uint64_t approximate_bytes, writes_total, reads_total;
-        uint64_t split_bytes;   /* range_size_split_bytes, as of the last look */
+        uint64_t split_bytes;   /* range_size_in_force, as of the last look */
         bool size_measured;     /* approximate_bytes rests on its rows, and not on a guess */
         bool oversized;         /* it has twice the size of a range, and is not cut */
         bool hot_key;           /* one group of keys has nearly all of a high load */
