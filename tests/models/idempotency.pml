@@ -12,6 +12,8 @@
  *   DIGESTS  runs pay one of two amounts in place of confirming holds, and may have a digest
  *   TLS   runs are writes for one hold, in plaintext or by a user, and the servers come to
  *         require TLS
+ *   SKIPS  likewise, but servers that accept plaintext come and go, and a user's run skips the
+ *         look while its router has a lease from placement (placement/service/plaintext.c)
  * Each other name is a broken variant: it takes one rule away, and spin must find what happens. */
 
 mtype = { ABSENT, FENCE, DONE, REFUSED, CONFLICT, EXISTS };
@@ -35,6 +37,21 @@ byte told_run;        /* and whose it is */
 bit accepts_plaintext = 1;
 byte plaintext_runs;  /* under way */
 bit refusal_lost;     /* a router has died with a refusal that it had not recorded */
+
+#ifdef SKIPS
+/* Time passes in steps that are far longer than a lease or a run. */
+#define WINDOW_MAX 2
+#define PERMIT 2
+#define EXPIRY (WINDOW_MAX + PERMIT - 1)
+bit lease;            /* of a router that requires TLS */
+byte permit;          /* for how long a server that accepts plaintext may begin runs */
+bit closed;           /* for a restore; runs wait meanwhile */
+bit user_has_begun;   /* a run without a fence */
+byte user_runs;       /* under way */
+#define OPEN (!closed)
+#else
+#define OPEN true
+#endif
 
 #ifdef READS_PAST_THE_LOCK
 #define READABLE(at) true
@@ -100,6 +117,17 @@ active[RUNS] proctype running() {
         :: accepts_plaintext -> own_row = USERS; goto fence
         :: !accepts_plaintext -> own_row = USERS; goto look_among_plaintext
         fi
+#elif defined(SKIPS)
+        /* As in the shape TLS, a run without a fence comes after the key's plaintext runs. */
+        if
+        :: permit > 0 && !user_has_begun -> plaintext_runs++; goto send_write
+        :: plaintext_runs == 0 ->
+            own_row = USERS; user_has_begun = 1; user_runs++;
+#ifdef SHOW_A_SKIP
+            assert(!lease);
+#endif
+            if :: lease -> goto send_write :: else -> goto look_among_plaintext fi
+        fi
 #else
         if :: attempt = 1; late = (effects > 0 || told != ABSENT) :: skip fi;
 #ifdef DIGESTS
@@ -122,7 +150,7 @@ fence: skip;
 look_among_plaintext: skip;
 #ifndef FORGETS_PLAINTEXT_RUNS
     atomic {
-        READABLE(NAMELESS) ->
+        OPEN && READABLE(NAMELESS) ->
         if
         :: row[NAMELESS].says == DONE || row[NAMELESS].says == REFUSED ->
             replay(NAMELESS); goto ended
@@ -134,6 +162,7 @@ look_among_plaintext: skip;
     /* A guard may fail whatever the row says. The insert precedes the run's own operations. */
 send_write: skip;
     atomic {
+        OPEN ->
         if
         :: outcome = (attempt -> CONFLICT : REFUSED)
         :: !row[own_row].locked && row[own_row].says != ABSENT -> outcome = EXISTS
@@ -210,6 +239,8 @@ ended:
     atomic {
 #ifdef TLS
         if :: own_row == NAMELESS -> plaintext_runs-- :: else fi;
+#elif defined(SKIPS)
+        if :: own_row == NAMELESS -> plaintext_runs-- :: else -> user_runs-- fi;
 #endif
         attempt = 0; own_hold = 0; own_row = 0; late = 0; outcome = 0;
         own_amount = 0; has_digest = 0
@@ -224,5 +255,110 @@ active proctype operator() {
 #else
     atomic { plaintext_runs == 0 -> accepts_plaintext = 0 }
 #endif
+}
+#endif
+
+#ifdef SKIPS
+#define IDLE (plaintext_runs == 0 && user_runs == 0)
+
+/* Placement, the servers that ask it, the operator and time. */
+active proctype cluster() {
+    bit has_expiry; /* replicated: no server may accept plaintext, */
+    byte left;      /* and after so long no plaintext record counts */
+    bit wanted;     /* the leader has lately heard of plaintext, or of a restore */
+    bit leased;     /* the leader reckons with a lease */
+    bit old_server; /* it accepts plaintext, and knows of no permit; it asks placement regularly */
+    byte window = 1, age; /* of the nameless row */
+    bit saved_has_expiry; /* placement's backup */
+    byte saved_left, saved_age;
+
+    /* Born with TLS, or upgraded. */
+    atomic { if :: has_expiry = 1 :: permit = PERMIT fi; saved_has_expiry = has_expiry }
+end:
+    do
+    :: atomic { has_expiry && left == 0 && !wanted && !closed -> lease = 1; leased = 1 }
+    :: atomic { lease -> lease = 0 }
+    :: atomic { leased && !lease -> leased = 0 }
+    :: atomic { wanted = !wanted }
+
+    /* A server that accepts plaintext gets a map once the expiry is gone from the log. */
+#ifdef ADMITS_DURING_A_LEASE
+    :: atomic { wanted -> has_expiry = 0; left = 0 }
+#else
+    :: atomic { wanted && !leased -> has_expiry = 0; left = 0 }
+#endif
+#ifdef ADMITS_BEFORE_RECORDING
+    :: atomic { wanted && !leased -> permit = PERMIT }
+#endif
+    :: atomic { !has_expiry -> permit = PERMIT; if :: old_server = 1 :: skip fi }
+#ifdef TRUSTS_OLD_SERVERS
+    :: atomic { permit = PERMIT; old_server = 1 }
+#endif
+    :: atomic { old_server -> old_server = 0 }
+    :: atomic {
+        !has_expiry && !wanted && !old_server -> has_expiry = 1;
+#ifdef COUNTS_THE_PRESENT_WINDOW
+        left = window + PERMIT - 1
+#elif defined(NO_TIME_FOR_THE_PERMIT)
+        left = WINDOW_MAX
+#else
+        left = EXPIRY
+#endif
+    }
+
+    /* An election. */
+#ifdef NEW_LEADER_FORGETS_LEASES
+    :: atomic { wanted = 0; leased = 0 }
+#else
+    :: atomic { wanted = 0; leased = has_expiry }
+#endif
+
+    /* A restore, or the copy and promotion of a standby, brings the record of a plaintext run. */
+    :: atomic {
+#ifdef CLOSES_DURING_A_LEASE
+        !closed && IDLE && !user_has_begun && row[NAMELESS].says == ABSENT ->
+#else
+        !closed && IDLE && !user_has_begun && row[NAMELESS].says == ABSENT && !leased ->
+#endif
+        closed = 1
+    }
+    :: atomic {
+        closed -> closed = 0;
+        row[NAMELESS].says = DONE; row[NAMELESS].decider = RUNS; effects = 1; age = 0;
+#ifndef TRUSTS_RESTORED_DATA
+        if :: has_expiry -> left = EXPIRY :: else fi
+#endif
+    }
+
+    /* Placement is backed up, and restored. */
+    :: atomic { saved_has_expiry = has_expiry; saved_left = left; saved_age = 0 }
+    :: atomic {
+#ifdef TRUSTS_PLACEMENTS_BACKUP
+        has_expiry = saved_has_expiry; left = saved_left;
+#elif defined(OLD_BACKUP_FORGETS_LEASES)
+        has_expiry = saved_has_expiry; left = (has_expiry -> EXPIRY : 0);
+#else
+        has_expiry = saved_has_expiry || saved_age == EXPIRY; left = (has_expiry -> EXPIRY : 0);
+#endif
+        wanted = 0; leased = has_expiry
+    }
+
+    :: atomic { window < WINDOW_MAX -> window++ }
+    :: atomic {
+        IDLE && !user_has_begun && !(old_server && has_expiry) ->
+        lease = 0;
+        if :: left > 0 -> left-- :: else fi;
+        if :: saved_left > 0 -> saved_left-- :: else fi;
+        if :: saved_age < EXPIRY -> saved_age++ :: else fi;
+#ifndef PERMIT_NEVER_ENDS
+        if :: permit > 0 && !old_server -> permit-- :: else fi;
+#endif
+        if :: row[NAMELESS].says != ABSENT -> age++ :: else fi;
+        if
+        :: age >= window -> row[NAMELESS].says = ABSENT; age = 0; effects = 0; told = ABSENT
+        :: else
+        fi
+    }
+    od
 }
 #endif
