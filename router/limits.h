@@ -160,6 +160,11 @@ _Static_assert(RANGE_ROW_BYTES + TXN_KEY_BYTES_MAX + TXN_TRACKED_VALUE_BYTES_MAX
 #define ROUTER_GROUP_RANGES_MAX 240u
 #define ROUTER_GROUP_SILENCE_US 200000u
 #define ROUTER_GROUP_TIMESTAMPS_MAX 65536U /* members times ranges: 16 ms of the oracle's */
+/* Likewise once one of its parts has so many bytes of keys and values, or all have four times that.
+ */
+#define ROUTER_GROUP_PART_BYTES_MAX (256U << 10)
+/* A key that the router has lately seen so often at most is cold, and needs no lane of its own. */
+#define ROUTER_COLD_KEY_HEAT_MAX 2U
 /* Prewrites end at the earliest deadline of the members, but get this much if any member has it. */
 #define ROUTER_GROUP_TIME_US 1000000U
 /* A write goes alone when so many groups have not decided it. */

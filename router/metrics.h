@@ -17,6 +17,30 @@
     X(router_transactions_total, COUNTER, "transactions", "writes that span several ranges")    \
     X(router_groups_total, COUNTER, "groups", "transactions that multi-range writes shared")    \
     X(router_group_members_total, COUNTER, "writes", "writes that shared a transaction")        \
+    X(router_alone_quiet_total, COUNTER, "writes",                                              \
+      "multi-range writes that went alone because few others were under way")                   \
+    X(router_alone_steps_total, COUNTER, "writes",                                              \
+      "multi-range writes that went alone because they have over 16 operations or guards")      \
+    X(router_alone_bytes_total, COUNTER, "writes",                                              \
+      "multi-range writes that went alone because their keys and values exceed 8 KiB")          \
+    X(router_alone_guard_total, COUNTER, "writes",                                              \
+      "multi-range writes that went alone because they guard a key that they change, or with "  \
+      "`unchanged` or a comparison")                                                            \
+    X(router_alone_operation_total, COUNTER, "writes",                                          \
+      "multi-range writes that went alone because they change a key twice, put with a lease, "  \
+      "or add a huge amount")                                                                   \
+    X(router_alone_transaction_total, COUNTER, "writes",                                        \
+      "multi-range writes that went alone because they commit an interactive transaction")      \
+    X(router_alone_priority_total, COUNTER, "writes",                                           \
+      "multi-range writes that went alone because writes of other priorities want their key")   \
+    X(router_alone_contention_total, COUNTER, "writes",                                         \
+      "multi-range writes that went alone because a key stayed locked, or its bound in doubt")  \
+    X(router_alone_sent_back_total, COUNTER, "writes",                                          \
+      "multi-range writes that went alone because they are a repeat, read a value of over "     \
+      "8 KiB, or meet a journal's refusal")                                                     \
+    X(router_alone_trouble_total, COUNTER, "writes",                                            \
+      "multi-range writes that went alone because a range was slow, changing or without a "     \
+      "leader, or their deadline near")                                                         \
     X(router_transactions_queued_total, COUNTER, "transactions",                                \
       "attempts of multi-range writes that waited at the router for a busy node")               \
     X(router_transactions_retried_total, COUNTER, "transactions",                               \

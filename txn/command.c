@@ -28,6 +28,8 @@
  * journal: note (bytes). Its kind is 11. Since cluster version 7 MAX, MIN         number zigzag.
  * Since cluster version 7
  *
+ * From cluster version 8 on, bit 7 of an operation's kind says that it `is_scope`.
+ *
  * Version 2 has the layout of version 1 and another meaning: a command that takes more than
  * TXN_COMMAND_STEPS_MAX is refused. Version 1 is still evaluated as it always was, where it lies in
  * a log; nothing new is of it.
@@ -99,6 +101,7 @@
 #define OP_ADD_TO_KEY 7U
 #define OP_ADD_ESCROW_TO_KEY 8U
 #define OP_ADD_OF_LEDGER 11U
+#define OP_FLAG_SCOPE 0x80U
 #define COMMIT_TS_OFFSET 1u
 #define CONTENT_OFFSET 9u
 /* kind and key length: no guard or operation is shorter. */
@@ -159,7 +162,7 @@ static uint8_t encoded_kind(const struct txn_op *op) {
 
 static void encode_op(struct buf *out, const struct txn_op *op, bool short_keys) {
     uint8_t kind = encoded_kind(op);
-    encode_u8(out, kind);
+    encode_u8(out, kind | (op->is_scope ? OP_FLAG_SCOPE : 0));
     encode_key(out, op->key, short_keys);
     if (kind == OP_PUT_TRACKED) encode_zigzag(out, op->lease);
     if (kind == OP_ADD_OF_LEDGER) txn_add_options_encode(out, op);
@@ -321,8 +324,9 @@ static void decode_variant(struct decoder *in, uint8_t kind, struct txn_op *op) 
 }
 
 static void decode_op(struct decoder *in, struct key_reader *keys, struct txn_op *op) {
-    uint8_t kind = decode_u8(in);
-    *op = (struct txn_op){.kind = (enum txn_op_kind)kind};
+    uint8_t first = decode_u8(in);
+    uint8_t kind = first & (uint8_t)~OP_FLAG_SCOPE;
+    *op = (struct txn_op){.kind = (enum txn_op_kind)kind, .is_scope = first & OP_FLAG_SCOPE};
     op->key = decode_key(in, keys);
     if (kind > TXN_OP_ADD) decode_variant(in, kind, op);
     txn_operand_decode(in, op);
@@ -691,15 +695,22 @@ bool txn_command_within(const struct txn_command *command, struct slice start, s
     return true;
 }
 
-static const struct txn_op *first_insert(const struct txn_command *command) {
-    for (uint32_t i = 0; i < command->op_count; i++)
-        if (txn_op_traits(command->ops[i].kind)->inserts) return &command->ops[i];
-    return NULL;
+uint32_t txn_command_anchor_op(const struct txn_command *command) {
+    const struct txn_op *ops = command->ops;
+    uint32_t anchor = 0;
+    for (uint32_t i = 0; i < command->op_count; i++) {
+        if (ops[i].is_scope) return i;
+        if (txn_op_traits(ops[i].kind)->inserts && !txn_op_traits(ops[anchor].kind)->inserts)
+            anchor = i;
+    }
+    return anchor;
 }
 
 bool txn_command_inserts(const struct txn_command *command) {
     if (command->part && command->part->phase == TXN_FINISH) return command->part->inserts;
-    return !txn_command_is_attempt(command) && first_insert(command) != NULL;
+    if (txn_command_is_attempt(command) || command->op_count == 0) return false;
+    const struct txn_op *anchor = &command->ops[txn_command_anchor_op(command)];
+    return txn_op_traits(anchor->kind)->inserts && !anchor->is_scope;
 }
 
 bool txn_command_has_escrow(const struct txn_command *command) {
@@ -720,6 +731,8 @@ static bool serves_holds(const struct txn_command *command) {
 enum feature txn_command_feature(const struct txn_command *command) {
     const struct txn_part *part = command->part;
     enum feature of_ops = txn_ops_feature(command->ops, command->op_count);
+    if (part && part->members > 0 && txn_shares_have_large_members(part))
+        return FEATURE_LARGE_MEMBERS;
     if (of_ops != FEATURE_PLAIN_WRITES) return of_ops;
     if (command->knows_wide) return FEATURE_LEDGERS;
     if (part &&
@@ -754,8 +767,6 @@ struct slice txn_command_anchor(const struct txn_command *command) {
     if (command->part)
         return command->part->phase == TXN_RELEASE ? command->part->from : command->part->key;
     if (txn_command_is_attempt(command)) return command->guards[0].key;
-    const struct txn_op *insert = first_insert(command);
-    if (insert) return insert->key;
-    if (command->op_count > 0) return command->ops[0].key;
+    if (command->op_count > 0) return command->ops[txn_command_anchor_op(command)].key;
     return command->guard_count > 0 ? command->guards[0].key : SLICE_EMPTY;
 }

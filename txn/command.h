@@ -204,11 +204,14 @@ void txn_command_span(const struct txn_command *command, struct slice *ret_first
 /* Every key and every interval lies in [start, end); empty end: no end. */
 bool txn_command_within(const struct txn_command *command, struct slice start, struct slice end);
 /* The key that the request record lies next to, and by which the command is routed: that of an
- * ANCHOR guard, else the first that is inserted (there the record costs no row of its own:
- * request_record.h), else that of the first operation, or of the first guard where there are no
+ * ANCHOR guard, else that of txn_command_anchor_op, or of the first guard where there are no
  * operations. */
 struct slice txn_command_anchor(const struct txn_command *command);
-bool txn_command_inserts(const struct txn_command *command); /* so its anchor is a key it inserts */
+/* The operation that `is_scope`, else the first insert (there the record costs no row of its own:
+ * request_record.h), else the first operation. */
+uint32_t txn_command_anchor_op(const struct txn_command *command);
+/* Whether its anchor is a key that it inserts, and no scope. */
+bool txn_command_inserts(const struct txn_command *command);
 bool txn_command_has_escrow(const struct txn_command *command);
 /* The newest feature that a replica needs to decode it. */
 enum feature txn_command_feature(const struct txn_command *command);

@@ -265,8 +265,20 @@ static enum status check_part(const struct txn_command *command, struct buf *err
     return STATUS_OK;
 }
 
+/* Each member of a group has its own. */
+static enum status check_scope(const struct txn_command *command, struct buf *error) {
+    if (command->part && command->part->members > 0) return STATUS_OK;
+    uint32_t anchors = txn_command_is_attempt(command);
+    for (uint32_t i = 0; i < command->op_count; i++)
+        anchors += command->ops[i].is_scope;
+    if (anchors <= 1) return STATUS_OK;
+    buf_printf(error, "a write has at most one scope, and none beside an anchor guard");
+    return STATUS_INVALID;
+}
+
 enum status txn_command_check(const struct txn_command *command, struct buf *error) {
     enum status status = check_counts(command, error);
+    if (status == STATUS_OK) status = check_scope(command, error);
     if (status == STATUS_OK && command->part) status = check_part(command, error);
     for (uint32_t i = 0; status == STATUS_OK && i < command->guard_count; i++)
         status = check_guard(&command->guards[i], i, command->reserved, error);

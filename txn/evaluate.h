@@ -82,6 +82,8 @@ struct txn_span {
     /* The entry is from before cluster version 8. As on the nodes of release 0.4.0, its commands
      * also meet a neighbour's locks where a bound lies in the head of a journal. */
     bool unconfined;
+    /* Likewise. Members of groups, and open adds, then have the smaller limits (limits.h). */
+    bool small_members;
     const struct txn_observer *observer; /* NULL: none */
     void *observer_ctx;
     const struct txn_verdict *verdicts; /* TXN_FREE_INTERVALS, by other threads; may be NULL */

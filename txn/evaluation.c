@@ -158,7 +158,7 @@ static enum status evaluate_guards(struct txn_evaluation *eval) {
 static __attribute__((noinline)) enum txn_result
 add_in_escrow(const struct txn_evaluation *eval, const struct txn_op *op, struct txn_value *value) {
     const struct txn_adds open = txn_span_locks_sum_adds(eval, op->key);
-    return txn_escrow_judge(&open, op, value);
+    return txn_escrow_judge(eval->span, &open, op, value);
 }
 
 static void stage_value(struct txn_evaluation *eval, uint32_t index, struct txn_overlay_key *key,
@@ -351,7 +351,7 @@ bool txn_evaluation_meet_attempt(struct txn_evaluation *eval) {
     return same.request != 0 && meet_key(eval, txn_command_anchor(eval->command), &same);
 }
 
-static bool meet_for_guard(struct txn_evaluation *eval, const struct txn_guard *guard) {
+bool txn_evaluation_meet_for_guard(struct txn_evaluation *eval, const struct txn_guard *guard) {
     const struct txn_lock_filter writes = {.writes_only = true};
     struct txn_lock lock;
     if (guard->end.len == 0) return meet_key(eval, guard->key, &writes);
@@ -384,7 +384,7 @@ void txn_evaluation_meet_locks(struct txn_evaluation *eval) {
     txn_escrow_choose(eval);
     bool met = txn_evaluation_meet_attempt(eval);
     for (uint32_t i = 0; i < command->guard_count && !met; i++)
-        met = meet_for_guard(eval, &command->guards[i]);
+        met = txn_evaluation_meet_for_guard(eval, &command->guards[i]);
     for (uint32_t i = 0; i < command->op_count && !met; i++) {
         const struct txn_op *op = &command->ops[i];
         met = txn_evaluation_meet_for_write(eval, op->key, eval->escrows && eval->escrows[i]) ||

@@ -92,6 +92,8 @@ void txn_evaluation_drop(struct txn_evaluation *eval);
 void txn_evaluation_meet_locks(struct txn_evaluation *eval);
 /* The same for one key, which is written or has an `escrow` add. True: it is locked. */
 bool txn_evaluation_meet_for_write(struct txn_evaluation *eval, struct slice key, bool escrow);
+/* The same for what one guard looks at. */
+bool txn_evaluation_meet_for_guard(struct txn_evaluation *eval, const struct txn_guard *guard);
 /* The same for the head of a journal that the command adds to. */
 bool txn_evaluation_meet_in_head(struct txn_evaluation *eval, struct slice counter);
 /* LOCKED, and true, when another attempt of the same request is open at the anchor. */

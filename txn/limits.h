@@ -29,8 +29,9 @@
  * each TXN_STEP_BYTES of its value, and for each add that it held back. */
 #define TXN_RELEASE_SHARE 10u
 /* Adds of one key that are open or held back (escrow.c); the next one waits. Part of what a command
- * means, too. */
-#define TXN_ESCROWS_MAX 2048u
+ * means, too. The smaller limits here and below are those of entries before cluster version 8. */
+#define TXN_ESCROWS_MAX 16384u
+#define TXN_SMALL_ESCROWS_MAX 2048U
 /* A lock of a group counts as one of them, and one more for so many bytes of its members' adds. */
 #define TXN_ESCROW_MEMBER_BYTES 32u
 /* A greater delta takes its key alone, so that the sums of all open ones fit in 128 bits. */
@@ -39,9 +40,13 @@
  * no more members than a part. */
 #define TXN_GROUP_MEMBERS_MAX 1024u
 #define TXN_PART_MEMBERS_MAX 128U
-/* Of a member: its operations, and their keys and values. */
-#define TXN_MEMBER_OPS_MAX 8u
-#define TXN_MEMBER_BYTES_MAX 2048u
+/* Of a member: its operations, and as many guards; their keys and values; a value that it reads. */
+#define TXN_MEMBER_OPS_MAX 16u
+#define TXN_MEMBER_BYTES_MAX 8192u
+#define TXN_MEMBER_READ_BYTES_MAX 8192U
+#define TXN_SMALL_MEMBER_OPS_MAX 8U
+#define TXN_SMALL_MEMBER_BYTES_MAX 2048U
+#define TXN_SMALL_MEMBER_READ_BYTES_MAX 1023U
 /* Time to live of a transaction after a prewrite or heartbeat, by commit timestamps. Part of what
  * PUSH means. It outlasts an election. */
 #define TXN_LOCK_TTL_MS 500u

@@ -76,6 +76,9 @@
     X(ROLE_COPIES, 8, "copies of the cluster's role at its nodes")                    \
     X(SEAMLESS_SWITCHES, 8, "planned switches that continue the history")             \
     X(FOLLOWER_REPORTS, 8, "reports of a standby's follower, and dates in manifests") \
+    X(SCOPED_KEYS, 8, "scopes of idempotency keys")                                   \
+    X(LARGE_MEMBERS, 8, "larger writes in groups, and their guards on other keys")    \
+    X(PLAINTEXT_REPORTS, 8, "reports of servers that accept plaintext")               \
     X(CLOSED_SITES, 8, "successors, and clusters that are closed before their first copy")
 
 #define FEATURE_ENUMERATOR(name, version, what) FEATURE_##name,

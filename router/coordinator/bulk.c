@@ -8,6 +8,7 @@ static struct coordinator_client *take_over(struct router_coordinator *coordinat
                                             struct router_call *call) {
     struct coordinator_client *client = coordinator_client(coordinator, call);
     client->member.alone = true;
+    client->member.cause = ROUTER_ALONE_STEPS;
     return client;
 }
 

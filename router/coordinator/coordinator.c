@@ -125,6 +125,8 @@ static void begin_transaction(struct coordinator_client *client) {
         return;
     }
     metric_add(&metric_router_transactions_total, 1);
+    if (!client->member.was_counted) router_alone_count(client->member.cause);
+    client->member.was_counted = true;
     transaction->age = call->age;
     if (call->user.len > 0) transaction->user = arena_copy(&transaction->arena, call->user);
     transaction->client = client;
@@ -160,17 +162,24 @@ bool router_coordinator_begin_group(struct router_coordinator *coordinator) {
     return true;
 }
 
-/* Not one that has claims, or whose earlier attempt may be open. One that has taken turns at a key
- * makes way for the next, so a queue of lone writes turns into a group. */
+/* A write that has claims joins no group, nor one whose earlier attempt may be open. */
+static enum router_alone_cause enter_lane(struct coordinator_client *client,
+                                          const struct txn_command *command) {
+    struct coordinator_member *member = &client->member;
+    bool skips = member->skips_lane;
+    member->skips_lane = false;
+    if (skips || member->alone) return member->cause;
+    if (client->key_wait.claims) return ROUTER_ALONE_CONTENTION;
+    if (router_call_part(client->call)->uncertain) return ROUTER_ALONE_TROUBLE;
+    return router_lane_enter(&client->coordinator->lanes, &member->place, client->call, command);
+}
+
+/* One that has taken turns at a key makes way for the next, so a queue of lone writes turns into a
+ * group. */
 static bool waits_in_lane(struct coordinator_client *client, const struct txn_command *command) {
-    struct router_coordinator *coordinator = client->coordinator;
-    bool skips = client->member.skips_lane;
-    client->member.skips_lane = false;
-    if (skips || client->member.alone || client->key_wait.claims ||
-        router_call_part(client->call)->uncertain ||
-        !router_lane_enter(&coordinator->lanes, &client->member.place, client->call, command))
-        return false;
-    router_key_wait_leave(&coordinator->key_waits, &client->key_wait);
+    client->member.cause = enter_lane(client, command);
+    if (client->member.cause != ROUTER_ALONE_NO_CAUSE) return false;
+    router_key_wait_leave(&client->coordinator->key_waits, &client->key_wait);
     return true;
 }
 

@@ -16,9 +16,17 @@ void coordinator_member_leave(struct coordinator_client *client) {
     router_lane_leave(&client->member.place);
 }
 
-void coordinator_member_go_alone(struct coordinator_client *client) {
+/* From its next attempt on. The first cause stands. */
+static void ban(struct coordinator_member *member, enum router_alone_cause cause) {
+    if (!member->alone) member->cause = cause;
+    member->alone = true;
+}
+
+void coordinator_member_go_alone(struct coordinator_client *client, enum router_alone_cause cause) {
+    ASSERT_CMP(cause, !=, ROUTER_ALONE_NO_CAUSE);
     coordinator_member_leave(client);
     client->member.skips_lane = true;
+    client->member.cause = cause;
     router_part_pause(router_call_part(client->call), 0);
 }
 
@@ -58,38 +66,45 @@ bool coordinator_group_waits_for(const struct participant *participant, struct s
     return false;
 }
 
-static bool names_key(const struct txn_op *ops, uint32_t count, struct slice key) {
-    for (uint32_t i = 0; i < count; i++)
-        if (key.len == 0 || slice_equal(ops[i].key, key)) return true;
+static bool names_key(const struct txn_command *share, struct slice key) {
+    for (uint32_t i = 0; i < share->op_count; i++)
+        if (key.len == 0 || slice_equal(share->ops[i].key, key)) return true;
+    for (uint32_t i = 0; i < share->guard_count; i++)
+        if (key.len == 0 || slice_equal(share->guards[i].key, key)) return true;
     return false;
+}
+
+/* The share lies at or behind the end of `kept`, in the same arrays. */
+static void keep_share(struct txn_command *kept, const struct txn_command *share) {
+    for (uint32_t i = 0; i < share->op_count; i++)
+        kept->ops[kept->op_count++] = share->ops[i];
+    for (uint32_t i = 0; i < share->guard_count; i++)
+        kept->guards[kept->guard_count++] = share->guards[i];
 }
 
 /* A copy of the earlier prewrite may still come first. Then its verdicts are the part's. */
 bool coordinator_group_withdraw(struct participant *participant, struct slice key) {
     struct coordinator_client **clients = participant->transaction->group->clients;
-    struct txn_op *ops = participant->command.ops;
-    struct txn_guard *guards = participant->command.guards;
-    uint32_t passed = 0;
-    uint32_t kept = 0;
-    participant->command.guard_count = 0;
+    struct txn_command *kept = &participant->command;
+    struct txn_command next = {.ops = kept->ops, .guards = kept->guards};
+    bool any = false;
+    kept->op_count = kept->guard_count = 0;
     for (uint32_t i = 0; i < participant->share_count; i++) {
         struct txn_share *share = &participant->shares[i];
-        uint32_t count = txn_share_op_count(share);
-        uint32_t guard_count = txn_share_guard_count(share);
-        if (names_key(ops + passed, count, key)) {
+        next.op_count = txn_share_op_count(share);
+        next.guard_count = txn_share_guard_count(share);
+        if (names_key(&next, key)) {
             *share = (struct txn_share){.member = share->member};
-            if (key.len == 0 && clients[share->member]) clients[share->member]->member.alone = true;
+            if (key.len == 0 && clients[share->member])
+                ban(&clients[share->member]->member, ROUTER_ALONE_CONTENTION);
+            any = true;
         } else {
-            memmove(ops + kept, ops + passed, count * sizeof(*ops));
-            kept += count;
-            for (uint32_t at = 0; at < guard_count; at++)
-                participant->command.guards[participant->command.guard_count++] = guards[at];
+            keep_share(kept, &next);
         }
-        passed += count;
-        guards += guard_count;
+        next.ops += next.op_count;
+        next.guards += next.guard_count;
     }
-    participant->command.op_count = kept;
-    return kept < passed;
+    return any;
 }
 
 /* ---- the decision ---- */
@@ -159,7 +174,7 @@ void coordinator_group_answer(struct router_transaction *transaction) {
         struct coordinator_client *client = group->clients[i];
         const struct txn_outcome *outcome = &decision.outcomes[i];
         if (!client) continue;
-        client->member.alone |= outcome->result == TXN_ENDED;
+        if (outcome->result == TXN_ENDED) ban(&client->member, ROUTER_ALONE_SENT_BACK);
         if (txn_member_is_left_out(outcome)) leave_out(client);
     }
     expect_return(transaction);
@@ -204,10 +219,12 @@ void coordinator_group_give_back(struct router_transaction *transaction) {
         leave_out(client);
         leave_group(client);
         client->member.was_left_out = transaction->commit_ts > 0;
-        if (has_failed || is_out_of_tries(&client->member, group->client_count == 0))
-            client->member.alone = true;
+        if (has_failed)
+            ban(&client->member, ROUTER_ALONE_TROUBLE);
+        else if (is_out_of_tries(&client->member, group->client_count == 0))
+            ban(&client->member, ROUTER_ALONE_CONTENTION);
         if (client->member.alone)
-            coordinator_member_go_alone(client);
+            coordinator_member_go_alone(client, client->member.cause);
         else
             router_lane_wait_again(&client->member.place, pause_us);
     }

@@ -28,7 +28,8 @@ bool coordinator_group_cut(struct router_transaction *transaction, struct router
 /* ---- group.c ---- */
 /* The write leaves its lane and its group, if it has any. */
 void coordinator_member_leave(struct coordinator_client *client);
-void coordinator_member_go_alone(struct coordinator_client *client); /* for one attempt */
+/* For one attempt. */
+void coordinator_member_go_alone(struct coordinator_client *client, enum router_alone_cause cause);
 /* Adds what a question has because it is a group's. */
 void coordinator_group_fill(const struct participant *participant, struct txn_part *header);
 /* Whether the part waits for a lock on the key. */

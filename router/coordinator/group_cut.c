@@ -1,31 +1,47 @@
 /* The writes of a lane become the members of a group, which has a participant for each range that
- * any of them writes. */
+ * any of them names. */
 #include "base/numbers.h"
 #include "router/coordinator/group.h"
 
+#define MEMBER_KEYS_MAX (2 * TXN_MEMBER_OPS_MAX)
+/* The last member may bring ranges and nodes beyond the limits. */
+#define CUT_RANGES_MAX (ROUTER_GROUP_RANGES_MAX + MEMBER_KEYS_MAX)
+#define CUT_NODES_MAX (ROUTER_GROUP_NODES_MAX + MEMBER_KEYS_MAX)
+
 struct member {
     struct coordinator_client *client;
-    struct txn_command command;           /* in the transaction's arena */
-    uint8_t range_of[TXN_MEMBER_OPS_MAX]; /* each operation's, in struct cut */
+    struct txn_command command; /* in the transaction's arena */
+    /* In struct cut: that of each operation, and behind them that of each guard. */
+    uint16_t range_of[MEMBER_KEYS_MAX];
 };
 
-_Static_assert(ROUTER_GROUP_RANGES_MAX + TXN_MEMBER_OPS_MAX <= UINT8_MAX, "range_of has them all");
+/* What the members so far have in one range. */
+struct range {
+    const struct route *route;
+    uint32_t member_count, op_count, guard_count;
+    uint32_t last_member; /* its index, if there is any */
+    size_t bytes;
+};
 
-/* The last member may bring ranges and nodes beyond the limits. */
 struct cut {
     struct router_transaction *transaction;
     uint32_t member_count, range_count, node_count;
-    uint64_t nodes[ROUTER_GROUP_NODES_MAX + TXN_MEMBER_OPS_MAX];
+    uint32_t ranges_max; /* width.h */
+    uint64_t nodes[CUT_NODES_MAX];
     struct member *members;
-    bool has_key;         /* its lane has one */
-    bool expects_locks;   /* on another key that a member overwrites */
-    uint32_t recent_keys; /* of those, the ones that were written a moment ago */
-    uint32_t fullest;     /* the most members that a range has */
-    const struct route *routes[ROUTER_GROUP_RANGES_MAX + TXN_MEMBER_OPS_MAX];
-    uint32_t member_counts[ROUTER_GROUP_RANGES_MAX + TXN_MEMBER_OPS_MAX];
-    uint32_t op_counts[ROUTER_GROUP_RANGES_MAX + TXN_MEMBER_OPS_MAX];
-    uint32_t guard_counts[ROUTER_GROUP_RANGES_MAX + TXN_MEMBER_OPS_MAX];
+    bool has_key;             /* its lane has one */
+    bool expects_locks;       /* on another key that a member overwrites */
+    uint32_t recent_keys;     /* of those, the ones that were written a moment ago */
+    uint32_t fullest;         /* the most members that a range has */
+    size_t bytes, most_bytes; /* of all ranges, and of one */
+    struct range ranges[CUT_RANGES_MAX];
 };
+
+/* The keys of the operations come first. */
+static struct slice key_at(const struct txn_command *command, uint32_t at) {
+    return at < command->op_count ? command->ops[at].key
+                                  : command->guards[at - command->op_count].key;
+}
 
 /* All members wait for the slowest range, so one that may be in trouble gets only lone writes. A
  * queue at its node is no trouble: lone writes would only make that longer. */
@@ -42,8 +58,8 @@ static bool is_healthy(const struct router *router, const struct route *route) {
 static bool find_routes(const struct router *router, const struct txn_command *command,
                         bool must_span, const struct route **ret_routes) {
     bool spans = false;
-    for (uint32_t i = 0; i < command->op_count; i++) {
-        ret_routes[i] = route_cache_find(&router->cache, command->ops[i].key);
+    for (uint32_t i = 0; i < command->op_count + command->guard_count; i++) {
+        ret_routes[i] = route_cache_find(&router->cache, key_at(command, i));
         if (!is_healthy(router, ret_routes[i])) return false;
         spans |= ret_routes[i] != ret_routes[0];
     }
@@ -55,11 +71,15 @@ static void add_range(struct cut *cut, const struct route *route) {
     while (at < cut->node_count && cut->nodes[at] != route->leader_node)
         at++;
     if (at == cut->node_count) cut->nodes[cut->node_count++] = route->leader_node;
-    cut->routes[cut->range_count++] = route;
+    cut->ranges[cut->range_count++] = (struct range){.route = route};
+    router_width_note_range(&cut->transaction->coordinator->lanes.width,
+                            route->descriptor.range_id);
 }
 
 static bool is_wide(const struct cut *cut) {
-    return cut->node_count >= ROUTER_GROUP_NODES_MAX || cut->range_count >= ROUTER_GROUP_RANGES_MAX;
+    return cut->node_count >= ROUTER_GROUP_NODES_MAX || cut->range_count >= cut->ranges_max ||
+           cut->most_bytes >= ROUTER_GROUP_PART_BYTES_MAX ||
+           cut->bytes / 4 >= ROUTER_GROUP_PART_BYTES_MAX;
 }
 
 /* Each part takes a timestamp for every member, and the oracle has only so many. */
@@ -68,16 +88,33 @@ static bool is_full(const struct cut *cut) {
            cut->member_count * cut->range_count >= ROUTER_GROUP_TIMESTAMPS_MAX;
 }
 
-static uint8_t place_of(struct cut *cut, const struct route *route) {
+static uint16_t place_of(struct cut *cut, const struct route *route) {
     uint32_t at = 0;
-    while (at < cut->range_count && cut->routes[at] != route)
+    while (at < cut->range_count && cut->ranges[at].route != route)
         at++;
     if (at == cut->range_count) add_range(cut, route);
-    return (uint8_t)at;
+    return (uint16_t)at;
 }
 
-static uint8_t range_of_guard(const struct member *member, uint32_t index) {
-    return member->range_of[txn_group_guarded_op(&member->command, &member->command.guards[index])];
+/* Of the member that is being taken. */
+static void count_key(struct cut *cut, const struct member *member, uint32_t at) {
+    const struct txn_command *command = &member->command;
+    struct range *range = &cut->ranges[member->range_of[at]];
+    size_t bytes = key_at(command, at).len;
+    if (txn_key_is_reserved(key_at(command, at))) bytes -= TXN_RESERVED_PREFIX_BYTES;
+    if (at < command->op_count) {
+        range->op_count++;
+        bytes += command->ops[at].value.len;
+    } else {
+        range->guard_count++;
+        bytes += command->guards[at - command->op_count].value.len;
+    }
+    if (range->member_count == 0 || range->last_member != cut->member_count) range->member_count++;
+    range->last_member = cut->member_count;
+    range->bytes += bytes;
+    cut->bytes += bytes;
+    cut->most_bytes = max_u64(cut->most_bytes, range->bytes);
+    cut->fullest = (uint32_t)max_u64(cut->fullest, range->member_count);
 }
 
 /* A key that was written a moment ago may still be locked. A group that waits for such keys makes
@@ -98,7 +135,7 @@ static bool take_member(struct cut *cut, struct coordinator_client *client, stru
     const struct router *router = client->coordinator->router;
     struct arena *arena = &cut->transaction->arena;
     struct member *member = &cut->members[cut->member_count];
-    const struct route *routes[TXN_MEMBER_OPS_MAX] = {0};
+    const struct route *routes[MEMBER_KEYS_MAX] = {0};
     if (client->call->deadline.node.key < router->now_us + ROUTER_LANE_PATIENCE_US ||
         router->now_us < client->coordinator->lanes.closed_until_us)
         return false;
@@ -108,17 +145,13 @@ static bool take_member(struct cut *cut, struct coordinator_client *client, stru
     if (!find_routes(router, &member->command, lane_key.len == 0, routes)) return false;
     if (cut->range_count == 0 && lane_key.len > 0)
         add_range(cut, route_cache_find(&router->cache, lane_key));
-    for (uint32_t i = 0; i < member->command.op_count; i++) {
+    for (uint32_t i = 0; i < member->command.op_count + member->command.guard_count; i++) {
         member->range_of[i] = place_of(cut, routes[i]);
-        cut->op_counts[member->range_of[i]]++;
-        if (memchr(member->range_of, member->range_of[i], i)) continue;
-        cut->fullest = (uint32_t)max_u64(cut->fullest, ++cut->member_counts[member->range_of[i]]);
+        count_key(cut, member, i);
     }
-    for (uint32_t i = 0; i < member->command.guard_count; i++)
-        cut->guard_counts[range_of_guard(member, i)]++;
     if (router_call_part(client->call)->uncertain) client->call->has_private_id = false;
     member->client = client;
-    weigh_locks(cut, member, lane_key);
+    if (cut->has_key) weigh_locks(cut, member, lane_key); /* else its keys are cold */
     cut->member_count++;
     return true;
 }
@@ -134,33 +167,39 @@ static void take_members(struct cut *cut, struct router_lane *lane) {
         }
         struct coordinator_client *client =
             CONTAINER_OF(router_lane_board(lane), struct coordinator_client, member.place);
-        if (!take_member(cut, client, lane->key)) coordinator_member_go_alone(client);
+        if (!take_member(cut, client, lane->key))
+            coordinator_member_go_alone(client, ROUTER_ALONE_TROUBLE);
     }
+}
+
+static struct txn_share *share_of(struct participant *part, uint16_t member) {
+    if (part->share_count == 0 || part->shares[part->share_count - 1].member != member)
+        part->shares[part->share_count++] = (struct txn_share){.member = member};
+    return &part->shares[part->share_count - 1];
 }
 
 /* A member goes on only once its group is known to have left it out. So a private id needs no
  * record, which spares every replica a lookup. */
 static void deal_shares(const struct cut *cut, uint16_t index) {
     const struct member *member = &cut->members[index];
-    struct slice anchor = txn_command_anchor(&member->command);
-    for (uint32_t i = 0; i < member->command.op_count; i++) {
-        const struct txn_op *op = &member->command.ops[i];
-        struct participant *part = &cut->transaction->participants[member->range_of[i]];
-        if (part->share_count == 0 || part->shares[part->share_count - 1].member != index)
-            part->shares[part->share_count++] = (struct txn_share){.member = index};
-        struct txn_share *share = &part->shares[part->share_count - 1];
-        share->positions |= (uint8_t)(1U << i);
+    const struct txn_command *command = &member->command;
+    struct participant *parts = cut->transaction->participants;
+    uint32_t anchor = txn_command_anchor_op(command);
+    for (uint32_t i = 0; i < command->op_count; i++) {
+        const struct txn_op *op = &command->ops[i];
+        struct participant *part = &parts[member->range_of[i]];
+        struct txn_share *share = share_of(part, index);
+        share->positions |= (uint16_t)(1U << i);
         part->command.ops[part->command.op_count++] = *op;
-        if (cut->expects_locks && router_lane_takes_turns(&member->command, op))
-            part->patience = TXN_WAITS;
-        if (!slice_equal(op->key, anchor) || member->client->call->has_private_id) continue;
-        share->request_id = member->command.request_id;
+        if (cut->expects_locks && router_lane_takes_turns(command, op)) part->patience = TXN_WAITS;
+        if (i != anchor || member->client->call->has_private_id) continue;
+        share->request_id = command->request_id;
         share->fingerprint = txn_command_fingerprint(member->client->call->command);
     }
-    for (uint32_t i = 0; i < member->command.guard_count; i++) {
-        struct participant *part = &cut->transaction->participants[range_of_guard(member, i)];
-        part->shares[part->share_count - 1].guard_positions |= (uint8_t)(1U << i);
-        part->command.guards[part->command.guard_count++] = member->command.guards[i];
+    for (uint32_t i = 0; i < command->guard_count; i++) {
+        struct participant *part = &parts[member->range_of[command->op_count + i]];
+        share_of(part, index)->guard_positions |= (uint16_t)(1U << i);
+        part->command.guards[part->command.guard_count++] = command->guards[i];
     }
 }
 
@@ -190,9 +229,9 @@ static void make_participants(const struct cut *cut) {
     for (uint32_t i = 0; i < cut->range_count; i++)
         parts[i] = (struct participant){
             .transaction = transaction,
-            .command.guards = ARENA_NEW_ARRAY(arena, struct txn_guard, cut->guard_counts[i]),
-            .command.ops = ARENA_NEW_ARRAY(arena, struct txn_op, cut->op_counts[i]),
-            .shares = ARENA_NEW_ARRAY(arena, struct txn_share, cut->op_counts[i])};
+            .command.guards = ARENA_NEW_ARRAY(arena, struct txn_guard, cut->ranges[i].guard_count),
+            .command.ops = ARENA_NEW_ARRAY(arena, struct txn_op, cut->ranges[i].op_count),
+            .shares = ARENA_NEW_ARRAY(arena, struct txn_share, cut->ranges[i].member_count)};
     for (uint32_t i = 0; i < cut->member_count; i++)
         deal_shares(cut, (uint16_t)i);
     for (struct participant *part = parts; part < parts + cut->range_count; part++) {
@@ -235,16 +274,21 @@ static void attach_members(const struct cut *cut) {
 }
 
 bool coordinator_group_cut(struct router_transaction *transaction, struct router_lane *lane) {
-    struct cut cut = {.transaction = transaction, .has_key = lane->key.len > 0};
+    const struct router *router = lane->lanes->router;
+    struct router_width *width = &lane->lanes->width;
+    struct cut cut = {.transaction = transaction,
+                      .ranges_max = router_width_limit(width, router->nodes.count, router->now_us),
+                      .has_key = lane->key.len > 0};
     take_members(&cut, lane);
     if (cut.range_count < 2) { /* its members need no transaction */
         for (uint32_t i = 0; i < cut.member_count; i++)
-            coordinator_member_go_alone(cut.members[i].client);
+            coordinator_member_go_alone(cut.members[i].client, ROUTER_ALONE_QUIET);
         return false;
     }
     uint64_t room = min_u64(cut.member_count * TXN_PART_MEMBERS_MAX / cut.fullest,
                             ROUTER_GROUP_TIMESTAMPS_MAX / cut.range_count);
     lane->room = (uint32_t)min_u64(room, router_lanes_members_max(lane->lanes));
+    router_width_note_members(width, cut.member_count);
     attach_members(&cut);
     make_participants(&cut);
     return true;

@@ -83,21 +83,14 @@ void router_lanes_done(struct router_lanes *lanes) {
     buf_done(&lanes->name);
 }
 
-/* A user's guard is often on a hot key, where a group would settle only one of its members. The
- * inserts among a hold's steps are puts under a guard, though. */
 static bool admits(const struct router_lanes *lanes, const struct txn_command *command) {
-    for (uint32_t i = 0; i < command->guard_count; i++) {
-        const struct txn_guard *guard = &command->guards[i];
-        bool inserts = guard->kind == TXN_GUARD_ABSENT && txn_command_names_reserved(command);
-        if (!inserts && !txn_key_is_reserved(guard->key)) return false;
-    }
-    return txn_group_admits(command) &&
-           (feature_is_on(FEATURE_GUARDED_GROUPS, lanes->router->cluster_version) ||
-            !txn_command_names_reserved(command));
+    return router_alone_cause_of(command, lanes->router->cluster_version) == ROUTER_ALONE_NO_CAUSE;
 }
 
 bool router_lanes_may_take(const struct router_lanes *lanes, const struct txn_command *command) {
-    if (lanes->router->now_us >= lanes->crowded_until_us || command->op_count < 2) return false;
+    if (lanes->router->now_us >= lanes->crowded_until_us ||
+        command->op_count + command->guard_count < 2)
+        return false;
     if (command->guard_count == 0) return true;
     for (uint32_t i = 0; i < command->op_count; i++)
         if (!txn_key_is_reserved(command->ops[i].key)) return admits(lanes, command);
@@ -125,21 +118,31 @@ static bool is_clearly_hotter(uint32_t heat, uint32_t other) {
     return heat > other + other / 2 + 1;
 }
 
+/* The estimate may be too low, so a key is not cold while a write takes its turn there. */
+static bool is_cold(const struct router_lanes *lanes, struct slice key, uint32_t heat) {
+    return heat <= ROUTER_COLD_KEY_HEAT_MAX && !txn_wait_find(lanes->turns, key);
+}
+
 /* Counts the write's keys, and returns that of its lane. The first one that it overwrites gives way
  * only to a clearly hotter one, or writes with two equally hot keys would fall into two lanes. */
 static struct slice choose_key(struct router_lanes *lanes, const struct txn_command *command) {
     struct slice first = first_overwritten(command), hottest = first;
     uint32_t first_heat = 0, most_heat = 0;
+    bool contends = false;
     if (first.len == 0) return first;
     for (const struct txn_op *op = command->ops; op < command->ops + command->op_count; op++) {
         if (!op->escrow && !router_lane_takes_turns(command, op)) continue;
         uint32_t heat = router_key_heat_note(&lanes->heat, op->key);
-        if (op->escrow) heat /= ESCROW_HEAT_DIVISOR;
+        if (op->escrow)
+            heat /= ESCROW_HEAT_DIVISOR;
+        else
+            contends |= !is_cold(lanes, op->key, heat);
         if (slice_equal(op->key, first)) first_heat = heat;
         if (!is_clearly_hotter(heat, most_heat)) continue;
         hottest = op->key;
         most_heat = heat;
     }
+    if (!contends) return SLICE_EMPTY;
     return is_clearly_hotter(most_heat, first_heat) ? hottest : first;
 }
 
@@ -227,19 +230,24 @@ static bool is_mixed(struct router_lane *lane, const struct router_call *call) {
     return now_us < lane->mixed_until_us;
 }
 
-bool router_lane_enter(struct router_lanes *lanes, struct router_lane_place *place,
-                       const struct router_call *call, const struct txn_command *command) {
+enum router_alone_cause router_lane_enter(struct router_lanes *lanes,
+                                          struct router_lane_place *place,
+                                          const struct router_call *call,
+                                          const struct txn_command *command) {
     ASSERT(!place->lane);
-    if (lanes->router->now_us < lanes->closed_until_us || !admits(lanes, command)) return false;
+    enum router_alone_cause cause = router_alone_cause_of(command, lanes->router->cluster_version);
+    if (cause != ROUTER_ALONE_NO_CAUSE) return cause;
+    if (lanes->router->now_us < lanes->closed_until_us) return ROUTER_ALONE_TROUBLE;
     struct router_lane *lane = lane_for(lanes, call, choose_key(lanes, command));
-    if (is_mixed(lane, call)) return false;
+    if (is_mixed(lane, call)) return ROUTER_ALONE_PRIORITY;
     place->lane = lane;
     place->lane->writes++;
-    if (is_crowded(place->lane))
-        wait_before(place, &place->lane->queue);
-    else
+    if (!is_crowded(place->lane)) {
         set_out(place);
-    return place->waits;
+        return ROUTER_ALONE_QUIET;
+    }
+    wait_before(place, &place->lane->queue);
+    return ROUTER_ALONE_NO_CAUSE;
 }
 
 static bool departs_soon(const struct router_lane *lane) {

@@ -1,16 +1,17 @@
 /* Lanes: where writes that span ranges wait for each other, to go as a group (group.h).
  *
- * Writes of one user and priority share a lane if they only insert and make escrow adds, or if
- * their most contended key is the same. Reserved keys do not count. While a lane is not crowded,
- * its writes go alone and at once. In a crowded one, those that come while a group is under way
- * form the next.
+ * Writes of one user and priority share a lane if they overwrite no hot key, or if their most
+ * contended key is the same. Reserved keys do not count. While a lane is not crowded, its writes go
+ * alone and at once. In a crowded one, those that come while a group is under way form the next.
  *
  * Waiting saves work and decides nothing. Each waiting write is a call, which bounds their number.
  * Private to router/coordinator/. */
 #ifndef FLOTILLA_ROUTER_COORDINATOR_LANE_H
 #define FLOTILLA_ROUTER_COORDINATOR_LANE_H
 
+#include "router/coordinator/alone.h"
 #include "router/coordinator/key_heat.h"
+#include "router/coordinator/width.h"
 #include "router/core/core.h"
 #include "txn/locks/wait_queue.h"
 
@@ -25,6 +26,7 @@ struct router_lanes {
     uint32_t waiting;          /* in all lanes */
     struct buf name;           /* scratch */
     struct router_key_heat heat;
+    struct router_width width;
 };
 
 /* It lives while it has writes, or is crowded. */
@@ -33,7 +35,7 @@ struct router_lane {
     struct list_node in_due;
     struct router_lanes *lanes;
     struct router_alarm alarm;
-    struct slice key; /* for which its writes contend; empty: they overwrite none */
+    struct slice key; /* for which its writes contend; empty: they overwrite no hot one */
     struct list_node queue;
     uint32_t writes, waiting; /* all of them; those in the queue */
     /* Only the newest departure is waited for, so one that is stuck holds the lane up once. */
@@ -68,9 +70,11 @@ uint32_t router_lanes_members_max(const struct router_lanes *lanes); /* of one g
 bool router_lane_takes_turns(const struct txn_command *command, const struct txn_op *op);
 /* A guess, before a new write is routed, whether it will wait in a lane. */
 bool router_lanes_may_take(const struct router_lanes *lanes, const struct txn_command *command);
-/* True: the write waits. False: it is to go alone now, and leaves when that attempt is over. */
-bool router_lane_enter(struct router_lanes *lanes, struct router_lane_place *place,
-                       const struct router_call *call, const struct txn_command *command);
+/* NO_CAUSE: the write waits. Else it is to go alone now, and leaves when that attempt is over. */
+enum router_alone_cause router_lane_enter(struct router_lanes *lanes,
+                                          struct router_lane_place *place,
+                                          const struct router_call *call,
+                                          const struct txn_command *command);
 /* For a new write of one range: the lane in which it would wait if it spanned ranges, provided that
  * groups take turns at its key. With only escrow adds and inserts: provided that the next group
  * leaves within ROUTER_LANE_RETURN_US. Else NULL. */

@@ -38,10 +38,12 @@ struct coordinator_member {
     struct router_lane_place place;
     struct router_transaction *of; /* NULL: it is in none */
     uint32_t index;
-    uint32_t misses;   /* groups that have not decided it */
-    bool was_left_out; /* by its last group, which has committed */
-    bool alone;        /* it joins no more */
-    bool skips_lane;   /* its next attempt goes alone */
+    uint32_t misses;               /* groups that have not decided it */
+    bool was_left_out;             /* by its last group, which has committed */
+    bool alone;                    /* it joins no more */
+    bool skips_lane;               /* its next attempt goes alone */
+    enum router_alone_cause cause; /* why it last had to */
+    bool was_counted;              /* as a write that went alone */
 };
 
 /* What a large write (router/bulk.h) has beyond its call's command. It is borrowed. */

@@ -8,6 +8,7 @@
 #include "txn/locks/member_writes.h"
 
 #define FOLLOWS_OF_A_GUARD 2U
+#define FOLLOWS_FLAG_HIGH_POSITIONS 4U
 #define OUTCOME_BYTES_MIN 6U
 
 /* The verdicts of one part, while they are read. */
@@ -22,7 +23,7 @@ struct part {
 struct fate {
     struct txn_outcome outcome;
     bool voided; /* a verdict has counted on a member that does not commit */
-    uint8_t positions;
+    uint16_t positions;
     txn_amount numbers[TXN_MEMBER_OPS_MAX]; /* by position */
 };
 
@@ -33,8 +34,14 @@ static bool is_of_a_guard(const struct txn_outcome *outcome) {
 void txn_member_verdict_encode(struct buf *out, const struct txn_member_verdict *verdict) {
     encode_varint(out, verdict->member);
     ASSERT(!verdict->follows || !is_of_a_guard(&verdict->outcome));
-    encode_u8(out, is_of_a_guard(&verdict->outcome) ? FOLLOWS_OF_A_GUARD : verdict->follows);
-    encode_u8(out, verdict->positions);
+    uint8_t follows = is_of_a_guard(&verdict->outcome) ? FOLLOWS_OF_A_GUARD : verdict->follows;
+    if (verdict->positions > UINT8_MAX) {
+        encode_u8(out, follows | FOLLOWS_FLAG_HIGH_POSITIONS);
+        encode_varint(out, verdict->positions);
+    } else {
+        encode_u8(out, follows);
+        encode_u8(out, (uint8_t)verdict->positions);
+    }
     txn_outcome_encode(out, &verdict->outcome);
 }
 
@@ -43,9 +50,10 @@ static void read_verdict(struct part *part, struct arena *arena) {
     part->has_next = false;
     if (decoder_left(&part->in) == 0) return;
     next->member = txn_member_decode(&part->in);
-    uint8_t follows = decode_u8(&part->in);
+    uint8_t first = decode_u8(&part->in);
+    uint8_t follows = first & (uint8_t)~FOLLOWS_FLAG_HIGH_POSITIONS;
     next->follows = follows == 1;
-    next->positions = decode_u8(&part->in);
+    next->positions = first == follows ? decode_u8(&part->in) : txn_positions_decode(&part->in);
     part->has_next =
         txn_outcome_decode(&part->in, arena, &next->outcome) == STATUS_OK &&
         (is_of_a_guard(&next->outcome) ? follows == FOLLOWS_OF_A_GUARD : follows <= 1) &&
@@ -78,7 +86,7 @@ static void weigh(struct fate *fate, const struct part *part) {
         fate->outcome = (struct txn_outcome){
             .result = outcome->result, .index = outcome->index, .number = outcome->number};
     fate->positions |= verdict->positions;
-    for (uint32_t position = 0, at = 0; position < TXN_MEMBER_OPS_MAX; position++)
+    for (uint32_t position = 0, at = 0; verdict->positions >> position; position++)
         if (verdict->positions >> position & 1)
             fate->numbers[position] = verdict->outcome.numbers[at++];
 }
@@ -86,7 +94,7 @@ static void weigh(struct fate *fate, const struct part *part) {
 static void encode_fate(struct buf *out, struct fate *fate) {
     struct txn_outcome *outcome = &fate->outcome;
     outcome->numbers = fate->numbers;
-    for (uint32_t position = 0; position < TXN_MEMBER_OPS_MAX; position++)
+    for (uint32_t position = 0; fate->positions >> position; position++)
         if (outcome->result == TXN_DONE && (fate->positions >> position & 1))
             fate->numbers[outcome->number_count++] = fate->numbers[position];
     txn_outcome_encode(out, outcome);

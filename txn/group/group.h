@@ -17,6 +17,11 @@
  *   excerpt   0xff ‖ member count ‖ ((2 × members passed over + 1, if an outcome follows) varint ‖
  *              that outcome, unless it is DONE without numbers)*
  *
+ * From cluster version 8 on, a member may have positions from 8 to 15. Its share then has the flag
+ * of guards, two zero bytes in place of both positions, and behind them both as varints. A verdict
+ * with such positions has 4 added to `follows`, and its positions as a varint. Older routers cannot
+ * read that, and wait for the nodes.
+ *
  * From cluster version 7 on, the owner's RELEASE has only an *excerpt* of the decision, with the
  * members of its own part. It leaves the locks of other parts alone. Older routers cannot read the
  * record of a large group, and wait for the nodes.
@@ -34,19 +39,19 @@
 #include "txn/command.h"
 #include "txn/reserved.h"
 
-/* It has the prewrite's next operations and guards, one for each bit of their positions. */
+/* It has the prewrite's next operations and guards, one for each bit of their positions. One with
+ * neither was withdrawn by the router. */
 struct txn_share {
     uint16_t member;
-    uint8_t positions; /* of those among the member's; 0: the router has withdrawn it */
-    uint8_t guard_positions;
-    struct slice request_id; /* only in the range of the member's anchor */
+    uint16_t positions, guard_positions; /* of those among the member's */
+    struct slice request_id;             /* only in the range of the member's anchor */
     uint64_t fingerprint;
 };
 
 struct txn_member_verdict {
     uint16_t member;
-    bool follows;      /* it holds only if all earlier members that were DONE here commit */
-    uint8_t positions; /* of the operations that have a result */
+    bool follows;       /* it holds only if all earlier members that were DONE here commit */
+    uint16_t positions; /* of the operations that have a result */
     struct txn_outcome outcome;
 };
 
@@ -54,6 +59,15 @@ struct txn_decision {
     uint32_t members, count; /* of the group, and of `outcomes` */
     struct txn_outcome *outcomes;
     uint16_t *excerpt; /* whose they are, in order; NULL: everybody's */
+};
+
+/* Whether a write may be a member, or why not. */
+enum txn_member_fit {
+    TXN_MEMBER_FITS,
+    TXN_MEMBER_TOO_MANY_STEPS, /* operations, or guards */
+    TXN_MEMBER_TOO_MANY_BYTES,
+    TXN_MEMBER_UNFIT_GUARD,
+    TXN_MEMBER_UNFIT_OPERATION,
 };
 
 static inline bool txn_group_is_large(uint32_t members) {
@@ -74,6 +88,13 @@ static inline uint32_t txn_share_guard_count(const struct txn_share *share) {
     return (uint32_t)__builtin_popcount(share->guard_positions);
 }
 
+/* From a varint. A failure is the decoder's. */
+static inline uint16_t txn_positions_decode(struct decoder *in) {
+    uint64_t positions = decode_varint(in);
+    if (positions >> TXN_MEMBER_OPS_MAX) in->failed = true;
+    return (uint16_t)positions;
+}
+
 /* Whether groups take turns at the operation's key. A reserved row belongs to one hold or request,
  * so it is seldom locked, and must not keep a member from the lane of its hot key. */
 static inline bool txn_group_op_takes_turns(const struct txn_op *op) {
@@ -84,8 +105,8 @@ static inline bool txn_member_is_left_out(const struct txn_outcome *outcome) {
     return !txn_result_is_verdict(outcome->result);
 }
 
-/* Whether a write, or a share of one, may be a member's. */
-bool txn_group_admits(const struct txn_command *command);
+/* Of a write, or a share of one. `small`: by the rules before cluster version 8. */
+enum txn_member_fit txn_member_fit_of(const struct txn_command *command, bool small);
 /* The operation on the guard's key; op_count: there is none. */
 uint32_t txn_group_guarded_op(const struct txn_command *command, const struct txn_guard *guard);
 
@@ -98,6 +119,8 @@ void txn_share_encode(struct buf *out, const struct txn_share *share, uint32_t m
 bool txn_share_next(struct decoder *in, uint32_t members, struct txn_share *ret_share);
 /* Whether the shares of a prewrite are in order, and have all of its operations and guards. */
 bool txn_shares_are_sound(const struct txn_command *command);
+/* Whether one of them has a position that needs FEATURE_LARGE_MEMBERS. */
+bool txn_shares_have_large_members(const struct txn_part *part);
 
 void txn_member_verdict_encode(struct buf *out, const struct txn_member_verdict *verdict);
 

@@ -3,7 +3,8 @@
  * Another range may yet leave a member out. So an escrow add counts those of earlier members as
  * open, and its verdict holds whatever becomes of them. Any other operation sees what they have
  * written, and its verdict `follows` them. A guard never does: if an earlier member writes its key,
- * the guarded one is left out. So what a range says of a guard is never void. */
+ * the guarded one is left out. So what a range says of a guard is never void. A later member may
+ * write that key, because it commits later. */
 #include "base/assert.h"
 #include "txn/group/members.h"
 #include "txn/journal/journal.h"
@@ -13,7 +14,7 @@ struct member {
     struct txn_evaluation *eval; /* of the prewrite */
     struct txn_share share;
     struct txn_command command;
-    struct group_key **keys; /* of its operations */
+    struct group_key **keys, **guarded; /* of its operations, and of its guards */
     struct txn_member_verdict verdict;
     struct txn_member_write writes[TXN_MEMBER_OPS_MAX];
     txn_amount numbers[TXN_MEMBER_OPS_MAX];
@@ -26,9 +27,7 @@ static bool is_going(const struct member *member) {
 /* ---- what leaves a member out ---- */
 
 static struct group_key *anchor_of(const struct member *member) {
-    for (uint32_t i = 0; i < member->command.op_count; i++)
-        if (txn_op_traits(member->command.ops[i].kind)->inserts) return member->keys[i];
-    return member->keys[0];
+    return member->keys[txn_command_anchor_op(&member->command)];
 }
 
 static bool has_request(const struct group_key *key, struct slice id) {
@@ -57,13 +56,11 @@ static enum status look_for_attempts(struct member *member) {
 static enum status load(struct member *member, struct txn_overlay_key *stored) {
     enum status status = txn_overlay_load(&member->eval->apply->overlay, stored);
     if (status != STATUS_OK) return status;
+    size_t bytes_max = member->eval->span->small_members ? TXN_SMALL_MEMBER_READ_BYTES_MAX
+                                                         : TXN_MEMBER_READ_BYTES_MAX;
     member->eval->steps += stored->newest.value.len / TXN_STEP_BYTES;
-    if (stored->newest.value.len >= TXN_STEP_BYTES) member->verdict.outcome.result = TXN_ENDED;
+    if (stored->newest.value.len > bytes_max) member->verdict.outcome.result = TXN_ENDED;
     return STATUS_OK;
-}
-
-static const struct group_key *guarded_key(const struct member *member, uint32_t index) {
-    return member->keys[txn_group_guarded_op(&member->command, &member->command.guards[index])];
 }
 
 static enum status look_at_keys(struct member *member) {
@@ -74,8 +71,8 @@ static enum status look_at_keys(struct member *member) {
         if (status != STATUS_OK) return status;
     }
     for (uint32_t i = 0; i < member->command.guard_count && is_going(member); i++) {
-        const struct group_key *key = guarded_key(member, i);
-        if (key->last_write) member->verdict.outcome.result = TXN_LOCKED;
+        const struct group_key *key = member->guarded[i];
+        if (key->blocks_guards || key->last_write) member->verdict.outcome.result = TXN_LOCKED;
         enum status status = load(member, key->stored);
         if (status != STATUS_OK) return status;
     }
@@ -98,7 +95,7 @@ static enum status look_at_journals(struct member *member) {
 
 static bool guard_holds(const struct txn_guard *guard, const struct group_key *key) {
     struct slice value;
-    ASSERT(key->exclusive && !key->blocked && !key->last_write);
+    ASSERT(!key->blocks_guards && !key->last_write);
     bool exists = txn_overlay_value(key->stored, &value);
     if (guard->kind == TXN_GUARD_EQUALS) return exists && slice_equal(value, guard->value);
     if (guard->kind == TXN_GUARD_VERSION)
@@ -109,7 +106,7 @@ static bool guard_holds(const struct txn_guard *guard, const struct group_key *k
 static void judge_guards(struct member *member) {
     for (uint32_t position = 0, i = 0; i < member->command.guard_count; position++) {
         if (!(member->share.guard_positions >> position & 1)) continue;
-        if (!guard_holds(&member->command.guards[i], guarded_key(member, i))) {
+        if (!guard_holds(&member->command.guards[i], member->guarded[i])) {
             member->verdict.outcome.result = TXN_REFUSED_GUARD;
             member->verdict.outcome.index = position;
             return;
@@ -146,7 +143,7 @@ static enum txn_result judge_op(struct member *member, uint32_t index) {
     } else {
         struct txn_adds open = key->own;
         txn_adds_merge(&open, &key->others);
-        result = txn_escrow_judge(&open, op, &value);
+        result = txn_escrow_judge(member->eval->span, &open, op, &value);
         write->kind = TXN_WRITE_ADD;
     }
     if (result == TXN_REFUSED_BOUND) outcome->number = value.number;
@@ -162,7 +159,7 @@ static void judge_ops(struct member *member) {
         uint32_t numbers = verdict->outcome.number_count;
         verdict->outcome.result = judge_op(member, i++);
         if (verdict->outcome.number_count > numbers)
-            verdict->positions |= (uint8_t)(1U << position);
+            verdict->positions |= (uint16_t)(1U << position);
         if (is_going(member)) continue;
         verdict->outcome.index = position;
         verdict->outcome.number_count = verdict->positions = 0;
@@ -201,12 +198,23 @@ static void keep_write(const struct member *member, uint32_t index) {
     txn_adds_merge(&key->own, &add);
 }
 
+/* Before cluster version 8, a share without operations counts as withdrawn. */
+static bool is_withdrawn(const struct member *member) {
+    return member->command.op_count == 0 &&
+           (member->command.guard_count == 0 || member->eval->span->small_members);
+}
+
 static enum status judge_member(struct member *member) {
     struct txn_evaluation *eval = member->eval;
-    bool idempotent = txn_is_idempotent(&member->command);
+    bool idempotent = txn_is_idempotent(&member->command) && member->command.op_count > 0;
     eval->steps += member->command.guard_count + member->command.op_count;
-    if (!txn_group_admits(&member->command) || eval->steps > eval->apply->steps_max) {
-        member->verdict.outcome.result = member->share.positions ? TXN_ENDED : TXN_LOCKED;
+    if (is_withdrawn(member)) {
+        member->verdict.outcome.result = TXN_LOCKED;
+        return STATUS_OK;
+    }
+    if (txn_member_fit_of(&member->command, eval->span->small_members) != TXN_MEMBER_FITS ||
+        eval->steps > eval->apply->steps_max) {
+        member->verdict.outcome.result = TXN_ENDED;
         return STATUS_OK;
     }
     enum status status = look_at_keys(member);
@@ -218,6 +226,8 @@ static enum status judge_member(struct member *member) {
     if (idempotent && !txn_member_is_left_out(&member->verdict.outcome)) keep_request(member);
     for (uint32_t i = 0; is_going(member) && i < member->command.op_count; i++)
         keep_write(member, i);
+    for (uint32_t i = 0; is_going(member) && i < member->command.guard_count; i++)
+        member->guarded[i]->guarded = true;
     return STATUS_OK;
 }
 
@@ -232,6 +242,7 @@ enum status txn_group_judge(struct txn_evaluation *eval, const struct txn_group_
         member.command = txn_share_command(eval->command, &member.share, op);
         member.command.guard_count = txn_share_guard_count(&member.share);
         if (member.command.guard_count > 0) member.command.guards = eval->command->guards + guard;
+        member.guarded = keys->of_guard + guard;
         guard += member.command.guard_count;
         member.keys = keys->of_op + op;
         member.verdict = (struct txn_member_verdict){.member = member.share.member,

@@ -4,19 +4,25 @@
 #include "txn/locks/lock_rows.h"
 #include "txn/locks/span_locks.h"
 
-static struct txn_group_keys list_keys(const struct txn_evaluation *eval) {
+static struct group_key *key_of(const struct txn_evaluation *eval, struct txn_group_keys *all,
+                                struct slice name) {
+    struct txn_overlay_key *stored = txn_overlay_key(&eval->apply->overlay, name);
+    if (stored->group_at >= all->count || all->keys[stored->group_at].stored != stored) {
+        stored->group_at = all->count++;
+        all->keys[stored->group_at] = (struct group_key){.stored = stored, .own = TXN_NO_ADDS};
+    }
+    return &all->keys[stored->group_at];
+}
+
+/* Returns those of the operations. The keys of guards may follow. */
+static struct txn_group_keys list_written_keys(const struct txn_evaluation *eval) {
     const struct txn_command *command = eval->command;
-    struct txn_group_keys all = {
-        .keys = ARENA_NEW_ARRAY(eval->arena, struct group_key, command->op_count + 1),
-        .of_op = ARENA_NEW_ARRAY(eval->arena, struct group_key *, command->op_count + 1)};
+    size_t most = (size_t)command->op_count + command->guard_count + 1;
+    struct txn_group_keys all = {.keys = ARENA_NEW_ARRAY(eval->arena, struct group_key, most),
+                                 .of_op = ARENA_NEW_ARRAY(eval->arena, struct group_key *, most)};
+    all.of_guard = all.of_op + command->op_count;
     for (uint32_t i = 0; i < command->op_count; i++) {
-        struct txn_overlay_key *stored =
-            txn_overlay_key(&eval->apply->overlay, command->ops[i].key);
-        if (stored->group_at >= all.count || all.keys[stored->group_at].stored != stored) {
-            stored->group_at = all.count++;
-            all.keys[stored->group_at] = (struct group_key){.stored = stored, .own = TXN_NO_ADDS};
-        }
-        all.of_op[i] = &all.keys[stored->group_at];
+        all.of_op[i] = key_of(eval, &all, command->ops[i].key);
         all.of_op[i]->exclusive |= !command->ops[i].escrow;
         all.of_op[i]->wide |= command->ops[i].wide;
         all.of_op[i]->journals |= command->ops[i].journal;
@@ -24,9 +30,20 @@ static struct txn_group_keys list_keys(const struct txn_evaluation *eval) {
     return all;
 }
 
+/* A key that is free to be overwritten has no lock at all, and needs no second search. */
+static void find_guarded_keys(struct txn_evaluation *probe, struct txn_group_keys *all) {
+    for (uint32_t i = 0; i < probe->command->guard_count; i++) {
+        const struct txn_guard of_key = {.key = probe->command->guards[i].key};
+        struct group_key *key = all->of_guard[i] = key_of(probe, all, of_key.key);
+        if (!key->has_guards && (!key->exclusive || key->blocked))
+            key->blocks_guards = txn_evaluation_meet_for_guard(probe, &of_key);
+        key->has_guards = true;
+    }
+}
+
 struct txn_group_keys txn_group_find_keys(struct txn_evaluation *eval) {
     const struct txn_command *command = eval->command;
-    struct txn_group_keys all = list_keys(eval);
+    struct txn_group_keys all = list_written_keys(eval);
     struct txn_outcome ignored;
     struct txn_evaluation probe = *eval;
     probe.outcome = &ignored;
@@ -36,6 +53,7 @@ struct txn_group_keys txn_group_find_keys(struct txn_evaluation *eval) {
                        (key->journals && txn_evaluation_meet_in_head(&probe, name));
         if (!key->exclusive) key->others = txn_span_locks_sum_adds(eval, name);
     }
+    find_guarded_keys(&probe, &all);
     if (command->part->patience == TXN_NEVER_WAITS) return all;
     for (uint32_t i = 0; i < command->op_count; i++)
         if (all.of_op[i]->blocked && txn_group_op_takes_turns(&command->ops[i]) &&
@@ -90,6 +108,15 @@ static void lock_key(const struct txn_evaluation *eval, const struct group_key *
     }
 }
 
+/* Unless a member overwrites the key: that lock keeps everybody out. */
+static void lock_for_guards(const struct txn_evaluation *eval, const struct group_key *key,
+                            struct txn_lock lock) {
+    if (key->exclusive && key->first_write) return;
+    lock.key = key->stored->node.key;
+    lock.kind = TXN_LOCK_READ;
+    txn_lock_put(eval->apply, &lock);
+}
+
 void txn_group_lock_keys(const struct txn_evaluation *eval, const struct txn_group_keys *keys,
                          struct txn_lock lock) {
     const struct txn_part *part = eval->command->part;
@@ -97,9 +124,10 @@ void txn_group_lock_keys(const struct txn_evaluation *eval, const struct txn_gro
     lock.ts = lock.locked_ts = txn_command_first_ts(eval->command);
     if (part->patience == TXN_WAITS_ONLY_HERE) lock.age = TXN_AGE_PAST_WAITING;
     for (const struct group_key *key = keys->keys; key < keys->keys + keys->count; key++) {
-        if (!key->first_write && !key->requests) continue;
-        lock_key(eval, key, lock);
-        any = true;
+        bool is_written = key->first_write || key->requests;
+        if (is_written) lock_key(eval, key, lock);
+        if (key->guarded) lock_for_guards(eval, key, lock);
+        any |= is_written || key->guarded;
     }
     if (any) return;
     /* A part without a lock would pass for released, and its record be collected while a recovery

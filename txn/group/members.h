@@ -20,9 +20,11 @@ struct group_request {
 /* A key of a prewrite, as the members so far leave it. */
 struct group_key {
     struct txn_overlay_key *stored;
-    bool exclusive;              /* some operation on it is no escrow add */
-    bool wide, journals;         /* some add to it is, and does */
-    bool blocked;                /* by another transaction's lock */
+    bool exclusive;                 /* some operation on it is no escrow add */
+    bool wide, journals;            /* some add to it is, and does */
+    bool blocked;                   /* for operations, by another transaction's lock */
+    bool has_guards, blocks_guards; /* some guard names it; another transaction may write it */
+    bool guarded;                   /* a member that is accepted counts on its value */
     struct txn_adds others, own; /* unless exclusive: the adds of other transactions, and of this */
     struct group_write *first_write, *last_write;
     struct group_request *requests; /* that are anchored here */
@@ -32,7 +34,7 @@ struct group_key {
 struct txn_group_keys {
     uint32_t count;
     struct group_key *keys;
-    struct group_key **of_op;
+    struct group_key **of_op, **of_guard;
 };
 
 /* A share as a command, without its guards. Its operations begin at `first_op` of the prewrite. */

@@ -1,5 +1,6 @@
 /* Which writes may be members, and how a prewrite names their shares. */
 #include "txn/group/group.h"
+#include "txn/journal/entry.h"
 #include "txn/locks/locks.h"
 
 /* The sum of a part's deltas fits in 64 bits. */
@@ -19,11 +20,16 @@ uint32_t txn_group_guarded_op(const struct txn_command *command, const struct tx
     return at;
 }
 
-/* A guard takes no lock of its own. That of the write keeps it true, unless it is an escrow. */
-static bool admits_guard(const struct txn_command *command, const struct txn_guard *guard) {
+/* A guard on a key that the member writes needs no lock of its own, unless that write is an add,
+ * which may be an escrow. Any other key gets a lock for reading. That would not keep out an entry
+ * which another member of the same group leaves there. */
+static bool admits_guard(const struct txn_command *command, const struct txn_guard *guard,
+                         bool small) {
     if (guard->kind > TXN_GUARD_VERSION || guard->presumed) return false;
     uint32_t at = txn_group_guarded_op(command, guard);
-    return at < command->op_count && !txn_op_traits(command->ops[at].kind)->adds;
+    if (at < command->op_count) return !txn_op_traits(command->ops[at].kind)->adds;
+    return !small &&
+           !memmem(guard->key.data, guard->key.len, TXN_JOURNAL_MARK, TXN_JOURNAL_MARK_BYTES);
 }
 
 static bool admits_delta(const struct txn_op *add) {
@@ -31,24 +37,33 @@ static bool admits_delta(const struct txn_op *add) {
     return add->delta >= -DELTA_MAX && add->delta <= DELTA_MAX;
 }
 
-bool txn_group_admits(const struct txn_command *command) {
-    if (command->guard_count > TXN_MEMBER_OPS_MAX || command->op_count == 0 ||
-        command->op_count > TXN_MEMBER_OPS_MAX)
-        return false;
+static bool admits_op(const struct txn_command *command, uint32_t index) {
+    const struct txn_op *op = &command->ops[index];
+    if (op->tracked) return false; /* a member's write has no room for its meta */
+    for (uint32_t earlier = 0; earlier < index; earlier++)
+        if (slice_equal(command->ops[earlier].key, op->key)) return false;
+    return !txn_op_traits(op->kind)->adds || admits_delta(op);
+}
+
+static size_t member_bytes(const struct txn_command *command) {
     size_t bytes = 0;
-    for (uint32_t i = 0; i < command->op_count; i++) {
-        const struct txn_op *op = &command->ops[i];
-        if (op->tracked) return false; /* a member's write has no room for its meta */
-        if (txn_op_traits(op->kind)->adds && !admits_delta(op)) return false;
-        for (uint32_t earlier = 0; earlier < i; earlier++)
-            if (slice_equal(command->ops[earlier].key, op->key)) return false;
-        bytes += key_bytes(op->key) + op->value.len;
-    }
-    for (uint32_t i = 0; i < command->guard_count; i++) {
-        if (!admits_guard(command, &command->guards[i])) return false;
+    for (uint32_t i = 0; i < command->op_count; i++)
+        bytes += key_bytes(command->ops[i].key) + command->ops[i].value.len;
+    for (uint32_t i = 0; i < command->guard_count; i++)
         bytes += key_bytes(command->guards[i].key) + command->guards[i].value.len;
-    }
-    return bytes <= TXN_MEMBER_BYTES_MAX;
+    return bytes;
+}
+
+enum txn_member_fit txn_member_fit_of(const struct txn_command *command, bool small) {
+    uint32_t steps_max = small ? TXN_SMALL_MEMBER_OPS_MAX : TXN_MEMBER_OPS_MAX;
+    size_t bytes_max = small ? TXN_SMALL_MEMBER_BYTES_MAX : TXN_MEMBER_BYTES_MAX;
+    if (command->guard_count > steps_max || command->op_count > steps_max)
+        return TXN_MEMBER_TOO_MANY_STEPS;
+    for (uint32_t i = 0; i < command->op_count; i++)
+        if (!admits_op(command, i)) return TXN_MEMBER_UNFIT_OPERATION;
+    for (uint32_t i = 0; i < command->guard_count; i++)
+        if (!admits_guard(command, &command->guards[i], small)) return TXN_MEMBER_UNFIT_GUARD;
+    return member_bytes(command) <= bytes_max ? TXN_MEMBER_FITS : TXN_MEMBER_TOO_MANY_BYTES;
 }
 
 void txn_member_count_encode(struct buf *out, uint32_t members) {
@@ -68,12 +83,38 @@ uint16_t txn_member_count_decode(struct decoder *in) {
     return in->failed ? 0 : (uint16_t)members;
 }
 
+static bool has_high_positions(const struct txn_share *share) {
+    return (share->positions | share->guard_positions) > UINT8_MAX;
+}
+
+static void encode_positions(struct buf *out, const struct txn_share *share) {
+    if (has_high_positions(share)) {
+        encode_u8(out, 0);
+        encode_u8(out, 0);
+        encode_varint(out, share->positions);
+        encode_varint(out, share->guard_positions);
+        return;
+    }
+    encode_u8(out, (uint8_t)share->positions);
+    if (share->guard_positions) encode_u8(out, (uint8_t)share->guard_positions);
+}
+
+static void decode_positions(struct decoder *in, bool flagged, struct txn_share *share) {
+    share->positions = decode_u8(in);
+    share->guard_positions = flagged ? decode_u8(in) : 0;
+    if (!flagged || share->guard_positions != 0) return;
+    if (share->positions != 0) in->failed = true;
+    share->positions = txn_positions_decode(in);
+    share->guard_positions = txn_positions_decode(in);
+    if (!has_high_positions(share)) in->failed = true;
+}
+
 void txn_share_encode(struct buf *out, const struct txn_share *share, uint32_t members) {
-    encode_u8(out, (uint8_t)(share->member % MEMBER_FLAG_GUARDS |
-                             (share->guard_positions ? MEMBER_FLAG_GUARDS : 0)));
+    bool flagged = share->guard_positions || has_high_positions(share);
+    encode_u8(out,
+              (uint8_t)(share->member % MEMBER_FLAG_GUARDS | (flagged ? MEMBER_FLAG_GUARDS : 0)));
     if (txn_group_is_large(members)) encode_u8(out, (uint8_t)(share->member / MEMBER_FLAG_GUARDS));
-    encode_u8(out, share->positions);
-    if (share->guard_positions) encode_u8(out, share->guard_positions);
+    encode_positions(out, share);
     encode_bytes(out, share->request_id);
     if (share->request_id.len > 0) encode_u64(out, share->fingerprint);
 }
@@ -83,9 +124,7 @@ bool txn_share_next(struct decoder *in, uint32_t members, struct txn_share *ret_
     uint8_t first = decode_u8(in);
     uint32_t high = txn_group_is_large(members) ? decode_u8(in) : 0;
     ret_share->member = (uint16_t)(high * MEMBER_FLAG_GUARDS + first % MEMBER_FLAG_GUARDS);
-    ret_share->positions = decode_u8(in);
-    ret_share->guard_positions = first & MEMBER_FLAG_GUARDS ? decode_u8(in) : 0;
-    if (first & MEMBER_FLAG_GUARDS && ret_share->guard_positions == 0) in->failed = true;
+    decode_positions(in, first & MEMBER_FLAG_GUARDS, ret_share);
     ret_share->request_id = decode_bytes(in);
     ret_share->fingerprint = ret_share->request_id.len > 0 ? decode_u64(in) : 0;
     return !in->failed;
@@ -108,4 +147,12 @@ bool txn_shares_are_sound(const struct txn_command *command) {
     return !in.failed && next_member > 0 && next_member <= command->part->members &&
            ops == command->op_count && guards == command->guard_count &&
            command->request_id.len == 0;
+}
+
+bool txn_shares_have_large_members(const struct txn_part *part) {
+    struct decoder in = decoder_make(part->shares);
+    struct txn_share share;
+    while (txn_share_next(&in, part->members, &share))
+        if (has_high_positions(&share)) return true;
+    return false;
 }

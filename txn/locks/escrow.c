@@ -55,8 +55,8 @@ void txn_escrow_choose(struct txn_evaluation *eval) {
 
 /* ---- accepting ---- */
 
-enum txn_result txn_escrow_judge(const struct txn_adds *sums, const struct txn_op *op,
-                                 struct txn_value *value) {
+enum txn_result txn_escrow_judge(const struct txn_span *span, const struct txn_adds *sums,
+                                 const struct txn_op *op, struct txn_value *value) {
     enum txn_result parsed = txn_value_parse(value, op);
     if (parsed != TXN_DONE) /* an add that is not a version yet may have made the key */
         return !value->exists && sums->count > 0 ? TXN_LOCKED : parsed;
@@ -70,7 +70,8 @@ enum txn_result txn_escrow_judge(const struct txn_adds *sums, const struct txn_o
         return txn_add_takes(op, sum) ? TXN_REFUSED_BOUND : TXN_REFUSED_OVERFLOW;
     bool fits = least >= op->minimum && most <= op->maximum;
     bool others_fit = least >= sums->floor && most <= sums->ceiling;
-    return fits && others_fit && sums->count < TXN_ESCROWS_MAX ? TXN_DONE : TXN_LOCKED;
+    bool has_room = sums->count < (span->small_members ? TXN_SMALL_ESCROWS_MAX : TXN_ESCROWS_MAX);
+    return fits && others_fit && has_room ? TXN_DONE : TXN_LOCKED;
 }
 
 void txn_escrow_take(const struct txn_evaluation *eval, struct txn_lock lock) {

@@ -8,8 +8,8 @@
 void txn_escrow_choose(struct txn_evaluation *eval);
 /* Judges an add beside those of `sums`: as txn_op_apply, or LOCKED if it depends on the open ones.
  * `value` is the key's newest version, and its number becomes the sum of all that is committed. */
-enum txn_result txn_escrow_judge(const struct txn_adds *sums, const struct txn_op *op,
-                                 struct txn_value *value);
+enum txn_result txn_escrow_judge(const struct txn_span *span, const struct txn_adds *sums,
+                                 const struct txn_op *op, struct txn_value *value);
 /* Locks the keys of eval->escrows like `lock`, which is an ESCROW or ADDED. */
 void txn_escrow_take(const struct txn_evaluation *eval, struct txn_lock lock);
 /* Commits an ESCROW at `commit_ts`; 0: rolls it back. Nothing may be staged. */

@@ -149,12 +149,17 @@ static bool may_lie_in_journal(const struct txn_lock *lock) {
     return memmem(lock->key.data, lock->key.len, TXN_JOURNAL_MARK, TXN_JOURNAL_MARK_BYTES) != NULL;
 }
 
+/* Its locks for reading have no members. A part that has no others must not count as a writer. */
 static bool is_of_one_group(const struct txn_open_part *part) {
-    for (size_t i = 0; i < part->lock_count; i++)
-        if (part->locks[i]->members.len == 0 || part->locks[i]->ts != part->locks[0]->ts ||
-            may_lie_in_journal(part->locks[i]))
+    bool has_members = false;
+    for (size_t i = 0; i < part->lock_count; i++) {
+        const struct txn_lock *lock = part->locks[i];
+        if ((lock->members.len == 0 && lock->kind != TXN_LOCK_READ) ||
+            lock->ts != part->locks[0]->ts || may_lie_in_journal(lock))
             return false;
-    return true;
+        has_members |= lock->members.len > 0;
+    }
+    return has_members;
 }
 
 static bool overlaps_own_holder(const struct txn_locks *locks, const struct txn_open_part *part) {

@@ -164,7 +164,7 @@ bool txn_locks_any_since(struct txn_locks *locks, struct slice start, struct sli
 /* The lowest timestamp at which anything of [start, end) may still commit; UINT64_MAX: nothing is
  * locked for writing there. */
 uint64_t txn_locks_lowest(struct txn_locks *locks, struct slice start, struct slice end);
-/* The same of the READ locks there. */
+/* The same of the READ locks there. It may overlook those of a group, which no record follows. */
 uint64_t txn_locks_lowest_read(struct txn_locks *locks, struct slice start, struct slice end);
 
 /* The ESCROW and ADDED locks of a key. */

@@ -35,6 +35,9 @@ struct txn_op {
     /* ADD of a hold: its give-back is dropped if the key is gone. Only leases/ reads and stores
      * this; a command's bytes do not have it. */
     bool give_back_if_exists;
+    /* Its key is the scope of an idempotency key, and so the command's anchor. The request record
+     * is a row of its own there, whatever the operation is. Since cluster version 8. */
+    bool is_scope;
     struct slice key;
     struct slice value; /* PUT, INSERT; of an ADD, the note of its entry */
     union {
@@ -95,10 +98,11 @@ static inline bool txn_op_is_of_ledger(const struct txn_op *op) {
     return op->must_exist || op->wide || op->journal;
 }
 
-/* The newest feature that one of them needs for its kind, or for the options of a ledger. */
+/* The newest feature that one of them needs for its kind, or for its options. */
 static inline enum feature txn_ops_feature(const struct txn_op *ops, uint32_t count) {
     enum feature newest = FEATURE_PLAIN_WRITES;
     for (uint32_t i = 0; i < count; i++) {
+        if (ops[i].is_scope) return FEATURE_SCOPED_KEYS;
         enum feature feature =
             txn_op_is_of_ledger(&ops[i]) ? FEATURE_LEDGERS : txn_op_traits(ops[i].kind)->feature;
         if (feature != newest && feature_version(feature) > feature_version(newest))
