@@ -88,6 +88,7 @@ rpc_sources = files(
   'kv/kv_request_ids.c',
   'kv/kv_service.c',
   'kv/leaders.c',
+  'kv/shared_router.c',
   'kv/lease_client.c',
   'kv/lease_service.c',
   'kv/lock/client.c',

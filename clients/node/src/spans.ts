@@ -44,9 +44,19 @@ export class Spans {
   }
 
   find(key: Buffer): string | undefined {
-    const bound = key.toString("latin1");
-    const span = this.spans.at(this.seek(bound));
-    return span && span.start <= bound ? span.node : undefined;
+    return this.spanOf(key)?.node;
+  }
+
+  /** As far as the spans tell. Keys that lie in no span count as lying together. */
+  isAcrossRanges(write: NonNullable<PipeCall["write"]>): boolean {
+    const anchor = anchorOf(write);
+    if (!Buffer.isBuffer(anchor)) return false;
+    const span = this.spanOf(anchor);
+    // The record of an idempotency key lies behind all other keys.
+    if (write.idempotencyKey?.length && span?.end !== "") return true;
+    const { guards = [], operations = [] } = write;
+    return [...operations, ...guards].some(
+      ({ key }) => Buffer.isBuffer(key) && this.spanOf(key) !== span);
   }
 
   /** Drops the spans that overlap it. One that makes no sense is ignored. */
@@ -66,6 +76,12 @@ export class Spans {
   forget(node: string): void {
     this.release(this.spans.filter((span) => span.node === node));
     this.spans = this.spans.filter((span) => span.node !== node);
+  }
+
+  private spanOf(key: Buffer): Span | undefined {
+    const bound = key.toString("latin1");
+    const span = this.spans.at(this.seek(bound));
+    return span && span.start <= bound ? span : undefined;
   }
 
   private release(spans: Span[]): void {

@@ -7,6 +7,8 @@ import {
   add, Client, ifAbsent, ifEquals, ifExists, ifUnchanged, ifVersion, insert, Invalid, put, Refused,
   remove,
 } from "../../../clients/node/dist/index.js";
+import { Code, Failure } from "../../../clients/node/dist/link.js";
+import { SharedRouter } from "../../../clients/node/dist/router.js";
 import { Spans, SPANS_MAX } from "../../../clients/node/dist/spans.js";
 import { Way } from "../../../clients/node/dist/way.js";
 
@@ -288,6 +290,43 @@ test("the spans of hints agree with a plain list", () => {
     }
     assert.deepEqual(keys.map((key) => spans.find(key)),
       keys.map((_, at) => plain.find((old) => old.first <= at && at < old.behind)?.node));
+  }
+});
+
+test("the spans of hints tell a write across ranges from one within a range", () => {
+  const spans = new Spans();
+  spans.put(Buffer.from("h"), Buffer.from("q"), "1");
+  spans.put(Buffer.from("q"), Buffer.alloc(0), "1");
+  const isAcross = (keys, more) => {
+    const [anchor, other] = [...keys].map((key) => ({ key: Buffer.from(key) }));
+    return [{ operations: [anchor, other] }, { operations: [anchor], guards: [other] }].map(
+      (steps) => spans.isAcrossRanges({ ...steps, ...more }));
+  };
+  for (const keys of ["hp", "ag"]) assert.deepEqual(isAcross(keys), [false, false], keys);
+  for (const keys of ["hq", "hg", "gh"]) assert.deepEqual(isAcross(keys), [true, true], keys);
+  const idempotencyKey = Buffer.from("7");
+  assert.deepEqual(isAcross("hp", { idempotencyKey }), [true, true]);
+  assert.deepEqual(isAcross("qz", { idempotencyKey }), [false, false]);
+});
+
+test("a shared router is left when it is silent or full, or its time is over", async () => {
+  let now = 0;
+  const shared = new SharedRouter(() => now);
+  const choose = (leaders) => [...leaders].map((leader) => shared.choose(leader)).join("");
+  shared.open = 8;
+  assert.equal(choose("12"), "12");
+  shared.open++;
+  assert.equal(choose("12"), "11");
+  for (; now < 1000; now += 180) {
+    assert.equal(choose("2"), "1");
+    await shared.observe("1", Promise.resolve());
+  }
+  assert.equal(choose("23"), "22");
+  now += 200;
+  assert.equal(choose("31"), "33");
+  for (const [code, chosen] of [[Code.INVALID_ARGUMENT, "3"], [Code.RESOURCE_EXHAUSTED, "1"]]) {
+    await assert.rejects(shared.observe("3", Promise.reject(new Failure(code, ""))));
+    assert.equal(choose("1"), chosen);
   }
 });
 

@@ -118,7 +118,7 @@ class Bindings(unittest.TestCase):
         return self.run_quietly("node", "program.mjs")
 
     def test_python(self):
-        for form in "Blocking", "Asyncio":
+        for form in "Blocking", "Asyncio", "Hints":
             self.run_quietly(*PYTHON, ROOT / "tests/clients/python/calls.py", form, quiet=False)
 
     def test_node(self):

@@ -7,6 +7,7 @@ import contextlib
 import itertools
 import pathlib
 import socket
+import subprocess
 import sys
 import unittest
 
@@ -23,6 +24,10 @@ ROUTING = "c", "python", "node"  # the Go client leaves routing to the servers
 HOME, UNADVERTISED, ADVERTISED = 0, 1, 2
 LETTERS = "ahq"
 CALLS = 10
+ROOT = pathlib.Path(cluster.ROOT)
+CROWDS = ([sys.executable, "-B", ROOT / "tests/clients/python/crowd.py"],
+          ["node", ROOT / "tests/clients/node/crowd.mjs"])
+LONE_WRITES, SHARED_WRITES_MAX = 8, 256
 numbers = itertools.count()
 
 
@@ -174,6 +179,27 @@ class Plain(unittest.TestCase):
             key, outcome = wait_until("an answer is lost", lambda: loses_the_answer(language))
             self.assertRegex(outcome, "^unknown ", language)
             direct.expect(f"get {key}", "ok 1")
+
+    def test_a_crowd_of_writes_across_ranges_shares_a_node_until_that_is_full(self):
+        """A call of libflotilla blocks, so it has no crowds."""
+        fronts = self.dropper(HOME), self.dropper(UNADVERTISED), self.front
+        given = ",".join(front.address for front in fronts)
+        environment = {**cluster.environment(), "PYTHONPATH": ROOT / "clients/python"}
+
+        def spread(count):
+            """How many of so many writes each node gets. A write has two keys."""
+            for front in fronts:
+                front.requests.clear()
+            print(count, file=program.stdin, flush=True)
+            self.assertEqual(program.stdout.readline(), "ok\n")
+            return [b"".join(front.requests).count(b"-crowd") // 2 for front in fronts]
+
+        for command in CROWDS:
+            with subprocess.Popen([*command, given, LETTERS], stdin=subprocess.PIPE,
+                                  stdout=subprocess.PIPE, text=True, env=environment) as program:
+                wait_until("a few go to their leaders", lambda: spread(6) == [2, 2, 2])
+                wait_until("a crowd shares a node", lambda: max(spread(60)) >= 60 - LONE_WRITES)
+                wait_until("the rest is spread", lambda: min(spread(SHARED_WRITES_MAX + 90)) >= 30)
 
     def test_a_node_of_another_cluster_gets_no_call(self):
         """It has the id of the leader."""
