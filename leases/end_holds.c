@@ -276,6 +276,10 @@ static bool check(const struct router_request *request, struct buf *error) {
         buf_printf(error, "hold %016" PRIx64 " %s", (uint64_t)end->id, wrong);
         return false;
     }
+    if (request->once && request->once->scope.len > 0) {
+        buf_printf(error, ROUTER_ONCE_HOLDS_TAKE_NO_SCOPE);
+        return false;
+    }
     if (request->once) return router_once_check(request->once, command, error) == STATUS_OK;
     return command->guard_count + command->op_count == 0 ||
            txn_command_check(command, error) == STATUS_OK;

@@ -51,6 +51,10 @@ bool lease_hold_adopt_key(struct lease_call *call, struct buf *error) {
     const struct router_once *given = call->request.once;
     const struct txn_command *command = call->request.command;
     if (!given) return true;
+    if (given->scope.len > 0) {
+        buf_printf(error, ROUTER_ONCE_HOLDS_TAKE_NO_SCOPE);
+        return false;
+    }
     if (router_once_check(given, command, error) != STATUS_OK) return false;
     struct buf label = {0};
     encode_u64(&label, (uint64_t)call->name.id);

@@ -68,6 +68,7 @@ router_sources = files(
   'once/look_up.c',
   'once/once.c',
   'once/record.c',
+  'once/scoped.c',
   'watching/held.c',
   'watching/pieces.c',
   'watching/rounds.c',

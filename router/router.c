@@ -4,6 +4,7 @@
 #include "router/core/core.h"
 #include "router/entry.h"
 #include "router/once/once.h"
+#include "router/once/scoped.h"
 
 struct router *router_new(const struct router_config *config, const struct router_io *io) {
     struct router *router = MEMORY_NEW(struct router);
@@ -70,6 +71,8 @@ void router_submit(struct router *router, const struct router_request *request, 
     if (request->hold_ends)
         done(ctx, &(struct router_reply){.code = ROUTER_INVALID,
                                          .text = SLICE_LITERAL("this call cannot end holds")});
+    else if (request->once && request->once->scope.len > 0)
+        router_scoped_submit(router, request, done, ctx);
     else if (request->once && request->op == ROUTER_GET)
         router_once_look_up(router, request, done, ctx);
     else if (request->once)

@@ -110,6 +110,10 @@ struct router_once {
      * same fingerprint, or both ask for the same steps and have them, or both have neither. */
     struct slice fingerprint;
     bool same_steps;
+    /* Not empty: the key of one of the operations, at which the outcome is kept (once/scoped.h).
+     * Under another scope `key` is new. It excludes `result`, attempts, and the fields below. Since
+     * cluster version 8. */
+    struct slice scope;
     /* ---- for the cluster's own code, which adds steps to a user's ---- */
     uint8_t kind;   /* 0: a write or transaction. A repeat of another kind is REQUEST_ID_REUSED. */
     uint64_t steps; /* a checksum of what the user has asked for; 0: that of the command */
@@ -124,6 +128,9 @@ struct router_once_reply {
     struct slice result, label;
     bool steps_differed; /* the outcome's index and numbers are of other steps */
 };
+
+#define ROUTER_ONCE_HOLDS_TAKE_NO_SCOPE \
+    "a request that makes or ends a hold takes no scope; give the idempotency key alone"
 
 /* What can be checked without state. INVALID or TOO_LARGE, with a sentence in `error`. */
 enum status router_once_check(const struct router_once *once, const struct txn_command *command,
@@ -174,6 +181,7 @@ struct router_request {
     /* GET; not NULL: the keys are locked or released, not read. ACQUIRE is answered for the first
      * keys alone, those of one range, unless it has `then_read`. */
     const struct range_claim *claim;
+    struct slice record_id;  /* GET, without a claim: as in range_request. Of once/ alone. */
     struct slice start, end; /* SCAN, WATCH, over any ranges, in order; empty end: no end */
     bool reverse, keys_only;
     /* Since cluster version 5: */

@@ -12,7 +12,7 @@
                    #type " has no padding at its end")
 ENDS_WITH(struct flotilla_config, standby);
 ENDS_WITH(struct flotilla_read_options, after);
-ENDS_WITH(struct flotilla_write_options, same_steps);
+ENDS_WITH(struct flotilla_write_options, scope);
 ENDS_WITH(struct flotilla_watch_options, ordered);
 ENDS_WITH(struct flotilla_span_options, as_of);
 ENDS_WITH(struct flotilla_txn_options, same_steps);

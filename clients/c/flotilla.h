@@ -233,6 +233,10 @@ struct flotilla_write_options {
      * instead of getting the first one's outcome. They need cluster version 7. */
     struct flotilla_bytes fingerprint; /* up to 1,024 bytes that say what is asked for */
     uint64_t same_steps; /* if true, a repeat must have the same guards and operations */
+    /* With that key: the key of one of the operations, such as the payer's account. The outcome is
+     * kept there, which is faster. Under another scope, or none, the idempotency key is new. Not
+     * with a result or a hold. It needs cluster version 8. */
+    struct flotilla_bytes scope;
 };
 
 enum flotilla_code flotilla_put(struct flotilla *db, struct flotilla_bytes key,
@@ -256,6 +260,11 @@ enum flotilla_outcome { FLOTILLA_OUTCOME_NONE, FLOTILLA_OUTCOME_DONE, FLOTILLA_O
  * the result, or the refusal. After NONE, a run that is under way may still be done. */
 enum flotilla_code flotilla_look_up(struct flotilla *db, struct flotilla_bytes idempotency_key,
                                     uint32_t timeout_ms, enum flotilla_outcome *ret_outcome);
+/* The same for a write that had this scope; empty: it had none. */
+enum flotilla_code flotilla_look_up_in_scope(struct flotilla *db,
+                                             struct flotilla_bytes idempotency_key,
+                                             struct flotilla_bytes scope, uint32_t timeout_ms,
+                                             enum flotilla_outcome *ret_outcome);
 
 struct flotilla_span_options {
     size_t size;

@@ -152,7 +152,16 @@ static void on_looked_up(void *ctx, const struct router_reply *reply) {
 
 enum flotilla_code flotilla_look_up(struct flotilla *db, struct flotilla_bytes idempotency_key,
                                     uint32_t timeout_ms, enum flotilla_outcome *ret_outcome) {
-    const struct router_once once = {.key = library_slice(idempotency_key)};
+    return flotilla_look_up_in_scope(db, idempotency_key, (struct flotilla_bytes){0}, timeout_ms,
+                                     ret_outcome);
+}
+
+enum flotilla_code flotilla_look_up_in_scope(struct flotilla *db,
+                                             struct flotilla_bytes idempotency_key,
+                                             struct flotilla_bytes scope, uint32_t timeout_ms,
+                                             enum flotilla_outcome *ret_outcome) {
+    const struct router_once once = {.key = library_slice(idempotency_key),
+                                     .scope = library_slice(scope)};
     const struct router_request request = {.op = ROUTER_GET, .once = &once};
     library_read(db->client, &request, library_timeout_us(timeout_ms), on_looked_up,
                  &(struct look_up){db, ret_outcome});

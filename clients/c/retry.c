@@ -192,7 +192,8 @@ enum router_code library_statement(struct library_client *client,
 /* ---- writes ---- */
 
 bool library_once_is_given(const struct router_once *once) {
-    return once->key.len + once->result.len + once->fingerprint.len > 0 || once->same_steps;
+    return once->key.len + once->result.len + once->fingerprint.len + once->scope.len > 0 ||
+           once->same_steps;
 }
 
 struct library_request_id library_request_id_new(void) {

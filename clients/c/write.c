@@ -105,7 +105,8 @@ bool library_identify_write(struct flotilla *db, const struct flotilla_write_opt
     *ret_once = (struct router_once){.key = library_slice(options->idempotency_key),
                                      .result = library_slice(options->result),
                                      .fingerprint = library_slice(options->fingerprint),
-                                     .same_steps = options->same_steps != 0};
+                                     .same_steps = options->same_steps != 0,
+                                     .scope = library_slice(options->scope)};
     command->request_id = library_slice(options->request_id);
     if (library_once_is_given(ret_once)) return check(db, ret_once, command);
     if (command->request_id.len == 0) command->request_id = slice_from_text(fresh);

@@ -9,6 +9,7 @@ struct delete_options {
 static const struct config_option delete_option_table[] = {
     KV_REQUEST_ID(struct delete_options),
     KV_IDEMPOTENCY_KEY(struct delete_options),
+    KV_SCOPE(struct delete_options),
     KV_OPTIONS(struct delete_options),
 };
 

@@ -4,12 +4,14 @@
 
 /* A script's unset variable must not turn into a write that a repeat does again. */
 bool kv_check_key_flag(const struct command_args *args) {
-    const char *flag =
-        common_is_given_empty(args, "--fingerprint") ? "--fingerprint" : "--idempotency-key";
-    if (!common_is_given_empty(args, flag)) return true;
-    common_complain_text(args->table->command, "%s is empty; give it a value, or leave it out",
-                         flag);
-    return false;
+    static const char *const flags[] = {"--fingerprint", "--idempotency-key", "--scope"};
+    for (size_t i = 0; i < sizeof(flags) / sizeof(flags[0]); i++) {
+        if (!common_is_given_empty(args, flags[i])) continue;
+        common_complain_text(args->table->command, "%s is empty; give it a value, or leave it out",
+                             flags[i]);
+        return false;
+    }
+    return true;
 }
 
 bool kv_once(const struct kv_session *session, struct router_once *ret_once) {
@@ -18,7 +20,8 @@ bool kv_once(const struct kv_session *session, struct router_once *ret_once) {
     *ret_once = (struct router_once){.key = slice_from_text(options->idempotency_key),
                                      .result = slice_from_text(options->result),
                                      .fingerprint = slice_from_text(options->fingerprint),
-                                     .same_steps = options->same_steps};
+                                     .same_steps = options->same_steps,
+                                     .scope = kv_session_scope(session)};
     return library_once_is_given(ret_once);
 }
 

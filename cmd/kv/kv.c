@@ -28,6 +28,7 @@ struct kv_session {
     struct rpc_loop *loop;
     struct library_client *client;
     struct signals *signals;
+    struct buf scope; /* of --scope */
     int output_errno; /* of the first write to standard output that failed; 0: none */
     bool answered;    /* ends kv_wait */
 };
@@ -76,7 +77,8 @@ int kv_main(const struct command_args *args, void *target, struct kv_options *op
     session.loop = security_loop_new();
     session.client = client_new(table->command, session.loop, options->router);
     int exit_code = CMD_USAGE;
-    if (session.client) {
+    if (session.client &&
+        (!options->scope || kv_bytes(&session, "the scope", options->scope, &session.scope))) {
         session.signals = signals_watch(session.loop, signal_caught, &session);
         exit_code = check_output(&session, run(&session, target));
         exit_code = common_allow_for_earlier_runs(table, target, exit_code);
@@ -84,8 +86,13 @@ int kv_main(const struct command_args *args, void *target, struct kv_options *op
     }
     library_client_free(session.client);
     rpc_loop_free(session.loop);
+    buf_done(&session.scope);
     config_free_values(table, target);
     return exit_code;
+}
+
+struct slice kv_session_scope(const struct kv_session *session) {
+    return slice_from_buf(&session->scope);
 }
 
 int kv_probe_router(const char *command, const char *addresses) {

@@ -12,7 +12,7 @@
 
 struct kv_options {
     struct common_options common;
-    char *router, *request_id, *idempotency_key, *result, *fingerprint, *at, *max_age;
+    char *router, *request_id, *idempotency_key, *result, *fingerprint, *scope, *at, *max_age;
     uint64_t timeout_ms;
     bool hex, json, stale, follower, same_steps;
     struct config_list operands;
@@ -64,6 +64,10 @@ struct kv_options {
                  KV_FINGERPRINT_HELP),                                                             \
         KV_ENTRY(type, "same-steps", CONFIG_BOOL, same_steps, "false", "", 0, 0,                   \
                  KV_SAME_STEPS_HELP)
+#define KV_SCOPE(type)                                                                           \
+    KV_ENTRY(type, "scope", CONFIG_TEXT, scope, "", "", 0, 0,                                    \
+             "with --idempotency-key: a key that the write changes, where the outcome is kept; " \
+             "faster, but under another scope the idempotency key is new")
 
 #define KV_PRIORITY(type)                                                                       \
     {                                                                                           \
@@ -133,7 +137,9 @@ struct rpc_loop *kv_loop(struct kv_session *session);
 /* Runs until kv_answered was called, or the command interrupted. */
 void kv_wait(struct kv_session *session);
 void kv_answered(struct kv_session *session);
-/* False: --idempotency-key or --fingerprint is given and empty, which was said. */
+/* The key that --scope names; empty: none. */
+struct slice kv_session_scope(const struct kv_session *session);
+/* False: --idempotency-key, --fingerprint or --scope is given and empty, which was said. */
 bool kv_check_key_flag(const struct command_args *args);
 /* The flags of KV_IDEMPOTENCY_KEY, from which it borrows. False: none is given. */
 bool kv_once(const struct kv_session *session, struct router_once *ret_once);

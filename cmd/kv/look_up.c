@@ -9,6 +9,10 @@ struct look_up_options {
 };
 
 static const struct config_option look_up_option_table[] = {
+    KV_ENTRY(struct look_up_options, "scope", CONFIG_TEXT, scope, "", "", 0, 0,
+             "the scope that the write had"),
+    KV_ENTRY(struct look_up_options, "hex", CONFIG_BOOL, hex, "false", "", 0, 0,
+             "read the scope in hexadecimal"),
     KV_ENTRY(struct look_up_options, "json", CONFIG_BOOL, json, "false", "", 0, 0,
              "print a line of JSON"),
     KV_CONNECTION(struct look_up_options),
@@ -20,7 +24,8 @@ static const struct config_table look_up_table = {
         "Prints the outcome under an idempotency key, without using the key up: done, "
         "refused, or none. After none, a run that is under way may still be done. Exit "
         "codes: 0 done, 1 refused or none, 2 usage error, 3 timed out, 5 permission denied.",
-    .examples = "  flotilla ledger look-up pay-17\n",
+    .examples = "  flotilla ledger look-up pay-17\n"
+                "  flotilla ledger look-up pay-18 --scope account/ada\n",
     TABLE_OPTIONS(look_up_option_table),
     .operands = "IDEMPOTENCY_KEY",
     .operands_offset = offsetof(struct look_up_options, kv.operands),
@@ -70,7 +75,8 @@ static void on_answer(void *ctx, const struct router_reply *reply) {
 static int run(struct kv_session *session, void *target) {
     struct look_up look_up = {.session = session};
     const struct router_once once = {
-        .key = slice_from_text(kv_session_options(session)->operands.items[0].text)};
+        .key = slice_from_text(kv_session_options(session)->operands.items[0].text),
+        .scope = kv_session_scope(session)};
     struct router_request request = {.op = ROUTER_GET, .once = &once};
     int exit_code = kv_read(session, &request, on_answer, &look_up);
     return exit_code == CMD_OK && !look_up.done ? CMD_FAILED : exit_code;

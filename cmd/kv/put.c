@@ -17,6 +17,7 @@ static const struct config_option put_option_table[] = {
      "delete the key when the lease with this id ends"},
     KV_REQUEST_ID(struct put_options),
     KV_IDEMPOTENCY_KEY(struct put_options),
+    KV_SCOPE(struct put_options),
     KV_OPTIONS(struct put_options),
 };
 

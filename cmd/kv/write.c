@@ -23,6 +23,7 @@ static const struct config_option write_option_table[] = {
     KV_PRIORITY(struct write_options),
     KV_REQUEST_ID(struct write_options),
     KV_IDEMPOTENCY_KEY(struct write_options),
+    KV_SCOPE(struct write_options),
     KV_OPTIONS(struct write_options),
 };
 
@@ -44,7 +45,7 @@ static const struct config_table write_table = {
         "  flotilla write --guard 'version page 461168601842738790' --put 'page -' <page.html\n"
         "  flotilla write --guard 'equals state open' --put 'state closed' --delete opened\n"
         "  flotilla write --add 'count -1 min 0' --request-id order-4711\n"
-        "  flotilla write --idempotency-key pay-17 --fingerprint 'ada bob 50' \\\n"
+        "  flotilla write --idempotency-key pay-17 --scope ada --fingerprint 'ada bob 50' \\\n"
         "      --add 'ada -50 min 0 must-exist note rent' --add 'bob +50 escrow note rent'\n",
     TABLE_OPTIONS(write_option_table),
 };

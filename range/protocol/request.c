@@ -8,6 +8,8 @@
  *                     at u64, only for RANGE_READ_AT ‖ greatest age in ms, varint, only with bit 7
  *             A GET may have a claim instead of a mode: 0x40 ‖ action u8 ‖ claim_flag u8 ‖
  *             priority zigzag ‖ age varint ‖ request id (varint length, bytes)
+ *             From cluster version 8, a GET of request records has 0x10 ‖ request id (varint
+ *             length, bytes) before its mode.
  *   WRITE     the encoded command, to the end of the call
  *   TRANSFER  to_node varint
  *   CHANGE_REPLICAS  count varint ‖ (change u8 ‖ node varint)*
@@ -41,6 +43,7 @@
 #define MODE_MAX_AGE 0x80u
 #define MODE_CLAIM 0x40u
 #define MODE_FOLLOWER 0x20u
+#define MODE_RECORD 0x10U
 #define WATCH_PREVIOUS_VALUES 1u
 
 void range_frame_begin(struct buf *frame) {
@@ -117,6 +120,10 @@ void range_request_encode(struct buf *frame, const struct range_request *request
     switch (request->kind) {
     case RANGE_GET:
         ASSERT_CMP(request->key_count, <=, RANGE_GET_KEYS_MAX);
+        if (request->record_id.len > 0) {
+            encode_u8(frame, MODE_RECORD);
+            encode_bytes(frame, request->record_id);
+        }
         if (request->claim)
             encode_claim(frame, request->claim);
         else
@@ -226,6 +233,13 @@ static const struct range_claim *decode_claim(struct decoder *in, struct arena *
 
 static void decode_get(struct decoder *in, struct arena *arena, struct range_request *request) {
     uint8_t mode = decode_u8(in);
+    if (mode == MODE_RECORD) {
+        request->record_id = decode_bytes(in);
+        mode = decode_u8(in);
+        if (request->record_id.len == 0 || request->record_id.len > TXN_REQUEST_ID_BYTES_MAX ||
+            mode == MODE_CLAIM)
+            in->failed = true;
+    }
     if (mode == MODE_CLAIM)
         request->claim = decode_claim(in, arena);
     else

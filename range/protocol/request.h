@@ -111,6 +111,9 @@ struct range_request {
         struct slice command;   /* WRITE: encoded, unstamped */
         struct slice import;    /* IMPORT: encoded */
         struct slice split_key; /* SPLIT, MERGE: the first of the right one */
+        /* GET, without a claim; not empty: a row is not the key's value, but the record that this
+         * request id has at that anchor (txn/request_query.h). Since cluster version 8. */
+        struct slice record_id;
     };
     uint64_t to_node; /* TRANSFER */
     uint64_t signal;  /* SIGNAL */

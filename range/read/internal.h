@@ -168,6 +168,7 @@ struct range_get {
     uint32_t key_count;
     uint64_t at;                         /* it sees versions up to this commit timestamp */
     const struct range_row **from_locks; /* as range_announced_read returns them; NULL: none */
+    struct slice record_id;              /* as in range_request */
 };
 
 struct range_scan {

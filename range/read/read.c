@@ -31,6 +31,7 @@
 #include "range/stats/stats.h"
 #include "storage/mvcc.h"
 #include "txn/journal/entry.h"
+#include "txn/request_query.h"
 #include "txn/reserved.h"
 
 /* ---- serving ---- */
@@ -89,7 +90,8 @@ static void serve_get(struct range_replica *replica, struct range_client *client
     struct range_get get = {.keys = request->keys,
                             .key_count = request->key_count,
                             .at = read_ts(replica, request),
-                            .from_locks = from_locks};
+                            .from_locks = from_locks,
+                            .record_id = request->record_id};
     uint32_t count = range_rows_get(replica, client, &reply, &get);
     for (uint32_t i = 0; i < count; i++)
         count_read(replica, request->keys[i]);
@@ -147,6 +149,21 @@ static bool clip_at_lock(const struct range_replica *replica, const struct range
     return clips;
 }
 
+static bool reads_records(const struct range_request *request) {
+    return request->kind == RANGE_GET && request->record_id.len > 0;
+}
+
+/* A record does not depend on other requests, so it is read at once however hot its anchor is. */
+static bool key_meets_lock(struct range_worker *worker, const struct range_request *request,
+                           struct slice key, struct txn_lock *ret_lock) {
+    struct txn_locks *locks = worker->store->locks;
+    if (reads_records(request))
+        return txn_request_query_meets_lock(locks, key, request->record_id, request->at,
+                                            &worker->arena, ret_lock);
+    const struct txn_lock_filter filter = locks_for(request);
+    return txn_locks_meet(locks, key, &filter, &worker->arena, ret_lock);
+}
+
 /* Whether the read can do nothing at all before a transaction has ended. */
 static bool meets_lock(const struct range_replica *replica, const struct range_request *request,
                        struct txn_lock *ret_lock) {
@@ -158,11 +175,8 @@ static bool meets_lock(const struct range_replica *replica, const struct range_r
                clip_at_lock(replica, request, &start, &end, ret_lock) &&
                slice_compare(start, end) >= 0 && (end.len > 0 || !request->reverse);
     }
-    struct txn_lock_filter filter = locks_for(request);
     for (uint32_t i = 0; i < request->key_count; i++)
-        if (txn_locks_meet(worker->store->locks, request->keys[i], &filter, &worker->arena,
-                           ret_lock))
-            return true;
+        if (key_meets_lock(worker, request, request->keys[i], ret_lock)) return true;
     return false;
 }
 
@@ -241,6 +255,7 @@ static void serve(struct range_replica *replica, struct range_client *client,
 /* False: a lock in its way has no announced commit. */
 static bool serve_from_locks(struct range_replica *replica, struct range_client *client,
                              const struct range_request *request) {
+    if (reads_records(request)) return false; /* a lock has a value, but no record */
     const struct range_row **from_locks = range_announced_read(replica, request);
     if (!from_locks || request->at < range_state_oldest_ts(&replica->range_state)) return false;
     metric_add(&metric_range_reads_from_locks_total, 1);

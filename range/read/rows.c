@@ -8,6 +8,7 @@
 #include "range/requests/requests.h"
 #include "range/stats/stats.h"
 #include "txn/intervals/dead_spans.h"
+#include "txn/request_query.h"
 
 /* Of a get, in one part of a disk read. */
 #define PART_KEYS 4U
@@ -21,11 +22,23 @@
 
 /* ---- reading, on any thread ---- */
 
-/* The row's value is borrowed from `value`. */
-static enum status get_row(const struct mvcc_reader *reader, struct slice key, uint64_t at,
-                           struct buf *value, struct range_row *ret_row) {
+static enum status get_record(const struct mvcc_reader *reader, struct slice anchor,
+                              const struct txn_request_query *query, struct buf *value,
+                              struct range_row *ret_row) {
+    *ret_row = (struct range_row){0};
+    enum status status = txn_request_query_read(query, reader, anchor, value, &ret_row->version);
+    if (status == STATUS_OK) ret_row->value = slice_from_buf(value);
+    return status == STATUS_NOT_FOUND ? STATUS_OK : status;
+}
+
+/* The row's value is borrowed from `value`. Without a request id, `query` only says when the key is
+ * read. */
+static enum status get_row(const struct mvcc_reader *reader, struct slice key,
+                           const struct txn_request_query *query, struct buf *value,
+                           struct range_row *ret_row) {
+    if (query->request_id.len > 0) return get_record(reader, key, query, value, ret_row);
     struct mvcc_version version;
-    enum status status = mvcc_get(reader, key, at, value, &version);
+    enum status status = mvcc_get(reader, key, query->at, value, &version);
     *ret_row = (struct range_row){0};
     if (status == STATUS_OK && version.kind == MVCC_PUT)
         *ret_row = (struct range_row){.version = version.commit_ts,
@@ -129,7 +142,7 @@ struct wanted_key {
 
 struct slow_get {
     struct range_slow_read read;
-    uint64_t at;
+    struct txn_request_query query;
     struct wanted_key *keys;
     uint32_t key_count;
     _Atomic size_t value_bytes;
@@ -143,7 +156,8 @@ static void run_get(struct range_disk_read *base, uint32_t part) {
         struct wanted_key *key = &get->keys[i];
         if (i > 0 && atomic_load(&get->value_bytes) >= RANGE_REPLY_BYTES_MAX) return;
         if (key->is_read) continue;
-        enum status status = get_row(&get->read.reader, key->key, get->at, &key->value, &key->row);
+        enum status status =
+            get_row(&get->read.reader, key->key, &get->query, &key->value, &key->row);
         range_slow_read_require(&get->read, "read", status);
         key->is_read = true;
         atomic_fetch_add(&get->value_bytes, key->value.len);
@@ -193,6 +207,15 @@ static struct wanted_key want_key(struct arena *arena, const struct range_get *g
                                        .meta = row->meta}};
 }
 
+static struct txn_request_query query_of(const struct range_replica *replica,
+                                         const struct range_get *get) {
+    struct txn_request_query query = {.request_id = get->record_id, .at = get->at};
+    if (query.request_id.len > 0)
+        query.expired_ts =
+            txn_expiry_after(replica->range_state.expiry, replica->applied.last_commit_ts).requests;
+    return query;
+}
+
 /* Returns how many of the keys it will read. */
 static uint32_t get_from_disk(struct range_replica *replica, struct range_client *client,
                               const struct range_reply *reply, const struct range_get *asked) {
@@ -206,7 +229,8 @@ static uint32_t get_from_disk(struct range_replica *replica, struct range_client
     get->read.base.type = &type;
     get->read.base.parts = (count + PART_KEYS - 1) / PART_KEYS;
     get->read.reply = *reply;
-    get->at = asked->at;
+    get->query = query_of(replica, asked);
+    get->query.request_id = arena_copy(arena, asked->record_id);
     get->key_count = count;
     get->keys = ARENA_NEW_ARRAY(arena, struct wanted_key, count);
     for (uint32_t i = 0; i < count; i++)
@@ -290,6 +314,7 @@ uint32_t range_rows_get(struct range_replica *replica, struct range_client *clie
     struct mvcc_reader reader = {.engine = worker->store->cached};
     struct range_row *rows = ARENA_NEW_ARRAY(&worker->arena, struct range_row, get->key_count);
     uint64_t steps_max = range_read_steps_max(worker);
+    const struct txn_request_query query = query_of(replica, get);
     struct tally tally = {0};
     enum status status = skips_cache(worker) ? STATUS_BUSY : STATUS_OK;
     uint32_t count = 0;
@@ -298,7 +323,7 @@ uint32_t range_rows_get(struct range_replica *replica, struct range_client *clie
         if (row_from_lock(get, count))
             *row = *row_from_lock(get, count);
         else
-            status = get_row(&reader, get->keys[count], get->at, &worker->scratch, row);
+            status = get_row(&reader, get->keys[count], &query, &worker->scratch, row);
         count++;
         /* The scratch holds one value; a single one needs no copy. */
         if (get->key_count > 1) row->value = arena_copy(&worker->arena, row->value);

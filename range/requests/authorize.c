@@ -57,7 +57,7 @@ static bool permits_direct(struct range_permission_check *check,
     if (permits_everywhere(check, ACCESS_ADMIN)) return true;
     if (request->kind == RANGE_WRITE || request->kind == RANGE_WATCH) return false;
     if (request->reserved || request->kind == RANGE_RENEW) return false;
-    if (request->kind == RANGE_GET && request->claim) return false;
+    if (request->kind == RANGE_GET && (request->claim || request->record_id.len > 0)) return false;
     return permits_everywhere(check, ACCESS_MONITOR);
 }
 
@@ -102,8 +102,23 @@ static bool permits_export(struct range_permission_check *check,
            (!direct || permits_direct(check, request));
 }
 
+/* The router has made the request id the user's own. A write that is repeated reads its record, so
+ * a writer of the anchor needs no permission to read it. A refusal names read. */
+static bool permits_records(struct range_permission_check *check,
+                            const struct range_request *request) {
+    for (uint32_t i = 0; i < request->key_count; i++) {
+        const struct slice anchor = request->keys[i];
+        if (!range_permits_key(check, ACCESS_WRITE, anchor) &&
+            !range_permits_key(check, ACCESS_APPEND, anchor) &&
+            !range_permits_key(check, ACCESS_READ, anchor))
+            return false;
+    }
+    return true;
+}
+
 /* The router answers for what it does with reserved keys. */
 static bool permits_get(struct range_permission_check *check, const struct range_request *request) {
+    if (request->record_id.len > 0) return permits_records(check, request);
     if (!request->reserved)
         return range_permits_get(check, request->keys, request->key_count, request->claim);
     for (uint32_t i = 0; i < request->key_count; i++)

@@ -114,6 +114,7 @@ static void encode_attempt(struct router_part *part, const struct route *route, 
         request.key_count = part->last - part->first;
         request.keys = keys_in_order(part);
         request.claim = call->claim;
+        request.record_id = call->record_id;
     }
     request.reserved = !call->narrowed && reaches_reserved_rows(&request);
     request.short_keys = wants_short_keys(call->router, &request);

@@ -63,6 +63,7 @@ bool router_get_begin(struct router_call *call, const struct router_request *req
     call->with_meta = request->with_meta;
     call->max_age_ms = request->max_age_ms;
     if (request->claim) keep_claim(call, request->claim);
+    if (request->record_id.len > 0) call->record_id = arena_copy(&call->arena, request->record_id);
     call->key_count = count;
     call->keys = ARENA_NEW_ARRAY(&call->arena, struct slice, count);
     call->order = ARENA_NEW_ARRAY(&call->arena, uint32_t, count);

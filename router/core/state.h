@@ -252,6 +252,7 @@ struct router_call {
     uint32_t answered; /* of these; their rows have keys, the others' have none */
     struct slice *keys;
     struct range_claim *claim; /* NULL: it reads */
+    struct slice record_id;    /* as in its request */
     bool holds_claims;         /* its transaction has locks for update; a write: of its keys */
     uint32_t *order;           /* indexes of keys in key order */
     uint32_t held; /* at RANGE_AT_NOW: from this position of `order` on, keys wait for the first

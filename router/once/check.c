@@ -1,10 +1,36 @@
 /* What is wrong with a write under an idempotency key, apart from the state of the cluster. */
-#include "router/router.h"
+#include "base/log.h"
+#include "router/once/scoped.h"
+
+static enum status check_scope(const struct router_once *once, const struct txn_command *command,
+                               struct buf *error) {
+    if (once->result.len > 0) {
+        buf_printf(error, "a write with a scope stores no result; put it into a key of the write, "
+                          "or leave the scope out");
+        return STATUS_INVALID;
+    }
+    if (txn_command_is_attempt(command)) {
+        buf_printf(error, "a transaction takes no scope; give the idempotency key alone");
+        return STATUS_INVALID;
+    }
+    if (router_scoped_op(command, once->scope) == command->op_count) {
+        buf_printf(error,
+                   "the scope %s is not the key of any of the write's operations; name a key that "
+                   "every repeat changes, such as the payer's account",
+                   log_bytes(once->scope));
+        return STATUS_INVALID;
+    }
+    return txn_command_check(command, error);
+}
 
 enum status router_once_check(const struct router_once *once, const struct txn_command *command,
                               struct buf *error) {
     bool attempt = txn_command_is_attempt(command);
     uint32_t parts = command->guard_count + command->op_count;
+    if (once->key.len == 0 && once->scope.len > 0) {
+        buf_printf(error, "a scope belongs to an idempotency key; give one");
+        return STATUS_INVALID;
+    }
     if (once->key.len == 0) {
         buf_printf(error, "%s under an idempotency key; give one",
                    once->result.len > 0 ? "a result is stored" : "requests are compared");
@@ -37,6 +63,7 @@ enum status router_once_check(const struct router_once *once, const struct txn_c
                    ROUTER_ONCE_RESULT_BYTES_MAX);
         return STATUS_TOO_LARGE;
     }
+    if (once->scope.len > 0) return check_scope(once, command, error);
     enum status status = parts > 0 ? txn_command_check(command, error) : STATUS_OK;
     if (status != STATUS_OK) return status;
     if ((attempt ? command->op_count : parts) >= TXN_COMMAND_PARTS_MAX) {

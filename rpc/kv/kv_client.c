@@ -95,11 +95,12 @@ static void call_unary(struct pending *pending, const char *path, const Protobuf
     rpc_client_call_message(client->channel, path, message, &options, done, pending);
 }
 
-static void look_up(struct kv_client *client, struct slice key, uint64_t timeout_us,
+static void look_up(struct kv_client *client, const struct router_once *once, uint64_t timeout_us,
                     router_done_fn *done, void *ctx) {
     Flotilla__V1__LookUpRequest message = FLOTILLA__V1__LOOK_UP_REQUEST__INIT;
     struct pending *pending = kv_pending_new(client);
-    message.idempotency_key = rpc_bytes_from_slice(key);
+    message.idempotency_key = rpc_bytes_from_slice(once->key);
+    message.scope = rpc_bytes_from_slice(once->scope);
     pending->done = done;
     pending->ctx = ctx;
     call_unary(pending, KV_METHOD("LookUp"), &message.base, timeout_us, on_looked_up);
@@ -289,7 +290,7 @@ void kv_client_submit_via(struct kv_client *home, struct kv_client *via,
     via = admit(home, via, &deadline_us, done, ctx);
     if (!via) return;
     if (request->op == ROUTER_GET && request->once) {
-        look_up(home, request->once->key, deadline_us - now_us, done, ctx);
+        look_up(home, request->once, deadline_us - now_us, done, ctx);
         return;
     }
     Flotilla__V1__PipeCall call;

@@ -216,6 +216,7 @@ void kv_request_to_proto(struct arena *arena, const struct router_request *reque
         ret_call->write->result = rpc_bytes_from_slice(request->once->result);
         ret_call->write->fingerprint = rpc_bytes_from_slice(request->once->fingerprint);
         ret_call->write->same_steps = request->once->same_steps;
+        ret_call->write->scope = rpc_bytes_from_slice(request->once->scope);
         break;
     case ROUTER_TRANSFER:
     case ROUTER_CHANGE_REPLICAS:

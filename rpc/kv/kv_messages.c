@@ -302,7 +302,8 @@ const struct router_once *kv_once_from_proto(struct arena *arena,
     *once = (struct router_once){.key = rpc_slice_from_bytes(write->idempotency_key),
                                  .result = rpc_slice_from_bytes(write->result),
                                  .fingerprint = rpc_slice_from_bytes(write->fingerprint),
-                                 .same_steps = write->same_steps};
+                                 .same_steps = write->same_steps,
+                                 .scope = rpc_slice_from_bytes(write->scope)};
     return once;
 }
 

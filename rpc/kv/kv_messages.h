@@ -43,7 +43,7 @@ bool kv_op_from_proto(const Flotilla__V1__Operation *from, size_t index, struct 
 /* Whether the write has an idempotency key, or a field that needs one. */
 static inline bool kv_write_has_once(const Flotilla__V1__WriteRequest *write) {
     return write->idempotency_key.len + write->result.len + write->fingerprint.len > 0 ||
-           write->same_steps;
+           write->same_steps || write->scope.len > 0;
 }
 /* NULL: it has none. */
 const struct router_once *kv_once_from_proto(struct arena *arena,

@@ -108,6 +108,16 @@ Test(router_once, comparing_requests_waits_for_cluster_version_7) {
     }
 }
 
+/* An ignored scope would make the key new once the cluster is upgraded. */
+Test(router_once, a_scope_waits_for_cluster_version_8) {
+    const struct router_once once = {.key = S("pay"), .scope = S("ada")};
+    struct txn_op op = {.kind = TXN_OP_DELETE, .key = once.scope};
+    const struct txn_command command = {.op_count = 1, .ops = &op};
+    cr_assert_eq(refusal_of(0, once, command), ROUTER_UNAVAILABLE);
+    cr_assert_eq(refusal_of(7, once, command), ROUTER_INVALID);
+    cr_assert_eq(refusal_of(8, once, command), ROUTER_OK);
+}
+
 Test(router_once, opens_no_reserved_row_to_a_user) {
     struct arena arena = {0};
     struct txn_op op = {.kind = TXN_OP_DELETE, .key = router_once_row_key(&arena, S(""), S("x"))};

@@ -27,7 +27,8 @@ void kv_serve_look_up(const struct kv_backend *backend, struct rpc_call *call, s
                                    &error, &message) == STATUS_OK) {
         const Flotilla__V1__LookUpRequest *asked = (const void *)message;
         const struct kv_caller caller = kv_caller_of_call(backend, call);
-        const struct router_once once = {.key = rpc_slice_from_bytes(asked->idempotency_key)};
+        const struct router_once once = {.key = rpc_slice_from_bytes(asked->idempotency_key),
+                                         .scope = rpc_slice_from_bytes(asked->scope)};
         struct router_request request = {.op = ROUTER_GET, .once = &once};
         uint64_t timeout_us = kv_call_timeout_us(call);
         if (timeout_us > 0) request.deadline_us = rpc_loop_now_us(backend->loop) + timeout_us;

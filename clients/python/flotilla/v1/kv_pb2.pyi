@@ -433,10 +433,12 @@ class LockRequest(_message.Message):
     def __init__(self, lease: _Optional[int] = ..., key: _Optional[bytes] = ..., value: _Optional[bytes] = ..., waiter: _Optional[bytes] = ..., wait_ms: _Optional[int] = ..., keep_place: bool = ...) -> None: ...
 
 class LookUpRequest(_message.Message):
-    __slots__ = ["idempotency_key"]
+    __slots__ = ["idempotency_key", "scope"]
     IDEMPOTENCY_KEY_FIELD_NUMBER: _ClassVar[int]
+    SCOPE_FIELD_NUMBER: _ClassVar[int]
     idempotency_key: bytes
-    def __init__(self, idempotency_key: _Optional[bytes] = ...) -> None: ...
+    scope: bytes
+    def __init__(self, idempotency_key: _Optional[bytes] = ..., scope: _Optional[bytes] = ...) -> None: ...
 
 class LookUpResponse(_message.Message):
     __slots__ = ["found", "outcome"]
@@ -770,7 +772,7 @@ class WatchResponse(_message.Message):
     def __init__(self, events: _Optional[_Iterable[_Union[Event, _Mapping]]] = ..., progress: _Optional[int] = ..., compacted: _Optional[int] = ..., history_broken: bool = ...) -> None: ...
 
 class WriteRequest(_message.Message):
-    __slots__ = ["claim_age", "fingerprint", "guards", "hold_ends", "idempotency_key", "operations", "priority", "request_id", "result", "same_steps"]
+    __slots__ = ["claim_age", "fingerprint", "guards", "hold_ends", "idempotency_key", "operations", "priority", "request_id", "result", "same_steps", "scope"]
     CLAIM_AGE_FIELD_NUMBER: _ClassVar[int]
     FINGERPRINT_FIELD_NUMBER: _ClassVar[int]
     GUARDS_FIELD_NUMBER: _ClassVar[int]
@@ -781,6 +783,7 @@ class WriteRequest(_message.Message):
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     RESULT_FIELD_NUMBER: _ClassVar[int]
     SAME_STEPS_FIELD_NUMBER: _ClassVar[int]
+    SCOPE_FIELD_NUMBER: _ClassVar[int]
     claim_age: int
     fingerprint: bytes
     guards: _containers.RepeatedCompositeFieldContainer[Guard]
@@ -791,7 +794,8 @@ class WriteRequest(_message.Message):
     request_id: bytes
     result: bytes
     same_steps: bool
-    def __init__(self, request_id: _Optional[bytes] = ..., guards: _Optional[_Iterable[_Union[Guard, _Mapping]]] = ..., operations: _Optional[_Iterable[_Union[Operation, _Mapping]]] = ..., priority: _Optional[_Union[Priority, str]] = ..., claim_age: _Optional[int] = ..., idempotency_key: _Optional[bytes] = ..., result: _Optional[bytes] = ..., fingerprint: _Optional[bytes] = ..., same_steps: bool = ..., hold_ends: _Optional[_Iterable[_Union[HoldEnd, _Mapping]]] = ...) -> None: ...
+    scope: bytes
+    def __init__(self, request_id: _Optional[bytes] = ..., guards: _Optional[_Iterable[_Union[Guard, _Mapping]]] = ..., operations: _Optional[_Iterable[_Union[Operation, _Mapping]]] = ..., priority: _Optional[_Union[Priority, str]] = ..., claim_age: _Optional[int] = ..., idempotency_key: _Optional[bytes] = ..., result: _Optional[bytes] = ..., fingerprint: _Optional[bytes] = ..., same_steps: bool = ..., hold_ends: _Optional[_Iterable[_Union[HoldEnd, _Mapping]]] = ..., scope: _Optional[bytes] = ...) -> None: ...
 
 class WriteResponse(_message.Message):
     __slots__ = ["anchor", "hold_key", "index", "number", "numbers", "other_attempt", "refusal", "released", "replayed", "result", "steps_differed", "text", "version", "wide_number", "wide_numbers"]
