@@ -118,6 +118,30 @@ static bool is_clearly_hotter(uint32_t heat, uint32_t other) {
     return heat > other + other / 2 + 1;
 }
 
+static uint8_t priority_of(const struct router_call *call) {
+    return (uint8_t)(call->age >> TXN_AGE_TS_BITS);
+}
+
+/* Leaves its name in lanes->name. */
+static struct router_lane *find_lane(struct router_lanes *lanes, const struct router_call *call,
+                                     struct slice key) {
+    struct buf *name = &lanes->name;
+    buf_clear(name);
+    encode_u8(name, key.len > 0 ? 0 : priority_of(call));
+    encode_bytes(name, call->user);
+    buf_append(name, key);
+    struct bytesmap_node *node = bytesmap_get(&lanes->by_name, slice_from_buf(name));
+    return node ? CONTAINER_OF(node, struct router_lane, by_name) : NULL;
+}
+
+/* Until many writes are under way, each overwritten key has a lane, which sees from its first write
+ * on whether it is contended. */
+static bool pools_cold_keys(struct router_lanes *lanes, const struct router_call *call) {
+    if (lanes->by_name.count >= ROUTER_LONE_WRITES_MAX_DEFAULT) return true;
+    const struct router_lane *common = find_lane(lanes, call, SLICE_EMPTY);
+    return common && lanes->router->now_us < common->crowded_until_us;
+}
+
 /* The estimate may be too low, so a key is not cold while a write takes its turn there. */
 static bool is_cold(const struct router_lanes *lanes, struct slice key, uint32_t heat) {
     return heat <= ROUTER_COLD_KEY_HEAT_MAX && !txn_wait_find(lanes->turns, key);
@@ -125,7 +149,8 @@ static bool is_cold(const struct router_lanes *lanes, struct slice key, uint32_t
 
 /* Counts the write's keys, and returns that of its lane. The first one that it overwrites gives way
  * only to a clearly hotter one, or writes with two equally hot keys would fall into two lanes. */
-static struct slice choose_key(struct router_lanes *lanes, const struct txn_command *command) {
+static struct slice choose_key(struct router_lanes *lanes, const struct router_call *call,
+                               const struct txn_command *command) {
     struct slice first = first_overwritten(command), hottest = first;
     uint32_t first_heat = 0, most_heat = 0;
     bool contends = false;
@@ -142,24 +167,8 @@ static struct slice choose_key(struct router_lanes *lanes, const struct txn_comm
         hottest = op->key;
         most_heat = heat;
     }
-    if (!contends) return SLICE_EMPTY;
+    if (!contends && pools_cold_keys(lanes, call)) return SLICE_EMPTY;
     return is_clearly_hotter(most_heat, first_heat) ? hottest : first;
-}
-
-static uint8_t priority_of(const struct router_call *call) {
-    return (uint8_t)(call->age >> TXN_AGE_TS_BITS);
-}
-
-/* Leaves its name in lanes->name. */
-static struct router_lane *find_lane(struct router_lanes *lanes, const struct router_call *call,
-                                     struct slice key) {
-    struct buf *name = &lanes->name;
-    buf_clear(name);
-    encode_u8(name, key.len > 0 ? 0 : priority_of(call));
-    encode_bytes(name, call->user);
-    buf_append(name, key);
-    struct bytesmap_node *node = bytesmap_get(&lanes->by_name, slice_from_buf(name));
-    return node ? CONTAINER_OF(node, struct router_lane, by_name) : NULL;
 }
 
 static struct router_lane *lane_for(struct router_lanes *lanes, const struct router_call *call,
@@ -238,7 +247,7 @@ enum router_alone_cause router_lane_enter(struct router_lanes *lanes,
     enum router_alone_cause cause = router_alone_cause_of(command, lanes->router->cluster_version);
     if (cause != ROUTER_ALONE_NO_CAUSE) return cause;
     if (lanes->router->now_us < lanes->closed_until_us) return ROUTER_ALONE_TROUBLE;
-    struct router_lane *lane = lane_for(lanes, call, choose_key(lanes, command));
+    struct router_lane *lane = lane_for(lanes, call, choose_key(lanes, call, command));
     if (is_mixed(lane, call)) return ROUTER_ALONE_PRIORITY;
     place->lane = lane;
     place->lane->writes++;
@@ -273,7 +282,7 @@ struct router_lane *router_lanes_find_departing(struct router_lanes *lanes,
     enum status status = txn_command_decode(call->command, &router->scratch, &command);
     ASSERT_CMP(status, ==, STATUS_OK); /* it was encoded here */
     if (!admits(lanes, &command)) return NULL;
-    struct router_lane *lane = find_lane(lanes, call, choose_key(lanes, &command));
+    struct router_lane *lane = find_lane(lanes, call, choose_key(lanes, call, &command));
     if (!lane) return NULL;
     if (lane->key.len > 0) return keeps_key_locked(lane, call) ? lane : NULL;
     return departs_soon(lane) && txn_command_has_escrow(&command) ? lane : NULL;

@@ -3,9 +3,9 @@
 #include "base/codec.h"
 #include "base/numbers.h"
 #include "router/limits.h"
-#include "storage/mvcc.h"
 
-#define TIMESTAMPS_PER_WINDOW ((uint64_t)(ROUTER_WIDTH_WINDOW_US / 1000) << MVCC_TS_COUNTER_BITS)
+#define TIMESTAMPS_PER_WINDOW \
+    ((uint64_t)ROUTER_WIDTH_WINDOW_US / 1000 * ROUTER_WIDTH_TIMESTAMPS_PER_MS)
 
 static void advance(struct router_width *width, uint64_t now_us) {
     uint64_t age_us = now_us - width->since_us;

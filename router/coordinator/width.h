@@ -13,6 +13,7 @@
 #include <stdint.h>
 
 #define ROUTER_WIDTH_WINDOW_US 1000000U
+#define ROUTER_WIDTH_TIMESTAMPS_PER_MS 4096U /* that the oracle has */
 #define ROUTER_WIDTH_BITS 4096U
 #define ROUTER_WIDTH_MIN 8U
 #define ROUTER_WIDTH_NARROW 28U

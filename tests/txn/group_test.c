@@ -71,12 +71,12 @@ static struct txn_share share_of(const struct txn_command *member, int side, str
     struct buf encoded = {0};
     for (uint32_t i = 0; i < member->op_count; i++) {
         if ((member->ops[i].key.data[0] >= 'm') != side) continue;
-        share.positions |= (uint8_t)(1U << i);
+        share.positions |= (uint16_t)(1U << i);
         into->ops[into->command.op_count++] = member->ops[i];
     }
     for (uint32_t i = 0; i < member->guard_count; i++) {
         if ((member->guards[i].key.data[0] >= 'm') != side) continue;
-        share.guard_positions |= (uint8_t)(1U << i);
+        share.guard_positions |= (uint16_t)(1U << i);
         into->guards[into->command.guard_count++] = member->guards[i];
     }
     if ((txn_command_anchor(member).data[0] >= 'm') == side) share.request_id = member->request_id;
@@ -481,7 +481,7 @@ Test(txn_group, guards_mean_what_they_mean_alone) {
 }
 
 Test(txn_group, guard_that_no_lock_would_keep_true_sends_its_member_alone) {
-    hold(&group, "unwritten", "x", 1)->guards[0].key = text("y");
+    hold(&group, "entry", "x", 1)->guards[0].key = SLICE_LITERAL("y\0j1");
     hold(&group, "escrow", "z", 1)->guards[0].key = text("a");
     hold(&group, "interval", "w", 1)->guards[0].kind = TXN_GUARD_UNCHANGED;
     decide(&group);
@@ -495,6 +495,156 @@ Test(txn_group, released_routers_cannot_read_the_refusal_of_a_guard) {
     hold(&group, "first", "x", 1);
     decide(&group);
     cr_assert(group.verdicts[0].data[1] == 0 && group.verdicts[1].data[1] == 2);
+}
+
+/* ---- guards on other keys ---- */
+
+/* Adds to "a", if the flag in the other range is absent. */
+static struct build *pay(struct group *of, const char *id, const char *flag) {
+    struct build *member = &of->members[of->count++];
+    build_begin(member, id);
+    build_guard(member, TXN_GUARD_ABSENT, flag);
+    build_add(member, "a", 1, 0, 10);
+    member->ops[0].escrow = true;
+    return member;
+}
+
+static struct build *freeze(struct group *of, const char *flag) {
+    struct build *member = &of->members[of->count++];
+    build_begin(member, "freeze");
+    build_put(member, "b", "audit");
+    build_put(member, flag, "1");
+    return member;
+}
+
+Test(txn_group, groups_share_a_guarded_key_and_keep_its_writers_out) {
+    struct group second = {.id = 2};
+    struct group third = {.id = 3};
+    pay(&group, "first", "x");
+    pay(&second, "second", "x");
+    freeze(&third, "x");
+    decide(&group);
+    decide(&second);
+    decide(&third);
+    cr_assert(group.outcomes[0].result == TXN_DONE && second.outcomes[0].result == TXN_DONE);
+    cr_assert_eq(third.outcomes[0].result, TXN_LOCKED);
+    release(&third);
+    release(&group);
+    cr_assert_eq(alone(&third.members[0]).result, TXN_LOCKED);
+    release(&second);
+    cr_assert_eq(alone(&third.members[0]).result, TXN_DONE);
+    cr_assert_str_eq(range_value(&range, "a"), "2");
+    cr_assert_eq(txn_locks_count(range.locks), 0);
+}
+
+Test(txn_group, guard_is_judged_before_a_later_write_of_its_key_and_never_beside_an_earlier_one) {
+    struct group second = {.id = 2};
+    struct group third = {.id = 3};
+    pay(&group, "before", "x");
+    freeze(&group, "x");
+    pay(&group, "behind", "x");
+    pay(&second, "beside", "x");
+    pay(&third, "afterwards", "x");
+    decide(&group);
+    decide(&second);
+    cr_assert(group.outcomes[0].result == TXN_DONE && group.outcomes[1].result == TXN_DONE);
+    cr_assert(group.outcomes[2].result == TXN_LOCKED && second.outcomes[0].result == TXN_LOCKED);
+    release(&group);
+    release(&second);
+    decide(&third);
+    release(&third);
+    cr_assert_eq(third.outcomes[0].result, TXN_REFUSED_GUARD);
+    expect_decided(&third, 0);
+}
+
+Test(txn_group, guarded_key_stays_locked_if_its_writer_is_refused) {
+    struct group second = {.id = 2};
+    pay(&group, "first", "x");
+    build_add(freeze(&group, "x"), "y", -1, 0, 0);
+    decide(&group);
+    cr_assert_eq(group.outcomes[1].result, TXN_REFUSED_BOUND);
+    freeze(&second, "x")->command.request_id = text("other");
+    second.members[0].ops[0].key = text("c");
+    cr_assert_eq(alone(&second.members[0]).result, TXN_LOCKED);
+}
+
+Test(txn_group, guard_waits_for_open_adds_and_keeps_later_ones_out) {
+    struct group second = {.id = 2};
+    reserve(&group, "x", 1, true);
+    decide(&group);
+    pay(&second, "guards", "a")->ops[0].key = text("y");
+    decide(&second);
+    cr_assert_eq(second.outcomes[0].result, TXN_LOCKED);
+    release(&group);
+    release(&second);
+    second.id = 3;
+    second.members[0].guards[0].kind = TXN_GUARD_EXISTS;
+    reserve(&second, "z", 1, true);
+    decide(&second);
+    cr_assert(second.outcomes[0].result == TXN_DONE && second.outcomes[1].result == TXN_DONE);
+    cr_assert_eq(alone(reserve(&group, "w", 1, true)).result, TXN_LOCKED);
+    release(&second);
+    cr_assert_str_eq(range_value(&range, "a"), "2");
+}
+
+/* ---- large members ---- */
+
+static struct build *add_to_many(struct group *of, uint32_t count) {
+    static const char *const keys[] = {"a", "b", "c", "d", "e", "f", "g", "h",
+                                       "n", "o", "p", "q", "r", "s", "t", "u"};
+    struct build *member = &of->members[of->count++];
+    build_begin(member, "many");
+    for (uint32_t i = 0; i < count; i++)
+        build_add(member, keys[i], i + 1, 0, 100);
+    return member;
+}
+
+static void put_large_row(struct group *of, size_t bytes) {
+    uint8_t *value = memset(arena_alloc(&range.arena, bytes), 'v', bytes);
+    reserve(of, "x", 1, true)->ops[1].value = slice_make(value, bytes);
+}
+
+Test(txn_group, member_has_sixteen_operations_with_their_results) {
+    add_to_many(&group, TXN_MEMBER_OPS_MAX);
+    decide(&group);
+    release(&group);
+    cr_assert_eq(group.outcomes[0].number_count, TXN_MEMBER_OPS_MAX);
+    expect_decided(&group, 0);
+    cr_assert_gt(group.verdicts[1].data[1], 2, "released routers must not read this verdict");
+}
+
+Test(txn_group, member_has_a_row_of_a_few_kibibytes) {
+    struct group second = {.id = 2};
+    put_large_row(&group, 6000);
+    decide(&group);
+    release(&group);
+    pay(&second, "reads", "x")->guards[0].kind = TXN_GUARD_EXISTS;
+    decide(&second);
+    cr_assert(group.outcomes[0].result == TXN_DONE && second.outcomes[0].result == TXN_DONE);
+}
+
+Test(txn_group, entries_before_cluster_version_8_keep_their_limits) {
+    range.span.small_members = true;
+    for (uint8_t form = 0; form < 4; form++) {
+        group = (struct group){.id = form + 1};
+        if (form == 0) add_to_many(&group, TXN_SMALL_MEMBER_OPS_MAX + 1)->ops[8].key = text("i");
+        if (form == 1) put_large_row(&group, TXN_SMALL_MEMBER_BYTES_MAX);
+        if (form == 2) hold(&group, "beside", "x", 1)->guards[0].key = text("y");
+        if (form == 3) pay(&group, "elsewhere", "y");
+        decide(&group);
+        release(&group);
+        cr_assert_eq(group.outcomes[0].result, form < 3 ? TXN_ENDED : TXN_LOCKED, "form %u", form);
+    }
+}
+
+Test(txn_group, scope_has_the_record_although_another_key_is_inserted) {
+    struct build *member = reserve(&group, "x", 1, true);
+    member->ops[0].is_scope = true;
+    member->command.fingerprint = 7;
+    decide(&group);
+    release(&group);
+    member->ops[1].key = text("y");
+    cr_assert(alone(member).replayed && !range_value(&range, "y"));
 }
 
 /* ---- at random ---- */
@@ -516,6 +666,7 @@ static void draw_transfers(struct group *of, struct prng *prng) {
         const char *flag = prng_below(prng, 2) ? "flag" : "pennant";
         bool raises = prng_below(prng, 2);
         build_guard(member, raises ? TXN_GUARD_ABSENT : TXN_GUARD_EXISTS, flag);
+        if (prng_below(prng, 2)) continue;
         raises ? build_put(member, flag, "1") : build_delete(member, flag);
     }
 }

@@ -156,14 +156,23 @@ Test(txn_shared, key_that_is_also_looked_at_is_not_shared) {
     cr_assert_str_eq(range_value(&range, "k"), "7");
 }
 
-Test(txn_shared, adds_that_are_held_back_are_bounded) {
-    for (uint32_t i = 0; i < TXN_ESCROWS_MAX; i++)
+static void fill_with_adds(uint32_t most) {
+    for (uint32_t i = 0; i < most; i++)
         cr_assert_eq(escrow(i == 0, 1, INT64_MAX).result, TXN_DONE);
     cr_assert_eq(escrow(0, 1, INT64_MAX).result, TXN_LOCKED);
     release(1, 0);
     restart();
     cr_assert_eq(txn_locks_count(range.locks), 0);
-    cr_assert_eq(atol(range_value(&range, "k")), TXN_ESCROWS_MAX - 1);
+    cr_assert_eq(atol(range_value(&range, "k")), most - 1);
+}
+
+Test(txn_shared, adds_that_are_held_back_are_bounded) {
+    fill_with_adds(TXN_ESCROWS_MAX);
+}
+
+Test(txn_shared, entries_before_cluster_version_8_hold_back_fewer_adds) {
+    range.span.small_members = true;
+    fill_with_adds(TXN_SMALL_ESCROWS_MAX);
 }
 
 Test(txn_shared, prewrite_behind_its_roll_back_locks_nothing) {

@@ -26,7 +26,8 @@ static uint32_t waiting_when_due(bool sparse) {
     struct txn_op op = {.kind = TXN_OP_INSERT, .key = SLICE_LITERAL("a")};
     const struct txn_command command = {.op_count = 1, .ops = &op};
     for (uint32_t i = 0; i < WRITES; i++) {
-        cr_assert_eq(router_lane_enter(&lanes, &places[i], &call, &command), i >= 16);
+        cr_assert_eq(router_lane_enter(&lanes, &places[i], &call, &command),
+                     i >= 16 ? ROUTER_ALONE_NO_CAUSE : ROUTER_ALONE_QUIET);
         places[i].lane->sparse = sparse;
         if (!list_empty(&lanes.due)) return lanes.waiting;
     }
@@ -47,7 +48,8 @@ Test(router_lane, writes_of_two_equally_hot_keys_stay_in_one_lane) {
     for (uint32_t i = 0; i < WRITES; i++) {
         struct txn_op ops[] = {both[i % 2], both[1 - i % 2]};
         const struct txn_command command = {.op_count = 2, .ops = ops};
-        cr_assert_eq(router_lane_enter(&lanes, &places[i], &call, &command), i > 0);
+        cr_assert_eq(router_lane_enter(&lanes, &places[i], &call, &command),
+                     i > 0 ? ROUTER_ALONE_NO_CAUSE : ROUTER_ALONE_QUIET);
         cr_assert_eq(places[i].lane, places[0].lane);
     }
 }

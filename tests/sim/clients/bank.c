@@ -1,7 +1,8 @@
 /* Clients that move money between accounts in different ranges, reserve against two limits at once,
  * pay into one account, and read: at one timestamp, or plainly. Each account has a balance and a
  * count of its writes, which change together, and rows of reservations. Adds are made with escrow
- * and without; some writes have a guard of a key or of an interval.
+ * and without; some writes have a guard of a key or of an interval. Some freeze or thaw an
+ * account, whose flag others guard.
  *
  *   a read shows every write that was told done before it began, and none that was not begun
  *   a write commits above all that was told or shown before it began
@@ -17,15 +18,16 @@
 #include "txn/number.h"
 
 #define BANKERS 5u
-/* In half of the seeds more of them write without guards, so that routers form groups. */
+/* In half of the seeds more of them write, in the forms that join groups. */
 #define BANKERS_MAX 13u
 #define RETRY_US 20000u
 #define BALANCE_MAX 200
 #define KEY_BYTES 48
+#define PADDING_MAX 11U /* a few writes have too many operations for a group */
 
 /* Its keys, in order. Ranges are cut between `rows_start` and `row_prefix`. */
 struct account {
-    char balance_key[KEY_BYTES], count_key[KEY_BYTES];
+    char balance_key[KEY_BYTES], count_key[KEY_BYTES], flag_key[KEY_BYTES];
     char rows_start[KEY_BYTES], row_prefix[KEY_BYTES], rows_end[KEY_BYTES];
     uint64_t done, begun; /* writes */
 };
@@ -59,6 +61,7 @@ struct sim_bank {
 static void name_account(struct account *account, const char *group, const char *next_group) {
     (void)snprintf(account->balance_key, KEY_BYTES, "%s/teller/balance", group);
     (void)snprintf(account->count_key, KEY_BYTES, "%s/teller/count", group);
+    (void)snprintf(account->flag_key, KEY_BYTES, "%s/teller/frozen", group);
     (void)snprintf(account->rows_start, KEY_BYTES, "%s/teller/rows", group);
     (void)snprintf(account->row_prefix, KEY_BYTES, "%s+teller/", next_group);
     (void)snprintf(account->rows_end, KEY_BYTES, "%s+teller0", next_group);
@@ -90,8 +93,9 @@ static bool may_be_refused(const struct bank_event *write, const struct txn_outc
     if (outcome->result == TXN_REFUSED_GUARD || outcome->result == TXN_REFUSED_TOO_OLD)
         return write->guard != BANK_GUARD_NONE && outcome->index == 0;
     if (outcome->result != TXN_REFUSED_BOUND) return outcome->result == TXN_REFUSED_WORK;
-    if (outcome->index / 2 >= write->leg_count) return false;
-    const struct bank_leg *leg = &write->legs[outcome->index / 2];
+    uint32_t at = (outcome->index - write->padding) / 2;
+    if (outcome->index < write->padding || at >= write->leg_count) return false;
+    const struct bank_leg *leg = &write->legs[at];
     return llabs((int64_t)outcome->number + leg->delta) > leg->limit;
 }
 
@@ -178,7 +182,7 @@ static uint32_t draw_account(struct sim *sim) {
     return (uint32_t)prng_below(&sim->prng, sim_chance(sim, 700) ? 2 : sim->bank->count);
 }
 
-static void draw_write(struct sim *sim, struct bank_event *write) {
+static void draw_write(struct sim *sim, struct bank_event *write, bool of_crowd) {
     struct sim_bank *bank = sim->bank;
     int64_t amount = (int64_t)prng_between(&sim->prng, 0, 200) - 100;
     ASSERT(bank->count > 0);
@@ -194,8 +198,13 @@ static void draw_write(struct sim *sim, struct bank_event *write) {
         leg->escrow = sim_chance(sim, bank->escrow_per_mille);
         bank->accounts[leg->account].begun++;
     }
-    if (!sim_chance(sim, 300)) return;
-    write->guard = (enum bank_guard)prng_between(&sim->prng, BANK_GUARD_BALANCE, BANK_GUARD_ALL);
+    if (sim_chance(sim, 150)) write->freeze = sim_chance(sim, 300) ? BANK_FREEZES : BANK_THAWS;
+    if (sim_chance(sim, 100)) write->padding = (uint32_t)prng_between(&sim->prng, 1, PADDING_MAX);
+    if (!of_crowd && sim_chance(sim, 300))
+        write->guard =
+            (enum bank_guard)prng_between(&sim->prng, BANK_GUARD_BALANCE, BANK_GUARD_ALL);
+    else if (sim_chance(sim, 500))
+        write->guard = BANK_GUARD_NOT_FROZEN;
     write->account = draw_account(sim);
     write->version = bank->newest_ts;
 }
@@ -213,8 +222,7 @@ static void begin(struct banker *banker) {
     banker->write = (struct bank_event){.number = ++bank->last_number};
     (void)snprintf(banker->request_id, sizeof(banker->request_id), "transfer-%" PRIu64,
                    banker->write.number);
-    if (!banker->looks) draw_write(sim, &banker->write);
-    if (of_crowd) banker->write.guard = BANK_GUARD_NONE;
+    if (!banker->looks) draw_write(sim, &banker->write, of_crowd);
 }
 
 static struct txn_op add(const char *key, int64_t delta, int64_t bound, bool escrow) {
@@ -229,30 +237,48 @@ static struct txn_op add(const char *key, int64_t delta, int64_t bound, bool esc
 /* What a command borrows. */
 struct command_parts {
     struct txn_guard guard;
-    struct txn_op ops[5];
-    char row_key[2 * KEY_BYTES];
+    struct txn_op ops[PADDING_MAX + 6];
+    char row_key[2 * KEY_BYTES], padding[PADDING_MAX][2 * KEY_BYTES];
 };
+
+static struct txn_guard make_guard(const struct bank_event *write, const struct account *guarded) {
+    if (write->guard == BANK_GUARD_NOT_FROZEN)
+        return (struct txn_guard){.kind = TXN_GUARD_ABSENT,
+                                  .key = slice_from_text(guarded->flag_key)};
+    const char *start =
+        write->guard == BANK_GUARD_ROWS ? guarded->rows_start : guarded->balance_key;
+    struct txn_guard guard = {
+        .kind = TXN_GUARD_UNCHANGED, .key = slice_from_text(start), .version = write->version};
+    if (write->guard != BANK_GUARD_BALANCE) guard.end = slice_from_text(guarded->rows_end);
+    return guard;
+}
 
 static struct txn_command make_command(const struct banker *banker, struct command_parts *parts) {
     const struct bank_event *write = &banker->write;
     const struct account *accounts = banker->sim->bank->accounts;
-    const struct account *guarded = &accounts[write->account];
+    const struct account *first = &accounts[write->legs[0].account];
     uint32_t count = 0;
+    for (; count < write->padding; count++) {
+        (void)snprintf(parts->padding[count], sizeof(*parts->padding), "%s-%" PRIu64 "-%u",
+                       first->flag_key, write->number, count);
+        parts->ops[count] =
+            (struct txn_op){.kind = TXN_OP_DELETE, .key = slice_from_text(parts->padding[count])};
+    }
     for (const struct bank_leg *leg = write->legs; leg < write->legs + write->leg_count; leg++) {
         const struct account *account = &accounts[leg->account];
         parts->ops[count++] = add(account->balance_key, leg->delta, leg->limit, leg->escrow);
         parts->ops[count++] = add(account->count_key, 1, INT64_MAX, leg->escrow);
     }
-    (void)snprintf(parts->row_key, sizeof(parts->row_key), "%s%" PRIu64,
-                   accounts[write->legs[0].account].row_prefix, write->number);
+    (void)snprintf(parts->row_key, sizeof(parts->row_key), "%s%" PRIu64, first->row_prefix,
+                   write->number);
     if (write->reserves)
         parts->ops[count++] =
             (struct txn_op){.kind = TXN_OP_INSERT, .key = slice_from_text(parts->row_key)};
-    const char *start =
-        write->guard == BANK_GUARD_ROWS ? guarded->rows_start : guarded->balance_key;
-    parts->guard = (struct txn_guard){
-        .kind = TXN_GUARD_UNCHANGED, .key = slice_from_text(start), .version = write->version};
-    if (write->guard != BANK_GUARD_BALANCE) parts->guard.end = slice_from_text(guarded->rows_end);
+    if (write->freeze != BANK_LEAVES_FLAG)
+        parts->ops[count++] =
+            (struct txn_op){.kind = write->freeze == BANK_FREEZES ? TXN_OP_PUT : TXN_OP_DELETE,
+                            .key = slice_from_text(first->flag_key)};
+    parts->guard = make_guard(write, &accounts[write->account]);
     return (struct txn_command){.request_id = slice_from_text(banker->request_id),
                                 .guard_count = write->guard != BANK_GUARD_NONE,
                                 .guards = &parts->guard,

@@ -14,7 +14,16 @@ struct bank_leg {
     int64_t balance, count; /* the results, without escrow */
 };
 
-enum bank_guard { BANK_GUARD_NONE, BANK_GUARD_BALANCE, BANK_GUARD_ROWS, BANK_GUARD_ALL };
+/* That keys are unchanged, or that the account is not frozen. */
+enum bank_guard {
+    BANK_GUARD_NONE,
+    BANK_GUARD_BALANCE,
+    BANK_GUARD_ROWS,
+    BANK_GUARD_ALL,
+    BANK_GUARD_NOT_FROZEN
+};
+
+enum bank_freeze { BANK_LEAVES_FLAG, BANK_FREEZES, BANK_THAWS };
 
 /* A write that was done, or one key that was read. */
 struct bank_event {
@@ -22,7 +31,9 @@ struct bank_event {
     uint64_t ts;        /* of the commit, or as of which it was read */
     uint32_t leg_count; /* 0: a read */
     struct bank_leg legs[2];
-    bool reserves; /* it inserts a row of the first leg's account */
+    bool reserves;           /* it inserts a row of the first leg's account */
+    enum bank_freeze freeze; /* of the first leg's account */
+    uint32_t padding;        /* operations before the legs', which delete keys that never exist */
     enum bank_guard guard;
     uint32_t account; /* that is guarded, or read */
     uint64_t version; /* unchanged since, or the one that was read */

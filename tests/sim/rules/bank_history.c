@@ -8,6 +8,7 @@
 struct state {
     int64_t balance, count;
     uint64_t version, rows_version;
+    bool frozen;
 };
 
 /* A read comes behind the write of its timestamp. */
@@ -28,6 +29,13 @@ static void judge_read(struct sim *sim, const struct bank_event *read, const str
 
 static void judge_guard(struct sim *sim, const struct bank_event *write,
                         const struct state *state) {
+    if (write->guard == BANK_GUARD_NOT_FROZEN) {
+        if (state->frozen)
+            sim_broken(sim, "no write passes its guard against a frozen account",
+                       "request %" PRIu64 " at %" PRIu64 ", account %u", write->number, write->ts,
+                       write->account);
+        return;
+    }
     uint64_t changed = write->guard == BANK_GUARD_ROWS ? state->rows_version : state->version;
     if (write->guard != BANK_GUARD_NONE && changed > write->version)
         sim_broken(sim, "a guard holds at the commit timestamp",
@@ -62,5 +70,7 @@ void sim_bank_judge(struct sim *sim, struct bank_event *events, size_t count) {
         for (uint32_t i = 0; i < event->leg_count; i++)
             judge_leg(sim, event, &event->legs[i], &states[event->legs[i].account]);
         if (event->reserves) states[event->legs[0].account].rows_version = event->ts;
+        if (event->freeze != BANK_LEAVES_FLAG)
+            states[event->legs[0].account].frozen = event->freeze == BANK_FREEZES;
     }
 }

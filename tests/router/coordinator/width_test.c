@@ -1,0 +1,39 @@
+/* A member costs a timestamp for each range of its group, so groups must not grow wide in vain. */
+#include <criterion/criterion.h>
+
+#include "placement/oracle/timestamps.h"
+#include "router/coordinator/width.h"
+#include "router/limits.h"
+
+static struct router_width width;
+
+static void touch(uint64_t ranges) {
+    for (uint64_t id = 1; id <= ranges; id++)
+        router_width_note_range(&width, id);
+}
+
+Test(router_width, groups_are_wide_while_their_ranges_are_few) {
+    for (uint32_t round = 0; round < 10; round++)
+        touch(256);
+    cr_assert_eq(router_width_limit(&width, 3, 1), ROUTER_GROUP_RANGES_MAX);
+}
+
+Test(router_width, groups_are_narrow_while_writes_scatter) {
+    touch(1024);
+    cr_assert_eq(router_width_limit(&width, 3, 1), ROUTER_WIDTH_NARROW);
+    cr_assert_eq(router_width_limit(&width, 3, ROUTER_WIDTH_WINDOW_US), ROUTER_WIDTH_NARROW);
+    touch(64);
+    cr_assert_eq(router_width_limit(&width, 3, UINT64_C(2) * ROUTER_WIDTH_WINDOW_US),
+                 ROUTER_GROUP_RANGES_MAX);
+}
+
+Test(router_width, routers_together_stay_within_the_oracle) {
+    const uint64_t timestamps_per_second = UINT64_C(1000) * PLACEMENT_TIMESTAMPS_PER_MS;
+    for (uint32_t members = 1000; members <= 50000; members += 1000) {
+        router_width_note_members(&width, 1000);
+        cr_assert_leq(UINT64_C(10) * members * router_width_limit(&width, 10, 1),
+                      timestamps_per_second);
+    }
+    router_width_note_members(&width, 1000000);
+    cr_assert_eq(router_width_limit(&width, 10, 1), ROUTER_WIDTH_MIN);
+}
