@@ -1,5 +1,6 @@
 bench_sources = files(
   'append.c',
+  'books.c',
   'history.c',
   'holds.c',
   'hot_issuer.c',
@@ -7,6 +8,8 @@ bench_sources = files(
   'key_value.c',
   'ledger.c',
   'load.c',
+  'opening.c',
+  'payments.c',
   'report.c',
   'session.c',
   'stages.c',

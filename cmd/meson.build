@@ -36,6 +36,7 @@ cmd_sources = files(
   'bench/bench_key_value.c',
   'bench/bench_limits.c',
   'bench/bench_overload.c',
+  'bench/bench_payments.c',
   'bench/bench_raft.c',
   'bench/bench_stages.c',
   'bench/bench_timestamps.c',

@@ -97,6 +97,7 @@ enum status load_run_open(struct load_run *run, const char *command, const char 
     if (status != STATUS_OK) return status;
     run->loop = security_loop_new();
     run->session = open_session(run);
+    run->target = *bench_session_target(run->session);
     run->signals = signals_watch(run->loop, signal_caught, run);
     return bench_session_check(run->session, error);
 }
@@ -125,8 +126,7 @@ struct bench_load_config load_run_config(const struct load_run *run) {
 
 struct bench_load *load_run_once(struct load_run *run, const struct bench_load_config *config,
                                  const struct bench_workload *workload, struct buf *error) {
-    struct bench_load *load =
-        bench_load_new(config, workload, bench_session_target(run->session), clock_system());
+    struct bench_load *load = bench_load_new(config, workload, &run->target, clock_system());
     run->before = (struct bench_totals){0};
     bench_session_run(run->session, load);
     buf_append(error, bench_load_failure(load));

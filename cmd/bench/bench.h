@@ -85,6 +85,7 @@ struct load_run {
     const struct load_options *options;
     struct rpc_loop *loop;
     struct bench_session *session;
+    struct bench_target target; /* the session's, unless a workload has put its own here */
     struct signals *signals;
     struct bench_totals before;        /* at the last progress line */
     uint64_t conflicts;                /* of the measured load */

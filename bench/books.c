@@ -1,0 +1,190 @@
+#include "bench/books.h"
+
+#include "base/memory.h"
+#include "bench/digits.h"
+#include "bench/limits.h"
+#include "txn/journal/entry.h"
+
+#define ROW_BIT (1U << PAYMENTS_LEGS_MAX)
+
+void books_init(struct books *books, const struct payments_config *config, struct slice outcomes) {
+    *books = (struct books){
+        .config = config, .outcomes = outcomes, .seen = memory_zalloc(outcomes.len + 1)};
+}
+
+void books_done(struct books *books) {
+    memory_free(books->seen);
+    buf_done(&books->counter);
+    buf_done(&books->scratch);
+    buf_done(&books->verdict.details);
+}
+
+uint32_t books_prefixes(enum payments_form form, struct slice ret_prefixes[BOOKS_PREFIXES_MAX]) {
+    ret_prefixes[0] = slice_from_text(form == PAYMENTS_RESERVATION ? PAYMENTS_ISSUER_PREFIX
+                                                                   : PAYMENTS_ACCOUNT_PREFIX);
+    ret_prefixes[1] = SLICE_LITERAL(PAYMENTS_ORDER_PREFIX);
+    return form == PAYMENTS_PURCHASE ? 2 : 1;
+}
+
+/* `count` is one of the verdict's. `subject` is a key or an ID. */
+static void find(struct books *books, uint64_t *count, struct slice subject, const char *what) {
+    struct verdict *verdict = &books->verdict;
+    (*count)++;
+    if (verdict->detail_count >= BENCH_DETAILS_MAX) return;
+    verdict->detail_count++;
+    buf_printf(&verdict->details, "%.*s: %s\n", (int)subject.len, (const char *)subject.data, what);
+}
+
+static struct slice behind(struct slice text, size_t bytes) {
+    return slice_make(text.data + bytes, text.len - bytes);
+}
+
+/* False: the ID is of no payment that this run has issued. */
+static bool number_of(struct books *books, struct slice id, uint64_t *ret_number) {
+    int64_t number = 0;
+    if (id.len <= BENCH_RUN_DIGITS || !txn_number_parse(behind(id, BENCH_RUN_DIGITS + 1), &number))
+        return false;
+    if ((uint64_t)number >= books->outcomes.len) return false;
+    buf_clear(&books->scratch);
+    payments_append_id(&books->scratch, books->config, (uint64_t)number);
+    *ret_number = (uint64_t)number;
+    return slice_equal(slice_from_buf(&books->scratch), id);
+}
+
+static void mark_seen(struct books *books, uint64_t number, struct slice id, unsigned bit) {
+    if (books->seen[number] & bit) find(books, &books->verdict.doubled, id, "it was booked twice");
+    books->seen[number] |= (uint8_t)bit;
+}
+
+/* ---- counters ---- */
+
+static void expect_rest(struct books *books, txn_amount sum) {
+    struct slice counter = slice_from_buf(&books->counter);
+    if (books->rest < sum)
+        find(books, &books->verdict.lost, counter, "it has less than its rows add up to");
+    if (books->rest > sum)
+        find(books, &books->verdict.doubled, counter, "it has more than its rows add up to");
+    books->rest = sum;
+}
+
+/* An absent counter has 0. */
+static void turn_to(struct books *books, struct slice counter) {
+    if (slice_equal(slice_from_buf(&books->counter), counter)) return;
+    expect_rest(books, 0);
+    buf_assign(&books->counter, counter);
+}
+
+static void take_counter(struct books *books, struct slice key, struct slice value) {
+    turn_to(books, key);
+    if (!txn_amount_parse(value, &books->rest))
+        find(books, &books->verdict.malformed, key, "it is no number");
+}
+
+/* ---- entries and rows ---- */
+
+/* The bit of the leg that the entry stands for; 0: there is none. */
+static unsigned leg_of(struct books *books, uint64_t number, txn_amount delta) {
+    const struct payment payment = payments_draw(books->config, number);
+    for (uint32_t i = 0; i < payment.leg_count; i++) {
+        if (payment.legs[i].delta != delta) continue;
+        buf_clear(&books->scratch);
+        payments_append_account(&books->scratch, payment.legs[i].account);
+        if (slice_equal(slice_from_buf(&books->scratch), slice_from_buf(&books->counter)))
+            return 1U << i;
+    }
+    return 0;
+}
+
+static bool is_unsettled_hold(const struct books *books, uint64_t number) {
+    return books->config->form == PAYMENTS_HOLD && books->outcomes.data[number] == BENCH_UNKNOWN;
+}
+
+static void take_entry(struct books *books, struct slice counter, struct slice value) {
+    struct txn_journal_entry entry = {0};
+    uint64_t number = 0;
+    turn_to(books, counter);
+    if (!txn_journal_value_decode(value, &entry)) {
+        find(books, &books->verdict.malformed, counter, "an entry is unreadable");
+        return;
+    }
+    expect_rest(books, entry.sum);
+    books->rest -= entry.delta;
+    if (entry.sum < 0) find(books, &books->verdict.overbooked, counter, "it was below zero");
+    if (!number_of(books, entry.note, &number) || is_unsettled_hold(books, number)) return;
+    unsigned leg = leg_of(books, number, entry.delta);
+    if (leg == 0)
+        find(books, &books->verdict.lost, entry.note, "an entry has another account or amount");
+    else
+        mark_seen(books, number, entry.note, leg);
+}
+
+/* Of an order or a reservation. Returns its amount. */
+static int64_t take_row(struct books *books, struct slice id, struct slice value) {
+    int64_t amount = 0;
+    uint64_t number = 0;
+    while (value.len > 0 && value.data[value.len - 1] == ' ')
+        value.len--;
+    if (!txn_number_parse(value, &amount)) {
+        find(books, &books->verdict.malformed, id, "its row has no amount");
+        return 0;
+    }
+    if (!number_of(books, id, &number)) return amount;
+    if (amount != payments_draw(books->config, number).amount)
+        find(books, &books->verdict.lost, id, "its row has another amount");
+    mark_seen(books, number, id, ROW_BIT);
+    return amount;
+}
+
+static bool is_counter(struct slice key) {
+    const struct slice accounts = SLICE_LITERAL(PAYMENTS_ACCOUNT_PREFIX);
+    return slice_equal(key, SLICE_LITERAL(PAYMENTS_EXPOSURE_KEY)) ||
+           (slice_has_prefix(key, accounts) && key.len == accounts.len + PAYMENTS_ACCOUNT_DIGITS);
+}
+
+void books_row(void *ctx, struct slice key, struct slice value) {
+    const struct slice orders = SLICE_LITERAL(PAYMENTS_ORDER_PREFIX);
+    const struct slice reservations = SLICE_LITERAL(PAYMENTS_RESERVATION_PREFIX);
+    struct books *books = ctx;
+    struct slice counter;
+    struct txn_journal_name name;
+    if (txn_journal_key_parse(key, &counter, &name)) {
+        take_entry(books, counter, value);
+    } else if (is_counter(key)) {
+        take_counter(books, key, value);
+    } else if (slice_has_prefix(key, reservations)) {
+        turn_to(books, SLICE_LITERAL(PAYMENTS_EXPOSURE_KEY));
+        books->rest -= take_row(books, behind(key, reservations.len), value);
+    } else if (slice_has_prefix(key, orders)) {
+        (void)take_row(books, behind(key, orders.len), value); /* no counter sums the orders */
+    } else {
+        find(books, &books->verdict.malformed, key, "no run writes such a row");
+    }
+}
+
+/* ---- payments ---- */
+
+static void find_payment(struct books *books, uint64_t *count, uint64_t number, const char *what) {
+    buf_clear(&books->scratch);
+    payments_append_id(&books->scratch, books->config, number);
+    find(books, count, slice_from_buf(&books->scratch), what);
+}
+
+void books_close(struct books *books) {
+    enum payments_form form = books->config->form;
+    bool has_row = form == PAYMENTS_PURCHASE || form == PAYMENTS_RESERVATION;
+    unsigned legs = (1U << payments_draw(books->config, 0).leg_count) - 1;
+    unsigned whole = legs | (has_row ? ROW_BIT : 0);
+    struct verdict *verdict = &books->verdict;
+    turn_to(books, SLICE_EMPTY);
+    for (uint64_t number = 0; number < books->outcomes.len; number++) {
+        enum bench_outcome outcome = books->outcomes.data[number];
+        unsigned seen = books->seen[number];
+        verdict->reservations += seen == whole;
+        if (seen != 0 && outcome != BENCH_DONE && outcome != BENCH_UNKNOWN)
+            find_payment(books, &verdict->doubled, number, "it was not done, but is booked");
+        else if (seen != whole && seen != 0)
+            find_payment(books, &verdict->lost, number, "it is booked in part");
+        else if (seen == 0 && outcome == BENCH_DONE)
+            find_payment(books, &verdict->lost, number, "it was acknowledged, but is not booked");
+    }
+}

@@ -1,0 +1,179 @@
+/* `flotilla bench payments`. */
+#include <inttypes.h>
+
+#include "bench/books.h"
+#include "bench/limits.h"
+#include "bench/opening.h"
+#include "cmd/bench/bench.h"
+#include "cmd/commands.h"
+
+#define OPENINGS_IN_FLIGHT 8U
+#define PATIENCE_US 30000000U
+
+struct payments_options {
+    struct common_options common;
+    struct load_options load;
+    char *form, *identity;
+    uint64_t accounts, old_entries;
+    bool opens;
+};
+
+#define OPTION(...) OPTION_OF(struct payments_options, __VA_ARGS__)
+
+/* In the order of their enums. */
+#define FORMS "payment|guarded|purchase|hold|reservation"
+#define IDENTITIES "key|request-id"
+
+static const struct config_option payments_option_table[] = {
+    OPTION("form", CONFIG_CHOICE, form, "payment", FORMS, 0, 0,
+           "payment: two escrow adds with journal entries; guarded: the same, unless the payer is "
+           "frozen; purchase: four legs, one of them a hot fee, two guards and an order row; hold: "
+           "a hold whose confirmation credits the payee; reservation: a bounded add to one hot "
+           "key, and a row"),
+    OPTION("identity", CONFIG_CHOICE, identity, "key", IDENTITIES, 0, 0,
+           "what makes a retry count once: an idempotency key with a fingerprint, or a request id"),
+    OPTION("accounts", CONFIG_U64, accounts, "100000", "", PAYMENTS_ACCOUNTS_MIN,
+           PAYMENTS_ACCOUNTS_MAX, "number of accounts"),
+    OPTION("open", CONFIG_BOOL, opens, "true", "", 0, 0,
+           "first open the accounts that do not exist yet"),
+    OPTION("old-entries", CONFIG_U64, old_entries, "0", "", 0, PAYMENTS_OLD_ENTRIES_MAX,
+           "give each account that is opened a history of this many entries of 1 kB"),
+    LOAD_OPTIONS(struct payments_options),
+    COMMON_OPTIONS(struct payments_options),
+};
+
+static const struct config_table payments_table = {
+    .command = "bench payments",
+    .synopsis = "Makes payments between accounts under bench/, in the forms that the manual "
+                "teaches. At the end the books are read back: every acknowledged payment must be "
+                "booked once and whole, and each account must equal the sum of its entries. Exits "
+                "with 0 only if that holds. Nothing else may write those accounts meanwhile.",
+    .examples = "  flotilla bench payments --clients 64 --in-flight 1 --connections 3\n"
+                "  flotilla bench payments --form purchase\n"
+                "  flotilla bench payments --form reservation --identity request-id\n",
+    TABLE_OPTIONS(payments_option_table),
+};
+
+/* The place of a choice in its list, which has it. */
+static unsigned place_of(const char *choice, const char *list) {
+    size_t len = strlen(choice);
+    unsigned place = 0;
+    for (; strcspn(list, "|") != len || strncmp(list, choice, len) != 0; place++)
+        list += strcspn(list, "|") + 1;
+    return place;
+}
+
+static void open_accounts(struct load_run *run, const struct payments_config *config,
+                          struct buf *error) {
+    struct opening opening = {.config = config};
+    const struct bench_workload workload = opening_workload(&opening);
+    const struct bench_load_config load_config = {.clients = 1,
+                                                  .in_flight = OPENINGS_IN_FLIGHT,
+                                                  .attempt_timeout_us = PATIENCE_US,
+                                                  .settle_us = PATIENCE_US};
+    fprintf(stderr, "opening the accounts\n");
+    struct bench_load *load = load_run_once(run, &load_config, &workload, error);
+    const struct bench_totals *totals = bench_load_totals(load);
+    if (error->len == 0 && totals->done + totals->refused < totals->issued)
+        buf_printf(error, "some accounts were not opened in time; see `flotilla admin status`");
+    bench_load_free(load);
+    opening_done(&opening);
+}
+
+static enum status read_books(const struct load_run *run, struct books *books, struct buf *error) {
+    struct slice prefixes[BOOKS_PREFIXES_MAX];
+    uint32_t count = books_prefixes(books->config->form, prefixes);
+    struct buf end = {0};
+    enum status status = STATUS_OK;
+    fprintf(stderr, "verifying\n");
+    for (uint32_t i = 0; i < count && status == STATUS_OK; i++) {
+        (void)buf_assign_prefix_end(&end, prefixes[i]); /* each of them has an end */
+        status = bench_session_scan(run->session, prefixes[i], slice_from_buf(&end), PATIENCE_US,
+                                    books_row, books, error);
+    }
+    buf_done(&end);
+    if (status != STATUS_OK) return status;
+    buf_clear(error); /* of a page that was asked for again */
+    books_close(books);
+    const struct verdict *verdict = &books->verdict;
+    fprintf(stderr,
+            "verified %" PRIu64 " payments: lost %" PRIu64 ", doubled %" PRIu64
+            ", overbooked %" PRIu64 ", malformed %" PRIu64 "\n%.*s",
+            verdict->reservations, verdict->lost, verdict->doubled, verdict->overbooked,
+            verdict->malformed, (int)verdict->details.len, (const char *)verdict->details.data);
+    return STATUS_OK;
+}
+
+/* True: the books are right, or were not to be read. */
+static bool finish(const struct load_run *run, const struct payments *payments,
+                   const struct bench_load *load, struct buf *error) {
+    struct books books;
+    struct buf summary = {0};
+    struct bench_report report = {.load = load, .unit = run->unit};
+    bench_append_summary(&summary, &report);
+    fprintf(stderr, "%s", buf_text(&summary));
+    buf_done(&summary);
+    if (error->len > 0) return false;
+    books_init(&books, &payments->config, slice_from_buf(&payments->outcomes));
+    report.verdict = run->options->verify ? &books.verdict : NULL;
+    enum status status = report.verdict ? read_books(run, &books, error) : STATUS_OK;
+    struct bench_result result = bench_result_of(&report);
+    if (status == STATUS_OK) status = load_run_report(run, &result, error);
+    bool right = status == STATUS_OK && verdict_clean(&books.verdict);
+    books_done(&books);
+    return right;
+}
+
+static bool measure(struct load_run *run, const struct payments_options *options,
+                    struct buf *error) {
+    struct payments payments = {.config = {.form = place_of(options->form, FORMS),
+                                           .identity = place_of(options->identity, IDENTITIES),
+                                           .accounts = (uint32_t)options->accounts,
+                                           .old_entries = (uint32_t)options->old_entries,
+                                           .seed = options->load.seed,
+                                           .run = prng_seed_from_system()},
+                                .session = run->session};
+    if (options->opens && payments.config.form != PAYMENTS_RESERVATION)
+        open_accounts(run, &payments.config, error);
+    if (error->len > 0) return false;
+    const struct bench_workload workload = payments_workload(&payments);
+    run->target = payments_target(&payments);
+    struct bench_load *load = load_run_measure(run, &workload, error);
+    bool right = finish(run, &payments, load, error);
+    bench_load_free(load);
+    payments_done(&payments);
+    return right;
+}
+
+static enum status check(const struct payments_options *options, struct buf *error) {
+    if (strcmp(options->load.target, "flotilla") != 0)
+        buf_printf(error, "etcd has no journals and no idempotency keys; leave out --target");
+    else if (options->load.unary && place_of(options->form, FORMS) == PAYMENTS_HOLD)
+        buf_printf(error, "--form hold uses the Pipe stream; leave out --unary");
+    return error->len > 0 ? STATUS_INVALID : STATUS_OK;
+}
+
+static int cmd_payments(const struct command_args *args) {
+    struct payments_options options = {0};
+    int loaded = common_load(&payments_table, args, &options, &options.common);
+    if (loaded != COMMON_GO_ON) return loaded;
+    struct load_run run = {0};
+    struct buf error = {0};
+    enum status status = check(&options, &error);
+    if (status == STATUS_OK)
+        status = load_run_open(&run, payments_table.command, "payments", &options.load, &error);
+    int exit_code = common_exit_code(status);
+    if (status == STATUS_OK && !measure(&run, &options, &error)) exit_code = CMD_FAILED;
+    if (error.len > 0) common_complain(payments_table.command, &error);
+    load_run_close(&run);
+    buf_done(&error);
+    config_free_values(&payments_table, &options);
+    return exit_code;
+}
+
+const struct command command_bench_payments = {
+    .name = "payments",
+    .help = "pay between accounts, with journals and idempotency keys",
+    .run = cmd_payments,
+    .table = &payments_table,
+};
