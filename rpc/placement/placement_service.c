@@ -288,6 +288,8 @@ static void serve_heartbeat(void *ctx, struct rpc_call *call, struct slice bytes
                     .replica_count = message->replica_count,
                     .leader_count = message->leader_count,
                     .sync_us = message->sync_us,
+                    .workers = message->workers,
+                    .split_operations_per_s = message->split_operations_per_s,
                     .writes_per_s = message->writes_per_s,
                     .reads_per_s = message->reads_per_s},
         .report_count = (uint32_t)message->n_reports,
