@@ -44,7 +44,7 @@ struct lease_call {
     uint64_t drawn_id[2]; /* of its last write, if the caller gave none */
     /* ---- the timer, as last read ---- */
     lease_step_fn *decide; /* follows each read */
-    struct buf value;
+    struct buf value;      /* also as a reservation has written it */
     struct lease_timer timer;
     uint64_t version; /* 0: absent */
     bool has_closed;  /* this call closed the lease */

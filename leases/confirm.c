@@ -11,11 +11,21 @@
  *      command has the fingerprint, the anchor and the index of the marker's guard of the *legacy
  *      command*, which release 0.2.0 sends and which does not depend on the timer.
  *  C3  A call guesses at most once, before any read. The marker's guard is the guess's only guard,
- *      so a refusal by a guard means that the guess was wrong.
+ *      so a refusal by a guard means that the guess was wrong. Guards are judged first, so any
+ *      other refusal means that it was right.
  *  C4  The command fits into the room that the legacy command has made. */
 #include "leases/holds.h"
 
 #include "base/assert.h"
+#include "leases/recent_holds.h"
+#include "range/audit_rules.h"
+
+/* Only a confirmation of the whole hold, without steps of its own. */
+static bool may_guess(const struct lease_call *call) {
+    const struct txn_command *own = call->request.command;
+    return own->guard_count + own->op_count == 0 && !lease_confirms_part(&call->request) &&
+           lease_hold_records_ends(call);
+}
 
 /* ---- the command ---- */
 
@@ -148,12 +158,18 @@ static void read_droppable(struct lease_call *call) {
 
 /* Goes on to the write, even if the hold is gone: an earlier attempt may have confirmed it (C2). */
 static void rows_read(struct lease_call *call, const struct router_reply *reply) {
+    bool guessed_plain = lease_timer_is_plain(&call->timer);
     if (!lease_call_take_timer(call, reply)) {
         call->guess_is_void = true;
         lease_call_fail_unreadable(call);
         return;
     }
-    call->guess_is_void = !lease_timer_is_plain(&call->timer) || call->timer.closed;
+    bool is_plain = lease_timer_is_plain(&call->timer);
+    call->guess_is_void = (guessed_plain && !is_plain) || call->timer.closed;
+    if (may_guess(call))
+        lease_recent_holds_note_read(call->env.recent_holds,
+                                     call->version != 0 && is_plain && !call->timer.closed &&
+                                         slice_equal(call->timer.owner, call->request.user));
     uint64_t marker_version = lease_confirms_part(&call->request) ? reply->rows[1].version : 0;
     if (call->version != 0 && !lease_call_owns(call, &call->timer))
         lease_call_deny(call);
@@ -176,9 +192,12 @@ static void read_rows(struct lease_call *call) {
 
 /* ---- guessing the timer ---- */
 
+/* A denial may be for the steps of a hold that has ended, so it is not final either. */
 static void guessed(struct lease_call *call, const struct router_reply *reply) {
     ASSERT(!call->has_guessed); /* C3 */
-    if (reply->outcome->result != TXN_REFUSED_GUARD || reply->outcome->replayed) {
+    const struct txn_outcome *outcome = reply->outcome;
+    call->hears_denial = false;
+    if (reply->code == ROUTER_OK && (outcome->result != TXN_REFUSED_GUARD || outcome->replayed)) {
         written(call, reply);
         return;
     }
@@ -186,20 +205,48 @@ static void guessed(struct lease_call *call, const struct router_reply *reply) {
     read_rows(call);
 }
 
-/* Assumes an open hold of the caller's with a plain timer. The marker's guard checks that, and is
+/* Assumes that the hold is open, and has `call->timer`. The marker's guard checks that, and is
  * `presumed`: a wrong guess leaves the request id unused for a second attempt, after the read. */
 static void guess(struct lease_call *call) {
     struct buf error = {0};
-    call->timer = (struct lease_timer){.owner = call->request.user};
     call->version = LEASE_IMPOSSIBLE_VERSION; /* present, but not read */
     bool fits = make_command(call, 0, &error);
-    ASSERT(fits);                              /* only amounts and steps can be wrong */
+    ASSERT(fits); /* only the caller's amounts and steps can be wrong */
     ASSERT_CMP(call->sent.guard_count, ==, 1); /* C3 */
     call->sent.guards->presumed = true;
+    call->hears_denial = call->timer.step_count > 0;
     lease_call_write(call, call->sent, call->request.user, guessed);
 }
 
-/* Over several ranges a guess could join no group. The marker lies between these two rows. */
+static bool groups_take_guesses(const struct lease_call *call) {
+    return router_has(call->env.router, FEATURE_LARGE_MEMBERS);
+}
+
+/* Such a step needs a guard (C3). */
+static bool has_inserting_step(const struct lease_timer *timer) {
+    for (uint32_t i = 0; i < timer->step_count; i++)
+        if (txn_op_traits(timer->steps[i].kind)->inserts) return true;
+    return false;
+}
+
+/* Makes the timer that this router has written the call's. It is not used while there are audit
+ * rules, because a wrong guess would put steps into the audit log that nobody has asked for. */
+static bool recall_timer(struct lease_call *call) {
+    const struct range_auditor *auditor = call->request.auditor;
+    struct lease_timer timer;
+    if (!lease_recent_holds_take(call->env.recent_holds, call->name.id,
+                                 call->env.now_us(call->env.ctx), &call->value))
+        return false;
+    if (!may_guess(call) || !groups_take_guesses(call) || (auditor && auditor->rules.count > 0))
+        return false;
+    bool decoded = lease_timer_decode(slice_from_buf(&call->value), &call->scratch, &timer);
+    ASSERT(decoded); /* it was encoded here */
+    if (!lease_call_owns(call, &timer) || has_inserting_step(&timer)) return false;
+    call->timer = timer;
+    return true;
+}
+
+/* The marker lies between these two rows. */
 static bool rows_share_a_range(struct lease_call *call) {
     uint64_t leader;
     struct slice end = lease_row_key(&call->scratch, LEASE_ROW_END, call->name, SLICE_EMPTY);
@@ -207,10 +254,15 @@ static bool rows_share_a_range(struct lease_call *call) {
            router_range_of(call->env.router, call->timer_key, &leader);
 }
 
+/* A guess over several ranges is worth it only in a group. */
+static bool expects_plain_timer(struct lease_call *call) {
+    return may_guess(call) && lease_recent_holds_expect_plain(call->env.recent_holds) &&
+           (groups_take_guesses(call) || rows_share_a_range(call));
+}
+
 void lease_hold_confirm(struct lease_call *call) {
-    const struct txn_command *own = call->request.command;
-    if (own->guard_count + own->op_count == 0 && !lease_confirms_part(&call->request) &&
-        lease_hold_records_ends(call) && rows_share_a_range(call))
+    call->timer = (struct lease_timer){.owner = call->request.user};
+    if (recall_timer(call) || expects_plain_timer(call))
         guess(call);
     else
         read_rows(call);

@@ -7,8 +7,16 @@
 #include "base/log.h"
 #include "base/numbers.h"
 #include "leases/audit.h"
+#include "leases/recent_holds.h"
 
 /* ---- reserving ---- */
+
+static void opened(struct lease_call *call, const struct txn_outcome *outcome) {
+    uint64_t lapses_us = call->env.now_us(call->env.ctx) + call->request.ttl_ms * 1000;
+    lease_recent_holds_put(call->env.recent_holds, call->name.id, slice_from_buf(&call->value),
+                           lapses_us);
+    lease_hold_answer(call, outcome, LEASE_HOLD_OPEN);
+}
 
 static void reserved(struct lease_call *call, const struct router_reply *reply) {
     const struct txn_outcome *outcome = reply->outcome;
@@ -20,7 +28,7 @@ static void reserved(struct lease_call *call, const struct router_reply *reply) 
     else if (outcome->replayed)
         lease_hold_answer_with_state(call, outcome);
     else
-        lease_hold_answer(call, outcome, LEASE_HOLD_OPEN);
+        opened(call, outcome);
 }
 
 /* Only the bound that the give-back moves towards can be a reason to refuse it. Every give-back
@@ -43,15 +51,17 @@ static struct txn_op undo(const struct txn_op *add, bool bounded) {
 static struct txn_command reservation(struct lease_call *call, const struct lease_timer *timer) {
     struct arena *arena = &call->scratch;
     struct txn_command command = *call->request.command;
+    bool has_random_id = call->request.id == 0 && command.request_id.len == 0;
+    buf_assign(&call->value, lease_timer_encode(arena, timer));
     lease_command_grow(&command, arena, 3);
     command.guards[command.guard_count++] = lease_guard_version(call->timer_key, 0);
-    command.ops[command.op_count++] =
-        lease_op_put(call->timer_key, lease_timer_encode(arena, timer));
+    command.ops[command.op_count++] = lease_op_put(call->timer_key, slice_from_buf(&call->value));
     command.ops[command.op_count++] = lease_op_put(
         lease_hold_marker_key(arena, call->name.id, timer), lease_hold_marker_value(arena, timer));
-    if (!lease_hold_records_ends(call)) return command;
+    if (!lease_hold_records_ends(call) || has_random_id) return command;
     command.fingerprint = txn_command_fingerprint_of(&command);
-    /* A released router records no end, so that of an earlier hold would pass for this one's. */
+    /* A released router records no end, so that of an earlier hold with this id would pass for
+     * this one's. */
     command.ops[command.op_count++] =
         lease_op_delete(lease_row_key(arena, LEASE_ROW_END, call->name, SLICE_EMPTY));
     return command;
@@ -175,6 +185,7 @@ static void give_back(struct lease_call *call) {
     if (!call->waiver.steps) lease_ending_add_steps(&command, steps_of_give_back(call));
     lease_ending_tell_missing(&call->env, &command);
     call->sent = command;
+    lease_recent_holds_forget(call->env.recent_holds, call->name.id);
     const struct slice user =
         lease_ending_user(&call->env, &call->timer, steps_of_give_back(call), &call->waiver);
     call->hears_denial = user.len > 0;

@@ -21,6 +21,7 @@ struct lease_env {
     uint64_t (*now_us)(void *ctx); /* the router's clock */
     uint64_t (*random)(void *ctx); /* for ids: no two processes may draw the same sequence */
     bool has_users;                /* with TLS; without it, no node can check a permission */
+    struct lease_recent_holds *recent_holds; /* it outlives the calls; NULL: none */
 };
 
 enum lease_op {

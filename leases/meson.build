@@ -24,6 +24,7 @@ leases_sources = files(
   'reaper/probe.c',
   'reaper/reap.c',
   'reaper/served.c',
+  'recent_holds.c',
   'renew.c',
   'rows.c',
   'survey/survey.c',

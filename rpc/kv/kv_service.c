@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/codec.h"
 #include "base/memory.h"
+#include "leases/recent_holds.h"
 #include "rpc/kv/hinter.h"
 #include "rpc/kv/intake.h"
 #include "rpc/kv/kv_messages.h"
@@ -472,7 +473,7 @@ static void on_pipe_open(void *ctx, struct rpc_stream *stream) {
 struct kv_service *kv_service_new(struct rpc_loop *loop, struct rpc_server *server,
                                   struct router *router) {
     struct kv_service *service = MEMORY_NEW(struct kv_service);
-    service->backend = (struct kv_backend){loop, server, router};
+    service->backend = (struct kv_backend){loop, server, router, lease_recent_holds_new()};
     service->ready = true;
     service->hook.end_of_turn = end_of_turn;
     list_init(&service->pipes);
@@ -536,6 +537,7 @@ void kv_service_free(struct kv_service *service) {
     kv_intake_done(&service->intake);
     txn_service_free(service->transactions);
     lease_service_free(service->leases);
+    lease_recent_holds_free(service->backend.recent_holds);
     lock_service_free(service->locks);
     statement_service_free(service->statements);
     role_service_free(service->role);

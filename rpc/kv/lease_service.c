@@ -167,8 +167,12 @@ static uint64_t env_random(void *ctx) {
 }
 
 struct lease_env kv_lease_env(const struct kv_backend *backend) {
-    return (struct lease_env){backend->router, backend->loop, env_now_us, env_random,
-                              .has_users = rpc_loop_tls(backend->loop) != NULL};
+    return (struct lease_env){backend->router,
+                              backend->loop,
+                              env_now_us,
+                              env_random,
+                              .has_users = rpc_loop_tls(backend->loop) != NULL,
+                              .recent_holds = backend->recent_holds};
 }
 
 /* The user's keys are checked here, before the command may name reserved ones. */

@@ -15,6 +15,7 @@ struct kv_backend {
     struct rpc_loop *loop;
     struct rpc_server *server;
     struct router *router;
+    struct lease_recent_holds *recent_holds; /* NULL: it serves no holds */
 };
 
 /* Valid until the call is answered, or the stream's on_close has returned. */

@@ -1,4 +1,7 @@
 /* What a payment needs of holds: their states, parts, extensions and steps, and the sweeper. */
+#include <stdio.h>
+
+#include "leases/recent_holds.h"
 #include "leases/rows.h"
 #include "leases/sweeper.h"
 #include "tests/leases/rig.h"
@@ -328,6 +331,130 @@ Test(payments, a_confirmation_does_not_reach_a_later_hold_with_the_id) {
             .step_count = 1, .steps = &credit);
     go_on(whole, LEASE_NOT_FOUND, LEASE_HOLD_OPEN);
     expect_balances("90", "");
+}
+
+/* ---- holds that the router remembers ---- */
+
+static void start_remembering(void) {
+    start_at(8);
+    rig.client.env.recent_holds = lease_recent_holds_new();
+}
+
+static void stop_remembering(void) {
+    rig_done();
+    lease_recent_holds_free(rig.client.env.recent_holds);
+}
+
+TestSuite(recent_holds, .init = start_remembering, .fini = stop_remembering);
+
+/* Hold `id` takes 1 from ada. With a `credit`, its confirmation adds that to the payee. */
+static void reserve_at(struct rig_router *router, int64_t id, int64_t credit) {
+    const struct txn_op step = add(PAYEE, credit);
+    const struct lease_request request = {.op = LEASE_HOLD_RESERVE,
+                                          .id = id,
+                                          .ttl_ms = LONG_MS,
+                                          .command = debit(1, ""),
+                                          .step_count = credit != 0,
+                                          .steps = &step};
+    expect(submit(router, request), LEASE_DONE, LEASE_HOLD_OPEN, __LINE__);
+    rig_run_ms(500);
+}
+
+struct cost {
+    uint32_t reads, lone_writes; /* the latter within one range */
+};
+
+static struct cost confirm(int64_t id) {
+    rig.client.requests = rig.client.writes = rig.client.prewrites = 0;
+    TOLD(DONE, CONFIRMED, CONFIRM, .id = id);
+    const struct cost cost = {rig.client.requests - rig.client.writes,
+                              rig.client.writes - rig.client.prewrites};
+    rig_run_ms(500);
+    return cost;
+}
+
+Test(recent_holds, a_hold_with_steps_is_confirmed_without_a_read) {
+    reserve_at(&rig.client, 7, 30);
+    cr_assert_eq(confirm(7).reads, 0);
+    expect_balances("99", "30");
+}
+
+Test(recent_holds, a_plain_timer_is_guessed_only_while_such_guesses_are_right) {
+    for (int64_t id = 1; id <= 2; id++) {
+        reserve_at(&rig.reaping, id, 30);
+        const struct cost cost = confirm(id);
+        cr_assert_eq(cost.reads, 1);
+        cr_assert_eq(cost.lone_writes, id == 1);
+    }
+    for (uint32_t read = 0; read <= LEASE_RECENT_PLAIN_TIMERS_MIN; read++) {
+        reserve_at(&rig.reaping, 7, 0);
+        cr_assert_eq(confirm(7).reads, read < LEASE_RECENT_PLAIN_TIMERS_MIN);
+    }
+}
+
+/* The remembered step would be refused, too. */
+Test(recent_holds, a_hold_that_has_ended_elsewhere_is_not_found) {
+    reserve_at(&rig.client, 7, 2000);
+    TOLD_BY(reaping, DONE, RELEASED, RELEASE, .id = 7);
+    for (int i = 0; i < 2; i++)
+        TOLD(NOT_FOUND, RELEASED, CONFIRM, .id = 7, .command = only("pay"));
+    expect_balances("100", "");
+}
+
+/* So many go in groups, but for the first few. Every other id has passed to another hold. */
+Test(recent_holds, a_timer_that_is_out_of_date_leaves_the_request_unused) {
+    enum { HOLDS = 32 };
+    struct answer *answers[HOLDS];
+    for (int64_t id = 1; id <= HOLDS; id++) {
+        reserve_at(&rig.client, id, 1);
+        if (id % 2) continue;
+        TOLD_BY(reaping, DONE, RELEASED, RELEASE, .id = id);
+        reserve_at(&rig.reaping, id, 10);
+    }
+    for (int64_t id = 1; id <= HOLDS; id++) {
+        char name[16];
+        (void)snprintf(name, sizeof(name), "pay %d", (int)id); /* it fits */
+        const struct router_once key = {.key = S(name)};
+        bool has_key = id % 4 == 0;
+        answers[id - 1] = SEND(client, CONFIRM, .id = id, .command = only(has_key ? "" : name),
+                               .once = has_key ? &key : NULL);
+    }
+    for (int i = 0; i < HOLDS; i++)
+        expect(answers[i], LEASE_DONE, LEASE_HOLD_CONFIRMED, __LINE__);
+    expect_balances("68", "176");
+}
+
+Test(recent_holds, confirmations_that_guess_share_groups) {
+    enum { HOLDS = 32 };
+    struct answer *answers[HOLDS];
+    for (int64_t id = 1; id <= HOLDS; id++)
+        reserve_at(&rig.client, id, 1);
+    rig.client.prewrites = 0;
+    for (int64_t id = 1; id <= HOLDS; id++)
+        answers[id - 1] = SEND(client, CONFIRM, .id = id);
+    for (int i = 0; i < HOLDS; i++)
+        expect(answers[i], LEASE_DONE, LEASE_HOLD_CONFIRMED, __LINE__);
+    cr_assert_lt(rig.client.prewrites, HOLDS);
+}
+
+Test(recent_holds, another_user_is_denied) {
+    TOLD(DONE, OPEN, RESERVE, .id = 7, .user = S("ann"), .ttl_ms = LONG_MS,
+         .command = debit(1, ""));
+    FAILS(DENIED, CONFIRM, .id = 7, .user = S("bob"));
+}
+
+Test(recent_holds, old_and_lapsed_ones_are_forgotten) {
+    static const uint8_t timer[LEASE_RECENT_TIMER_BYTES_MAX];
+    const int64_t count = LEASE_RECENT_HOLDS_BYTES_MAX / sizeof(timer);
+    struct lease_recent_holds *recent = rig.client.env.recent_holds;
+    struct buf taken = {0};
+    for (int64_t id = 1; id <= count; id++)
+        lease_recent_holds_put(recent, id, slice_make(timer, sizeof(timer)), 10);
+    cr_assert_not(lease_recent_holds_take(recent, 1, 9, &taken));
+    cr_assert_not(lease_recent_holds_take(recent, count, 10, &taken));
+    cr_assert(lease_recent_holds_take(recent, count / 2, 9, &taken));
+    cr_assert_not(lease_recent_holds_take(recent, count / 2, 9, &taken));
+    buf_done(&taken);
 }
 
 /* ---- the upgrade ---- */

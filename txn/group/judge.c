@@ -103,12 +103,14 @@ static bool guard_holds(const struct txn_guard *guard, const struct group_key *k
     return exists == (guard->kind == TXN_GUARD_EXISTS);
 }
 
+/* A wrong guess must leave no record, so such a member goes alone. */
 static void judge_guards(struct member *member) {
     for (uint32_t position = 0, i = 0; i < member->command.guard_count; position++) {
         if (!(member->share.guard_positions >> position & 1)) continue;
         if (!guard_holds(&member->command.guards[i], member->guarded[i])) {
-            member->verdict.outcome.result = TXN_REFUSED_GUARD;
-            member->verdict.outcome.index = position;
+            bool presumed = member->command.guards[i].presumed;
+            member->verdict.outcome.result = presumed ? TXN_ENDED : TXN_REFUSED_GUARD;
+            member->verdict.outcome.index = presumed ? 0 : position;
             return;
         }
         i++;

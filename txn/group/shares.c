@@ -25,7 +25,7 @@ uint32_t txn_group_guarded_op(const struct txn_command *command, const struct tx
  * which another member of the same group leaves there. */
 static bool admits_guard(const struct txn_command *command, const struct txn_guard *guard,
                          bool small) {
-    if (guard->kind > TXN_GUARD_VERSION || guard->presumed) return false;
+    if (guard->kind > TXN_GUARD_VERSION || (guard->presumed && small)) return false;
     uint32_t at = txn_group_guarded_op(command, guard);
     if (at < command->op_count) return !txn_op_traits(command->ops[at].kind)->adds;
     return !small &&

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "leases/recent_holds.h"
 #include "leases/write.h"
 #include "storage/mvcc.h"
 #include "tests/sim/etcd/tenant.h"
@@ -28,6 +29,8 @@ enum step { RESERVE, EXTEND, CONFIRM, RELEASE, ASK, AUDIT, COUNT, DONE };
 struct payer {
     struct sim *sim;
     struct sim_timer timer;
+    struct lease_recent_holds
+        *recent_holds; /* all routers share it, so that more holds are known */
     enum step step;
     uint32_t holds; /* before this one */
     int64_t id;
@@ -212,7 +215,8 @@ static void send_to_holds(struct payer *payer, struct sim_router *router) {
     const struct lease_amount credited = {steps[0].key, PART};
     const struct txn_command command = {
         .request_id = slice_from_text(id), .op_count = reserves ? op_count : 0, .ops = taken};
-    const struct lease_env env = tenant_env(router);
+    struct lease_env env = tenant_env(router);
+    env.recent_holds = payer->recent_holds;
     if (payer->in_write && (payer->step == CONFIRM || payer->step == RELEASE)) {
         end_in_write(payer, &env, command.request_id);
         return;
@@ -222,7 +226,7 @@ static void send_to_holds(struct payer *payer, struct sim_router *router) {
         .id = reserves ? 0 : payer->id,
         .ttl_ms = LEASE_TTL_MS_MIN,
         .command = lease_op_takes_command(ops[payer->step]) ? &command : NULL,
-        .step_count = reserves ? 2 : 0,
+        .step_count = reserves ? 1 + payer->holds % 2 : 0, /* an insert makes it read the timer */
         .steps = steps,
         .on_release = returning,
         .on_lapse = returning,
@@ -271,6 +275,7 @@ struct payer *payer_new(struct sim *sim) {
     struct payer *payer = MEMORY_NEW(struct payer);
     payer->sim = sim;
     payer->timer.fire = act;
+    payer->recent_holds = lease_recent_holds_new();
     payer->of_ledger = sim_chance(sim, 700);
     payer->of_limit = sim_chance(sim, 400);
     go(payer, RESERVE, prng_below(&sim->prng, TTL_US / 2));
@@ -282,5 +287,6 @@ bool payer_is_done(const struct payer *payer) {
 }
 
 void payer_free(struct payer *payer) {
+    lease_recent_holds_free(payer->recent_holds);
     memory_free(payer);
 }
