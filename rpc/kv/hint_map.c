@@ -88,8 +88,8 @@ bool kv_hint_map_is_across_ranges(const struct kv_hint_map *map,
                                   const struct router_request *write) {
     const struct txn_command *command = write->command;
     const struct kv_hint_span *span = span_of(map, txn_command_anchor(command));
-    /* The record of an idempotency key lies behind all other keys. */
-    if (write->once && (!span || span->end.len > 0)) return true;
+    /* Without a scope, the record of an idempotency key lies behind all other keys. */
+    if (write->once && write->once->scope.len == 0 && (!span || span->end.len > 0)) return true;
     if (span) return !txn_command_within(command, span->start, span->end);
     for (uint32_t i = 0; i < command->op_count; i++)
         if (span_of(map, command->ops[i].key)) return true;

@@ -52,8 +52,8 @@ export class Spans {
     const anchor = anchorOf(write);
     if (!Buffer.isBuffer(anchor)) return false;
     const span = this.spanOf(anchor);
-    // The record of an idempotency key lies behind all other keys.
-    if (write.idempotencyKey?.length && span?.end !== "") return true;
+    // Without a scope, the record of an idempotency key lies behind all other keys.
+    if (write.idempotencyKey?.length && !write.scope && span?.end !== "") return true;
     const { guards = [], operations = [] } = write;
     return [...operations, ...guards].some(
       ({ key }) => Buffer.isBuffer(key) && this.spanOf(key) !== span);

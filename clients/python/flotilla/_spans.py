@@ -60,8 +60,8 @@ class Spans:
         if anchor is None:
             return False
         at = self._index(anchor)
-        # The record of an idempotency key lies behind all other keys.
-        if write.idempotency_key and (at < 0 or self._rests[at][0]):
+        # Without a scope, the record of an idempotency key lies behind all other keys.
+        if write.idempotency_key and not write.scope and (at < 0 or self._rests[at][0]):
             return True
         return (any(self._index(operation.key) != at for operation in write.operations)
                 or any(self._index(guard.key) != at for guard in write.guards))

@@ -307,6 +307,7 @@ test("the spans of hints tell a write across ranges from one within a range", ()
   const idempotencyKey = Buffer.from("7");
   assert.deepEqual(isAcross("hp", { idempotencyKey }), [true, true]);
   assert.deepEqual(isAcross("qz", { idempotencyKey }), [false, false]);
+  assert.deepEqual(isAcross("hp", { idempotencyKey, scope: Buffer.from("h") }), [false, false]);
 });
 
 test("a shared router is left when it is silent or full, or its time is over", async () => {

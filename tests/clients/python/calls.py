@@ -325,6 +325,7 @@ class Hints(unittest.IsolatedAsyncioTestCase):
             self.assertEqual(is_across(keys[:1], keys[1:]), [expected] * 2, keys)
         self.assertEqual(is_across(b"h", b"p", idempotency_key=b"7"), [True] * 2)
         self.assertEqual(is_across(b"q", b"z", idempotency_key=b"7"), [False] * 2)
+        self.assertEqual(is_across(b"h", b"p", idempotency_key=b"7", scope=b"h"), [False] * 2)
 
     async def test_a_shared_router_is_left_when_it_is_silent_or_full_or_its_time_is_over(self):
         now, answer = 0, unittest.mock.AsyncMock()

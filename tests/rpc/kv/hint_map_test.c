@@ -91,6 +91,8 @@ Test(kv_hint_map, tells_a_write_across_ranges_from_one_within_a_range) {
     }
     cr_assert(is_across(&map, 10, 19, false, &once));
     cr_assert_not(is_across(&map, 20, 30, false, &once));
+    const struct router_once scoped = {.key = once.key, .scope = key_at(10)};
+    cr_assert_not(is_across(&map, 10, 19, false, &scoped));
     kv_hint_map_done(&map);
 }
 
