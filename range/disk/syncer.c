@@ -10,7 +10,8 @@ _Static_assert(RANGE_WORKERS_MAX <= 64, "a set of workers is one word");
 
 struct range_syncer {
     pthread_mutex_t lock;
-    pthread_cond_t asked, done;
+    pthread_cond_t asked;
+    pthread_cond_t done[RANGE_WORKERS_MAX]; /* so that a sync wakes only those that it was for */
     uint64_t waiting; /* a bit for each worker that waits for the next sync to begin */
     bool runs, stopped;
     _Atomic uint64_t done_us[RANGE_WORKERS_MAX];
@@ -23,13 +24,15 @@ struct range_syncer *range_syncer_new(void) {
     pthread_condattr_t monotonic;
     ASSERT(pthread_condattr_init(&monotonic) == 0);
     ASSERT(pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC) == 0);
-    ASSERT(pthread_cond_init(&syncer->done, &monotonic) == 0);
+    for (uint32_t i = 0; i < RANGE_WORKERS_MAX; i++)
+        ASSERT(pthread_cond_init(&syncer->done[i], &monotonic) == 0);
     ASSERT(pthread_condattr_destroy(&monotonic) == 0);
     return syncer;
 }
 
 void range_syncer_free(struct range_syncer *syncer) {
-    ASSERT(pthread_cond_destroy(&syncer->done) == 0);
+    for (uint32_t i = 0; i < RANGE_WORKERS_MAX; i++)
+        ASSERT(pthread_cond_destroy(&syncer->done[i]) == 0);
     ASSERT(pthread_cond_destroy(&syncer->asked) == 0);
     ASSERT(pthread_mutex_destroy(&syncer->lock) == 0);
     memory_free(syncer);
@@ -63,7 +66,7 @@ uint64_t range_syncer_wait(const struct range_worker *worker) {
     struct range_syncer *syncer = worker->store->syncer;
     mutex_lock(&syncer->lock);
     while (range_syncer_done_us(worker) == 0)
-        ASSERT(pthread_cond_wait(&syncer->done, &syncer->lock) == 0);
+        ASSERT(pthread_cond_wait(&syncer->done[worker->index], &syncer->lock) == 0);
     mutex_unlock(&syncer->lock);
     return range_syncer_done_us(worker);
 }
@@ -77,7 +80,7 @@ void range_syncer_wait_for(const struct range_worker *worker, uint64_t timeout_u
     until.tv_nsec = (long)(ns % 1000000000);
     mutex_lock(&syncer->lock);
     if (range_syncer_done_us(worker) == 0) {
-        int error = pthread_cond_timedwait(&syncer->done, &syncer->lock, &until);
+        int error = pthread_cond_timedwait(&syncer->done[worker->index], &syncer->lock, &until);
         ASSERT(error == 0 || error == ETIMEDOUT);
     }
     mutex_unlock(&syncer->lock);
@@ -103,9 +106,12 @@ static void tell(struct range_store *store, uint64_t workers) {
     for (uint64_t left = workers; left != 0; left &= left - 1)
         atomic_store(&syncer->done_us[__builtin_ctzll(left)], now_us > 0 ? now_us : 1);
     mutex_unlock(&syncer->lock);
-    ASSERT(pthread_cond_broadcast(&syncer->done) == 0);
-    for (uint64_t left = workers; left != 0; left &= left - 1)
-        mailbox_kick(store->workers[__builtin_ctzll(left)]->mailbox);
+    /* A worker that begins to listen after this look finds `done_us` set. */
+    for (uint64_t left = workers; left != 0; left &= left - 1) {
+        const struct range_worker *worker = store->workers[__builtin_ctzll(left)];
+        ASSERT(pthread_cond_signal(&syncer->done[worker->index]) == 0);
+        if (atomic_load(&worker->listens)) mailbox_kick(worker->mailbox);
+    }
 }
 
 void range_store_run_syncs(struct range_store *store) {

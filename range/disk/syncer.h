@@ -1,5 +1,6 @@
-/* The thread that syncs the engine for workers that go on meanwhile (store.h, "interim turns"). One
- * sync serves all workers that have asked before it began. Any thread may call these. */
+/* The thread that syncs the engine for workers that go on meanwhile (store.h, "interim turns"), and
+ * for those that are not the only one of their store. One sync serves all workers that have asked
+ * before it began. Any thread may call these. */
 #ifndef FLOTILLA_RANGE_DISK_SYNCER_H
 #define FLOTILLA_RANGE_DISK_SYNCER_H
 
@@ -10,8 +11,8 @@ void range_syncer_free(struct range_syncer *syncer);
 /* Its thread ends when it has served those who have asked. */
 void range_syncer_stop(struct range_syncer *syncer);
 
-/* Asks for a sync of all that the worker has written, and for a kick of its mailbox after that.
- * False: no thread runs range_store_run_syncs. */
+/* Asks for a sync of all that the worker has written, and for a kick of its mailbox after that
+ * if it `listens`. False: no thread runs range_store_run_syncs. */
 bool range_syncer_ask(const struct range_worker *worker);
 /* When that sync ended; 0: it has not. */
 uint64_t range_syncer_done_us(const struct range_worker *worker);

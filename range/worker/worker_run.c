@@ -25,12 +25,24 @@
 /* The syncer's kick ends such a wait. */
 #define INTERIM_WAIT_US 1000000U
 
-/* Each returns when the sync ended. */
-static uint64_t sync_here(struct range_worker *worker) {
-    const struct range_store *store = worker->store;
-    enum status status = storage_write(store->engine, range_worker_batch(worker), STORAGE_SYNCED);
+static void write_log(struct range_worker *worker, enum storage_durability durability) {
+    enum status status =
+        storage_write(worker->store->engine, range_worker_batch(worker), durability);
     if (status != STATUS_OK) range_worker_fatal(worker, "synced write of the log", 0, status);
-    return clock_monotonic_us(store->clock);
+}
+
+/* Each returns when the sync ended.
+ *
+ * A synced write of rows keeps every other writer of the engine waiting for the disk. A sync
+ * without rows does not, so several workers write first, and share the syncer's next sync. */
+static uint64_t sync_and_wait(struct range_worker *worker, bool on_own_thread) {
+    if (worker->store->worker_count > 1) {
+        write_log(worker, STORAGE_BUFFERED);
+        if (on_own_thread && range_syncer_ask(worker)) return range_syncer_wait(worker);
+        storage_batch_clear(range_worker_batch(worker));
+    }
+    write_log(worker, STORAGE_SYNCED);
+    return clock_monotonic_us(worker->store->clock);
 }
 
 static uint64_t turn_beside_sync(struct range_worker *worker) {
@@ -56,7 +68,7 @@ static void turn(struct range_worker *worker, bool on_own_thread) {
     if (!range_worker_turn(worker, clock_monotonic_us(store->clock))) return;
     uint64_t began_us = clock_monotonic_us(store->clock);
     bool beside = on_own_thread && range_worker_detach_sync(worker) && range_syncer_ask(worker);
-    uint64_t ended_us = beside ? turn_beside_sync(worker) : sync_here(worker);
+    uint64_t ended_us = beside ? turn_beside_sync(worker) : sync_and_wait(worker, on_own_thread);
     worker->last_sync_us = ended_us - began_us;
     atomic_fetch_add(&worker->sync_total_us, worker->last_sync_us);
     atomic_fetch_add(&worker->sync_count, 1);

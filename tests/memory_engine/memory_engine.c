@@ -66,6 +66,14 @@ static void memory_empty_cache(struct storage_engine *base) {
     memory_unlock(engine);
 }
 
+uint64_t memory_engine_syncs_with_rows(struct storage_engine *base) {
+    struct memory_engine *engine = checked(base);
+    memory_lock(engine);
+    uint64_t syncs = engine->syncs_with_rows;
+    memory_unlock(engine);
+    return syncs;
+}
+
 uint64_t memory_engine_cache_emptyings(struct storage_engine *base) {
     struct memory_engine *engine = checked(base);
     memory_lock(engine);

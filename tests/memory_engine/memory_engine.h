@@ -14,6 +14,8 @@ void memory_engine_seed(struct storage_engine *engine, uint64_t seed);
  * snapshots, iterators and ingests must have been freed. */
 void memory_engine_crash(struct storage_engine *engine, size_t keep_writes);
 size_t memory_engine_unsynced_writes(const struct storage_engine *engine);
+/* How many synced writes had rows. In RocksDB, all other writers wait for the disk then. */
+uint64_t memory_engine_syncs_with_rows(struct storage_engine *engine);
 
 /* ---- a block cache that misses ---- */
 #define MEMORY_ENGINE_CACHE_SLOTS_MAX 256u

@@ -43,8 +43,9 @@ struct memory_engine {
     struct storage_engine base;
     pthread_mutex_t mutex;
     struct memory_table tables[STORAGE_FAMILY_COUNT];
-    uint64_t sequence;        /* of the last write */
-    uint64_t synced;          /* every write up to here survives a crash */
+    uint64_t sequence; /* of the last write */
+    uint64_t synced;   /* every write up to here survives a crash */
+    uint64_t syncs_with_rows;
     struct list_node pins;    /* the oldest reader first */
     size_t stale_after_prune; /* versions that the last prune had to leave */
     struct list_node kept;    /* prepared ingests with a table's name; they outlive a crash */

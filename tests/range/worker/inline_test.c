@@ -20,7 +20,7 @@
 struct bed {
     struct storage_engine *engine;
     struct range_store *store;
-    pthread_t threads[WORKERS];
+    pthread_t threads[WORKERS], syncer;
     struct range_session session;
     _Atomic uint32_t asked[WORKERS]; /* timestamps that the oracle owes */
     uint64_t next_timestamp;
@@ -63,6 +63,11 @@ static void no_count(struct range_session *session) {
 
 static void *run_worker(void *worker) {
     range_worker_run(worker);
+    return NULL;
+}
+
+static void *run_syncs(void *store) {
+    range_store_run_syncs(store);
     return NULL;
 }
 
@@ -140,6 +145,7 @@ static void set_up(void) {
     for (uint32_t i = 0; i < WORKERS; i++)
         cr_assert_eq(
             pthread_create(&bed.threads[i], NULL, run_worker, range_store_worker(bed.store, i)), 0);
+    cr_assert_eq(pthread_create(&bed.syncer, NULL, run_syncs, bed.store), 0);
     range_store_inline_begin(bed.store);
     for (uint64_t id = 1; id <= RANGES; id++)
         create_range(id);
@@ -151,6 +157,7 @@ static void tear_down(void) {
     range_store_stop(bed.store);
     for (uint32_t i = 0; i < WORKERS; i++)
         cr_assert_eq(pthread_join(bed.threads[i], NULL), 0);
+    cr_assert_eq(pthread_join(bed.syncer, NULL), 0);
     range_store_free(bed.store);
     storage_close(bed.engine);
 }
@@ -204,6 +211,22 @@ Test(range_inline, both_threads_take_turns_and_nothing_is_forgotten) {
     cr_assert_eq(bed.refused, 0);
     cr_assert_gt(atomic_load(&metric_range_turns_total.value),
                  atomic_load(&metric_range_inline_turns_total.value));
+}
+
+/* In RocksDB, a synced write of rows makes all other workers wait for the disk. Lone writes take
+ * the caller's thread, and bursts the worker's and the syncer's. */
+Test(range_inline, several_workers_sync_outside_the_write_queue_and_before_they_answer) {
+    uint64_t syncs_with_rows = memory_engine_syncs_with_rows(bed.engine);
+    for (uint32_t i = 0, sent = 0; i < 100; i++) {
+        uint32_t count = i % 2 ? 1 : 100;
+        uint64_t synced = storage_synced_sequence(bed.engine);
+        put(1 + i % RANGES, count);
+        sent += count;
+        await(all_answered, sent, "the writes are answered");
+        cr_assert_gt(storage_synced_sequence(bed.engine), synced);
+    }
+    cr_assert_eq(bed.refused, 0);
+    cr_assert_eq(memory_engine_syncs_with_rows(bed.engine), syncs_with_rows);
 }
 
 /* Others still wake the worker, who needs nobody's help then. */
