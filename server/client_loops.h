@@ -27,6 +27,10 @@ struct gateway;
             "auto: " rule                                                                        \
     }
 
+/* A node's first loop has all Raft streams, which makes it the busiest. A node with so many loops
+ * for clients therefore has the first one in addition, and gives it no connections. */
+#define CLIENT_LOOPS_BESIDE_RAFT_MIN 4U
+
 /* Zeroed, it has no loops, and every function but client_loops_start does nothing. */
 struct client_loops {
     struct client_loop *items;

@@ -16,6 +16,7 @@
 #include "etcd/server/gateway.h"
 #include "rpc/grpc/resolver.h"
 #include "rpc/grpc/server/dismiss.h"
+#include "rpc/grpc/server/first_loop.h"
 #include "rpc/http/metrics.h"
 #include "rpc/metrics.h"
 #include "rpc/placement/start/list_check.h"
@@ -401,6 +402,7 @@ static enum status open_all(struct daemon *daemon, struct buf *error) {
                                              .identity = daemon->identity,
                                              .share = new_client_share(daemon)};
     daemon->loop = security_loop_new();
+    if (daemon->spares_first_loop) rpc_loop_take_no_connections(daemon->loop);
     daemon->signals = signals_watch(daemon->loop, signal_caught, daemon);
     daemon->server = rpc_server_new(daemon->loop, &config);
     client_share_unref(config.share);

@@ -120,6 +120,7 @@ struct daemon {
     struct rpc_identity identity; /* of the server; set by `open_directory`, or zero */
     struct buf engine_path, address; /* both end with a zero byte */
     struct budget budget;            /* of a node or a router; set by `prepare` */
+    bool spares_first_loop;          /* it gets no connections; likewise */
     struct storage_engine *engine;
     struct rpc_loop *loop;
     struct signals *signals;

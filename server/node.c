@@ -455,7 +455,9 @@ static enum status open_router(struct node_process *process, struct buf *error) 
                                              .only_etcd = !process->service,
                                              .cluster_id = &process->daemon.cluster_id,
                                              .node = process->node};
-    client_loops_start(&process->loops, process->daemon.budget.loop_threads, &first);
+    uint32_t loops = process->daemon.budget.loop_threads;
+    if (process->daemon.spares_first_loop) loops++;
+    client_loops_start(&process->loops, loops, &first);
     return STATUS_OK;
 }
 
@@ -565,6 +567,7 @@ static void choose_budget(struct node_process *process) {
     if (options->compaction_threads)
         budget->compaction_threads = (uint32_t)options->compaction_threads;
     if (options->loop_threads) budget->loop_threads = (uint32_t)options->loop_threads;
+    process->daemon.spares_first_loop = budget->loop_threads >= CLIENT_LOOPS_BESIDE_RAFT_MIN;
 }
 
 static enum status prepare(void *ctx, struct buf *error) {

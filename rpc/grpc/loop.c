@@ -22,6 +22,7 @@
 #include "base/memory.h"
 #include "base/telemetry/process.h"
 #include "rpc/grpc/core.h"
+#include "rpc/grpc/server/first_loop.h"
 #include "rpc/limits.h"
 #include "rpc/link/other_protocol.h"
 #include "rpc/metrics.h"
@@ -81,17 +82,42 @@ static void core_set_up(void) {
         absl_set_mutex_deadlock_detection_mode(ABSL_ON_DEADLOCK_CYCLE_IGNORE);
 }
 
-struct rpc_loop *rpc_loop_new(void) {
-    (void)pthread_once(&core_once, core_set_up); /* Cannot fail with these arguments. */
-    grpc_init();
-    struct rpc_loop *loop = MEMORY_NEW(struct rpc_loop);
-    loop->clock = clock_system();
-    loop->queue = grpc_completion_queue_create_for_next(NULL);
+static void dispatch(const grpc_event *event) {
+    struct rpc_tag *tag = event->tag;
+    tag->done(tag, event->success != 0);
+}
+
+static void open_queue(struct rpc_loop *loop, grpc_cq_polling_type polling) {
+    const grpc_completion_queue_attributes attributes = {.version = GRPC_CQ_CURRENT_VERSION,
+                                                         .cq_completion_type = GRPC_CQ_NEXT,
+                                                         .cq_polling_type = polling};
+    loop->queue = grpc_completion_queue_create(grpc_completion_queue_factory_lookup(&attributes),
+                                               &attributes, NULL);
     loop->wake_channel =
         grpc_lame_client_channel_create("wake", GRPC_STATUS_UNAVAILABLE, "only for wake-ups");
     loop->wake_call = grpc_channel_create_call(loop->wake_channel, NULL, GRPC_PROPAGATE_DEFAULTS,
                                                loop->queue, grpc_slice_from_static_string("/wake"),
                                                NULL, gpr_inf_future(GPR_CLOCK_MONOTONIC), NULL);
+}
+
+static void close_queue(struct rpc_loop *loop) {
+    grpc_call_unref(loop->wake_call);
+    grpc_channel_destroy(loop->wake_channel);
+    grpc_completion_queue_shutdown(loop->queue);
+    grpc_event event;
+    do {
+        event = grpc_completion_queue_next(loop->queue, gpr_inf_future(GPR_CLOCK_MONOTONIC), NULL);
+        if (event.type == GRPC_OP_COMPLETE) dispatch(&event);
+    } while (event.type != GRPC_QUEUE_SHUTDOWN);
+    grpc_completion_queue_destroy(loop->queue);
+}
+
+struct rpc_loop *rpc_loop_new(void) {
+    (void)pthread_once(&core_once, core_set_up); /* Cannot fail with these arguments. */
+    grpc_init();
+    struct rpc_loop *loop = MEMORY_NEW(struct rpc_loop);
+    loop->clock = clock_system();
+    open_queue(loop, GRPC_CQ_DEFAULT_POLLING);
     loop->wake_tag.done = wake_done;
     rpc_authenticator_init(&loop->authenticator);
     list_init(&loop->hooks);
@@ -99,6 +125,12 @@ struct rpc_loop *rpc_loop_new(void) {
     list_init(&loop->idle_hooks);
     loop->next_hook = &loop->hooks;
     return loop;
+}
+
+void rpc_loop_take_no_connections(struct rpc_loop *loop) {
+    ASSERT(!rpc_loop_running(loop) && loop->held == 0);
+    close_queue(loop);
+    open_queue(loop, GRPC_CQ_NON_LISTENING);
 }
 
 void rpc_loop_take_tls(struct rpc_loop *loop, struct rpc_tls *tls) {
@@ -296,11 +328,6 @@ static void run_hooks(struct rpc_loop *loop, struct list_node *hooks) {
 
 /* ---- turns ---- */
 
-static void dispatch(const grpc_event *event) {
-    struct rpc_tag *tag = event->tag;
-    tag->done(tag, event->success != 0);
-}
-
 /* Blocks until an event is there, a task is posted, a timer is due, or until_us. */
 static grpc_event wait_for_event(struct rpc_loop *loop, uint64_t until_us) {
     const struct heap_node *first = heap_min(&loop->timers);
@@ -424,15 +451,7 @@ void rpc_loop_free(struct rpc_loop *loop) {
     ASSERT_CMP(loop->timers.count, ==, 0);
     ASSERT(list_empty(&loop->hooks) && list_empty(&loop->last_hooks));
     ASSERT(list_empty(&loop->idle_hooks));
-    grpc_call_unref(loop->wake_call);
-    grpc_channel_destroy(loop->wake_channel);
-    grpc_completion_queue_shutdown(loop->queue);
-    grpc_event event;
-    do {
-        event = grpc_completion_queue_next(loop->queue, gpr_inf_future(GPR_CLOCK_MONOTONIC), NULL);
-        if (event.type == GRPC_OP_COMPLETE) dispatch(&event);
-    } while (event.type != GRPC_QUEUE_SHUTDOWN);
-    grpc_completion_queue_destroy(loop->queue);
+    close_queue(loop);
     rpc_authenticator_done(&loop->authenticator);
     heap_done(&loop->timers);
     memory_free(loop);

@@ -1,6 +1,7 @@
 /* One server on several loops: where calls go, and what its loops have in common. */
 #include <criterion/criterion.h>
 
+#include "rpc/grpc/server/first_loop.h"
 #include "tests/rpc/harness/certified.h"
 #include "tests/rpc/harness/echo.h"
 
@@ -66,10 +67,9 @@ static void hold(uint32_t number, struct echo_answer *held) {
     ECHO_WAIT(loop, held_count > before);
 }
 
-static void serve(uint32_t calls_max) {
+static void start_server(struct rpc_loop *first, uint32_t calls_max, struct buf *ret_address) {
     const struct rpc_server_config config = {.listen = "127.0.0.1:0", .calls_max = calls_max};
-    struct buf text = {0};
-    sides[0].loop = suite_loop_new(CERTIFIED_NODE);
+    sides[0].loop = first;
     sides[0].server = rpc_server_new(sides[0].loop, &config);
     rpc_server_add(sides[0].server, methods, 3, &sides[0]);
     for (uint8_t i = 1; i < LOOPS; i++) {
@@ -79,10 +79,15 @@ static void serve(uint32_t calls_max) {
         rpc_server_add(sides[i].server, methods, 2, &sides[i]);
         rpc_loop_spawn(sides[i].loop, i);
     }
-    cr_assert_eq(rpc_server_start(sides[0].server, &text), STATUS_OK);
-    rpc_server_address(sides[0].server, &text);
+    cr_assert_eq(rpc_server_start(sides[0].server, ret_address), STATUS_OK);
+    rpc_server_address(sides[0].server, ret_address);
     rpc_loop_spawn(sides[0].loop, 0);
     loop = suite_loop_new(CERTIFIED_NODE);
+}
+
+static void serve(uint32_t calls_max) {
+    struct buf text = {0};
+    start_server(suite_loop_new(CERTIFIED_NODE), calls_max, &text);
     /* A connection that took too long is made again, and one loop is left out by that. */
     for (uint32_t tries = 0, found = 0; found < LOOPS; tries++) {
         cr_assert_lt(tries, 4 * LOOPS, "connections reach only %u loops", found);
@@ -123,6 +128,20 @@ Test(rpc_branch, a_method_that_branches_lack_is_served_by_the_first_loop) {
         cr_assert_eq(where(clients[i], WHERE), i);
         cr_assert_eq(call(clients[i], "/test.Loops/Unknown"), RPC_UNIMPLEMENTED);
     }
+}
+
+Test(rpc_branch, a_first_loop_without_connections_serves_only_its_own_methods) {
+    struct buf address = {0};
+    struct rpc_loop *first = suite_loop_new(CERTIFIED_NODE);
+    rpc_loop_take_no_connections(first);
+    start_server(first, 0, &address);
+    for (uint32_t i = 0; i < 2 * LOOPS; i++) {
+        struct rpc_client *client = rpc_client_new_patient(loop, buf_text(&address));
+        cr_assert_neq(where(client, WHERE), 0);
+        cr_assert_eq(where(client, FIRST), 0);
+        rpc_client_free(client);
+    }
+    buf_done(&address);
 }
 
 static void count_answer(void *ctx, const struct rpc_status *status, struct slice response) {
