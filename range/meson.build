@@ -54,6 +54,7 @@ range_sources = files(
   'locks/lock_room.c',
   'locks/lock_wait.c',
   'locks/orphans.c',
+  'locks/tables.c',
   'locks/update_locks.c',
   'node/beats.c',
   'node/fence.c',

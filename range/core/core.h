@@ -59,7 +59,8 @@ struct range_store {
     } settings; /* in force; each may change between two reads */
     struct storage_engine *engine;
     struct storage_engine *cached; /* its view that never waits for the disk (storage/view.h) */
-    struct txn_locks *locks;       /* of all its ranges */
+    _Atomic uint64_t reserved_lock_bytes; /* for admitted prewrites (locks/lock_room.c), */
+    _Atomic uint64_t last_lock_reserver;  /* and a hash of the id of the latest one */
     struct range_transport transport;
     struct range_oracle oracle;
     const struct clock *clock;
@@ -99,6 +100,7 @@ struct range_worker {
     struct range_store *store;
     uint32_t index;
     struct mailbox *mailbox;
+    struct txn_locks *locks;       /* of its ranges; any thread may search */
     _Atomic uint64_t queued;       /* items in the mailbox, at least; for range_worker_pending */
     _Atomic uint64_t queued_bytes; /* the same, for worth_running_inline */
     _Atomic bool listens;          /* to its mailbox, although it holds `turn_lock` */

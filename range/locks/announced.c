@@ -34,7 +34,7 @@ static const struct range_row *read_lock(const struct range_replica *replica, st
     uint64_t commit_ts = commit_ts_of(worker->lock_waits, &lock->id);
     bool puts = lock->kind == TXN_LOCK_PUT;
     if (commit_ts < lock->ts || commit_ts > at) return NULL;
-    if (puts ? !txn_locks_fetch_value(worker->store->locks, &worker->arena, lock)
+    if (puts ? !txn_locks_fetch_value(worker->locks, &worker->arena, lock)
              : lock->kind != TXN_LOCK_DELETE)
         return NULL;
     struct range_row *row = arena_alloc(&worker->arena, sizeof(*row));
@@ -55,7 +55,7 @@ const struct range_row **range_announced_read(const struct range_replica *replic
     for (uint32_t i = 0; i < request->key_count; i++) {
         struct txn_lock lock;
         bool locked =
-            txn_locks_meet(worker->store->locks, request->keys[i], &filter, &worker->arena, &lock);
+            txn_locks_meet(worker->locks, request->keys[i], &filter, &worker->arena, &lock);
         if (locked && lock.key.len != request->keys[i].len)
             return NULL; /* an entry of its journal */
         rows[i] = locked ? read_lock(replica, &lock, request->at) : NULL;

@@ -9,6 +9,8 @@
 #include "range/locks/locks.h"
 #include "txn/locks/wait_queue.h"
 
+struct txn_lock_filter;
+
 /* The pending requests of a replica that wait behind one kind of holder, in the order of waking. */
 struct range_waiters {
     struct range_replica *replica;
@@ -49,8 +51,17 @@ void range_contention_publish(struct range_worker *worker);
 
 /* As range_orphans_sweep, of one range, always from the first transaction, for locks up to that
  * timestamp. */
-void range_orphans_append(struct range_store *store, const struct range_descriptor *range,
+void range_orphans_append(struct range_worker *worker, const struct range_descriptor *range,
                           uint64_t old_ts, struct buf *out);
+
+/* ---- tables.c ---- */
+
+/* As their namesakes in txn/locks/locks.h, in the tables of all workers. Any thread. */
+bool range_locks_first(const struct range_store *store, struct slice start, struct slice end,
+                       const struct txn_lock_filter *filter, struct arena *arena,
+                       struct txn_lock *ret_lock);
+bool range_locks_any_since(const struct range_store *store, struct slice start, struct slice end,
+                           uint64_t ts);
 
 /* ---- update_locks.c ---- */
 

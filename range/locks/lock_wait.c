@@ -27,7 +27,7 @@
 #define HAND_OVER_MAX 256u
 
 uint64_t range_closed_ts(const struct range_replica *replica) {
-    struct txn_locks *locks = replica->worker->store->locks;
+    struct txn_locks *locks = replica->worker->locks;
     uint64_t last = replica->applied.last_commit_ts;
     if (txn_locks_count(locks) == 0) return last;
     uint64_t lowest = txn_locks_lowest(locks, slice_from_buf(&replica->descriptor.start),
@@ -39,14 +39,6 @@ void range_lock_split(struct range_replica *replica, struct slice key) {
     const struct txn_span span = {.start = slice_from_buf(&replica->descriptor.start),
                                   .end = slice_from_buf(&replica->descriptor.end)};
     txn_apply_split(replica->worker->apply.txn, &span, key);
-}
-
-void range_lock_reload(struct range_worker *worker, const struct range_descriptor *descriptor) {
-    enum status status =
-        txn_locks_load(worker->store->locks, worker->store->engine,
-                       slice_from_buf(&descriptor->start), slice_from_buf(&descriptor->end));
-    if (status != STATUS_OK)
-        range_worker_fatal(worker, "read of the locks", descriptor->range_id, status);
 }
 
 /* Locks up to this timestamp are old, by the oracle's last answer and the time since. */
@@ -72,7 +64,7 @@ void range_lock_refuse(struct range_pending *pending, struct slice detail) {
     if (worker->now_us >= replica->lock_waits->orphans_due_us &&
         txn_lock_decode(detail, &met) == STATUS_OK && met.ts <= old_ts) {
         replica->lock_waits->orphans_due_us = worker->now_us + RANGE_ORPHANS_EVERY_US;
-        range_orphans_append(worker->store, &replica->descriptor, old_ts, &text);
+        range_orphans_append(worker, &replica->descriptor, old_ts, &text);
     }
     metric_add(&metric_range_refused_locked_total, 1);
     range_pending_refuse_text(pending, RANGE_REPLY_LOCKED, slice_from_buf(&text));
@@ -195,7 +187,7 @@ static bool line_up_first(struct range_pending *pending, const struct txn_comman
     struct txn_id *finishing = &pending->replica->lock_waits->finishing;
     struct txn_lock lock;
     if (command->op_count == 0 || !txn_op_overwrites(command->ops) ||
-        !txn_locks_find(worker->store->locks, command->ops->key, &(struct txn_lock_filter){0},
+        !txn_locks_find(worker->locks, command->ops->key, &(struct txn_lock_filter){0},
                         &worker->arena, &lock) ||
         lock.age != TXN_AGE_PAST_WAITING || txn_id_equal(&lock.id, &command->part->id))
         return false;
@@ -267,7 +259,7 @@ static void await_successor(struct range_replica *replica, const struct txn_part
     struct txn_lock lock;
     replica->lock_waits->finishing = finish->id;
     if (finish->decision.len > 0 && list_empty(&replica->lock_waits->behind_locks.requests) &&
-        txn_locks_first_of(worker->store->locks, slice_from_buf(&replica->descriptor.start),
+        txn_locks_first_of(worker->locks, slice_from_buf(&replica->descriptor.start),
                            slice_from_buf(&replica->descriptor.end), &finish->id, &worker->arena,
                            &lock) &&
         lock.age == TXN_AGE_PAST_WAITING)
@@ -304,7 +296,7 @@ void range_lock_wait_hand_over(struct range_replica *replica, const struct txn_p
 static bool find_holder(const struct range_pending *pending, const struct txn_lock *awaited,
                         struct txn_lock *ret_lock) {
     struct range_worker *worker = pending->replica->worker;
-    struct txn_locks *locks = worker->store->locks;
+    struct txn_locks *locks = worker->locks;
     struct slice start = slice_from_buf(&pending->replica->descriptor.start);
     bool reads = pending->state == RANGE_PENDING_LOCKED_READ;
     const struct txn_lock_filter filter = {.writes_only = reads && !pending->minds_read_locks,
@@ -383,7 +375,7 @@ void range_lock_wait_tick(struct range_worker *worker) {
         }
         if (list_empty(&waiters->requests)) list_remove(&waiters->in_worker);
     }
-    metric_set(&metric_range_locks, (int64_t)txn_locks_count(worker->store->locks));
+    metric_set(&metric_range_locks, (int64_t)range_locks_count(worker->store));
 }
 
 void range_lock_wait_refuse_all(struct range_replica *replica, enum range_reply_code code) {

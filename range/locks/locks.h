@@ -57,8 +57,6 @@ void range_lock_wait_refuse_all(struct range_replica *replica, enum range_reply_
 
 /* In an apply round, before the descriptor changes: the range is cut at `key`. */
 void range_lock_split(struct range_replica *replica, struct slice key);
-/* The rows of the span were replaced otherwise than by commands. */
-void range_lock_reload(struct range_worker *worker, const struct range_descriptor *descriptor);
 
 /* Every version of the range at or below this is there, and none will come: the timestamp of the
  * last command, or below the lowest lock. */
@@ -66,6 +64,21 @@ uint64_t range_closed_ts(const struct range_replica *replica);
 
 /* With the life and the role of the replica (replica.h). */
 void range_lock_wait_attach(struct range_replica *replica);
+
+/* ---- tables.c ---- */
+
+/* Two workers stand still while locks move. So a worker that has more gives away no replica. */
+#define RANGE_MIGRATION_LOCKS_MAX 32768U
+
+/* The rows of the span were replaced otherwise than by commands. */
+void range_lock_reload(struct range_worker *worker, const struct range_descriptor *descriptor);
+/* The keys of an idle replica go to that worker, which may be its own. The caller holds both. */
+void range_locks_move(const struct range_replica *replica, struct range_worker *to);
+/* A snapshot of another range is about to replace the rows of an idle replica. */
+void range_locks_forget(const struct range_replica *replica);
+/* Of the whole node; the bytes include reserved ones. Any thread. */
+uint64_t range_locks_count(const struct range_store *store);
+uint64_t range_locks_bytes(const struct range_store *store);
 
 /* ---- update_locks.c ---- */
 

@@ -9,7 +9,7 @@ struct interval {
     struct slice start, end; /* empty end: no end */
 };
 
-/* The node's table also has the locks of other ranges. False: no key lies in this one. */
+/* The worker's table also has the locks of other ranges. False: no key lies in this one. */
 static bool interval_in_range(const struct range_replica *replica,
                               const struct range_request *request, struct interval *ret_interval) {
     struct slice start = slice_from_buf(&replica->descriptor.start);
@@ -30,7 +30,7 @@ static uint64_t lowest_lock_of_interval(const struct range_replica *replica,
                                         const struct range_request *request) {
     struct interval interval;
     if (!interval_in_range(replica, request, &interval)) return UINT64_MAX;
-    struct txn_locks *locks = replica->worker->store->locks;
+    struct txn_locks *locks = replica->worker->locks;
     uint64_t lowest = txn_locks_lowest(locks, interval.start, interval.end);
     if (!minds_read_locks(request)) return lowest;
     return min_u64(lowest, txn_locks_lowest_read(locks, interval.start, interval.end));
@@ -42,7 +42,7 @@ static uint64_t lowest_lock_of_keys(const struct range_replica *replica,
     struct txn_lock_filter lower = {.writes_only = true, .at = UINT64_MAX};
     struct txn_lock lock;
     for (uint32_t i = 0; i < request->key_count; i++)
-        if (txn_locks_meet(worker->store->locks, request->keys[i], &lower, &worker->arena, &lock))
+        if (txn_locks_meet(worker->locks, request->keys[i], &lower, &worker->arena, &lock))
             lower.at = lock.ts;
     return lower.at;
 }
@@ -50,7 +50,7 @@ static uint64_t lowest_lock_of_keys(const struct range_replica *replica,
 uint64_t range_closed_ts_of(const struct range_replica *replica,
                             const struct range_request *request) {
     uint64_t last = replica->applied.last_commit_ts;
-    if (txn_locks_count(replica->worker->store->locks) == 0) return last;
+    if (txn_locks_count(replica->worker->locks) == 0) return last;
     uint64_t lowest = request->kind == RANGE_GET ? lowest_lock_of_keys(replica, request)
                                                  : lowest_lock_of_interval(replica, request);
     return lowest <= last ? lowest - 1 : last;
@@ -63,6 +63,6 @@ bool range_closed_ts_obstacle(const struct range_replica *replica,
                                            .at = range_closed_ts_of(replica, request) + 1};
     struct interval interval;
     return interval_in_range(replica, request, &interval) &&
-           txn_locks_first(worker->store->locks, interval.start, interval.end, &lowest,
-                           &worker->arena, ret_lock);
+           txn_locks_first(worker->locks, interval.start, interval.end, &lowest, &worker->arena,
+                           ret_lock);
 }

@@ -236,7 +236,7 @@ void range_export_serve(struct range_pending *pending, const struct range_reques
     const struct txn_lock_filter filter = {.writes_only = !pending->minds_read_locks,
                                            .at = request->export->until};
     struct txn_lock lock;
-    if (txn_locks_first(worker->store->locks, request->start, request->end, &filter, &worker->arena,
+    if (txn_locks_first(worker->locks, request->start, request->end, &filter, &worker->arena,
                         &lock)) {
         pending->resume = range_read_again;
         range_lock_wait_read(pending, &lock);

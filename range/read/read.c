@@ -118,8 +118,7 @@ static struct txn_lock_filter locks_for(const struct range_request *request) {
 }
 
 static bool has_locks(const struct range_replica *replica, const struct range_request *request) {
-    return txn_locks_count(replica->worker->store->locks) > 0 &&
-           !stays_below_locks(replica, request);
+    return txn_locks_count(replica->worker->locks) > 0 && !stays_below_locks(replica, request);
 }
 
 /* Ends the span before the first lock in the way of the scan. `ret_lock`: that one; false: there is
@@ -130,20 +129,19 @@ static bool clip_at_lock(const struct range_replica *replica, const struct range
     struct txn_lock_filter filter = locks_for(request);
     if (!has_locks(replica, request)) return false;
     if (!request->reverse) {
-        if (!txn_locks_first(worker->store->locks, *start, *end, &filter, &worker->arena, ret_lock))
+        if (!txn_locks_first(worker->locks, *start, *end, &filter, &worker->arena, ret_lock))
             return false;
         *end = ret_lock->key;
         return true;
     }
-    bool clips =
-        txn_locks_last(worker->store->locks, *start, *end, &filter, &worker->arena, ret_lock);
+    bool clips = txn_locks_last(worker->locks, *start, *end, &filter, &worker->arena, ret_lock);
     if (clips) {
         uint8_t *behind = arena_alloc(&worker->arena, ret_lock->key.len + 1);
         memcpy(behind, ret_lock->key.data, ret_lock->key.len);
         behind[ret_lock->key.len] = 0;
         *start = slice_make(behind, ret_lock->key.len + 1);
     }
-    for (; txn_locks_heading(worker->store->locks, *start, &filter, &worker->arena, ret_lock);
+    for (; txn_locks_heading(worker->locks, *start, &filter, &worker->arena, ret_lock);
          clips = true)
         *start = txn_journal_head(&worker->arena, ret_lock->key, ret_lock->ts).end;
     return clips;
@@ -156,7 +154,7 @@ static bool reads_records(const struct range_request *request) {
 /* A record does not depend on other requests, so it is read at once however hot its anchor is. */
 static bool key_meets_lock(struct range_worker *worker, const struct range_request *request,
                            struct slice key, struct txn_lock *ret_lock) {
-    struct txn_locks *locks = worker->store->locks;
+    struct txn_locks *locks = worker->locks;
     if (reads_records(request))
         return txn_request_query_meets_lock(locks, key, request->record_id, request->at,
                                             &worker->arena, ret_lock);

@@ -120,8 +120,8 @@ static enum range_renewal_state read_timer(struct range_replica *replica, struct
     struct range_worker *worker = replica->worker;
     const struct txn_lock_filter filter = {.writes_only = true};
     struct txn_lock lock;
-    if (txn_locks_count(worker->store->locks) > 0 &&
-        txn_locks_find(worker->store->locks, key, &filter, &worker->arena, &lock))
+    if (txn_locks_count(worker->locks) > 0 &&
+        txn_locks_find(worker->locks, key, &filter, &worker->arena, &lock))
         return RANGE_RENEWAL_LOCKED;
     const struct mvcc_reader reader = {.engine = worker->store->cached};
     struct mvcc_version version;

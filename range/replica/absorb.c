@@ -80,6 +80,7 @@ static void take_over(struct range_replica *left, struct range_replica *right) {
     (void)txn_expiry_raise(&left->range_state.expiry, right->range_state.expiry); /* saved below */
     left->range_state.history_ts =
         max_u64(left->range_state.history_ts, right->range_state.history_ts);
+    range_locks_move(right, left->worker);
     range_forget_gained(left);
     range_size_reset(left, left->figures.approximate_bytes + right->figures.approximate_bytes);
     range_compared_join(&left->range_state.compared, &right->range_state.compared);
@@ -186,6 +187,7 @@ static enum status end_overlapped(struct range_replica *other, const struct rang
     if (!range_replica_is_idle(other)) return STATUS_BUSY;
     ASSERT(is_no_more(&other->descriptor, newer));
     log_info("range_overlapped", "%s by=%" PRIu64, other->log_prefix, newer->range_id);
+    range_locks_forget(other);
     end_replica(other, newer->range_id, newer->epoch, batch);
     return STATUS_OK;
 }

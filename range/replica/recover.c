@@ -73,6 +73,9 @@ static enum status recover_replica(struct recovery *recovery,
     status = range_snapshot_check_interrupted(store->engine, &record->descriptor);
     if (status != STATUS_OK)
         return explain(error, range_id, "its last snapshot does not read back", status);
+    status = txn_locks_load(worker->locks, store->engine, slice_from_buf(&record->descriptor.start),
+                            slice_from_buf(&record->descriptor.end));
+    if (status != STATUS_OK) return explain(error, range_id, "its locks cannot be read", status);
     if (!range_descriptor_replica(&record->descriptor, record->replica_id)) {
         range_remove_begin(replica); /* it had applied its removal when the node stopped */
         return STATUS_OK;
@@ -153,20 +156,12 @@ static enum status write_recovered(struct recovery *recovery, struct buf *error)
     return status;
 }
 
-static enum status recover_locks(struct range_store *store, struct buf *error) {
-    enum status status = txn_locks_load(store->locks, store->engine, SLICE_EMPTY, SLICE_EMPTY);
-    if (status != STATUS_OK)
-        buf_printf(error, "the locks of transactions cannot be read: %s", status_text(status));
-    return status;
-}
-
 enum status range_recover(struct range_store *store, struct buf *error) {
     struct recovery recovery = {.store = store, .batch = storage_batch_new(store->engine)};
     enum status status = recover_shared_logs(store, error);
     if (status == STATUS_OK) status = recover_positions(&recovery, error);
     if (status == STATUS_OK) status = recover_records(&recovery, error);
     if (status == STATUS_OK) status = write_recovered(&recovery, error);
-    if (status == STATUS_OK) status = recover_locks(store, error);
     if (status == STATUS_OK)
         log_info("range_recovered", "node=%" PRIu64 " ranges=%" PRIu64, store->config.node_id,
                  recovery.count);

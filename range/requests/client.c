@@ -324,7 +324,11 @@ void range_pending_free(struct range_pending *pending) {
         worker->commands->has_lost_passer = true;
     if (pending->state == RANGE_PENDING_WATCH) worker->clients->watch_count--;
     if (pending->lock) range_pending_end_wait(pending);
-    if (pending->lock_bytes > 0) txn_locks_unreserve(worker->store->locks, pending->lock_bytes);
+    if (pending->lock_bytes > 0) {
+        uint64_t reserved =
+            atomic_fetch_sub(&worker->store->reserved_lock_bytes, pending->lock_bytes);
+        ASSERT_CMP(reserved, >=, pending->lock_bytes);
+    }
     list_remove(&pending->link);
     heap_remove(&worker->clients->deadlines, &pending->deadline);
     range_pending_release_frame(pending);

@@ -88,9 +88,9 @@ static struct range_pending *waiting_for(struct range_replica *replica, struct r
     return first->position == position ? first : NULL;
 }
 
-/* One look at the node's locks serves all commands of an entry. */
+/* One look at the worker's locks serves all commands of an entry. */
 static struct txn_span span_of(struct range_replica *replica) {
-    struct txn_locks *locks = replica->worker->store->locks;
+    struct txn_locks *locks = replica->worker->locks;
     struct txn_span span = {.start = slice_from_buf(&replica->descriptor.start),
                             .end = slice_from_buf(&replica->descriptor.end),
                             .safe_point = replica->range_state.safe_point,

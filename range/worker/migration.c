@@ -1,5 +1,5 @@
-/* A replica goes to another worker of its node, as a step of its own. Its core, its requests and
- * its place in the queues go along; nothing is answered, elected or read anew.
+/* A replica goes to another worker of its node, as a step of its own. Its core, its requests, its
+ * locks and its place in the queues go along; nothing is answered, elected or read anew.
  *
  *   wanted    the replica goes on working until, at the end of a turn, nothing of it is under way:
  *             no write, no round of effects, no snapshot, no merge
@@ -17,6 +17,7 @@
 #include "base/mutex.h"
 #include "range/metrics.h"
 #include "txn/evaluate.h"
+#include "txn/locks/locks.h"
 
 /* A replica that is not idle at the end of any turn of so long has other things to do. */
 #define PATIENCE_US 5000000u
@@ -38,6 +39,7 @@ static bool may_go(const struct range_replica *replica) {
            !replica->snapshots->receive && range_snapshot_lowest_index(replica) == UINT64_MAX &&
            !range_snapshot_reads(replica->worker, &replica->descriptor) &&
            list_empty(&replica->merges->in_merging) && list_empty(&replica->merges->requests) &&
+           txn_locks_count(replica->worker->locks) <= RANGE_MIGRATION_LOCKS_MAX &&
            range_owners_settled(replica->worker->store->owners, range_replica_id(replica));
 }
 
@@ -141,6 +143,7 @@ static void migrate(struct range_replica *replica, struct range_worker *to) {
     uint64_t range_id = range_replica_id(replica);
     move_requests(replica, to);
     move_places(replica, to);
+    range_locks_move(replica, to);
     range_stalls_move(replica, to);
     range_overload_move(replica, to);
     range_size_move(replica, to);

@@ -56,7 +56,6 @@ enum status range_store_open(const struct range_store_config *config, struct sto
     store->cached = storage_cache_only_new(engine);
     store->disk = range_disk_pool_new(config);
     store->syncer = range_syncer_new();
-    store->locks = txn_locks_new();
     store->transport = *transport;
     store->oracle = *oracle;
     store->clock = clock;
@@ -101,7 +100,6 @@ void range_store_free(struct range_store *store) {
     range_fitness_done(store->fitness);
     range_orders_done(store->order_reports);
     range_background_done(store->background);
-    txn_locks_free(store->locks);
     storage_close(store->cached);
     ASSERT(pthread_mutex_destroy(&store->migrating) == 0);
     memory_free(store); /* the first member of the whole */

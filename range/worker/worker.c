@@ -9,6 +9,7 @@
 #include "storage/engine_impl.h"
 #include "storage/shared_log.h"
 #include "txn/evaluate.h"
+#include "txn/locks/locks.h"
 
 static struct range_worker *allocate(void) {
     struct range_whole_worker *whole = MEMORY_NEW(struct range_whole_worker);
@@ -106,7 +107,8 @@ struct range_worker *range_worker_new(struct range_store *store, uint32_t index)
     worker->shared_log = shared_log_new(store->engine, (uint8_t)index, worker->log_batch,
                                         store->config.shared_log_bytes / store->config.workers);
     worker->apply.batch = storage_batch_new(store->engine);
-    worker->apply.txn = txn_apply_new(store->engine, store->locks);
+    worker->locks = txn_locks_new();
+    worker->apply.txn = txn_apply_new(store->engine, worker->locks);
     txn_apply_set_cache_bytes(worker->apply.txn,
                               store->config.counter_cache_bytes / store->config.workers);
     if (store->config.command_steps_max > 0)
@@ -149,6 +151,7 @@ void range_worker_free(struct range_worker *worker) {
     storage_batch_free(worker->log_batch);
     storage_batch_free(worker->apply.batch);
     txn_apply_free(worker->apply.txn);
+    txn_locks_free(worker->locks);
     range_effects_done(worker);
     range_counted_done(worker);
     memory_free(worker->ready->works);

@@ -44,8 +44,7 @@ struct lock_entry {
 struct txn_locks {
     pthread_mutex_t mutex; /* held for one search or one change */
     _Atomic uint64_t count, bytes;
-    _Atomic uint64_t last_reserver; /* the hash of its id */
-    struct bytesmap parts;          /* by name */
+    struct bytesmap parts; /* by name */
     /* Counts of those that `journal`. A key has a prefix for each zero byte, and they spare the
      * searches of most. */
     _Atomic uint32_t journals_by_len[TXN_KEY_BYTES_MAX];

@@ -136,6 +136,18 @@ static void keep(uint8_t **next, struct slice *bytes) {
     *next += bytes->len;
 }
 
+static void count_in(struct txn_locks *locks, const struct txn_lock *lock) {
+    if (lock->journals) atomic_fetch_add(&locks->journals_by_len[len_slot_of(lock)], 1);
+    atomic_fetch_add(&locks->count, 1);
+    atomic_fetch_add(&locks->bytes, entry_bytes(lock));
+}
+
+static void count_out(struct txn_locks *locks, const struct txn_lock *lock) {
+    atomic_fetch_sub(&locks->count, 1);
+    atomic_fetch_sub(&locks->bytes, entry_bytes(lock));
+    if (lock->journals) atomic_fetch_sub(&locks->journals_by_len[len_slot_of(lock)], 1);
+}
+
 struct lock_entry *txn_lock_entry_new(struct txn_locks *locks, const struct txn_lock *lock,
                                       struct txn_open_part *part) {
     struct txn_lock own = shorten(*lock);
@@ -152,9 +164,7 @@ struct lock_entry *txn_lock_entry_new(struct txn_locks *locks, const struct txn_
     entry->lock = own;
     entry->part = part;
     entry->is_hashed = false;
-    if (own.journals) atomic_fetch_add(&locks->journals_by_len[len_slot_of(&own)], 1);
-    atomic_fetch_add(&locks->count, 1);
-    atomic_fetch_add(&locks->bytes, entry_bytes(&own));
+    count_in(locks, &own);
     return entry;
 }
 
@@ -210,10 +220,7 @@ void txn_lock_entry_free(struct txn_locks *locks, struct lock_entry *entry) {
         part->locks[entry->slot] = part->locks[--part->lock_count];
         entry_of(part->locks[entry->slot])->slot = entry->slot;
     }
-    atomic_fetch_sub(&locks->count, 1);
-    atomic_fetch_sub(&locks->bytes, entry_bytes(&entry->lock));
-    if (entry->lock.journals)
-        atomic_fetch_sub(&locks->journals_by_len[len_slot_of(&entry->lock)], 1);
+    count_out(locks, &entry->lock);
     memory_free(entry);
 }
 
@@ -262,6 +269,61 @@ void txn_locks_clear(struct txn_locks *locks, struct slice start, struct slice e
     }
 }
 
+/* ---- from one table to another ---- */
+
+/* Returns the locks of the span, chained by `next_of_hash`. They stay in their parts. */
+static struct lock_entry *take_entries(struct txn_locks *locks, struct slice start,
+                                       struct slice end) {
+    const struct txn_lock from = place_of(start);
+    struct lock_entry *taken = NULL;
+    txn_locks_sort_span(locks, start, end, UINT64_MAX);
+    for (int category = 0; category < CATEGORIES; category++) {
+        const struct tree *index = &locks->by_key[category];
+        for (const struct txn_lock *lock;
+             is_below(lock = txn_lock_index_from(index, &from), end);) {
+            struct lock_entry *entry = entry_of(lock);
+            unlink_entry(locks, entry);
+            count_out(locks, lock);
+            entry->next_of_hash = taken;
+            taken = entry;
+        }
+    }
+    return taken;
+}
+
+static void put_entries(struct txn_locks *locks, struct lock_entry *taken) {
+    while (taken) {
+        struct lock_entry *entry = taken;
+        taken = entry->next_of_hash;
+        count_in(locks, &entry->lock);
+        txn_lock_entry_sort(locks, entry);
+    }
+}
+
+/* A part lies in one range with all its locks, so the span has the whole of it or nothing. */
+void txn_locks_move(struct txn_locks *from, struct slice start, struct slice end,
+                    struct txn_locks *to) {
+    struct buf list = {0};
+    txn_open_parts_list(from, start, end, &list);
+    struct txn_open_part **parts = (struct txn_open_part **)list.data;
+    size_t part_count = list.len / sizeof(struct txn_open_part *);
+
+    mutex_lock(&from->mutex);
+    struct lock_entry *entries = take_entries(from, start, end);
+    for (size_t i = 0; i < part_count; i++) {
+        ASSERT(!parts[i]->changed && !parts[i]->hashed.locks);
+        ASSERT(bytesmap_remove(&from->parts, parts[i]->by_name.key));
+    }
+    mutex_unlock(&from->mutex);
+
+    mutex_lock(&to->mutex);
+    for (size_t i = 0; i < part_count; i++)
+        bytesmap_put(&to->parts, &parts[i]->by_name, parts[i]->by_name.key);
+    put_entries(to, entries);
+    mutex_unlock(&to->mutex);
+    buf_done(&list);
+}
+
 /* ---- the table ---- */
 
 struct txn_locks *txn_locks_new(void) {
@@ -294,24 +356,6 @@ uint64_t txn_locks_count(const struct txn_locks *locks) {
 
 uint64_t txn_locks_bytes(const struct txn_locks *locks) {
     return atomic_load_explicit(&locks->bytes, memory_order_relaxed);
-}
-
-static uint64_t hash_of(const struct txn_id *id) {
-    return checksum64(slice_make(id->bytes, sizeof(id->bytes)));
-}
-
-void txn_locks_reserve(struct txn_locks *locks, const struct txn_id *id, uint64_t bytes) {
-    atomic_store(&locks->last_reserver, hash_of(id));
-    atomic_fetch_add(&locks->bytes, bytes);
-}
-
-bool txn_locks_reserved_last(const struct txn_locks *locks, const struct txn_id *id) {
-    return atomic_load(&locks->last_reserver) == hash_of(id);
-}
-
-void txn_locks_unreserve(struct txn_locks *locks, uint64_t bytes) {
-    uint64_t before = atomic_fetch_sub(&locks->bytes, bytes);
-    ASSERT_CMP(before, >=, bytes);
 }
 
 /* An anchor that begins an interval has a lock of its own. Only a small part has its values here.

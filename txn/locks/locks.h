@@ -1,11 +1,11 @@
-/* The locks of transactions over several ranges: which keys of a node are locked, by whom.
+/* The locks of transactions over several ranges: which keys of a worker are locked, by whom.
  *
  * Every lock is a row of the `lock` family, or lies as one inside the row of its part
- * (part_rows.h). It is written with the entry that makes it. This table has all locks of the node,
- * and all rows of parts (open_parts.h). Only a value in a row of its own must be read. The table
- * belongs to keys, not to ranges: merges and moves between workers change nothing here, and a split
- * only cuts intervals (txn_apply_split). Who replaces the rows of a span otherwise than by commands
- * loads it anew.
+ * (part_rows.h). It is written with the entry that makes it. This table has all locks of one
+ * worker's ranges, and all rows of their parts (open_parts.h). Only a value in a row of its own
+ * must be read. The table knows keys, not ranges: a split only cuts intervals (txn_apply_split).
+ * When keys go to another worker, their locks move to its table. Who replaces the rows of a span
+ * otherwise than by commands loads it anew.
  *
  *   row    key    enc(user key) ‖ locked_ts u64 ‖ kind u8
  *          value  version u8 (2) ‖ kind u8 ‖ ts u64 ‖ locked_ts u64 ‖ transaction id (16) ‖
@@ -30,7 +30,7 @@
  * (lock_table.h). The table refuses nothing, or replicas would differ: leaders keep it in size
  * (range/locks/lock_room.c).
  *
- * Threads: any; a key is locked and unlocked by the worker that has its range. */
+ * Threads: any may search. Only the table's worker locks and unlocks keys. */
 #ifndef FLOTILLA_TXN_LOCKS_H
 #define FLOTILLA_TXN_LOCKS_H
 
@@ -87,16 +87,15 @@ void txn_locks_clear(struct txn_locks *locks, struct slice start, struct slice e
 /* Replaces them by the rows of the engine. */
 enum status txn_locks_load(struct txn_locks *locks, struct storage_engine *engine,
                            struct slice start, struct slice end) MUST_CHECK;
+/* Moves them to a table that has none there. No round may have changed them without writing them.
+ * Meanwhile, another thread's search may find them in neither table. */
+void txn_locks_move(struct txn_locks *from, struct slice start, struct slice end,
+                    struct txn_locks *to);
 
 uint64_t txn_locks_count(const struct txn_locks *locks); /* cheap */
-uint64_t txn_locks_bytes(const struct txn_locks *locks); /* of memory, and reserved; cheap */
+uint64_t txn_locks_bytes(const struct txn_locks *locks); /* of memory; cheap */
 /* What the locks of a PREWRITE would add to that, at most. */
 uint64_t txn_locks_bytes_of_prewrite(const struct txn_command *command);
-/* Counts the bytes of locks that are yet to be taken, until they are given back. */
-void txn_locks_reserve(struct txn_locks *locks, const struct txn_id *id, uint64_t bytes);
-void txn_locks_unreserve(struct txn_locks *locks, uint64_t bytes);
-/* Whether the latest reservation was that transaction's. */
-bool txn_locks_reserved_last(const struct txn_locks *locks, const struct txn_id *id);
 
 /* Key, kind and timestamps tell a lock from all others. It must be absent, or present. */
 void txn_locks_add(struct txn_locks *locks, const struct txn_lock *added);

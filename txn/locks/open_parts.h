@@ -49,7 +49,7 @@ struct txn_open_part *txn_open_part_find(struct txn_locks *locks, struct slice k
 struct txn_open_part *txn_open_part_new(struct txn_locks *locks, struct slice key,
                                         const struct txn_id *id);
 void txn_open_part_free(struct txn_locks *locks, struct txn_open_part *part); /* with its locks */
-/* Appends a pointer to each part whose key lies in [start, end). It looks at all of the node's. */
+/* Appends a pointer to each part whose key lies in [start, end). It looks at all of the table's. */
 void txn_open_parts_list(struct txn_locks *locks, struct slice start, struct slice end,
                          struct buf *out);
 

@@ -168,7 +168,7 @@ Test(range_change_rules, a_removed_leader_answers_everybody_and_leaves_nothing) 
               changed->code == RANGE_REPLY_UNKNOWN);
     cr_assert(read->code == RANGE_REPLY_NOT_LEADER && moved->code == RANGE_REPLY_NOT_LEADER);
     cr_assert(!script_has_rows("c", "m") && script_has_rows("m", ""));
-    cr_assert_eq(txn_locks_count(solo.store->locks), 1);
+    cr_assert_eq(range_locks_count(solo.store), 1);
 }
 
 Test(range_change_rules, one_may_go_with_work_on_its_way_to_the_disk_and_the_engine) {
@@ -560,7 +560,7 @@ Test(range_change_rules, ceded_keys_lose_rows_and_locks_and_the_rest_is_a_range)
     rest.epoch.conf_version++;
     cr_assert(range_descriptor_equal(&script_find(SCRIPT_FIRST_ID)->descriptor, &rest));
     cr_assert(script_has_rows("c", "e") && !script_has_rows("e", "h") && script_has_rows("h", "m"));
-    cr_assert(txn_locks_count(solo.store->locks) == 2 && !range_merge_binds(replica));
+    cr_assert(range_locks_count(solo.store) == 2 && !range_merge_binds(replica));
     cr_assert_eq(script_count(script_elect(script_create(script_range(4, "e", "h", "v"))), "g"), 1);
 }
 

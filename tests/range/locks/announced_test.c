@@ -112,7 +112,7 @@ Test(range_announced, a_check_hears_the_same_until_the_anchor_has_decided) {
     announce(commit_ts);
     step(TXN_FORGET, 0, false);
     cr_assert_eq(prewrite(1, "a", "1"), lock_ts);
-    cr_assert_eq(txn_locks_count(solo.store->locks), 0);
+    cr_assert_eq(range_locks_count(solo.store), 0);
     const struct txn_outcome after = step(TXN_CHECK, 0, false)->outcome;
     cr_assert(after.result == TXN_DONE && after.commit_ts == lock_ts);
     cr_assert(slice_equal(after.detail, before.detail));
@@ -125,7 +125,7 @@ Test(range_announced, the_locks_of_another_part_stay) {
     const struct range_reply *release = announce(prewrite(1, "b", "1"));
     solo_run_us(SOLO_TICK_US);
     cr_assert_eq(release->outcome.index, 1);
-    cr_assert_eq(txn_locks_count(solo.store->locks), 1);
+    cr_assert_eq(range_locks_count(solo.store), 1);
 }
 
 Test(range_announced_upgrade, a_part_from_before_version_5_waits_for_its_plain_release,
@@ -138,7 +138,7 @@ Test(range_announced_upgrade, a_part_from_before_version_5_waits_for_its_plain_r
     const struct range_reply *release = announce(commit_ts);
     solo_run_us(SOLO_TICK_US);
     SOLO_EXPECT(release, RANGE_REPLY_OK);
-    cr_assert(release->outcome.detail.len == 0 && txn_locks_count(solo.store->locks) == 1);
+    cr_assert(release->outcome.detail.len == 0 && range_locks_count(solo.store) == 1);
     step(TXN_RELEASE, commit_ts, false);
     expect_row(RANGE_AT_NOW, commit_ts, "1");
 }

@@ -277,6 +277,31 @@ Test(range_lock_rules, sweep_names_each_old_holder_once_for_each_led_range) {
     cr_assert_eq(count_swept(&sweep), 4, "10 twice, 30 and 40");
 }
 
+static void start_with_two_workers(void) {
+    solo_done();
+    solo_init();
+    solo.config.workers = 2;
+    solo_start();
+    cr_assert_neq(solo_replica(SOLO_LEFT)->worker, solo_replica(SOLO_MIDDLE)->worker);
+}
+
+Test(range_lock_rules, sweep_names_the_locks_of_a_transaction_together_from_all_workers) {
+    start_with_two_workers();
+    prewrite(30, "h");
+    prewrite(20, "a");
+    prewrite(20, "i");
+    struct range_orphan_sweep sweep = {.seen_ts = prewrite(10, "b")->outcome.commit_ts};
+    struct buf locks = {0};
+    solo_run_us(SOLO_SECOND_US);
+    range_orphans_sweep(solo.store, &sweep, &locks);
+    struct decoder in = decoder_make(solo_keep(&locks));
+    const uint8_t holders[] = {30, 20, 20, 10};
+    struct txn_lock lock;
+    for (size_t i = 0; i < sizeof(holders); i++)
+        cr_assert(txn_lock_decode_next(&in, &lock) == STATUS_OK && lock.id.bytes[1] == holders[i]);
+    cr_assert_eq(decoder_left(&in), 0);
+}
+
 Test(range_lock_rules, sweep_keeps_its_bound_within_a_transaction) {
     prewrite(10, "a");
     struct range_orphan_sweep sweep = {.seen_ts = prewrite(10, "x")->outcome.commit_ts};
@@ -294,7 +319,7 @@ Test(range_lock_rules, sweep_looks_at_a_bounded_number_of_holders) {
     struct range_orphan_sweep sweep = {.seen_ts = prewrite(10, "a")->outcome.commit_ts};
     solo_run_us(SOLO_SECOND_US);
     for (uint32_t i = 0; i < RANGE_ORPHAN_SWEEP_LOOKUPS_MAX; i++)
-        txn_locks_add(solo.store->locks,
+        txn_locks_add(solo.worker->locks,
                       &(struct txn_lock){.key = SLICE_LITERAL("b"),
                                          .kind = TXN_LOCK_READ,
                                          .ts = UINT64_MAX / 2 + i,
@@ -594,9 +619,9 @@ Test(range_lock_rules, operators_see_a_claim_that_is_sent_back_to_ask_again) {
 /* Makes the bound on the memory of locks so many times what one prewrite() takes. */
 static void bound_locks(uint64_t count) {
     SOLO_EXPECT(prewrite(90, "a"), RANGE_REPLY_OK);
-    solo.store->config.lock_bytes_max = count * txn_locks_bytes(solo.store->locks);
+    solo.store->config.lock_bytes_max = count * range_locks_bytes(solo.store);
     release(90);
-    cr_assert_eq(txn_locks_bytes(solo.store->locks), 0);
+    cr_assert_eq(range_locks_bytes(solo.store), 0);
 }
 
 Test(range_lock_rules, a_full_table_refuses_new_transactions_first_and_releases_never) {
@@ -607,10 +632,21 @@ Test(range_lock_rules, a_full_table_refuses_new_transactions_first_and_releases_
     SOLO_EXPECT(prewrite(10, "c"), RANGE_REPLY_OK);
     SOLO_EXPECT(prewrite(10, "d"), RANGE_REPLY_OK);
     SOLO_EXPECT(prewrite(10, "e"), RANGE_REPLY_BUSY);
-    cr_assert_eq(txn_locks_count(solo.store->locks), 4);
+    cr_assert_eq(range_locks_count(solo.store), 4);
     solo_write(solo_put("aa", "1"));
     release(10);
     SOLO_EXPECT(prewrite(30, "c"), RANGE_REPLY_OK);
+}
+
+Test(range_lock_rules, the_bound_is_for_all_workers_together) {
+    start_with_two_workers();
+    bound_locks(4);
+    SOLO_EXPECT(prewrite(10, "a"), RANGE_REPLY_OK);
+    SOLO_EXPECT(prewrite(20, "h"), RANGE_REPLY_OK);
+    SOLO_EXPECT(prewrite(30, "b"), RANGE_REPLY_BUSY);
+    SOLO_EXPECT(prewrite(10, "i"), RANGE_REPLY_OK); /* it has begun at the other worker */
+    SOLO_EXPECT(prewrite(10, "b"), RANGE_REPLY_OK);
+    SOLO_EXPECT(prewrite(10, "c"), RANGE_REPLY_BUSY); /* it is alone only at this one */
 }
 
 Test(range_lock_rules, a_transaction_that_is_alone_may_pass_the_bound) {
@@ -629,7 +665,7 @@ Test(range_lock_rules, a_transaction_is_not_refused_for_its_own_reservation) {
     solo_resume();
     SOLO_EXPECT(first, RANGE_REPLY_OK);
     SOLO_EXPECT(second, RANGE_REPLY_OK);
-    cr_assert_eq(txn_locks_count(solo.store->locks), 2);
+    cr_assert_eq(range_locks_count(solo.store), 2);
 }
 
 Test(range_lock_rules, prewrites_count_against_the_bound_before_they_are_applied) {
@@ -641,5 +677,5 @@ Test(range_lock_rules, prewrites_count_against_the_bound_before_they_are_applied
     solo_resume();
     cr_assert(admitted->code == RANGE_REPLY_OK && admitted->outcome.result == TXN_DONE);
     release(10);
-    cr_assert_eq(txn_locks_bytes(solo.store->locks), 0);
+    cr_assert_eq(range_locks_bytes(solo.store), 0);
 }

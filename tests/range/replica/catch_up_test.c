@@ -94,7 +94,8 @@ Test(range_catch_up, locks_are_those_of_the_leader) {
         cluster_release(story.cluster, 2, cluster_key(2, "released"), released);
         uint64_t held = cluster_lock(story.cluster, 2, cluster_key(2, "held"));
         catch_up_and_lead(&story);
-        struct txn_locks *locks = cluster_store(story.cluster, story.node)->locks;
+        struct txn_locks *locks =
+            range_store_owner(cluster_store(story.cluster, story.node), story.range_id)->locks;
         cr_assert_eq(txn_locks_count(locks), 1, "way %d", way);
         cr_assert_eq(txn_locks_lowest(locks, SLICE_EMPTY, SLICE_EMPTY), held, "way %d", way);
         add(story.cluster, story.range_id, cluster_key(2, "released"));

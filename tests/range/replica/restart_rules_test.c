@@ -96,8 +96,7 @@ static void start_with_fault(enum status fault) {
             memory_engine_crash(solo.engine, memory_engine_unsynced_writes(solo.engine));
             cr_assert_eq(solo_open(), STATUS_OK);
             cr_assert_eq(script_find(2)->applied.applied.index, RANGE_INITIAL_INDEX + 2);
-            cr_assert(txn_locks_count(solo.store->locks) == 1 &&
-                      range_fence_has(solo.store->fence, 6));
+            cr_assert(range_locks_count(solo.store) == 1 && range_fence_has(solo.store->fence, 6));
         }
     }
 }

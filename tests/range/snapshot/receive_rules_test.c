@@ -411,7 +411,7 @@ Test(range_receive_rules, what_was_known_of_the_old_content_is_forgotten) {
     cr_assert(replica->effects->newest == 0 && replica->log_bytes == 0);
     cr_assert_geq(replica->last_deletion_ts, replica->applied.last_commit_ts);
     cr_assert_eq(replica->applying->entry_commands, RANGE_ENTRY_APPLIED_UNKNOWN);
-    cr_assert_eq(txn_locks_count(solo.store->locks), 0);
+    cr_assert_eq(range_locks_count(solo.store), 0);
     solo.next_ts = 9000;
     cr_assert_eq(script_count(script_elect(replica), "d"), 1);
 }
@@ -463,7 +463,7 @@ Test(range_receive_rules, after_a_missed_split_the_rows_and_locks_of_the_rest_go
         begin(2, "c", "m");
         cr_assert_eq(finish(), RANGE_SNAPSHOT_INSTALLED);
         cr_assert(script_has_rows("a", "c") && !script_has_rows("c", ""));
-        cr_assert_eq(txn_locks_count(solo.store->locks), 1);
+        cr_assert_eq(range_locks_count(solo.store), 1);
     }
 }
 
@@ -486,7 +486,7 @@ Test(range_receive_rules, after_missed_merges_all_who_were_absorbed_go) {
         cr_assert(!script_has_rows("c", "n") && script_has_rows("n", "o") &&
                   !script_has_rows("o", "t"));
         cr_assert_eq(script_has_rows("t", ""), i < 2);
-        cr_assert_eq(txn_locks_count(solo.store->locks), i < 2);
+        cr_assert_eq(range_locks_count(solo.store), i < 2);
         script_restart();
         cr_assert(!script_find(4)->raft && (script_find(6)->raft != NULL) == (i < 2));
         cr_assert_eq(script_put(script_find(5), "n")->descriptor->range_id, 2);

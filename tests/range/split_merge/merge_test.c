@@ -199,7 +199,10 @@ Test(range_merge, ranges_of_different_workers_are_merged) {
     config.workers = 2;
     struct cluster *cluster = cluster_of(config);
     add(cluster, 2, "x", "R-1");
+    uint64_t commit_ts = cluster_lock(cluster, 2, cluster_key(2, "locked"));
     merge(cluster);
+    cluster_release(cluster, 1, cluster_key(2, "locked"), commit_ts);
+    cr_assert_eq(number(cluster, 2, "locked"), 1, "the lock has gone to the left range's worker");
     cr_assert(add(cluster, 2, "x", "R-1"));
     add(cluster, 2, "x", "R-2");
     cr_assert_eq(number(cluster, 2, "x"), 2);
@@ -433,12 +436,14 @@ static bool freeze_is_acknowledged(void *ctx) {
 }
 
 /* A replica that was never frozen here goes with the snapshot of the whole, and its node starts
- * again. */
+ * again. Its locks leave its worker's table. */
 Test(range_merge, snapshot_takes_the_place_of_a_neighbour_that_was_not_frozen) {
     struct cluster_config config = cluster_config_default(50);
     config.delay_min_us = config.delay_max_us = 2000;
     config.log_entries_kept = config.log_compact_step = config.log_snapshot_entries = 4;
+    config.workers = 2;
     struct cluster *cluster = cluster_of(config);
+    uint64_t commit_ts = cluster_lock(cluster, 2, cluster_key(2, "locked"));
     lead_together(cluster);
     struct watched right = {cluster, follower_of_both(cluster)};
     struct cluster_call *call = begin_merge(cluster);
@@ -448,11 +453,13 @@ Test(range_merge, snapshot_takes_the_place_of_a_neighbour_that_was_not_frozen) {
     cr_assert(cluster_await(cluster, call, 6 * SECOND));
     cr_assert_eq(call->reply.code, RANGE_REPLY_OK);
     cluster_call_free(cluster, call);
+    cluster_release(cluster, 1, cluster_key(2, "locked"), commit_ts);
     for (uint32_t i = 0; i < 80; i++)
         add(cluster, 1 + i % 2, "x", "");
     cluster_start(cluster, right.node);
     cr_assert(cluster_converge(cluster, 10 * SECOND));
     cr_assert_null(replica_on(cluster, right.node, 2));
+    cr_assert_eq(range_locks_count(cluster_store(cluster, right.node)), 0);
     cluster_kill(cluster, right.node);
     cluster_start(cluster, right.node);
     cr_assert(cluster_converge(cluster, 10 * SECOND));

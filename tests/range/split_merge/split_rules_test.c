@@ -189,7 +189,7 @@ Test(range_split_rules, a_half_that_was_removed_here_leaves_no_locks) {
                           BYTES(30, 0, 0, 0, 0, 0, 0, 0, 5, 1, 'f', 1, 'm'));
         else
             split(parent, 5, 1);
-        cr_assert_eq(txn_locks_count(solo.store->locks), by_recovery ? 1 : 2);
+        cr_assert_eq(range_locks_count(solo.store), by_recovery ? 1 : 2);
         cr_assert_eq(script_put(script_leader(6, "m", "t"), "n")->code, RANGE_REPLY_OK);
     }
 }

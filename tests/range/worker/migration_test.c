@@ -7,6 +7,7 @@
 #include "range/worker/worker.h"
 #include "tests/range/harness/cluster.h"
 #include "tests/seeds.h"
+#include "txn/locks/locks.h"
 
 #define SECOND 1000000u
 #define WORKERS 3u
@@ -89,6 +90,48 @@ Test(range_migration, commands_go_along) {
     cr_assert_eq(cluster_read_number(cluster, 1, cluster_key(1, "k")), COUNT * ROUNDS);
     cr_assert_eq(replica_of(cluster, leader, 1)->lead_term, term);
     cr_assert(cluster_converge(cluster, 5 * SECOND));
+    cluster_free(cluster);
+}
+
+static uint64_t locks_beside(struct cluster *cluster, uint64_t node, uint64_t range_id) {
+    return txn_locks_count(replica_of(cluster, node, range_id)->worker->locks);
+}
+
+/* A lock and its part go to the other worker's table, and those of other ranges stay. */
+Test(range_migration, locks_go_along) {
+    struct cluster *cluster = cluster_of(1, 1 + WORKERS);
+    const uint64_t moved = 1, stays = 1 + WORKERS; /* at one worker */
+    uint64_t commit_ts = cluster_lock(cluster, moved, cluster_key(moved, "k"));
+    cluster_lock(cluster, stays, cluster_key(stays, "k"));
+    cr_assert(cluster_converge(cluster, 5 * SECOND));
+    for (uint64_t node = 1; node <= 3; node++) {
+        cr_assert_eq(locks_beside(cluster, node, moved), 2);
+        migrate(cluster, node, moved);
+        cr_assert_eq(locks_beside(cluster, node, moved), 1);
+        cr_assert_eq(locks_beside(cluster, node, stays), 1);
+    }
+    cluster_release(cluster, moved, cluster_key(moved, "k"), commit_ts);
+    cr_assert_eq(cluster_read_number(cluster, moved, cluster_key(moved, "k")), 1);
+    cr_assert(cluster_converge(cluster, 5 * SECOND));
+    for (uint64_t node = 1; node <= 3; node++)
+        cr_assert_eq(range_locks_count(cluster_store(cluster, node)), 1);
+    cluster_free(cluster);
+}
+
+/* Two workers would stand still while they move. */
+Test(range_migration, waits_while_its_worker_has_very_many_locks) {
+    struct cluster *cluster = cluster_of(1, 1);
+    struct txn_locks *locks = replica_of(cluster, 1, 1)->worker->locks;
+    struct txn_lock lock = {.key = cluster_key(1, "k"), .kind = TXN_LOCK_READ};
+    while (txn_locks_count(locks) <= RANGE_MIGRATION_LOCKS_MAX) {
+        lock.ts = lock.locked_ts = lock.ts + 1;
+        txn_locks_add(locks, &lock);
+    }
+    struct migration migration = begin(cluster, 1, 1);
+    cr_assert_not(cluster_run_until(cluster, SECOND / 2, is_there, &migration));
+    cr_assert_null(txn_locks_remove(locks, &lock));
+    cr_assert(cluster_run_until(cluster, SECOND, is_there, &migration));
+    cr_assert_eq(locks_beside(cluster, 1, 1), RANGE_MIGRATION_LOCKS_MAX);
     cluster_free(cluster);
 }
 

@@ -142,8 +142,9 @@ static bool has_locked_leader(struct sim *sim) {
     SIM_EACH_RANGE(sim, slot, range_id) {
         const struct sim_node *node = sim_rules_leader(sim, range_id);
         if (!node) continue;
-        const struct range_descriptor *range = &sim_replica_on(node, range_id)->descriptor;
-        if (txn_locks_lowest(node->store->locks, slice_from_buf(&range->start),
+        const struct range_replica *replica = sim_replica_on(node, range_id);
+        const struct range_descriptor *range = &replica->descriptor;
+        if (txn_locks_lowest(replica->worker->locks, slice_from_buf(&range->start),
                              slice_from_buf(&range->end)) != UINT64_MAX)
             return true;
     }

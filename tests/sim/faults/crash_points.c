@@ -378,10 +378,11 @@ static uint64_t range_of(const struct sim *sim, struct slice key) {
 }
 
 static void require_unlocked(struct sim *sim, struct slice key, const char *when) {
-    const struct sim_node *leader = sim_rules_leader(sim, range_of(sim, key));
+    uint64_t range_id = range_of(sim, key);
+    const struct range_replica *leader = sim_replica_on(sim_rules_leader(sim, range_id), range_id);
     struct arena arena = {0};
     struct txn_lock lock;
-    if (txn_locks_find(leader->store->locks, key, &(struct txn_lock_filter){0}, &arena, &lock))
+    if (txn_locks_find(leader->worker->locks, key, &(struct txn_lock_filter){0}, &arena, &lock))
         sim_broken(sim, "a stalled range keeps no key of another range locked", "%s", when);
     arena_done(&arena);
 }

@@ -55,7 +55,7 @@ static struct held held_by(const struct sim_node *node) {
 bool sim_rules_unlocked(struct sim *sim) {
     for (const struct sim_node *node = sim->nodes; node < sim->nodes + sim->config.nodes; node++) {
         if (node->fate != SIM_LIVES) continue;
-        if (!node->store || txn_locks_bytes(node->store->locks) > 0) return false;
+        if (!node->store || range_locks_bytes(node->store) > 0) return false;
         if (held_by(node).locks) return false;
     }
     return true;
@@ -105,9 +105,9 @@ static void note_lock(void *ctx, const struct txn_lock *lock) {
 
 void sim_rules_note_locks(struct sim *sim) {
     for (struct sim_node *node = sim->nodes; node < sim->nodes + sim->config.nodes; node++)
-        if (node->store)
-            txn_locks_each_holder(node->store->locks, SLICE_EMPTY, SLICE_EMPTY, UINT64_MAX,
-                                  note_lock, node);
+        for (uint32_t i = 0; node->store && i < sim->config.workers; i++)
+            txn_locks_each_holder(range_store_worker(node->store, i)->locks, SLICE_EMPTY,
+                                  SLICE_EMPTY, UINT64_MAX, note_lock, node);
 }
 
 /* ---- after every turn ---- */
@@ -116,7 +116,7 @@ void sim_rules_note_locks(struct sim *sim) {
 static bool has_reason_to_wait(const struct range_pending *pending, const struct txn_lock *awaited,
                                struct arena *arena) {
     const struct range_replica *replica = pending->replica;
-    struct txn_locks *locks = replica->worker->store->locks;
+    struct txn_locks *locks = replica->worker->locks;
     bool reads = pending->state == RANGE_PENDING_LOCKED_READ;
     const struct txn_lock_filter filter = {.writes_only = reads && !pending->minds_read_locks};
     struct txn_lock holder;
