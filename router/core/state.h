@@ -363,6 +363,8 @@ struct router {
         uint64_t bring_us; /* a node has refused a timestamp: no round brings one before */
         uint64_t wide_us, next_wide_us; /* when the last wide round began, and the next one may */
     } watching;
+    /* ---- of router/once/, as in router_plaintext_leases; the core does not use them ---- */
+    uint64_t plaintext_absent_until_us, plaintext_allowed_until_us;
     /* ---- of router/router.c; the core uses neither ---- */
     struct router_coordinator *coordinator;
     bool entered; /* an entry point is under way */

@@ -11,6 +11,8 @@
  * 5. A row is never changed. It is deleted when the window of request ids has passed.
  * 6. A run whose digest is not the row's is a mismatch, and hears nothing of the row. That includes
  *    a run that has a digest where the row has none, and the reverse.
+ * 7. A user's run first looks for a run of its key that was made in plaintext, unless placement has
+ *    just said that there is none.
  *
  *   [a user's: look_among_plaintext] ─▶ send_write ─ done ──────────────────────────▶ answer
  *                    │                      ├─ refused ─▶ record_refusal ─ done ────▶ answer
@@ -23,8 +25,10 @@
 
 #include <openssl/sha.h>
 
+#include "base/numbers.h"
 #include "base/resources/account.h"
 #include "router/coordinator/coordinator.h"
+#include "router/metrics.h"
 #include "router/once/record.h"
 #include "txn/status_probe.h"
 
@@ -308,8 +312,26 @@ static void send_write(struct run *run, struct txn_command command, struct arena
 /* ---- the move to TLS ---- */
 
 bool router_may_have_plaintext_runs(const struct router *router) {
-    (void)router; /* no router knows better */
-    return true;
+    return router->config.plaintext || router->now_us >= router->plaintext_absent_until_us;
+}
+
+void router_extend_plaintext_leases(struct router *router, struct router_plaintext_leases leases) {
+    router->plaintext_absent_until_us =
+        max_u64(router->plaintext_absent_until_us, leases.absent_until_us);
+    router->plaintext_allowed_until_us =
+        max_u64(router->plaintext_allowed_until_us, leases.allowed_until_us);
+}
+
+/* Before cluster version 8 placement grants nothing, and every router looks. */
+enum router_code router_check_plaintext_permit(const struct router *router,
+                                               const struct router_request *request,
+                                               struct buf *error) {
+    const uint64_t until_us = router->plaintext_allowed_until_us;
+    const bool is_plaintext_run = router->config.plaintext && request->user.len == 0;
+    if (!is_plaintext_run || until_us == 0 || router->now_us < until_us) return ROUTER_OK;
+    buf_printf(error, "this server accepts plaintext, and takes no idempotency keys until it "
+                      "reaches placement again; check its --placement and the network");
+    return ROUTER_UNAVAILABLE;
 }
 
 static void send_kept_write(struct run *run) {
@@ -341,6 +363,7 @@ static void on_fenced(struct run *run, const struct router_reply *reply) {
  * accepts plaintext, that run may still come, and a fence keeps it out. */
 static void look_among_plaintext(struct run *run, const struct txn_command *command) {
     struct buf encoded = {0};
+    metric_add(&metric_router_plaintext_looks_total, 1);
     txn_command_encode(&encoded, command);
     run->command = arena_copy(&run->arena, slice_from_buf(&encoded));
     buf_done(&encoded);
@@ -425,6 +448,7 @@ static enum router_code admit(struct router *router, const struct router_request
     if (code == ROUTER_INVALID) buf_printf(error, "; or use a request id");
     if (code == ROUTER_OK && (request->once->fingerprint.len > 0 || request->once->same_steps))
         code = router_check_feature(router, FEATURE_FINGERPRINTS, error);
+    if (code == ROUTER_OK) code = router_check_plaintext_permit(router, request, error);
     return code;
 }
 

@@ -20,6 +20,7 @@
 
 #include "base/resources/account.h"
 #include "router/coordinator/coordinator.h"
+#include "router/metrics.h"
 #include "router/once/once.h"
 #include "router/once/record.h"
 #include "txn/request_record.h"
@@ -309,6 +310,7 @@ static void raise_fence(struct run *run) {
 static void look_among_plaintext(struct run *run, const struct router_request *request) {
     run->nameless_id = id_of(SLICE_EMPTY, request->once->key);
     if (!run->is_look_up) {
+        metric_add(&metric_router_plaintext_looks_total, 1);
         txn_command_encode(&run->command, request->command);
         run->router->outstanding_bytes += run->command.len;
     }
@@ -366,6 +368,8 @@ static enum router_code admit(const struct router *router, const struct router_r
     if (!is_sound(request, error)) return ROUTER_INVALID;
     enum router_code code = router_check_feature(router, FEATURE_SCOPED_KEYS, error);
     if (code == ROUTER_INVALID) buf_printf(error, "; or leave the scope out");
+    if (code == ROUTER_OK && request->op == ROUTER_WRITE)
+        code = router_check_plaintext_permit(router, request, error);
     return code;
 }
 

@@ -4,6 +4,8 @@
 
 #include "base/prng.h"
 #include "range/store.h"
+#include "router/metrics.h"
+#include "router/once/once.h"
 #include "router/once/record.h"
 #include "tests/seeds.h"
 #include "txn/reserved.h"
@@ -89,6 +91,53 @@ static enum router_code refusal_of(uint32_t cluster_version, struct router_once 
     const enum router_code at_once = code;
     router_free(router);
     return at_once;
+}
+
+struct beginning {
+    enum router_code code; /* OK: it was not refused at once */
+    bool looks;
+};
+
+/* Of a keyed write at that time, on a router whose leases on plaintext end at 100 and at 200. */
+static struct beginning begin_at(uint64_t now_us, bool plaintext, const char *user,
+                                 struct slice scope) {
+    const struct router_io io = {.send = send_nothing, .refresh = refresh};
+    struct router *router = router_new(&(struct router_config){.plaintext = plaintext}, &io);
+    struct txn_op op = {.kind = TXN_OP_PUT, .key = S("payer")};
+    const struct txn_command command = {.op_count = 1, .ops = &op};
+    const struct router_once once = {.key = S("pay"), .scope = scope};
+    const struct router_request request = {
+        .op = ROUTER_WRITE, .user = S(user), .command = &command, .once = &once};
+    const struct router_range all = {.descriptor = {.range_id = 1}};
+    const int64_t looks = atomic_load(&metric_router_plaintext_looks_total.value);
+    enum router_code code = ROUTER_OK;
+    router_set_cluster_version(router, CLUSTER_VERSION_NEWEST);
+    router_set_ranges(router, &all, 1, 1);
+    router_extend_plaintext_leases(router, (struct router_plaintext_leases){100, 200});
+    router_submit(router, &request, now_us, keep_code, &code);
+    const struct beginning beginning = {
+        code, atomic_load(&metric_router_plaintext_looks_total.value) > looks};
+    router_free(router);
+    return beginning;
+}
+
+Test(router_once, a_user_skips_the_look_only_under_a_lease) {
+    const struct slice scopes[] = {SLICE_EMPTY, S("payer")};
+    for (size_t i = 0; i < 2; i++) {
+        const struct beginning leased = begin_at(99, false, "ada", scopes[i]);
+        cr_assert(leased.code == ROUTER_OK && !leased.looks);
+        cr_assert(begin_at(100, false, "ada", scopes[i]).looks);
+        cr_assert(begin_at(99, true, "ada", scopes[i]).looks);
+    }
+}
+
+Test(router_once, plaintext_runs_end_with_the_permit) {
+    const struct slice scopes[] = {SLICE_EMPTY, S("payer")};
+    for (size_t i = 0; i < 2; i++) {
+        cr_assert_eq(begin_at(199, true, "", scopes[i]).code, ROUTER_OK);
+        cr_assert_eq(begin_at(200, true, "", scopes[i]).code, ROUTER_UNAVAILABLE);
+        cr_assert_eq(begin_at(200, false, "", scopes[i]).code, ROUTER_OK);
+    }
 }
 
 Test(router_once, waits_for_cluster_version_6) {
