@@ -15,6 +15,7 @@
 #include "base/containers/list.h"
 #include "base/prng.h"
 #include "placement/admin.h"
+#include "placement/oracle/pace.h"
 #include "placement/oracle/timestamps.h"
 #include "placement/oracle/wall_clock.h"
 #include "placement/placement.h"
@@ -55,11 +56,18 @@ struct placement_waiter {
     void *ctx;
 };
 
-/* A request for timestamps that waits for the bound or the lease. */
+/* A request for timestamps that waits for the bound, the lease or the clock. */
 struct placement_timestamp_wait {
     uint32_t count;
     placement_timestamps_fn *done;
     void *ctx;
+};
+
+/* How the leading member holds back requests for timestamps (service/timestamps.c). */
+struct placement_throttle {
+    struct placement_pace pace;
+    uint64_t since_us; /* the oldest request waits for the clock; 0: it does not */
+    uint64_t last_us;  /* when one last had to; 0: never in this leadership */
 };
 
 /* Ids that were taken through the log in this leadership and that no node has yet. What is left at
@@ -224,6 +232,7 @@ struct placement_driver {
     uint64_t first_book_version; /* when this member began to serve */
     uint64_t note_synced_us;     /* when SYNCED may be proposed next */
     struct placement_timestamps timestamps;
+    struct placement_throttle throttle;
     struct placement_wall wall;
     uint64_t confirm_us; /* when the others' clocks are looked at next */
     bool clock_refused;  /* and said */

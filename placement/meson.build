@@ -10,6 +10,7 @@ placement_sources = files(
   'driver/driver_raft.c',
   'driver/driver_upgrade.c',
   'driver/restore.c',
+  'oracle/pace.c',
   'oracle/timestamps.c',
   'oracle/wall_clock.c',
   'report/admin_access.c',

@@ -138,6 +138,22 @@ groups:
           summary: "{{ $labels.job }}: one write in 100 takes over {{ $value | humanizeDuration }}."
           description: "`flotilla bench stages` says where the time goes."
 
+      - alert: FlotillaTimestampsRunShort
+        expr: sum by (job) (rate(flotilla_placement_timestamp_throttled_seconds_total[5m])) > 0.01
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }}: requests wait for timestamps, because they need too many."
+          description: "Lower the load, or let each write span fewer ranges."
+
+      - alert: FlotillaTimestampsAhead
+        expr: max by (job) (flotilla_placement_timestamp_lead_seconds) > 30
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }}: timestamps are {{ $value | humanizeDuration }} ahead."
+          description: "Correct the clock of placement's leader if it is behind. Otherwise wait."
+
       - alert: FlotillaGiveBackRefused
         expr: max by (job) (flotilla_lease_refused_holds) > 0
         labels: {severity: warning}

@@ -212,6 +212,7 @@ void placement_driver_free(struct placement_driver *driver) {
 static void begin_serving(struct placement_driver *driver) {
     driver->serving_term = raft_term(driver->raft);
     placement_timestamps_begin(&driver->timestamps, driver->state.timestamp_bound);
+    driver->throttle = (struct placement_throttle){0};
     placement_driver_begin_clock(driver);
     driver->housekeeping_index = 0;
     driver->permit_index = 0;
@@ -238,6 +239,8 @@ static void end_serving(struct placement_driver *driver) {
     placement_driver_end_planning(driver);
     placement_census_done(&driver->census);
     placement_driver_fail_operators(driver, STATUS_UNAVAILABLE);
+    driver->throttle = (struct placement_throttle){0};
+    metric_set(&metric_placement_timestamp_lead_ms, 0);
     metric_set(&metric_placement_leading, 0);
 }
 
@@ -381,8 +384,10 @@ bool placement_driver_pending(const struct placement_driver *driver) {
 }
 
 uint64_t placement_driver_next_us(const struct placement_driver *driver) {
-    return min_u64(driver->next_tick_us, min_u64(placement_driver_plan_next_us(driver),
-                                                 placement_driver_census_next_us(driver)));
+    const uint64_t walk_us =
+        min_u64(placement_driver_plan_next_us(driver), placement_driver_census_next_us(driver));
+    return min_u64(min_u64(driver->next_tick_us, walk_us),
+                   placement_driver_timestamps_next_us(driver));
 }
 
 void placement_driver_run(struct placement_driver *driver, uint64_t now_us) {

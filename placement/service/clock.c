@@ -84,6 +84,8 @@ void placement_driver_begin_clock(struct placement_driver *driver) {
 }
 
 void placement_driver_follow_clock(struct placement_driver *driver) {
+    metric_set(&metric_placement_timestamp_lead_ms,
+               (int64_t)placement_driver_timestamp_lead_ms(driver));
     if (driver->wall.confirmed) {
         (void)placement_driver_wall_ms(driver); /* what it refuses */
         complain(driver);

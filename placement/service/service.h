@@ -46,12 +46,32 @@ uint64_t placement_driver_wall_ms(struct placement_driver *driver);
 void placement_driver_begin_clock(struct placement_driver *driver);
 void placement_driver_follow_clock(struct placement_driver *driver);
 
-/* timestamps.c: serving timestamps from memory while the bound and the lease allow, else from a
- * bounded queue in the order of arrival. */
+/* timestamps.c: serving timestamps from memory while the bound, the lease and the pace allow,
+ * else from a bounded queue in the order of arrival. */
 
 void placement_driver_extend_bound(struct placement_driver *driver);
 void placement_driver_serve_timestamps(struct placement_driver *driver);
 void placement_driver_fail_timestamps(struct placement_driver *driver, enum status status);
+/* When a request that waits for the clock can be served. UINT64_MAX: none does. */
+uint64_t placement_driver_timestamps_next_us(const struct placement_driver *driver);
+/* A request has had to wait for the clock in the last seconds. */
+bool placement_driver_is_throttled(const struct placement_driver *driver);
+/* How far the next timestamp is ahead of the wall clock; 0 unless this member serves. */
+uint64_t placement_driver_timestamp_lead_ms(const struct placement_driver *driver);
+
+/* plaintext.c: the leases by which routers know that no keyed write was made in plaintext. */
+
+void placement_driver_begin_plaintext(struct placement_driver *driver);
+/* In every turn of a member that serves. */
+void placement_driver_follow_plaintext(struct placement_driver *driver);
+/* Before BIRTH, and behind FINALIZE. False: the proposal was dropped. */
+bool placement_driver_bear_without_plaintext(struct placement_driver *driver) MUST_CHECK;
+/* Whether a caller that accepts plaintext may be answered now. If not, it is to ask again. */
+bool placement_driver_admit_plaintext(struct placement_driver *driver) MUST_CHECK;
+/* Grants a lease if it may, and returns its length. 0: none. */
+uint32_t placement_driver_lease_tls_only(struct placement_driver *driver);
+/* Grants no lease for a while. True: none is left. */
+bool placement_driver_end_tls_only_leases(struct placement_driver *driver) MUST_CHECK;
 
 /* register.c: who gets an id, who gets it back, who is turned away.
  *

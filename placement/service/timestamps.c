@@ -1,11 +1,36 @@
+#include "base/numbers.h"
 #include "placement/metrics.h"
 #include "placement/service/service.h"
 
+/* For so long after a request has waited for the clock, the oracle counts as throttled. */
+#define THROTTLED_US 10000000U
+
+static uint64_t next_ms(const struct placement_driver *driver) {
+    return driver->timestamps.next >> PLACEMENT_TIMESTAMP_COUNTER_BITS;
+}
+
+/* Also keeps the account of the time spent waiting. */
+static bool waits_for_clock(struct placement_driver *driver) {
+    struct placement_throttle *throttle = &driver->throttle;
+    const bool waits = driver->now_us < placement_pace_next_us(&throttle->pace);
+    if (throttle->since_us)
+        metric_add(&metric_placement_timestamp_throttled_us_total,
+                   (int64_t)(driver->now_us - throttle->since_us));
+    throttle->since_us = waits ? driver->now_us : 0;
+    if (waits) throttle->last_us = driver->now_us;
+    return waits;
+}
+
 static bool take(struct placement_driver *driver, uint32_t count, uint64_t *ret_first) {
-    if (!placement_driver_may_answer(driver) || placement_driver_awaits_recall(driver) ||
-        !placement_timestamps_take(&driver->timestamps, placement_driver_wall_ms(driver), count,
-                                   ret_first))
+    if (waits_for_clock(driver) || !placement_driver_may_answer(driver) ||
+        placement_driver_awaits_recall(driver))
         return false;
+    struct placement_pace_answer answer = {.wall_ms = placement_driver_wall_ms(driver),
+                                           .before_ms = next_ms(driver)};
+    if (!placement_timestamps_take(&driver->timestamps, answer.wall_ms, count, ret_first))
+        return false;
+    answer.after_ms = next_ms(driver);
+    placement_pace_charge(&driver->throttle.pace, driver->now_us, answer);
     metric_add(&metric_placement_timestamps_total, count);
     metric_add(&metric_placement_timestamp_requests_total, 1);
     return true;
@@ -54,6 +79,22 @@ void placement_driver_serve_timestamps(struct placement_driver *driver) {
         struct placement_timestamp_wait wait = pop(driver);
         wait.done(wait.ctx, STATUS_OK, first, wait.count);
     }
+}
+
+uint64_t placement_driver_timestamps_next_us(const struct placement_driver *driver) {
+    const struct placement_throttle *throttle = &driver->throttle;
+    return driver->queue_count && throttle->since_us ? placement_pace_next_us(&throttle->pace)
+                                                     : UINT64_MAX;
+}
+
+bool placement_driver_is_throttled(const struct placement_driver *driver) {
+    const uint64_t last_us = driver->throttle.last_us;
+    return last_us && driver->now_us - last_us < THROTTLED_US;
+}
+
+uint64_t placement_driver_timestamp_lead_ms(const struct placement_driver *driver) {
+    if (!driver->serving_term) return 0;
+    return next_ms(driver) - min_u64(next_ms(driver), clock_wall_ms(driver->clock));
 }
 
 /* Needs no lease: a bound that an unseated leader asks for is not committed, or only grows. */

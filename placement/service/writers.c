@@ -131,7 +131,8 @@ void placement_driver_follow_writers(struct placement_driver *driver) {
     if (driver->now_us < following->next_us) return;
     following->next_us = driver->now_us + LOOK_US;
     placement_settings_read(&driver->state.options, &driver->config.settings, &settings);
-    if (settings.values.follow_writers_after_ms == 0 ||
+    /* Probes wait for the clock too, and would make any leader look distant. */
+    if (settings.values.follow_writers_after_ms == 0 || placement_driver_is_throttled(driver) ||
         settings.values.keep_lead == driver->config.member_id ||
         !placement_driver_may_answer(driver)) {
         following->member_id = 0;

@@ -175,6 +175,13 @@ class Incidents(unittest.TestCase):
         self.provoked.add("FlotillaGiveBackRefused")
         expect_firing(self.before, later, ["FlotillaGiveBackRefused"], "FlotillaGiveBack.*")
 
+    def test_1_timestamps_are_ahead_or_run_short(self):
+        for alert, part in [("FlotillaTimestampsAhead", "timestamp_lead"),
+                            ("FlotillaTimestampsRunShort", "timestamp_throttled")]:
+            later = {series: now + 40 * (part in series) for series, now in self.before.items()}
+            self.provoked.add(alert)
+            expect_firing(self.before, later, [alert], "FlotillaTimestamps.*")
+
     def test_1_placement_stalls_a_write(self):
         def arrivals():
             return sum(sample(c.router, f"flotilla_rpc_server_{kind}_total") for kind in ("calls", "streams"))
