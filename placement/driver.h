@@ -199,6 +199,15 @@ struct placement_recall {
     uint64_t until_us; /* for a majority; 0 until the first node has registered */
 };
 
+/* What the leading member knows of plaintext beside the replicated state (service/plaintext.c). */
+struct placement_plaintext {
+    uint64_t heard_us;        /* of a caller that accepts it; at first, when this member began */
+    bool is_heard;            /* there was such a caller in this leadership */
+    uint64_t leased_until_us; /* no router has a lease from then on */
+    uint64_t paused_until_us; /* none is granted before, because a restore is about to begin */
+    uint64_t asked_index;     /* of the PLAINTEXT on its way, until it is applied */
+};
+
 struct placement_driver {
     struct placement_config config; /* split_keys: not kept */
     struct buf split_keys;          /* as FORM carries them */
@@ -241,6 +250,7 @@ struct placement_driver {
     struct placement_following following;
     struct placement_follower follower;
     struct placement_recall recall;
+    struct placement_plaintext plaintext;
     struct placement_view view;
     struct placement_planning planning;
     struct placement_round round;

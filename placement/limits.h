@@ -63,6 +63,10 @@
  * which request ids are remembered. Clocks that differ by no more show the same time. */
 #define PLACEMENT_CLOCK_STEP_MS 600000u
 
+/* For so long after it has asked for the map, a router that accepts plaintext may begin keyed
+ * writes (service/plaintext.c). */
+#define PLACEMENT_PLAINTEXT_PERMIT_MS 3600000U
+
 /* A command in the log, a state snapshot, a frame between members. */
 #define PLACEMENT_COMMAND_BYTES_MAX (2u * 1024u * 1024u)
 #define PLACEMENT_SNAPSHOT_BYTES_MAX (15u * 1024u * 1024u)

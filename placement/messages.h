@@ -44,6 +44,10 @@ static inline uint64_t placement_site_index(uint64_t site) {
 #define PLACEMENT_WAY_OUT_OF_A_COPY \
     "; to run a copy of the whole cluster beside the original, use `flotilla new-identity`"
 
+#define PLACEMENT_PLAINTEXT_WAIT \
+    "this process accepts plaintext, or is of an older release; that clears in a few seconds, " \
+    "when all routers look for idempotency keys of plaintext callers again"
+
 /* What people want of a node. */
 enum placement_node_state {
     PLACEMENT_NODE_UP = 0,
@@ -121,6 +125,7 @@ struct placement_register_request {
     /* The id or name in the caller's certificate; empty: plaintext. It does not enter the log. */
     struct slice certified;
     struct slice role_copy; /* that the node has (state/role_copy.h), or empty. Likewise */
+    bool accepts_plaintext; /* or it has not said otherwise. Likewise */
 };
 
 struct placement_register_reply {
@@ -322,6 +327,8 @@ struct placement_ranges_query {
     uint64_t since;     /* only what is new since this version of the map; 0: everything */
     uint32_t limit;     /* ranges in the answer; 0: PLACEMENT_PAGE_RANGES, which is the most */
     bool released;      /* the asker is of release 0.2.0, and takes no reserved key as a bound */
+    bool accepts_plaintext; /* the asker may run the writes of plaintext callers */
+    bool without_nodes;     /* it needs no addresses */
 };
 
 /* Borrowed from the driver until its next call. */
@@ -332,6 +339,9 @@ struct placement_range_map {
     struct slice next; /* where the next page begins, when there is `more` */
     bool more;
     bool born;            /* false: there are no ranges at all yet */
+    /* For so long from the question on, no keyed write of a plaintext caller has a record that
+     * counts, and none begins (service/plaintext.c). 0: that is not known. */
+    uint32_t tls_only_ms;
     uint32_t range_count; /* in key order */
     const struct placement_range_entry *ranges;
     uint32_t node_count;
@@ -363,6 +373,18 @@ struct placement_damage {
     uint32_t compared, never_compared, damaged; /* ranges */
     uint64_t oldest_ms_ago;                     /* of the ranges' last comparisons */
     struct placement_damaged_range named[PLACEMENT_DAMAGED_NAMED_MAX]; /* the first damaged ones */
+};
+
+/* Of ranges, as their leaders have reported it. */
+struct placement_load {
+    uint64_t data_bytes, writes_per_s;
+};
+
+/* The range with the last keys, and so with the reserved rows, unless they are spread. */
+struct placement_last_range {
+    uint64_t range_id; /* 0: not known */
+    bool oversized;
+    struct placement_load own, others; /* the second is the sum over all other ranges */
 };
 
 struct placement_node_status {
@@ -422,6 +444,10 @@ struct placement_status {
     const struct history_hold *holds; /* base/control/control.h */
     uint64_t now_ts;                  /* about what the oracle would say */
     uint64_t timestamp_next, timestamp_bound;
+    uint64_t timestamp_lead_ms; /* by so much they are ahead of the leading member's wall clock */
+    bool timestamps_throttled;  /* requests have lately waited for the clock (oracle/pace.h) */
+    bool spread_leases;         /* the setting */
+    struct placement_last_range last_range;
     /* By so much the leading member's wall clock is ahead of the time that timestamps are made of.
      */
     uint64_t clock_ahead_ms;

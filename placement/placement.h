@@ -44,6 +44,9 @@ struct placement_config {
      * ranges. \xHH stands for a byte, \\ for a backslash, \, for a comma. Empty or NULL: none. */
     const char *split_keys;
     bool is_born_closed; /* until a restore or a follower has filled it */
+    bool is_born_spread; /* with the setting spread-leases on */
+
+    bool requires_tls; /* this member takes no plaintext */
 
     uint64_t tick_us;             /* 10,000 */
     uint32_t heartbeat_ticks;     /* 5 */
@@ -115,7 +118,8 @@ void placement_driver_heartbeat(struct placement_driver *driver,
 
 /* Timestamps first .. first+count-1, each handed out once, all above every earlier answer of any
  * member. The callback comes exactly once: normally before this returns, from memory; from a later
- * turn when the bound must be extended first. Refusals: INVALID (count 0 or over
+ * turn when the bound must be extended first, or demand has outrun the clock (oracle/pace.h).
+ * Refusals: INVALID (count 0 or over
  * PLACEMENT_TIMESTAMPS_MAX), NOT_LEADER, BUSY (queue full), SHUTDOWN. */
 typedef void placement_timestamps_fn(void *ctx, enum status status, uint64_t first, uint32_t count);
 void placement_driver_timestamps(struct placement_driver *driver, uint32_t count, uint64_t now_us,
@@ -124,7 +128,8 @@ void placement_driver_timestamps(struct placement_driver *driver, uint32_t count
 struct cluster_phase placement_driver_phase(const struct placement_driver *driver);
 
 /* ---- reports ---- */
-/* One page of the map. NOT_LEADER. INVALID: a released asker names a range that it cannot see. */
+/* One page of the map. NOT_LEADER. INVALID: a released asker names a range that it cannot see.
+ * BUSY: the asker accepts plaintext, and has to wait for PLACEMENT_PLAINTEXT_WAIT. */
 enum status placement_driver_ranges(struct placement_driver *driver, uint64_t now_us,
                                     const struct placement_ranges_query *query,
                                     struct placement_range_map *ret_map) MUST_CHECK;

@@ -214,6 +214,7 @@ static void begin_serving(struct placement_driver *driver) {
     placement_timestamps_begin(&driver->timestamps, driver->state.timestamp_bound);
     driver->throttle = (struct placement_throttle){0};
     placement_driver_begin_clock(driver);
+    placement_driver_begin_plaintext(driver);
     driver->housekeeping_index = 0;
     driver->permit_index = 0;
     driver->first_book_version = driver->state.book_version;
@@ -269,6 +270,18 @@ static struct placement_command closing_command(struct placement_driver *driver)
                     {.op = CONTROL_RESTORE_BEGIN, .restore_id = CONTROL_RESTORE_AWAITED}}};
 }
 
+/* What precedes BIRTH in the log holds from the cluster's first moment. Nodes act on the setting
+ * once the cluster version allows it. False: a proposal was dropped. */
+static bool prepare_birth(struct placement_driver *driver) {
+    const bool is_final = placement_driver_is_born_final(driver);
+    if (is_final && !placement_driver_bear_without_plaintext(driver)) return false;
+    const bool has_settings =
+        is_final || placement_driver_understood(driver, PLACEMENT_COMMAND_VERSION_ADMIN);
+    if (!driver->config.is_born_spread || !has_settings) return true;
+    return placement_driver_propose_setting(driver, SLICE_LITERAL(SETTING_SPREAD_LEASES),
+                                            SLICE_LITERAL("on")) == STATUS_OK;
+}
+
 /* The cluster's id is drawn by the first leader ever; should two of them draw one, the log decides.
  * 0 means "none". */
 static void form_or_bear(struct placement_driver *driver) {
@@ -295,6 +308,8 @@ static void form_or_bear(struct placement_driver *driver) {
             /* With an older program it stays unborn, rather than open. */
             if (!feature_is_on(FEATURE_CLOSED_SITES, driver->state.range_version)) goto out;
             command = closing_command(driver);
+        } else if (!prepare_birth(driver)) {
+            goto out;
         }
     }
     struct raft_log_id id;
@@ -352,6 +367,7 @@ bool placement_driver_turn(struct placement_driver *driver, uint64_t now_us) {
         placement_driver_follow_members(driver);
         placement_driver_follow_writers(driver);
         placement_driver_follow_clock(driver);
+        placement_driver_follow_plaintext(driver);
         placement_driver_plan(driver);
         placement_driver_add_operators(driver);
         placement_driver_take_census(driver);

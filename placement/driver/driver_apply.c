@@ -121,6 +121,10 @@ static void follow_command(struct placement_driver *driver, const struct placeme
     case PLACEMENT_RECALL:
         placement_driver_follow_recall(driver, command->role_copy);
         return;
+    case PLACEMENT_PLAINTEXT:
+        log_info("placement_plaintext", "accepted=%d expiry_ms=%" PRIu64,
+                 state->plaintext_expiry_ms == 0, state->plaintext_expiry_ms);
+        return;
     case PLACEMENT_FINALIZE:
         log_info("placement_finalized", "cluster_version=%u", state->range_version);
         return;

@@ -298,6 +298,10 @@ static void change_phase(struct control_call *call) {
         answer_take(call, STATUS_INVALID);
     } else if (is_in_phase(call)) {
         answer_take(call, check_nodes_heard(call));
+    } else if (asked->op == CONTROL_RESTORE_BEGIN &&
+               !placement_driver_end_tls_only_leases(call->driver)) {
+        buf_printf(&call->text, "routers have yet to hear that a restore begins");
+        answer_take(call, STATUS_BUSY);
     } else {
         propose_phase(call);
     }

@@ -2,6 +2,7 @@
 #include "base/memory.h"
 #include "placement/driver/internal.h"
 #include "placement/state/backup.h"
+#include "placement/state/plaintext.h"
 
 /* On average no cluster has more than one new node, member or term a second, after a burst. */
 #define SKIPPED_AT_ONCE 1000u
@@ -52,6 +53,7 @@ static void skip_ahead(struct placement_backup *backup, const struct placement_r
     state->members = (struct placement_members){.next_id = state->members.next_id + skipped};
     backup->term += skipped;
     skip_history(state, skipped);
+    placement_plaintext_restore(state, age_ms);
 }
 
 /* A replica that the backup still waits for may have been made, and moved away since. Made again,

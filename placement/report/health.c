@@ -6,6 +6,7 @@
 
 #include "base/memory.h"
 #include "base/numbers.h"
+#include "placement/oracle/timestamps.h"
 #include "placement/plan/plan.h"
 #include "placement/report/removal.h"
 #include "placement/state/policy.h"
@@ -15,6 +16,8 @@
 #define INHERITED_MS 5000u
 #define USUAL_REPLICAS 3u
 #define FULL_POLICY_PERCENT 80u
+/* An election puts timestamps a few seconds ahead, and a restore ten more. */
+#define TIMESTAMP_LEAD_MS_MAX 30000U
 #define STANDBY_LAG_MS_MAX 60000U
 /* A feed that runs is behind by about a second. */
 #define FEED_STOPPED_MS 10000U
@@ -386,6 +389,50 @@ static void note_full_policy(struct verdict *verdict, const struct placement_rep
     buf_done(&what);
 }
 
+static void note_last_range(struct verdict *verdict, const struct placement_report *status) {
+    const struct placement_report_last_range *range = &status->last_range;
+    if (status->spread_leases || !(range->large || range->busy)) return;
+    struct buf what = {0};
+    struct buf advice = {0};
+    buf_printf(&what,
+               "range %" PRIu64 " is %s, and keeps all leases, holds and idempotency keys without "
+               "a scope",
+               range->id, range->large ? "large" : "busy");
+    buf_printf(&advice,
+               "if they are the cause and no program of release 0.2.0 is left, run `flotilla admin "
+               "settings set " SETTING_SPREAD_LEASES " on`, and then `flotilla admin operators add "
+               "split --range %" PRIu64 "`",
+               range->id);
+    note(verdict, NULL, buf_text(&what), buf_text(&advice));
+    buf_done(&what);
+    buf_done(&advice);
+}
+
+/* Neither is a finding, so that a rolling restart goes on under load, and after a restore. */
+static void note_timestamps(struct verdict *verdict, const struct placement_report *status) {
+    struct buf what = {0};
+    if (status->timestamps_throttled) {
+        buf_printf(&what,
+                   "requests wait for timestamps, because they need more than the %u that a "
+                   "millisecond has",
+                   PLACEMENT_TIMESTAMPS_PER_MS);
+        note(verdict, NULL, buf_text(&what),
+             "lower the load, or let each write span fewer ranges: see \"Timestamps are ahead, or "
+             "run short\" in docs/troubleshooting.md");
+    }
+    if (status->timestamp_lead_ms > TIMESTAMP_LEAD_MS_MAX) {
+        buf_clear(&what);
+        buf_printf(&what,
+                   "timestamps are %" PRIu64 " s ahead of placement's clock, so new entries get "
+                   "future dates",
+                   status->timestamp_lead_ms / 1000);
+        note(verdict, NULL, buf_text(&what),
+             "correct the clock of the leading member's machine if it is behind; after a restore, "
+             "or a clock that was ahead, wait for the clock to catch up");
+    }
+    buf_done(&what);
+}
+
 static void note_standby(struct verdict *verdict, const struct placement_report *status) {
     const struct placement_report_standby *standby = &status->standby;
     if (!standby->known) return;
@@ -531,6 +578,8 @@ void placement_health_judge(struct placement_health *health, const struct placem
     note_standby(&verdict, status);
     note_few_members(&verdict, status);
     note_full_policy(&verdict, status);
+    note_last_range(&verdict, status);
+    note_timestamps(&verdict, status);
     for (size_t i = 0; i < status->node_count; i++) {
         note_drained(&verdict, &status->nodes[i]);
         note_stalls(&verdict, &status->nodes[i]);

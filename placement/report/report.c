@@ -74,6 +74,14 @@ static const struct placement_field standby_fields[] = {
 static const struct placement_shape standby_shape =
     PLACEMENT_SHAPE(struct placement_report_standby, standby_fields);
 
+static const struct placement_field last_range_fields[] = {
+    {PLACEMENT_VALUE(struct placement_report_last_range, id)},
+    {PLACEMENT_VALUE(struct placement_report_last_range, large)},
+    {PLACEMENT_VALUE(struct placement_report_last_range, busy)},
+};
+static const struct placement_shape last_range_shape =
+    PLACEMENT_SHAPE(struct placement_report_last_range, last_range_fields);
+
 static const struct placement_field alarms_fields[] = {
     {PLACEMENT_VALUE(struct placement_report_alarms, ranges_without_leader)},
     {PLACEMENT_VALUE(struct placement_report_alarms, ranges_under_replicated)},
@@ -101,6 +109,10 @@ static const struct placement_field status_fields[] = {
     {PLACEMENT_VALUE(struct placement_report, problems_total), .required = true},
     {PLACEMENT_VALUE(struct placement_report, clock_ahead_ms), .required = true},
     {PLACEMENT_VALUE(struct placement_report, clock_unconfirmed)},
+    {PLACEMENT_VALUE(struct placement_report, timestamp_lead_ms)},
+    {PLACEMENT_VALUE(struct placement_report, timestamps_throttled)},
+    {PLACEMENT_VALUE(struct placement_report, spread_leases)},
+    {PLACEMENT_OBJECT(struct placement_report, last_range, last_range_shape)},
     {PLACEMENT_OBJECT(struct placement_report, alarms_ms, alarms_shape)},
     {PLACEMENT_VALUE(struct placement_report, ranges_damaged)},
     {PLACEMENT_LIST(struct placement_report, damaged, damaged_count, damage_shape)},

@@ -64,6 +64,12 @@ struct placement_report_standby {
     const char *stopped, *stalled;
 };
 
+struct placement_report_last_range {
+    bool known;
+    uint64_t id;
+    bool large, busy;
+};
+
 struct placement_report_alarms {
     bool known;
     struct placement_figure ranges_without_leader, ranges_under_replicated, problems_total;
@@ -106,6 +112,10 @@ struct placement_report {
     uint64_t replication_factor, replicas_max;
     uint64_t ranges_under_replicated, problems_total, clock_ahead_ms;
     bool clock_unconfirmed;
+    uint64_t timestamp_lead_ms;
+    bool timestamps_throttled;
+    bool spread_leases;
+    struct placement_report_last_range last_range;
     struct placement_report_alarms alarms_ms;
     uint64_t ranges_damaged;
     const struct placement_report_damage *damaged;

@@ -26,7 +26,9 @@
  *   standby: null or {moment_version, lag_ms, stopped (or null), stalled (or null)}
  *   successor (null, or the id of the cluster that has replaced this one), awaits_copy,
  *   node_with_newer_role (0: none has a role that a restored placement lacks),
- *   restoring, and the fields of holds.h and majority.h
+ *   timestamp_lead_ms (over the leader's wall clock),
+ *   timestamps_throttled (requests have waited for the clock in the last seconds),
+ *   restoring, and the fields of holds.h, last_range.h and majority.h
  * Not the ranges: there may be any number of them, and placement tells them in pages.
  * Keys are text in which any byte but printable ASCII, and the backslash, is \xHH. Whole numbers
  * above 2^53, as the timestamps are, are strings (base/json.h). */
@@ -37,6 +39,7 @@
 
 #include "base/table.h"
 #include "placement/placement.h"
+#include "placement/report/last_range.h"
 #include "placement/report/majority.h"
 #include "placement/report/stalls.h"
 #include "placement/state/cluster_version.h"
@@ -371,6 +374,8 @@ cJSON *placement_status_json(const struct placement_status *status) {
     json_add_u64(object, "replicas_unconfirmed", status->replicas_unconfirmed);
     json_add_u64(object, "timestamp_next", status->timestamp_next);
     json_add_u64(object, "timestamp_bound", status->timestamp_bound);
+    json_add_u64(object, "timestamp_lead_ms", status->timestamp_lead_ms);
+    json_add_bool(object, "timestamps_throttled", status->timestamps_throttled);
     json_add_u64(object, "clock_ahead_ms", status->clock_ahead_ms);
     json_add_bool(object, "clock_unconfirmed", status->clock_unconfirmed);
     json_add_u64(object, "range_version", status->range_version);
@@ -381,6 +386,7 @@ cJSON *placement_status_json(const struct placement_status *status) {
     json_add_u64(object, "policy_bytes_max", status->policy_bytes_max);
     json_add_bool(object, "restoring", status->restoring);
     add_role(status, object);
+    placement_last_range_add_json(status, object);
     const struct placement_holds holds = placement_status_holds(status);
     placement_holds_add_json(&holds, object);
     placement_majority_add_json(status, 0, object);

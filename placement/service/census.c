@@ -131,5 +131,6 @@ void placement_driver_summary(struct placement_driver *driver, uint64_t now_us,
     ret_status->ranges_joint = counted->ranges_joint;
     ret_status->ranges_oversized = counted->ranges_oversized;
     ret_status->damage = counted->damage;
+    ret_status->last_range = counted->last_range;
     list_endangered(driver, ret_status);
 }

@@ -272,6 +272,11 @@ void placement_driver_register(struct placement_driver *driver,
     uint64_t retry_after_ms = status == STATUS_UNAVAILABLE ? RETRY_MS : 0;
     if (!status) status = check_owner(driver, request);
     if (!status) status = check_alive(driver, request, &retry_after_ms);
+    if (!status && request->accepts_plaintext && !placement_driver_admit_plaintext(driver)) {
+        buf_printf(&driver->text, PLACEMENT_PLAINTEXT_WAIT);
+        status = STATUS_BUSY;
+        retry_after_ms = RETRY_MS;
+    }
     if (status)
         answer(&call, status, retry_after_ms);
     else

@@ -59,14 +59,16 @@ enum status placement_driver_ranges(struct placement_driver *driver, uint64_t no
                                     struct placement_range_map *ret_map) {
     placement_driver_set_now(driver, now_us);
     if (!placement_driver_may_answer(driver)) return STATUS_NOT_LEADER;
+    if (query->accepts_plaintext && !placement_driver_admit_plaintext(driver)) return STATUS_BUSY;
     arena_reset(&driver->answer);
     struct placement_range_map map = {
         .cluster_id = driver->state.cluster_id,
         .cluster_version = driver->state.range_version,
         .version = first_version(driver) + driver->view.version,
         .born = driver->state.born,
+        .tls_only_ms = placement_driver_lease_tls_only(driver),
     };
-    map.nodes = placement_driver_addresses(driver, &map.node_count);
+    if (!query->without_nodes) map.nodes = placement_driver_addresses(driver, &map.node_count);
     struct placement_ranges_query own = *query;
     uint64_t first = first_version(driver);
     own.since = query->since >> VERSION_BITS == first >> VERSION_BITS ? query->since - first : 0;
@@ -240,6 +242,8 @@ struct placement_node_status *placement_status_begin(struct placement_driver *dr
         .replicas_unconfirmed = count_unconfirmed(driver),
         .timestamp_next = driver->serving_term ? driver->timestamps.next : 0,
         .timestamp_bound = state->timestamp_bound,
+        .timestamp_lead_ms = placement_driver_timestamp_lead_ms(driver),
+        .timestamps_throttled = placement_driver_is_throttled(driver),
         .clock_ahead_ms = driver->serving_term ? driver->wall.refused_ms : 0,
         .clock_unconfirmed = driver->serving_term && !driver->wall.confirmed,
         .applied_index = driver->applied.index,
@@ -262,6 +266,9 @@ struct placement_node_status *placement_status_begin(struct placement_driver *dr
     const struct placement_policy_size policy = placement_policy_size(state);
     status.policy_bytes = policy.bytes;
     status.policy_bytes_max = policy.bytes_max;
+    struct placement_settings settings;
+    placement_settings_read(&state->options, &driver->config.settings, &settings);
+    status.spread_leases = settings.values.spread_leases;
     status.holds = state->history.holds;
     status.hold_count = state->history.hold_count;
     /* Only a member that serves knows how far its clock is to be believed. */
@@ -283,6 +290,18 @@ struct placement_node_status *placement_status_begin(struct placement_driver *dr
     return nodes;
 }
 
+static void count_load(const struct placement_view_range *range,
+                       const struct placement_descriptor *descriptor,
+                       struct placement_last_range *last) {
+    const bool is_last = descriptor->end.len == 0;
+    struct placement_load *load = is_last ? &last->own : &last->others;
+    load->data_bytes += range->data_bytes;
+    load->writes_per_s += (uint64_t)range->writes_per_s + range->extra_writes_per_s;
+    if (!is_last) return;
+    last->range_id = descriptor->range_id;
+    last->oversized = range->oversized;
+}
+
 void placement_status_count(const struct placement_driver *driver,
                             const struct placement_range_entry *entry,
                             struct placement_status *status, struct placement_node_status *nodes) {
@@ -292,6 +311,7 @@ void placement_status_count(const struct placement_driver *driver,
     status->ranges_oversized += range->oversized;
     placement_damage_count(&status->damage, range_id, &range->compared, status->counted_ms);
     count_range(driver, entry, status);
+    count_load(range, entry->descriptor, &status->last_range);
     count_replicas(nodes, status->node_count, &driver->view, entry);
 }
 

@@ -25,6 +25,7 @@
  *   6: CONTROL      now u64 ‖ request (base/control/control.c, restoring.h)
  *   8: RELOCATE     site u64
  *   9: RECALL       a copy of the role (role_copy.h)
+ *   9: PLAINTEXT    expiry u64 (plaintext.h)
  *   6 and later: FINALIZE   cluster version varint, the one that has this version of commands
  *
  * Release d9f6cc8c wrote version 1. No release wrote version 2, and it is refused. */
@@ -35,6 +36,7 @@
 
 #define VERSION_COPIES PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_COPY_CHECKS))
 #define VERSION_RECALL PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_ROLE_COPIES))
+#define VERSION_PLAINTEXT PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_PLAINTEXT_REPORTS))
 
 static bool needs_ledgers(const struct placement_command *command) {
     if (command->kind == PLACEMENT_CONTROL) return command->control.request.hold.tenant.len > 0;
@@ -47,6 +49,7 @@ uint32_t placement_command_version(const struct placement_command *command) {
         (command->kind == PLACEMENT_REGISTER && command->registration.predecessor))
         return VERSION_COPIES;
     if (command->kind == PLACEMENT_RECALL) return VERSION_RECALL;
+    if (command->kind == PLACEMENT_PLAINTEXT) return VERSION_PLAINTEXT;
     if (command->kind == PLACEMENT_FINALIZE)
         return PLACEMENT_COMMAND_VERSION_OF(command->cluster_version);
     if (command->kind == PLACEMENT_CONTROL && control_op_is_of_role(command->control.request.op))
@@ -159,6 +162,9 @@ void placement_command_encode(struct buf *out, const struct placement_command *c
         return;
     case PLACEMENT_RECALL:
         buf_append(out, command->role_copy);
+        return;
+    case PLACEMENT_PLAINTEXT:
+        encode_u64(out, command->plaintext_expiry_ms);
         return;
     case PLACEMENT_PERMIT:
         encode_u64(out, command->permit.now_ts);
@@ -373,6 +379,10 @@ enum status placement_command_decode(struct slice bytes, struct placement_comman
         break;
     case PLACEMENT_RECALL:
         decode_recall(&in, version, &command);
+        break;
+    case PLACEMENT_PLAINTEXT:
+        command.plaintext_expiry_ms = decode_u64(&in);
+        if (version < VERSION_PLAINTEXT) return STATUS_CORRUPTION;
         break;
     case PLACEMENT_PERMIT:
         decode_permit(&in, &command.permit);

@@ -44,6 +44,7 @@ enum placement_command_kind {
     PLACEMENT_CONTROL = 20,  /* a history hold changes, or a restore begins or ends */
     PLACEMENT_RELOCATE = 21, /* placement has moved: no recorded address is to be trusted */
     PLACEMENT_RECALL = 22,   /* a restored placement adopts a node's copy of the role */
+    PLACEMENT_PLAINTEXT = 23, /* servers may accept plaintext again, or no longer */
 };
 
 struct placement_form {
@@ -86,6 +87,7 @@ struct placement_command {
         } synced;
         uint32_t range_id_count;  /* RANGE_IDS: 1..PLACEMENT_RANGE_IDS_BATCH */
         uint32_t cluster_version; /* FINALIZE */
+        uint64_t plaintext_expiry_ms; /* PLAINTEXT: plaintext.h */
         uint64_t site;            /* RELOCATE */
         struct slice role_copy;   /* RECALL: role_copy.h, checked when decoded */
         struct placement_member_command member;

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "placement/state/birth.h"
+#include "placement/state/plaintext.h"
 #include "placement/state/policy.h"
 #include "placement/state/restoring.h"
 #include "placement/state/role_copy.h"
@@ -464,6 +465,7 @@ static void apply_control(struct placement_state *state, const struct placement_
     if (outcome->status != STATUS_OK) return;
     placement_put_history(state, batch);
     if (placement_control_is_of_hold(control)) return;
+    placement_plaintext_postpone(state, control->now_ts);
     placement_put_small(state, batch);
     placement_put_options(state, batch);
     if (state->policy) placement_put_policy(state, revision, batch);
@@ -474,6 +476,7 @@ static void apply_recall(struct placement_state *state, struct slice bytes,
     struct placement_role_copy copy;
     ASSERT(placement_role_copy_decode(bytes, &copy)); /* as when the command was decoded */
     placement_role_copy_adopt(state, &copy);
+    placement_plaintext_postpone(state, state->timestamp_bound);
     if (state->history.permitted_ts > 0) placement_put_history(state, batch);
     placement_put_small(state, batch);
 }
@@ -550,6 +553,10 @@ void placement_state_apply(struct placement_state *state, const struct placement
         return;
     case PLACEMENT_RECALL:
         apply_recall(state, command->role_copy, batch);
+        return;
+    case PLACEMENT_PLAINTEXT:
+        state->plaintext_expiry_ms = command->plaintext_expiry_ms;
+        placement_put_small(state, batch);
         return;
     case PLACEMENT_PERMIT:
         placement_history_permit(&state->history, command->permit);

@@ -65,6 +65,7 @@ struct placement_state {
     uint64_t next_node_id, next_range_id;
     uint32_t range_version;   /* that every node understands; 1 until the birth */
     uint64_t timestamp_bound; /* exclusive: everything handed out is below */
+    uint64_t plaintext_expiry_ms; /* plaintext.h */
     uint64_t book_version; /* grows with every change of a node's address, and every new process */
     struct placement_node *nodes; /* ascending by id */
     uint32_t node_count, node_cap;

@@ -1,11 +1,11 @@
 /* The replicated state as records: in the engine, and strung together as a snapshot. Every value
- * begins with a format version (u8 = 1; the small state's 2 or 3, a node's 3 to 5). Each is written
+ * begins with a format version (u8 = 1; the small state's 2 to 4, a node's 3 to 5). Each is written
  * in the oldest that has everything of it: members with older programs get it in snapshots.
  *
  *   small state  cluster id u64 ‖ replication factor, birth nodes, split key count varints ‖
  *                born u8 ‖ next node id, next range id varints ‖ timestamp bound u64 ‖
  *                address book version varint ‖ range version varint (version 1 has none: 1) ‖
- *                3: site u64
+ *                3: site u64 ‖ 4: expiry of plaintext u64 (plaintext.h)
  *   split keys   (varint length ‖ bytes)*
  *   node         node id varint ‖ uuid 16 bytes ‖ incarnation u64 ‖ address, version: varint length
  *                ‖ bytes ‖ synced sequence varint (version 1 has none: 0) ‖
@@ -25,7 +25,8 @@
 #include "placement/state/policy.h"
 
 #define RECORD_VERSION 1u
-#define SMALL_RECORD_VERSION 3u
+#define SMALL_RECORD_VERSION 4u
+#define MOVED_SMALL_RECORD_VERSION 3u
 #define UNMOVED_SMALL_RECORD_VERSION 2u
 #define NODE_RECORD_VERSION 5u
 #define NAMED_NODE_RECORD_VERSION 4u
@@ -79,8 +80,9 @@ static void record_done(struct record *record) {
 /* ---- encoding ---- */
 
 static void make_small(struct record *record, const struct placement_state *state) {
-    begin_record_of(record, RECORD_SMALL, 0,
-                    state->site ? SMALL_RECORD_VERSION : UNMOVED_SMALL_RECORD_VERSION);
+    uint8_t version = state->site ? MOVED_SMALL_RECORD_VERSION : UNMOVED_SMALL_RECORD_VERSION;
+    if (state->plaintext_expiry_ms) version = SMALL_RECORD_VERSION;
+    begin_record_of(record, RECORD_SMALL, 0, version);
     struct buf *out = &record->value;
     encode_u64(out, state->cluster_id);
     encode_varint(out, state->replication_factor);
@@ -92,7 +94,8 @@ static void make_small(struct record *record, const struct placement_state *stat
     encode_u64(out, state->timestamp_bound);
     encode_varint(out, state->book_version);
     encode_varint(out, state->range_version);
-    if (state->site) encode_u64(out, state->site);
+    if (version >= MOVED_SMALL_RECORD_VERSION) encode_u64(out, state->site);
+    if (version >= SMALL_RECORD_VERSION) encode_u64(out, state->plaintext_expiry_ms);
 }
 
 static void make_split_keys(struct record *record, const struct placement_state *state) {
@@ -312,6 +315,7 @@ static void load_small(struct placement_state *state, uint8_t record_version, st
     state->book_version = decode_varint(in);
     state->range_version = load_range_version(in, record_version > 1);
     if (record_version > 2) state->site = decode_u64(in);
+    if (record_version > 3) state->plaintext_expiry_ms = decode_u64(in);
     if (!decoder_finished(in) || !state->next_node_id || !state->next_range_id ||
         state->replication_factor > PLACEMENT_REPLICAS_MAX)
         in->failed = true;

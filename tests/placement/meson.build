@@ -1,6 +1,7 @@
 test_sources = files(
   'driver/admin_requests_test.c',
   'driver/admin_test.c',
+  'driver/birth_test.c',
   'driver/census_test.c',
   'driver/copies_test.c',
   'driver/driver_plan_test.c',
@@ -12,6 +13,7 @@ test_sources = files(
   'driver/joining_test.c',
   'driver/leadership_test.c',
   'driver/lease_test.c',
+  'driver/plaintext_test.c',
   'driver/range_ids_test.c',
   'driver/recovery_test.c',
   'driver/registration_test.c',
@@ -24,6 +26,7 @@ test_sources = files(
   'harness/same_state.c',
   'harness/shapes.c',
   'oracle/oracle_test.c',
+  'oracle/pace_test.c',
   'oracle/timestamps_test.c',
   'oracle/wall_clock_test.c',
   'report/access_test.c',

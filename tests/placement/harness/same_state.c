@@ -109,6 +109,7 @@ void assert_same_state(const struct placement_state *a, const struct placement_s
     SAME(next_range_id);
     SAME(range_version);
     SAME(timestamp_bound);
+    SAME(plaintext_expiry_ms);
     SAME(book_version);
     SAME(node_count);
     SAME(range_count);

@@ -47,6 +47,27 @@ static bool is_healthy(void) {
     return health.healthy;
 }
 
+Test(placement_report, timestamps_that_are_ahead_or_run_short_get_a_note) {
+    parse(oldest_status);
+    cJSON *lead = cJSON_AddNumberToObject(json, "timestamp_lead_ms", 3000);
+    cr_assert(is_healthy() && health.notes.count == 0);
+    cJSON_SetNumberValue(lead, 60000);
+    cJSON_AddTrueToObject(json, "timestamps_throttled");
+    cr_assert(is_healthy() && health.notes.count == 2);
+    cr_assert(strstr(health.notes.items[0].what, "more than the 4096"));
+    cr_assert(strstr(health.notes.items[1].what, "60 s ahead"));
+}
+
+Test(placement_report, a_busy_last_range_gets_a_note_unless_leases_are_spread) {
+    parse(oldest_status);
+    cJSON_AddItemToObject(json, "last_range", cJSON_Parse("{\"id\":7,\"busy\":true}"));
+    cr_assert(is_healthy() && health.notes.count == 1);
+    cr_assert(strstr(health.notes.items[0].advice, "settings set spread-leases on"));
+    cr_assert(strstr(health.notes.items[0].advice, "split --range 7"));
+    cJSON_AddTrueToObject(json, "spread_leases");
+    cr_assert(is_healthy() && health.notes.count == 0);
+}
+
 /* Two nodes, with something in every field and list. */
 static void fill_nodes(struct placement_node_status *nodes) {
     nodes[0] = (struct placement_node_status){
@@ -79,6 +100,7 @@ static cJSON *full_status(void) {
                                             .role = {.role = CLUSTER_STANDBY, .trouble = "stopped"},
                                             .standby_stall = SLICE_LITERAL("stalled"),
                                             .successor = 6,
+                                            .last_range = {.range_id = 4},
                                             .hold_count = 1,
                                             .holds = &hold,
                                             .now_ts = UINT64_C(1) << 50,

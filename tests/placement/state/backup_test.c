@@ -5,6 +5,7 @@
 
 #include "placement/driver.h"
 #include "placement/service/service.h"
+#include "placement/state/plaintext.h"
 #include "tests/memory_engine/memory_engine.h"
 
 #define TAKEN_MS UINT64_C(1700000000000)
@@ -74,6 +75,27 @@ Test(placement_backup, any_damage_is_refused) {
         cr_assert_eq(decode(file.len), STATUS_CORRUPTION, "byte %zu", at);
         file.data[at] ^= 1;
     }
+}
+
+static uint64_t plaintext_expiry_after_restore(uint64_t expiry_ms, uint64_t wall_ms) {
+    cr_assert_eq(decode(file.len), STATUS_OK);
+    backup.state.range_version = backup.state.nodes[0].range_version = CLUSTER_VERSION_NEWEST;
+    backup.state.plaintext_expiry_ms = expiry_ms;
+    buf_clear(&file);
+    placement_backup_encode(&backup, &file);
+    cr_assert_eq(restore_at(wall_ms), STATUS_OK);
+    return backup.state.plaintext_expiry_ms;
+}
+
+/* The lost placement may have admitted plaintext, or granted leases, since its backup. */
+Test(placement_backup, what_it_says_of_plaintext_is_not_trusted) {
+    const uint64_t soon_ms = TAKEN_MS + HOUR_MS;
+    const uint64_t late_ms = TAKEN_MS + PLACEMENT_PLAINTEXT_EXPIRY_MS;
+    cr_assert_geq(plaintext_expiry_after_restore(PLACEMENT_PLAINTEXT_NEVER, soon_ms),
+                  soon_ms + PLACEMENT_PLAINTEXT_EXPIRY_MS);
+    cr_assert_eq(plaintext_expiry_after_restore(0, soon_ms), 0);
+    cr_assert_geq(plaintext_expiry_after_restore(0, late_ms),
+                  late_ms + PLACEMENT_PLAINTEXT_EXPIRY_MS);
 }
 
 Test(placement_backup, join_tokens_do_not_come_back) {

@@ -1,0 +1,65 @@
+/* A cluster can be born with the setting spread-leases, and the status tells when it needs it. */
+#include "placement/report/status_print.h"
+#include "tests/placement/harness/calls.h"
+
+#define MIB (UINT64_C(1) << 20)
+
+TestSuite(placement_birth, .init = calls_begin_unborn, .fini = calls_end);
+
+static bool nodes_hear_of_spreading(void) {
+    return call_heartbeat((struct placement_heartbeat_request){.node_id = 1}).spreading;
+}
+
+Test(placement_birth, the_flag_turns_spreading_on_once) {
+    driver->config.is_born_spread = true;
+    announce_founders(PLACEMENT_COMMAND_VERSION);
+    group_give_birth(&group, 3);
+    cr_assert(nodes_hear_of_spreading() && group_status(&group).spread_leases);
+    commit_command((struct placement_command){
+        .kind = PLACEMENT_SETTING_SET, .setting = {TEXT(SETTING_SPREAD_LEASES), SLICE_EMPTY}});
+    group_run(&group, 100000);
+    cr_assert_not(nodes_hear_of_spreading());
+}
+
+Test(placement_birth, the_flag_leaves_an_existing_cluster_alone) {
+    announce_founders(PLACEMENT_COMMAND_VERSION);
+    group_give_birth(&group, 3);
+    driver->config.is_born_spread = true;
+    group_run(&group, 100000);
+    cr_assert_not(nodes_hear_of_spreading());
+}
+
+static bool last_range_stands_out(struct placement_load first, struct placement_load last) {
+    const struct placement_load loads[] = {first, last};
+    for (uint32_t i = 0; i < 2; i++) {
+        const struct placement_replica_report told = {.range_id = i + 1,
+                                                      .epoch = {1, 1},
+                                                      .term = 1,
+                                                      .leads = true,
+                                                      .data_bytes = loads[i].data_bytes,
+                                                      .writes_per_s =
+                                                          (uint32_t)loads[i].writes_per_s};
+        cr_assert_eq(group_report(&group, 1, &told, 1, false).status, STATUS_OK);
+    }
+    const struct placement_status status = group_status(&group);
+    cJSON *json = placement_status_json(&status);
+    const cJSON *range = cJSON_GetObjectItem(json, "last_range");
+    cr_assert_eq(status.last_range.range_id, 2);
+    const bool stands_out = cJSON_IsTrue(cJSON_GetObjectItem(range, "large")) ||
+                            cJSON_IsTrue(cJSON_GetObjectItem(range, "busy"));
+    cJSON_Delete(json);
+    return stands_out;
+}
+
+Test(placement_birth, the_last_range_is_compared_with_the_others) {
+    const struct placement_load idle = {0};
+    const struct placement_load small = {100 * MIB, 100};
+    const struct placement_load large = {1000 * MIB, 100};
+    const struct placement_load busy = {100 * MIB, 1000};
+    group_give_birth(&group, 3);
+    cr_assert(last_range_stands_out(small, large));
+    cr_assert(last_range_stands_out(small, busy));
+    cr_assert_not(last_range_stands_out(idle, small));
+    cr_assert_not(last_range_stands_out(large, large));
+    cr_assert_not(last_range_stands_out(busy, busy));
+}
