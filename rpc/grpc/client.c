@@ -10,6 +10,7 @@
 #include "rpc/grpc/unreachable.h"
 #include "rpc/metrics.h"
 #include "rpc/security/login/login.h"
+#include "rpc/security/tls/tls.h"
 
 #define RETRY_BACKOFF_MIN_US 20000u
 #define RETRY_BACKOFF_MAX_US 200000u
@@ -180,7 +181,8 @@ static void start_attempt(struct client_call *call) {
                        GRPC_INITIAL_METADATA_WAIT_FOR_READY_EXPLICITLY_SET;
     struct rpc_handshake_metadata metadata;
     metadata.count = 0;
-    if (call->options.tells_release) rpc_handshake_write_release(&metadata);
+    if (call->options.tells_release)
+        rpc_handshake_write_release(&metadata, !rpc_tls_accepts_plaintext(rpc_loop_tls(call->loop)));
     rpc_login_write(rpc_loop_login(call->loop), &metadata);
     ops[0].data.send_initial_metadata.count = metadata.count;
     ops[0].data.send_initial_metadata.metadata = metadata.items;

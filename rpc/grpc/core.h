@@ -88,7 +88,7 @@ void rpc_handshake_write_renewal(struct rpc_handshake_metadata *metadata, uint64
 /* For a stream of a client, which sends no identity. */
 void rpc_handshake_write_hints(struct rpc_handshake_metadata *metadata, enum rpc_hints hints);
 /* For a unary call, which sends no identity either. */
-void rpc_handshake_write_release(struct rpc_handshake_metadata *metadata);
+void rpc_handshake_write_release(struct rpc_handshake_metadata *metadata, bool is_tls_only);
 void rpc_handshake_metadata_done(struct rpc_handshake_metadata *metadata);
 void rpc_handshake_read(const grpc_metadata_array *metadata, struct rpc_handshake *ret_handshake);
 

@@ -14,6 +14,7 @@
 #define KEY_INCARNATION "flotilla-incarnation"
 #define KEY_MEMBER "flotilla-member"
 #define KEY_REASONS "flotilla-reasons"
+#define KEY_TLS_ONLY "flotilla-tls-only"
 #define KEY_SUCCESSOR "flotilla-successor"
 #define KEY_CERTIFICATE "flotilla-certificate"
 #define KEY_HINTS "flotilla-hints"
@@ -57,8 +58,9 @@ void rpc_handshake_write_hints(struct rpc_handshake_metadata *metadata, enum rpc
         add_text(metadata, KEY_HINTS, hints == RPC_HINTS_ALL ? HINTS_ALL : HINTS_ADVERTISED);
 }
 
-void rpc_handshake_write_release(struct rpc_handshake_metadata *metadata) {
+void rpc_handshake_write_release(struct rpc_handshake_metadata *metadata, bool is_tls_only) {
     add(metadata, KEY_REASONS, 1);
+    if (is_tls_only) add(metadata, KEY_TLS_ONLY, 1);
 }
 
 void rpc_handshake_write_renewal(struct rpc_handshake_metadata *metadata, uint64_t certificate,
@@ -94,6 +96,7 @@ static enum rpc_hints read_hints(struct slice value) {
 
 void rpc_handshake_read(const grpc_metadata_array *metadata, struct rpc_handshake *ret_handshake) {
     uint64_t protocol = 0, member = 0, successor = 0, reasons = 0, heartbeats = 0, brief = 0;
+    uint64_t tls_only = 0;
     *ret_handshake = (struct rpc_handshake){0};
     for (size_t i = 0; i < metadata->count; i++) {
         struct slice key = rpc_slice_view(&metadata->metadata[i].key);
@@ -115,6 +118,8 @@ void rpc_handshake_read(const grpc_metadata_array *metadata, struct rpc_handshak
             (void)rpc_metadata_number(value, &successor);
         else if (slice_equal(key, SLICE_LITERAL(KEY_REASONS)))
             (void)rpc_metadata_number(value, &reasons);
+        else if (slice_equal(key, SLICE_LITERAL(KEY_TLS_ONLY)))
+            (void)rpc_metadata_number(value, &tls_only);
         else if (slice_equal(key, SLICE_LITERAL(KEY_CERTIFICATE)))
             (void)rpc_metadata_number(value, &ret_handshake->certificate);
         else if (slice_equal(key, SLICE_LITERAL(KEY_PROGRAM)))
@@ -132,6 +137,7 @@ void rpc_handshake_read(const grpc_metadata_array *metadata, struct rpc_handshak
     ret_handshake->member = member != 0;
     ret_handshake->reads_reasons = reasons != 0;
     ret_handshake->is_brief = brief != 0;
+    ret_handshake->is_tls_only = tls_only != 0;
     ret_handshake->heartbeats = heartbeats < RPC_HEARTBEATS_ALWAYS ? (enum rpc_heartbeats)heartbeats
                                                                    : RPC_HEARTBEATS_ALWAYS;
     ret_handshake->protocol = protocol > UINT32_MAX ? UINT32_MAX : (uint32_t)protocol;

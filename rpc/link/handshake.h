@@ -12,6 +12,7 @@
  *   flotilla-reasons       request only; 1: the caller is newer than release 0.2.0. It decodes
  *                          reasons in replies, and bounds of ranges that are reserved keys. Calls
  *                          to placement, and for a node's maintenance, send it too
+ *   flotilla-tls-only      request of such a call only; 1: the caller's own ports take no plaintext
  *   flotilla-successor     request only; 1: it replaces a stream that the caller will half-close
  *   flotilla-certificate   request: 1, to hear of renewals; answer: the server's present digest
  *   flotilla-program       request of a client only: its process id, which tells callers on
@@ -49,7 +50,7 @@ enum rpc_hints { RPC_HINTS_NONE, RPC_HINTS_ADVERTISED, RPC_HINTS_ALL };
 struct rpc_handshake {
     uint32_t protocol;
     uint64_t cluster_id, node_id, to_node, incarnation, certificate, program;
-    bool member, successor, reads_reasons, is_brief;
+    bool member, successor, reads_reasons, is_brief, is_tls_only;
     enum rpc_heartbeats heartbeats;
     enum rpc_hints hints;
     struct slice client_address; /* borrowed from the call; not checked */

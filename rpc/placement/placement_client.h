@@ -157,6 +157,8 @@ struct placement_client_map {
     bool more;                /* another page follows */
     struct slice next;        /* from this key on */
     uint64_t asked_range;     /* as in the query */
+    uint64_t asked_us;        /* on the loop's clock */
+    uint32_t tls_only_ms;     /* from then on, as in placement_range_map */
     size_t range_count;
     const struct router_range *ranges;
     uint32_t node_count;

@@ -8,6 +8,7 @@ struct query {
     struct placement_client *client;
     struct arena arena;
     uint64_t range_id; /* asked for */
+    uint64_t asked_us;
     /* ---- of a query for all pages: those that came ---- */
     bool all;
     struct router_range *ranges;
@@ -56,6 +57,8 @@ static enum status read_map(struct query *query, const Flotilla__V1__GetRangesRe
         .version = response->version,
         .cluster_version = response->cluster_version,
         .asked_range = query->range_id,
+        .asked_us = query->asked_us,
+        .tls_only_ms = response->tls_only_ms,
         .born = response->born,
         .more = response->more,
         .next = rpc_slice_from_bytes(response->next),
@@ -135,6 +138,8 @@ static void ask_page(struct query *query, const struct placement_ranges_query *p
     request.range_id = page->range_id;
     request.since = page->since;
     request.limit = page->limit;
+    request.without_nodes = page->without_nodes;
+    query->asked_us = rpc_loop_now_us(query->client->loop);
     placement_client_call(query->client, PLACEMENT_METHOD("GetRanges"), &request.base, on_ranges,
                           query_free, query);
 }

@@ -125,6 +125,7 @@ static void serve_register(void *ctx, struct rpc_call *call, struct slice bytes)
         .name = slice_from_text(message->name),
         .labels = slice_from_text(message->labels),
         .role_copy = rpc_slice_from_bytes(message->role_copy),
+        .accepts_plaintext = rpc_call_may_relay_plaintext(call),
         .certified = slice_from_text(rpc_call_principal(call)->name),
     };
     /* Any other length leaves the uuid zero, which the driver refuses. */
@@ -320,12 +321,15 @@ static void serve_ranges(void *ctx, struct rpc_call *call, struct slice bytes) {
         .since = message->since,
         .limit = message->limit,
         .released = rpc_call_is_released(call),
+        .accepts_plaintext = rpc_call_may_relay_plaintext(call),
+        .without_nodes = message->without_nodes,
     };
     struct arena *arena = &service->arena;
     struct placement_range_map map = {0};
     Flotilla__V1__GetRangesResponse response = FLOTILLA__V1__GET_RANGES_RESPONSE__INIT;
     enum status status = placement_driver_ranges(service->driver, now_us(service), &query, &map);
     struct slice text = status ? placement_driver_not_leader_text(service->driver) : SLICE_EMPTY;
+    if (status == STATUS_BUSY) text = SLICE_LITERAL(PLACEMENT_PLAINTEXT_WAIT);
     if (status == STATUS_INVALID)
         text = SLICE_LITERAL("that range has only rows of leases and holds, which release 0.2.0 "
                              "cannot reach; upgrade this program");
@@ -334,6 +338,7 @@ static void serve_ranges(void *ctx, struct rpc_call *call, struct slice bytes) {
     response.version = map.version;
     response.cluster_version = map.cluster_version;
     response.born = map.born;
+    response.tls_only_ms = map.tls_only_ms;
     response.more = map.more;
     response.next = rpc_bytes_from_slice(map.next);
     response.n_nodes = map.node_count;
@@ -634,7 +639,7 @@ static const struct rpc_method methods[] = {
     {RPC_METHOD(PLACEMENT_METHOD("Admin"), RPC_ROLE_USER), .unary = serve_admin,
      .bytes_max = RPC_SMALL_REQUEST_BYTES_MAX},
     {RPC_METHOD(PLACEMENT_METHOD("Control"), RPC_ROLE_OBSERVER), .unary = serve_control},
-    /* Who takes timestamps faster than the clock makes them moves the cluster's time forward. */
+    /* A caller that takes timestamps faster than the clock makes them delays all writes. */
     {RPC_METHOD(PLACEMENT_METHOD("Timestamps"), RPC_ROLE_NODE_OR_ADMIN), .open = open_timestamps,
      .handshake = true,
      .stream = {.merge = true, .hold_back = true, .queue_bytes_max = 1024 * 1024}},

@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "base/memory.h"
+#include "router/once/once.h"
 #include "router/record_gc.h"
 #include "rpc/grpc/unreachable.h"
 #include "rpc/link/other_protocol.h"
@@ -47,6 +48,16 @@ static void tell_unmapped(const struct router_runtime *runtime) {
     buf_done(&why);
 }
 
+/* What every answer tells, whichever ranges it has. */
+static void hear_cluster(struct router_runtime *runtime, const struct placement_client_map *map) {
+    router_set_cluster_version(runtime->router, map->cluster_version);
+    if (!feature_is_on(FEATURE_PLAINTEXT_REPORTS, map->cluster_version)) return;
+    const struct router_plaintext_leases leases = {
+        .absent_until_us = map->asked_us + (map->tls_only_ms * UINT64_C(1000)),
+        .allowed_until_us = map->asked_us + (PLACEMENT_PLAINTEXT_PERMIT_MS * UINT64_C(1000))};
+    router_extend_plaintext_leases(runtime->router, leases);
+}
+
 /* False: the answer is of no use. */
 static bool take_page(struct router_runtime *runtime, enum status status, struct slice text,
                       const struct placement_client_map *map) {
@@ -76,7 +87,7 @@ static bool take_page(struct router_runtime *runtime, enum status status, struct
         }
         if (!runtime->known_version) runtime->known_version = map->version;
         set_addresses(runtime, map);
-        router_set_cluster_version(runtime->router, map->cluster_version);
+        hear_cluster(runtime, map);
         router_set_ranges(runtime->router, map->ranges, map->range_count,
                           rpc_loop_now_us(runtime->loop));
     }
@@ -195,18 +206,20 @@ static void ask_members_later(struct router_runtime *runtime) {
 static void members_came(void *ctx, enum status status, struct slice text,
                          const struct placement_client_map *map) {
     struct router_runtime *runtime = ctx;
-    if (status == STATUS_OK && map->cluster_id == runtime->cluster_id)
-        router_set_cluster_version(runtime->router, map->cluster_version);
+    if (status == STATUS_OK && map->cluster_id == runtime->cluster_id) hear_cluster(runtime, map);
     ask_members_later(runtime); /* the client has learned from the answer */
 }
 
 /* A router whose map is good has no reason to talk to placement, and would miss that its members
- * or the cluster version change. So it asks for a range that does not exist, which any version of
- * placement answers. */
+ * or the cluster version change, and lose its leases on plaintext. So it asks for a range that does
+ * not exist, which any version of placement answers. A node's heartbeats bring all but the leases,
+ * and the addresses of all nodes would be too much for each node to fetch every second. */
 static void members_timer_fired(struct rpc_timer *timer) {
-    static const struct placement_ranges_query nothing = {.range_id = UINT64_MAX};
     struct router_runtime *runtime = CONTAINER_OF(timer, struct router_runtime, members_timer);
-    if (runtime->mapped)
+    const struct placement_ranges_query nothing = {.range_id = UINT64_MAX,
+                                                   .without_nodes = !runtime->owns_placement};
+    if (runtime->mapped &&
+        (runtime->owns_placement || router_has(runtime->router, FEATURE_PLAINTEXT_REPORTS)))
         placement_client_ranges(runtime->placement, &nothing, members_came, runtime);
     else
         ask_members_later(runtime);
@@ -237,7 +250,7 @@ enum status router_runtime_new(struct rpc_loop *loop, const struct router_runtim
     runtime->first_timer.fire = first_timer_fired;
     runtime->first_pause_us = FIRST_MAP_PAUSE_US_MIN;
     runtime->members_timer.fire = members_timer_fired;
-    if (runtime->owns_placement) ask_members_later(runtime);
+    if (runtime->owns_placement || config->beside_store) ask_members_later(runtime);
     if (!config->beside_store) router_runtime_ask_first_map(runtime);
     *ret_runtime = runtime;
     return STATUS_OK;

@@ -140,6 +140,8 @@ void rpc_server_set_token_verifier(struct rpc_server *server,
 const struct principal *rpc_call_principal(const struct rpc_call *call);
 /* The caller has not said that it is newer than release 0.2.0 (rpc/link/handshake.h). */
 bool rpc_call_is_released(const struct rpc_call *call);
+/* The call is in plaintext, or comes from a server that has not said that it takes only TLS. */
+bool rpc_call_may_relay_plaintext(const struct rpc_call *call);
 /* The caller wants an answer long before its deadline, even if that leaves work undone. */
 bool rpc_call_is_brief(const struct rpc_call *call);
 /* Borrowed; NULL: the method is not one for clients. */

@@ -29,6 +29,7 @@ struct rpc_call {
     bool sent_away;     /* cancelled for that; its handler has yet to answer */
     bool released;      /* rpc_call_is_released */
     bool is_brief;      /* rpc_call_is_brief */
+    bool is_tls_only;   /* as the caller has said of its own ports */
     size_t request_bytes;
     struct account *account; /* counted, or NULL */
     grpc_byte_buffer *response;
@@ -83,6 +84,7 @@ void rpc_server_take_unary(struct rpc_server *server, struct rpc_accept *accept)
     call->credentials = accept->credentials;
     call->released = !accept->handshake.reads_reasons;
     call->is_brief = accept->handshake.is_brief;
+    call->is_tls_only = accept->handshake.is_tls_only;
     call->path = rpc_method_path(accept->method->method);
     call->role = accept->method->method->role;
     call->request_bytes = bytes;
@@ -296,6 +298,11 @@ bool rpc_call_is_brief(const struct rpc_call *call) {
 
 bool rpc_call_is_released(const struct rpc_call *call) {
     return call->released;
+}
+
+bool rpc_call_may_relay_plaintext(const struct rpc_call *call) {
+    const enum principal_kind kind = rpc_call_principal(call)->kind;
+    return kind == PRINCIPAL_INSECURE || (kind != PRINCIPAL_USER && !call->is_tls_only);
 }
 
 bool rpc_call_is_local(const struct rpc_call *call) {
