@@ -79,6 +79,7 @@ spec:
           args:
             - --listen=0.0.0.0:7001
             - --advertise=$(POD).placement.$(NAMESPACE).svc:7001
+            - --spread-leases
           env:
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
