@@ -168,6 +168,10 @@ static const struct router_once *identify(struct payments *payments,
     bench_append_decimal(&payments->fingerprint, (uint64_t)payment->amount, 1);
     payments->once = (struct router_once){.key = slice_from_buf(&payments->id),
                                           .fingerprint = slice_from_buf(&payments->fingerprint)};
+    enum payments_form form = payments->config.form;
+    if (payments->config.identity == PAYMENTS_SCOPED_KEY && form != PAYMENTS_HOLD)
+        payments->once.scope =
+            slice_from_buf(form == PAYMENTS_RESERVATION ? &payments->row_key : &payments->keys[0]);
     return &payments->once;
 }
 

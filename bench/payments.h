@@ -36,7 +36,8 @@ enum payments_form {
 };
 
 enum payments_identity {
-    PAYMENTS_KEY, /* an idempotency key and a fingerprint */
+    PAYMENTS_SCOPED_KEY, /* a key and a fingerprint; the scope is the payer or the reservation */
+    PAYMENTS_KEY,        /* the same without a scope, as holds always have it */
     PAYMENTS_REQUEST_ID,
 };
 

@@ -22,7 +22,7 @@ struct payments_options {
 
 /* In the order of their enums. */
 #define FORMS "payment|guarded|purchase|hold|reservation"
-#define IDENTITIES "key|request-id"
+#define IDENTITIES "scoped-key|key|request-id"
 
 static const struct config_option payments_option_table[] = {
     OPTION("form", CONFIG_CHOICE, form, "payment", FORMS, 0, 0,
@@ -30,8 +30,9 @@ static const struct config_option payments_option_table[] = {
            "frozen; purchase: four legs, one of them a hot fee, two guards and an order row; hold: "
            "a hold whose confirmation credits the payee; reservation: a bounded add to one hot "
            "key, and a row"),
-    OPTION("identity", CONFIG_CHOICE, identity, "key", IDENTITIES, 0, 0,
-           "what makes a retry count once: an idempotency key with a fingerprint, or a request id"),
+    OPTION("identity", CONFIG_CHOICE, identity, "scoped-key", IDENTITIES, 0, 0,
+           "what makes a retry count once: an idempotency key with a fingerprint, with or without "
+           "a scope, or a request id. The scope is the payer or the reservation; holds take none"),
     OPTION("accounts", CONFIG_U64, accounts, "100000", "", PAYMENTS_ACCOUNTS_MIN,
            PAYMENTS_ACCOUNTS_MAX, "number of accounts"),
     OPTION("open", CONFIG_BOOL, opens, "true", "", 0, 0,
