@@ -112,10 +112,10 @@ run_comparison() { # options...
 run_regressions() { # options...
     local previous
     need "$packages_build git lld $packages_scale"
-    previous=$(binary_of_release 019a49df) || exit 1
+    previous=$(binary_of_release 72be4605) || exit 1
     build comparable configure_comparable cmd/flotilla
     FLOTILLA_BIN=$root/build/comparable/cmd/flotilla run_script compare \
-        --previous "$previous" --systems flotilla --rows main,ycsb,own,etcd "$@"
+        --previous "$previous" --systems flotilla --rows wide,main,ycsb,own,etcd "$@"
 }
 
 command_run() {

@@ -3,9 +3,10 @@
 
 They take turns, each with three copies on this disk and fsync on. Prints tables of medians and
 ratios, and writes the details to build/benchmarks/. `--rows headline` measures the table of
-docs/performance.md in about eight minutes, and --quick all tables in about ten. ./dev adds two
-options. With --regressions it builds this tree and the last release as for the tests, and gives
-them as --previous. --transactions runs ./dev bench transactions."""
+docs/performance.md in about eight minutes, `--rows payments` the floors of payments in about
+fifteen, and --quick all tables in about ten. ./dev adds two options.
+With --regressions it builds this tree and the last release as for the tests, and gives them as
+--previous. --transactions runs ./dev bench transactions."""
 
 import argparse
 import contextlib
@@ -33,6 +34,7 @@ import experiment  # noqa: E402
 import headline  # noqa: E402
 import manual  # noqa: E402
 import measure  # noqa: E402
+import payment_floors  # noqa: E402
 import postgresql  # noqa: E402
 import report  # noqa: E402
 import rows  # noqa: E402
@@ -55,9 +57,12 @@ def parse_arguments(words=None):
                         help="one round, two seconds per measurement, and less data")
     parser.add_argument("--rounds", type=int, help="default 3")
     parser.add_argument("--seconds", type=int, help="of each measurement, after the warm-up; default 10, "
-                        f"and {HEADLINE.seconds} for --rows headline")
-    parser.add_argument("--rows", help="comma-separated tables or rows; default all but gateway and transfers. " + "; ".join(
-        f"{name}: {', '.join(row.name for row in table)}" for name, table in named_tables().items()))
+                        f"and {HEADLINE.seconds} for --rows headline and released")
+    parser.add_argument("--rows", help="comma-separated tables or rows; default all but gateway, transfers and "
+                        "payments. " + "; ".join(f"{name}: {', '.join(row.name for row in table)}"
+                                                 for name, table in named_tables().items())
+                        + f"; {payment_floors.TABLE}, which go with no others: {', '.join(payment_floors.FLOORS)}")
+    parser.add_argument("--history-gb", type=float, help="of --rows payments; default 4, and 0.1 with --quick")
     parser.add_argument("--systems", help="comma-separated, of flotilla, postgresql and etcd; default all "
                         "(PostgreSQL if it is installed)")
     parser.add_argument("--release", type=os.path.abspath, metavar="BINARY",
@@ -68,7 +73,8 @@ def parse_arguments(words=None):
                         help="the flotilla of the last release, built as the measured one is; it gets the rows "
                         f"of {rows.PREVIOUS_TABLES} too, and the exit code is 1 when one has lost more than a tenth")
     parser.add_argument("--publish", action="store_true",
-                        help="write the tables that were measured whole into docs/performance.md")
+                        help="write the tables that were measured whole into docs/performance.md, and the "
+                        "headline into README.md too")
     parser.add_argument("--large-keys", type=int,
                         help="of YCSB and the snapshot scan; default 1000000, and 100000 with --quick "
                         "or --rows headline")
@@ -98,6 +104,7 @@ def parse_arguments(words=None):
                         help="of a measurement during which a virtual machine's host takes processors away; default 3")
     parser.add_argument("--keep-going", action="store_true", help="after a measurement that failed")
     arguments = parser.parse_args(words)
+    check_payment_options(parser, arguments)
     if arguments.publish:
         settings = settings_of(arguments)
         if settings.seconds < PUBLISHED_SECONDS_MIN:
@@ -109,12 +116,31 @@ def parse_arguments(words=None):
     return arguments
 
 
+def payment_batches(arguments):
+    return payment_floors.batches_of((arguments.rows or "").split(","))
+
+
+def check_payment_options(parser, arguments):
+    if not payment_batches(arguments):
+        return
+    if others := set(arguments.rows.split(",")) - {payment_floors.TABLE, *payment_floors.FLOORS}:
+        parser.error(f"the rows of payments go with no others; leave out {', '.join(sorted(others))}")
+    for name in ("publish", "resume", "minutes", "neighbours", "workloads", "ranges"):
+        if getattr(arguments, name):
+            parser.error(f"the rows of payments take no --{name}")
+    compared = [floor.name for _, batch in payment_batches(arguments) for floor in batch
+                if any(side.system == "previous" for side in floor.sides)]
+    if compared and not arguments.previous:
+        parser.error(f"for {', '.join(compared)}, give --previous with the flotilla of release 0.4.0, such as the "
+                     "one in its archive; or give --regressions, which builds it")
+
+
 def named_tables():
-    return {"headline": list(rows.HEADLINE.values()), **rows.TABLES}
+    return {"headline": list(rows.HEADLINE.values()), "released": rows.RELEASED, **rows.TABLES}
 
 
 def settings_of(arguments):
-    usual = HEADLINE if arguments.rows == "headline" else workloads.Settings()
+    usual = HEADLINE if set((arguments.rows or "").split(",")) <= {"headline", "released"} else workloads.Settings()
     settings = dataclasses.replace(QUICK if arguments.quick else usual)
     for name in ("rounds", "seconds", "ranges", "connections", "large_keys"):
         if getattr(arguments, name) is not None:
@@ -145,7 +171,7 @@ def chosen_loads(arguments, groups):
             if "previous" in row.peers and not arguments.previous:
                 sys.exit(f"compare: {row.name} needs --previous with the flotilla of release 0.3.0, "
                          "such as the one in its archive")
-            compared = row in rows.PREVIOUS_ROWS or "previous" in row.peers
+            compared = rows.ROWS[row.name] in rows.PREVIOUS_ROWS or "previous" in row.peers
             chosen |= {(system + row.disk, name) for system, names in row.loads.items() for name in names
                        if system != "previous" or (arguments.previous and compared)}
     return chosen
@@ -376,6 +402,7 @@ def publish(pieces, settings):
     sections = report.manual_tables(rounds, plain)
     if panels := headline.panels_of(rounds):
         sections["headline"] = headline.section(panels, machine(), plain, manual.PAGE.parent)
+        headline.README.write_text(headline.with_readme_table(headline.README.read_text(), panels, machine(), plain))
     for name, text in sections.items():
         manual.publish(f"compare {name}", command, text, manual.PAGE,
                        f"Each figure is the median of {len(rounds)} rounds of {settings.seconds} seconds.")
@@ -384,12 +411,23 @@ def publish(pieces, settings):
     return bool(sections)
 
 
+def measure_payments(arguments, settings, data, out):
+    history_gb = (0.1 if arguments.quick else 4) if arguments.history_gb is None else arguments.history_gb
+    run = payment_floors.Run(settings, history_gb * 1e9, data, {"flotilla": cluster.BIN, "previous": arguments.previous},
+                             postgresql.Postgresql in chosen_systems(arguments), arguments.attempts)
+    os.makedirs(out, exist_ok=True)
+    try:
+        return run.report(payment_batches(arguments), os.path.join(out, "payments.json"))
+    finally:
+        shutil.rmtree(data, ignore_errors=True)
+
+
 def main():
     arguments = parse_arguments()
     settings = settings_of(arguments)
     groups = [*workloads.groups(settings, arguments.release, arguments.like_release).values(),
               *etcd_api.groups(settings), *workloads.scale_groups(settings)]
-    chosen = chosen_systems(arguments), chosen_loads(arguments, groups)
+    chosen = None if payment_batches(arguments) else (chosen_systems(arguments), chosen_loads(arguments, groups))
     cluster.need_binary()
     out = arguments.out or (os.path.join(arguments.work, "quick") if arguments.quick
                             else os.path.join(ROOT, "build", "benchmarks"))
@@ -397,6 +435,8 @@ def main():
     os.makedirs(data, exist_ok=True)
     if not systems.on_disk(data):
         sys.exit(f"compare: {data} lies in memory, where fsync costs nothing; give --work on a disk")
+    if not chosen:
+        return measure_payments(arguments, settings, data, out)
     kind = "quick-pieces" if arguments.quick else "pieces"
     pieces = Pieces(os.path.join(arguments.work, kind), settings, arguments.resume)
     run = Run(settings, pieces, data, *chosen, arguments.neighbours, arguments.keep_going, arguments.attempts,

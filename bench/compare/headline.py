@@ -1,14 +1,17 @@
-"""The table and the chart of docs/performance.md, from the medians of rows.HEADLINE."""
+"""The tables of README.md and docs/performance.md and the chart, from rows.HEADLINE."""
 
 import html
 import pathlib
 from collections.abc import Mapping
 from typing import Any
 
+import manual
 import report
 from floors import markdown_table
-from rows import HEADLINE, Row
+from rows import HEADLINE, README_ROWS, Row
 
+MARK = "compare headline"
+README = manual.PAGE.parent.parent / "README.md"
 PICTURE = "performance.svg"
 COLORS = {"flotilla": "#2f81f7", "postgresql": "#d9822b", "etcd": "#8c959f"}
 INK = "#757e89"  # there is no background, and this grey reads on a light page and on a dark one
@@ -36,7 +39,10 @@ def amount(row: Row, value: float) -> str:
     return f"{float(f'{value:.2g}'):,.0f}/s" if row.what == "per_s" else f"{value:.2f} ms"
 
 
-def table(panels: list[Panel], names: Mapping[str, str], settings: Mapping[str, Any]) -> str:
+def table(panels: list[Panel], machine: Mapping[str, str], settings: Mapping[str, Any]) -> str:
+    names = {"flotilla": "Flotilla",
+             "postgresql": f"PostgreSQL {machine['PostgreSQL'].partition('.')[0]}",
+             "etcd": f"etcd {machine['etcd'].rpartition('.')[0]}"}
     return markdown_table(["Workload", *(names[system] for system in COLORS)], (
         [row.text.format(**settings),
          *(amount(row, medians[system]) if system in medians else "–" for system in COLORS)]
@@ -81,8 +87,10 @@ def section(panels: list[Panel], machine: Mapping[str, str], settings: Mapping[s
             folder: pathlib.Path) -> str:
     """Draws the chart into the folder, and returns the Markdown."""
     (folder / PICTURE).write_text(chart(panels), encoding="utf-8")
-    names = {"flotilla": "Flotilla",
-             "postgresql": f"PostgreSQL {machine['PostgreSQL'].partition('.')[0]}",
-             "etcd": f"etcd {machine['etcd'].rpartition('.')[0]}"}
     return (f"![Bars for the figures in the table below]({PICTURE})\n\n"
-            + table(panels, names, settings))
+            + table(panels, machine, settings))
+
+
+def with_readme_table(readme: str, panels: list[Panel], machine: Mapping[str, str],
+                      settings: Mapping[str, Any]) -> str:
+    return manual.with_section(readme, MARK, table(panels[:README_ROWS], machine, settings))

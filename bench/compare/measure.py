@@ -62,7 +62,7 @@ def least_disturbed(attempt, attempts):
     return min(made, key=lambda figures: figures["stolen_share"])
 
 
-def wait_quiet(system, limit_s=120):
+def wait_quiet(system, limit_s=120, busy_share=0.175):
     """Until its servers have finished their compactions, which would slow the next system's turn."""
     def cpu_s():
         return sum(account(process.child.pid)["cpu_s"] for process in system.processes().values())
@@ -70,7 +70,7 @@ def wait_quiet(system, limit_s=120):
     def quiet():
         before_s = cpu_s()
         time.sleep(0.2)
-        return cpu_s() - before_s < 0.035
+        return cpu_s() - before_s < 0.2 * busy_share
     cluster.wait_until(f"{system.name} is idle", quiet, limit_s)
 
 

@@ -59,6 +59,15 @@ WIDE_BANK = wide("wide-bank", "Transfers among 100,000 accounts")
 WIDE_RESERVE = wide("wide-reserve", "Reservations among 100,000 issuers")
 
 TABLES = {
+    "forms": [
+        Row("keyed-hot-64", "The README's program on one hot key, 64 clients, per s †",
+            {"postgresql": ("keyed-hot-1", "keyed-hot-2", "keyed-hot-4"),
+             "etcd": BEST_HOT["etcd"]}),
+        Row("payment-64", "Payments among {keys:,} accounts in 64 ranges, 64 clients, per s †",
+            {"postgresql": tuple(f"payment-{clients}" for clients in BEST_WIDE_CLIENTS)}),
+        Row("purchase-64", "Purchases among those accounts, 64 clients, per s †",
+            {"postgresql": ("purchase-2", "purchase-4", "purchase-8")}),
+    ],
     "wide": [WIDE_BANK, WIDE_RESERVE],
     "wide-slow": [with_slow_syncs(WIDE_BANK, 1.1, 2), with_slow_syncs(WIDE_RESERVE, 1.8, 3)],
     "transfers": [
@@ -139,17 +148,22 @@ TABLES = {
 }
 TABLES["main-slow"] = [with_slow_syncs(row) for row in TABLES["main"]]
 # gateway needs Go and Kubernetes, and transfers the last release.
-DEFAULT_TABLES = "wide,wide-slow,main,main-slow,ycsb,own,etcd"
-PREVIOUS_TABLES = "main,ycsb,own,etcd"  # that the last release was published with
+DEFAULT_TABLES = "forms,wide,wide-slow,main,main-slow,ycsb,own,etcd"
+PREVIOUS_TABLES = "wide,main,ycsb,own,etcd"  # that the last release can run
 PREVIOUS_ROWS = [row for name in PREVIOUS_TABLES.split(",") for row in TABLES[name]]
 ROWS = {row.name: row for table in TABLES.values() for row in table}
 # The rows of docs/performance.md, by their titles in its chart.
 HEADLINE = {title: dataclasses.replace(ROWS[name], text=text) for name, title, text in (
-    ("hot-one-64", "Reservations on one hot key", "Reservations on one hot key, 64 clients †"),
-    ("pair-64", "Reservations on a hot pair",
-     "Reservations on a hot pair in two ranges, 64 clients †"),
-    ("wide-bank", "Transfers among 100,000 accounts",
-     "Transfers among 100,000 accounts in 64 ranges, 64 clients †"),
-    ("put-64", "Puts", "Puts, 64 clients"),
-    ("ycsb-c", "Reads", "Reads among {large_keys:,} keys (YCSB C), 64 clients"),
+    ("keyed-hot-64", "The README's program, on one hot key",
+     "The README's program on one hot key: a bounded add, a row and an idempotency key †"),
+    ("payment-64", "Payments",
+     "Payments: two legs with journal entries, and an idempotency key †"),
+    ("purchase-64", "Purchases",
+     "Purchases: four legs, one a hot fee, two guards, an order row and an idempotency key †"),
+    ("put-64", "Puts", "Puts with request ids"),
+    ("ycsb-c", "Reads", "Reads among {large_keys:,} keys (YCSB C)"),
     ("put-1", "Latency of a put (shorter is better)", "Median latency of a put, one client"))}
+README_ROWS = 4  # the first of those
+# The rows that the last release was published with.
+RELEASED = [ROWS[name]
+            for name in ("hot-one-64", "pair-64", "wide-bank", "put-64", "ycsb-c", "put-1")]

@@ -1,6 +1,7 @@
 """The loads of `flotilla bench` in SQL: tables, pgbench's scripts, and what must hold afterwards.
 
-Keys are integers and there are no request records, both of which favour PostgreSQL.
+Keys are integers, and only the forms of `bench payments` record their requests. Both favour
+PostgreSQL.
 """
 
 import dataclasses
@@ -60,6 +61,76 @@ begin
 end $$;
 """
 
+
+def claim(fingerprint: str) -> str:
+    """A repeat changes nothing, and another request under the same key is refused."""
+    return f"""
+    insert into request values (id, {fingerprint}) on conflict do nothing;
+    if not found then
+        perform from request where key = id and fingerprint = {fingerprint};
+        if not found then raise 'mismatch'; end if;
+        return;
+    end if;"""
+
+
+def book(account: str, delta: str, condition: str = "") -> str:
+    """One leg. It is spelled out in each function, because a call would cost time."""
+    return f"""
+    with booked as (update account set balance = balance + {delta}
+                    where number = {account} {condition} returning balance)
+    insert into journal (account, delta, sum, note)
+        select {account}, {delta}, balance, id from booked;
+    if not found then raise 'refused'; end if;"""
+
+
+# The forms of `bench payments`. Accounts are locked in descending order, which rules out deadlocks,
+# and so the hot account 0 is locked last.
+SCHEMA += f"""
+create table account (number bigint primary key, balance bigint not null check (balance >= 0),
+                      frozen boolean not null default false) with (fillfactor = 50);
+create table journal (account bigint, position bigserial, delta bigint not null,
+                      sum bigint not null, note text not null, primary key (account, position));
+alter sequence journal_position_seq cache 1000;
+create table request (key text primary key, fingerprint text not null);
+create table document (key text primary key, value text not null);
+
+create function keyed_reservation(id text, amount bigint) returns void language plpgsql as $$
+begin{claim("amount::text")}
+    insert into document values (id, amount::text);
+    update exposure set reserved = reserved + amount where issuer = 0 and reserved + amount <= most;
+    if not found then raise 'over the limit'; end if;
+end $$;
+
+create function payment(id text, payer bigint, payee bigint, amount bigint) returns void
+language plpgsql as $$
+declare
+    to_greater bigint := case when payer > payee then -amount else amount end;
+begin{claim("concat_ws(' ', payer, payee, amount)")}
+    {book("greatest(payer, payee)", "to_greater")}
+    {book("least(payer, payee)", "-to_greater")}
+end $$;
+
+create function purchase(id text, payer bigint, payee bigint, courier bigint, amount bigint)
+returns void language plpgsql as $$
+declare
+    leg record;
+begin{claim("concat_ws(' ', payer, payee, courier, amount)")}
+    insert into document values (id, rpad(amount::text, 100));
+    for leg in select * from (values (payer, -amount, true), (payee, amount - 4, true),
+                                     (courier, 3, false)) legs (party, delta, guarded)
+               order by party desc loop
+        {book("leg.party", "leg.delta", "and not (frozen and leg.guarded)")}
+    end loop;
+    {book("0", "1")}
+end $$;
+"""
+
+PARTIES = r"""\set id random(1000000000000000000, 9000000000000000000)
+\set amount random(10, 100)
+\set payer random(1, {last})
+\set payee 1 + (:payer + random(0, {last} - 2)) % {last}
+"""
+OPENING_BALANCE = 10**12
 LOCKED_PAIR = r"""begin;
 select min(value) filter (where key = 0) as a, min(value) filter (where key = 1) as b
     from (select * from counter where key in (0, 1) order by key for update) locked \gset
@@ -144,6 +215,29 @@ def reservations(workload: str, options: Sequence[object]) -> Work:
                 f"{option(options, '--limit')} from generate_series(0, {issuers - 1}) i", check)
 
 
+def payments(options: Sequence[object]) -> Work:
+    form, last = option(options, "--form"), int(option(options, "--accounts")) - 1
+    parties = PARTIES.format(last=last)
+    empty = "truncate account, journal, request, document, exposure; "
+    if form == "reservation":
+        return Work(f"{parties}select keyed_reservation(:id, :amount);\n",
+                    f"{empty}insert into exposure values (0, 0, 1e15)",
+                    "select count(*) = {done} and {done} = (select count(*) from request) "
+                    "and sum(value::bigint) = (select reserved from exposure) from document")
+    call, legs, orders = {
+        "payment": ("select payment(:id, :payer, :payee, :amount);\n", 2, 0),
+        "purchase": (f"\\set courier random(1, {last})\n"
+                     "select purchase(:id, :payer, :payee, :courier, :amount);\n", 4, 1)}[form]
+    check = f"""select sum(entries) = {legs} * {{done}} and sum(total) = 0
+            and bool_and(balance = {OPENING_BALANCE} + coalesce(total, 0))
+            and (select count(*) from request) = {{done}}
+            and (select count(*) from document) = {orders} * {{done}}
+        from account left join (select account number, count(*) entries, sum(delta) total
+                                from journal group by account) sums using (number)"""
+    return Work(parties + call, f"{empty}insert into account select i, {OPENING_BALANCE} "
+                f"from generate_series(0, {last}) i", check)
+
+
 def work_of(workload: str, options: Sequence[object]) -> Work:
     """The equivalent of `flotilla bench WORKLOAD OPTIONS`."""
     if workload == "increment":
@@ -153,6 +247,8 @@ def work_of(workload: str, options: Sequence[object]) -> Work:
         return Work(HOLD, "truncate exposure, hold; insert into exposure values (0, 0, 1e15)",
                     "select reserved = {done} and {done} = (select count(*) from hold "
                     "where confirmed) from exposure")
+    if workload == "payments":
+        return payments(options)
     if workload == "pay":
         last = int(option(options, "--issuers")) - 1
         return Work(f"\\set payer random(1, {last})\n\\set amount random(1, 100)\n"

@@ -137,13 +137,14 @@ class Flotilla:
     program = None  # by default that of the load generator
     tls = False
 
-    def __init__(self, directory, cuts="", node_options=(), gathers=False, program=None, spreads=False):
-        """With `gathers` the schedulers run, but for the one that would merge the ranges. With
-        `spreads` each node leads as many ranges."""
+    def __init__(self, directory, cuts="", node_options=(), gathers=False, program=None, spreads=False,
+                 paused="all"):
+        """With `gathers` the schedulers run, but for the one that would merge the ranges. Otherwise
+        those of `paused` do not. With `spreads` each node leads as many ranges."""
         os.makedirs(directory)
         self.directory = directory
         self.cluster = Cluster(nodes=MEMBERS, split_keys=cuts, directory=directory, node_options=node_options,
-                               secure=self.tls, placement_options=["--paused", "merge"] if gathers else [])
+                               secure=self.tls, placement_options=["--paused", "merge" if gathers else paused])
         self.members = self.cluster.nodes
         self.gathers, self.spreads = gathers, spreads
         self.program = type(self).program or program or cluster.BIN

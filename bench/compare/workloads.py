@@ -80,8 +80,7 @@ class Load:
         """Options of the generator, without the time."""
         options = ["--clients", self.clients, "--in-flight", self.in_flight,
                    "--connections", min(self.clients, settings.connections), *self.options]
-        # The last release gives no leader hints, so it keeps the clients at the leader.
-        spread = self.everywhere or {"etcd": self.spread, "previous": settings.ranges > 1}.get(system_name, True)
+        spread = self.everywhere or self.spread or system_name != "etcd"
         if system_name != "etcd" and self.workload in ("put", "mixed") and "--preload" not in options:
             options.append("--request-ids")
         if self.random_values and self.workload in ("put", "get", "mixed", "scan"):
@@ -254,6 +253,19 @@ def wide_groups():
     return wide + [Group(name, [Load(name, "bank", options, 8, 512, FLOTILLA, everywhere=True)], setups)
                    for name, setups in (("deep-bank", ranges),
                                         ("one-range-bank", {"flotilla": {"node_options": NO_SPLITS}}))]
+
+
+def payment_options(form, accounts, identity="scoped-key"):
+    return ["--form", form, "--accounts", accounts, "--identity", identity, "--timeout-ms", 30000]
+
+
+def forms_group(settings):
+    """The writes that the manual teaches. The hot key lies in the first range."""
+    loads = [Load(f"{name}-{n}", "payments", payment_options(form, settings.keys), n, systems=NO_ETCD,
+                  everywhere=True)
+             for name, form in (("keyed-hot", "reservation"), ("payment", "payment"), ("purchase", "purchase"))
+             for n in (*CLIENTS, 128, 256)]
+    return Group("forms", loads, {"flotilla": {**cut("payments", WIDE_RANGES, keys=settings.keys), "spreads": True}})
 
 
 def read_group(settings):
@@ -437,8 +449,8 @@ def disk_bytes(directory):
 
 def groups(settings, release=None, like_release=None):
     """Every group, by name, in the order of a full run."""
-    made = [*wide_groups(), *transaction_groups(), put_group(settings), hot_group(settings), read_group(settings),
-            ycsb_group(settings), *own_groups(settings, release, like_release),
+    made = [forms_group(settings), *wide_groups(), *transaction_groups(), put_group(settings), hot_group(settings),
+            read_group(settings), ycsb_group(settings), *own_groups(settings, release, like_release),
             *(Group(run.__name__, [Procedure(run.__name__, run)], spoils=True)
               for run in (failover, restart, memory))]
     return {group.name: group for group in made}

@@ -308,6 +308,11 @@ class Cluster:
         self.cert(command, principal.removeprefix("user:"), "--certs-dir", self.certs(name), *options, ca=ca)
         return self.certs(name)
 
+    def make_current(self):
+        """Of several secure clusters that are open, clients now get this one's user root."""
+        _client_certs.remove(self.certs("root"))
+        _client_certs.append(self.certs("root"))
+
     def tls_options(self, name, principal):
         return ["--certs-dir", self.issue(name, principal)] if self.secure else []
 

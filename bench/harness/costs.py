@@ -25,12 +25,13 @@ class Cost(NamedTuple):
     processor_s: float
 
 
-def need_room(size_bytes: float) -> None:
-    """Where the clusters and backups will be."""
-    place = tempfile.gettempdir()
+def need_room(size_bytes: float, work: str = "") -> None:
+    """Where the clusters and backups will be: in the directory of --work, or the temporary one."""
+    place = work or tempfile.gettempdir()
     if (free := shutil.disk_usage(place).free) < size_bytes:
         raise Failed(f"{place} has {free / GB:.0f} GB free, and {size_bytes / GB:.0f} GB are "
-                     "needed; make room, set TMPDIR, or choose a smaller size")
+                     f"needed; make room, set {'--work' if work else 'TMPDIR'}, or choose a "
+                     "smaller size")
 
 
 def processor_s(processes: Iterable[cluster.Process]) -> float:

@@ -24,6 +24,7 @@ import compare  # noqa: E402
 import headline  # noqa: E402
 import manual  # noqa: E402
 import measure  # noqa: E402
+import payment_floors  # noqa: E402
 import postgresql  # noqa: E402
 import report  # noqa: E402
 import rows  # noqa: E402
@@ -189,6 +190,28 @@ class Headline(unittest.TestCase):
         self.assertIn("<!-- compare headline -->", manual.PAGE.read_text())
 
 
+class PaymentFloors(unittest.TestCase):
+    def test_a_floor_bounds_the_median_of_the_ratios_within_rounds(self):
+        floor = payment_floors.FLOORS["payment-cpu-64"]
+        for ours, missed in (((75, 150, 999), False), ((76, 152, 1), True)):
+            figure = payment_floors.judged(floor, {floor.ours: [{"server_cpu_us": us} for us in ours],
+                                                   floor.theirs: [{"server_cpu_us": us} for us in (100, 200, 300)]})
+            self.assertEqual(floor.bounds.missed(figure.value), missed)
+        self.assertIsNone(payment_floors.judged(floor, {floor.ours: [{"server_cpu_us": 1}]}).value)
+
+    def test_rows_that_are_chosen_together_share_their_loads(self):
+        [(_, batch)] = payment_floors.batches_of(["payment-cpu-64", "payment-hold"])
+        self.assertEqual(len(payment_floors.sides_of(batch)), 3)
+        self.assertEqual(payment_floors.batches_of(["payments"]), payment_floors.BATCHES)
+
+    def test_options_that_they_cannot_follow_are_refused(self):
+        for words, reason in (("payments", "give --previous"), ("payment-hold,put-1", "leave out put-1"),
+                              ("payment-hold --resume", "take no --resume")):
+            with self.assertRaises(SystemExit), contextlib.redirect_stderr(io.StringIO()) as said:
+                compare.parse_arguments(["--rows", *words.split()])
+            self.assertIn(reason, said.getvalue())
+
+
 class FinishedPieces(unittest.TestCase):
     def setUp(self):
         self.directory = os.path.join(self.enterContext(tempfile.TemporaryDirectory()), "pieces")
@@ -240,6 +263,13 @@ class Turns(unittest.TestCase):
         self.assertEqual(self.turns("--rows put-1,put-1-slow --systems flotilla,postgresql --previous old"),
                          [f"1 {name} put-1" for name in ("flotilla", "postgresql", "flotilla+slow",
                                                          "postgresql+slow", "previous")])
+
+    def test_the_last_release_gets_its_published_rows_but_no_scoped_keys(self):
+        def of_previous(table):
+            turns = self.turns(f"--rows {table} --systems flotilla --previous old")
+            return {load for turn in turns if " previous " in turn for load in turn.split()[2:]}
+        self.assertEqual(of_previous("headline"), {"put-1", "put-64", "ycsb-c"})
+        self.assertEqual(of_previous("released") - of_previous("headline"), {"hot-one-64", "pair-64", "wide-bank-64"})
 
     def test_a_name_chooses_all_groups_that_share_it(self):
         self.assertEqual(self.turns("--workloads deep"), [f"1 flotilla deep-{n}" for n in workloads.RANGE_COUNTS])
