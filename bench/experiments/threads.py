@@ -2,7 +2,8 @@
 """Which threads would saturate first?
 
 Measures processor time per thread and operation, with one loop thread and one worker and with the
-defaults of 16 processors. Derives the rate at which each kind of thread would saturate there."""
+defaults of 16 processors. Derives the rate at which each kind of thread would saturate there. The
+load `payments` has the threads of 32 processors, and also measures mutexes and the write queue."""
 
 import argparse
 import collections
@@ -14,12 +15,15 @@ import sys
 from typing import NamedTuple
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path[:0] = [str(ROOT / "bench" / "harness"), str(ROOT / "bench" / "compare")]
+# This folder comes last, or its queue.py would hide Python's module of that name.
+sys.path[:1] = [str(ROOT / "bench" / "harness"), str(ROOT / "bench" / "compare")]
+sys.path += [str(ROOT / "bench" / "experiments")]
 
 import cluster  # noqa: E402
 import experiment  # noqa: E402
 import measure  # noqa: E402
 import systems  # noqa: E402
+import threads_serial  # noqa: E402
 from floors import at_most  # noqa: E402
 
 PROCESSORS = 16
@@ -61,6 +65,7 @@ LOADS = {"put": Load("put"),
          "get": Load("get"),
          "unary-get": Load("get", options=("--unary",)),
          "routed-get": Load("get", through_router=True)}
+PAYMENTS = "payments"
 
 
 def pids_of(*processes: cluster.Process) -> list[int]:
@@ -117,7 +122,8 @@ def measure_load(c: cluster.Cluster, load: Load, options: argparse.Namespace) ->
     return times
 
 
-def measure_layout(layout: Layout, options: argparse.Namespace) -> dict[str, Times]:
+def measure_layout(layout: Layout, names: list[str],
+                   options: argparse.Namespace) -> dict[str, Times]:
     cuts = systems.cuts("put", RANGES, keys=options.keys)
     with cluster.Cluster(
             nodes=NODES, ranges=RANGES, split_keys=cuts, clock=SLOW_CLOCK,
@@ -125,7 +131,7 @@ def measure_layout(layout: Layout, options: argparse.Namespace) -> dict[str, Tim
                           "--split-operations-per-s", 0),
             router_options=("--loop-threads", layout.router_loops)) as c:
         generator(c, Load("put"), ["--keys", options.keys, "--preload", "--count", 1]).run(600)
-        return {name: measure_load(c, LOADS[name], options) for name in options.loads}
+        return {name: measure_load(c, LOADS[name], options) for name in names}
 
 
 def medians(rounds: list[Times]) -> Times:
@@ -171,23 +177,32 @@ def report(name: str, rounds: dict[Layout, list[Times]]) -> dict[str, object]:
             "first_loop_share": round(first, 3), "met": not at_most(FIRST_SHARE_MAX).missed(first)}
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(prog="./dev bench threads", description=__doc__)
-    parser.add_argument("--loads", nargs="+", choices=list(LOADS), default=list(LOADS))
-    parser.add_argument("--rounds", type=int, default=3, help="default 3")
-    parser.add_argument("--seconds", type=int, default=4, help="of each measurement (default 4)")
-    parser.add_argument("--keys", type=int, default=20000, help="default 20000")
-    parser.add_argument("--in-flight", type=int, default=128,
-                        help=f"for each of {CLIENTS} connections (default 128)")
-    options = parser.parse_args()
-    cluster.need_binary()
+def compare_layouts(names: list[str], options: argparse.Namespace) -> dict[str, dict[str, object]]:
     rounds: dict[Layout, list[dict[str, Times]]] = {ONE: [], SEVERAL: []}
     for number in range(1, options.rounds + 1):
         for layout, done in rounds.items():
             print(f"round {number}: {layout}", file=sys.stderr, flush=True)
-            done.append(measure_layout(layout, options))
-    results = {name: report(name, {layout: [loads[name] for loads in done]
-                                   for layout, done in rounds.items()}) for name in options.loads}
+            done.append(measure_layout(layout, names, options))
+    return {name: report(name, {layout: [loads[name] for loads in done]
+                                for layout, done in rounds.items()}) for name in names}
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(prog="./dev bench threads", description=__doc__)
+    names = [*LOADS, PAYMENTS]
+    parser.add_argument("--loads", nargs="+", choices=names, default=names)
+    parser.add_argument("--rounds", type=int, default=3, help="default 3")
+    parser.add_argument("--seconds", type=int, default=4, help="of each measurement (default 4)")
+    parser.add_argument("--keys", type=int, default=20000, help="or accounts (default 20000)")
+    parser.add_argument("--in-flight", type=int, default=128,
+                        help=f"for each of {CLIENTS} connections (default 128)")
+    threads_serial.add_options(parser)
+    options = parser.parse_args()
+    cluster.need_binary()
+    plain = [name for name in options.loads if name in LOADS]
+    results = compare_layouts(plain, options) if plain else {}
+    if PAYMENTS in options.loads:
+        results[PAYMENTS] = threads_serial.judge(options, SLOW_CLOCK)
     print(json.dumps(results))
     return 0 if all(result["met"] for result in results.values()) else 1
 
