@@ -47,6 +47,11 @@ class Plaintext(unittest.TestCase):
             cluster.wait_served(load)
             c.end_load(load)
 
+    def test_a_node_with_four_loops_for_clients_has_its_first_loop_in_addition(self):
+        with Cluster(nodes=1, ranges=1, loops=4, secure=False) as c:
+            self.assertIn("loop-4", thread_names(c.nodes[0]))
+            self.assertNotIn("loop-4", thread_names(c.router))
+
     def test_one_connection_may_use_the_whole_bound_on_requests(self):
         bound = 30
         with Cluster(nodes=1, ranges=1, loops=LOOPS, secure=False) as c:

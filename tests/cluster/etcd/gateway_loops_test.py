@@ -9,6 +9,7 @@ import gateway_test
 from gateway_test import call, free_address, refusal
 
 LOOPS = 3
+LOOPS_BESIDE_RAFT = 4  # a node with so many has its first loop in addition
 setUpModule = gateway_test.setUpModule
 
 
@@ -37,9 +38,9 @@ class Loops(unittest.TestCase):
     def test_all_loops_are_one_member_and_end_their_streams_at_a_stop(self):
         address, pb = free_address(), gateway_test.pb
         c = self.enterContext(cluster.Cluster(
-            nodes=1, ranges=1, loops=LOOPS, secure=True,
+            nodes=1, ranges=1, loops=LOOPS_BESIDE_RAFT, secure=True,
             node_options=["--etcd-listen", address, "--no-serve-clients"]))
-        channels = self.connections(address, 2 * LOOPS)
+        channels = self.connections(address, 2 * LOOPS_BESIDE_RAFT)
         member = call(channels[0], "Maintenance/Status").leader
         watches = [channel.stream_stream(
             "/etcdserverpb.Watch/Watch", pb.WatchRequest.SerializeToString,
