@@ -61,9 +61,9 @@ func (c *Client) writing(ctx context.Context, steps []Step, options ...Option) *
 	for _, option := range options {
 		option(w)
 	}
-	for _, given := range [][]byte{w.IdempotencyKey, w.Fingerprint, w.RequestId} {
+	for _, given := range [][]byte{w.IdempotencyKey, w.Fingerprint, w.Scope, w.RequestId} {
 		a.require(given == nil || len(given) > 0, // a forgotten key must not pass for no key
-			"an idempotency key, a fingerprint or a request id cannot be empty")
+			"an idempotency key, a fingerprint, a scope or a request id cannot be empty")
 	}
 	if w.RequestId == nil && w.IdempotencyKey == nil {
 		w.RequestId = newRequestID()

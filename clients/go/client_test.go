@@ -162,6 +162,15 @@ func TestOutcomesAreKept(t *testing.T) {
 	fails(t, errorOf(db.Put(ctx, "asked", nil, flotilla.RequestID("asked-2"))), flotilla.ErrRefused)
 }
 
+func TestAKeyWithAScopeIsFoundOnlyThere(t *testing.T) {
+	key, scope := flotilla.IdempotencyKey("scoped"), flotilla.Scope("scoped")
+	first := must(db.Write(ctx, steps{flotilla.Add("scoped", 5)}, key, scope))
+	again := must(db.Put(ctx, "scoped", nil, key, scope))
+	equal(t, []any{again.Replayed, again.StepsDiffered, again.Numbers}, "[true true [5]]")
+	equal(t, must(db.LookUpInScope(ctx, "scoped", "scoped")).Version, first.Version)
+	equal(t, must(db.LookUp(ctx, "scoped")) == nil, true)
+}
+
 func TestBadCallsChangeNothing(t *testing.T) {
 	huge := new(big.Int).Lsh(big.NewInt(1), 127)
 	least, add := new(big.Int).Neg(huge), steps{flotilla.Add("bad", 1)}
@@ -192,6 +201,12 @@ func TestBadCallsChangeNothing(t *testing.T) {
 			flotilla.SameSteps())),
 		errorOf(db.Extend(ctx, 1, 0)),
 		errorOf(db.LookUp(ctx, "")),
+		errorOf(db.LookUpInScope(ctx, "bad", "")),
+		errorOf(db.Put(ctx, "bad", nil, key, flotilla.Scope(""))),
+		errorOf(db.Put(ctx, "bad", nil, flotilla.Scope("bad"))),
+		errorOf(db.Transact(ctx, put, key, flotilla.Scope("bad"))),
+		errorOf(db.Hold(ctx, flotilla.Reservation{Steps: add, TTL: time.Hour}, key,
+			flotilla.Scope("bad"))),
 		errorOf(db.Statement(ctx, "bad", flotilla.StatementQuery{Limit: 1001})),
 		errorOf(db.DeleteSpan(ctx, flotilla.Span{Start: "z", End: "a"})),
 		errorOf(db.View(ctx, put)),

@@ -38,6 +38,7 @@ var txnOver = &failure{kind: ErrInvalid, text: "a Txn can only be used inside it
 func (c *Client) Transact(ctx context.Context, function func(*Txn) error,
 	options ...Option) (Written, error) {
 	r := &runs{attempts: c.writing(ctx, nil, options...), function: function}
+	r.require(r.write.Scope == nil, "a transaction takes no Scope; give the IdempotencyKey alone")
 	r.anchor = r.write.RequestId
 	if err := r.retry(r.run); err != nil {
 		return Written{}, err

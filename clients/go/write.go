@@ -25,6 +25,11 @@ func Fingerprint(request string) Option {
 	return func(w *kv.WriteRequest) { w.Fingerprint = []byte(request) }
 }
 
+// Scope keeps the outcome under an IdempotencyKey at the key of one of the write's operations, such
+// as the payer's account, which is faster. Under another scope, or none, the idempotency key is
+// new. It excludes a Result, transactions and holds.
+func Scope(key string) Option { return func(w *kv.WriteRequest) { w.Scope = []byte(key) } }
+
 // SameSteps stands in place of a Fingerprint: a repeat with other steps is a mismatch.
 func SameSteps() Option { return func(w *kv.WriteRequest) { w.SameSteps = true } }
 
@@ -117,7 +122,20 @@ func (c *Client) Outcome(ctx context.Context, requestID, anchor string) (Version
 // LookUp returns what the first run under an idempotency key has written (without Numbers), or its
 // RefusedError, or neither. It does not use the key up, so a run under way may still be done.
 func (c *Client) LookUp(ctx context.Context, idempotencyKey string) (*Written, error) {
-	request := &kv.LookUpRequest{IdempotencyKey: []byte(idempotencyKey)}
+	return c.lookUp(ctx, &kv.LookUpRequest{IdempotencyKey: []byte(idempotencyKey)})
+}
+
+// LookUpInScope is LookUp for a write that had this Scope.
+func (c *Client) LookUpInScope(ctx context.Context,
+	idempotencyKey, scope string) (*Written, error) {
+	if scope == "" {
+		return nil, invalid("the scope is empty; give that of the write, or call LookUp")
+	}
+	request := &kv.LookUpRequest{IdempotencyKey: []byte(idempotencyKey), Scope: []byte(scope)}
+	return c.lookUp(ctx, request)
+}
+
+func (c *Client) lookUp(ctx context.Context, request *kv.LookUpRequest) (*Written, error) {
 	answer, err := unary[kv.LookUpResponse](c.reading(ctx), "LookUp", request)
 	if err != nil {
 		return nil, err
@@ -189,6 +207,10 @@ func refusalOf(write *kv.WriteRequest, answer *kv.WriteResponse, key []byte) err
 		Replayed:      answer.Replayed,
 		StepsDiffered: answer.StepsDiffered,
 		text:          answer.Text + advice[reason],
+	}
+	if reason == ReasonMismatch && len(write.GetScope()) > 0 {
+		e.text = answer.Text + "; LookUpInScope tells the key's outcome, " +
+			"and a new request needs a new key"
 	}
 	if reason == ReasonBound && write != nil {
 		e.Number = decode(answer.WideNumber, answer.Number)

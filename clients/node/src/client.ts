@@ -20,13 +20,15 @@ import { readTls, Server, type Identity } from "./server";
 import { Session } from "./session";
 import type { Transaction } from "./transaction";
 import {
-  checkOptions, toBytes, toIdempotencyKey, toMoment, toMs, toWaitMs, type Abortable,
+  checkOptions, toBytes, toIdempotencyKey, toMoment, toMs, toScope, toWaitMs, type Abortable,
   type CallOptions, type Data, type Hold, type HoldStatus, type Moment, type OpenHold, type Row,
   type Span, type Written,
 } from "./values";
 import { Watch, type WatchOptions } from "./watch";
 import { KEY_VALUE, promised, type PipeCall, type PipeReply } from "./wire";
-import { put, remove, writeRequest, written, type OnceOptions, type Step } from "./writes";
+import {
+  put, remove, writeRequest, written, type OnceOptions, type ScopeOptions, type Step,
+} from "./writes";
 
 const MODES = {
   linearizable: "READ_MODE_LINEARIZABLE", follower: "READ_MODE_FOLLOWER",
@@ -63,7 +65,7 @@ export interface ReadOptions extends CallOptions {
 
 export interface WriteOptions extends CallOptions, OnceOptions {}
 
-export interface PutOptions extends WriteOptions {
+export interface PutOptions extends WriteOptions, ScopeOptions {
   /** The key ends with this lease. */
   lease?: bigint;
   /** The key ends after this time, under a lease of its own; at least 1,000. */
@@ -222,9 +224,10 @@ export class Client {
    */
   async write(
     steps: readonly Step[],
-    options: WriteOptions & { lease?: bigint; holdEnds?: readonly holds.HoldEnd[] } = {},
+    options: WriteOptions & ScopeOptions
+      & { lease?: bigint; holdEnds?: readonly holds.HoldEnd[] } = {},
   ): Promise<Written> {
-    checkOptions(options, ...WRITE_OPTIONS, "lease", "holdEnds");
+    checkOptions(options, ...WRITE_OPTIONS, "scope", "lease", "holdEnds");
     const { lease } = options;
     const write = { ...writeRequest(steps, options), holdEnds: holds.toHoldEnds(options.holdEnds) };
     if (lease !== undefined) return writeWithLease(this.session, lease, write, options);
@@ -234,7 +237,7 @@ export class Client {
 
   /** A write that sets one key. */
   async put(key: Data, value: Data, options: PutOptions = {}): Promise<Written> {
-    checkOptions(options, ...WRITE_OPTIONS, "lease", "ttlMs");
+    checkOptions(options, ...WRITE_OPTIONS, "scope", "lease", "ttlMs");
     if (!Object.hasOwn(options, "ttlMs")) return this.write([put(key, value)], options);
     const { ttlMs, ...others } = options;
     if (ttlMs === undefined) return this.write([put(key, value)], others);
@@ -243,7 +246,7 @@ export class Client {
   }
 
   /** A write that deletes one key. */
-  async delete(key: Data, options?: WriteOptions): Promise<Written> {
+  async delete(key: Data, options?: WriteOptions & ScopeOptions): Promise<Written> {
     return this.write([remove(key)], options);
   }
 
@@ -271,12 +274,15 @@ export class Client {
 
   /**
    * What became of an idempotency key, which it does not use up. Undefined: no run is decided so
-   * far, but one that is under way may still be done.
+   * far, but one that is under way may still be done. Give the `scope` that the write had.
    */
-  async lookUp(idempotencyKey: Data, options: CallOptions = {}): Promise<KeyOutcome | undefined> {
-    checkOptions(options, ...CALL_OPTIONS);
+  async lookUp(
+    idempotencyKey: Data, options: CallOptions & ScopeOptions = {},
+  ): Promise<KeyOutcome | undefined> {
+    checkOptions(options, "scope", ...CALL_OPTIONS);
     const key = toIdempotencyKey(idempotencyKey);
-    const answer = await lookUp(this.session, key, this.session.reading(options));
+    const where = toScope(options.scope, key);
+    const answer = await lookUp(this.session, key, this.session.reading(options), where);
     return answer && keyOutcomeOf(answer);
   }
 

@@ -39,9 +39,10 @@ export function toQuestion(request: Data | Unknown, key: Data | undefined): Ques
 }
 
 export async function lookUp(
-  session: Session, idempotencyKey: Buffer, attempts: Attempts,
+  session: Session, idempotencyKey: Buffer, attempts: Attempts, where: { scope?: Buffer } = {},
 ): Promise<WriteResponse | undefined> {
-  const { found, outcome } = await session.unary(KEY_VALUE.LookUp, { idempotencyKey }, attempts);
+  const request = { idempotencyKey, ...where };
+  const { found, outcome } = await session.unary(KEY_VALUE.LookUp, request, attempts);
   return found ? promised(outcome) : undefined;
 }
 

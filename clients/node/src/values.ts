@@ -231,6 +231,17 @@ export function toRequestId(given: Data | undefined): Buffer {
   return id;
 }
 
+/** An older server refuses a field that it does not know, so one that is not needed is left out. */
+export function toScope(given: Data | undefined, idempotencyKey?: Data): { scope?: Buffer } {
+  if (given === undefined) return {};
+  if (idempotencyKey === undefined) throw new Invalid("a scope needs an idempotencyKey");
+  const scope = toBytes(given);
+  if (scope.length === 0) { // the server would take it for none
+    throw new Invalid("the scope is empty; give the key of one of the write's operations");
+  }
+  return { scope };
+}
+
 export function toIdempotencyKey(given: Data, requestId?: Data): Buffer {
   if (requestId !== undefined) throw new Invalid("give either a requestId or an idempotencyKey");
   const key = toBytes(given);

@@ -4,7 +4,7 @@ import { Invalid, quoted, Refused, type Once, type Reason } from "./errors";
 import { withJson } from "./json";
 import {
   checkCount, checkOptions, isBytes, toBytes, toIdempotencyKey, toInt128, toInt64, toRequestId,
-  toVersion, type Data, type Written,
+  toScope, toVersion, type Data, type Written,
 } from "./values";
 import type { Guard, Operation, Outcome, PipeCall, WriteResponse } from "./wire";
 
@@ -60,7 +60,17 @@ export interface OnceOptions extends RepeatOptions {
   requestId?: Data;
 }
 
+export interface ScopeOptions {
+  /**
+   * With `idempotencyKey`: the key of one of the write's operations, such as the payer's account.
+   * The outcome is kept there, which is faster. Under another scope, or none, the idempotency key
+   * is new. It excludes `result` and `holdEnds`.
+   */
+  scope?: Data;
+}
+
 export interface WriteRequest extends Once, Repeat {
+  scope?: Buffer;
   result?: Buffer;
   guards: GuardStep["guard"][];
   operations: OperationStep["operation"][];
@@ -197,7 +207,7 @@ function isOperation(step: unknown): step is OperationStep {
 
 /** The cluster version that has all of the write's fields, or 0 if every release has them. */
 export function versionNeeded(write: NonNullable<PipeCall["write"]>): number {
-  if (write.operations?.some(({ add }) => add?.giveBackIfExists)) return 8;
+  if (write.scope || write.operations?.some(({ add }) => add?.giveBackIfExists)) return 8;
   const hasLedgerAdd = write.operations?.some(
     ({ add }) => add?.wideDelta || add?.journal || add?.mustExist);
   if (hasLedgerAdd || write.fingerprint || write.sameSteps || write.holdEnds?.length) return 7;
@@ -211,9 +221,12 @@ export function anchorOf({ guards, operations, holdEnds }: WriteRequest): Buffer
   return (inserted ?? operations.at(0) ?? guards.at(0))?.key;
 }
 
-export function writeRequest(steps: readonly Step[], options: OnceOptions = {}): WriteRequest {
+export function writeRequest(
+  steps: readonly Step[], options: OnceOptions & ScopeOptions = {},
+): WriteRequest {
   const request: WriteRequest = {
     guards: [], operations: [], ...toOnce(options), ...toRepeat(options),
+    ...toScope(options.scope, options.idempotencyKey),
   };
   const mistake = "expected an array of steps, such as [put(key, value)]";
   if (!Array.isArray(steps)) throw new TypeError(mistake);
@@ -249,7 +262,10 @@ export function written(request: WriteRequest, answer: WriteResponse, otherKey?:
     const done = { version: BigInt(answer.version), numbers: numbers.map(BigInt), replayed };
     return withJson(request.idempotencyKey ? { ...done, result, stepsDiffered } : done);
   }
-  if (refusal === "REFUSAL_MISMATCH") throw refused(answer);
+  if (refusal === "REFUSAL_MISMATCH") {
+    if (request.scope) answer.text += ` (scope ${quoted(request.scope)})`;
+    throw refused(answer);
+  }
   if (refusal === "REFUSAL_HOLD_ENDED") {
     const end = stepsDiffered ? undefined : request.holdEnds?.at(answer.index);
     throw Object.assign(refused(answer), end && { hold: BigInt(end.id) });

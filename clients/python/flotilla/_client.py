@@ -146,7 +146,7 @@ class AsyncClient:
 
     async def write(self, *steps: writes.Step, request_id: Data | None = None,
                     idempotency_key: Data | None = None, fingerprint: Data | None = None,
-                    same_steps: bool = False, result: Data | None = None,
+                    same_steps: bool = False, scope: Data | None = None, result: Data | None = None,
                     hold_ends: Iterable[writes.HoldEnd] = (), lease: int | None = None,
                     timeout: float | None = None) -> Written:
         """Checks all guards and applies all operations in order, atomically and once.
@@ -156,10 +156,14 @@ class AsyncClient:
         too, or ask for the `same_steps`, so that another request under that key is refused as a
         "mismatch". A `request_id` is cheaper, but covers only a repeat of the same steps.
 
+        Give the key of one of the operations as its `scope`, such as the payer's account. The
+        outcome is then kept there, which is faster. Under another scope, or none, the idempotency
+        key is new. A scope excludes `result` and `hold_ends`.
+
         `hold_ends` are made by flotilla.confirm and flotilla.release. The keys of its puts end with
         `lease`. Raises Refused, NotDone or Unknown."""
         request = writes.write_request(steps, request_id, idempotency_key, result, fingerprint,
-                                       same_steps, hold_ends)
+                                       same_steps, hold_ends, scope)
         if lease is not None:
             return await leases.write(self._session, to_int64(lease), request, timeout)
         reply = await self._session.piped(kv.PipeCall(write=request),
@@ -168,26 +172,27 @@ class AsyncClient:
 
     async def put(self, key: Data, value: Data, *, request_id: Data | None = None,
                   idempotency_key: Data | None = None, fingerprint: Data | None = None,
-                  same_steps: bool = False, lease: int | None = None, ttl: float | None = None,
-                  timeout: float | None = None) -> Written:
+                  same_steps: bool = False, scope: Data | None = None, lease: int | None = None,
+                  ttl: float | None = None, timeout: float | None = None) -> Written:
         """A write that sets one key. The key ends with `lease`, or after `ttl` seconds."""
         if ttl is not None:
             if lease is not None:
                 raise Invalid("give either a ttl or a lease")
             request = writes.write_request([writes.put(key, value)], request_id, idempotency_key,
-                                           None, fingerprint, same_steps)
+                                           None, fingerprint, same_steps, scope=scope)
             return await leases.write_with_ttl(self._session, ttl, request, timeout)
         return await self.write(writes.put(key, value), request_id=request_id,
                                 idempotency_key=idempotency_key, fingerprint=fingerprint,
-                                same_steps=same_steps, lease=lease, timeout=timeout)
+                                same_steps=same_steps, scope=scope, lease=lease, timeout=timeout)
 
     async def delete(self, key: Data, *, request_id: Data | None = None,
                      idempotency_key: Data | None = None, fingerprint: Data | None = None,
-                     same_steps: bool = False, timeout: float | None = None) -> Written:
+                     same_steps: bool = False, scope: Data | None = None,
+                     timeout: float | None = None) -> Written:
         """A write that removes one key."""
         return await self.write(writes.delete(key), request_id=request_id,
                                 idempotency_key=idempotency_key, fingerprint=fingerprint,
-                                same_steps=same_steps, timeout=timeout)
+                                same_steps=same_steps, scope=scope, timeout=timeout)
 
     async def delete_span(self, prefix: Data | None = None, *, start: Data | None = None,
                           end: Data | None = None, everything: bool = False,
@@ -207,11 +212,11 @@ class AsyncClient:
         key, it raises Invalid unless a transaction has committed."""
         return await errands.outcome(self._session, errands.question_of(request_id, key), timeout)
 
-    async def look_up(self, idempotency_key: Data, *,
+    async def look_up(self, idempotency_key: Data, *, scope: Data | None = None,
                       timeout: float | None = None) -> KeyOutcome | None:
         """The outcome of the key's first run. It does not use the key up, so after None a run that
-        is under way may still be done."""
-        return await errands.look_up(self._session, idempotency_key, timeout)
+        is under way may still be done. Give the `scope` that the write had."""
+        return await errands.look_up(self._session, idempotency_key, timeout, scope)
 
     async def transact(self, function: Callable[[AsyncTransaction], Awaitable[T]], *,
                        request_id: Data | None = None, idempotency_key: Data | None = None,

@@ -8,7 +8,7 @@ from ._link import KEY_VALUE, Code, Link
 from ._server import Server
 from ._session import Session
 from ._values import (Data, KeyOutcome, Outcome, to_bytes, to_idempotency_key, to_request_id,
-                      to_span)
+                      to_scope, to_span)
 from ._writes import reason_of
 from .v1 import kv_pb2 as kv
 
@@ -94,8 +94,10 @@ async def outcome(session: Session, request: kv.OutcomeRequest, timeout: float |
     return Outcome(False, 0, anchor)
 
 
-async def look_up(session: Session, key: Data, timeout: float | None) -> KeyOutcome | None:
-    request = kv.LookUpRequest(idempotency_key=to_idempotency_key(key, None))
+async def look_up(session: Session, key: Data, timeout: float | None,
+                  scope: Data | None = None) -> KeyOutcome | None:
+    request = kv.LookUpRequest(idempotency_key=to_idempotency_key(key, None),
+                               scope=to_scope(scope, key))
     answer = kv.LookUpResponse.FromString(await session.unary(
         "LookUp", request.SerializeToString(), session.reading(timeout), False))
     if not answer.found:

@@ -305,6 +305,18 @@ def to_idempotency_key(given: Data, request_id: Data | None) -> bytes:
     return key
 
 
+def to_scope(given: Data | None, idempotency_key: Data | None) -> bytes:
+    """Empty if there is none."""
+    if given is None:
+        return b""
+    if idempotency_key is None:
+        raise Invalid("a scope needs an idempotency_key")
+    scope = to_bytes(given)
+    if not scope:
+        raise Invalid("the scope is empty; give the key of one of the write's operations")
+    return scope
+
+
 def to_fingerprint(given: Data | None, same_steps: bool, idempotency_key: Data | None) -> bytes:
     """Empty if there is none."""
     if idempotency_key is None and (given is not None or to_flag(same_steps)):

@@ -4,7 +4,8 @@ from collections.abc import Iterable
 
 from ._errors import Invalid, Refused, quoted
 from ._values import (Data, Written, hold_name, is_int64, to_bytes, to_fingerprint, to_flag,
-                      to_hold_id, to_idempotency_key, to_int64, to_request_id, to_version, to_wide)
+                      to_hold_id, to_idempotency_key, to_int64, to_request_id, to_scope, to_version,
+                      to_wide)
 from .v1 import kv_pb2 as kv
 
 Step = kv.Guard | kv.Operation
@@ -116,12 +117,14 @@ def to_keep_amount(amount: int | None) -> str:
 def write_request(steps: Iterable[Step], request_id: Data | None,
                   idempotency_key: Data | None = None, result: Data | None = None,
                   fingerprint: Data | None = None, same_steps: bool = False,
-                  hold_ends: Iterable[HoldEnd] = ()) -> kv.WriteRequest:
+                  hold_ends: Iterable[HoldEnd] = (), scope: Data | None = None) -> kv.WriteRequest:
     fingerprint = to_fingerprint(fingerprint, same_steps, idempotency_key)
+    scope = to_scope(scope, idempotency_key)
     if idempotency_key is not None:
         request = kv.WriteRequest(idempotency_key=to_idempotency_key(idempotency_key, request_id),
                                   result=b"" if result is None else to_bytes(result),
-                                  fingerprint=fingerprint, same_steps=to_flag(same_steps))
+                                  fingerprint=fingerprint, same_steps=to_flag(same_steps),
+                                  scope=scope)
     elif result is not None:
         raise Invalid("a result is stored only under an idempotency_key")
     else:
@@ -142,7 +145,7 @@ def write_request(steps: Iterable[Step], request_id: Data | None,
 
 def cluster_version_for(write: kv.WriteRequest) -> int:
     """The first whose servers know all its fields, or 0 if every server does."""
-    if any(operation.add.give_back_if_exists for operation in write.operations):
+    if write.scope or any(operation.add.give_back_if_exists for operation in write.operations):
         return 8
     if write.fingerprint or write.same_steps or write.hold_ends:
         return 7
@@ -181,6 +184,8 @@ def written(request: kv.WriteRequest, answer: kv.WriteResponse, other_key: bytes
             answer.text = f"{hold_name(request.hold_ends[answer.index].id)}: {answer.text}"
         raise refused(answer, None)
     if answer.refusal == kv.REFUSAL_MISMATCH:
+        if request.scope:
+            answer.text += f" (scope {quoted(request.scope)})"
         raise refused(answer, None)
     keys = []
     if answer.refusal in (kv.REFUSAL_GUARD, kv.REFUSAL_TOO_OLD, kv.REFUSAL_WORK):

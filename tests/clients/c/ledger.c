@@ -126,6 +126,21 @@ Test(ledger, another_payment_under_one_key_is_a_mismatch) {
     EXPECT(flotilla_write(db, add("rent", "500", NULL), &options), FLOTILLA_INVALID);
 }
 
+Test(ledger, a_key_with_a_scope_is_found_only_there) {
+    struct flotilla_write_options options = {
+        .size = sizeof(options), .idempotency_key = T("fee"), .scope = T("fees")};
+    enum flotilla_outcome outcome;
+    OK(flotilla_write(db, add("fees", "5", NULL), &options));
+    OK(flotilla_write(db, add("fees", "6", NULL), &options));
+    cr_assert(flotilla_last(db)->replayed && flotilla_last(db)->steps_differed);
+    OK(flotilla_look_up_in_scope(db, T("fee"), T("fees"), 0, &outcome));
+    cr_assert_eq(outcome, FLOTILLA_OUTCOME_DONE);
+    OK(flotilla_look_up(db, T("fee"), 0, &outcome));
+    cr_assert_eq(outcome, FLOTILLA_OUTCOME_NONE);
+    options.idempotency_key = T("");
+    EXPECT(flotilla_write(db, add("fees", "5", NULL), &options), FLOTILLA_INVALID);
+}
+
 static enum flotilla_code book(struct flotilla_txn *txn, void *seat) {
     struct flotilla_row row = {.key = T(seat)};
     enum flotilla_code code = flotilla_txn_get(txn, &row, 1);

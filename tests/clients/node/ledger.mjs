@@ -111,6 +111,23 @@ withKeys("another request under a key is never done", async ({ db, key, payee, n
   assert.deepEqual(await numbers(), [300n, 4n]);
 });
 
+withKeys("a key with a scope is found only there", async ({ db, key, payee, numbers }) => {
+  const once = { idempotencyKey: key, scope: key };
+  const pay = (fingerprint) => db.write([add(payee, 5), add(key, -5)], { ...once, fingerprint });
+  const { version } = await pay("5");
+  assert.equal((await pay("5")).replayed, true);
+  await assert.rejects(pay("50"), MISMATCH);
+  await assert.rejects(db.put(key, "", once), MISMATCH);
+  await assert.rejects(db.delete(key, once), MISMATCH);
+  assert.equal((await db.lookUp(key, { scope: key })).version, version);
+  assert.equal(await db.lookUp(key), undefined);
+  await assert.rejects(db.put(key, "", { scope: key }), Invalid);
+  await assert.rejects(db.put(key, "", { ...once, scope: "" }), Invalid);
+  await assert.rejects(db.transact((txn) => txn.add(key, 1), once), TypeError);
+  await assert.rejects(db.hold([add(key, 1)], { ttlMs, ...once }), TypeError);
+  assert.deepEqual(await numbers(), [-5n, 5n]);
+});
+
 withKeys("giving up is reported as done only for a true repeat", async ({ db, key, payee }) => {
   const printed = { idempotencyKey: key, fingerprint: "50" };
   const stepped = { idempotencyKey: payee, sameSteps: true };

@@ -132,6 +132,23 @@ class Fingerprints(Case):
             self.assertEqual(db.look_up(key), flotilla.KeyOutcome(True, first.version, b"", None))
         self.assertEqual(self.balances(), [98, 0])
 
+    def test_a_key_with_a_scope_is_found_only_there(self):
+        db, once = self.db, {"idempotency_key": self.key, "scope": self.key}
+        first = db.write(add(self.payee, 5), add(self.key, -5), **once)
+
+        async def repeat():
+            async with flotilla.AsyncClient() as other:
+                return await other.put(self.key, "0", **once), await other.delete(self.key, **once)
+        for again in asyncio.run(repeat()):
+            self.assertEqual((again.version, again.steps_differed), (first.version, True))
+        self.assertEqual(self.refusal(db.delete, self.key, fingerprint="5", **once).reason,
+                         "mismatch")
+        self.assertEqual(db.look_up(self.key, scope=self.key).version, first.version)
+        self.assertIsNone(db.look_up(self.key))
+        for bad in {"scope": self.key}, {**once, "scope": ""}, {**once, "scope": self.payee}:
+            self.assertRaises(flotilla.Invalid, db.put, self.key, "0", **bad)
+        self.assertEqual(self.balances(), [95, 5])
+
     def test_a_function_that_gives_up_is_done_only_under_its_own_fingerprint(self):
         for replayed in False, True:
             done = self.db.transact(self.pay, idempotency_key=self.key, fingerprint="60")
