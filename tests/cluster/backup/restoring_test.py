@@ -39,6 +39,11 @@ def pay(servers, key, amount):
     return json.loads(out)
 
 
+def pay_in_scope(servers, key, amount):
+    return write(servers, "--idempotency-key", key, "--scope", "z/scope", "--add", "a/scope 1",
+                 "--add", f"z/scope {amount}")
+
+
 def hold(servers, *words):
     code, out, err = client(servers, "hold", *words, "--json", "--idempotency-key", words[0])
     assert code == 0, out + err
@@ -65,15 +70,18 @@ class Restore(unittest.TestCase):
             assert client(c, "write", *REFUSED)[0] == 1
             cls.inserted = write(c, *INSERT)
             cls.paid = {"declined": pay(c, "declined", -1), "early": pay(c, "early", 10)}
+            cls.scoped = {"early": pay_in_scope(c, "early", 1)}
             cls.hold = hold(c, "reserve", "1h", "--add", "z/seats -1")["id"]
             assert cls.backup.agent(c, "--keep-history").launch().wait(PATIENCE_S) == 0
             assert feed(c, *AUDIT)[0] == 0
             write(c, "--delete", "k/00007")
             cls.paid["late"] = pay(c, "late", 20)
+            cls.scoped["late"] = pay_in_scope(c, "late", 2)
             cls.confirmed = hold(c, "confirm", cls.hold)["version"]
             cls.moment = write(c, *RESERVE)
             cls.rows = stored_rows(c)
             pay(c, "lost", 40)
+            pay_in_scope(c, "lost", 4)
             cls.lost = write(c, *LOST)
             assert cls.backup.agent(c).launch().wait(PATIENCE_S) == 0
         cls.base = max(directory.glob("backup/piece/*"), key=lambda path: path.stat().st_size)
@@ -104,6 +112,8 @@ class Restore(unittest.TestCase):
             self.assertTrue(again["replayed"], key)
             for field in "refusal", "version", "numbers", "result":
                 self.assertEqual(again.get(field), first.get(field), (key, field))
+        self.assertEqual({key: pay_in_scope(c, key, 1000) for key in self.scoped}, self.scoped)
+        self.assertGreater(pay_in_scope(c, "lost", 5), self.lost)
         self.assertEqual([pay(c, "lost", n)["replayed"] for n in (50, 60)], [False, True])
         self.assertEqual(hold(c, "reserve", "1h", "--add", "z/seats -2")["id"], self.hold)
         self.assertEqual(hold(c, "confirm", self.hold)["version"], self.confirmed)

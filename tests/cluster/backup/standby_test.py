@@ -201,9 +201,14 @@ class TakingOver(Sites):
         self.assertIn("not finished a switch",
                       self.refused("promote", self.second, "--from", self.backup.url, "--planned"))
         self.transfer(self.primary, "T-1")
+        scoped = ["write", "--idempotency-key", "P-1", "--scope", "z", "--add", "z -1", "--add"]
+        self.must(self.primary, *scoped, "a +1")
+        self.catch_up()
+        self.must(self.second, "ledger", "look-up", "P-1", "--scope", "z")
         rows = stored_rows(self.primary)
         standbys.switch(self.primary, self.backup)
         self.assertTrue(self.standby.promote("--planned")["planned"])
+        self.assertIn("earlier attempt", self.must(self.second, *scoped, "j +1"))
         self.assertIn("too late",
                       self.refused("switch", self.primary, "--from", self.backup.url, "--cancel"))
         self.assertEqual(self.follower.wait(PATIENCE_S), 0)
