@@ -13,6 +13,7 @@
 #include "tests/sim/etcd/queuers.h"
 #include "tests/sim/etcd/repeater.h"
 #include "tests/sim/etcd/returners.h"
+#include "tests/sim/etcd/scoped_payer.h"
 #include "tests/sim/etcd/tenant.h"
 #include "tests/sim/rules/rules.h"
 
@@ -40,6 +41,7 @@ struct run {
     struct payer *payer;
     struct kv_clients *kv;
     struct repeater *repeater;
+    struct scoped_payer *scoped_payers[2];
     struct buyers *buyers;
     struct contest *lock, *election;
     struct queuers *queuers;
@@ -156,6 +158,8 @@ static void hurt(struct sim *sim, struct run *run) {
     run->payer = payer_new(sim);
     run->kv = kv_clients_new(sim);
     run->repeater = repeater_new(sim);
+    run->scoped_payers[0] = scoped_payer_new(sim, 0);
+    run->scoped_payers[1] = scoped_payer_new(sim, 1);
     run->buyers = buyers_new(sim);
     run->lock = contest_new(sim, false);
     run->election = contest_new(sim, true);
@@ -165,7 +169,9 @@ static void hurt(struct sim *sim, struct run *run) {
 
 static bool all_are_decided(struct sim *sim) {
     return ledger_is_idle(&run_of(sim)->ledger) && kv_clients_are_done(run_of(sim)->kv) &&
-           repeater_is_done(run_of(sim)->repeater);
+           repeater_is_done(run_of(sim)->repeater) &&
+           scoped_payer_is_done(run_of(sim)->scoped_payers[0]) &&
+           scoped_payer_is_done(run_of(sim)->scoped_payers[1]);
 }
 
 static bool all_had_their_turn(struct sim *sim) {
@@ -239,6 +245,8 @@ uint64_t sim_etcd_run(struct sim *sim) {
     payer_free(run->payer);
     kv_clients_free(run->kv);
     repeater_free(run->repeater);
+    scoped_payer_free(run->scoped_payers[0]);
+    scoped_payer_free(run->scoped_payers[1]);
     buyers_free(run->buyers);
     contest_free(run->lock);
     contest_free(run->election);
