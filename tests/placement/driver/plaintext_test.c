@@ -147,7 +147,12 @@ Test(placement_plaintext, a_server_that_accepts_plaintext_waits_for_the_leases) 
 Test(placement_plaintext, a_new_leader_waits_for_the_leases_of_the_last) {
     bear_with_tls();
     cr_assert(gets_lease());
-    transfer_lead_to(follower(0));
+    /* The harness finds a leader by asking for the map, which would grant a new lease. */
+    struct group_member *next = follower(0);
+    struct slice text;
+    cr_assert_eq(placement_driver_transfer_lead(driver, next->id, group.now_us, &text), STATUS_OK);
+    group_settle(&group);
+    driver = next->driver;
     for (uint32_t i = 0; !plaintext_gets_map(); i++) {
         cr_assert_lt(i, 40);
         group_run(&group, 100000);
