@@ -244,6 +244,8 @@ class Run:
             self.ledgers[key] = Ledger(os.path.join(self.data, f"{system}-{setup.ranges}"),
                                        self.programs[system], setup.ranges, self.settings.keys)
             self.ledgers[key].open_accounts(history_bytes)
+            spent_s = costs.processor_s(self.ledgers[key].cluster.processes())
+            self._say(f"its accounts are open, after {spent_s:.0f} s of CPU in the servers")
         self.ledgers[key].prepare(setup.slow)
         return self.ledgers[key]
 
