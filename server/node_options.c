@@ -66,10 +66,11 @@ static const struct config_option node_option_table[] = {
     NODE_U64("slow-ms", slow_ms, "1000", "ms", 0, 600000,
              "log writes slower than this, with the time of each stage; 0: none"),
     NODE_U64("log-entries-kept", log_entries_kept, "20000", "entries", 1, 1000000000,
-             "number of applied log entries to keep for followers that are behind"),
+             "number of applied log entries to keep for followers that are behind, per range or, "
+             "if it is larger, per 512 MiB of it"),
     NODE_U64("log-bytes-kept", log_bytes_kept, "33554432", "bytes", 1024, UINT64_C(1) << 40,
-             "bytes of applied log to keep for followers that are behind; the limit reached first "
-             "applies"),
+             "bytes of applied log to keep likewise for followers that are behind; the limit "
+             "reached first applies"),
     NODE_U64("snapshot-bytes-per-s", snapshot_bytes_per_s, CONFIG_AUTO, "bytes/s", 1024,
              UINT64_C(1) << 40,
              "rate limit for the snapshots that this node sends; auto: 32 MiB/s, and more while "

@@ -7,7 +7,8 @@
  * begins. So entries of a range whose replicas keep up leave every node soon, most of them before a
  * memtable is written out. While a snapshot is on its way, and until its receiver has caught up,
  * what follows it is worth more: without that part the receiver would need another one at once, and
- * never catch up where writing goes on. RANGE_LOG_SNAPSHOT_* bound it.
+ * never catch up where writing goes on. RANGE_LOG_SNAPSHOT_* bound it. All these limits count once
+ * for each LIMITS_RANGE_BYTES of a large range, whose snapshot takes and costs that much more.
  *
  * Entries in a shared log are cut sooner, down to the last one that all followers have: keeping
  * them would take a row for each (storage/shared_log.h). So are large entries, and any log of
@@ -26,6 +27,7 @@
 
 #define LARGE_ENTRY_BYTES (64u << 10) /* on average */
 #define LARGE_LOG_BYTES (1U << 20)
+#define LIMITS_RANGE_BYTES (UINT64_C(512) << 20)
 
 static uint64_t compact_step(const struct range_replica *replica) {
     const struct range_store_config *config = &replica->worker->store->config;
@@ -48,7 +50,8 @@ static uint64_t entries_within_limits(const struct range_replica *replica, uint6
                                                                 : RANGE_LOG_SNAPSHOT_ENTRIES_MAX);
         bytes = max_u64(bytes, RANGE_LOG_SNAPSHOT_BYTES_MAX);
     }
-    return bytes / entry_bytes < entries ? bytes / entry_bytes : entries;
+    uint64_t factor = max_u64(replica->figures.approximate_bytes / LIMITS_RANGE_BYTES, 1);
+    return min_u64(factor * bytes / entry_bytes, factor * entries);
 }
 
 static uint64_t index_above(const struct range_replica *replica, uint64_t kept) {

@@ -43,8 +43,8 @@ struct range_replica_snapshots {
 /* Of a worker, those that are sent included. */
 struct range_worker_snapshots {
     struct list_node sends;
-    uint32_t send_count;
-    struct list_node tails; /* who has one, and now gets the log behind it */
+    _Atomic uint32_t send_count; /* other workers read it */
+    struct list_node tails;      /* who has one, and now gets the log behind it */
     struct list_node receives;
     uint32_t receive_count;
     int64_t tokens;     /* bytes that may be sent now; negative: one chunk too many went */

@@ -6,7 +6,8 @@
  *   pump      every turn: chunks are sent under the byte rate limit, at most RANGE_SNAPSHOT_WINDOW
  *             of them without acknowledgement; frames in the window are kept, so that a broken
  *             stream resumes where the receiver stands. The next ones are read meanwhile, beside
- *             the turns (background.c)
+ *             the turns (background.c). While it waits for those, or for its turn under the rate
+ *             limit, an empty chunk keeps both ends from giving up
  *   end       INSTALLED, REFUSED, or silence for RANGE_SNAPSHOT_ABANDON_US; the core is told, and
  *             asks again when the follower still needs one. It ends, too, when it is of no use any
  *             more: the leadership is over, the follower is no replica or has caught up by the log.
@@ -33,6 +34,7 @@
 #define BUSY_BYTES_PER_S (UINT64_C(32) << 20)
 #define SPARE_BYTES_PER_S (UINT64_C(512) << 20)
 #define JUDGE_US UINT64_C(100000)
+#define KEEP_ALIVE_US (RANGE_SNAPSHOT_ABANDON_US / 4)
 
 struct snapshot_send {
     struct list_node link; /* worker->snapshots->sends */
@@ -53,9 +55,10 @@ struct snapshot_send {
     uint64_t acknowledged;                    /* the receiver has all below */
     struct buf window[RANGE_SNAPSHOT_WINDOW]; /* frame of a sequence, at sequence % window */
     uint64_t cut_us;
-    uint64_t heard_us; /* from the receiver; at first: when it was cut */
-    uint64_t sent_us;  /* last frame */
-    bool outrun;       /* the log behind it was cut, which was said */
+    uint64_t heard_us;      /* from the receiver; at first: when it was cut */
+    uint64_t sent_us;       /* last frame */
+    uint64_t kept_alive_us; /* last empty chunk */
+    bool outrun;            /* the log behind it was cut, which was said */
 };
 
 struct snapshot_tail {
@@ -361,6 +364,20 @@ static bool is_overdue(const struct snapshot_send *send) {
            send->worker->now_us >= send->sent_us + RANGE_SNAPSHOT_RESEND_US + transfer_us;
 }
 
+/* No receiver ever expects this chunk's sequence, so it only answers where it stands. */
+static void keep_alive(struct snapshot_send *send) {
+    struct range_worker *worker = send->worker;
+    const struct range_transport *transport = &worker->store->transport;
+    if (send->acknowledged == 0 ||
+        worker->now_us < max_u64(send->heard_us, send->kept_alive_us) + KEEP_ALIVE_US)
+        return;
+    range_snapshot_encode_chunk(&worker->scratch, range_replica_id(send->replica),
+                                send->snapshot_id, UINT64_MAX, &(struct range_snapshot_chunk){0},
+                                SLICE_EMPTY);
+    transport->send_snapshot(transport->ctx, send->to_node, slice_from_buf(&worker->scratch));
+    send->kept_alive_us = worker->now_us;
+}
+
 static void pump_one(struct snapshot_send *send) {
     struct range_worker *worker = send->worker;
     if (!send->replica) return;
@@ -373,9 +390,11 @@ static void pump_one(struct snapshot_send *send) {
         finish(send, false);
         return;
     }
-    if (is_overdue(send)) {
+    if (is_overdue(send) && worker->snapshots->tokens > 0) {
         for (uint64_t i = send->acknowledged; i < send->next && worker->snapshots->tokens > 0; i++)
             transmit(send, i);
+    } else {
+        keep_alive(send);
     }
     if (send->job.busy) return;
     while (send->read_at < send->read_count && window_open(send) && worker->snapshots->tokens > 0)
@@ -403,13 +422,21 @@ static uint64_t spare_bytes_per_s(struct range_worker *worker) {
     return snapshots->spare_bytes_per_s;
 }
 
-/* A token bucket per worker: the node's rate divided among its workers, so nothing is shared. What
- * is spare is not divided, because few workers send at a time. */
+/* Workers with a snapshot under way; the caller is one of them. */
+static uint32_t count_senders(const struct range_store *store) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < store->worker_count; i++)
+        count += store->workers[i]->snapshots->send_count > 0;
+    return count > 0 ? count : 1;
+}
+
+/* A token bucket per worker: the node's rate divided among the workers that send. What is spare is
+ * not divided, because few workers send at a time. */
 static void refill_tokens(struct range_worker *worker) {
     uint64_t configured = worker->store->config.snapshot_bytes_per_s;
-    uint64_t rate = (configured ? configured : BUSY_BYTES_PER_S) / worker->store->worker_count;
+    uint64_t rate = (configured ? configured : BUSY_BYTES_PER_S) / count_senders(worker->store);
     uint64_t elapsed_us = worker->now_us - worker->snapshots->refill_us;
-    /* Two of the largest ranges must arrive within placement's time for a move. */
+    /* Two ranges at once must arrive within placement's time for a move. */
     if (!configured) rate = max_u64(rate, BUSY_BYTES_PER_S / 8);
     if (range_is_congested(worker))
         rate -= rate / 2; /* clients come first */
@@ -472,7 +499,7 @@ void range_snapshot_acknowledged(struct range_replica *replica, uint64_t snapsho
         if (next_sequence > send->acknowledged && next_sequence <= send->next)
             send->acknowledged = next_sequence;
         return;
-    case RANGE_SNAPSHOT_BUSY: /* the header is sent again after RANGE_SNAPSHOT_RESEND_US */
+    case RANGE_SNAPSHOT_BUSY: /* it has no room for the header yet, or it is installing */
         return;
     case RANGE_SNAPSHOT_UNKNOWN: /* a chunk overtook the header, or the receiver started anew */
         if (send->acknowledged > 0) finish(send, true);

@@ -361,9 +361,12 @@ static void give_birth(struct range_snapshot_receive *receive) {
 static void take_next_chunk(struct range_snapshot_receive *receive, uint64_t from_node,
                             const struct range_snapshot_frame *frame) {
     receive->heard_us = receive->worker->now_us;
-    if (receive->complete) return; /* answered when it is installed */
     uint64_t expected = receive->staged + receive->staging_count + receive->arrived_count;
-    if (frame->sequence == expected && receive->arrived_count < RANGE_SNAPSHOT_WINDOW) {
+    if (receive->complete) {
+        /* Reading a large range back takes longer than a sender bears silence. It would then stop
+         * keeping the log, and the replica would need another snapshot at once. */
+        range_incoming_answer(receive, RANGE_SNAPSHOT_BUSY);
+    } else if (frame->sequence == expected && receive->arrived_count < RANGE_SNAPSHOT_WINDOW) {
         buf_assign(&receive->arrived[receive->arrived_count++], frame->body);
         stage_arrived(receive);
     } else { /* sent again, or too early: its sender hears that somebody is here */

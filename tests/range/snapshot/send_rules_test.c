@@ -2,6 +2,7 @@
 #include "raft/internal.h"
 #include "range/gc/internal.h"
 #include "range/metrics.h"
+#include "range/size/size.h"
 #include "range/snapshot/internal.h"
 #include "tests/memory_engine/memory_engine.h"
 #include "tests/range/harness/script.h"
@@ -212,9 +213,9 @@ Test(range_send_rules, only_one_that_is_turned_away_for_long_yields_to_another_n
     }
 }
 
-Test(range_send_rules, workers_share_the_rate_and_save_up_little) {
+Test(range_send_rules, the_rate_is_kept_and_little_is_saved_up) {
     int64_t *tokens = &leader->worker->snapshots->tokens;
-    solo.store->config.snapshot_bytes_per_s = 200;
+    solo.store->config.snapshot_bytes_per_s = 100;
     wait_us(0);
     cr_assert_eq(*tokens, RANGE_SNAPSHOT_CHUNK_BYTES);
     *tokens = 0;
@@ -225,7 +226,7 @@ Test(range_send_rules, workers_share_the_rate_and_save_up_little) {
     cr_assert_eq(*tokens, -950);
     wait_us(5 * SECOND_US);
     cr_assert_eq(*tokens, -850);
-    solo.store->config.snapshot_bytes_per_s = 200000000;
+    solo.store->config.snapshot_bytes_per_s = 100000000;
     wait_us(SECOND_US);
     wait_us(TICK_US);
     cr_assert_eq(*tokens, 10000000);
@@ -240,12 +241,35 @@ static int64_t mib_per_s_when_busy(uint64_t percent) {
 
 Test(range_send_rules, without_a_limit_the_rate_follows_what_the_node_has_to_spare) {
     solo.store->config.snapshot_bytes_per_s = 100 << 20;
-    cr_assert_eq(mib_per_s_when_busy(0), 50);
+    cr_assert_eq(mib_per_s_when_busy(0), 100);
     solo.store->config.snapshot_bytes_per_s = 0;
-    cr_assert_eq(mib_per_s_when_busy(60), 16);
-    cr_assert_eq(mib_per_s_when_busy(0), 16 + 512);
-    cr_assert_eq(mib_per_s_when_busy(25), 16 + 256);
-    cr_assert_eq(mib_per_s_when_busy(60), 16);
+    cr_assert_eq(mib_per_s_when_busy(60), 32);
+    cr_assert_eq(mib_per_s_when_busy(0), 32 + 512);
+    cr_assert_eq(mib_per_s_when_busy(25), 32 + 256);
+    cr_assert_eq(mib_per_s_when_busy(60), 32);
+}
+
+Test(range_send_rules, only_workers_that_send_share_the_rate) {
+    struct range_worker *idle = solo.store->workers[solo.store->workers[0] == leader->worker];
+    idle->snapshots->send_count++;
+    leader->worker->now_us = leader->worker->snapshots->refill_us;
+    solo.store->config.snapshot_bytes_per_s = 100 << 20;
+    range_snapshot_pump(leader->worker);
+    idle->snapshots->send_count--;
+    cr_assert_eq(atomic_load(&metric_range_snapshot_limit_bytes_per_s.value), 50 << 20);
+}
+
+/* The thread that reads its chunks may be installing another large snapshot. */
+Test(range_send_rules, one_that_has_nothing_to_send_keeps_both_ends_from_giving_up) {
+    solo.background_held = true;
+    acknowledge(1, RANGE_SNAPSHOT_CONTINUE);
+    for (int i = 0; i < 4; i++) {
+        cr_assert_eq(wait_us(RANGE_SNAPSHOT_ABANDON_US / 2), 1);
+        cr_assert_eq(solo.frames[solo.frame_count - 1].sequence, UINT64_MAX);
+        cr_assert_eq(wait_us(TICK_US), 0);
+        acknowledge(1, RANGE_SNAPSHOT_CONTINUE);
+    }
+    cr_assert_eq(kept_from(), cut_index);
 }
 
 Test(range_send_rules, the_log_is_kept_for_the_receiver_while_it_follows) {
@@ -344,4 +368,19 @@ Test(range_send_rules, compaction_stops_at_the_snapshot_up_to_a_limit_of_its_own
     acknowledge(0, RANGE_SNAPSHOT_REFUSED);
     write_rows(1);
     cr_assert_eq(leader->applied.truncated.index, leader->applied.applied.index - 2);
+}
+
+/* Its snapshot takes eight times as long, so eight times as much is written meanwhile. */
+Test(range_send_rules, a_large_range_keeps_more_log) {
+    solo.store->config.log_compact_step = 1;
+    solo.store->config.log_entries_kept = 2;
+    solo.store->config.log_snapshot_entries = 8;
+    range_size_received(leader, UINT64_C(4) << 30);
+    write_rows(64);
+    cr_assert_eq(leader->applied.truncated.index, cut_index);
+    write_rows(1);
+    cr_assert_eq(leader->applied.truncated.index, cut_index + 1);
+    acknowledge(0, RANGE_SNAPSHOT_REFUSED);
+    write_rows(1);
+    cr_assert_eq(leader->applied.truncated.index, leader->applied.applied.index - 16);
 }
