@@ -42,7 +42,7 @@ void range_measure_done(struct range_measure *measure);
 enum range_size_knowledge {
     RANGE_SIZE_GUESSED,  /* nothing was read for its present span */
     RANGE_SIZE_GLANCED,  /* by its files, which are compressed */
-    RANGE_SIZE_COUNTED,  /* by the rows of a snapshot, which shows no cut */
+    RANGE_SIZE_COUNTED,  /* by the rows of a snapshot or of merged ranges, without a cut */
     RANGE_SIZE_MEASURED, /* by its rows */
 };
 

@@ -35,9 +35,9 @@
 #define SMALL_DISK_BYTES MIB           /* such a range is read at the first look */
 #define CHANGE_BYTES_MIN (64 * KIB)    /* less is not worth a survey */
 #define RESTORED_BYTES_MAX (512 * MIB) /* twice what a restore means a range to have */
-#define RESERVED_DIVISOR 4U
-#define GROWTH_DIVISOR 8u           /* of split_bytes: written between two urgent surveys */
-#define GARBAGE_BYTES_MIN (4 * MIB) /* worth a compaction */
+#define TABLE_BYTES_MAX (512 * MIB)    /* that a snapshot may leave in the engine */
+#define GROWTH_DIVISOR 8u              /* of split_bytes: written between two urgent surveys */
+#define GARBAGE_BYTES_MIN (4 * MIB)    /* worth a compaction */
 #define RESTING_GARBAGE_BYTES_MIN (64 * KIB) /* the same where no more will come */
 
 /* ---- who waits ---- */
@@ -102,7 +102,7 @@ bool range_size_may_split(const struct range_replica *replica) {
 
 void range_size_look(struct range_replica *replica) {
     const struct range_replica_size *size = replica->size;
-    uint64_t split_bytes = range_size_split_bytes(replica);
+    uint64_t split_bytes = range_size_in_force(replica->worker->store);
     uint64_t quarter = size->measure.bytes / 4;
     bool measured = size->knowledge == RANGE_SIZE_MEASURED;
     bool knows_settings = range_store_version(replica->worker->store) != CLUSTER_VERSION_UNKNOWN;
@@ -161,6 +161,22 @@ void range_size_reset(struct range_replica *replica, uint64_t guess_bytes) {
     range_size_look(replica);
 }
 
+/* A snapshot is installed as one table, and a compaction needs room for a whole table. So a large
+ * one is rewritten into ordinary tables now, while the disk has the room that placement saw. */
+static void break_up_table(struct range_replica *replica, uint64_t bytes) {
+    struct buf begin = {0};
+    struct buf end = {0};
+    mvcc_span_bounds(STORAGE_DATA, slice_from_buf(&replica->descriptor.start),
+                     slice_from_buf(&replica->descriptor.end), &begin, &end);
+    const struct storage_span span = {STORAGE_DATA, slice_from_buf(&begin), slice_from_buf(&end)};
+    if (storage_reclaim(replica->worker->store->engine, &span) != STATUS_OK) {
+        replica->size->dead_bytes += bytes; /* so the survey asks again */
+        enqueue(replica, false);
+    }
+    buf_done(&begin);
+    buf_done(&end);
+}
+
 /* The sender has looked for garbage in these rows. */
 void range_size_received(struct range_replica *replica, uint64_t bytes) {
     range_size_reset(replica, bytes);
@@ -168,6 +184,19 @@ void range_size_received(struct range_replica *replica, uint64_t bytes) {
     list_remove(&replica->size->in_queue);
     replica->size->knowledge = RANGE_SIZE_COUNTED;
     replica->size->surveyed = range_state_forgettable(&replica->range_state);
+    if (bytes > TABLE_BYTES_MAX) break_up_table(replica, bytes);
+    range_size_look(replica);
+}
+
+/* Two known sizes add up, so the next merge need not wait for all rows to be read again. */
+void range_size_merged(struct range_replica *replica, const struct range_replica *right) {
+    uint64_t bytes = replica->figures.approximate_bytes + right->figures.approximate_bytes;
+    bool known = replica->figures.size_measured && right->figures.size_measured;
+    range_size_reset(replica, bytes);
+    if (!known || bytes < SMALL_DISK_BYTES) return;
+    list_remove(&replica->size->in_queue);
+    replica->size->knowledge = RANGE_SIZE_COUNTED;
+    enqueue(replica, false); /* for its garbage */
     range_size_look(replica);
 }
 
@@ -202,13 +231,6 @@ bool range_size_spreads(const struct range_replica *replica, const struct range_
 uint64_t range_size_in_force(const struct range_store *store) {
     return store->config.follows_range_size ? store->settings.range_bytes
                                             : store->config.split_bytes;
-}
-
-uint64_t range_size_split_bytes(const struct range_replica *replica) {
-    uint64_t split_bytes = range_size_in_force(replica->worker->store);
-    const struct range_measure *measure = range_size_measure(replica);
-    bool spreads = measure && range_size_spreads(replica, measure);
-    return spreads ? (split_bytes + RESERVED_DIVISOR - 1) / RESERVED_DIVISOR : split_bytes;
 }
 
 /* ---- garbage ---- */

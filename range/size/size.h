@@ -33,6 +33,8 @@ void range_size_may_forget(struct range_replica *replica, struct storage_safe_po
 void range_size_reset(struct range_replica *replica, uint64_t guess_bytes);
 /* In place of that, when a snapshot has brought rows of so many bytes. */
 void range_size_received(struct range_replica *replica, uint64_t bytes);
+/* In place of that, when it has absorbed `right`. */
+void range_size_merged(struct range_replica *replica, const struct range_replica *right);
 /* After its activation at a start: takes what it remembers. Errors are those of the engine. */
 enum status range_size_recall(struct range_replica *replica) MUST_CHECK;
 /* Its role may have changed. */
@@ -44,9 +46,6 @@ const struct range_measure *range_size_measure(const struct range_replica *repli
 bool range_size_spreads(const struct range_replica *replica, const struct range_measure *measure);
 /* The node's split_bytes, or the cluster's setting. */
 uint64_t range_size_in_force(const struct range_store *store);
-/* The size at which it splits: split_bytes, or a quarter of that if it spreads. Reserved rows are
- * small, and each is work for its leader, so one range would take a million holds otherwise. */
-uint64_t range_size_split_bytes(const struct range_replica *replica);
 /* It leads. During a restore it must also be very large, since a split voids staged tables. */
 bool range_size_may_split(const struct range_replica *replica);
 /* One that was begun at `since_us` or later. NULL: it is being made; ask again. */

@@ -5,7 +5,7 @@
  * ranges. Routers merge those from cluster version 5 on, so no group is cut before.
  *
  * The reserved keys are one group, too. While the cluster spreads them, it is cut as soon as its
- * range has range_size_split_bytes; otherwise never. */
+ * range has split_bytes; otherwise never. */
 #include "range/split_merge/internal.h"
 
 #include <inttypes.h>
@@ -57,7 +57,7 @@ static void warn(struct range_replica *replica, const char *reason) {
 static const struct range_cut *choose_cut(const struct range_replica *replica,
                                           const struct range_measure *measure,
                                           const char **ret_objection) {
-    uint64_t split_bytes = range_size_split_bytes(replica);
+    uint64_t split_bytes = range_size_in_force(replica->worker->store);
     uint64_t bytes = min_u64(measure->bytes, replica->figures.approximate_bytes);
     if (split_bytes == 0 || bytes < split_bytes) return NULL;
     if (measure->between_groups.smaller_bytes > split_bytes / PART_DIVISOR)
@@ -65,7 +65,7 @@ static const struct range_cut *choose_cut(const struct range_replica *replica,
     if (range_size_spreads(replica, measure) &&
         measure->between_keys.smaller_bytes > split_bytes / PART_DIVISOR)
         return &measure->between_keys;
-    if (bytes < RANGE_GROUP_BYTES_FACTOR * range_size_in_force(replica->worker->store)) return NULL;
+    if (bytes < RANGE_GROUP_BYTES_FACTOR * split_bytes) return NULL;
     *ret_objection = objection(replica, measure);
     return *ret_objection ? NULL : &measure->between_keys;
 }

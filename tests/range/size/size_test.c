@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "range/metrics.h"
+#include "range/size/size.h"
 #include "tests/range/harness/script.h"
 
 #define KIB UINT64_C(1024)
@@ -293,4 +294,27 @@ Test(range_size, a_little_garbage_in_much_data_is_left_alone) {
     write_rows((struct rows){"d", 9, 3, 0});
     cr_assert_gt(reclaims_under_trickle() + reclaims_under_trickle(), 0,
                  "what was swept before adds up");
+}
+
+/* Its compaction would need more room than the reserve keeps free. */
+Test(range_size, the_table_of_a_large_snapshot_is_rewritten_at_once) {
+    lead(0);
+    range_size_received(script_find(RANGE), 512 * KIB * KIB);
+    cr_assert_eq(memory_engine_reclaims(solo.engine, STORAGE_DATA), 0);
+    range_size_received(script_find(RANGE), 4096 * KIB * KIB);
+    cr_assert_eq(memory_engine_reclaims(solo.engine, STORAGE_DATA), 1);
+}
+
+/* Reading gigabytes between any two merges would hold them up for hours. */
+Test(range_size, the_sizes_of_merged_ranges_add_up_if_both_are_known) {
+    lead(0);
+    struct range_replica *left = script_find(RANGE);
+    struct range_replica *right = script_create(script_range(4, "t", "x", "v"));
+    range_size_received(left, 3 * KIB * KIB);
+    range_size_received(right, 2 * KIB * KIB);
+    range_size_merged(left, right);
+    cr_assert(left->figures.size_measured && left->figures.approximate_bytes == 5 * KIB * KIB);
+    range_size_reset(right, 2 * KIB * KIB);
+    range_size_merged(left, right);
+    cr_assert_not(left->figures.size_measured);
 }

@@ -62,7 +62,8 @@ Test(range_spread, a_large_range_is_cut_once_the_setting_is_on) {
     solo.store->settings.spread_leases = true;
     measure_for(10 * SOLO_SECOND_US);
     cr_assert(txn_key_is_reserved(end_of(SOLO_RIGHT)));
-    cr_assert_lt(solo_status(SOLO_RIGHT).approximate_bytes, solo.config.split_bytes / 4);
+    cr_assert_lt(solo_status(SOLO_RIGHT).approximate_bytes, solo.config.split_bytes);
+    cr_assert_gt(solo_status(SOLO_RIGHT).approximate_bytes, solo.config.split_bytes / 4);
 }
 
 /* ---- released routers ---- */
