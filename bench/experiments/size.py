@@ -5,9 +5,10 @@
 store, `slow-disk` makes every disk read take 1 ms, and `memory` limits each node to a quarter of
 the data. These take about ten minutes and 15 GB of disk.
 
-Two groups run only when they are named. `large` loads, kills, backs up, restores and copies one
+Three groups run only when they are named. `large` loads, kills, backs up, restores and copies one
 node with 15 GB, and needs an hour or more and 40 GB. `repair` replaces one of three nodes with 8 GB
-each, and needs 37 GB. Limits of memory are new cgroups; the output says if none may be made."""
+each, and needs 37 GB. `range` moves, compares, splits and restores one range of 4 GiB, and needs
+21 GB. Limits of memory are new cgroups; the output says if none may be made."""
 
 import argparse
 import contextlib
@@ -35,6 +36,7 @@ import manual  # noqa: E402
 import memory_limit  # noqa: E402
 import size_large  # noqa: E402
 import size_large_report  # noqa: E402
+import size_range  # noqa: E402
 import size_repair  # noqa: E402
 from experiment import say  # noqa: E402
 from floors import Figure, at_least, at_most, report, results_table  # noqa: E402
@@ -314,21 +316,23 @@ def measure(options: argparse.Namespace, failed: list[str]) -> Iterator[Figure]:
             yield from measure_stores(os.path.abspath(options.directory or directory), options)
     if "large" in options.groups:
         yield from large_trial(options, failed)
-    if "repair" in options.groups:
+    for group, trial in (("repair", size_repair.measure), ("range", size_range.measure)):
+        if group not in options.groups:
+            continue
         try:
-            figures = size_repair.measure(options)
+            figures = trial(options)
         except fleet.Failed as error:
-            say(f"size: cannot measure the group repair: {error}")
-            failed.append("repair")
-            return
-        publish("repair", results_table(figures), options, GUIDE)
+            say(f"size: cannot measure the group {group}: {error}")
+            failed.append(group)
+            continue
+        publish(group, results_table(figures), options, GUIDE)
         yield from figures
 
 
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="./dev bench size", description=__doc__)
     parser.add_argument("--groups", nargs="+", default=STORE_GROUPS,
-                        choices=[*STORE_GROUPS, "ratio", "large", "repair"])
+                        choices=[*STORE_GROUPS, "ratio", "large", "repair", "range"])
     parser.add_argument("--keys", type=int, default=10_000_000,
                         help="of the large store; the small one has a tenth")
     parser.add_argument("--rounds", type=int, default=5)
@@ -340,7 +344,7 @@ def parse_options() -> argparse.Namespace:
                         "they take 1.5 kB for each key")
     parser.add_argument("--gb", type=float, default=0,
                         help="of each node; default 15 for large, whose control has a fifteenth, "
-                        "and 8 for repair")
+                        "8 for repair, and 4.3 for range")
     parser.add_argument("--idle-s", type=experiment.positive, default=600,
                         help="of the large trial, after its restart; default 600")
     parser.add_argument("--results", type=pathlib.Path, metavar="FILE",
@@ -350,7 +354,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--from-results", action="store_true",
                         help="judge or publish the large trial in that file, and measure nothing")
     parser.add_argument("--publish", action="store_true",
-                        help="write the tables of large and repair into docs/sizing.md and "
+                        help="write the tables of large, repair and range into docs/sizing.md and "
                         "bench/experiments/README.md, and that of gets into docs/performance.md")
     options = parser.parse_args()
     if options.gb and not 0.01 <= options.gb <= 1000:
