@@ -14,7 +14,7 @@ full run with 100 nodes takes a few minutes on one processor, and with 1,000 muc
 
     --scenario NAME  scale-out, scale-in, rack-loss, zone-loss, hot-spots, unequal-disks,
                      slow-node, mass-split, flapping-node, rolling-restart, scattered, growth,
-                     repairs (default: all)
+                     repairs, fill, append, aged, few-ranges, nightly-load (default: all)
     --nodes N        30 to 1000 (default), with 100 times as many ranges
     --seed S         random seed for sizes, loads and the initial layout (default 1)
     --ignore-time    do not check the processor time of a round

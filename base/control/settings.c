@@ -17,16 +17,19 @@
     "a node gets no leaderships for this long after it starts, in case it stops again"
 #define HELP_levels \
     "labels that give a node's location, widest first; replicas are spread over them"
-#define HELP_merge_after_ms "a range counts as cold after it has been nearly idle for this long"
-#define HELP_merge_bytes \
-    "merge two adjacent cold ranges that together are smaller than this; 0: never"
+#define HELP_merge_after_ms \
+    "a range is cold after being nearly idle for this long, and rests as long between two merges"
+#define HELP_merge_bytes                                                                          \
+    "merge two adjacent cold ranges that together are smaller than this; 0: never. Once you set " \
+    "it, larger ranges no longer merge when the range size grows"
 #define HELP_moves_max "most replica moves at a time in the whole cluster"
 #define HELP_node_moves_max "most replica moves at a time to or from one node"
-#define HELP_operator_ms "abandon an operator that takes longer than this"
+#define HELP_operator_ms \
+    "abandon an operator after this long, plus as much for each 512MiB that it copies"
 #define HELP_paused "schedulers that start no operators"
-#define HELP_range_bytes                                                                          \
-    "ranges split at this size, except on nodes with --split-bytes; placement doubles it, up to " \
-    "512MiB, when the data exceeds 1,024 times this size"
+#define HELP_range_bytes                                                                           \
+    "ranges split at this size, except on nodes with --split-bytes; unless you set it, placement " \
+    "raises it up to 4GiB, so that there are about two ranges per worker"
 #define HELP_replace_after_ms "replace the replicas of a node that has been silent for this long"
 #define HELP_request_window_ms                                                                   \
     "how long request ids, idempotency keys and the ends of holds are remembered; a write that " \

@@ -11,6 +11,7 @@
 /* Parts of what a node is due. Evening out begins above the first, and ends below the second. */
 #define UNEVEN 0.04
 #define EVEN 0.025
+#define LEADER_SLACK 0.75
 /* Load alone is a reason to copy replicas only for a node that is this far from its share. */
 #define UNEVEN_LOAD 0.1
 /* A node that started so long ago has got back the leaders that it is due. */
@@ -63,7 +64,8 @@ static double distance(const struct plan_round *round, enum plan_measure measure
     return (tally->has[measure] - tally->due[measure]) / tally->scale[measure];
 }
 
-/* Of the node that is furthest from its due; what one range makes out does not count. */
+/* Of the node that is furthest from its due; what one range makes out does not count. A whole
+ * leader does, because a node may be due only one or two. */
 static double unevenness(const struct plan_round *round, enum plan_measure measure) {
     const struct plan_view *view = round->view;
     double most = 0, total = 0;
@@ -72,7 +74,9 @@ static double unevenness(const struct plan_round *round, enum plan_measure measu
     double replicas = 0;
     for (uint32_t i = 0; i < view->node_count; i++)
         replicas += round->tallies[i].has[PLAN_MEASURE_REPLICAS];
-    double unit = measure == PLAN_MEASURE_LEADERS ? 1 : replicas > 0 ? total / replicas : 0;
+    double unit = measure == PLAN_MEASURE_LEADERS ? LEADER_SLACK
+                  : replicas > 0                  ? total / replicas
+                                                  : 0;
     for (uint32_t i = 0; i < view->node_count; i++) {
         const struct plan_tally *tally = &round->tallies[i];
         double away = distance(round, measure, i);
@@ -403,17 +407,20 @@ static void try_cascade(struct plan_round *round, struct find next, struct casca
 /* The way out of a local minimum. A node that leads a few very hot ranges, and else only its
  * coldest, has to give a hot one away. That alone only shifts the excess to a follower. It pays
  * when the follower passes cooler ranges on to others. The same holds for a node that lacks load,
- * the other way round. False: no such cascade was found. */
-static bool begin_cascade(struct plan_round *round, enum plan_scheduler scheduler, uint32_t node) {
+ * the other way round, and for one that lacks a leader among neighbours that have just their share.
+ * False: no such cascade was found. */
+static bool begin_cascade(struct plan_round *round, enum plan_scheduler scheduler,
+                          enum plan_measure measure, uint32_t node) {
     const struct plan_tally *tally = &round->tallies[node];
-    double excess = tally->has[PLAN_MEASURE_LOAD] - tally->due[PLAN_MEASURE_LOAD];
+    double excess = tally->has[measure] - tally->due[measure];
     struct cascade best = {0};
     uint32_t tries = 0;
     for (uint32_t i = round->seat_starts[node]; i < round->seat_starts[node + 1]; i++) {
         uint32_t range = round->seats[i];
         const struct plan_range *row = &round->view->ranges[range];
-        if (plan_leader_load(round, range) < fabs(excess) / 2 || !plan_range_free(round, range))
+        if (measure == PLAN_MEASURE_LOAD && plan_leader_load(round, range) < fabs(excess) / 2)
             continue;
+        if (!plan_range_free(round, range)) continue;
         for (uint32_t j = 0; j < row->replica_count; j++) {
             uint32_t to = row->replicas[j].node, from = row->leader;
             if (tries == CASCADE_TRIES_MAX || round->lookahead_seats >= LOOKAHEAD_SEATS_MAX) break;
@@ -424,7 +431,7 @@ static bool begin_cascade(struct plan_round *round, enum plan_scheduler schedule
         }
     }
     for (uint32_t i = 0; i < best.count; i++)
-        begin_one(round, scheduler, PLAN_MEASURE_LOAD, &best.transfers[i]);
+        begin_one(round, scheduler, measure, &best.transfers[i]);
     return best.count > 0;
 }
 
@@ -441,8 +448,11 @@ static bool help(struct plan_round *round, enum plan_scheduler scheduler, enum p
         search_exchanges(round, node, &best);
         search_chains(round, node, &best);
         if (best.range == PLAN_NOWHERE && fabs(away) > UNEVEN)
-            return begin_cascade(round, scheduler, node);
+            return begin_cascade(round, scheduler, measure, node);
     }
+    if (best.range == PLAN_NOWHERE && measure == PLAN_MEASURE_LEADERS && fabs(away) > UNEVEN &&
+        fabs(away) * round->tallies[node].scale[measure] > LEADER_SLACK)
+        return begin_cascade(round, scheduler, measure, node);
     if (best.range == PLAN_NOWHERE) return false;
     begin(round, scheduler, measure, &best);
     return true;

@@ -65,3 +65,21 @@ bool plan_follow_is_allowed(const struct plan_round *round, uint32_t range,
     }
     return true;
 }
+
+bool plan_follow_add_steps(const struct plan_round *round, uint32_t follower, uint32_t model,
+                           struct plan_operator *operator_) {
+    const struct plan_view *view = round->view;
+    const struct plan_range *follows = &view->ranges[follower];
+    const struct plan_range *stays = &view->ranges[model];
+    if (follows->replica_count != stays->replica_count ||
+        follows->replica_count + 2 > PLAN_STEPS_MAX)
+        return false;
+    plan_follow_add_moves(view, follows, stays, operator_);
+    if (!plan_follow_keeps_isolation(view, follows, operator_) ||
+        !plan_follow_is_allowed(round, follower, operator_))
+        return false;
+    if (operator_->step_count > 0 || follows->leader != stays->leader)
+        operator_->steps[operator_->step_count++] =
+            (struct plan_step){PLAN_STEP_LEAD, view->nodes[stays->leader].node_id, 0};
+    return true;
+}

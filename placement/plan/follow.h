@@ -14,5 +14,9 @@ bool plan_follow_keeps_isolation(const struct plan_view *view, const struct plan
 /* Rules, disks and limits allow every move, and no replica returns to a node that it just left. */
 bool plan_follow_is_allowed(const struct plan_round *round, uint32_t range,
                             const struct plan_operator *operator_);
+/* Adds the moves and the transfer that give range `follower` the nodes and the leader of range
+ * `model`, leaving room for one more step. False: they cannot begin now. */
+bool plan_follow_add_steps(const struct plan_round *round, uint32_t follower, uint32_t model,
+                           struct plan_operator *operator_);
 
 #endif

@@ -1,5 +1,7 @@
 #include "placement/plan/heat.h"
 
+#include <math.h>
+
 #include "base/memory.h"
 
 /* How slowly the smoothed load follows: a burst of seconds moves nothing. */
@@ -10,6 +12,8 @@
 #define HOT_KEY_MS 60000u
 /* With fewer requests no key is hot, whatever was reported before the range went quiet. */
 #define HOT_KEY_PER_S_MIN 10.0
+/* A long period lasts so many times merge-after: a day by default, so it sees a nightly job. */
+#define LONG_PERIOD_FACTOR 144U
 
 void plan_heats_done(struct plan_heats *heats) {
     memory_free(heats->rows);
@@ -26,6 +30,10 @@ static void make_room(struct plan_heats *heats, uint32_t count) {
 
 double plan_heat_peak(const struct plan_heat *heat) {
     return heat->peak_now > heat->peak_before ? heat->peak_now : heat->peak_before;
+}
+
+double plan_heat_long_peak(const struct plan_heat *heat) {
+    return fmax(heat->long_peak_now, heat->long_peak_before);
 }
 
 static double writes_of(const struct plan_range *range) {
@@ -60,6 +68,27 @@ static void follow_hot_key(struct plan_heat *heat, const struct plan_range *rang
     heat->reads_per_s = reads_of(range);
 }
 
+static void follow_span(struct plan_heat *heat, const struct plan_range *range, uint64_t now_ms) {
+    if (heat->span_version != range->span_version) heat->span_ms = now_ms;
+    heat->span_version = range->span_version;
+    heat->long_peak_now = fmax(heat->long_peak_now, writes_of(range) + reads_of(range));
+}
+
+static void add_long_peaks(struct plan_heat *heat, const struct plan_heat *from, uint32_t count) {
+    for (uint32_t i = 0; i < count; i++) {
+        heat->long_peak_now += from[i].long_peak_now;
+        heat->long_peak_before += from[i].long_peak_before;
+    }
+}
+
+static void begin_long_period(struct plan_heats *heats, uint64_t now_ms) {
+    heats->long_period_ms = now_ms;
+    for (uint32_t i = 0; i < heats->count; i++) {
+        heats->rows[i].long_peak_before = heats->rows[i].long_peak_now;
+        heats->rows[i].long_peak_now = 0;
+    }
+}
+
 /* Ranges keep their order from view to view: what is new was split off, what is gone was merged. So
  * one walk along both finds every range without a table. */
 void plan_heats_update(struct plan_heats *heats, const struct plan_view *view) {
@@ -67,6 +96,8 @@ void plan_heats_update(struct plan_heats *heats, const struct plan_view *view) {
     bool new_period = view->now_ms - heats->period_ms >= view->settings.merge_after_ms / 2;
     uint32_t old = 0;
     make_room(heats, view->range_count);
+    if (view->now_ms - heats->long_period_ms >= LONG_PERIOD_FACTOR * view->settings.merge_after_ms)
+        begin_long_period(heats, view->now_ms);
     for (uint32_t i = 0; i < view->range_count; i++) {
         const struct plan_range *range = &view->ranges[i];
         uint32_t found = old;
@@ -74,6 +105,7 @@ void plan_heats_update(struct plan_heats *heats, const struct plan_view *view) {
                heats->rows[found].range_id != range->range_id)
             found++;
         if (found < heats->count && heats->rows[found].range_id == range->range_id) {
+            if (i > 0) add_long_peaks(&heats->spare[i - 1], &heats->rows[old], found - old);
             heats->spare[i] = heats->rows[found];
             old = found + 1;
             follow(&heats->spare[i], range, elapsed_ms / (elapsed_ms + SMOOTH_MS), new_period);
@@ -81,13 +113,18 @@ void plan_heats_update(struct plan_heats *heats, const struct plan_view *view) {
             heats->spare[i] = (struct plan_heat){
                 .range_id = range->range_id,
                 .since_ms = view->now_ms,
+                .span_ms = view->now_ms,
                 .writes_per_s = writes_of(range),
                 .reads_per_s = reads_of(range),
                 .peak_now = writes_of(range) + reads_of(range),
             };
+            if (old > 0) add_long_peaks(&heats->spare[i], &heats->rows[old - 1], 1);
         }
+        follow_span(&heats->spare[i], range, view->now_ms);
         follow_hot_key(&heats->spare[i], range, view->now_ms);
     }
+    if (view->range_count > 0 && old < heats->count)
+        add_long_peaks(&heats->spare[view->range_count - 1], &heats->rows[old], heats->count - old);
     struct plan_heat *rows = heats->rows;
     heats->rows = heats->spare;
     heats->spare = rows;

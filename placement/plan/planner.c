@@ -6,8 +6,12 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/numbers.h"
 #include "placement/plan/schedulers.h"
 #include "placement/plan/step.h"
+
+/* The setting operator-timeout is for copying or reading so much. */
+#define OPERATOR_BYTES (UINT64_C(512) << 20)
 
 struct planner *planner_new(uint64_t first_operator_id) {
     ASSERT_CMP(first_operator_id, >, 0);
@@ -53,6 +57,18 @@ static bool meets_damage(const struct plan_view *view, const struct plan_entry *
     return false;
 }
 
+/* A copy that is given up begins anew, so a large range gets time in proportion. */
+static uint64_t allowed_ms(const struct plan_view *view, const struct plan_entry *entry) {
+    const struct plan_operator *operator_ = &entry->operator_;
+    uint64_t portions = 0;
+    for (uint32_t i = 0; i < operator_->step_count; i++) {
+        const struct plan_step *step = &operator_->steps[i];
+        if ((step->kind == PLAN_STEP_MOVE && step->to) || step->kind == PLAN_STEP_SPLIT)
+            portions += view->ranges[entry->range].bytes / OPERATOR_BYTES;
+    }
+    return view->settings.operator_ms * min_u64(1 + portions, UINT16_MAX);
+}
+
 /* Goes on with the next step, or ends the operator. True: it has ended. */
 static bool judge(struct planner *planner, const struct plan_view *view, struct plan_entry *entry) {
     struct plan_operator *operator_ = &entry->operator_;
@@ -81,10 +97,11 @@ static bool judge(struct planner *planner, const struct plan_view *view, struct 
                            "a range is damaged: see `flotilla admin check`");
         return true;
     }
-    if (view->now_ms - operator_->began_ms < view->settings.operator_ms) return false;
+    uint64_t limit_ms = allowed_ms(view, entry);
+    if (view->now_ms - operator_->began_ms < limit_ms) return false;
     (void)snprintf(why, sizeof(why),
                    "step %" PRIu32 " of %" PRIu32 " did not finish in %" PRIu64 " s",
-                   operator_->at + 1, operator_->step_count, view->settings.operator_ms / 1000);
+                   operator_->at + 1, operator_->step_count, limit_ms / 1000);
     plan_operators_end(planner, entry, PLAN_LATE, why);
     return true;
 }
@@ -110,6 +127,7 @@ void planner_round(struct planner *planner, const struct plan_view *view) {
     plan_drain(&round);
     plan_rules(&round);
     plan_merge(&round);
+    plan_consolidate(&round);
     plan_colocate(&round);
     plan_balance_leaders(&round);
     plan_hot(&round);

@@ -11,6 +11,7 @@ void plan_repair(struct plan_round *round);
 void plan_drain(struct plan_round *round);
 void plan_rules(struct plan_round *round);
 void plan_merge(struct plan_round *round);
+void plan_consolidate(struct plan_round *round); /* a part of the scheduler `merge` */
 void plan_colocate(struct plan_round *round);
 void plan_balance_leaders(struct plan_round *round);
 void plan_hot(struct plan_round *round);

@@ -253,6 +253,8 @@ static void answer_setting(struct placement_driver *driver, const struct setting
     struct buf fallback = {0}, allowed = {0};
     if (setting->flag)
         buf_printf(&fallback, "as --%s says", setting->flag);
+    else if (strcmp(setting->name, SETTING_RANGE_SIZE) == 0)
+        buf_append(&fallback, placement_settings_chosen_size(&driver->state.options));
     else
         buf_printf(&fallback, "%s", setting->fallback);
     placement_settings_say(setting, &allowed);

@@ -11,6 +11,7 @@
 #include "base/assert.h"
 #include "base/numbers.h"
 #include "placement/metrics.h"
+#include "placement/plan/sizes.h"
 #include "placement/plan/view.h"
 #include "placement/service/service.h"
 #include "placement/state/cluster_version.h"
@@ -25,9 +26,6 @@
 #define EMPTY_MOVES_FACTOR 8U /* an empty replica costs little to move */
 /* Ids of operators of one leadership: a newer leader's are higher, so that its orders win. */
 #define OPERATORS_PER_TERM 10000000U
-/* The size of ranges doubles when the data would fill more of them, up to the second bound. */
-#define FULL_RANGES_MAX 1024U
-#define GROWN_BYTES_MAX (UINT64_C(512) << 20)
 
 void placement_driver_begin_planning(struct placement_driver *driver) {
     struct placement_planning *planning = &driver->planning;
@@ -174,18 +172,19 @@ static bool may_start(void *ctx, const struct plan_operator *planned) {
     return true;
 }
 
-/* The size never shrinks by itself, so neither a partial view nor a deletion sets off splits. */
-static void grow_ranges(struct placement_driver *driver) {
-    const struct plan_view *view = &driver->planning.survey.view;
-    uint64_t data_bytes = 0, bytes = view->settings.range_bytes;
-    if (!feature_is_on(FEATURE_NODE_SETTINGS, driver->state.range_version)) return;
-    for (uint32_t i = 0; i < view->range_count; i++)
-        data_bytes += view->ranges[i].bytes;
-    if (bytes >= GROWN_BYTES_MAX || data_bytes <= FULL_RANGES_MAX * bytes) return;
+/* The choice is kept up to date behind a size that a person has set, so that resetting that one
+ * does not set off splits. Nodes tell their workers from cluster version 8 on. */
+static void choose_range_size(struct placement_driver *driver) {
+    uint64_t last_bytes;
+    if (!setting_parse(setting_named(SLICE_LITERAL(SETTING_RANGE_SIZE)),
+                       placement_settings_chosen_size(&driver->state.options), &last_bytes))
+        last_bytes = PLAN_RANGE_BYTES_MIN;
+    uint64_t bytes = plan_choose_range_bytes(&driver->planning.survey.view, last_bytes);
+    if (bytes == last_bytes) return;
     struct buf value = {0};
-    buf_printf(&value, "%" PRIu64 "KiB", min_u64(2 * bytes, GROWN_BYTES_MAX) >> 10);
+    buf_printf(&value, "%" PRIu64 "MiB", bytes >> 20);
     /* If it is dropped, the next round proposes it again. */
-    (void)placement_driver_propose_setting(driver, SLICE_LITERAL(SETTING_RANGE_SIZE),
+    (void)placement_driver_propose_setting(driver, PLACEMENT_CHOSEN_SIZE_KEY,
                                            slice_from_buf(&value));
     buf_done(&value);
 }
@@ -198,7 +197,7 @@ static void finish_round(struct placement_driver *driver) {
     metric_add(&metric_placement_operators_withdrawn_total,
                planner_resume(planning->planner, stand_in, may_start, driver));
     placement_driver_log_operators(driver);
-    if (!planning->outdated) grow_ranges(driver);
+    if (!planning->outdated) choose_range_size(driver);
     placement_alarms_follow(driver);
     placement_events_of_alarms(driver);
     uint64_t pause_us = ROUND_US + (uint64_t)planning->survey.view.range_count * ROUND_US_PER_RANGE;

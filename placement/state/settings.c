@@ -27,10 +27,18 @@ bool placement_parse_schedulers(struct slice text, uint32_t *ret_paused) {
     return true;
 }
 
+struct slice placement_settings_chosen_size(const struct placement_option_set *options) {
+    struct slice chosen = placement_options_get(options, PLACEMENT_CHOSEN_SIZE_KEY);
+    if (chosen.len > 0) return chosen;
+    return slice_from_text(setting_named(SLICE_LITERAL(SETTING_RANGE_SIZE))->fallback);
+}
+
 void placement_settings_read(const struct placement_option_set *options,
                              const struct cluster_settings *defaults,
                              struct placement_settings *ret_settings) {
     struct placement_settings settings = {.values = *defaults};
+    settings_set(&settings.values, SLICE_LITERAL(SETTING_RANGE_SIZE),
+                 placement_options_get(options, PLACEMENT_CHOSEN_SIZE_KEY));
     for (uint32_t i = 0; i < options->setting_count; i++)
         settings_set(&settings.values, slice_from_buf(&options->settings[i].key),
                      slice_from_buf(&options->settings[i].value));
@@ -44,6 +52,9 @@ void placement_settings_read(const struct placement_option_set *options,
 }
 
 void placement_settings_list(const struct placement_option_set *options, struct buf *list) {
+    struct slice chosen = placement_options_get(options, PLACEMENT_CHOSEN_SIZE_KEY);
+    if (chosen.len > 0 && !placement_options_get(options, SLICE_LITERAL(SETTING_RANGE_SIZE)).len)
+        settings_list_add(list, SLICE_LITERAL(SETTING_RANGE_SIZE), chosen);
     for (uint32_t i = 0; i < options->setting_count; i++) {
         struct slice name = slice_from_buf(&options->settings[i].key);
         const struct setting_row *setting = setting_named(name);

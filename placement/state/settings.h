@@ -6,6 +6,10 @@
 #include "placement/plan/plan.h"
 #include "placement/state/options.h"
 
+/* Not among the settings for people: the size that placement has chosen (plan/sizes.h). It takes
+ * the place of the default of range-size. */
+#define PLACEMENT_CHOSEN_SIZE_KEY SLICE_LITERAL("chosen-range-size")
+
 struct placement_settings {
     struct cluster_settings values;
     struct slice levels[PLAN_LEVELS_MAX]; /* `values.levels` keys of labels, the widest first */
@@ -20,6 +24,8 @@ void placement_schedulers_print(uint32_t paused, struct buf *out);
 void placement_settings_read(const struct placement_option_set *options,
                              const struct cluster_settings *defaults,
                              struct placement_settings *ret_settings);
+/* What range-size is unless a person sets it. Borrows from the options. */
+struct slice placement_settings_chosen_size(const struct placement_option_set *options);
 /* Appends those that are set and for nodes. */
 void placement_settings_list(const struct placement_option_set *options, struct buf *list);
 /* Whether the setting may have the value; empty always may. NOT_FOUND: there is no such setting;

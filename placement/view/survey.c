@@ -70,6 +70,8 @@ static void take_node(struct placement_survey *survey, const struct placement_no
         .silent_ms = (now_us - seen->seen_us) / 1000,
         .capacity_bytes = seen->figures.capacity_bytes,
         .available_bytes = seen->figures.available_bytes,
+        .workers = seen->figures.workers,
+        .split_operations_per_s = seen->figures.split_operations_per_s,
         .started_ms_ago = seen->started_us ? (now_us - seen->started_us) / 1000 : UINT64_MAX,
     };
     for (uint32_t i = 0; i < settings->values.levels; i++)
@@ -163,6 +165,21 @@ static enum plan_role role_of(const struct placement_replica *replica, bool know
     return replica->role == PLACEMENT_LEARNER ? PLAN_LEARNER : PLAN_CHANGING;
 }
 
+static bool is_birth_key(const struct placement_state *state, struct slice key) {
+    uint32_t low = 0;
+    uint32_t high = state->range_count;
+    while (low < high) {
+        uint32_t middle = low + ((high - low) / 2);
+        int order = slice_compare(slice_from_buf(&state->ranges[middle].descriptor.start), key);
+        if (order == 0) return true;
+        if (order < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return false;
+}
+
 bool placement_survey_range(const struct placement_survey *survey,
                             const struct placement_state *state,
                             const struct placement_view_range *range,
@@ -183,6 +200,7 @@ bool placement_survey_range(const struct placement_survey *survey,
         .extra_reads_per_s = range->extra_reads_per_s,
         .hot_key = range->hot_key,
         .merge_bytes_max = range->merge_bytes_max,
+        .begins_at_birth_key = is_birth_key(state, slice_from_buf(&descriptor->start)),
         .damaged = range->compared.damaged_ms != 0,
         .rule = rule_of(state, descriptor),
         .border = placement_options_border(&state->options, slice_from_buf(&descriptor->start),
@@ -279,6 +297,8 @@ void placement_survey_begin(struct placement_survey *survey, const struct placem
     survey->epoch_changes = view->epoch_changes;
     survey->found = (struct placement_findings){0};
     survey->view = (struct plan_view){.now_ms = now_us / 1000, .settings = settings->values};
+    survey->view.merge_bytes_set =
+        placement_options_get(&state->options, SLICE_LITERAL("merge-below")).len > 0;
     buf_clear(&survey->cursor);
     arena_reset(&survey->borders);
     make_room(survey, view->spans.count);

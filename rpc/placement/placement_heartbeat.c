@@ -240,6 +240,12 @@ static void add_symptoms(struct report_list *list, Flotilla__V1__HeartbeatReques
     }
 }
 
+static void add_workers(struct range_store *store, Flotilla__V1__HeartbeatRequest *request) {
+    if (!range_store_has(store, FEATURE_PLAINTEXT_REPORTS)) return;
+    request->workers = range_store_worker_count(store);
+    request->split_operations_per_s = range_store_split_operations_per_s(store);
+}
+
 static enum placement_verdict on_answer(void *ctx, enum status status, struct slice text,
                                         struct slice response, bool last);
 
@@ -311,6 +317,7 @@ static void send_heartbeat(struct placement_client *client, bool leaving) {
     add_refusals(heartbeats->node.store, &list.arena, &request);
     add_disk(heartbeats, &request);
     add_symptoms(&list, &request);
+    add_workers(heartbeats->node.store, &request);
     add_history(heartbeats->node.store, &request);
     request.stored_phase = atomic_load(&client->stored_phase);
     placement_distances_report(client, &list.arena, &request);

@@ -42,7 +42,7 @@ struct cluster *cluster_new(uint32_t size, uint64_t seed) {
 }
 
 void cluster_free(struct cluster *cluster) {
-    for (uint32_t id = 1; id <= cluster->view.range_count; id++)
+    for (uint32_t id = 1; id <= cluster->size * CLUSTER_RANGES_PER_NODE; id++)
         buf_done(&cluster->departures[id]);
     planner_free(cluster->planner);
     memory_free(cluster->departures);
@@ -195,6 +195,8 @@ static void obey(struct cluster *cluster, struct plan_range *range) {
     const struct plan_step *step = &operator_->steps[operator_->at];
     if (step->kind == PLAN_STEP_MOVE) {
         move(cluster, range, operator_);
+    } else if (step->kind == PLAN_STEP_MERGE) {
+        if (range->span_version == operator_->span_version) cluster_merge(cluster, range);
     } else {
         ASSERT(step->kind == PLAN_STEP_LEAD && replica_on(range, step->to));
         range->leader = (uint32_t)step->to - 1;
@@ -241,6 +243,7 @@ static double thread_ms(void) {
 static void run_round(struct cluster *cluster) {
     bool busy = planner_operator_count(cluster->planner) > 0;
     advance(cluster, busy ? ROUND_MS : IDLE_ROUND_MS);
+    if (cluster->follows_size) cluster_follow_size(cluster);
     if (busy) cluster->busy_ms = cluster->view.now_ms;
     double began_ms = thread_ms();
     planner_round(cluster->planner, &cluster->view);

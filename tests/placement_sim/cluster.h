@@ -26,6 +26,7 @@ struct cluster_peers {
 
 struct cluster_figures {
     uint64_t operators, moves, flaps, isolation_losses;
+    uint64_t splits, merges; /* of a cluster that follows the size */
     double moved_bytes, lower_bound_bytes;
     double gathered_bytes;      /* moved for fewer peers; not among moved_bytes */
     struct cluster_peers peers; /* at the last time of rest */
@@ -46,6 +47,8 @@ struct cluster {
     struct plan_range *ranges;
     struct buf *departures; /* by range id: when replicas left which nodes */
     uint64_t last_operator_id, busy_ms;
+    bool follows_size; /* ranges split and merge; the scenario judges the outcome (sizes.c) */
+    uint64_t last_range_id;
     struct cluster_figures figures;
 };
 
@@ -81,6 +84,18 @@ double cluster_stored_bytes(const struct cluster *cluster); /* of all replicas *
 
 /* Of the nodes that have replicas. */
 struct cluster_peers cluster_count_peers(const struct cluster *cluster);
+
+/* ---- sizes.c ---- */
+
+/* Splits the ranges that are too large or too busy, and chooses the size anew. */
+void cluster_follow_size(struct cluster *cluster);
+void cluster_merge(struct cluster *cluster, struct plan_range *left);
+
+void cluster_play_fill(struct cluster *cluster);
+void cluster_play_append(struct cluster *cluster);
+void cluster_play_aged(struct cluster *cluster);
+void cluster_play_few_ranges(struct cluster *cluster);
+void cluster_play_nightly_load(struct cluster *cluster);
 
 /* ---- scenarios.c ---- */
 

@@ -1,5 +1,5 @@
 flotilla_placement_sim = executable('flotilla_placement_sim',
-  files('cluster.c', 'main.c', 'peers.c', 'scenarios.c', 'shares.c'), dependencies: [plan_dep],
+  files('cluster.c', 'main.c', 'peers.c', 'scenarios.c', 'shares.c', 'sizes.c'), dependencies: [plan_dep],
   implicit_include_directories: false)
 
 test('placement_scenarios', flotilla_placement_sim, timeout: 600, suite: 'program',

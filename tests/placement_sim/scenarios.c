@@ -271,5 +271,10 @@ const struct cluster_scenario cluster_scenarios[] = {
     {"scattered", scattered},
     {"growth", growth},
     {"repairs", repairs},
+    {"fill", cluster_play_fill},
+    {"append", cluster_play_append},
+    {"aged", cluster_play_aged},
+    {"few-ranges", cluster_play_few_ranges},
+    {"nightly-load", cluster_play_nightly_load},
     {NULL, NULL},
 };

@@ -73,16 +73,8 @@ static bool merge(struct plan_round *round, uint32_t left, uint32_t follower) {
                                       .scheduler = PLAN_MERGE,
                                       .neighbour_range_id = stays->range_id,
                                       .span_version = follows->span_version};
-    if (follows->replica_count != stays->replica_count ||
-        follows->replica_count + 2 > PLAN_STEPS_MAX)
+    if (!plan_follow_add_steps(round, follower, follows == a ? left + 1 : left, &operator_))
         return false;
-    plan_follow_add_moves(view, follows, stays, &operator_);
-    if (!plan_follow_keeps_isolation(view, follows, &operator_) ||
-        !plan_follow_is_allowed(round, follower, &operator_))
-        return false;
-    if (operator_.step_count > 0 || follows->leader != stays->leader)
-        operator_.steps[operator_.step_count++] =
-            (struct plan_step){PLAN_STEP_LEAD, view->nodes[stays->leader].node_id, 0};
     if (operator_.step_count == 0) {
         operator_.range_id = a->range_id;
         operator_.span_version = a->span_version;

@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "placement/admin.h"
+#include "placement/service/service.h"
 #include "placement/state/cluster_version.h"
 #include "tests/placement/harness/group.h"
 
@@ -24,6 +25,7 @@ static bool all_current;     /* as the last answer said */
 static uint32_t order_count; /* since it was last set to 0 */
 static const char *refuses;  /* what nodes say to every order; NULL: they obey */
 
+static uint32_t replication_factor = 3;
 static bool newest; /* the cluster is born with the newest version */
 
 static void give_birth_as_newest(uint32_t nodes) {
@@ -45,7 +47,7 @@ static void begin(uint32_t members, uint32_t nodes, uint32_t paused) {
     struct placement_config config;
     log_set_level(LOG_NONE);
     placement_config_defaults(&config);
-    config.replication_factor = 3;
+    config.replication_factor = replication_factor;
     config.birth_nodes = nodes;
     config.initial_ranges = RANGES;
     config.settings.replace_after_ms = 10000;
@@ -130,6 +132,7 @@ static void beat(uint64_t node_id) {
             reports[request.report_count - 1].epoch.conf_version--;
     }
     request.figures.replica_count = request.report_count + leftovers;
+    request.figures.workers = newest;
     request.figures.sync_us = sync_us[node_id];
     struct placement_heartbeat_reply reply;
     struct placement_driver *driver = group_leader(&group)->driver;
@@ -248,20 +251,29 @@ Test(placement_plans, a_replica_on_an_unknown_node_may_be_outdated) {
     cr_assert_not(all_current);
 }
 
-/* What a range's leader refuses is not ordered again at once, nor for ever. */
-Test(placement_plans, ranges_grow_with_the_data_and_never_shrink) {
-    static const struct {
-        uint64_t data_gib, range_mib;
-    } steps[] = {{127, 128}, {129, 256}, {1, 256}, {10000, 512}, {1, 512}};
-    newest = true;
-    begin(1, 4, ONLY_REPAIR);
-    for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
-        range_bytes = (steps[i].data_gib << 30) / RANGES;
-        pass(3000, 4);
-        cr_assert_eq(range_size, steps[i].range_mib << 20);
-    }
+/* Returns the size that nodes hear. */
+static uint64_t mib_after_setting(const char *value) {
+    cr_assert_eq(placement_driver_propose_setting(group_leader(&group)->driver,
+                                                  SLICE_LITERAL(SETTING_RANGE_SIZE),
+                                                  slice_from_text(value)),
+                 STATUS_OK);
+    pass(3000, 2);
+    return range_size >> 20;
 }
 
+Test(placement_plans, ranges_grow_with_the_data_unless_their_size_is_set) {
+    newest = true;
+    replication_factor = 1;
+    begin(1, 2, ONLY_REPAIR);
+    range_bytes = 200 << 20;
+    cr_assert_eq(mib_after_setting(""), 512);
+    range_bytes = 1000 << 20;
+    cr_assert_eq(mib_after_setting("64MiB"), 64);
+    cr_assert_eq(mib_after_setting(""), 2048);
+    cr_assert(group_leader(&group)->driver->planning.survey.ranges[1].begins_at_birth_key);
+}
+
+/* What a range's leader refuses is not ordered again at once, nor for ever. */
 Test(placement_plans, takes_no_for_an_answer) {
     begin(1, 4, ONLY_REPAIR);
     ranges[0].replica_count--;

@@ -1,0 +1,20 @@
+/* How many ranges a cluster should have, and the size that leads to that number.
+ *
+ * Writes share log entries, messages and commits only within a range, so a write costs least among
+ * few ranges. But each worker needs some, or it stands idle. */
+#ifndef FLOTILLA_PLACEMENT_PLAN_SIZES_H
+#define FLOTILLA_PLACEMENT_PLAN_SIZES_H
+
+#include "placement/plan/plan.h"
+
+#define PLAN_RANGE_BYTES_MIN (UINT64_C(128) << 20) /* the default of the setting range-size */
+#define PLAN_RANGE_BYTES_MAX (UINT64_C(4) << 30)
+
+/* Two for each worker of the nodes that are not being removed. 0: no node has told its workers. */
+uint32_t plan_ranges_wanted(const struct plan_view *view);
+
+/* The size at which ranges should split from now on, given the last choice. It is
+ * PLAN_RANGE_BYTES_MIN times a power of two, and stays as it is while the view is incomplete. */
+uint64_t plan_choose_range_bytes(const struct plan_view *view, uint64_t last_bytes);
+
+#endif
