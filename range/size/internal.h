@@ -75,6 +75,7 @@ struct range_worker_sizes {
     bool hurried;
     uint64_t began_us;
     uint64_t written_bytes, swept_bytes; /* the replica's, when it began */
+    uint64_t stepped_bytes;              /* its written_bytes, when the last step began */
     struct range_survey *survey;         /* NULL: there is none */
     uint64_t range_id;                   /* that it reads */
     bool begun;                          /* it has made a step */

@@ -25,6 +25,7 @@
 #define KIB UINT64_C(1024)
 #define MIB (KIB * KIB)
 #define STEP_WORK (2 * MIB) /* each step reads ahead anew, in every level of the engine */
+#define STEP_WORK_MAX (64 * MIB)
 #define LEISURELY_BYTES_PER_S (8 * MIB)
 #define IDLE_BYTES_PER_S_MIN (128 * KIB)
 #define DAY_S 86400U
@@ -304,7 +305,7 @@ static void begin(struct range_worker *worker, struct list_node *queue) {
     sizes->replica = replica;
     sizes->hurried = size->urgent;
     sizes->began_us = worker->now_us;
-    sizes->written_bytes = size->written_bytes;
+    sizes->written_bytes = sizes->stepped_bytes = size->written_bytes;
     sizes->swept_bytes = size->swept_bytes;
     sizes->survey = range_survey_new(worker->store->engine, &replica->descriptor, size->point);
     sizes->range_id = range_replica_id(replica);
@@ -365,6 +366,15 @@ static struct range_replica *end_if_over(struct range_worker_sizes *sizes) {
     return replica;
 }
 
+/* A busy worker makes one step a turn. An urgent survey reads twice what was written meanwhile, or
+ * it would never reach the end of a range that grows there. */
+static uint64_t next_work(struct range_worker_sizes *sizes) {
+    if (!sizes->replica) return STEP_WORK;
+    uint64_t grown_bytes = sizes->replica->size->written_bytes - sizes->stepped_bytes;
+    sizes->stepped_bytes += grown_bytes;
+    return sizes->hurried ? min_u64(STEP_WORK + (2 * grown_bytes), STEP_WORK_MAX) : STEP_WORK;
+}
+
 struct range_replica *range_size_tick(struct range_worker *worker) {
     struct range_worker_sizes *sizes = worker->sizes;
     metric_set(&metric_range_split_bytes, (int64_t)range_size_in_force(worker->store));
@@ -380,7 +390,7 @@ struct range_replica *range_size_tick(struct range_worker *worker) {
     if (!sizes->survey) return measured;
     if (pressed) sizes->hurried = true; /* it is in the way */
     if (!sizes->hurried && !rested) return measured;
-    sizes->work = STEP_WORK;
+    sizes->work = next_work(sizes);
     range_background_submit(worker, &sizes->job, run_step, step_done);
     return measured;
 }

@@ -240,6 +240,7 @@ static void add_symptoms(struct report_list *list, Flotilla__V1__HeartbeatReques
     }
 }
 
+/* These fields came with the same cluster version as the reports of plaintext. */
 static void add_workers(struct range_store *store, Flotilla__V1__HeartbeatRequest *request) {
     if (!range_store_has(store, FEATURE_PLAINTEXT_REPORTS)) return;
     request->workers = range_store_worker_count(store);

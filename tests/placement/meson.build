@@ -67,6 +67,7 @@ plan_test_sources = files(
   'plan/plan_cases.c', 'plan/plan_choices_test.c', 'plan/plan_history_test.c', 'plan/plan_round_test.c',
   'plan/plan_levelling_test.c',
   'plan/plan_merge_test.c',
+  'plan/plan_sizes_test.c',
   'plan/plan_operators_test.c',
   'plan/plan_peers_test.c',
   'plan/plan_repair_test.c',

@@ -270,7 +270,9 @@ Test(range_receive_rules, nothing_disturbs_one_that_is_whole) {
         begin_anew(exists);
         finish_but_hold();
         stream.sequence--;
-        cr_assert(header() == NO_ANSWER && finish() == NO_ANSWER);
+        cr_assert(header() == NO_ANSWER);
+        cr_assert_eq(finish(), RANGE_SNAPSHOT_BUSY,
+                     "or its sender gives up on a long installation");
         stream.id++;
         cr_assert_eq(header(), RANGE_SNAPSHOT_BUSY);
         stream.id--;
