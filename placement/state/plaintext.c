@@ -1,11 +1,11 @@
 #include "placement/state/plaintext.h"
 
 #include "base/numbers.h"
-#include "placement/oracle/timestamps.h"
+#include "storage/mvcc.h"
 
 void placement_plaintext_postpone(struct placement_state *state, uint64_t now_ts) {
     if (state->plaintext_expiry_ms == 0) return;
-    const uint64_t now_ms = now_ts >> PLACEMENT_TIMESTAMP_COUNTER_BITS;
+    const uint64_t now_ms = now_ts >> MVCC_TS_COUNTER_BITS;
     state->plaintext_expiry_ms =
         max_u64(state->plaintext_expiry_ms, now_ms + PLACEMENT_PLAINTEXT_EXPIRY_MS);
 }

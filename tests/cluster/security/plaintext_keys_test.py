@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """A user's keyed write reads nothing first, until a server begins to accept plaintext."""
 
-# Takes about 6 s.
+# Takes about 10 s.
 
 import json
 import unittest
