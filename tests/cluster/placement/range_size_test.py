@@ -22,7 +22,7 @@ class RangeSize(unittest.TestCase):
         keys = run(["bench", "split-keys", "--ranges", PIECES, "--issuers", c.issuers])[1]
         for key in keys.strip().split(","):
             c.admin("range", "split", "--key", key)
-        load = c.steady_load(600)  # too much for merges of idle ranges
+        load = c.steady_load(600, "--zipf", 0)  # too much for merges of idle ranges
         wait_until("placement knows the load", lambda: sum(
             span["writes_per_s"] > 25 for span in c.admin("ranges")["ranges"]) == PIECES, 120, 0.5)
         c.admin("settings", "set", "range-size", "1GiB")
