@@ -95,6 +95,14 @@ struct range_syncs range_store_syncs(const struct range_store *store) {
     return (struct range_syncs){0}; /* it has no disk */
 }
 
+uint32_t range_store_worker_count(const struct range_store *store) {
+    return 1;
+}
+
+uint64_t range_store_split_operations_per_s(const struct range_store *store) {
+    return 0; /* it splits nothing */
+}
+
 void range_store_set_version(struct range_store *store, uint32_t version) {
     store->version = version;
 }
