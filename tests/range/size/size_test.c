@@ -320,13 +320,14 @@ Test(range_size, the_sizes_of_merged_ranges_add_up_if_both_are_known) {
 }
 
 /* Each tick brings more than an ordinary step of the survey reads. */
-Test(range_size, a_range_that_grows_fast_at_its_end_is_measured) {
+Test(range_size, a_range_that_grows_fast_at_its_end_splits) {
     lead(0);
     write_rows((struct rows){"d", 0, 6, 512 * KIB});
     range_size_reset(script_find(RANGE), 0);
     solo.store->config.split_bytes = 4096 * KIB;
     for (unsigned i = 1; i <= 12; i++) {
-        if (script_find(RANGE)->figures.size_measured) return;
+        if (!slice_equal(slice_from_buf(&script_find(RANGE)->descriptor.end), SLICE_LITERAL("t")))
+            return;
         write_rows((struct rows){"d", 6 * i, 6, 512 * KIB});
         script_jump(TICK_US);
     }
