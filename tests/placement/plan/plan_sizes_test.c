@@ -105,7 +105,7 @@ Test(plan_sizes, the_boundaries_of_the_birth_and_of_rules_stay) {
     cluster.rules[1] = cluster.rules[0];
     for (uint32_t i = 0; i < RANGES; i++) {
         cluster.ranges[i].begins_at_birth_key = i % 2 == 0;
-        cluster.ranges[i].rule = i % 2;
+        cluster.ranges[i].rule = (i + 1) / 2 % 2;
     }
     cr_assert_eq(run_for(30), RANGES);
 }
