@@ -2,6 +2,7 @@
 import collections
 import dataclasses
 import re
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import cluster
@@ -75,12 +76,16 @@ class Ledger(systems.FlotillaWithTls):
         rows = self.cluster.wait_led(120)["ranges"]
         led = collections.Counter({node: 0 for row in rows for node in row["nodes"]})
         led.update(row["leader_node"] for row in rows)
+        moves = []
         for row in rows:
             leader, idlest = row["leader_node"], min(row["nodes"], key=led.__getitem__)
             if led[leader] - led[idlest] > 1 and led[leader] == max(led.values()):
-                self.cluster.admin("range", "transfer-leader", "--range", row["id"],
-                                   "--to-node", idlest)
+                moves.append(("range", "transfer-leader", "--range", row["id"],
+                              "--to-node", idlest))
                 led.update({leader: -1, idlest: 1})
+        with ThreadPoolExecutor(8) as pool:
+            for move in [pool.submit(self.cluster.admin, *words) for words in moves]:
+                move.result()
 
     def counters(self) -> collections.Counter[str]:
         sums: collections.Counter[str] = collections.Counter()
