@@ -60,7 +60,9 @@ struct router_config {
     uint64_t slow_us;         /* calls that take so long are logged with their stages; 0: none */
     uint32_t lone_writes_max; /* of a lane, before they form groups; 8, or 1 if they conflict */
     uint32_t window_min;      /* prewrites that may be open at a node however slow it is; 128 */
-    bool plaintext;           /* its callers may be anybody: users may repeat their keyed writes */
+    /* The members of groups so far, at all routers of its process; NULL: it is the only one. */
+    const _Atomic int64_t *process_group_members;
+    bool plaintext; /* its callers may be anybody: users may repeat their keyed writes */
 };
 
 enum router_code {

@@ -17,7 +17,7 @@ struct txn_apply;
 struct txn_dead_spans;
 struct txn_locks;
 
-/* `locks` are those of the whole node (locks.h), shared by all that apply; NULL: none are made. */
+/* `locks` are those of all ranges that it applies (locks.h); NULL: none are made. */
 struct txn_apply *txn_apply_new(struct storage_engine *engine, struct txn_locks *locks);
 void txn_apply_free(struct txn_apply *apply);
 /* The memory of the cache of newest versions, before the first round: at least 512 bytes, or 0 for
@@ -80,7 +80,8 @@ struct txn_span {
     struct txn_expiry expiry;
     bool unlocked; /* the caller knows that it has no locks: none is looked for */
     /* The entry is from before cluster version 8. As on the nodes of release 0.4.0, its commands
-     * also meet a neighbour's locks where a bound lies in the head of a journal. */
+     * also meet a neighbour's locks where a bound lies in the head of a journal, if the table has
+     * them. Replicas may then differ, so a leader of this release proposes no such command. */
     bool unconfined;
     /* Likewise. Members of groups, and open adds, then have the smaller limits (limits.h). */
     bool small_members;

@@ -28,11 +28,13 @@
 /* FINISH and RELEASE stop once they have taken this share of those steps: one for each lock, for
  * each TXN_STEP_BYTES of its value, and for each add that it held back. */
 #define TXN_RELEASE_SHARE 10u
-/* Adds of one key that are open or held back (escrow.c); the next one waits. Part of what a command
- * means, too. The smaller limits here and below are those of entries before cluster version 8. */
-#define TXN_ESCROWS_MAX 16384u
-#define TXN_SMALL_ESCROWS_MAX 2048U
-/* A lock of a group counts as one of them, and one more for so many bytes of its members' adds. */
+/* Adds of one key that are open or held back (escrow.c); the next one waits. One command may have
+ * to turn them all into versions. Part of what a command means, too. */
+#define TXN_ESCROWS_MAX 16000u
+/* Likewise their weight: one for each lock, and one more for so many bytes of a group's adds. The
+ * smaller limits here and below are those of entries before cluster version 8. */
+#define TXN_ESCROW_WEIGHT_MAX 65536U
+#define TXN_SMALL_ESCROW_WEIGHT_MAX 2048U
 #define TXN_ESCROW_MEMBER_BYTES 32u
 /* A greater delta takes its key alone, so that the sums of all open ones fit in 128 bits. */
 #define TXN_ESCROW_DELTA_BITS 113
@@ -59,6 +61,8 @@
  * request ids is very short. Only leaders look at it, when they propose an expiry. */
 #define TXN_ATTEMPT_LIFE_MS 60000u
 
+_Static_assert(TXN_ESCROWS_MAX <= TXN_COMMAND_STEPS_MAX, "one command can end all adds of a key");
+_Static_assert(TXN_ESCROWS_MAX < 1U << (127 - TXN_ESCROW_DELTA_BITS), "their sums fit in 128 bits");
 _Static_assert(TXN_COMMAND_PARTS_MAX + TXN_TRACKED_VALUE_BYTES_MAX / TXN_STEP_BYTES <=
                    TXN_COMMAND_STEPS_MAX,
                "as many guards and operations as there may be leave room for the largest value");

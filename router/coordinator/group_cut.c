@@ -1,5 +1,7 @@
 /* The writes of a lane become the members of a group, which has a participant for each range that
  * any of them names. */
+#include <stdatomic.h>
+
 #include "base/numbers.h"
 #include "router/coordinator/group.h"
 
@@ -273,11 +275,18 @@ static void attach_members(const struct cut *cut) {
     group->deadline_us = max_u64(group->deadline_us, min_u64(enough_us, latest_us));
 }
 
+static uint32_t ranges_max(struct router_lanes *lanes) {
+    const struct router *router = lanes->router;
+    const _Atomic int64_t *of_process = router->config.process_group_members;
+    const struct router_width_load load = {.members = of_process ? (uint64_t)atomic_load(of_process)
+                                                                 : lanes->members,
+                                           .processes = router->nodes.count};
+    return router_width_limit(&lanes->width, load, router->now_us);
+}
+
 bool coordinator_group_cut(struct router_transaction *transaction, struct router_lane *lane) {
-    const struct router *router = lane->lanes->router;
-    struct router_width *width = &lane->lanes->width;
     struct cut cut = {.transaction = transaction,
-                      .ranges_max = router_width_limit(width, router->nodes.count, router->now_us),
+                      .ranges_max = ranges_max(lane->lanes),
                       .has_key = lane->key.len > 0};
     take_members(&cut, lane);
     if (cut.range_count < 2) { /* its members need no transaction */
@@ -288,7 +297,7 @@ bool coordinator_group_cut(struct router_transaction *transaction, struct router
     uint64_t room = min_u64(cut.member_count * TXN_PART_MEMBERS_MAX / cut.fullest,
                             ROUTER_GROUP_TIMESTAMPS_MAX / cut.range_count);
     lane->room = (uint32_t)min_u64(room, router_lanes_members_max(lane->lanes));
-    router_width_note_members(width, cut.member_count);
+    lane->lanes->members += cut.member_count;
     attach_members(&cut);
     make_participants(&cut);
     return true;

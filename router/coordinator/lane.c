@@ -148,13 +148,13 @@ static bool is_cold(const struct router_lanes *lanes, struct slice key, uint32_t
 }
 
 /* Counts the write's keys, and returns that of its lane. The first one that it overwrites gives way
- * only to a clearly hotter one, or writes with two equally hot keys would fall into two lanes. */
+ * only to a clearly hotter one, or writes with two equally hot keys would fall into two lanes.
+ * Escrow adds always count: a member that overwrote their key would keep all of them out. */
 static struct slice choose_key(struct router_lanes *lanes, const struct router_call *call,
                                const struct txn_command *command) {
     struct slice first = first_overwritten(command), hottest = first;
     uint32_t first_heat = 0, most_heat = 0;
     bool contends = false;
-    if (first.len == 0) return first;
     for (const struct txn_op *op = command->ops; op < command->ops + command->op_count; op++) {
         if (!op->escrow && !router_lane_takes_turns(command, op)) continue;
         uint32_t heat = router_key_heat_note(&lanes->heat, op->key);
@@ -167,6 +167,7 @@ static struct slice choose_key(struct router_lanes *lanes, const struct router_c
         hottest = op->key;
         most_heat = heat;
     }
+    if (first.len == 0) return first;
     if (!contends && pools_cold_keys(lanes, call)) return SLICE_EMPTY;
     return is_clearly_hotter(most_heat, first_heat) ? hottest : first;
 }

@@ -27,6 +27,7 @@ struct router_lanes {
     struct buf name;           /* scratch */
     struct router_key_heat heat;
     struct router_width width;
+    uint64_t members; /* of all its groups so far */
 };
 
 /* It lives while it has writes, or is crowded. */

@@ -7,31 +7,31 @@
 #define TIMESTAMPS_PER_WINDOW \
     ((uint64_t)ROUTER_WIDTH_WINDOW_US / 1000 * ROUTER_WIDTH_TIMESTAMPS_PER_MS)
 
-static void advance(struct router_width *width, uint64_t now_us) {
+/* After a pause, the last window tells nothing about the present. */
+static void advance(struct router_width *width, uint64_t members, uint64_t now_us) {
     uint64_t age_us = now_us - width->since_us;
     if (age_us < ROUTER_WIDTH_WINDOW_US) return;
-    struct router_width_window last = {0};
-    if (age_us < 2 * (uint64_t)ROUTER_WIDTH_WINDOW_US) last = width->present;
-    *width = (struct router_width){.since_us = now_us, .last = last};
+    bool is_recent = age_us < 2 * (uint64_t)ROUTER_WIDTH_WINDOW_US;
+    *width = (struct router_width){.since_us = now_us,
+                                   .members_before = members,
+                                   .last_members = is_recent ? members - width->members_before : 0,
+                                   .last_ranges = is_recent ? width->ranges : 0};
 }
 
-uint32_t router_width_limit(struct router_width *width, size_t routers, uint64_t now_us) {
-    advance(width, now_us);
-    uint64_t ranges = max_u64(width->present.ranges, width->last.ranges);
-    uint64_t members = max_u64(width->present.members, width->last.members);
+uint32_t router_width_limit(struct router_width *width, struct router_width_load load,
+                            uint64_t now_us) {
+    advance(width, load.members, now_us);
+    uint64_t ranges = max_u64(width->ranges, width->last_ranges);
+    uint64_t members = max_u64(load.members - width->members_before, width->last_members);
     uint64_t useful =
         ranges > ROUTER_WIDTH_SCATTERED_RANGES ? ROUTER_WIDTH_NARROW : ROUTER_GROUP_RANGES_MAX;
-    uint64_t affordable = TIMESTAMPS_PER_WINDOW / max_u64(routers, 1) / max_u64(members, 1);
+    uint64_t affordable = TIMESTAMPS_PER_WINDOW / max_u64(load.processes, 1) / max_u64(members, 1);
     return (uint32_t)max_u64(min_u64(useful, affordable), ROUTER_WIDTH_MIN);
 }
 
 void router_width_note_range(struct router_width *width, uint64_t range_id) {
     uint64_t place = checksum64(slice_make(&range_id, sizeof(range_id))) % ROUTER_WIDTH_BITS;
     uint64_t bit = UINT64_C(1) << (place % 64);
-    width->present.ranges += !(width->seen[place / 64] & bit);
+    width->ranges += !(width->seen[place / 64] & bit);
     width->seen[place / 64] |= bit;
-}
-
-void router_width_note_members(struct router_width *width, uint32_t members) {
-    width->present.members += members;
 }

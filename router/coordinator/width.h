@@ -2,8 +2,8 @@
  * member costs as many timestamps as its group has ranges, and the oracle has only so many.
  *
  * A wide group pays only if its members share ranges. So groups are narrow where writes scatter
- * over more ranges than a group can have. They also narrow as far as it takes to keep the router
- * within its share of the oracle.
+ * over more ranges than a group can have. They also narrow as far as it takes to keep the routers
+ * of the process within their share of the oracle.
  *
  * This saves work and decides nothing. Private to router/coordinator/. */
 #ifndef FLOTILLA_ROUTER_COORDINATOR_WIDTH_H
@@ -20,21 +20,24 @@
 /* Among so many ranges, even the widest group would save under half of its members' parts. */
 #define ROUTER_WIDTH_SCATTERED_RANGES 360U
 
-struct router_width_window {
-    uint32_t members, ranges;
-};
-
-/* What the router's groups have lately had. Zeroed at first. */
+/* What groups have lately had. Zeroed at first. */
 struct router_width {
-    uint64_t since_us; /* of the present window */
-    struct router_width_window present, last;
+    uint64_t since_us, members_before; /* of the present window */
+    uint32_t ranges;                   /* likewise, of this router's groups */
+    uint64_t last_members;             /* of the window before it */
+    uint32_t last_ranges;
     uint64_t seen[ROUTER_WIDTH_BITS / 64]; /* the present window's ranges, by id */
 };
 
-/* For a group that begins now, at one of about `routers` routers. */
-uint32_t router_width_limit(struct router_width *width, size_t routers, uint64_t now_us);
+struct router_width_load {
+    uint64_t members; /* of all groups of the process so far */
+    size_t processes; /* about so many share the oracle */
+};
+
+/* For a group that begins now. */
+uint32_t router_width_limit(struct router_width *width, struct router_width_load load,
+                            uint64_t now_us);
 /* That group has the range. */
 void router_width_note_range(struct router_width *width, uint64_t range_id);
-void router_width_note_members(struct router_width *width, uint32_t members);
 
 #endif

@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "base/memory.h"
+#include "router/metrics.h"
 #include "router/once/once.h"
 #include "router/record_gc.h"
 #include "rpc/grpc/unreachable.h"
@@ -237,6 +238,7 @@ enum status router_runtime_new(struct rpc_loop *loop, const struct router_runtim
     struct router_runtime *runtime = MEMORY_NEW(struct router_runtime);
     runtime->loop = loop;
     runtime->config = *config;
+    runtime->config.router.process_group_members = &metric_router_group_members_total.value;
     runtime->config.router.plaintext = rpc_tls_accepts_plaintext(rpc_loop_tls(loop));
     runtime->placement = placement;
     runtime->owns_placement = !config->client;

@@ -637,6 +637,14 @@ Test(txn_group, entries_before_cluster_version_8_keep_their_limits) {
     }
 }
 
+Test(txn_group, each_add_of_a_group_counts_against_the_limit_of_its_key) {
+    reserve(&group, "x", 1, true);
+    reserve(&group, "y", 1, true);
+    reserve(&group, "z", 1, true);
+    decide(&group);
+    cr_assert_eq(txn_locks_sum_adds(range.locks, text("a")).count, 3);
+}
+
 Test(txn_group, scope_has_the_record_although_another_key_is_inserted) {
     struct build *member = reserve(&group, "x", 1, true);
     member->ops[0].is_scope = true;

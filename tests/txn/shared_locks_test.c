@@ -172,7 +172,7 @@ Test(txn_shared, adds_that_are_held_back_are_bounded) {
 
 Test(txn_shared, entries_before_cluster_version_8_hold_back_fewer_adds) {
     range.span.small_members = true;
-    fill_with_adds(TXN_SMALL_ESCROWS_MAX);
+    fill_with_adds(TXN_SMALL_ESCROW_WEIGHT_MAX);
 }
 
 Test(txn_shared, prewrite_behind_its_roll_back_locks_nothing) {

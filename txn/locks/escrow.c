@@ -55,6 +55,11 @@ void txn_escrow_choose(struct txn_evaluation *eval) {
 
 /* ---- accepting ---- */
 
+static bool has_room(const struct txn_span *span, const struct txn_adds *sums) {
+    if (span->small_members) return sums->weight < TXN_SMALL_ESCROW_WEIGHT_MAX;
+    return sums->count < TXN_ESCROWS_MAX && sums->weight < TXN_ESCROW_WEIGHT_MAX;
+}
+
 enum txn_result txn_escrow_judge(const struct txn_span *span, const struct txn_adds *sums,
                                  const struct txn_op *op, struct txn_value *value) {
     enum txn_result parsed = txn_value_parse(value, op);
@@ -70,8 +75,7 @@ enum txn_result txn_escrow_judge(const struct txn_span *span, const struct txn_a
         return txn_add_takes(op, sum) ? TXN_REFUSED_BOUND : TXN_REFUSED_OVERFLOW;
     bool fits = least >= op->minimum && most <= op->maximum;
     bool others_fit = least >= sums->floor && most <= sums->ceiling;
-    bool has_room = sums->count < (span->small_members ? TXN_SMALL_ESCROWS_MAX : TXN_ESCROWS_MAX);
-    return fits && others_fit && has_room ? TXN_DONE : TXN_LOCKED;
+    return fits && others_fit && has_room(span, sums) ? TXN_DONE : TXN_LOCKED;
 }
 
 void txn_escrow_take(const struct txn_evaluation *eval, struct txn_lock lock) {

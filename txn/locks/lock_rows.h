@@ -1,4 +1,4 @@
-/* Changes a lock in both its places: the node's table at once, and the round's batch with
+/* Changes a lock in both its places: the table at once, and the round's batch with
  * txn_apply_flush. Folder-private. */
 #ifndef FLOTILLA_TXN_LOCK_ROWS_H
 #define FLOTILLA_TXN_LOCK_ROWS_H

@@ -27,6 +27,7 @@ struct lock_entry {
     struct txn_lock lock;
     struct txn_open_part *part; /* whose row has it; NULL: it has a row of its own */
     uint32_t slot;              /* in that part */
+    uint16_t add_count;         /* of an ESCROW or ADDED lock */
     bool is_hashed;
     union {
         struct {
@@ -106,7 +107,7 @@ static inline bool is_below(const struct txn_lock *lock, struct slice end) {
 
 /* ---- locks.c ---- */
 int txn_lock_compare(const struct txn_lock *a, const struct txn_lock *b);
-struct txn_adds txn_lock_adds(const struct txn_lock *lock);
+struct txn_adds txn_lock_adds(const struct txn_lock *lock); /* of one in the table */
 /* A copy that is in no index yet. Only one in a part has its value. */
 struct lock_entry *txn_lock_entry_new(struct txn_locks *locks, const struct txn_lock *lock,
                                       struct txn_open_part *part);

@@ -6,6 +6,7 @@
 #include "base/mutex.h"
 #include "base/numbers.h"
 #include "txn/locks/lock_table.h"
+#include "txn/locks/member_writes.h"
 #include "txn/locks/part_rows.h"
 #include "txn/number.h"
 
@@ -73,7 +74,7 @@ static bool summarize_intervals(struct tree_node *node) {
 }
 
 struct txn_adds txn_adds_of_open(txn_amount delta, txn_amount minimum, txn_amount maximum) {
-    struct txn_adds sums = {.count = 1, .up = delta > 0 ? delta : 0};
+    struct txn_adds sums = {.count = 1, .weight = 1, .up = delta > 0 ? delta : 0};
     sums.down = delta - sums.up;
     if (__builtin_sub_overflow(maximum, sums.down, &sums.ceiling)) sums.ceiling = TXN_AMOUNT_MAX;
     if (__builtin_sub_overflow(minimum, sums.up, &sums.floor)) sums.floor = TXN_AMOUNT_MIN;
@@ -97,12 +98,14 @@ struct txn_adds txn_lock_adds(const struct txn_lock *lock) {
                                  .down = lock->down,
                                  .ceiling = lock->maximum,
                                  .floor = lock->minimum};
-    sums.count = 1 + lock->members.len / TXN_ESCROW_MEMBER_BYTES;
+    sums.count = entry_of(lock)->add_count;
+    sums.weight = 1 + lock->members.len / TXN_ESCROW_MEMBER_BYTES;
     return sums;
 }
 
 void txn_adds_merge(struct txn_adds *sums, const struct txn_adds *more) {
     sums->count += more->count;
+    sums->weight += more->weight;
     sums->committed += more->committed;
     sums->up += more->up;
     sums->down += more->down;
@@ -148,6 +151,18 @@ static void count_out(struct txn_locks *locks, const struct txn_lock *lock) {
     if (lock->journals) atomic_fetch_sub(&locks->journals_by_len[len_slot_of(lock)], 1);
 }
 
+/* A lock that only names a request counts as one. */
+static uint16_t count_adds(const struct txn_lock *lock) {
+    struct txn_member_request request;
+    struct txn_member_write write;
+    uint16_t count = 0;
+    if (category_of(lock->kind) != ADDS || lock->members.len == 0) return 1;
+    struct decoder writes = txn_member_writes_open(lock, &request);
+    while (txn_member_write_next(&writes, &write))
+        count++;
+    return count > 0 ? count : 1;
+}
+
 struct lock_entry *txn_lock_entry_new(struct txn_locks *locks, const struct txn_lock *lock,
                                       struct txn_open_part *part) {
     struct txn_lock own = shorten(*lock);
@@ -164,6 +179,7 @@ struct lock_entry *txn_lock_entry_new(struct txn_locks *locks, const struct txn_
     entry->lock = own;
     entry->part = part;
     entry->is_hashed = false;
+    entry->add_count = count_adds(&own);
     count_in(locks, &own);
     return entry;
 }

@@ -168,9 +168,9 @@ uint64_t txn_locks_lowest_read(struct txn_locks *locks, struct slice start, stru
 
 /* The ESCROW and ADDED locks of a key. */
 struct txn_adds {
-    uint64_t count;
-    txn_amount committed; /* the deltas of the ADDED ones */
-    txn_amount up, down;  /* those of the open ones that are positive, and negative */
+    uint64_t count, weight; /* of the adds (limits.h) */
+    txn_amount committed;   /* the deltas of the ADDED ones */
+    txn_amount up, down;    /* those of the open ones that are positive, and negative */
     /* Every open add keeps its bounds while the key's value, with all that is committed, is at most
      * ceiling - up and at least floor - down. */
     txn_amount ceiling, floor;

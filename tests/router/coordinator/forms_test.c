@@ -139,6 +139,17 @@ Test(router_forms, add_that_returns_the_balance_of_a_cold_key) {
     cr_assert_eq(payments[WRITES - 1].answer.first_number, 1);
 }
 
+Test(router_forms, sweep_of_a_hot_fee_account_stays_out_of_the_group_of_its_payments) {
+    start(2, CLUSTER_VERSION_NEWEST);
+    for (uint32_t i = 0; i < WRITES; i++) {
+        payments[i].ops[1].key = SLICE_LITERAL("house");
+        payments[i].ops[1].maximum = WRITES;
+    }
+    payments[WRITES - 1].ops[1].escrow = false;
+    run_all(TXN_DONE);
+    cr_assert_eq(largest_group, GROUPED - 1);
+}
+
 Test(router_forms, sixteen_operations) {
     start(TXN_MEMBER_OPS_MAX, CLUSTER_VERSION_NEWEST);
     run_all(TXN_DONE);
