@@ -199,7 +199,7 @@ done
 while read -r file; do
     [[ $file =~ ^txn/(evaluation\.h|evaluate\.c|locks/(span_locks|lock_rows)\.c)$ ]] ||
         complain "$file" "ask the node's locks through txn/locks/span_locks.h, which keeps to the span"
-done < <(grep -rlsw --include='*.[ch]' node_locks txn)
+done < <(grep -rlsw --include='*.[ch]' all_locks txn)
 
 if [[ $files -eq 0 ]]; then
     complain "$PWD" "no source files found"

@@ -23,7 +23,7 @@
 
 struct txn_apply *txn_apply_new(struct storage_engine *engine, struct txn_locks *locks) {
     struct txn_apply *apply = MEMORY_NEW(struct txn_apply);
-    apply->node_locks = locks;
+    apply->all_locks = locks;
     apply->steps_max = TXN_COMMAND_STEPS_MAX;
     txn_overlay_init(&apply->overlay, engine);
     return apply;
@@ -123,7 +123,7 @@ static enum status decide(struct txn_evaluation *eval) {
 }
 
 static bool has_locks(const struct txn_apply *apply) {
-    return apply->node_locks && txn_locks_count(apply->node_locks) > 0;
+    return apply->all_locks && txn_locks_count(apply->all_locks) > 0;
 }
 
 /* The record is looked up before the other keys are checked: a command that was done before a split
@@ -153,7 +153,7 @@ enum status txn_evaluate(struct txn_apply *apply, const struct txn_span *span, s
         goto out;
     }
     if (command->part) {
-        ASSERT(apply->node_locks);
+        ASSERT(apply->all_locks);
         status = txn_transaction_evaluate(&eval);
         goto out;
     }

@@ -11,9 +11,9 @@
 
 struct txn_apply {
     struct txn_overlay overlay;
-    /* Of all ranges of the node; NULL: there are none. Evaluation asks it through
+    /* Of all ranges of the worker; NULL: there are none. Evaluation asks it through
      * locks/span_locks.h and changes it through locks/lock_rows.h, which keep to the span. */
-    struct txn_locks *node_locks;
+    struct txn_locks *all_locks;
     struct storage_batch *batch; /* of the round; NULL between rounds */
     uint64_t steps_max;          /* of one command */
     uint64_t round_steps;

@@ -82,10 +82,12 @@ func ReasonOf(err error) Reason {
 }
 
 // An UnknownError means that the write may have been applied, or may still be. Repeat the call with
-// its IdempotencyKey if it had one, and otherwise with its RequestID. Or ask Client.Outcome.
+// its IdempotencyKey and Scope if it had them, and otherwise with its RequestID. Or ask
+// Client.Outcome.
 type UnknownError struct {
 	RequestID      string
 	IdempotencyKey string
+	Scope          string
 	Anchor         string // the key for Client.Outcome; empty if the outcome cannot be asked for
 	text           string
 	cause          error // only ever a context's error, so that this never matches ErrNotDone
@@ -100,6 +102,10 @@ func unknown(why error, write *kv.WriteRequest, anchor []byte) error {
 	e := &UnknownError{IdempotencyKey: string(write.GetIdempotencyKey()), text: "repeat the call"}
 	if e.IdempotencyKey != "" {
 		e.text += fmt.Sprintf(" with the idempotency key %q", e.IdempotencyKey)
+		e.Scope = string(write.GetScope())
+		if e.Scope != "" {
+			e.text += fmt.Sprintf(" and the scope %q", e.Scope)
+		}
 	} else if len(write.GetRequestId()) > 0 {
 		e.RequestID = string(write.RequestId)
 		e.Anchor = string(anchor)

@@ -486,6 +486,9 @@ static struct slice refused_key(const struct write_ctx *write, const struct txn_
  * holds, since they may move its anchor. */
 static void add_identity(cJSON *object, const struct write_ctx *write) {
     json_add_text(object, write->keyed ? "idempotency_key" : "request_id", write->id);
+    if (write->session->options->scope)
+        json_add_bytes(object, "scope", kv_session_scope(write->session),
+                       write->session->options->hex);
     if (write->keyed || write->session->options->hold_ends) return;
     json_add_bytes(object, "anchor", txn_command_anchor(write->command),
                    write->session->options->hex);

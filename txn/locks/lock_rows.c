@@ -41,14 +41,14 @@ static void note_change(struct txn_apply *apply, struct txn_open_part *part) {
 struct txn_open_part *txn_own_part(const struct txn_evaluation *eval) {
     const struct txn_part *header = eval->command->part;
     ASSERT(txn_overlay_reaches(&eval->apply->overlay, header->key));
-    return txn_open_part_find(eval->apply->node_locks, header->key, &header->id,
+    return txn_open_part_find(eval->apply->all_locks, header->key, &header->id,
                               &eval->apply->lock_key);
 }
 
 struct txn_open_part *txn_own_part_change(const struct txn_evaluation *eval) {
     const struct txn_part *header = eval->command->part;
     struct txn_open_part *part = txn_own_part(eval);
-    if (!part) part = txn_open_part_new(eval->apply->node_locks, header->key, &header->id);
+    if (!part) part = txn_open_part_new(eval->apply->all_locks, header->key, &header->id);
     note_change(eval->apply, part);
     return part;
 }
@@ -60,7 +60,7 @@ void txn_packing_begin(const struct txn_evaluation *eval) {
 
 void txn_packing_end(struct txn_apply *apply) {
     if (apply->packing)
-        txn_open_part_publish(apply->node_locks, apply->packing, apply->packed_before);
+        txn_open_part_publish(apply->all_locks, apply->packing, apply->packed_before);
     apply->packing = NULL;
 }
 
@@ -81,7 +81,7 @@ static void flush_part(struct txn_apply *apply, struct txn_open_part *part) {
     }
     part->stored = true;
     part->changed = false;
-    if (is_empty) txn_open_part_free(apply->node_locks, part);
+    if (is_empty) txn_open_part_free(apply->all_locks, part);
 }
 
 /* ---- locks ---- */
@@ -137,17 +137,17 @@ void txn_lock_put(struct txn_apply *apply, const struct txn_lock *lock) {
     ASSERT(txn_overlay_reaches(&apply->overlay, lock->key));
     tell_observer(&apply->overlay, lock);
     if (apply->packing) {
-        txn_open_part_add(apply->node_locks, apply->packing, lock);
+        txn_open_part_add(apply->all_locks, apply->packing, lock);
         return;
     }
     put_own_row(apply, lock);
-    txn_locks_add(apply->node_locks, lock);
+    txn_locks_add(apply->all_locks, lock);
 }
 
 void txn_lock_delete(struct txn_apply *apply, const struct txn_lock *lock) {
     ASSERT(txn_overlay_reaches(&apply->overlay, lock->key));
     tell_observer(&apply->overlay, lock);
-    struct txn_open_part *part = txn_locks_remove(apply->node_locks, lock);
+    struct txn_open_part *part = txn_locks_remove(apply->all_locks, lock);
     apply->round_steps++;
     if (part) {
         note_change(apply, part);
@@ -169,7 +169,7 @@ static enum status read_own_row(struct txn_apply *apply, struct txn_lock *lock) 
 }
 
 enum status txn_lock_read_value(struct txn_apply *apply, struct txn_lock *lock) {
-    bool is_known = txn_locks_fetch_value(apply->node_locks, &apply->overlay.arena, lock);
+    bool is_known = txn_locks_fetch_value(apply->all_locks, &apply->overlay.arena, lock);
     enum status status =
         is_known || lock->kind != TXN_LOCK_PUT ? STATUS_OK : read_own_row(apply, lock);
     apply->round_steps += (lock->value.len + lock->entries.len) / TXN_STEP_BYTES;
@@ -186,13 +186,13 @@ static void unpack_part(struct txn_apply *apply, struct txn_open_part *part) {
             txn_key_whole((struct txn_short_key){lock.key, lock.key_prefixed}, &apply->whole_key);
         put_own_row(apply, &lock);
     }
-    txn_open_part_unpack(apply->node_locks, part);
+    txn_open_part_unpack(apply->all_locks, part);
     note_change(apply, part);
 }
 
 static void unpack_span(struct txn_apply *apply, const struct txn_span *span) {
     struct buf list = {0};
-    txn_open_parts_list(apply->node_locks, span->start, span->end, &list);
+    txn_open_parts_list(apply->all_locks, span->start, span->end, &list);
     struct txn_open_part **parts = (struct txn_open_part **)list.data;
     for (size_t i = 0; i < list.len / sizeof(struct txn_open_part *); i++)
         unpack_part(apply, parts[i]);
@@ -204,7 +204,7 @@ void txn_apply_split(struct txn_apply *apply, const struct txn_span *span, struc
     ASSERT(apply->batch);
     apply->overlay.span = span;
     unpack_span(apply, span);
-    while (txn_locks_covering(apply->node_locks, span->start, key, true, &apply->overlay.arena,
+    while (txn_locks_covering(apply->all_locks, span->start, key, true, &apply->overlay.arena,
                               &left)) {
         struct txn_lock right = left;
         txn_lock_delete(apply, &left);

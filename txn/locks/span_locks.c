@@ -11,13 +11,13 @@ static bool reaches(const struct txn_evaluation *eval, struct slice key) {
 /* The table, for a question about one key. */
 static struct txn_locks *table_for_key(const struct txn_evaluation *eval, struct slice key) {
     ASSERT(reaches(eval, key));
-    return eval->apply->node_locks;
+    return eval->apply->all_locks;
 }
 
 static struct txn_locks *table_for_span(const struct txn_evaluation *eval, struct slice start,
                                         struct slice end) {
     ASSERT(txn_overlay_reaches_all(&eval->apply->overlay, start, end));
-    return eval->apply->node_locks;
+    return eval->apply->all_locks;
 }
 
 /* Passes on the answer of a search. */
@@ -102,7 +102,7 @@ bool txn_apply_split_cuts_journal(struct txn_apply *apply, const struct txn_span
     const struct txn_lock_filter own = confine(span, (struct txn_lock_filter){0});
     struct arena arena = {0};
     struct txn_lock lock;
-    bool cuts = txn_locks_heading(apply->node_locks, key, &own, &arena, &lock);
+    bool cuts = txn_locks_heading(apply->all_locks, key, &own, &arena, &lock);
     ASSERT(!cuts || span->unconfined || txn_span_contains(span, lock.key));
     arena_done(&arena);
     return cuts;

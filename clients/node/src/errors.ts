@@ -41,8 +41,9 @@ export class Refused extends FlotillaError {
 }
 
 /**
- * The write may have been applied, or may still be. Repeat the call with `idempotencyKey` if it had
- * one, and otherwise with `requestId`. To stop retrying, give this error to `outcome`.
+ * The write may have been applied, or may still be. Repeat the call with `idempotencyKey` and
+ * `scope` if it had them, and otherwise with `requestId`. To stop retrying, give this error to
+ * `outcome`.
  */
 export class Unknown extends FlotillaError {
   constructor(
@@ -51,6 +52,7 @@ export class Unknown extends FlotillaError {
     readonly idempotencyKey?: Buffer,
     /** The key at which the outcome is kept. */
     readonly anchor?: Buffer,
+    readonly scope?: Buffer,
   ) {
     super(text);
   }
@@ -122,13 +124,15 @@ export function quoted(bytes: Buffer): string {
 export interface Once {
   requestId?: Buffer;
   idempotencyKey?: Buffer;
+  scope?: Buffer;
 }
 
 export function unknown(
-  why: string, { requestId, idempotencyKey }: Once = {}, anchor?: Buffer,
+  why: string, { requestId, idempotencyKey, scope }: Once = {}, anchor?: Buffer,
 ): Unknown {
   let how = requestId ? ` with requestId ${quoted(requestId)}` : "";
   if (idempotencyKey) how = ` with idempotencyKey ${quoted(idempotencyKey)}`;
+  if (scope) how += ` and scope ${quoted(scope)}`;
   const text = `the outcome is unknown; repeat the call${how}: ${why}`;
-  return new Unknown(text, requestId, idempotencyKey, requestId && anchor);
+  return new Unknown(text, requestId, idempotencyKey, requestId && anchor, scope);
 }

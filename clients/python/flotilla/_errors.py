@@ -28,15 +28,16 @@ class Refused(Error):
 
 
 class Unknown(Error):
-    """The write may have been applied, or may still be. Repeat the call with `idempotency_key` if
-    it had one, and otherwise with `request_id`. Or give this error to `outcome`, which asks at the
-    key `anchor`."""
+    """The write may have been applied, or may still be. Repeat the call with `idempotency_key` and
+    `scope` if it had them, and otherwise with `request_id`. Or give this error to `outcome`, which
+    asks at the key `anchor`."""
 
     def __init__(self, text: str, request_id: bytes | None = None,
                  idempotency_key: bytes | None = None) -> None:
         super().__init__(text)
         self.request_id, self.idempotency_key = request_id, idempotency_key
         self.anchor: bytes | None = None
+        self.scope: bytes | None = None
 
 
 class NotDone(Error):
@@ -80,11 +81,14 @@ def quoted(data: bytes) -> str:
 
 
 def unknown(why: object, request_id: bytes | None, idempotency_key: bytes = b"",
-            anchor: bytes | None = None) -> Unknown:
+            anchor: bytes | None = None, scope: bytes = b"") -> Unknown:
     how = f" with request_id={quoted(request_id)}" if request_id else ""
     if idempotency_key:
         how = f" with idempotency_key={quoted(idempotency_key)}"
+    if scope:
+        how += f" and scope={quoted(scope)}"
     error = Unknown(f"the outcome is unknown; repeat the call{how}: {why}", request_id or None,
                     idempotency_key or None)
     error.anchor = None if idempotency_key else anchor
+    error.scope = scope or None
     return error

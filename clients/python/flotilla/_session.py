@@ -108,7 +108,7 @@ class Attempts:
             return last.not_done()
         write = self._write or kv.WriteRequest()
         return unknown(last, write.request_id, write.idempotency_key,
-                       anchor_of(write) if self.is_piped else None)
+                       anchor_of(write) if self.is_piped else None, write.scope)
 
 
 class Local:

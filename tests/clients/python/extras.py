@@ -109,6 +109,17 @@ class Blocking(unittest.TestCase):
         for vague in flotilla.Unknown("", b"id"), flotilla.Unknown("", None, b"key"):
             self.assertRaises(flotilla.Invalid, self.db.outcome, vague)
 
+    def test_an_unknown_knows_its_scope(self):
+        async def lose_the_answer(pipe, call, timeout_s, real=Pipe.call):
+            await real(pipe, call, 10)
+            raise Failure(Code.UNAVAILABLE, "lost", in_doubt=True, pause_s=60)
+
+        with unittest.mock.patch.object(Pipe, "call", lose_the_answer), \
+                self.assertRaisesRegex(flotilla.Unknown, "and scope=") as caught:
+            self.db.write(flotilla.put(self.key, ""), idempotency_key="k", scope=self.key)
+        error = pickle.loads(pickle.dumps(caught.exception))
+        self.assertTrue(self.db.look_up(error.idempotency_key, scope=error.scope).done)
+
     def test_a_deep_copy_of_a_result_shares_nothing(self):
         done = self.db.transact(lambda txn: [txn.put(self.key, "1")])
         self.assertEqual(copy.deepcopy(done), done)

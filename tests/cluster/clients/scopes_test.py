@@ -48,6 +48,19 @@ class Scopes(unittest.TestCase):
         self.assertEqual(got, code, out + err)
         return str(out + err)
 
+    def test_a_write_that_must_be_refused_cancels_a_request(self) -> None:
+        def cancel(key: bytes) -> Any:
+            guards = [{"key": b"c/till", "exists": exists} for exists in (True, False)]
+            return self.write(key, b"c/till", add(b"c/till", 0), guards=guards,
+                              fingerprint=b"cancel").refusal
+
+        def pay(key: bytes) -> Any:
+            return self.write(key, b"c/till", add(b"c/till", 5), fingerprint=b"5").refusal
+        self.assertEqual([cancel(b"late"), pay(b"late")],
+                         [self.kv.REFUSAL_GUARD, self.kv.REFUSAL_MISMATCH])
+        self.assertEqual([pay(b"early"), cancel(b"early")], [0, self.kv.REFUSAL_MISMATCH])
+        self.assertEqual(self.get(b"c/till"), b"5")
+
     def test_runs_with_other_steps_debit_once_also_after_a_split(self) -> None:
         def pay(number: int) -> Any:
             return self.write(b"pay", b"c/cash", {"key": b"z/row/%d" % number, "insert": b"50"},
