@@ -78,6 +78,7 @@
     X(FOLLOWER_REPORTS, 8, "reports of a standby's follower, and dates in manifests") \
     X(SCOPED_KEYS, 8, "scopes of idempotency keys")                                   \
     X(LARGE_MEMBERS, 8, "larger writes in groups, and their guards on other keys")    \
+    X(WORKER_REPORTS, 8, "range sizes that follow the number of workers")             \
     X(PLAINTEXT_REPORTS, 8, "reports of servers that accept plaintext")               \
     X(CLOSED_SITES, 8, "successors, and clusters that are closed before their first copy")
 

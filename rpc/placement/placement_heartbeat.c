@@ -242,7 +242,7 @@ static void add_symptoms(struct report_list *list, Flotilla__V1__HeartbeatReques
 
 /* These fields came with the same cluster version as the reports of plaintext. */
 static void add_workers(struct range_store *store, Flotilla__V1__HeartbeatRequest *request) {
-    if (!range_store_has(store, FEATURE_PLAINTEXT_REPORTS)) return;
+    if (!range_store_has(store, FEATURE_WORKER_REPORTS)) return;
     request->workers = range_store_worker_count(store);
     request->split_operations_per_s = range_store_split_operations_per_s(store);
 }

@@ -154,7 +154,7 @@ void sim_reports_fill(struct sim_node *node, struct sim_body *heartbeat) {
     if (range_store_version(node->store) >= 6)
         heartbeat->figures.stalls = range_store_stalls(node->store);
     add_symptoms(node->store, &heartbeat->figures);
-    if (range_store_has(node->store, FEATURE_PLAINTEXT_REPORTS)) {
+    if (range_store_has(node->store, FEATURE_WORKER_REPORTS)) {
         heartbeat->figures.workers = range_store_worker_count(node->store);
         heartbeat->figures.split_operations_per_s = range_store_split_operations_per_s(node->store);
     }
