@@ -280,6 +280,7 @@ static uint32_t ranges_max(struct router_lanes *lanes) {
     const _Atomic int64_t *of_process = router->config.process_group_members;
     const struct router_width_load load = {.members = of_process ? (uint64_t)atomic_load(of_process)
                                                                  : lanes->members,
+                                           .known_ranges = router->cache.count,
                                            .processes = router->nodes.count};
     return router_width_limit(&lanes->width, load, router->now_us);
 }

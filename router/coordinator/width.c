@@ -7,20 +7,21 @@
 #define TIMESTAMPS_PER_WINDOW \
     ((uint64_t)ROUTER_WIDTH_WINDOW_US / 1000 * ROUTER_WIDTH_TIMESTAMPS_PER_MS)
 
-/* After a pause, the last window tells nothing about the present. */
-static void advance(struct router_width *width, uint64_t members, uint64_t now_us) {
+/* After a pause, the next writes may go to any range that the router knows. */
+static void advance(struct router_width *width, struct router_width_load load, uint64_t now_us) {
     uint64_t age_us = now_us - width->since_us;
     if (age_us < ROUTER_WIDTH_WINDOW_US) return;
     bool is_recent = age_us < 2 * (uint64_t)ROUTER_WIDTH_WINDOW_US;
-    *width = (struct router_width){.since_us = now_us,
-                                   .members_before = members,
-                                   .last_members = is_recent ? members - width->members_before : 0,
-                                   .last_ranges = is_recent ? width->ranges : 0};
+    *width = (struct router_width){
+        .since_us = now_us,
+        .members_before = load.members,
+        .last_members = is_recent ? load.members - width->members_before : 0,
+        .last_ranges = is_recent ? width->ranges : (uint32_t)load.known_ranges};
 }
 
 uint32_t router_width_limit(struct router_width *width, struct router_width_load load,
                             uint64_t now_us) {
-    advance(width, load.members, now_us);
+    advance(width, load, now_us);
     uint64_t ranges = max_u64(width->ranges, width->last_ranges);
     uint64_t members = max_u64(load.members - width->members_before, width->last_members);
     uint64_t useful =

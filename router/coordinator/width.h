@@ -30,8 +30,9 @@ struct router_width {
 };
 
 struct router_width_load {
-    uint64_t members; /* of all groups of the process so far */
-    size_t processes; /* about so many share the oracle */
+    uint64_t members;    /* of all groups of the process so far */
+    size_t known_ranges; /* in the router's cache */
+    size_t processes;    /* about so many share the oracle */
 };
 
 /* For a group that begins now. */

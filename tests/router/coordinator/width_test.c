@@ -28,6 +28,15 @@ Test(router_width, groups_are_narrow_while_writes_scatter) {
                  ROUTER_GROUP_RANGES_MAX);
 }
 
+Test(router_width, first_groups_after_a_pause_are_narrow_if_many_ranges_are_known) {
+    const struct router_width_load load = {.known_ranges = 1024};
+    const uint64_t later_us = UINT64_C(9) * ROUTER_WIDTH_WINDOW_US;
+    cr_assert_eq(router_width_limit(&width, load, later_us), ROUTER_WIDTH_NARROW);
+    touch(64);
+    cr_assert_eq(router_width_limit(&width, load, later_us + ROUTER_WIDTH_WINDOW_US),
+                 ROUTER_GROUP_RANGES_MAX);
+}
+
 Test(router_width, routers_together_stay_within_the_oracle) {
     const uint64_t timestamps_per_second = UINT64_C(1000) * PLACEMENT_TIMESTAMPS_PER_MS;
     struct router_width_load load = {.processes = 10};
