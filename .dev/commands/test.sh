@@ -120,9 +120,14 @@ Builds with gcc, and runs the unit tests, the simulations and the tests of real 
 side. Ends with the time of each stage, the cases that were skipped or failed, a line of JSON and a
 line of text.
 
-With a PATH from the repository's root, it builds and runs only the tests of that file or folder.
-For range/locks/lock_wait.c these are in the first of tests/range/**/lock_wait_test.c,
-tests/range/locks/ and tests/range/ that exists. The last includes its folder in tests/cluster/.
+With a PATH from the repository's root, it builds and runs only the tests of that file or folder:
+
+    range/locks/lock_wait.c   its lock_wait_test.c; without one, the tests of its folder
+    range/locks               tests/range/locks/; without that folder, tests/range/
+    backup                    tests/backup/ and tests/cluster/backup/
+    a test, or a folder in tests/   those tests
+
+Without --ci, it leaves out the cluster tests that are marked `# Only in CI`, and says how many.
 
     --quick          no tests of real clusters
     --serial         one stage and one cluster test at a time: for a busy machine
