@@ -414,6 +414,7 @@ static uint64_t spare_bytes_per_s(struct range_worker *worker) {
     uint64_t busy_us = 0;
     for (uint32_t i = 0; i < store->worker_count; i++)
         busy_us += store->workers[i]->worked_total_us + store->workers[i]->sync_total_us;
+    ASSERT(store->worker_count > 0);
     uint64_t busy_percent = 100 * (busy_us - snapshots->busy_us) / store->worker_count / elapsed_us;
     bool spares = busy_percent < 50 && elapsed_us < 10 * JUDGE_US; /* a long mean hides a burst */
     snapshots->spare_bytes_per_s = spares ? SPARE_BYTES_PER_S * (50 - busy_percent) / 50 : 0;
