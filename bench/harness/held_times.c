@@ -134,7 +134,7 @@ static void record(const struct sample *sample) {
     held_ns = held_ns > clock_cost_ns ? held_ns - clock_cost_ns : 0;
     struct mutex_totals *slot = totals_of(sample->mutex);
     if (!slot) {
-        totals->lost_samples++;
+        if (totals) totals->lost_samples++;
         return;
     }
     slot->takes += SAMPLE_ONE_IN;

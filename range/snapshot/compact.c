@@ -44,7 +44,7 @@ static uint64_t entries_within_limits(const struct range_replica *replica, uint6
                                       bool protects) {
     const struct range_store_config *config = &replica->worker->store->config;
     uint64_t entries = config->log_entries_kept, bytes = config->log_bytes_kept;
-    uint64_t entry_bytes = replica->log_bytes / held + 1;
+    uint64_t entry_bytes = held > 0 ? replica->log_bytes / held + 1 : 1;
     if (protects) {
         entries = max_u64(entries, config->log_snapshot_entries ? config->log_snapshot_entries
                                                                 : RANGE_LOG_SNAPSHOT_ENTRIES_MAX);
