@@ -64,7 +64,8 @@ class Trial:
         return str(log)
 
     def compare(self, servers: cluster.Cluster) -> None:
-        spans = servers.admin("check", timeout_s=costs.STEP_S_MAX)["ranges"]
+        spans = servers.admin("check", "--timeout-s", costs.STEP_S_MAX,
+                              timeout_s=costs.STEP_S_MAX)["ranges"]
         fewest = sum(min(replica["rows"] for replica in span["replicas"]) for span in spans)
         if fewest < self.keys:
             raise fleet.Failed(f"the replicas have {fewest:,} of {self.keys:,} rows")

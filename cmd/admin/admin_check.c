@@ -34,7 +34,7 @@ struct check_options {
 
 static const struct config_option check_options[] = {
     OPTION("range", CONFIG_U64, range, "0", "", 0, UINT64_MAX, "the range's id; 0: all ranges"),
-    OPTION("timeout-s", CONFIG_U64, timeout_s, "600", "s", 1, 86400,
+    OPTION("timeout-s", CONFIG_U64, timeout_s, "60", "s", 1, 86400,
            "give up on a range after this long"),
     ADMIN_JSON(struct check_options),
     ADMIN_PLACEMENT(struct check_options),

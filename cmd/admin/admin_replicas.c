@@ -56,7 +56,7 @@ static const struct config_option list_options[] = {
 static const struct config_option add_options[] = {
     REPLICAS_RANGE,
     OPTION("node", CONFIG_TEXT, to, NULL, "", 0, 0, "name or id of the node that gets the replica"),
-    REPLICAS_SHARED("600"),
+    REPLICAS_SHARED("60"),
 };
 
 static const struct config_option remove_options[] = {
@@ -73,7 +73,7 @@ static const struct config_option move_options[] = {
     OPTION("from", CONFIG_TEXT, from, NULL, "", 0, 0,
            "name or id of the node that loses its replica; it may be down"),
     OPTION("to", CONFIG_TEXT, to, NULL, "", 0, 0, "name or id of the node that gets the replica"),
-    REPLICAS_SHARED("600"),
+    REPLICAS_SHARED("60"),
 };
 
 static const struct config_option transfer_options[] = {

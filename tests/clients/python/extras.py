@@ -114,6 +114,8 @@ class Blocking(unittest.TestCase):
             await real(pipe, call, 10)
             raise Failure(Code.UNAVAILABLE, "lost", in_doubt=True, pause_s=60)
 
+        # A connection's first write with a scope does not take the pipe.
+        self.db.write(flotilla.put(self.key, ""), idempotency_key="first", scope=self.key)
         with unittest.mock.patch.object(Pipe, "call", lose_the_answer), \
                 self.assertRaisesRegex(flotilla.Unknown, "and scope=") as caught:
             self.db.write(flotilla.put(self.key, ""), idempotency_key="k", scope=self.key)
