@@ -107,6 +107,7 @@ static enum status guard_holds(struct txn_evaluation *eval, uint32_t index, bool
     struct txn_overlay_key *key = txn_overlay_key(&eval->apply->overlay, guard->key);
     enum status status;
     if (!look_at(eval, key, index, &status)) return status;
+    if (guard->kind != TXN_GUARD_ANCHOR) txn_overlay_cache(&eval->apply->overlay, key);
     struct slice value;
     bool exists = txn_overlay_value(key, &value);
     switch (guard->kind) {

@@ -15,7 +15,7 @@
 #define PREFETCHED_ENTRY_BYTES 96U
 
 struct entry {
-    uint64_t commit_ts;
+    uint64_t commit_ts; /* 0: the key has no version */
     uint16_t key_len;
     uint8_t value_len, value_room;
     bool prefixed; /* the key is that of txn_key_shorten */
@@ -108,7 +108,7 @@ bool txn_cache_get(const struct txn_cache *cache, uint64_t hash, struct slice us
     const struct entry *entry = entry_of(cache, *slot);
     *ret_version =
         (struct mvcc_version){.commit_ts = entry->commit_ts,
-                              .kind = MVCC_PUT,
+                              .kind = entry->commit_ts > 0 ? MVCC_PUT : MVCC_DELETE,
                               .value = slice_make(entry->bytes + entry->key_len, entry->value_len)};
     return true;
 }
@@ -158,8 +158,10 @@ static uint64_t *add_entry(struct txn_cache *cache, uint64_t hash, struct slice 
     return slot;
 }
 
+/* A deletion does not fit, because a sweep may remove it without telling the cache. */
 static bool fits(struct slice user_key, const struct mvcc_version *version) {
-    return version->kind == MVCC_PUT && version->value.len <= TXN_CACHE_VALUE_BYTES_MAX &&
+    const bool is_deletion = version->kind != MVCC_PUT && version->commit_ts > 0;
+    return !is_deletion && version->value.len <= TXN_CACHE_VALUE_BYTES_MAX &&
            txn_key_shorten(user_key).rest.len <= TXN_CACHE_KEY_BYTES_MAX &&
            !mvcc_meta_is_set(&version->meta);
 }

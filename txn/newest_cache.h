@@ -34,7 +34,8 @@ struct txn_cache {
 void txn_cache_done(struct txn_cache *cache);
 void txn_cache_clear(struct txn_cache *cache);
 /* `hash` is that of the key, from whoever has it already. False: not known here. The value is
- * borrowed until the cache changes. Never a deletion. */
+ * borrowed until the cache changes. Never a deletion, but a key without versions is MVCC_DELETE at
+ * timestamp 0. */
 bool txn_cache_get(const struct txn_cache *cache, uint64_t hash, struct slice user_key,
                    struct mvcc_version *ret_version);
 /* A mark that the caller keeps with a key: its journal's head is clear (overlay.h). A new key has

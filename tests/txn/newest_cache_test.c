@@ -115,3 +115,16 @@ Test(newest_cache, a_counter_keeps_its_mark_when_it_grows_wide) {
     cr_assert(*txn_cache_head_mark(&cache, 7, key));
     txn_cache_done(&cache);
 }
+
+Test(newest_cache, knows_that_a_key_has_no_version_until_it_is_deleted) {
+    struct txn_cache cache = {0};
+    const struct slice key = slice_from_text("frozen/ada");
+    struct mvcc_version got;
+    txn_cache_update(&cache, 7, key, &(struct mvcc_version){.kind = MVCC_DELETE}, true);
+    cr_assert(txn_cache_get(&cache, 7, key, &got));
+    cr_assert(got.kind == MVCC_DELETE && got.commit_ts == 0);
+    const struct mvcc_version deletion = {.commit_ts = 5, .kind = MVCC_DELETE};
+    txn_cache_update(&cache, 7, key, &deletion, true);
+    cr_assert_not(txn_cache_get(&cache, 7, key, &got));
+    txn_cache_done(&cache);
+}

@@ -75,6 +75,7 @@ static enum status look_at_keys(struct member *member) {
         if (key->blocks_guards || key->last_write) member->verdict.outcome.result = TXN_LOCKED;
         enum status status = load(member, key->stored);
         if (status != STATUS_OK) return status;
+        txn_overlay_cache(&member->eval->apply->overlay, key->stored);
     }
     return STATUS_OK;
 }
