@@ -36,10 +36,16 @@ class Ledger(systems.FlotillaWithTls):
                          workloads.NO_SPLITS if ranges else (), program=program,
                          paused="all" if ranges else LEADER_MOVERS)
         self.accounts, self.ranges = accounts, ranges
-        self.slow = False
 
     def open_accounts(self, history_bytes: float) -> None:
         self.start()
+        # Syncs are slowed later without a restart, which would empty the caches.
+        self.stop_all()
+        slow_syncs.fast_file(self.directory).touch()
+        wrapper = slow_syncs.wrapper(self.directory)
+        for process in self.cluster.processes():
+            process.wrapper = wrapper
+        self.cluster.start()
         self.cluster.issue(USER, f"user:{USER}")
         for words in (("role", "add", "payer"), ("role", "grant", "payer", "read,write", "bench/"),
                       ("user", "add", USER), ("user", "grant", USER, "payer")):
@@ -62,13 +68,10 @@ class Ledger(systems.FlotillaWithTls):
     def prepare(self, slow: bool) -> None:
         """Before each turn."""
         self.cluster.make_current()
-        if slow != self.slow:
-            self.stop_all()
-            wrapper = slow_syncs.wrapper(self.directory) if slow else []
-            for process in self.cluster.processes():
-                process.wrapper = wrapper
-            self.cluster.start()
-            self.slow = slow
+        if slow:
+            slow_syncs.fast_file(self.directory).unlink(missing_ok=True)
+        else:
+            slow_syncs.fast_file(self.directory).touch()
         self.spread_leaders()
 
     def spread_leaders(self) -> None:
