@@ -14,9 +14,9 @@
       "requests of heavy clients, and bulk requests, that waited for the sake of others")       \
     X(router_requests_limited_total, COUNTER, "requests",                                       \
       "requests that waited or were refused at their user's limit")                             \
-    X(router_plaintext_looks_total, COUNTER, "writes", \
-      "keyed writes of users that first looked for a record from a plaintext caller") \
-    X(router_transactions_total, COUNTER, "transactions", "writes that span several ranges")    \
+    X(router_plaintext_looks_total, COUNTER, "writes",                                          \
+      "keyed writes of users that first looked for a record from a plaintext caller")           \
+    X(router_transactions_total, COUNTER, "transactions", "attempts of writes across ranges")   \
     X(router_groups_total, COUNTER, "groups", "transactions that multi-range writes shared")    \
     X(router_group_members_total, COUNTER, "writes", "writes that shared a transaction")        \
     X(router_alone_quiet_total, COUNTER, "writes",                                              \

@@ -22,7 +22,8 @@ static const struct config_table look_up_table = {
     .command = "ledger look-up",
     .synopsis =
         "Prints the outcome under an idempotency key, without using the key up: done, "
-        "refused, or none. After none, a run that is under way may still be done. Exit "
+        "refused, or none. A write with a scope is found only under that --scope. After none, a "
+        "run that is under way may still be done. Exit "
         "codes: 0 done, 1 refused or none, 2 usage error, 3 timed out, 5 permission denied.",
     .examples = "  flotilla ledger look-up pay-17\n"
                 "  flotilla ledger look-up pay-18 --scope account/ada\n",

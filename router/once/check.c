@@ -13,6 +13,11 @@ static enum status check_scope(const struct router_once *once, const struct txn_
         buf_printf(error, "a transaction takes no scope; give the idempotency key alone");
         return STATUS_INVALID;
     }
+    if (command->op_count == 0) {
+        buf_printf(error, "a write with a scope needs an operation on that key; to cancel a "
+                          "request, see \"Scopes\" in docs/reference/api.md");
+        return STATUS_INVALID;
+    }
     if (router_scoped_op(command, once->scope) == command->op_count) {
         buf_printf(error,
                    "the scope %s is not the key of any of the write's operations; name a key that "
