@@ -401,6 +401,7 @@ def publish(pieces, settings):
     rounds, plain = pieces.rounds(), dataclasses.asdict(settings)
     sections = report.manual_tables(rounds, plain)
     if panels := headline.panels_of(rounds):
+        sections.pop("forms", None)  # the headline has its rows
         sections["headline"] = headline.section(panels, machine(), plain, manual.PAGE.parent)
         headline.README.write_text(headline.with_readme_table(headline.README.read_text(), panels, machine(), plain))
     for name, text in sections.items():
