@@ -81,6 +81,7 @@ static bool is_inserting_step(const struct txn_command *command, const struct tx
 /* The outcome of an insert or an add, even of one in escrow, tells about the value. */
 static bool permits_op(struct range_permission_check *check, const struct txn_command *command,
                        const struct txn_op *op) {
+    if (op->is_bookkeeping) return range_permits_key(check, ACCESS_LEDGER, op->key);
     if (!range_permits_key(check, ACCESS_WRITE, op->key)) {
         if (!access_allows_key(check->policy, check->user, ACCESS_APPEND, op->key) ||
             !(range_op_appends(op) || is_inserting_step(command, op)))
@@ -96,6 +97,7 @@ static bool is_exempt(const struct txn_command *command, struct slice key) {
 
 bool range_permits_some_write(const struct range_permission_check *check) {
     return access_allows_some_key(check->policy, check->user, ACCESS_WRITE) ||
+           access_allows_some_key(check->policy, check->user, ACCESS_LEDGER) ||
            access_allows_some_key(check->policy, check->user, ACCESS_APPEND);
 }
 

@@ -28,7 +28,8 @@
  * journal: note (bytes). Its kind is 11. Since cluster version 7 MAX, MIN         number zigzag.
  * Since cluster version 7
  *
- * From cluster version 8 on, bit 7 of an operation's kind says that it `is_scope`.
+ * From cluster version 8 on, bit 7 of an operation's kind says that it `is_scope`, and bit 6 that
+ * it `is_bookkeeping`.
  *
  * Version 2 has the layout of version 1 and another meaning: a command that takes more than
  * TXN_COMMAND_STEPS_MAX is refused. Version 1 is still evaluated as it always was, where it lies in
@@ -102,6 +103,7 @@
 #define OP_ADD_ESCROW_TO_KEY 8U
 #define OP_ADD_OF_LEDGER 11U
 #define OP_FLAG_SCOPE 0x80U
+#define OP_FLAG_BOOKKEEPING 0x40U
 #define COMMIT_TS_OFFSET 1u
 #define CONTENT_OFFSET 9u
 /* kind and key length: no guard or operation is shorter. */
@@ -162,7 +164,8 @@ static uint8_t encoded_kind(const struct txn_op *op) {
 
 static void encode_op(struct buf *out, const struct txn_op *op, bool short_keys) {
     uint8_t kind = encoded_kind(op);
-    encode_u8(out, kind | (op->is_scope ? OP_FLAG_SCOPE : 0));
+    encode_u8(out, kind | (op->is_scope ? OP_FLAG_SCOPE : 0) |
+                       (op->is_bookkeeping ? OP_FLAG_BOOKKEEPING : 0));
     encode_key(out, op->key, short_keys);
     if (kind == OP_PUT_TRACKED) encode_zigzag(out, op->lease);
     if (kind == OP_ADD_OF_LEDGER) txn_add_options_encode(out, op);
@@ -325,8 +328,10 @@ static void decode_variant(struct decoder *in, uint8_t kind, struct txn_op *op) 
 
 static void decode_op(struct decoder *in, struct key_reader *keys, struct txn_op *op) {
     uint8_t first = decode_u8(in);
-    uint8_t kind = first & (uint8_t)~OP_FLAG_SCOPE;
-    *op = (struct txn_op){.kind = (enum txn_op_kind)kind, .is_scope = first & OP_FLAG_SCOPE};
+    uint8_t kind = first & (uint8_t) ~(OP_FLAG_SCOPE | OP_FLAG_BOOKKEEPING);
+    *op = (struct txn_op){.kind = (enum txn_op_kind)kind,
+                          .is_scope = first & OP_FLAG_SCOPE,
+                          .is_bookkeeping = first & OP_FLAG_BOOKKEEPING};
     op->key = decode_key(in, keys);
     if (kind > TXN_OP_ADD) decode_variant(in, kind, op);
     txn_operand_decode(in, op);

@@ -32,6 +32,10 @@ const char *access_permission_name(enum access_permission permission) {
         return "monitor";
     case ACCESS_APPEND:
         return "append";
+    case ACCESS_LEDGER:
+        return "ledger";
+    case ACCESS_LEDGER_ADMIN:
+        return "ledger-admin";
     }
     return "unknown";
 }
@@ -135,7 +139,7 @@ bool access_row_valid(const struct access_row *row, size_t rank) {
         return !row->item.len && !row->value.len;
     case ACCESS_ROW_GRANT:
         return rank < ACCESS_ROLE_GRANTS_MAX && row->item.len <= ACCESS_PREFIX_BYTES_MAX &&
-               row->value.len == 1 && row->value.data[0] && row->value.data[0] <= ACCESS_KNOWN;
+               row->value.len == 1 && row->value.data[0];
     case ACCESS_ROW_LIMITS:
         return !row->item.len && row->value.len == ACCESS_LIMITS_BYTES;
     case ACCESS_ROW_AUDIT:
@@ -181,6 +185,13 @@ bool access_has_user(const struct access_policy *policy, struct slice user) {
 }
 
 /* `key` NULL: on whatever prefix. */
+/* Those of which any one gives the permission. */
+static unsigned implying(enum access_permission permission) {
+    if (permission == ACCESS_READ) return ACCESS_READ | ACCESS_OF_LEDGERS;
+    if (permission & ACCESS_OF_LEDGERS) return permission | ACCESS_LEDGER_ADMIN | ACCESS_WRITE;
+    return permission;
+}
+
 static const struct access_row *find_grant(const struct access_policy *policy, struct slice user,
                                            enum access_permission permission,
                                            const struct slice *key) {
@@ -189,7 +200,7 @@ static const struct access_row *find_grant(const struct access_policy *policy, s
         struct access_rows grants = access_rows_of(policy, ACCESS_ROW_GRANT, roles.items[i].item);
         for (size_t j = 0; j < grants.count; j++) {
             const struct access_row *grant = &grants.items[j];
-            if ((grant->value.data[0] & permission) &&
+            if ((grant->value.data[0] & implying(permission)) &&
                 (!key || slice_has_prefix(*key, grant->item)))
                 /* cppcheck-suppress returnDanglingLifetime ; the rows are the policy's */
                 return grant;

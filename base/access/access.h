@@ -23,9 +23,16 @@ enum access_permission {
     ACCESS_BACKUP = 8,
     ACCESS_MONITOR = 16, /* status, metrics, health */
     ACCESS_APPEND = 32,  /* the part of WRITE that range/permissions.h names; cluster version 7 */
+    /* Since cluster version 8, and only on ledgers. Each implies READ. */
+    ACCESS_LEDGER = 64,        /* their calls, but for those that could make money */
+    ACCESS_LEDGER_ADMIN = 128, /* all of them */
 };
-#define ACCESS_ALL 31u /* root's; they imply the others */
-#define ACCESS_KNOWN (ACCESS_ALL | ACCESS_APPEND)
+#define ACCESS_ALL 31u                                          /* root's; they imply the others */
+#define ACCESS_OF_LEDGERS (ACCESS_LEDGER | ACCESS_LEDGER_ADMIN) /* WRITE implies them */
+#define ACCESS_KNOWN (ACCESS_ALL | ACCESS_APPEND | ACCESS_OF_LEDGERS)
+/* The keys of all ledgers begin with the first, and lie before the second. */
+#define ACCESS_LEDGER_PREFIX "@ledger:"
+#define ACCESS_LEDGER_END "@ledger;"
 
 struct access_policy;
 

@@ -127,6 +127,10 @@ enum status access_change_check(const struct access_change *change, struct buf *
         buf_printf(error, "a prefix may have at most %u bytes", ACCESS_PREFIX_BYTES_MAX);
     else if (change->prefix.len && (change->permissions & ACCESS_MONITOR))
         buf_printf(error, "monitor applies to the whole cluster: give it the empty prefix, ''");
+    else if (change->permissions & ACCESS_OF_LEDGERS &&
+             !slice_has_prefix(change->prefix, SLICE_LITERAL(ACCESS_LEDGER_PREFIX)))
+        buf_printf(error, "a ledger's permissions need its prefix, such as " ACCESS_LEDGER_PREFIX
+                          "shop/, or " ACCESS_LEDGER_PREFIX " for all ledgers");
     else
         return STATUS_OK;
     return STATUS_INVALID;

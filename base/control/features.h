@@ -80,6 +80,8 @@
     X(LARGE_MEMBERS, 8, "larger writes in groups, and their guards on other keys")    \
     X(WORKER_REPORTS, 8, "range sizes that follow the number of workers")             \
     X(PLAINTEXT_REPORTS, 8, "reports of servers that accept plaintext")               \
+    X(ACCOUNTS, 8, "ledgers with accounts and transfers")                             \
+    X(MOVED_ENTRIES, 8, "entries that are imported, or stand for archived ones")      \
     X(CLOSED_SITES, 8, "successors, and clusters that are closed before their first copy")
 
 #define FEATURE_ENUMERATOR(name, version, what) FEATURE_##name,

@@ -54,6 +54,8 @@ uint32_t placement_command_version(const struct placement_command *command) {
         return PLACEMENT_COMMAND_VERSION_OF(command->cluster_version);
     if (command->kind == PLACEMENT_CONTROL && control_op_is_of_role(command->control.request.op))
         return PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_STANDBYS));
+    if (command->kind == PLACEMENT_ACCESS && command->access.permissions & ACCESS_OF_LEDGERS)
+        return PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_ACCOUNTS));
     if (needs_ledgers(command))
         return PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_LEDGERS));
     if (command->kind == PLACEMENT_PERMIT || command->kind == PLACEMENT_CONTROL)

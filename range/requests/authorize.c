@@ -71,7 +71,9 @@ static bool permits_write(struct range_permission_check *check, struct slice enc
     struct range_journal_check journals = {.engine = worker->store->engine};
     for (uint32_t i = 0; check->relies_on_append && i < command.op_count; i++) {
         const struct slice key = command.ops[i].key;
-        if (txn_key_is_reserved(key) || range_permits_key(check, ACCESS_WRITE, key)) continue;
+        if (command.ops[i].is_bookkeeping || txn_key_is_reserved(key) ||
+            range_permits_key(check, ACCESS_WRITE, key))
+            continue;
         enum range_journal_verdict verdict = range_journal_check_key(&journals, key);
         check->lies_in_journal = verdict == RANGE_JOURNAL_INSIDE;
         check->took_too_much_work = verdict == RANGE_JOURNAL_TOO_MUCH_WORK;

@@ -38,6 +38,9 @@ struct txn_op {
     /* Its key is the scope of an idempotency key, and so the command's anchor. The request record
      * is a row of its own there, whatever the operation is. Since cluster version 8. */
     bool is_scope;
+    /* ledger/ has made it, so it needs the permission `ledger` in place of `write`. No client can
+     * set this. Since cluster version 8. */
+    bool is_bookkeeping;
     struct slice key;
     struct slice value; /* PUT, INSERT; of an ADD, the note of its entry */
     union {
@@ -103,6 +106,7 @@ static inline enum feature txn_ops_feature(const struct txn_op *ops, uint32_t co
     enum feature newest = FEATURE_PLAIN_WRITES;
     for (uint32_t i = 0; i < count; i++) {
         if (ops[i].is_scope) return FEATURE_SCOPED_KEYS;
+        if (ops[i].is_bookkeeping) return FEATURE_ACCOUNTS;
         enum feature feature =
             txn_op_is_of_ledger(&ops[i]) ? FEATURE_LEDGERS : txn_op_traits(ops[i].kind)->feature;
         if (feature != newest && feature_version(feature) > feature_version(newest))
