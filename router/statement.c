@@ -118,7 +118,9 @@ static struct before before_now(const struct range_row *counter) {
 static bool has_gap(const struct txn_journal_entry *older, struct before next) {
     if (!older) return next.version != 0 || next.number != 0;
     if (next.position > 0 && next.position != older->name.position + 1) return true;
-    return next.version != older->name.version || !next.is_number || next.number != older->sum;
+    /* Behind an entry that was moved, the counter may have the version of the move. */
+    if (older->origin == TXN_JOURNAL_ADDED && next.version != older->name.version) return true;
+    return !next.is_number || next.number != older->sum;
 }
 
 static struct router_balance balance_between(const struct router_statement *statement,
@@ -128,6 +130,8 @@ static struct router_balance balance_between(const struct router_statement *stat
     uint64_t at = statement->request.until;
     /* Nothing tells when a counter without a version was deleted. */
     bool held_since = next.version > 0 ? next.version <= at : at == statement->as_of;
+    if (newer && newer->origin == TXN_JOURNAL_OPENING) /* the entries of that time are archived */
+        return (struct router_balance){.at = at};
     if (!has_gap(older, next))
         return (struct router_balance){.sum = next.number, .exact = true, .at = at};
     if (held_since && next.is_number)
@@ -276,7 +280,8 @@ static bool take_row(struct router_statement *statement, const struct range_row 
         is_wanted(statement, &entry)) {
         entry.note = arena_copy(&statement->arena, entry.note);
         statement->entries[statement->count++] = (struct router_statement_entry){
-            .entry = entry, .rewritten = row->version != entry.name.version};
+            .entry = entry,
+            .rewritten = entry.origin == TXN_JOURNAL_ADDED && row->version != entry.name.version};
         return true;
     }
     struct txn_journal_entry *neighbour = arena_alloc(&statement->arena, sizeof(*neighbour));

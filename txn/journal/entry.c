@@ -115,7 +115,12 @@ bool txn_journal_next_counter(struct slice key, uint64_t ts, struct slice *count
 
 /* ---- values ---- */
 
+static const char *const origin_marks[] = {[TXN_JOURNAL_ADDED] = "",
+                                           [TXN_JOURNAL_IMPORTED] = "imported ",
+                                           [TXN_JOURNAL_OPENING] = "opening "};
+
 void txn_journal_value_encode(struct buf *out, const struct txn_journal_entry *entry) {
+    buf_append(out, slice_from_text(origin_marks[entry->origin]));
     const txn_amount numbers[] = {entry->delta, entry->sum, entry->previous};
     for (size_t i = 0; i < sizeof(numbers) / sizeof(*numbers); i++) {
         txn_amount_append(out, numbers[i]);
@@ -132,9 +137,20 @@ static bool take_number(struct slice *rest, txn_amount *ret_number) {
     return txn_amount_parse(text, ret_number);
 }
 
+static enum txn_journal_origin take_origin(struct slice *rest) {
+    for (unsigned origin = TXN_JOURNAL_IMPORTED; origin <= TXN_JOURNAL_OPENING; origin++) {
+        const struct slice mark = slice_from_text(origin_marks[origin]);
+        if (!slice_has_prefix(*rest, mark)) continue;
+        *rest = slice_make(rest->data + mark.len, rest->len - mark.len);
+        return (enum txn_journal_origin)origin;
+    }
+    return TXN_JOURNAL_ADDED;
+}
+
 bool txn_journal_value_decode(struct slice value, struct txn_journal_entry *entry) {
     txn_amount previous;
     txn_amount before;
+    entry->origin = take_origin(&value);
     if (!take_number(&value, &entry->delta) || !take_number(&value, &entry->sum) ||
         !take_number(&value, &previous) || previous < 0 || previous > UINT64_MAX ||
         __builtin_sub_overflow(entry->sum, entry->delta, &before) || value.len > TXN_NOTE_BYTES_MAX)

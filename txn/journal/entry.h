@@ -5,6 +5,8 @@
  *   name   ~version (16 hexadecimal digits) ‖ ~position (4 of them)
  *   value  delta ‖ ' ' ‖ sum ‖ ' ' ‖ previous ‖ ' ' ‖ note          the numbers as decimal text
  *
+ * From cluster version 8, a value may begin with its origin: "imported " or "opening ".
+ *
  * The *head* of a journal at a timestamp is all that lies behind the counter, up to the last name
  * that an add of that timestamp or a later one may take. Threads: any. */
 #ifndef FLOTILLA_TXN_JOURNAL_ENTRY_H
@@ -28,6 +30,15 @@ struct txn_journal_name {
     uint32_t position; /* among the entries of that version, from 0 */
 };
 
+/* Only an entry that an add has left has its name's version as that of its row. */
+enum txn_journal_origin {
+    TXN_JOURNAL_ADDED,
+    TXN_JOURNAL_IMPORTED, /* from another system or cluster, under its original time */
+    /* It has the name and the sum of the last archived entry, and stands for all of those. So its
+     * delta is its sum, and it has no `previous`. */
+    TXN_JOURNAL_OPENING,
+};
+
 struct txn_journal_entry {
     struct txn_journal_name name;
     txn_amount delta, sum;
@@ -35,6 +46,7 @@ struct txn_journal_entry {
      * own. 0: none is known. */
     uint64_t previous;
     struct slice note;
+    enum txn_journal_origin origin;
 };
 
 /* ---- keys ---- */
