@@ -19,7 +19,7 @@ CODE = re.compile(r"`[^`]+`")
 LINK = re.compile(r"\]\(([^)\s]+)[^)]*\)|^\[[^\]]+\]: +(\S+)", re.M)
 HEADING = re.compile(r"^#+ +(.*)", re.M)
 FOLDERS = (".dev", "base", "bench", "clients", "cmd", "debian", "docs", "examples", "placement",
-           "backup", "etcd", "raft", "range", "router", "leases", "rpc", "storage", "tests",
+           "backup", "etcd", "raft", "range", "router", "leases", "ledger", "rpc", "storage", "tests",
            "txn", "console", "server")
 CITATION = re.compile(rf"""
     (?<![\w./$}}:-])                # not the tail of a longer path, nor one in another commit

@@ -5,7 +5,7 @@
 set -euo pipefail
 cd "${1:-$(dirname "$0")/..}"
 
-folders="base raft storage txn range router leases placement rpc backup etcd clients bench console server cmd"
+folders="base raft storage txn range router leases ledger placement rpc backup etcd clients bench console server cmd"
 # Libraries inside of a folder, with dependencies of their own.
 inner_folders="raft/host placement/plan backup/io etcd/kv etcd/lock etcd/server etcd/json etcd/import bench/etcd_client"
 
@@ -21,14 +21,14 @@ allowed_for() {
     placement) echo placement/plan raft raft/host txn storage base ;;
     range) echo raft raft/host txn storage base ;;
     router) echo range txn storage base ;;
-    rpc) echo range router leases placement placement/plan raft raft/host txn storage base ;;
-    backup) echo placement router range txn storage base ;;
-    leases | etcd) echo router range txn storage base ;;
+    rpc) echo range router leases ledger placement placement/plan raft raft/host txn storage base ;;
+    backup) echo ledger placement router range txn storage base ;;
+    leases | ledger | etcd) echo router range txn storage base ;;
     backup/io) echo rpc backup "$(allowed_for rpc)" ;;
     etcd/kv | etcd/lock) echo etcd leases router range txn storage base ;;
     etcd/server | etcd/json) echo etcd etcd/kv etcd/lock etcd/server rpc "$(allowed_for rpc)" ;;
     etcd/import) echo backup/io txn base ;;
-    clients) echo rpc range router leases placement txn base ;;
+    clients) echo rpc range router leases ledger placement txn base ;;
     console) echo rpc "$(allowed_for rpc)" ;;
     server) echo console clients backup etcd etcd/server etcd/json rpc "$(allowed_for rpc)" ;;
     bench* | cmd | tests) echo "$folders $inner_folders" ;;

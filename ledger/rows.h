@@ -1,0 +1,170 @@
+/* The values of a ledger's rows; keys.h has their keys. Since cluster version 8.
+ *
+ *   terms   text: currency ‖ decimals ‖ state ‖ floor ‖ ceiling, with a blank between them, such as
+ *           "EUR 2 open 0 none". A bound is an amount or "none". The ceiling "counting" is none,
+ *           but `counts_posted`. The state "importing" adds two numbers: the date and the version
+ *           of the newest entry.
+ *   note    of an entry, in both journals. Text: kind ‖ change of the held amount ‖ transfer's id,
+ *           such as "transfer 0 order-17"
+ *   record  format u8 (1) ‖ kind u8 ‖ imported u8 ‖ version varint ‖ moment varint ‖ digest (16) ‖
+ *           id ‖ of ‖ data ‖ cause u8 ‖ if declined: account ‖ index varint ‖ refusal u8 ‖
+ *           leg count varint ‖ each: account ‖ currency ‖ amount ‖ of a posting: released
+ *   end     format u8 (1) ‖ kind u8 ‖ version varint ‖ posting's id
+ *
+ * In the last two, texts have a varint length, and amounts are as in txn/number.h. Their `version`
+ * is 0 where it is the row's own; a row that is imported or copied must state it.
+ *
+ * What is decoded borrows from the bytes, and from the arena. Threads: any. */
+#ifndef FLOTILLA_LEDGER_ROWS_H
+#define FLOTILLA_LEDGER_ROWS_H
+
+#include "ledger/keys.h"
+#include "ledger/limits.h"
+#include "txn/ops/ops.h"
+
+/* The numbers of these three are stored, and are those of ledger.proto. */
+enum ledger_state { LEDGER_OPEN = 1, LEDGER_FROZEN, LEDGER_CLOSED, LEDGER_IMPORTING };
+
+enum ledger_kind {
+    LEDGER_TRANSFER,
+    LEDGER_PENDING,
+    LEDGER_POSTING,
+    LEDGER_REVERSAL,
+    /* No record has these: */
+    LEDGER_VOID,
+    LEDGER_EXPIRY,
+    LEDGER_OPENING,
+};
+
+enum ledger_cause {
+    LEDGER_CAUSE_NONE,
+    LEDGER_CAUSE_NO_ACCOUNT,
+    LEDGER_CAUSE_INSUFFICIENT_FUNDS,
+    LEDGER_CAUSE_OVER_CEILING,
+    LEDGER_CAUSE_FROZEN,
+    LEDGER_CAUSE_CLOSED,
+    LEDGER_CAUSE_IMPORTING,
+    LEDGER_CAUSE_OVERFLOW,
+    LEDGER_CAUSE_NO_TRANSFER,
+    LEDGER_CAUSE_NOT_PENDING,
+    LEDGER_CAUSE_NOT_POSTED,
+    LEDGER_CAUSE_ALREADY_POSTED,
+    LEDGER_CAUSE_ALREADY_VOIDED,
+    LEDGER_CAUSE_EXPIRED,
+    LEDGER_CAUSE_EXCEEDS_ORIGINAL,
+    LEDGER_CAUSE_GUARD,
+    LEDGER_CAUSE_OPERATION,
+    LEDGER_CAUSE_NOT_EMPTY,
+    LEDGER_CAUSE_NOT_IMPORTING,
+    LEDGER_CAUSE_OUT_OF_ORDER,
+};
+#define LEDGER_CAUSE_LAST LEDGER_CAUSE_OUT_OF_ORDER
+
+const char *ledger_account_state_name(enum ledger_state state); /* "open" */
+const char *ledger_kind_name(enum ledger_kind kind);            /* "transfer" */
+const char *ledger_cause_name(enum ledger_cause cause);         /* "insufficient_funds" */
+
+/* ---- terms ---- */
+
+struct ledger_bound {
+    bool is_set;
+    txn_amount amount; /* 0 if it is not */
+};
+
+struct ledger_terms {
+    char currency[LEDGER_CURRENCY_BYTES_MAX + 1];
+    uint8_t decimals;
+    enum ledger_state state;
+    struct ledger_bound floor, ceiling;
+    /* Movements keep the counter `posted`. It is right only while there is a ceiling: before that,
+     * it lacks what the account had when the counting began. */
+    bool counts_posted;
+    uint64_t imported_ms, imported_version; /* IMPORTING: of the newest entry; 0: it has none */
+};
+
+struct slice ledger_terms_encode(struct arena *arena, const struct ledger_terms *terms);
+/* Takes only what ledger_terms_encode writes, so a guard on the text is a guard on the terms. */
+bool ledger_terms_decode(struct slice value, struct ledger_terms *ret_terms);
+bool ledger_terms_equal(const struct ledger_terms *a, const struct ledger_terms *b);
+bool ledger_same_currency(const struct ledger_terms *a, const struct ledger_terms *b);
+bool ledger_currency_is_valid(struct slice currency);
+/* The decimals of an account that is opened without them. */
+uint8_t ledger_usual_decimals(struct slice currency);
+/* An amount, or "none". False: it is neither, or beyond LEDGER_AMOUNT_MAX. */
+bool ledger_bound_parse(struct slice text, struct ledger_bound *ret_bound);
+void ledger_bound_append(struct buf *out, struct ledger_bound bound);
+
+static inline bool ledger_amount_fits(txn_amount amount) {
+    return amount >= -LEDGER_AMOUNT_MAX && amount <= LEDGER_AMOUNT_MAX;
+}
+
+/* ---- transfers ---- */
+
+struct ledger_leg {
+    struct slice account;
+    txn_amount amount;
+    struct slice currency; /* empty in a request, and if the transfer is declined */
+    txn_amount released;   /* of a posting: what its pending transfer had set aside there */
+};
+
+struct ledger_decline {
+    enum ledger_cause cause;
+    struct slice account; /* empty: the cause lies with none */
+    uint32_t index;       /* GUARD, OPERATION: which of the caller's, and why */
+    enum txn_result refusal;
+};
+
+#define LEDGER_DIGEST_BYTES 16U
+
+/* The outcome of an id. It never changes. */
+struct ledger_record {
+    enum ledger_kind kind;
+    bool imported;
+    uint64_t version;   /* of its entries; 0 while that is not known */
+    uint64_t moment_ms; /* a pending transfer's deadline, an imported one's date, or 0 */
+    uint8_t digest[LEDGER_DIGEST_BYTES]; /* of what was asked */
+    struct slice id, of, data;
+    struct ledger_decline decline;
+    uint32_t leg_count;
+    struct ledger_leg *legs; /* a posting has all accounts of its pending transfer */
+};
+
+struct slice ledger_record_encode(struct arena *arena, const struct ledger_record *record);
+bool ledger_record_decode(struct arena *arena, struct slice value, uint64_t row_version,
+                          struct ledger_record *ret_record);
+
+/* Of a pending transfer. */
+struct ledger_end {
+    enum ledger_kind kind; /* POSTING, VOID or EXPIRY */
+    uint64_t version;      /* as in a record */
+    struct slice posting;
+};
+
+struct slice ledger_end_encode(struct arena *arena, const struct ledger_end *end);
+bool ledger_end_decode(struct slice value, uint64_t row_version, struct ledger_end *ret_end);
+
+/* ---- entries ---- */
+
+/* What a leg does to its account. The available amount changes by `posted` less `held`. */
+struct ledger_movement {
+    txn_amount posted, held;
+};
+
+/* For VOID and EXPIRY, the leg is that of the pending transfer. */
+struct ledger_movement ledger_movement_of(enum ledger_kind kind, const struct ledger_leg *leg);
+
+/* If so, the journal of `available` has an entry. That of `held` has one if that amount changes. */
+static inline bool ledger_movement_is_entered(struct ledger_movement movement) {
+    return movement.posted != 0 || movement.held != 0;
+}
+
+struct ledger_note {
+    enum ledger_kind kind;
+    txn_amount held;
+    struct slice transfer;
+};
+
+struct slice ledger_note_encode(struct arena *arena, const struct ledger_note *note);
+bool ledger_note_decode(struct slice text, struct ledger_note *ret_note);
+
+#endif

@@ -1,0 +1,377 @@
+/* Makes one transfer. tests/models/ledger.pml checks these rules:
+ *
+ * 1. The write inserts the id's record, and so does a decline before anybody hears of it. So an id
+ *    has one outcome, whichever calls race.
+ * 2. The write guards the terms that it has used, whether they were read or guessed.
+ * 3. A guess gives no answer but DONE. Every other answer follows a read, of one snapshot, and a
+ *    record that this read finds comes before all else.
+ * 4. A refused write becomes a decline only if that read shows that the terms it has used were in
+ *    force from before it was sent. Otherwise the call writes again.
+ *
+ *   begin ─ guesses ─────▶ book ─ done ──────────────────────────────▶ answer
+ *     │                    ▲  │ refused
+ *     └──────▶ read_facts ─┘◀─┘
+ *                ├─ the id has a record ─────────────────────────────▶ replay
+ *                └─ declined ─▶ record_decline ─ done ───────────────▶ answer
+ *                                     └─ the id has a record ─▶ read_facts
+ *
+ * A posting or a reversal first reads its original, which names the accounts. */
+#include "ledger/booking.h"
+#include "ledger/judge.h"
+#include "ledger/validate.h"
+#include "storage/mvcc.h"
+
+#define OWN_ROW 0U
+#define ORIGINAL_ROW 1U
+#define END_ROW 2U
+
+/* Of the last write. */
+struct refusal {
+    bool is_damage;                /* none of the ledger's own writes can cause it */
+    struct ledger_decline decline; /* NONE: only a read can say what it means */
+    uint64_t sent_after_ts;        /* the oracle had issued this before it was sent */
+    uint32_t leg_count;
+    const struct ledger_leg *legs;
+    const struct ledger_terms *terms;
+};
+
+struct run {
+    const struct ledger_transfer *asked;
+    struct slice hash;
+    struct ledger_record record;      /* to be stored */
+    struct ledger_terms *terms;       /* of each of its legs */
+    struct slice original_id;         /* `of`, or the posting that it stands for */
+    struct ledger_original original;  /* without a hash until it has been read */
+    const struct ledger_record *read; /* the terms of its legs are being read; NULL: none are */
+    struct ledger_booking booking;
+    struct refusal refusal;
+};
+
+static void read_facts(struct ledger_call *call);
+
+static bool has_original(const struct run *run) {
+    return run->asked->of.len > 0;
+}
+
+static void take_asked_legs(struct ledger_call *call) {
+    struct run *run = call->state;
+    struct ledger_record *record = &run->record;
+    record->leg_count = run->asked->leg_count;
+    record->legs = ARENA_NEW_ARRAY(&call->arena, struct ledger_leg, record->leg_count + 1);
+    for (uint32_t i = 0; i < record->leg_count; i++)
+        record->legs[i] =
+            (struct ledger_leg){run->asked->legs[i].account, run->asked->legs[i].amount};
+}
+
+/* ---- answers ---- */
+
+static void tell(struct ledger_call *call, const struct ledger_record *record) {
+    ledger_call_tell_record(call, record);
+    if (record->decline.cause == LEDGER_CAUSE_NONE)
+        ledger_call_answer(call, LEDGER_DONE);
+    else
+        ledger_call_decline(call, record->decline);
+}
+
+static void replay(struct ledger_call *call, const struct range_row *row) {
+    const struct run *run = call->state;
+    struct ledger_record stored;
+    if (!ledger_call_take_record(call, row, run->asked->id, &stored)) return;
+    if (memcmp(stored.digest, run->record.digest, LEDGER_DIGEST_BYTES) == 0) {
+        call->reply.replayed = true;
+        tell(call, &stored);
+        return;
+    }
+    ledger_call_tell_record(call, &stored);
+    ledger_call_refuse(call, LEDGER_MISMATCH,
+                       "the id %.*s belongs to a transfer with other content; choose a new id",
+                       LEDGER_TEXT(stored.id));
+}
+
+static void on_decline_recorded(struct ledger_call *call, const struct router_reply *reply) {
+    struct run *run = call->state;
+    if (reply->outcome->result != TXN_DONE) {
+        run->record.decline = (struct ledger_decline){0};
+        read_facts(call);
+        return;
+    }
+    run->record.version = reply->outcome->commit_ts;
+    tell(call, &run->record);
+}
+
+static void record_decline(struct ledger_call *call, struct ledger_decline decline) {
+    struct run *run = call->state;
+    take_asked_legs(call);
+    run->record.of = run->asked->of;
+    run->record.moment_ms = 0;
+    run->record.decline = decline;
+    struct txn_op insert =
+        ledger_op_on(TXN_OP_INSERT, ledger_transfer_key(call, LEDGER_ROW_RECORD, run->hash),
+                     ledger_record_encode(&call->arena, &run->record));
+    ledger_call_write(call, (struct txn_command){.op_count = 1, .ops = &insert},
+                      on_decline_recorded);
+}
+
+/* ---- the write ---- */
+
+static void explain_refusal(struct run *run, const struct txn_outcome *outcome) {
+    const struct ledger_booking *booking = &run->booking;
+    struct refusal *refusal = &run->refusal;
+    const enum txn_result result = outcome->result;
+    const bool is_of_guard = result == TXN_REFUSED_GUARD || result == TXN_REFUSED_TOO_OLD;
+    const uint32_t first_own = is_of_guard ? booking->ledger_guards : booking->ledger_ops;
+    if (result == TXN_REFUSED_REQUEST_ID_REUSED) return;
+    if (outcome->index >= first_own) {
+        refusal->decline = (struct ledger_decline){.cause = is_of_guard ? LEDGER_CAUSE_GUARD
+                                                                        : LEDGER_CAUSE_OPERATION,
+                                                   .index = outcome->index - first_own,
+                                                   .refusal = result};
+    } else if (result == TXN_REFUSED_BOUND || result == TXN_REFUSED_OVERFLOW) {
+        const struct ledger_bound_meaning *meaning = &booking->meanings[outcome->index];
+        refusal->decline.cause = meaning->cause;
+        refusal->decline.account = meaning->account;
+    } else if (!is_of_guard) {
+        /* A row may exist because another call has the id or has ended the pending transfer. The
+         * read then finds that first. */
+        refusal->is_damage = true;
+        refusal->decline.account = booking->meanings[outcome->index].account;
+    }
+}
+
+static void on_booked(struct ledger_call *call, const struct router_reply *reply) {
+    struct run *run = call->state;
+    if (reply->outcome->result == TXN_REFUSED_WORK) {
+        ledger_call_refuse(call, LEDGER_INVALID, "the transfer's guards and operations: %s",
+                           txn_result_text(TXN_REFUSED_WORK));
+        return;
+    }
+    if (reply->outcome->result != TXN_DONE) {
+        explain_refusal(run, reply->outcome);
+        read_facts(call);
+        return;
+    }
+    for (uint32_t i = 0; !run->read && i < run->record.leg_count; i++)
+        ledger_memory_note_terms(call->env.memory, call->request->ledger,
+                                 run->record.legs[i].account, &run->terms[i]);
+    run->record.version = reply->outcome->commit_ts;
+    tell(call, &run->record);
+}
+
+/* `now_ms` is the oracle's time, or a little more. */
+static void book(struct ledger_call *call, uint64_t now_ms) {
+    struct run *run = call->state;
+    struct ledger_record *record = &run->record;
+    for (uint32_t i = 0; i < record->leg_count; i++)
+        record->legs[i].currency = slice_from_text(run->terms[i].currency);
+    if (run->asked->timeout_ms > 0) record->moment_ms = now_ms + run->asked->timeout_ms;
+    record->of = run->original_id;
+    run->booking = ledger_book_transfer(call, record, run->hash, run->terms,
+                                        has_original(run) ? &run->original : NULL);
+    run->refusal = (struct refusal){.sent_after_ts = ledger_memory_issued_ts(call->env.memory),
+                                    .leg_count = record->leg_count,
+                                    .legs = record->legs,
+                                    .terms = run->terms};
+    ledger_call_write(call, run->booking.command, on_booked);
+}
+
+static uint64_t remembered_now_ms(const struct ledger_call *call) {
+    return ledger_memory_now_ms(call->env.memory, call->env.port.now_us(call->env.port.ctx));
+}
+
+/* Invariant 3: a guess that would not let the transfer pass is not used. */
+static bool guess_terms(struct ledger_call *call) {
+    struct run *run = call->state;
+    const struct ledger_record *record = &run->record;
+    struct buf unbalanced = {0};
+    if (run->asked->timeout_ms > 0 && remembered_now_ms(call) == 0) return false;
+    run->terms = ARENA_NEW_ARRAY(&call->arena, struct ledger_terms, record->leg_count + 1);
+    for (uint32_t i = 0; i < record->leg_count; i++)
+        if (!ledger_memory_guess(call->env.memory, call->request->ledger, record->legs[i].account,
+                                 &run->terms[i]))
+            return false;
+    const bool balances =
+        ledger_validate_balance(record->legs, run->terms, record->leg_count, &unbalanced);
+    buf_done(&unbalanced);
+    return balances && ledger_judge_states(record, run->terms).cause == LEDGER_CAUSE_NONE;
+}
+
+static void guess_or_read(struct ledger_call *call) {
+    if (guess_terms(call))
+        book(call, remembered_now_ms(call));
+    else
+        read_facts(call);
+}
+
+/* ---- judging what was read ---- */
+
+/* Invariant 4. `rows` has the terms of the legs of `run->read`. */
+static bool refusal_stands(const struct run *run, const struct range_row *rows) {
+    const struct refusal *refusal = &run->refusal;
+    for (uint32_t i = 0; i < refusal->leg_count; i++) {
+        const struct range_row *row = &rows[ledger_find_leg(run->read, refusal->legs[i].account)];
+        struct ledger_terms terms;
+        if (row->version > refusal->sent_after_ts || !ledger_terms_decode(row->value, &terms) ||
+            !ledger_terms_equal(&terms, &refusal->terms[i]))
+            return false;
+    }
+    return refusal->is_damage || refusal->decline.cause != LEDGER_CAUSE_NONE;
+}
+
+/* False: the call has gone on otherwise. */
+static bool take_terms(struct ledger_call *call, const struct range_row *rows) {
+    struct run *run = call->state;
+    const struct ledger_record *record = &run->record;
+    run->terms = ARENA_NEW_ARRAY(&call->arena, struct ledger_terms, record->leg_count + 1);
+    for (uint32_t i = 0; i < record->leg_count; i++) {
+        const struct slice account = record->legs[i].account;
+        const struct range_row *row = &rows[ledger_find_leg(run->read, account)];
+        if (row->version == 0) {
+            record_decline(call, (struct ledger_decline){LEDGER_CAUSE_NO_ACCOUNT, account});
+            return false;
+        }
+        if (!ledger_call_take_terms(call, row, account, &run->terms[i])) return false;
+        ledger_memory_note_terms(call->env.memory, call->request->ledger, account, &run->terms[i]);
+    }
+    return true;
+}
+
+static void judge_terms(struct ledger_call *call, const struct range_row *rows) {
+    struct run *run = call->state;
+    const struct ledger_record *record = &run->record;
+    const struct ledger_decline *refused = &run->refusal.decline;
+    struct buf error = {0};
+    if (!take_terms(call, rows)) return;
+    const struct ledger_decline decline = ledger_judge_states(record, run->terms);
+    if (!ledger_validate_balance(record->legs, run->terms, record->leg_count, &error))
+        ledger_call_refuse(call, LEDGER_INVALID, "%s", buf_text(&error));
+    else if (decline.cause != LEDGER_CAUSE_NONE)
+        record_decline(call, decline);
+    else if (!refusal_stands(run, rows))
+        book(call, (call->as_of >> MVCC_TS_COUNTER_BITS) + 1);
+    else if (!run->refusal.is_damage)
+        record_decline(call, *refused);
+    else if (refused->account.len > 0)
+        ledger_call_damaged(call, "amounts or entries of account", refused->account);
+    else
+        ledger_call_damaged(call, "rows of transfer", record->id);
+    buf_done(&error);
+}
+
+/* False: the call has gone on otherwise. */
+static bool passes(struct ledger_call *call, struct ledger_decline decline) {
+    if (decline.cause == LEDGER_CAUSE_NONE) return true;
+    record_decline(call, decline);
+    return false;
+}
+
+static void judge_posting(struct ledger_call *call, const struct ledger_end *end,
+                          const struct range_row *terms_rows) {
+    struct run *run = call->state;
+    const struct ledger_record *pending = &run->original.record;
+    if (!passes(call, ledger_judge_pending(pending, end)) ||
+        !passes(call, ledger_judge_posting(&call->arena, run->asked, pending, &run->record)))
+        return;
+    if (run->read)
+        judge_terms(call, terms_rows);
+    else
+        guess_or_read(call);
+}
+
+/* The counters of what is reversed follow the terms. */
+static void judge_reversal(struct ledger_call *call, const struct range_row *terms_rows) {
+    struct run *run = call->state;
+    const struct ledger_record *original = &run->original.record;
+    txn_amount *reversed = ARENA_NEW_ARRAY(&call->arena, txn_amount, original->leg_count + 1);
+    for (uint32_t i = 0; i < original->leg_count; i++)
+        if (!ledger_call_take_counter(call, &terms_rows[original->leg_count + i], original->id,
+                                      &reversed[i]))
+            return;
+    if (passes(call,
+               ledger_judge_reversal(&call->arena, run->asked, original, reversed, &run->record)))
+        judge_terms(call, terms_rows);
+}
+
+/* A reversal of a pending transfer is one of its posting. */
+static void follow_to_posting(struct ledger_call *call, const struct ledger_end *end) {
+    struct run *run = call->state;
+    if (!end || end->kind != LEDGER_POSTING || !slice_equal(run->original_id, run->asked->of)) {
+        record_decline(call, (struct ledger_decline){.cause = LEDGER_CAUSE_NOT_POSTED});
+        return;
+    }
+    run->original_id = end->posting;
+    run->original.hash = SLICE_EMPTY;
+    read_facts(call);
+}
+
+static void judge_original(struct ledger_call *call, const struct range_row *rows) {
+    struct run *run = call->state;
+    struct ledger_record *original = &run->original.record;
+    const struct ledger_end *end;
+    const bool exists = rows[ORIGINAL_ROW].version > 0;
+    if (exists && !run->read &&
+        !ledger_call_take_record(call, &rows[ORIGINAL_ROW], run->original_id, original))
+        return;
+    if (!exists || original->decline.cause != LEDGER_CAUSE_NONE) {
+        record_decline(call, (struct ledger_decline){.cause = LEDGER_CAUSE_NO_TRANSFER});
+        return;
+    }
+    if (!ledger_call_take_end(call, &rows[END_ROW], run->original_id, &end)) return;
+    run->original.hash = ledger_hash(&call->arena, run->original_id);
+    if (run->record.kind == LEDGER_POSTING)
+        judge_posting(call, end, rows + END_ROW + 1);
+    else if (original->kind == LEDGER_PENDING)
+        follow_to_posting(call, end);
+    else if (run->read)
+        judge_reversal(call, rows + END_ROW + 1);
+    else
+        read_facts(call);
+}
+
+static void on_facts(struct ledger_call *call, const struct router_reply *reply) {
+    const struct run *run = call->state;
+    if (reply->rows[OWN_ROW].version > 0)
+        replay(call, &reply->rows[OWN_ROW]);
+    else if (has_original(run))
+        judge_original(call, reply->rows);
+    else
+        judge_terms(call, reply->rows + OWN_ROW + 1);
+}
+
+/* The own record; the original and its end, if there is one; then, once the accounts are known,
+ * their terms, and what is reversed of each. */
+static void read_facts(struct ledger_call *call) {
+    struct run *run = call->state;
+    run->read = &run->record;
+    if (has_original(run)) run->read = run->original.hash.len > 0 ? &run->original.record : NULL;
+    const uint32_t legs = run->read ? run->read->leg_count : 0;
+    struct slice *keys = ARENA_NEW_ARRAY(&call->arena, struct slice, END_ROW + 1 + 2 * legs);
+    uint32_t count = 0;
+    keys[count++] = ledger_transfer_key(call, LEDGER_ROW_RECORD, run->hash);
+    if (has_original(run)) {
+        const struct slice hash = ledger_hash(&call->arena, run->original_id);
+        keys[count++] = ledger_transfer_key(call, LEDGER_ROW_RECORD, hash);
+        keys[count++] = ledger_transfer_key(call, LEDGER_ROW_END, hash);
+    }
+    for (uint32_t i = 0; i < legs; i++)
+        keys[count++] = ledger_account_key(call, LEDGER_ROW_TERMS, run->read->legs[i].account);
+    for (uint32_t i = 0; run->record.kind == LEDGER_REVERSAL && i < legs; i++)
+        keys[count++] = ledger_call_key(
+            call,
+            (struct ledger_key){.row = LEDGER_ROW_REVERSED, .hash = run->original.hash, .leg = i});
+    ledger_call_get(call, LEDGER_NEW_SNAPSHOT, keys, count, on_facts);
+}
+
+void ledger_transfer_begin(struct ledger_call *call) {
+    const struct ledger_transfer *asked = call->request->transfers;
+    struct run *run = LEDGER_CALL_STATE(call, struct run);
+    run->asked = asked;
+    run->hash = ledger_hash(&call->arena, asked->id);
+    run->original_id = asked->of;
+    run->record = (struct ledger_record){.kind = asked->kind, .id = asked->id, .data = asked->data};
+    ledger_digest(asked, run->record.digest);
+    take_asked_legs(call);
+    if (has_original(run))
+        read_facts(call);
+    else
+        guess_or_read(call);
+}

@@ -1,0 +1,71 @@
+/* Voids a pending transfer, or lets it expire: one read, and one write that inserts its end. */
+#include "ledger/booking.h"
+#include "ledger/judge.h"
+#include "storage/mvcc.h"
+
+struct run {
+    struct ledger_original pending;
+    struct ledger_end end; /* that it writes */
+    bool was_refused;
+};
+
+static void read_pending(struct ledger_call *call);
+
+static void on_returned(struct ledger_call *call, const struct router_reply *reply) {
+    struct run *run = call->state;
+    if (reply->outcome->result != TXN_DONE) {
+        run->was_refused = true;
+        read_pending(call);
+        return;
+    }
+    run->end.version = reply->outcome->commit_ts;
+    ledger_call_tell_record(call, &run->pending.record)->end = &run->end;
+    ledger_call_answer(call, LEDGER_DONE);
+}
+
+static bool is_due(const struct ledger_call *call, const struct ledger_record *pending) {
+    return pending->moment_ms > 0 && pending->moment_ms <= call->as_of >> MVCC_TS_COUNTER_BITS;
+}
+
+static void on_pending(struct ledger_call *call, const struct router_reply *reply) {
+    struct run *run = call->state;
+    struct ledger_record *pending = &run->pending.record;
+    const struct slice id = call->request->id;
+    const struct ledger_end *end;
+    if (reply->rows[0].version == 0) {
+        ledger_call_decline(call, (struct ledger_decline){.cause = LEDGER_CAUSE_NO_TRANSFER});
+        return;
+    }
+    if (!ledger_call_take_record(call, &reply->rows[0], id, pending) ||
+        !ledger_call_take_end(call, &reply->rows[1], id, &end))
+        return;
+    ledger_call_tell_record(call, pending)->end = end;
+    const struct ledger_decline decline = ledger_judge_pending(pending, end);
+    call->reply.replayed =
+        decline.cause == LEDGER_CAUSE_ALREADY_VOIDED || decline.cause == LEDGER_CAUSE_EXPIRED;
+    if (call->reply.replayed)
+        ledger_call_answer(call, LEDGER_DONE);
+    else if (decline.cause != LEDGER_CAUSE_NONE)
+        ledger_call_decline(call, decline);
+    else if (run->end.kind == LEDGER_EXPIRY && !is_due(call, pending))
+        ledger_call_refuse(call, LEDGER_NOT_FOUND, "the transfer is not due yet");
+    else if (run->was_refused) /* only another end can refuse the write of a sound ledger */
+        ledger_call_damaged(call, "accounts of transfer", id);
+    else
+        ledger_call_write(call, ledger_book_return(call, run->end.kind, &run->pending).command,
+                          on_returned);
+}
+
+static void read_pending(struct ledger_call *call) {
+    const struct run *run = call->state;
+    const struct slice keys[] = {ledger_transfer_key(call, LEDGER_ROW_RECORD, run->pending.hash),
+                                 ledger_transfer_key(call, LEDGER_ROW_END, run->pending.hash)};
+    ledger_call_get(call, LEDGER_NEW_SNAPSHOT, keys, 2, on_pending);
+}
+
+void ledger_void_begin(struct ledger_call *call) {
+    struct run *run = LEDGER_CALL_STATE(call, struct run);
+    run->pending.hash = ledger_hash(&call->arena, call->request->id);
+    run->end.kind = call->request->op == LEDGER_EXPIRE_TRANSFER ? LEDGER_EXPIRY : LEDGER_VOID;
+    read_pending(call);
+}
