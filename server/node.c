@@ -423,8 +423,9 @@ static enum status open_directory(void *ctx, struct buf *error) {
 
 static void range_map_came(void *ctx, bool born) {
     struct node_process *process = ctx;
-    if (process->daemon.state == DAEMON_SERVING)
-        rpc_health_set(process->daemon.health, "flotilla.v1.KeyValue", born);
+    if (process->daemon.state != DAEMON_SERVING) return;
+    rpc_health_set(process->daemon.health, "flotilla.v1.KeyValue", born);
+    rpc_health_set(process->daemon.health, "flotilla.v1.Ledger", born);
 }
 
 /* The node as a router: a client that talks to it saves a hop, and two for what it leads itself. */

@@ -84,6 +84,7 @@ static void mapped(void *ctx, bool born) {
     struct router_process *process = ctx;
     rpc_health_set(process->daemon.health, "", born);
     rpc_health_set(process->daemon.health, "flotilla.v1.KeyValue", born);
+    rpc_health_set(process->daemon.health, "flotilla.v1.Ledger", born);
 }
 
 static void unmapped(void *ctx, struct slice why) {

@@ -4,10 +4,12 @@
 #include "base/telemetry/metrics.h"
 #include "flotilla/v1/auth.pb-c.h"
 #include "flotilla/v1/kv.pb-c.h"
+#include "flotilla/v1/ledger.pb-c.h"
 #include "flotilla/v1/member.pb-c.h"
 #include "flotilla/v1/metrics.pb-c.h"
 #include "flotilla/v1/node.pb-c.h"
 #include "flotilla/v1/placement.pb-c.h"
+#include "ledger/limits.h"
 #include "placement/limits.h"
 #include "placement/view/gateways.h"
 #include "range/activity.h"
@@ -52,6 +54,9 @@
 #define ACTIVITY_ELEMENTS                                                    \
     (RANGE_OPERATIONS * RANGE_ACTIVITY_KEYS_MAX + METRIC_HISTOGRAM_BUCKETS + \
      RANGE_SLOW_WRITES_MAX * (1 + RANGE_SLOW_STAGES) + RPC_LOCK_WAITS_MAX + SLACK)
+/* Transfers with their legs, guards and operations; or a page of records or entries. */
+#define LEDGER_ELEMENTS (LEDGER_BATCH_MAX * 32u + WRITE_ELEMENTS)
+#define LEDGER_FIELDS (LEDGER_ELEMENTS * PART_FIELDS)
 /* The map is bounded by its bytes: no range takes less than forty, with three replicas. */
 #define MAP_ELEMENTS (RPC_MESSAGE_BYTES_MAX / 10u)
 #define MAP_FIELDS (RPC_MESSAGE_BYTES_MAX / 2u)
@@ -89,6 +94,22 @@
       SLACK + 8 * ROUTER_STATEMENT_ENTRIES_MAX)                                                    \
     X(balance_request, SMALL_BYTES, 0, SLACK)                                                      \
     X(balance_response, SMALL_BYTES, 0, SLACK)                                                     \
+    X(open_account_request, SMALL_BYTES, 0, SLACK)                                                 \
+    X(update_account_request, SMALL_BYTES, 0, SLACK)                                               \
+    X(get_account_request, SMALL_BYTES, 0, SLACK)                                                  \
+    X(account_response, SMALL_BYTES, 0, SLACK)                                                     \
+    X(list_accounts_request, SMALL_BYTES, 0, SLACK)                                                \
+    X(transfer_name, SMALL_BYTES, 0, SLACK)                                                        \
+    X(list_pending_request, SMALL_BYTES, 0, SLACK)                                                 \
+    X(account_statement_request, SMALL_BYTES, 0, SLACK)                                            \
+    X(transfer_request, RPC_MESSAGE_BYTES_MAX, LEDGER_ELEMENTS, LEDGER_FIELDS)                     \
+    X(transfer_response, RPC_MESSAGE_BYTES_MAX, LEDGER_ELEMENTS, LEDGER_FIELDS)                    \
+    X(transfer_batch_request, RPC_MESSAGE_BYTES_MAX, LEDGER_ELEMENTS, LEDGER_FIELDS)               \
+    X(transfer_batch_response, RPC_MESSAGE_BYTES_MAX, LEDGER_ELEMENTS, LEDGER_FIELDS)              \
+    X(import_transfers_request, RPC_MESSAGE_BYTES_MAX, LEDGER_ELEMENTS, LEDGER_FIELDS)             \
+    X(list_accounts_response, RPC_MESSAGE_BYTES_MAX, LEDGER_ELEMENTS, LEDGER_FIELDS)               \
+    X(list_pending_response, RPC_MESSAGE_BYTES_MAX, LEDGER_ELEMENTS, LEDGER_FIELDS)                \
+    X(account_statement_response, RPC_MESSAGE_BYTES_MAX, LEDGER_ELEMENTS, LEDGER_FIELDS)           \
     X(get_policy_request, SMALL_BYTES, 0, SLACK)                                                   \
     X(get_policy_response, RPC_MESSAGE_BYTES_MAX, 0, SLACK)                                        \
     X(login_request, SMALL_BYTES, 0, SLACK)                                                        \

@@ -28,6 +28,7 @@ unsigned rpc_api_of_service(struct slice service) {
         {"flotilla.v1.Member", API_PLACEMENT},
         {"flotilla.v1.Node", API_NODE},
         {"flotilla.v1.KeyValue", API_KEY_VALUE},
+        {"flotilla.v1.Ledger", API_KEY_VALUE},
     };
     for (size_t i = 0; i < sizeof(services) / sizeof(services[0]); i++)
         if (slice_has_prefix(service, slice_from_text(services[i].prefix)))

@@ -113,11 +113,17 @@ enum router_code kv_access_check_permissions(const struct kv_caller *caller,
     return deny(caller, &check, error);
 }
 
-enum router_code kv_access_check_all_keys(const struct kv_caller *caller, struct buf *error) {
+enum router_code kv_access_check_span(const struct kv_caller *caller,
+                                      enum access_permission permission, struct slice start,
+                                      struct slice end, struct buf *error) {
     struct range_permission_check check = check_of(caller);
-    if (caller->user.len == 0 || range_permits_span(&check, ACCESS_WRITE, SLICE_EMPTY, SLICE_EMPTY))
+    if (caller->user.len == 0 || range_permits_span(&check, permission, start, end))
         return ROUTER_OK;
     return deny(caller, &check, error);
+}
+
+enum router_code kv_access_check_all_keys(const struct kv_caller *caller, struct buf *error) {
+    return kv_access_check_span(caller, ACCESS_WRITE, SLICE_EMPTY, SLICE_EMPTY, error);
 }
 
 bool kv_access_may_write(const struct kv_caller *caller, const struct router_interval *interval) {

@@ -192,8 +192,8 @@ static bool read_scan(const Flotilla__V1__ScanRequest *scan, struct router_reque
            read_page_token(rpc_slice_from_bytes(scan->page_token), request, error);
 }
 
-static bool read_guard(const Flotilla__V1__Guard *from, size_t index, struct txn_guard *guard,
-                       struct buf *error) {
+bool kv_guard_from_proto(const Flotilla__V1__Guard *from, size_t index, struct txn_guard *guard,
+                         struct buf *error) {
     *guard = (struct txn_guard){.key = rpc_slice_from_bytes(from->key)};
     switch (from->condition_case) {
     case FLOTILLA__V1__GUARD__CONDITION_EXISTS:
@@ -348,7 +348,7 @@ static bool read_write(struct arena *arena, const Flotilla__V1__WriteRequest *wr
     struct txn_command *command =
         new_command(arena, write->request_id, write->n_guards, write->n_operations);
     for (size_t i = 0; i < write->n_guards; i++)
-        if (!read_guard(write->guards[i], i, &command->guards[i], error)) return false;
+        if (!kv_guard_from_proto(write->guards[i], i, &command->guards[i], error)) return false;
     for (size_t i = 0; i < write->n_operations; i++)
         if (!kv_op_from_proto(write->operations[i], i, &command->ops[i], error)) return false;
     request->op = ROUTER_WRITE;

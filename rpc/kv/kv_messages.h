@@ -38,6 +38,8 @@ const struct kv_method *kv_method_of(kv_request_case request_case);
 enum status kv_request_from_proto(struct arena *arena, const Flotilla__V1__PipeCall *call,
                                   struct router_request *ret_request, struct buf *error) MUST_CHECK;
 /* `index` is for the error. */
+bool kv_guard_from_proto(const Flotilla__V1__Guard *from, size_t index, struct txn_guard *guard,
+                         struct buf *error);
 bool kv_op_from_proto(const Flotilla__V1__Operation *from, size_t index, struct txn_op *op,
                       struct buf *error);
 /* Whether the write has an idempotency key, or a field that needs one. */

@@ -12,6 +12,7 @@
 #include "rpc/kv/hinter.h"
 #include "rpc/kv/intake.h"
 #include "rpc/kv/kv_messages.h"
+#include "rpc/kv/ledger/service.h"
 #include "rpc/kv/ledger/statement_service.h"
 #include "rpc/kv/service_internal.h"
 #include "rpc/link/other_protocol.h"
@@ -90,6 +91,7 @@ struct kv_service {
     struct lease_service *leases;
     struct lock_service *locks;
     struct statement_service *statements;
+    struct ledger_service *ledgers;
     struct role_service *role;
     struct list_node pipes;
     struct list_node dirty;
@@ -503,6 +505,7 @@ struct kv_service *kv_service_new(struct rpc_loop *loop, struct rpc_server *serv
     service->leases = lease_service_new(&service->backend, &service->ready);
     service->locks = lock_service_new(&service->backend, &service->ready);
     service->statements = statement_service_new(&service->backend, &service->ready);
+    service->ledgers = ledger_service_new(&service->backend, &service->ready);
     service->watches = watch_service_new(loop, server, router);
     rpc_loop_add_hook(loop, &service->hook);
     return service;
@@ -540,6 +543,7 @@ void kv_service_free(struct kv_service *service) {
     lease_recent_holds_free(service->backend.recent_holds);
     lock_service_free(service->locks);
     statement_service_free(service->statements);
+    ledger_service_free(service->ledgers);
     role_service_free(service->role);
     watch_service_free(service->watches);
     while (service->spare) {

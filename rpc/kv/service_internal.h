@@ -87,6 +87,9 @@ enum router_code kv_access_check_watch(const struct kv_caller *caller,
 /* Permissions alone, for a write that the audit rules have seen or will see. */
 enum router_code kv_access_check_permissions(const struct kv_caller *caller,
                                              const struct txn_command *command, struct buf *error);
+enum router_code kv_access_check_span(const struct kv_caller *caller,
+                                      enum access_permission permission, struct slice start,
+                                      struct slice end, struct buf *error);
 /* For a call that affects the keys of all users, and so needs the permission to write them all. */
 enum router_code kv_access_check_all_keys(const struct kv_caller *caller, struct buf *error);
 /* For a choice between two ways to serve a call, so a no is not audited. */

@@ -1,6 +1,6 @@
 # The protos: C messages by protobuf-c for Flotilla's own, and the descriptors of all of them for
 # reflection. A new service adds its name here, nothing else.
-flotilla_protos = ['auth', 'kv', 'member', 'metrics', 'node', 'placement']
+flotilla_protos = ['auth', 'kv', 'ledger', 'member', 'metrics', 'node', 'placement']
 standard_protos = ['grpc/health/v1/health.proto', 'grpc/reflection/v1/reflection.proto',
                    'grpc/reflection/v1alpha/reflection.proto']
 
@@ -24,4 +24,5 @@ descriptor_source = custom_target('descriptors_c',
   command: [find_program('embed.sh'), '@INPUT@', '@OUTPUT@', 'rpc_descriptor_set'])
 
 # For clients in other languages.
-install_headers('flotilla/v1/kv.proto', 'flotilla/v1/auth.proto', subdir: 'flotilla/v1')
+install_headers('flotilla/v1/kv.proto', 'flotilla/v1/auth.proto', 'flotilla/v1/ledger.proto',
+  subdir: 'flotilla/v1')

@@ -17,6 +17,7 @@ static const struct {
     unsigned kinds;
 } services[] = {
     {"/flotilla.v1.KeyValue/", KIND(PRINCIPAL_ROUTER) | KIND(PRINCIPAL_NODE)},
+    {"/flotilla.v1.Ledger/", KIND(PRINCIPAL_ROUTER) | KIND(PRINCIPAL_NODE)},
     {"/flotilla.v1.Node/", KIND(PRINCIPAL_NODE)},
     {"/flotilla.v1.Placement/", KIND(PRINCIPAL_PLACEMENT)},
     {"/flotilla.v1.Member/", KIND(PRINCIPAL_PLACEMENT)},

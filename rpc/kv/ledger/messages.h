@@ -1,0 +1,28 @@
+/* Between the requests and replies of ledger/ledger.h and the messages of ledger.proto, at the
+ * server. Inside rpc/ only. Everything made here lives in the arena, or borrows from its source. */
+#ifndef FLOTILLA_RPC_KV_LEDGER_MESSAGES_H
+#define FLOTILLA_RPC_KV_LEDGER_MESSAGES_H
+
+#include "flotilla/v1/ledger.pb-c.h"
+#include "ledger/ledger.h"
+
+#define LEDGER_METHOD(name) "/flotilla.v1.Ledger/" name
+
+/* ---- requests.c ---- */
+
+/* Fills in what the message says; `request->op` is set. False: a field cannot be read, and `error`
+ * says which. The transfers of a batch or an import are left to the next function. */
+bool ledger_request_from_proto(struct arena *arena, const ProtobufCMessage *message,
+                               struct ledger_request *request, struct buf *error);
+bool ledger_transfer_from_proto(struct arena *arena, const Flotilla__V1__NewTransfer *from,
+                                struct ledger_transfer *ret_transfer, struct buf *error);
+
+/* ---- responses.c. They copy from the reply, which is not FAILED. ---- */
+
+ProtobufCMessage *ledger_reply_to_proto(struct arena *arena, const struct ledger_request *request,
+                                        const struct ledger_reply *reply);
+/* Of one transfer among several, so without its record. */
+Flotilla__V1__TransferResponse *ledger_outcome_to_proto(struct arena *arena,
+                                                        const struct ledger_reply *reply);
+
+#endif

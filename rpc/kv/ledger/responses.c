@@ -1,0 +1,247 @@
+#include "rpc/kv/ledger/messages.h"
+
+#include "rpc/kv/kv_messages.h"
+#include "rpc/kv/ledger/amounts.h"
+
+_Static_assert((int)LEDGER_DAMAGED == (int)FLOTILLA__V1__LEDGER_RESULT__LEDGER_RESULT_DAMAGED &&
+                   (int)LEDGER_CAUSE_LAST == (int)FLOTILLA__V1__DECLINE__CAUSE__OUT_OF_ORDER &&
+                   (int)LEDGER_IMPORTING ==
+                       (int)FLOTILLA__V1__ACCOUNT_STATE__ACCOUNT_STATE_IMPORTING &&
+                   (int)LEDGER_OPENING == (int)FLOTILLA__V1__TRANSFER_KIND__TRANSFER_KIND_OPENING &&
+                   (int)LEDGER_IS_EXPIRED ==
+                       (int)FLOTILLA__V1__TRANSFER_STATE__TRANSFER_STATE_EXPIRED,
+               "the enums have the same numbers");
+
+static ProtobufCBinaryData copy_bytes(struct arena *arena, struct slice bytes) {
+    return rpc_bytes_from_slice(arena_copy(arena, bytes));
+}
+
+/* Only a raw write makes amounts whose sum does not fit. It wraps, and `ledger check` finds them.
+ */
+static char *sum_text(struct arena *arena, txn_amount a, txn_amount b) {
+    txn_amount sum;
+    (void)__builtin_add_overflow(a, b, &sum);
+    return kv_amount_text(arena, sum);
+}
+
+/* NULL: it is none. */
+static Flotilla__V1__Decline *write_decline(struct arena *arena,
+                                            const struct ledger_decline *from) {
+    if (from->cause == LEDGER_CAUSE_NONE) return NULL;
+    Flotilla__V1__Decline *decline = KV_NEW(arena, Flotilla__V1__Decline, flotilla__v1__decline);
+    decline->cause = (Flotilla__V1__Decline__Cause)from->cause;
+    decline->account = arena_copy_text(arena, from->account);
+    decline->index = from->index;
+    decline->refusal = (Flotilla__V1__Refusal)from->refusal;
+    return decline;
+}
+
+/* ---- accounts ---- */
+
+static char *bound_text(struct arena *arena, struct ledger_bound bound) {
+    struct buf text = {0};
+    ledger_bound_append(&text, bound);
+    char *kept = arena_copy_text(arena, slice_from_buf(&text));
+    buf_done(&text);
+    return kept;
+}
+
+/* NULL: it has none. */
+static Flotilla__V1__Balances *write_balances(struct arena *arena,
+                                              const struct ledger_account *account) {
+    const struct ledger_balances *from = &account->balances;
+    if (!account->has_balances) return NULL;
+    Flotilla__V1__Balances *balances =
+        KV_NEW(arena, Flotilla__V1__Balances, flotilla__v1__balances);
+    balances->posted = sum_text(arena, from->available, from->held);
+    balances->held = kv_amount_text(arena, from->held);
+    balances->available = kv_amount_text(arena, from->available);
+    balances->at = from->at;
+    balances->exact = from->exact;
+    return balances;
+}
+
+static Flotilla__V1__Account *write_account(struct arena *arena,
+                                            const struct ledger_account *from) {
+    Flotilla__V1__Account *account = KV_NEW(arena, Flotilla__V1__Account, flotilla__v1__account);
+    account->id = arena_copy_text(arena, from->id);
+    account->currency = arena_copy_text(arena, slice_from_text(from->terms.currency));
+    account->decimals = from->terms.decimals;
+    account->state = (Flotilla__V1__AccountState)from->terms.state;
+    account->floor = bound_text(arena, from->terms.floor);
+    account->ceiling = bound_text(arena, from->terms.ceiling);
+    account->data = copy_bytes(arena, from->data);
+    account->balances = write_balances(arena, from);
+    return account;
+}
+
+static ProtobufCMessage *write_account_response(struct arena *arena,
+                                                const struct ledger_reply *reply) {
+    Flotilla__V1__AccountResponse *response =
+        KV_NEW(arena, Flotilla__V1__AccountResponse, flotilla__v1__account_response);
+    response->result = (Flotilla__V1__LedgerResult)reply->result;
+    response->text = kv_printable(arena, reply->text);
+    response->replayed = reply->replayed;
+    response->decline = write_decline(arena, &reply->decline);
+    if (reply->account_count > 0) response->account = write_account(arena, reply->accounts);
+    return &response->base;
+}
+
+static ProtobufCMessage *write_accounts(struct arena *arena, const struct ledger_reply *reply) {
+    Flotilla__V1__ListAccountsResponse *page =
+        KV_NEW(arena, Flotilla__V1__ListAccountsResponse, flotilla__v1__list_accounts_response);
+    page->n_accounts = reply->account_count;
+    page->accounts = ARENA_NEW_ARRAY(arena, Flotilla__V1__Account *, reply->account_count + 1);
+    for (uint32_t i = 0; i < reply->account_count; i++)
+        page->accounts[i] = write_account(arena, &reply->accounts[i]);
+    page->cursor = arena_copy_text(arena, reply->cursor);
+    return &page->base;
+}
+
+/* ---- transfers ---- */
+
+static Flotilla__V1__Leg *write_leg(struct arena *arena, const struct ledger_history *history,
+                                    uint32_t index) {
+    const struct ledger_leg *from = &history->record.legs[index];
+    Flotilla__V1__Leg *leg = KV_NEW(arena, Flotilla__V1__Leg, flotilla__v1__leg);
+    leg->account = arena_copy_text(arena, from->account);
+    leg->amount = kv_amount_text(arena, from->amount);
+    leg->currency = arena_copy_text(arena, from->currency);
+    if (history->reversed) leg->reversed = kv_amount_text(arena, history->reversed[index]);
+    return leg;
+}
+
+static Flotilla__V1__TransferRecord *write_record(struct arena *arena,
+                                                  const struct ledger_history *history) {
+    const struct ledger_record *from = &history->record;
+    Flotilla__V1__TransferRecord *record =
+        KV_NEW(arena, Flotilla__V1__TransferRecord, flotilla__v1__transfer_record);
+    record->id = arena_copy_text(arena, from->id);
+    record->kind = (Flotilla__V1__TransferKind)from->kind;
+    record->state = (Flotilla__V1__TransferState)ledger_history_state(history);
+    record->n_legs = from->leg_count;
+    record->legs = ARENA_NEW_ARRAY(arena, Flotilla__V1__Leg *, from->leg_count + 1);
+    for (uint32_t i = 0; i < from->leg_count; i++)
+        record->legs[i] = write_leg(arena, history, i);
+    record->of = arena_copy_text(arena, from->of);
+    record->data = copy_bytes(arena, from->data);
+    record->version = from->version;
+    record->deadline_ms = from->kind == LEDGER_PENDING ? from->moment_ms : 0;
+    record->imported = from->imported;
+    record->decline = write_decline(arena, &from->decline);
+    if (history->end) {
+        record->ended_at = history->end->version;
+        record->posting = arena_copy_text(arena, history->end->posting);
+    }
+    record->n_reversals = history->reversal_count;
+    record->reversals = ARENA_NEW_ARRAY(arena, char *, history->reversal_count + 1);
+    for (uint32_t i = 0; i < history->reversal_count; i++)
+        record->reversals[i] = arena_copy_text(arena, history->reversals[i]);
+    record->more_reversals = history->more_reversals;
+    return record;
+}
+
+Flotilla__V1__TransferResponse *ledger_outcome_to_proto(struct arena *arena,
+                                                        const struct ledger_reply *reply) {
+    Flotilla__V1__TransferResponse *response =
+        KV_NEW(arena, Flotilla__V1__TransferResponse, flotilla__v1__transfer_response);
+    ASSERT_CMP(reply->result, !=, LEDGER_FAILED);
+    response->result = (Flotilla__V1__LedgerResult)reply->result;
+    if (reply->text.len > 0) response->text = kv_printable(arena, reply->text);
+    response->replayed = reply->replayed;
+    response->decline = write_decline(arena, &reply->decline);
+    if (reply->transfer_count > 0) response->version = reply->transfers->record.version;
+    return response;
+}
+
+static ProtobufCMessage *write_transfer_response(struct arena *arena,
+                                                 const struct ledger_reply *reply) {
+    Flotilla__V1__TransferResponse *response = ledger_outcome_to_proto(arena, reply);
+    if (reply->transfer_count > 0) response->transfer = write_record(arena, reply->transfers);
+    return &response->base;
+}
+
+static ProtobufCMessage *write_pending(struct arena *arena, const struct ledger_reply *reply) {
+    Flotilla__V1__ListPendingResponse *page =
+        KV_NEW(arena, Flotilla__V1__ListPendingResponse, flotilla__v1__list_pending_response);
+    page->result = (Flotilla__V1__LedgerResult)reply->result;
+    page->text = kv_printable(arena, reply->text);
+    page->n_transfers = reply->transfer_count;
+    page->transfers =
+        ARENA_NEW_ARRAY(arena, Flotilla__V1__TransferRecord *, reply->transfer_count + 1);
+    for (uint32_t i = 0; i < reply->transfer_count; i++)
+        page->transfers[i] = write_record(arena, &reply->transfers[i]);
+    page->cursor = arena_copy_text(arena, reply->cursor);
+    return &page->base;
+}
+
+static ProtobufCMessage *write_import(struct arena *arena, uint32_t count,
+                                      const struct ledger_reply *reply) {
+    Flotilla__V1__TransferBatchResponse *response =
+        KV_NEW(arena, Flotilla__V1__TransferBatchResponse, flotilla__v1__transfer_batch_response);
+    response->n_results = count;
+    response->results = ARENA_NEW_ARRAY(arena, Flotilla__V1__TransferResponse *, count + 1);
+    for (uint32_t i = 0; i < count; i++)
+        response->results[i] = ledger_outcome_to_proto(arena, &reply->outcomes[i]);
+    return &response->base;
+}
+
+/* ---- statements ---- */
+
+static Flotilla__V1__AccountEntry *write_entry(struct arena *arena,
+                                               const struct ledger_entry *from) {
+    Flotilla__V1__AccountEntry *entry =
+        KV_NEW(arena, Flotilla__V1__AccountEntry, flotilla__v1__account_entry);
+    entry->version = from->version;
+    entry->transfer = arena_copy_text(arena, from->transfer);
+    entry->kind = (Flotilla__V1__TransferKind)from->kind;
+    entry->amount = kv_amount_text(arena, from->movement.posted);
+    entry->held_amount = kv_amount_text(arena, from->movement.held);
+    entry->posted = sum_text(arena, from->available, from->held);
+    entry->held = kv_amount_text(arena, from->held);
+    entry->available = kv_amount_text(arena, from->available);
+    entry->imported = from->imported;
+    return entry;
+}
+
+static ProtobufCMessage *write_statement(struct arena *arena, const struct ledger_reply *reply) {
+    Flotilla__V1__AccountStatementResponse *page = KV_NEW(
+        arena, Flotilla__V1__AccountStatementResponse, flotilla__v1__account_statement_response);
+    page->result = (Flotilla__V1__LedgerResult)reply->result;
+    page->text = kv_printable(arena, reply->text);
+    if (reply->result != LEDGER_DONE) return &page->base;
+    page->n_entries = reply->entry_count;
+    page->entries = ARENA_NEW_ARRAY(arena, Flotilla__V1__AccountEntry *, reply->entry_count + 1);
+    for (uint32_t i = 0; i < reply->entry_count; i++)
+        page->entries[i] = write_entry(arena, &reply->entries[i]);
+    page->cursor = arena_copy_text(arena, reply->cursor);
+    page->closing = write_balances(arena, reply->accounts);
+    page->currency = arena_copy_text(arena, slice_from_text(reply->accounts->terms.currency));
+    page->decimals = reply->accounts->terms.decimals;
+    page->exact = reply->exact;
+    return &page->base;
+}
+
+ProtobufCMessage *ledger_reply_to_proto(struct arena *arena, const struct ledger_request *request,
+                                        const struct ledger_reply *reply) {
+    switch (request->op) {
+    case LEDGER_OPEN_ACCOUNT:
+    case LEDGER_UPDATE_ACCOUNT:
+    case LEDGER_GET_ACCOUNT:
+        return write_account_response(arena, reply);
+    case LEDGER_LIST_ACCOUNTS:
+        return write_accounts(arena, reply);
+    case LEDGER_LIST_PENDING:
+        return write_pending(arena, reply);
+    case LEDGER_STATEMENT:
+        return write_statement(arena, reply);
+    case LEDGER_IMPORT:
+        return write_import(arena, request->transfer_count, reply);
+    case LEDGER_MAKE_TRANSFER:
+    case LEDGER_VOID_TRANSFER:
+    case LEDGER_EXPIRE_TRANSFER:
+    case LEDGER_GET_TRANSFER:
+        break;
+    }
+    return write_transfer_response(arena, reply);
+}

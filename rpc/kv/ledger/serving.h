@@ -1,0 +1,28 @@
+/* One call of flotilla.v1.Ledger, from its arrival to its answer. For service.c and batch.c. */
+#ifndef FLOTILLA_RPC_KV_LEDGER_SERVING_H
+#define FLOTILLA_RPC_KV_LEDGER_SERVING_H
+
+#include "rpc/kv/ledger/messages.h"
+#include "rpc/kv/service_internal.h"
+
+struct ledger_serving {
+    struct ledger_service *service;
+    struct kv_caller caller; /* with a reference to its policy */
+    struct arena arena;      /* of the request and the response */
+    size_t charged_bytes;    /* for the arena */
+    struct ledger_env env;
+    struct ledger_request request;
+    struct ledger_call *paused; /* NULL: it is not */
+    struct rpc_timer timer;     /* ends the pause */
+    struct list_node link;      /* in the service's list, during the pause */
+};
+
+/* These answer the call, and free it. The second takes FAILED, INVALID, DENIED or DAMAGED. */
+void ledger_serving_reply(struct ledger_serving *serving, const ProtobufCMessage *response);
+void ledger_serving_fail(struct ledger_serving *serving, const struct ledger_reply *failure);
+
+/* batch.c: makes the transfers, and answers. `serving->request` has all but the transfer. */
+void ledger_serve_batch(struct ledger_serving *serving,
+                        const Flotilla__V1__TransferBatchRequest *asked);
+
+#endif
