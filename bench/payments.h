@@ -28,7 +28,7 @@
 #define PAYMENTS_OLD_NOTE_BYTES 1000U
 
 enum payments_form {
-    PAYMENTS_PAYMENT,     /* that of docs/ledgers.md: two escrow adds with entries */
+    PAYMENTS_PAYMENT,     /* that of docs/journals.md: two escrow adds with entries */
     PAYMENTS_GUARDED,     /* the same, unless the payer is frozen */
     PAYMENTS_PURCHASE,    /* buyer, seller, courier and fee; two guards; an order row */
     PAYMENTS_HOLD,        /* a hold takes the amount, and its confirmation credits the payee */
