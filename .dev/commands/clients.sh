@@ -35,10 +35,11 @@ command_run() {
     --generate)
         need protobuf-compiler
         protoc -I rpc/proto --python_out=clients/python --pyi_out=clients/python \
-            flotilla/v1/{kv,auth}.proto
+            flotilla/v1/{kv,auth,ledger}.proto
         need protoc-gen-go-1-3
         mkdir -p build/generated-go
-        protoc -I rpc/proto --go_out=plugins=grpc:build/generated-go flotilla/v1/{kv,auth}.proto
+        protoc -I rpc/proto --go_out=plugins=grpc:build/generated-go \
+            flotilla/v1/{kv,auth,ledger}.proto
         cp build/generated-go/flotilla/v1/*.pb.go clients/go/flotillav1/
         ;;
     --test)
