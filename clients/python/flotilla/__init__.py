@@ -3,12 +3,18 @@
 import pkgutil
 
 from . import tuples
-from ._blocking import Client, Lease, Lock, Scan, Transaction, Watch
+from ._blocking import (AccountStatement, Client, Lease, Ledger, Listing, Lock, Scan, Transaction,
+                        Watch)
 from ._client import AsyncClient
-from ._errors import (Compacted, Conflict, Denied, Error, HistoryBroken, HoldState, Invalid,
-                      NotDone, Refused, Standby, Unavailable, Unknown)
+from ._errors import (Cause, Compacted, Conflict, Damaged, Declined, Denied, Error, HistoryBroken,
+                      HoldState, Invalid, Mismatch, NotDone, NotFound, Refused, Standby,
+                      Unavailable, Unknown)
 from ._journals import Balance, Entry, Statement
 from ._leases import AsyncLease, AsyncLock
+from ._ledger import AsyncLedger
+from ._ledger_lists import AsyncAccountStatement, AsyncListing
+from ._ledger_values import (Account, AccountChange, AccountEntry, Balances, Legs, NewTransfer,
+                             Transfer, TransferOutcome)
 from ._reads import AsyncScan
 from ._transaction import AsyncTransaction
 from ._values import (Committed, Data, Event, Hold, HoldStatus, KeyOutcome, Moment, OpenHold,
@@ -23,11 +29,14 @@ from ._writes import max as max, min as min  # noqa: F401
 __path__ = pkgutil.extend_path(__path__, __name__)
 
 __all__ = [
-    "AsyncClient", "AsyncLease", "AsyncLock", "AsyncScan", "AsyncTransaction", "AsyncWatch",
-    "Balance", "Client", "Committed", "Compacted", "Conflict", "Data", "Denied", "Entry", "Error",
-    "Event", "HistoryBroken", "Hold", "HoldState", "HoldStatus", "Invalid", "KeyOutcome", "Lease",
-    "Lock", "Moment", "NotDone", "OpenHold", "Outcome", "Refused", "Row", "Scan", "Standby",
-    "Statement", "Step", "Transaction", "Unavailable", "Unknown", "Watch", "Written", "add",
-    "confirm", "delete", "if_absent", "if_equals", "if_exists", "if_unchanged", "if_version",
-    "insert", "put", "release", "tuples",
+    "Account", "AccountChange", "AccountEntry", "AccountStatement", "AsyncAccountStatement",
+    "AsyncClient", "AsyncLease", "AsyncLedger", "AsyncListing", "AsyncLock", "AsyncScan",
+    "AsyncTransaction", "AsyncWatch", "Balance", "Balances", "Cause", "Client", "Committed",
+    "Compacted", "Conflict", "Damaged", "Data", "Declined", "Denied", "Entry", "Error", "Event",
+    "HistoryBroken", "Hold", "HoldState", "HoldStatus", "Invalid", "KeyOutcome", "Lease", "Ledger",
+    "Legs", "Listing", "Lock", "Mismatch", "Moment", "NewTransfer", "NotDone", "NotFound",
+    "OpenHold", "Outcome", "Refused", "Row", "Scan", "Standby", "Statement", "Step", "Transaction",
+    "Transfer", "TransferOutcome", "Unavailable", "Unknown", "Watch", "Written", "add", "confirm",
+    "delete", "if_absent", "if_equals", "if_exists", "if_unchanged", "if_version", "insert", "put",
+    "release", "tuples",
 ]

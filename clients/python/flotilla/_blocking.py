@@ -4,12 +4,15 @@ import functools
 import os
 import weakref
 from collections.abc import Callable, Coroutine, Iterable
-from typing import Any, Concatenate, ParamSpec, TypeVar
+from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar
 
 from . import _turns as turns
 from ._background import background, run
 from ._client import AsyncClient
 from ._leases import AsyncLease, AsyncLock, never
+from ._ledger import AsyncLedger
+from ._ledger_lists import AsyncAccountStatement, AsyncListing
+from ._ledger_values import Account, AccountEntry, Balances, NewTransfer, Transfer, TransferOutcome
 from ._reads import AsyncScan
 from ._runs import Runs, check_function, finished, runs_of
 from ._threads import call_in
@@ -209,6 +212,88 @@ class Transaction(BufferedWrites):
         run(self._twin.require(guard))
 
 
+class Listing(Generic[T]):
+    """The items of a list, in order. After an error, iterating again goes on where it stopped."""
+
+    def __init__(self, twin: AsyncListing[T]) -> None:
+        self._twin = twin
+
+    @property
+    def cursor(self) -> str | None:
+        """After the last item: the `cursor` for a call that goes on where `limit` has ended this
+        one. None if the list has no more."""
+        return self._twin.cursor
+
+    def __iter__(self) -> Self:
+        return self
+
+    def __next__(self) -> T:
+        if not self._twin._items and not run(self._twin._fill()):
+            raise StopIteration
+        return self._twin._items.popleft()
+
+
+class AccountStatement(Listing[AccountEntry]):
+    """An account's entries. Its other attributes are known once the iteration has begun."""
+
+    _twin: AsyncAccountStatement
+
+    @property
+    def currency(self) -> str:
+        return self._twin.currency
+
+    @property
+    def decimals(self) -> int:
+        return self._twin.decimals
+
+    @property
+    def closing(self) -> Balances | None:
+        """The balances at `until`, once the entries next to that moment have been read."""
+        return self._twin.closing
+
+    @property
+    def exact(self) -> bool:
+        """False if the account is importing, or a raw write has changed an entry read so far."""
+        return self._twin.exact
+
+
+class Ledger:
+    """Accounts and transfers. Amounts are ints in the currency's smallest unit, such as cents.
+
+    A transfer's id counts for good: a repeat gets the first outcome, done or Declined, and other
+    content under that id raises Mismatch. So after Unknown, repeat the call with the same id."""
+
+    def __init__(self, twin: AsyncLedger) -> None:
+        self._twin, self.name = twin, twin.name
+
+    open = blocking(AsyncLedger.open)
+    update = blocking(AsyncLedger.update)
+    freeze = blocking(AsyncLedger.freeze)
+    unfreeze = blocking(AsyncLedger.unfreeze)
+    seal = blocking(AsyncLedger.seal)
+    close_account = blocking(AsyncLedger.close_account)
+    account = blocking(AsyncLedger.account)
+    accounts = wrapping(AsyncLedger.accounts, Listing[Account])
+    statement = wrapping(AsyncLedger.statement, AccountStatement)
+    transfer = blocking(AsyncLedger.transfer)
+    authorize = blocking(AsyncLedger.authorize)
+    post = blocking(AsyncLedger.post)
+    void = blocking(AsyncLedger.void)
+    reverse = blocking(AsyncLedger.reverse)
+    look_up = blocking(AsyncLedger.look_up)
+    pending = wrapping(AsyncLedger.pending, Listing[Transfer])
+
+    def batch(self, transfers: Iterable[NewTransfer], *,
+              timeout: float | None = None) -> list[TransferOutcome]:
+        """As AsyncLedger.batch. A generator runs on the calling thread, and may use the client."""
+        return run(self._twin.batch(list(transfers), timeout=timeout))
+
+    def import_transfers(self, transfers: Iterable[NewTransfer], *, dry_run: bool = False,
+                         timeout: float | None = None) -> list[TransferOutcome]:
+        """As AsyncLedger.import_transfers."""
+        return run(self._twin.import_transfers(list(transfers), dry_run=dry_run, timeout=timeout))
+
+
 class Client:
     """A blocking client, which all threads and greenlets can share. It connects when needed, anew
     in each forked process.
@@ -233,6 +318,7 @@ class Client:
 
     close = blocking(AsyncClient.close)
     ping = blocking(AsyncClient.ping)
+    ledger = wrapping(AsyncClient.ledger, Ledger)
     get = blocking(AsyncClient.get)
     get_many = blocking(AsyncClient.get_many)
     scan = wrapping(AsyncClient.scan, Scan)

@@ -14,6 +14,7 @@ from . import _turns as turns
 from . import _writes as writes
 from ._errors import Invalid, Unknown
 from ._leaders import Leaders
+from ._ledger import AsyncLedger
 from ._reads import AsyncScan, Mode, get_all, row_of, to_mode
 from ._runs import Runs, check_function, finished, runs_of
 from ._server import Identity, Server
@@ -88,6 +89,10 @@ class AsyncClient:
     async def ping(self, *, timeout: float | None = None) -> float:
         """The seconds of a round trip to a leader, as this user. It needs no permission."""
         return await errands.ping(self._session, timeout)
+
+    def ledger(self, name: str) -> AsyncLedger:
+        """The accounts and transfers under this name. A ledger exists once it has an account."""
+        return AsyncLedger(self._session, name)
 
     # ---- reads ----
 

@@ -3,6 +3,10 @@
 from typing import Literal
 
 HoldState = Literal["open", "confirmed", "released", "lapsed", "give_back_refused", "unknown"]
+Cause = Literal[
+    "no_account", "insufficient_funds", "over_ceiling", "frozen", "closed", "importing", "overflow",
+    "no_transfer", "not_pending", "not_posted", "already_posted", "already_voided", "expired",
+    "exceeds_original", "guard", "operation", "not_empty", "not_importing", "out_of_order", "other"]
 
 
 class Error(Exception):
@@ -27,10 +31,29 @@ class Refused(Error):
         self.replayed = self.steps_differed = self.steps_skipped = False
 
 
+class Declined(Refused):
+    """A ledger has declined the call for a `cause`, which may lie with an `account`. Nothing has
+    moved. A transfer's id keeps this outcome, so another try needs a new one.
+
+    After the causes "guard" and "operation", `reason` and `key` are as in Refused. Otherwise
+    `reason` is "declined"."""
+
+    def __init__(self, text: str, cause: Cause = "other", account: str | None = None) -> None:
+        super().__init__(text, "declined")
+        self.cause, self.account = cause, account
+
+
+class Mismatch(Refused):
+    """The id of a ledger's account or transfer belongs to other content, which stands."""
+
+    def __init__(self, text: str) -> None:
+        super().__init__(text, "mismatch")
+
+
 class Unknown(Error):
     """The write may have been applied, or may still be. Repeat the call with `idempotency_key` and
     `scope` if it had them, and otherwise with `request_id`. Or give this error to `outcome`, which
-    asks at the key `anchor`."""
+    asks at the key `anchor`. Repeat a ledger's call with the same id."""
 
     def __init__(self, text: str, request_id: bytes | None = None,
                  idempotency_key: bytes | None = None) -> None:
@@ -62,6 +85,14 @@ class Invalid(NotDone, ValueError):
 
 class Standby(Invalid):
     """The cluster is a standby, which takes no writes."""
+
+
+class NotFound(NotDone):
+    """The ledger has no such account or transfer."""
+
+
+class Damaged(NotDone):
+    """A raw write has damaged the ledger's rows. Run `flotilla ledger check`."""
 
 
 class Compacted(NotDone):

@@ -1,0 +1,224 @@
+"""The calls of a ledger."""
+
+from collections.abc import Awaitable, Iterable
+from types import EllipsisType
+from typing import Any
+
+from . import _ledger_calls as calls
+from ._errors import Invalid
+from ._journals import to_moment_or_zero
+from ._ledger_lists import AsyncAccountStatement, AsyncListing
+from ._ledger_messages import (account_of, batch_requests, change_of, check, error_of, fill,
+                               outcomes_of, to_bound, to_text, transfer_of)
+from ._ledger_values import Account, AccountChange, Legs, NewTransfer, Transfer, TransferOutcome
+from ._session import Session
+from ._values import Data, Moment, to_bytes, to_flag, to_int
+from ._writes import Step
+from .v1 import ledger_pb2 as pb
+
+DECIMALS_MAX = 30
+PENDING_PAGE_MAX = 100
+ACCOUNT, TRANSFER = "an account's id", "a transfer's id"
+
+
+class AsyncLedger:
+    """Accounts and transfers. Amounts are ints in the currency's smallest unit, such as cents.
+
+    A transfer's id counts for good: a repeat gets the first outcome, done or Declined, and other
+    content under that id raises Mismatch. So after Unknown, repeat the call with the same id."""
+
+    def __init__(self, session: Session, name: str) -> None:
+        self._session, self.name = session, to_text(name, "a ledger's name")
+
+    def _read(self, method: str, request: Any, timeout: float | None) -> Awaitable[bytes]:
+        request.ledger = self.name
+        return calls.call(self._session, method, request.SerializeToString(),
+                          self._session.reading(timeout))
+
+    def _write(self, method: str, request: Any, timeout: float | None) -> Awaitable[bytes]:
+        request.ledger = self.name
+        return calls.write(self._session, method, request.SerializeToString(), timeout)
+
+    # ---- accounts ----
+
+    async def open(self, id: str, currency: str, *, decimals: int | None = None,
+                   floor: int | None = 0, ceiling: int | None = None, data: Data = b"",
+                   importing: bool = False, timeout: float | None = None) -> AccountChange:
+        """Opens an account. A repeat changes nothing; with other terms it raises Mismatch.
+
+        `floor=None` is for an account that stands for the outside world. `decimals` defaults to
+        those of ISO 4217. An `importing` account takes only `import_transfers`, until `seal`."""
+        if decimals is not None and not 0 <= to_int(decimals) <= DECIMALS_MAX:
+            raise Invalid(f"a currency has 0 to {DECIMALS_MAX} decimals, not {decimals}")
+        request = pb.OpenAccountRequest(
+            id=to_text(id, ACCOUNT), currency=to_text(currency, "a currency"), decimals=decimals,
+            floor=to_bound(floor), ceiling=to_bound(ceiling), data=to_bytes(data),
+            state=pb.ACCOUNT_STATE_IMPORTING if to_flag(importing) else None)
+        return change_of(pb.AccountResponse.FromString(
+            await self._write("OpenAccount", request, timeout)))
+
+    async def _update(self, id: str, timeout: float | None, **changes: Any) -> AccountChange:
+        request = pb.UpdateAccountRequest(id=to_text(id, ACCOUNT), **changes)
+        return change_of(pb.AccountResponse.FromString(
+            await self._write("UpdateAccount", request, timeout)))
+
+    async def update(self, id: str, *, floor: int | None | EllipsisType = ...,
+                     ceiling: int | None | EllipsisType = ..., data: Data | None = None,
+                     timeout: float | None = None) -> AccountChange:
+        """Changes what is given. A `floor` or `ceiling` of None removes that bound."""
+        return await self._update(
+            id, timeout, floor=None if isinstance(floor, EllipsisType) else to_bound(floor),
+            ceiling=None if isinstance(ceiling, EllipsisType) else to_bound(ceiling),
+            data=None if data is None else to_bytes(data))
+
+    async def freeze(self, id: str, *, timeout: float | None = None) -> AccountChange:
+        """From now on the account can receive, but not pay."""
+        return await self._update(id, timeout, state=pb.ACCOUNT_STATE_FROZEN)
+
+    async def unfreeze(self, id: str, *, timeout: float | None = None) -> AccountChange:
+        """Makes the account's state "open", so that it can pay again."""
+        return await self._update(id, timeout, state=pb.ACCOUNT_STATE_OPEN)
+
+    async def seal(self, id: str, *, timeout: float | None = None) -> AccountChange:
+        """Ends an account's import for good, by making its state "open"."""
+        return await self._update(id, timeout, state=pb.ACCOUNT_STATE_OPEN)
+
+    async def close_account(self, id: str, *, timeout: float | None = None) -> AccountChange:
+        """Closes the account for good. Raises Declined while it has a balance or a held amount."""
+        return await self._update(id, timeout, state=pb.ACCOUNT_STATE_CLOSED)
+
+    async def account(self, id: str, at: Moment | None = None, *,
+                      timeout: float | None = None) -> Account | None:
+        """The account, or None. Its amounts are those of now, or of a version or time."""
+        request = pb.GetAccountRequest(id=to_text(id, ACCOUNT), at=to_moment_or_zero(at))
+        answer = pb.AccountResponse.FromString(await self._read("GetAccount", request, timeout))
+        if answer.result == pb.LEDGER_RESULT_NOT_FOUND:
+            return None
+        check(answer)
+        return account_of(answer.account)
+
+    def accounts(self, prefix: str = "", *, limit: int | None = None, cursor: str | None = None,
+                 timeout: float | None = None) -> AsyncListing[Account]:
+        """The accounts whose ids begin with `prefix`, in their order. It reads them in pages, each
+        at its own moment and with its own `timeout`."""
+        to_text(prefix, "a prefix")
+
+        async def read(cursor: str, limit: int) -> tuple[Iterable[Account], str]:
+            request = pb.ListAccountsRequest(prefix=prefix, limit=limit, cursor=cursor)
+            page = pb.ListAccountsResponse.FromString(
+                await self._read("ListAccounts", request, timeout))
+            return map(account_of, page.accounts), page.cursor
+
+        return AsyncListing(read, limit, cursor)
+
+    def statement(self, account: str, *, after: Moment | None = None, until: Moment | None = None,
+                  newest_first: bool = False, with_pending: bool = False, limit: int | None = None,
+                  cursor: str | None = None, timeout: float | None = None) -> AsyncAccountStatement:
+        """The account's entries `after` one version or time, and up to `until`. Those of pending
+        transfers, voids and expiries come only `with_pending`. Iterating can raise NotFound."""
+        request = pb.AccountStatementRequest(
+            account=to_text(account, ACCOUNT), after=to_moment_or_zero(after),
+            until=to_moment_or_zero(until), newest_first=to_flag(newest_first),
+            with_pending=to_flag(with_pending))
+
+        async def ask(cursor: str, limit: int) -> pb.AccountStatementResponse:
+            request.cursor, request.limit = cursor, limit
+            page: pb.AccountStatementResponse = pb.AccountStatementResponse.FromString(
+                await self._read("AccountStatement", request, timeout))
+            return page
+
+        return AsyncAccountStatement(ask, limit, cursor)
+
+    # ---- transfers ----
+
+    async def _make(self, transfer: NewTransfer, timeout: float | None) -> Transfer:
+        request = pb.TransferRequest()
+        fill(request.transfer, transfer)
+        answer = pb.TransferResponse.FromString(await self._write("Transfer", request, timeout))
+        check(answer, request.transfer)
+        return transfer_of(answer.transfer, answer.replayed)
+
+    async def transfer(self, id: str, legs: Legs, *, data: Data = b"", also: Iterable[Step] = (),
+                       timeout: float | None = None) -> Transfer:
+        """Moves the amounts of `legs`, such as {"ada": -1000, "seller": 970, "fees": 30}. The
+        guards and operations in `also` commit with it, on keys outside the ledger."""
+        return await self._make(NewTransfer(id, legs, data=data, also=also), timeout)
+
+    async def authorize(self, id: str, legs: Legs, *, expires_in: float | None = None,
+                        data: Data = b"", also: Iterable[Step] = (),
+                        timeout: float | None = None) -> Transfer:
+        """Makes a pending transfer. It holds its debits until it is posted or voided, or for
+        `expires_in` seconds. A leg of 0 lets the posting credit that account."""
+        return await self._make(NewTransfer(id, legs, "pending", None, expires_in, data, also),
+                                timeout)
+
+    async def post(self, id: str, of: str, legs: Legs | None = None, *, data: Data = b"",
+                   also: Iterable[Step] = (), timeout: float | None = None) -> Transfer:
+        """Ends the pending transfer `of`, and moves what that named. With `legs`, it may debit less
+        and credit differently among the same accounts, and the rest returns."""
+        return await self._make(NewTransfer(id, legs, "posting", of, None, data, also), timeout)
+
+    async def void(self, id: str, *, timeout: float | None = None) -> Transfer:
+        """Returns what the pending transfer holds, unless it is voided or expired already. Raises
+        Declined if it has been posted."""
+        request = pb.TransferName(id=to_text(id, TRANSFER))
+        answer = pb.TransferResponse.FromString(await self._write("VoidTransfer", request, timeout))
+        check(answer)
+        return transfer_of(answer.transfer, answer.replayed)
+
+    async def reverse(self, id: str, of: str, legs: Legs | None = None, *, data: Data = b"",
+                      also: Iterable[Step] = (), timeout: float | None = None) -> Transfer:
+        """Moves back all that is left of the transfer `of`, or the part in `legs`, whose signs are
+        the opposite of the original's. Together, the reversals never exceed any of its legs."""
+        return await self._make(NewTransfer(id, legs, "reversal", of, None, data, also), timeout)
+
+    async def batch(self, transfers: Iterable[NewTransfer], *,
+                    timeout: float | None = None) -> list[TransferOutcome]:
+        """Makes any number of transfers concurrently, in no particular order, and returns their
+        outcomes in the order given. A decline is an outcome here, so look at each one's `done`.
+
+        It sends up to 1,000 in a request, and `timeout` applies to each request."""
+        return await calls.batch(self._session, batch_requests(self.name, transfers), timeout)
+
+    async def import_transfers(self, transfers: Iterable[NewTransfer], *, dry_run: bool = False,
+                               timeout: float | None = None) -> list[TransferOutcome]:
+        """Books past transfers under their `time`, oldest first, into importing accounts. It takes
+        up to 800 with 1,600 legs in all. If one is refused, it raises that one's error and writes
+        none. A `dry_run` writes nothing, and returns every outcome in place of raising."""
+        request = pb.ImportTransfersRequest(dry_run=to_flag(dry_run))
+        for transfer in transfers:
+            fill(request.transfers.add(), transfer)
+        send = self._read if request.dry_run else self._write
+        answer = pb.TransferBatchResponse.FromString(
+            await send("ImportTransfers", request, timeout))
+        if not request.dry_run:
+            for result, asked in zip(answer.results, request.transfers):
+                check(result, asked)
+        return outcomes_of([asked.id for asked in request.transfers], answer)
+
+    async def look_up(self, id: str, *, timeout: float | None = None) -> Transfer | None:
+        """The transfer with its present state and its reversals, also if it was declined. None: the
+        id has no outcome so far, though a call that is under way may still give it one."""
+        request = pb.TransferName(id=to_text(id, TRANSFER))
+        answer = pb.TransferResponse.FromString(await self._read("GetTransfer", request, timeout))
+        if answer.result == pb.LEDGER_RESULT_NOT_FOUND:
+            return None
+        check(answer)
+        return transfer_of(answer.transfer)
+
+    def pending(self, account: str, *, limit: int | None = None, cursor: str | None = None,
+                timeout: float | None = None) -> AsyncListing[Transfer]:
+        """The open pending transfers that name the account, in no particular order. Iterating can
+        raise NotFound."""
+        to_text(account, ACCOUNT)
+
+        async def read(cursor: str, limit: int) -> tuple[Iterable[Transfer], str]:
+            request = pb.ListPendingRequest(account=account, limit=min(limit, PENDING_PAGE_MAX),
+                                            cursor=cursor)
+            page = pb.ListPendingResponse.FromString(
+                await self._read("ListPending", request, timeout))
+            if page.result != pb.LEDGER_RESULT_DONE:
+                raise error_of(page.result, page.text)
+            return map(transfer_of, page.transfers), page.cursor
+
+        return AsyncListing(read, limit, cursor)

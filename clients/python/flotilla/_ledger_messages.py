@@ -1,0 +1,209 @@
+"""Converts between a ledger's values and the messages of ledger.proto."""
+
+import datetime
+import math
+from collections.abc import Iterable, Mapping
+from typing import Any, get_args
+
+from ._errors import Damaged, Declined, Denied, Error, Invalid, Mismatch, NotFound, quoted
+from ._ledger_values import (Account, AccountChange, AccountEntry, Balances, Legs, NewTransfer,
+                             Transfer, TransferKind, TransferOutcome)
+from ._values import COUNTER_BITS, EPOCH, MILLISECOND, to_bytes, to_moment, to_seconds, to_wide
+from ._writes import reason_of
+from .v1 import kv_pb2 as kv
+from .v1 import ledger_pb2 as pb
+
+BATCH_TRANSFERS_MAX = 1000
+BATCH_BYTES = 1 << 20  # a call is full with the transfer that passes this size
+NO_BOUND = "none"
+TIMEOUT_MS_MAX = 2**63  # the server refuses far less, and names its limit
+ERRORS: dict[int, type[Error]] = {
+    pb.LEDGER_RESULT_MISMATCH: Mismatch, pb.LEDGER_RESULT_NOT_FOUND: NotFound,
+    pb.LEDGER_RESULT_INVALID: Invalid, pb.LEDGER_RESULT_DENIED: Denied,
+    pb.LEDGER_RESULT_DAMAGED: Damaged}
+
+
+class Names(dict[int, Any]):
+    """An enum's values in lower case. One that a later release has added is "other"."""
+
+    def __init__(self, enum: Any, prefix: str) -> None:
+        super().__init__((number, name.removeprefix(prefix).lower())
+                         for name, number in enum.items())
+
+    def __missing__(self, _: int) -> str:
+        return "other"
+
+
+RESULTS = Names(pb.LedgerResult, "LEDGER_RESULT_")
+CAUSES = Names(pb.Decline.Cause, "CAUSE_")
+ACCOUNT_STATES = Names(pb.AccountState, "ACCOUNT_STATE_")
+TRANSFER_STATES = Names(pb.TransferState, "TRANSFER_STATE_")
+KINDS = Names(pb.TransferKind, "TRANSFER_KIND_")
+NEW_KINDS: dict[str, Any] = {name: number for number, name in KINDS.items()
+                             if name in get_args(TransferKind)}
+
+
+# ---- requests ----
+
+def to_text(text: str, what: str) -> str:
+    if not isinstance(text, str):
+        raise TypeError(f"expected {what} as str, not {type(text).__name__}")
+    return text
+
+
+def to_amount(amount: int) -> str:
+    if isinstance(amount, bool) or not isinstance(amount, int):
+        raise TypeError(f"expected an amount as an int in the currency's smallest unit, such as "
+                        f"1050 for 10.50 EUR, not {amount!r}")
+    return to_wide(amount)
+
+
+def to_bound(bound: int | None) -> str:
+    return NO_BOUND if bound is None else to_amount(bound)
+
+
+def to_time_ms(time: datetime.datetime) -> int:
+    if not isinstance(time, datetime.datetime):
+        raise TypeError(f"expected a datetime with a zone, not {time!r}")
+    return to_moment(time) >> COUNTER_BITS
+
+
+def add_legs(message: pb.NewTransfer, legs: Legs) -> None:
+    if not isinstance(legs, (dict, Mapping)):  # the first is much faster
+        raise TypeError(f"expected legs as a dict of accounts and amounts, not {legs!r}")
+    if not legs:  # the server would post or reverse everything
+        raise Invalid("the legs are empty; give some, or None to post or reverse a whole transfer")
+    add = message.legs.add
+    for account, amount in legs.items():
+        add(account=to_text(account, "an account's id"), amount=to_amount(amount))
+
+
+def fill(message: pb.NewTransfer, transfer: NewTransfer) -> None:
+    """It touches only the fields that are given, because a batch pays for each."""
+    if not isinstance(transfer, NewTransfer):
+        raise TypeError(f"expected a flotilla.NewTransfer, not {type(transfer).__name__}")
+    transfer_id, legs, kind, of, expires_in, data, also, time = transfer
+    message.id = to_text(transfer_id, "a transfer's id")
+    if legs is not None:
+        add_legs(message, legs)
+    if kind != "transfer":
+        if kind not in NEW_KINDS:
+            raise Invalid(f"the kind {kind!r} is not one of {', '.join(NEW_KINDS)}")
+        message.kind = NEW_KINDS[kind]
+    if of is not None:
+        message.of = to_text(of, "a transfer's id")
+    if expires_in is not None:
+        message.timeout_ms = math.ceil(min(to_seconds(expires_in) * 1000, TIMEOUT_MS_MAX))
+    if data != b"":
+        message.data = to_bytes(data)
+    if time is not None:
+        message.time_ms = to_time_ms(time)
+    for step in also:
+        if isinstance(step, kv.Operation):
+            message.operations.append(step)
+        elif isinstance(step, kv.Guard):
+            message.guards.append(step)
+        else:
+            raise TypeError(f"expected steps such as flotilla.put(), not {type(step).__name__}")
+
+
+def batch_requests(ledger: str, transfers: Iterable[NewTransfer]) -> list[tuple[bytes, list[str]]]:
+    """Each call's request, and the ids in it."""
+    requests = []
+    request, ids, size = pb.TransferBatchRequest(ledger=ledger), [], 0
+    for transfer in transfers:
+        message = request.transfers.add()
+        fill(message, transfer)
+        ids.append(transfer.id)
+        size += message.ByteSize()
+        if len(ids) == BATCH_TRANSFERS_MAX or size >= BATCH_BYTES:
+            requests.append((request.SerializeToString(), ids))
+            request, ids, size = pb.TransferBatchRequest(ledger=ledger), [], 0
+    if ids:
+        requests.append((request.SerializeToString(), ids))
+    return requests
+
+
+# ---- answers ----
+
+def error_of(result: int, text: str) -> Error:
+    return ERRORS.get(result, Error)(text)
+
+
+def check(answer: pb.AccountResponse | pb.TransferResponse,
+          asked: pb.NewTransfer | None = None) -> None:
+    """Raises the error that the answer stands for, if any."""
+    if answer.result == pb.LEDGER_RESULT_DONE:
+        return
+    text = f"{quoted(asked.id.encode())}: {answer.text}" if asked else answer.text
+    if answer.result != pb.LEDGER_RESULT_DECLINED:
+        raise error_of(answer.result, text)
+    decline = answer.decline
+    error = Declined(text, CAUSES[decline.cause], decline.account or None)
+    error.replayed = answer.replayed
+    if asked and decline.cause in (pb.Decline.GUARD, pb.Decline.OPERATION):
+        steps = asked.guards if decline.cause == pb.Decline.GUARD else asked.operations
+        error.reason = reason_of(decline.refusal)
+        error.key = steps[decline.index].key if decline.index < len(steps) else None
+    raise error
+
+
+def bound_of(text: str) -> int | None:
+    return None if text == NO_BOUND else int(text)
+
+
+def terms_of(account: pb.Account) -> tuple[str, str, int, Any, int | None, int | None, bytes]:
+    return (account.id, account.currency, account.decimals, ACCOUNT_STATES[account.state],
+            bound_of(account.floor), bound_of(account.ceiling), account.data)
+
+
+def amounts_of(balances: pb.Balances) -> tuple[int, int, int, int, bool]:
+    return (int(balances.posted), int(balances.held), int(balances.available), balances.at,
+            balances.exact)
+
+
+def balances_of(balances: pb.Balances) -> Balances:
+    return Balances(*amounts_of(balances))
+
+
+def account_of(account: pb.Account) -> Account:
+    return Account(*terms_of(account), *amounts_of(account.balances))
+
+
+def change_of(answer: pb.AccountResponse) -> AccountChange:
+    check(answer)
+    return AccountChange(*terms_of(answer.account), answer.replayed)
+
+
+def transfer_of(record: pb.TransferRecord, replayed: bool = False) -> Transfer:
+    legs, decline = list(record.legs), record.decline
+    return Transfer(
+        id=record.id, kind=KINDS[record.kind], state=TRANSFER_STATES[record.state],
+        legs={leg.account: int(leg.amount) for leg in legs},
+        currencies={leg.account: leg.currency for leg in legs if leg.currency},
+        of=record.of or None, data=record.data, version=record.version, replayed=replayed,
+        imported=record.imported, cause=CAUSES[decline.cause] if decline.cause else None,
+        account=decline.account or None,
+        deadline=EPOCH + record.deadline_ms * MILLISECOND if record.deadline_ms else None,
+        ended_at=record.ended_at or None, posting=record.posting or None,
+        reversed={leg.account: int(leg.reversed) for leg in legs if leg.reversed},
+        reversals=tuple(record.reversals), more_reversals=record.more_reversals)
+
+
+def outcome_of(transfer_id: str, answer: pb.TransferResponse) -> TransferOutcome:
+    if answer.result == pb.LEDGER_RESULT_DONE:
+        return TransferOutcome(transfer_id, "done", answer.version, answer.replayed)
+    decline = answer.decline
+    return TransferOutcome(transfer_id, RESULTS[answer.result], answer.version, answer.replayed,
+                           CAUSES[decline.cause] if decline.cause else None,
+                           decline.account or None, answer.text)
+
+
+def outcomes_of(ids: list[str], answer: pb.TransferBatchResponse) -> list[TransferOutcome]:
+    return [outcome_of(*pair) for pair in zip(ids, answer.results, strict=True)]
+
+
+def entry_of(entry: pb.AccountEntry) -> AccountEntry:
+    return AccountEntry(entry.version, entry.transfer or None, KINDS[entry.kind], int(entry.amount),
+                        int(entry.held_amount), int(entry.posted), int(entry.held),
+                        int(entry.available), entry.imported)
