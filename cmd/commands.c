@@ -5,6 +5,7 @@
 #include "base/printable.h"
 #include "cmd/cli/cli.h"
 #include "cmd/common.h"
+#include "cmd/ledger/group.h"
 #include "cmd/setup/setup.h"
 #include "cmd/signals.h"
 
@@ -99,14 +100,6 @@ static const struct command command_help = {
     .name = "help",
     .help = "explain a command or a group (...); `help --all` lists every one",
     .run = run_help};
-
-static const struct command *const ledger_parts[] = {&command_statement, &command_balance,
-                                                     &command_look_up, NULL};
-
-static const struct command command_ledger = {
-    .name = "ledger",
-    .help = "print statements, past balances and the outcomes of payments",
-    .parts = ledger_parts};
 
 static const struct command *const top_parts[] = {
     &command_dev_cluster, &command_demo,        &command_help,   &command_manual,

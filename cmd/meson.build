@@ -105,6 +105,7 @@ cmd_sources = files(
   'top/top_frame.c',
 ) + console_sources + server_sources
 subdir('backup')
+subdir('ledger')
 subdir('setup')
 
 cmd_sources += vcs_tag(input: 'version.c.in', output: 'version.c',

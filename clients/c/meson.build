@@ -1,7 +1,7 @@
 # The C client library. The program links its code statically, everybody else libflotilla.so.
 library_sources = files(
   'arguments.c', 'client.c', 'command.c', 'connection.c', 'earlier_runs.c', 'lease_caller.c',
-  'leases.c', 'lock.c', 'lock_caller.c', 'read.c', 'renewer.c', 'report.c',
+  'leases.c', 'ledger_caller.c', 'lock.c', 'lock_caller.c', 'read.c', 'renewer.c', 'report.c',
   'retry.c', 'route.c', 'span_delete.c', 'statement.c', 'transaction.c', 'tuple.c', 'watch.c',
   'write.c')
 library_lib = static_library('library', library_sources,

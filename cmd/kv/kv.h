@@ -18,6 +18,7 @@ struct kv_options {
     struct config_list operands;
     enum txn_priority priority;               /* of writes; set by the command */
     const struct router_hold_ends *hold_ends; /* likewise; NULL: none */
+    const void *context;                      /* likewise: for its `run` function */
 };
 
 /* Entries for the option table of a struct with a member `kv`. */

@@ -102,15 +102,21 @@ Flotilla__V1__Operation **kv_ops_to_proto(struct arena *arena, const struct txn_
     return ops;
 }
 
+Flotilla__V1__Guard **kv_guards_to_proto(struct arena *arena, const struct txn_guard *from,
+                                         uint32_t count) {
+    Flotilla__V1__Guard **guards = ARENA_NEW_ARRAY(arena, Flotilla__V1__Guard *, count);
+    for (uint32_t i = 0; i < count; i++)
+        guards[i] = write_guard(arena, &from[i]);
+    return guards;
+}
+
 static Flotilla__V1__WriteRequest *write_command(struct arena *arena,
                                                  const struct txn_command *command) {
     Flotilla__V1__WriteRequest *write =
         KV_NEW(arena, Flotilla__V1__WriteRequest, flotilla__v1__write_request);
     write->request_id = rpc_bytes_from_slice(command->request_id);
     write->n_guards = command->guard_count;
-    write->guards = ARENA_NEW_ARRAY(arena, Flotilla__V1__Guard *, command->guard_count);
-    for (uint32_t i = 0; i < command->guard_count; i++)
-        write->guards[i] = write_guard(arena, &command->guards[i]);
+    write->guards = kv_guards_to_proto(arena, command->guards, command->guard_count);
     write->n_operations = command->op_count;
     write->operations = kv_ops_to_proto(arena, command->ops, command->op_count);
     return write;

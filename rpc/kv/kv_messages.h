@@ -67,6 +67,8 @@ struct txn_op *kv_ops_from_proto(struct arena *arena, Flotilla__V1__Operation *c
                                  size_t count, struct buf *error);
 Flotilla__V1__Operation **kv_ops_to_proto(struct arena *arena, const struct txn_op *from,
                                           uint32_t count);
+Flotilla__V1__Guard **kv_guards_to_proto(struct arena *arena, const struct txn_guard *from,
+                                         uint32_t count);
 /* The answer to a request of that kind. `write_unclear`: codes that a gRPC library may have made by
  * itself do not say that a write was not done. */
 void kv_reply_from_proto(struct arena *arena, kv_request_case request_case, bool write_unclear,

@@ -1,0 +1,6 @@
+cmd_sources += files(
+  'account.c',
+  'decimal.c',
+  'group.c',
+  'session.c',
+)

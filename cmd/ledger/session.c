@@ -1,0 +1,69 @@
+#include "cmd/ledger/session.h"
+
+struct start {
+    const char *command;
+    int (*run)(struct ledger_session *session, void *target);
+};
+
+static int run_in_session(struct kv_session *kv, void *target) {
+    const struct kv_options *options = kv_session_options(kv);
+    const struct start *start = options->context;
+    struct ledger_session session = {.kv = kv, .options = options, .command = start->command};
+    session.ledger = ledger_operand(&session, 0);
+    if (!ledger_name_is_valid(session.ledger)) {
+        common_complain_text(session.command,
+                             "'%s' is no name of a ledger, which has 1 to 64 letters, digits and "
+                             ". - _ @",
+                             options->operands.items[0].text);
+        return CMD_USAGE;
+    }
+    session.client = ledger_client_new(kv_loop(kv), options->router);
+    arena_init(&session.arena, 0);
+    const int exit_code = start->run(&session, target);
+    ledger_client_free(session.client);
+    arena_done(&session.arena);
+    return exit_code;
+}
+
+int ledger_main(const struct command_args *args, void *target, struct kv_options *options,
+                int (*run)(struct ledger_session *session, void *target)) {
+    const struct start start = {args->table->command, run};
+    options->context = &start;
+    const int exit_code = kv_main(args, target, options, run_in_session);
+    options->context = NULL;
+    return exit_code;
+}
+
+struct slice ledger_operand(const struct ledger_session *session, size_t index) {
+    const struct config_list *operands = &session->options->operands;
+    return index < operands->count ? slice_from_text(operands->items[index].text) : SLICE_EMPTY;
+}
+
+const struct ledger_reply *ledger_ask(struct ledger_session *session,
+                                      struct ledger_request request) {
+    request.ledger = session->ledger;
+    const struct library_ledger_call call = {request, session->options->timeout_ms * 1000};
+    return library_ledger_call(kv_library(session->kv), session->client, &call);
+}
+
+int ledger_exit_code(const struct ledger_reply *reply) {
+    if (reply->result == LEDGER_DONE) return CMD_OK;
+    if (reply->result == LEDGER_INVALID) return CMD_USAGE;
+    if (reply->result == LEDGER_DENIED) return CMD_DENIED;
+    if (reply->result != LEDGER_FAILED) return CMD_FAILED;
+    return reply->failure.code == ROUTER_UNKNOWN ? CMD_UNKNOWN : CMD_UNAVAILABLE;
+}
+
+int ledger_complain(const struct ledger_session *session, const struct ledger_reply *reply) {
+    const int exit_code = ledger_exit_code(reply);
+    const int len = (int)reply->text.len;
+    const char *text = (const char *)reply->text.data;
+    if (exit_code == CMD_UNKNOWN)
+        common_complain_text(session->command,
+                             "unknown whether it was done: %.*s. Run the same command again to "
+                             "find out; it is never done twice",
+                             len, text);
+    else if (exit_code != CMD_OK)
+        common_complain_text(session->command, "%.*s", len, text);
+    return exit_code;
+}

@@ -1,0 +1,48 @@
+/* What the commands on a ledger share: the connection, a call that blocks, and exit codes.
+ *
+ * A command's options are a struct with a member `struct kv_options kv`. Its table has
+ * LEDGER_OPTIONS, or only KV_CONNECTION, and LEDGER_OPERANDS, of which the first names the ledger.
+ * account.c has examples. The commands are listed in group.c. */
+#ifndef FLOTILLA_CMD_LEDGER_SESSION_H
+#define FLOTILLA_CMD_LEDGER_SESSION_H
+
+#include "clients/c/ledger_caller.h"
+#include "cmd/kv/kv.h"
+
+#define LEDGER_OPTIONS(type)                                                             \
+    KV_ENTRY(type, "json", CONFIG_BOOL, json, "false", "", 0, 0,                         \
+             "print JSON lines, with amounts as texts in the currency's smallest unit"), \
+        KV_CONNECTION(type)
+/* The counts include the ledger. */
+#define LEDGER_OPERANDS(type, names, count_min, count_max)                      \
+    .operands = "LEDGER" names, .operands_offset = offsetof(type, kv.operands), \
+    .operands_min = (count_min), .operands_max = (count_max)
+
+struct ledger_session {
+    struct kv_session *kv; /* for output, signals, the loop, and reads and writes of rows */
+    const struct kv_options *options;
+    const char *command; /* for common_complain_text */
+    struct slice ledger; /* a valid name */
+    /* For many calls at once. Wait with library_client_wait(kv_library(kv), ...), and if that is
+     * interrupted, call ledger_client_cancel. */
+    struct ledger_client *client;
+    struct arena arena; /* for whatever lives as long as the command */
+};
+
+/* Loads the options into `target`, whose member is `options`, and runs the command. */
+int ledger_main(const struct command_args *args, void *target, struct kv_options *options,
+                int (*run)(struct ledger_session *session, void *target));
+/* The operand at that place; the ledger has 0. Empty: it is not given. */
+struct slice ledger_operand(const struct ledger_session *session, size_t index);
+
+/* Fills in the ledger, and waits for the answer up to --timeout-ms. It prints nothing. The next
+ * call replaces the reply. */
+const struct ledger_reply *ledger_ask(struct ledger_session *session,
+                                      struct ledger_request request);
+/* Of a call's result: CMD_OK for DONE, CMD_USAGE for INVALID, CMD_DENIED, CMD_UNKNOWN or
+ * CMD_UNAVAILABLE for FAILED, and otherwise CMD_FAILED. */
+int ledger_exit_code(const struct ledger_reply *reply);
+/* Says what went wrong, unless the reply is DONE. Returns the exit code. */
+int ledger_complain(const struct ledger_session *session, const struct ledger_reply *reply);
+
+#endif

@@ -1,0 +1,251 @@
+#include "rpc/kv/ledger/client_messages.h"
+
+#include "rpc/grpc/message.h"
+
+struct reader {
+    struct arena *arena;
+    bool is_sound; /* so far */
+};
+
+static txn_amount read_amount(struct reader *reader, const char *text) {
+    txn_amount amount = 0;
+    reader->is_sound &= txn_amount_parse(slice_from_text(text), &amount);
+    return amount;
+}
+
+static unsigned read_enum(struct reader *reader, unsigned value, unsigned last) {
+    reader->is_sound &= value <= last;
+    return value;
+}
+
+static struct ledger_reply read_result(struct reader *reader, Flotilla__V1__LedgerResult result,
+                                       const char *text) {
+    reader->is_sound &= result != FLOTILLA__V1__LEDGER_RESULT__LEDGER_RESULT_UNSPECIFIED;
+    return (struct ledger_reply){.result = read_enum(reader, result, LEDGER_DAMAGED),
+                                 .text = slice_from_text(text)};
+}
+
+static struct ledger_decline read_decline(struct reader *reader,
+                                          const Flotilla__V1__Decline *from) {
+    if (!from) return (struct ledger_decline){0};
+    return (struct ledger_decline){.cause = read_enum(reader, from->cause, LEDGER_CAUSE_LAST),
+                                   .account = slice_from_text(from->account),
+                                   .index = from->index,
+                                   .refusal = read_enum(reader, from->refusal, TXN_RESULT_LAST)};
+}
+
+/* ---- accounts ---- */
+
+static void read_currency(struct reader *reader, const char *currency, uint32_t decimals,
+                          struct ledger_terms *terms) {
+    const size_t len = strlen(currency);
+    reader->is_sound &= len <= LEDGER_CURRENCY_BYTES_MAX && decimals <= LEDGER_DECIMALS_MAX;
+    if (len <= LEDGER_CURRENCY_BYTES_MAX) memcpy(terms->currency, currency, len + 1);
+    terms->decimals = (uint8_t)decimals;
+}
+
+static void read_balances(struct reader *reader, const Flotilla__V1__Balances *from,
+                          struct ledger_account *account) {
+    if (!from) return;
+    account->has_balances = true;
+    account->balances = (struct ledger_balances){.available = read_amount(reader, from->available),
+                                                 .held = read_amount(reader, from->held),
+                                                 .at = from->at,
+                                                 .exact = from->exact};
+}
+
+static void read_accounts(struct reader *reader, Flotilla__V1__Account *const *list, size_t count,
+                          struct ledger_reply *reply) {
+    struct ledger_account *accounts =
+        ARENA_NEW_ARRAY(reader->arena, struct ledger_account, count + 1);
+    for (size_t i = 0; i < count; i++) {
+        const Flotilla__V1__Account *from = list[i];
+        struct ledger_terms *terms = &accounts[i].terms;
+        accounts[i] = (struct ledger_account){.id = slice_from_text(from->id),
+                                              .data = rpc_slice_from_bytes(from->data)};
+        read_currency(reader, from->currency, from->decimals, terms);
+        terms->state = read_enum(reader, from->state, LEDGER_IMPORTING);
+        reader->is_sound &= terms->state != 0 &&
+                            ledger_bound_parse(slice_from_text(from->floor), &terms->floor) &&
+                            ledger_bound_parse(slice_from_text(from->ceiling), &terms->ceiling);
+        read_balances(reader, from->balances, &accounts[i]);
+    }
+    reply->account_count = (uint32_t)count;
+    reply->accounts = accounts;
+}
+
+static struct ledger_reply read_account_response(struct reader *reader,
+                                                 const Flotilla__V1__AccountResponse *from) {
+    struct ledger_reply reply = read_result(reader, from->result, from->text);
+    reply.replayed = from->replayed;
+    reply.decline = read_decline(reader, from->decline);
+    reader->is_sound &= from->account || reply.result != LEDGER_DONE;
+    if (from->account) read_accounts(reader, &from->account, 1, &reply);
+    return reply;
+}
+
+static struct ledger_reply read_account_list(struct reader *reader,
+                                             const Flotilla__V1__ListAccountsResponse *from) {
+    struct ledger_reply reply = {.result = LEDGER_DONE, .cursor = slice_from_text(from->cursor)};
+    read_accounts(reader, from->accounts, from->n_accounts, &reply);
+    return reply;
+}
+
+/* ---- transfers ---- */
+
+static void read_legs(struct reader *reader, const Flotilla__V1__TransferRecord *from,
+                      struct ledger_history *history) {
+    struct ledger_leg *legs = ARENA_NEW_ARRAY(reader->arena, struct ledger_leg, from->n_legs + 1);
+    txn_amount *reversed = NULL;
+    if (from->n_legs > 0 && from->legs[0]->reversed[0])
+        reversed = ARENA_NEW_ARRAY(reader->arena, txn_amount, from->n_legs);
+    for (size_t i = 0; i < from->n_legs; i++) {
+        const Flotilla__V1__Leg *leg = from->legs[i];
+        legs[i] = (struct ledger_leg){.account = slice_from_text(leg->account),
+                                      .amount = read_amount(reader, leg->amount),
+                                      .currency = slice_from_text(leg->currency)};
+        if (reversed) reversed[i] = read_amount(reader, leg->reversed);
+    }
+    history->record.leg_count = (uint32_t)from->n_legs;
+    history->record.legs = legs;
+    history->reversed = reversed;
+}
+
+/* NULL: it is no pending transfer that has ended. */
+static const struct ledger_end *read_end(struct reader *reader,
+                                         const Flotilla__V1__TransferRecord *from) {
+    static const enum ledger_kind kinds[] = {[LEDGER_IS_POSTED] = LEDGER_POSTING,
+                                             [LEDGER_IS_VOIDED] = LEDGER_VOID,
+                                             [LEDGER_IS_EXPIRED] = LEDGER_EXPIRY};
+    const unsigned state = read_enum(reader, from->state, LEDGER_IS_EXPIRED);
+    if (!reader->is_sound || (unsigned)from->kind != LEDGER_PENDING || !kinds[state]) return NULL;
+    struct ledger_end *end = arena_alloc(reader->arena, sizeof(*end));
+    *end = (struct ledger_end){kinds[state], from->ended_at, slice_from_text(from->posting)};
+    return end;
+}
+
+static void read_records(struct reader *reader, Flotilla__V1__TransferRecord *const *list,
+                         size_t count, struct ledger_reply *reply) {
+    struct ledger_history *histories =
+        ARENA_NEW_ARRAY(reader->arena, struct ledger_history, count + 1);
+    for (size_t i = 0; i < count; i++) {
+        const Flotilla__V1__TransferRecord *from = list[i];
+        struct slice *reversals =
+            ARENA_NEW_ARRAY(reader->arena, struct slice, from->n_reversals + 1);
+        for (size_t j = 0; j < from->n_reversals; j++)
+            reversals[j] = slice_from_text(from->reversals[j]);
+        histories[i] = (struct ledger_history){
+            .record = {.kind = read_enum(reader, from->kind, LEDGER_REVERSAL),
+                       .imported = from->imported,
+                       .version = from->version,
+                       .moment_ms = from->deadline_ms,
+                       .id = slice_from_text(from->id),
+                       .of = slice_from_text(from->of),
+                       .data = rpc_slice_from_bytes(from->data)},
+            .reversal_count = (uint32_t)from->n_reversals,
+            .reversals = reversals,
+            .more_reversals = from->more_reversals};
+        histories[i].record.decline = read_decline(reader, from->decline);
+        histories[i].end = read_end(reader, from);
+        read_legs(reader, from, &histories[i]);
+    }
+    reply->transfer_count = (uint32_t)count;
+    reply->transfers = histories;
+}
+
+static struct ledger_reply read_transfer_response(struct reader *reader,
+                                                  const Flotilla__V1__TransferResponse *from) {
+    struct ledger_reply reply = read_result(reader, from->result, from->text);
+    reply.replayed = from->replayed;
+    reply.decline = read_decline(reader, from->decline);
+    if (from->transfer) {
+        read_records(reader, &from->transfer, 1, &reply);
+    } else if (from->version > 0 || reply.result == LEDGER_DONE) {
+        struct ledger_history *history = arena_alloc(reader->arena, sizeof(*history));
+        *history = (struct ledger_history){.record.version = from->version};
+        reply.transfer_count = 1;
+        reply.transfers = history;
+    }
+    return reply;
+}
+
+static struct ledger_reply read_outcomes(struct reader *reader,
+                                         const Flotilla__V1__TransferBatchResponse *from,
+                                         uint32_t transfer_count) {
+    struct ledger_reply *outcomes =
+        ARENA_NEW_ARRAY(reader->arena, struct ledger_reply, from->n_results + 1);
+    reader->is_sound &= from->n_results == transfer_count;
+    for (size_t i = 0; i < from->n_results; i++)
+        outcomes[i] = read_transfer_response(reader, from->results[i]);
+    return (struct ledger_reply){.result = LEDGER_DONE, .outcomes = outcomes};
+}
+
+static struct ledger_reply read_pending_list(struct reader *reader,
+                                             const Flotilla__V1__ListPendingResponse *from) {
+    struct ledger_reply reply = read_result(reader, from->result, from->text);
+    reply.cursor = slice_from_text(from->cursor);
+    read_records(reader, from->transfers, from->n_transfers, &reply);
+    return reply;
+}
+
+/* ---- statements ---- */
+
+static struct ledger_entry read_entry(struct reader *reader,
+                                      const Flotilla__V1__AccountEntry *from) {
+    struct ledger_entry entry = {.version = from->version,
+                                 .transfer = slice_from_text(from->transfer),
+                                 .imported = from->imported};
+    entry.kind = read_enum(reader, from->kind, LEDGER_OPENING);
+    entry.movement.posted = read_amount(reader, from->amount);
+    entry.movement.held = read_amount(reader, from->held_amount);
+    entry.available = read_amount(reader, from->available);
+    entry.held = read_amount(reader, from->held);
+    return entry;
+}
+
+static struct ledger_reply read_statement(struct reader *reader,
+                                          const Flotilla__V1__AccountStatementResponse *from) {
+    struct ledger_reply reply = read_result(reader, from->result, from->text);
+    if (reply.result != LEDGER_DONE) return reply;
+    struct ledger_account *account = arena_alloc(reader->arena, sizeof(*account));
+    struct ledger_entry *entries =
+        ARENA_NEW_ARRAY(reader->arena, struct ledger_entry, from->n_entries + 1);
+    *account = (struct ledger_account){0};
+    read_currency(reader, from->currency, from->decimals, &account->terms);
+    read_balances(reader, from->closing, account);
+    for (size_t i = 0; i < from->n_entries; i++)
+        entries[i] = read_entry(reader, from->entries[i]);
+    reply.account_count = 1;
+    reply.accounts = account;
+    reply.entry_count = (uint32_t)from->n_entries;
+    reply.entries = entries;
+    reply.exact = from->exact;
+    reply.cursor = slice_from_text(from->cursor);
+    return reply;
+}
+
+static struct ledger_reply read_any(struct reader *reader, const ProtobufCMessage *message,
+                                    uint32_t transfer_count) {
+    const ProtobufCMessageDescriptor *type = message->descriptor;
+    const void *from = message;
+    if (type == &flotilla__v1__transfer_response__descriptor)
+        return read_transfer_response(reader, from);
+    if (type == &flotilla__v1__transfer_batch_response__descriptor)
+        return read_outcomes(reader, from, transfer_count);
+    if (type == &flotilla__v1__account_response__descriptor)
+        return read_account_response(reader, from);
+    if (type == &flotilla__v1__list_accounts_response__descriptor)
+        return read_account_list(reader, from);
+    if (type == &flotilla__v1__list_pending_response__descriptor)
+        return read_pending_list(reader, from);
+    ASSERT(type == &flotilla__v1__account_statement_response__descriptor);
+    return read_statement(reader, from);
+}
+
+bool ledger_reply_from_proto(struct arena *arena, const ProtobufCMessage *message,
+                             uint32_t transfer_count, struct ledger_reply *ret_reply) {
+    struct reader reader = {.arena = arena, .is_sound = true};
+    const struct ledger_reply reply = read_any(&reader, message, transfer_count);
+    if (reader.is_sound) *ret_reply = reply;
+    return reader.is_sound;
+}

@@ -1,0 +1,214 @@
+#include "rpc/kv/ledger/client_messages.h"
+
+#include "rpc/kv/kv_messages.h"
+#include "rpc/kv/ledger/amounts.h"
+
+#define METHOD(name, response) \
+    { LEDGER_METHOD(name), &flotilla__v1__##response##__descriptor }
+
+struct writer {
+    struct arena *arena;
+    bool met_zero_byte;
+};
+
+const struct ledger_method *ledger_method_of(enum ledger_op op, bool is_batch) {
+    static const struct ledger_method batch = METHOD("TransferBatch", transfer_batch_response);
+    static const struct ledger_method methods[] = {
+        [LEDGER_OPEN_ACCOUNT] = METHOD("OpenAccount", account_response),
+        [LEDGER_UPDATE_ACCOUNT] = METHOD("UpdateAccount", account_response),
+        [LEDGER_GET_ACCOUNT] = METHOD("GetAccount", account_response),
+        [LEDGER_LIST_ACCOUNTS] = METHOD("ListAccounts", list_accounts_response),
+        [LEDGER_MAKE_TRANSFER] = METHOD("Transfer", transfer_response),
+        [LEDGER_VOID_TRANSFER] = METHOD("VoidTransfer", transfer_response),
+        [LEDGER_GET_TRANSFER] = METHOD("GetTransfer", transfer_response),
+        [LEDGER_LIST_PENDING] = METHOD("ListPending", list_pending_response),
+        [LEDGER_STATEMENT] = METHOD("AccountStatement", account_statement_response),
+        [LEDGER_IMPORT] = METHOD("ImportTransfers", transfer_batch_response),
+    };
+    ASSERT_CMP(op, <=, LEDGER_IMPORT);
+    ASSERT(!is_batch || op == LEDGER_MAKE_TRANSFER);
+    return is_batch ? &batch : &methods[op];
+}
+
+static char *write_text(struct writer *writer, struct slice text) {
+    char *copy = arena_copy_text(writer->arena, text);
+    writer->met_zero_byte |= strlen(copy) != text.len;
+    return copy;
+}
+
+/* ---- accounts ---- */
+
+static char *write_bound(struct writer *writer, struct ledger_bound bound) {
+    return bound.is_set ? kv_amount_text(writer->arena, bound.amount)
+                        : write_text(writer, SLICE_LITERAL("none"));
+}
+
+static ProtobufCMessage *write_opening(struct writer *writer, const struct ledger_request *from) {
+    const struct ledger_terms *terms = &from->change.terms;
+    Flotilla__V1__OpenAccountRequest *opening =
+        KV_NEW(writer->arena, Flotilla__V1__OpenAccountRequest, flotilla__v1__open_account_request);
+    opening->ledger = write_text(writer, from->ledger);
+    opening->id = write_text(writer, from->id);
+    opening->currency = write_text(writer, slice_from_text(terms->currency));
+    opening->scale_case = FLOTILLA__V1__OPEN_ACCOUNT_REQUEST__SCALE_DECIMALS;
+    opening->decimals = terms->decimals;
+    opening->floor = write_bound(writer, terms->floor);
+    opening->ceiling = write_bound(writer, terms->ceiling);
+    opening->state = (Flotilla__V1__AccountState)terms->state;
+    opening->data = rpc_bytes_from_slice(from->change.data);
+    return &opening->base;
+}
+
+static ProtobufCMessage *write_update(struct writer *writer, const struct ledger_request *from) {
+    const struct ledger_change *change = &from->change;
+    Flotilla__V1__UpdateAccountRequest *update = KV_NEW(
+        writer->arena, Flotilla__V1__UpdateAccountRequest, flotilla__v1__update_account_request);
+    update->ledger = write_text(writer, from->ledger);
+    update->id = write_text(writer, from->id);
+    update->state = (Flotilla__V1__AccountState)change->terms.state;
+    if (change->sets_floor) update->floor = write_bound(writer, change->terms.floor);
+    if (change->sets_ceiling) update->ceiling = write_bound(writer, change->terms.ceiling);
+    if (change->sets_data) {
+        update->new_data_case = FLOTILLA__V1__UPDATE_ACCOUNT_REQUEST__NEW_DATA_DATA;
+        update->data = rpc_bytes_from_slice(change->data);
+    }
+    return &update->base;
+}
+
+static ProtobufCMessage *write_get_account(struct writer *writer,
+                                           const struct ledger_request *from) {
+    Flotilla__V1__GetAccountRequest *get =
+        KV_NEW(writer->arena, Flotilla__V1__GetAccountRequest, flotilla__v1__get_account_request);
+    get->ledger = write_text(writer, from->ledger);
+    get->id = write_text(writer, from->id);
+    get->at = from->until;
+    return &get->base;
+}
+
+/* ---- transfers ---- */
+
+static Flotilla__V1__NewTransfer *write_new_transfer(struct writer *writer,
+                                                     const struct ledger_transfer *from) {
+    struct arena *arena = writer->arena;
+    Flotilla__V1__NewTransfer *transfer =
+        KV_NEW(arena, Flotilla__V1__NewTransfer, flotilla__v1__new_transfer);
+    transfer->id = write_text(writer, from->id);
+    transfer->kind = (Flotilla__V1__TransferKind)from->kind;
+    transfer->n_legs = from->leg_count;
+    transfer->legs = ARENA_NEW_ARRAY(arena, Flotilla__V1__Leg *, from->leg_count + 1);
+    for (uint32_t i = 0; i < from->leg_count; i++) {
+        transfer->legs[i] = KV_NEW(arena, Flotilla__V1__Leg, flotilla__v1__leg);
+        transfer->legs[i]->account = write_text(writer, from->legs[i].account);
+        transfer->legs[i]->amount = kv_amount_text(arena, from->legs[i].amount);
+    }
+    transfer->of = write_text(writer, from->of);
+    transfer->timeout_ms = from->timeout_ms;
+    transfer->time_ms = from->time_ms;
+    transfer->data = rpc_bytes_from_slice(from->data);
+    transfer->n_guards = from->guard_count;
+    transfer->guards = kv_guards_to_proto(arena, from->guards, from->guard_count);
+    transfer->n_operations = from->op_count;
+    transfer->operations = kv_ops_to_proto(arena, from->ops, from->op_count);
+    return transfer;
+}
+
+static Flotilla__V1__NewTransfer **write_new_transfers(struct writer *writer,
+                                                       const struct ledger_request *from) {
+    Flotilla__V1__NewTransfer **transfers =
+        ARENA_NEW_ARRAY(writer->arena, Flotilla__V1__NewTransfer *, from->transfer_count + 1);
+    for (uint32_t i = 0; i < from->transfer_count; i++)
+        transfers[i] = write_new_transfer(writer, &from->transfers[i]);
+    return transfers;
+}
+
+static ProtobufCMessage *write_transfer(struct writer *writer, const struct ledger_request *from) {
+    Flotilla__V1__TransferRequest *request =
+        KV_NEW(writer->arena, Flotilla__V1__TransferRequest, flotilla__v1__transfer_request);
+    ASSERT_CMP(from->transfer_count, ==, 1);
+    request->ledger = write_text(writer, from->ledger);
+    request->transfer = write_new_transfer(writer, from->transfers);
+    return &request->base;
+}
+
+static ProtobufCMessage *write_batch(struct writer *writer, const struct ledger_request *from) {
+    Flotilla__V1__TransferBatchRequest *batch = KV_NEW(
+        writer->arena, Flotilla__V1__TransferBatchRequest, flotilla__v1__transfer_batch_request);
+    batch->ledger = write_text(writer, from->ledger);
+    batch->n_transfers = from->transfer_count;
+    batch->transfers = write_new_transfers(writer, from);
+    return &batch->base;
+}
+
+static ProtobufCMessage *write_import(struct writer *writer, const struct ledger_request *from) {
+    Flotilla__V1__ImportTransfersRequest *import =
+        KV_NEW(writer->arena, Flotilla__V1__ImportTransfersRequest,
+               flotilla__v1__import_transfers_request);
+    import->ledger = write_text(writer, from->ledger);
+    import->n_transfers = from->transfer_count;
+    import->transfers = write_new_transfers(writer, from);
+    import->dry_run = from->dry_run;
+    return &import->base;
+}
+
+static ProtobufCMessage *write_name(struct writer *writer, const struct ledger_request *from) {
+    Flotilla__V1__TransferName *name =
+        KV_NEW(writer->arena, Flotilla__V1__TransferName, flotilla__v1__transfer_name);
+    name->ledger = write_text(writer, from->ledger);
+    name->id = write_text(writer, from->id);
+    return &name->base;
+}
+
+/* ---- lists ---- */
+
+static ProtobufCMessage *write_list_accounts(struct writer *writer,
+                                             const struct ledger_request *from) {
+    Flotilla__V1__ListAccountsRequest *list = KV_NEW(
+        writer->arena, Flotilla__V1__ListAccountsRequest, flotilla__v1__list_accounts_request);
+    list->ledger = write_text(writer, from->ledger);
+    list->prefix = write_text(writer, from->id);
+    list->limit = from->limit;
+    list->cursor = write_text(writer, from->cursor);
+    return &list->base;
+}
+
+static ProtobufCMessage *write_list_pending(struct writer *writer,
+                                            const struct ledger_request *from) {
+    Flotilla__V1__ListPendingRequest *list =
+        KV_NEW(writer->arena, Flotilla__V1__ListPendingRequest, flotilla__v1__list_pending_request);
+    list->ledger = write_text(writer, from->ledger);
+    list->account = write_text(writer, from->id);
+    list->limit = from->limit;
+    list->cursor = write_text(writer, from->cursor);
+    return &list->base;
+}
+
+static ProtobufCMessage *write_statement(struct writer *writer, const struct ledger_request *from) {
+    Flotilla__V1__AccountStatementRequest *statement =
+        KV_NEW(writer->arena, Flotilla__V1__AccountStatementRequest,
+               flotilla__v1__account_statement_request);
+    statement->ledger = write_text(writer, from->ledger);
+    statement->account = write_text(writer, from->id);
+    statement->after = from->after;
+    statement->until = from->until;
+    statement->newest_first = from->newest_first;
+    statement->limit = from->limit;
+    statement->cursor = write_text(writer, from->cursor);
+    statement->with_pending = from->with_pending;
+    return &statement->base;
+}
+
+const ProtobufCMessage *
+ledger_request_to_proto(struct arena *arena, const struct ledger_request *request, bool is_batch) {
+    static ProtobufCMessage *(*const writes[])(struct writer *, const struct ledger_request *) = {
+        [LEDGER_OPEN_ACCOUNT] = write_opening,    [LEDGER_UPDATE_ACCOUNT] = write_update,
+        [LEDGER_GET_ACCOUNT] = write_get_account, [LEDGER_LIST_ACCOUNTS] = write_list_accounts,
+        [LEDGER_MAKE_TRANSFER] = write_transfer,  [LEDGER_VOID_TRANSFER] = write_name,
+        [LEDGER_GET_TRANSFER] = write_name,       [LEDGER_LIST_PENDING] = write_list_pending,
+        [LEDGER_STATEMENT] = write_statement,     [LEDGER_IMPORT] = write_import,
+    };
+    struct writer writer = {.arena = arena};
+    ASSERT_CMP(request->op, <=, LEDGER_IMPORT);
+    const ProtobufCMessage *message =
+        is_batch ? write_batch(&writer, request) : writes[request->op](&writer, request);
+    return writer.met_zero_byte ? NULL : message;
+}
