@@ -7,6 +7,15 @@ import (
 	kv "example.org/flotilla/flotillav1"
 )
 
+// An Origin says where an entry has come from.
+type Origin int
+
+const (
+	OriginAdded    Origin = iota // an add in this cluster has left it
+	OriginImported               // it was made elsewhere, and has kept its version
+	OriginOpening                // it stands for the archived entries, and its Delta is their sum
+)
+
 // An Entry is one journaled add.
 type Entry struct {
 	Version   Version
@@ -15,7 +24,8 @@ type Entry struct {
 	Sum       *big.Int // after the add
 	Note      string
 	Gap       bool // since the entry before, the counter was changed otherwise, or entries deleted
-	Rewritten bool // somebody has put or imported this entry's row
+	Rewritten bool // somebody has put this entry's row, here or before it was imported
+	Origin    Origin
 }
 
 // A Balance is what a counter held at a version.
@@ -73,6 +83,7 @@ func entryOf(e *kv.JournalEntry) Entry {
 		Note:      string(e.Note),
 		Gap:       e.Gap,
 		Rewritten: e.Rewritten,
+		Origin:    Origin(e.Origin),
 	}
 }
 

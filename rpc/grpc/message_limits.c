@@ -91,7 +91,7 @@
     X(transact_response, RPC_MESSAGE_BYTES_MAX, KEYS_ELEMENTS, 8 * KEYS_ELEMENTS)                  \
     X(statement_request, SMALL_BYTES, 0, SLACK)                                                    \
     X(statement_response, RPC_MESSAGE_BYTES_MAX, ROUTER_STATEMENT_ENTRIES_MAX,                     \
-      SLACK + 8 * ROUTER_STATEMENT_ENTRIES_MAX)                                                    \
+      SLACK + 9 * ROUTER_STATEMENT_ENTRIES_MAX)                                                    \
     X(balance_request, SMALL_BYTES, 0, SLACK)                                                      \
     X(balance_response, SMALL_BYTES, 0, SLACK)                                                     \
     X(open_account_request, SMALL_BYTES, 0, SLACK)                                                 \

@@ -31,8 +31,13 @@ export interface Entry {
   note: Buffer;
   /** The counter was changed otherwise since the next older entry, or entries are deleted there. */
   gap: boolean;
-  /** Somebody has put or imported this row, so it is not the one that the add has left. */
+  /** Somebody has put this row, here or before it was imported. */
   rewritten: boolean;
+  /**
+   * Absent if an add in this cluster has left the entry. An imported one was made elsewhere, and
+   * has kept its version. An opening one stands for the archived entries: its delta is their sum.
+   */
+  origin?: "imported" | "opening";
 }
 
 /** What a counter held at the version `at`. */
@@ -56,11 +61,15 @@ export interface Statement {
   closing?: Balance;
 }
 
-function entryOf({ version, position, delta, sum, note, gap, rewritten }: JournalEntry): Entry {
-  return withJson({
+function entryOf(told: JournalEntry): Entry {
+  const { version, position, delta, sum, note, gap, rewritten, origin } = told;
+  const entry: Entry = {
     version: BigInt(version), time: timeOf(BigInt(version)), position, delta: BigInt(delta),
     sum: BigInt(sum), note, gap, rewritten,
-  });
+  };
+  if (origin === "IMPORTED") entry.origin = "imported";
+  if (origin === "OPENING") entry.origin = "opening";
+  return withJson(entry);
 }
 
 function balanceOf({ sum, gap, exact, at }: BalanceResponse): Balance {

@@ -2,6 +2,7 @@
 
 import dataclasses
 import datetime
+from typing import Literal
 
 from ._errors import Invalid
 from ._session import Session
@@ -16,7 +17,7 @@ class Entry:
     """One journaled add, and the `sum` after it. `position` orders the entries of one version.
 
     With `gap`, the counter was changed otherwise since the entry before, or entries are deleted
-    there. With `rewritten`, somebody has put or imported this entry's row."""
+    there. With `rewritten`, somebody has put this entry's row, here or before it was imported."""
 
     version: int
     position: int
@@ -30,6 +31,27 @@ class Entry:
     def time(self) -> datetime.datetime:
         """Of the commit, in UTC, to the millisecond."""
         return time_of(self.version)
+
+    @property
+    def origin(self) -> Literal["added", "imported", "opening"]:
+        """An imported entry was made elsewhere, and has kept its version. An opening entry stands
+        for those that are archived, and its `delta` is their sum."""
+        if isinstance(self, ImportedEntry):
+            return "imported"
+        return "opening" if isinstance(self, OpeningEntry) else "added"
+
+
+# A released dataclass never gains a field, so an entry's class tells its origin.
+class ImportedEntry(Entry):
+    __slots__ = ()
+
+
+class OpeningEntry(Entry):
+    __slots__ = ()
+
+
+ENTRY_CLASSES: dict[int, type[Entry]] = {kv.JournalEntry.IMPORTED: ImportedEntry,
+                                         kv.JournalEntry.OPENING: OpeningEntry}
 
 
 @dataclasses.dataclass(frozen=True, slots=True)
@@ -61,6 +83,12 @@ def to_moment_or_zero(moment: Moment | None) -> int:
     return 0 if moment is None else to_moment(moment)
 
 
+def entry_of(told: kv.JournalEntry) -> Entry:
+    kind = ENTRY_CLASSES.get(told.origin, Entry)
+    return kind(told.version, told.position, int(told.delta), int(told.sum), told.note, told.gap,
+                told.rewritten)
+
+
 def balance_of(answer: kv.BalanceResponse) -> Balance:
     return Balance(int(answer.sum), answer.gap, answer.exact, answer.at)
 
@@ -81,9 +109,7 @@ async def statement(session: Session, request: kv.StatementRequest,
                     timeout: float | None) -> Statement:
     page = kv.StatementResponse.FromString(await session.unary(
         "Statement", request.SerializeToString(), session.reading(timeout), False))
-    entries = tuple(Entry(entry.version, entry.position, int(entry.delta), int(entry.sum),
-                          entry.note, entry.gap, entry.rewritten) for entry in page.entries)
-    return Statement(entries, page.cursor or None,
+    return Statement(tuple(map(entry_of, page.entries)), page.cursor or None,
                      balance_of(page.closing) if page.HasField("closing") else None)
 
 

@@ -71,6 +71,7 @@ static Flotilla__V1__JournalEntry *write_entry(struct arena *arena,
     entry->note = rpc_bytes_from_slice(from->entry.note);
     entry->gap = from->gap;
     entry->rewritten = from->rewritten;
+    entry->origin = (Flotilla__V1__JournalEntry__Origin)from->entry.origin;
     return entry;
 }
 

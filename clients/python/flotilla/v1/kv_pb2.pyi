@@ -323,10 +323,16 @@ class Interval(_message.Message):
     def __init__(self, start: _Optional[bytes] = ..., end: _Optional[bytes] = ...) -> None: ...
 
 class JournalEntry(_message.Message):
-    __slots__ = ["delta", "gap", "note", "position", "rewritten", "sum", "version"]
+    __slots__ = ["delta", "gap", "note", "origin", "position", "rewritten", "sum", "version"]
+    class Origin(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+        __slots__ = []
+    ADDED: JournalEntry.Origin
     DELTA_FIELD_NUMBER: _ClassVar[int]
     GAP_FIELD_NUMBER: _ClassVar[int]
+    IMPORTED: JournalEntry.Origin
     NOTE_FIELD_NUMBER: _ClassVar[int]
+    OPENING: JournalEntry.Origin
+    ORIGIN_FIELD_NUMBER: _ClassVar[int]
     POSITION_FIELD_NUMBER: _ClassVar[int]
     REWRITTEN_FIELD_NUMBER: _ClassVar[int]
     SUM_FIELD_NUMBER: _ClassVar[int]
@@ -334,11 +340,12 @@ class JournalEntry(_message.Message):
     delta: str
     gap: bool
     note: bytes
+    origin: JournalEntry.Origin
     position: int
     rewritten: bool
     sum: str
     version: int
-    def __init__(self, version: _Optional[int] = ..., position: _Optional[int] = ..., delta: _Optional[str] = ..., sum: _Optional[str] = ..., note: _Optional[bytes] = ..., gap: bool = ..., rewritten: bool = ...) -> None: ...
+    def __init__(self, version: _Optional[int] = ..., position: _Optional[int] = ..., delta: _Optional[str] = ..., sum: _Optional[str] = ..., note: _Optional[bytes] = ..., gap: bool = ..., rewritten: bool = ..., origin: _Optional[_Union[JournalEntry.Origin, str]] = ...) -> None: ...
 
 class Lease(_message.Message):
     __slots__ = ["give_back", "id", "left_ms", "on_confirm", "on_lapse", "on_release", "refusal", "refused_key", "ttl_ms"]
@@ -612,14 +619,16 @@ class RoleRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class RoleResponse(_message.Message):
-    __slots__ = ["promoted_at", "switched", "unproven"]
+    __slots__ = ["cluster_version", "promoted_at", "switched", "unproven"]
+    CLUSTER_VERSION_FIELD_NUMBER: _ClassVar[int]
     PROMOTED_AT_FIELD_NUMBER: _ClassVar[int]
     SWITCHED_FIELD_NUMBER: _ClassVar[int]
     UNPROVEN_FIELD_NUMBER: _ClassVar[int]
+    cluster_version: int
     promoted_at: int
     switched: bool
     unproven: bool
-    def __init__(self, promoted_at: _Optional[int] = ..., switched: bool = ..., unproven: bool = ...) -> None: ...
+    def __init__(self, promoted_at: _Optional[int] = ..., switched: bool = ..., unproven: bool = ..., cluster_version: _Optional[int] = ...) -> None: ...
 
 class Row(_message.Message):
     __slots__ = ["key", "value", "version"]
