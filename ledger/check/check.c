@@ -1,0 +1,112 @@
+/* Runs the passes, and hands each row to the part that knows its kind. */
+#include "ledger/check/check.h"
+
+#include "base/memory.h"
+#include "ledger/check/pass.h"
+
+struct ledger_check {
+    struct ledger_check_config config;
+    struct buf ledger;
+    struct buf last_key;
+    struct ledger_facts *facts;
+    struct ledger_pass pass;
+};
+
+static void pass_init(struct ledger_check *check) {
+    check->pass = (struct ledger_pass){.config = &check->config, .facts = check->facts};
+    list_init(&check->pass.accounts);
+    buf_clear(&check->last_key);
+}
+
+static void pass_done(struct ledger_pass *pass) {
+    bytesmap_done(&pass->by_id);
+    arena_done(&pass->arena);
+    arena_done(&pass->scratch);
+    arena_done(&pass->transfer_rows.arena);
+    memory_free(pass->currencies);
+}
+
+struct ledger_check *ledger_check_new(const struct ledger_check_config *config) {
+    struct ledger_check *check = MEMORY_NEW(struct ledger_check);
+    check->config = *config;
+    check->ledger = buf_from_slice(config->ledger);
+    check->config.ledger = slice_from_buf(&check->ledger);
+    if (config->facts_max == 0) check->config.facts_max = LEDGER_CHECK_FACTS_DEFAULT;
+    check->facts = ledger_facts_new(config->seed);
+    pass_init(check);
+    return check;
+}
+
+void ledger_check_free(struct ledger_check *check) {
+    if (!check) return;
+    pass_done(&check->pass);
+    ledger_facts_free(check->facts);
+    buf_done(&check->ledger);
+    buf_done(&check->last_key);
+    memory_free(check);
+}
+
+static bool is_of_account(enum ledger_row row) {
+    return row <= LEDGER_ROW_DIRECTORY && row != LEDGER_ROW_PENDING;
+}
+
+void ledger_check_row(struct ledger_check *check, const struct range_row *row) {
+    struct ledger_pass *pass = &check->pass;
+    struct slice counter = row->key;
+    struct txn_journal_name name;
+    struct ledger_key key;
+    ASSERT_CMP(slice_compare(slice_from_buf(&check->last_key), row->key), <, 0);
+    buf_assign(&check->last_key, row->key);
+    arena_reset(&pass->scratch);
+    pass->summary.rows++;
+    const bool is_entry = txn_journal_key_parse(row->key, &counter, &name);
+    if (!ledger_key_decode(&pass->scratch, counter, &key) ||
+        !slice_equal(key.ledger, check->config.ledger) ||
+        (is_entry && key.row != LEDGER_ROW_AVAILABLE && key.row != LEDGER_ROW_HELD))
+        ledger_pass_report(pass,
+                           (struct ledger_finding){LEDGER_DAMAGE_FOREIGN_KEY, .key = row->key},
+                           "no row of a ledger has such a key");
+    else if (is_entry)
+        ledger_pass_entry(pass, &key, name, row);
+    else if (is_of_account(key.row))
+        ledger_pass_account_row(pass, &key, row);
+    else
+        ledger_pass_transfer_row(pass, &key, row);
+}
+
+static void begin_second_pass(struct ledger_check *check, bool has_more) {
+    const uint64_t findings = check->pass.summary.findings;
+    pass_done(&check->pass);
+    pass_init(check);
+    check->pass.is_silent = true;
+    check->pass.summary.findings = findings;
+    check->pass.summary.has_more = has_more;
+}
+
+static void end_second_pass(struct ledger_check *check) {
+    struct ledger_pass *pass = &check->pass;
+    const uint64_t earlier = pass->summary.findings;
+    pass->is_silent = false;
+    ledger_facts_each_unmatched(check->facts, ledger_pass_report_unmatched, pass);
+    if (pass->summary.findings == earlier)
+        ledger_pass_report(pass, (struct ledger_finding){LEDGER_DAMAGE_MISSING},
+                           "a row lacked its counterpart, but the second pass has read other rows");
+}
+
+bool ledger_check_end_pass(struct ledger_check *check) {
+    ledger_pass_end_transfers(&check->pass);
+    ledger_pass_end_accounts(&check->pass);
+    if (check->pass.is_silent) {
+        end_second_pass(check);
+        return true;
+    }
+    const enum ledger_facts_verdict verdict =
+        ledger_facts_narrow(check->facts, check->config.facts_max);
+    if (verdict == LEDGER_FACTS_CANCEL) return true;
+    begin_second_pass(check, verdict == LEDGER_FACTS_KEEPS_SOME);
+    return false;
+}
+
+const struct ledger_check_summary *ledger_check_summary(const struct ledger_check *check) {
+    return &check->pass.summary;
+}
