@@ -3,8 +3,9 @@
  *
  * 1. Only an import changes the amounts of an importing account, and it changes the terms with
  * them. So a guard on the terms' version covers all that was read.
- * 2. A transfer's version is its date, or the least that lies above the newest entries of all its
- *    accounts. So each journal grows at its head, and below the oracle's time.
+ * 2. A transfer's version is the least that lies above the beginning of its date, and above the
+ *    newest entries of all its accounts. So each journal grows at its head, and below the oracle's
+ *    time. A transfer at midnight belongs to the day that begins, not to the one that ends.
  * 3. If a transfer is refused, none is written. Later entries would otherwise shut it out for good.
  */
 #include "base/containers/hashmap.h"
@@ -94,7 +95,7 @@ static enum ledger_cause objection_of(const struct account *account, const struc
 
 /* Invariant 2. */
 static uint64_t version_of(const struct run *run, const struct item *item) {
-    uint64_t version = item->asked->time_ms << MVCC_TS_COUNTER_BITS;
+    uint64_t version = (item->asked->time_ms << MVCC_TS_COUNTER_BITS) + 1;
     for (uint32_t i = 0; i < item->asked->leg_count; i++) {
         const uint64_t newest = run->accounts[item->accounts[i]].terms.imported_version;
         if (item->asked->legs[i].amount != 0 && newest >= version) version = newest + 1;
@@ -106,19 +107,23 @@ static struct ledger_reply judge_new(struct ledger_call *call, const struct item
     const struct run *run = call->state;
     const struct ledger_transfer *asked = item->asked;
     struct ledger_terms terms[LEDGER_LEGS_MAX];
+    struct ledger_decline decline = {0};
     struct buf text = {0};
     if (asked->time_ms >= call->as_of >> MVCC_TS_COUNTER_BITS ||
         version_of(run, item) >= call->as_of) {
         buf_printf(&text, "the date lies in the future; import only what has happened");
         return refusal_take(&call->arena, LEDGER_INVALID, &text);
     }
+    /* A missing account is named last, so that a trial can do without those that it would open. */
     for (uint32_t i = 0; i < asked->leg_count; i++) {
         const struct account *account = &run->accounts[item->accounts[i]];
         const enum ledger_cause cause = objection_of(account, item, asked->legs[i].amount);
-        if (cause != LEDGER_CAUSE_NONE)
-            return declined(&call->arena, (struct ledger_decline){cause, account->id});
+        if (cause != LEDGER_CAUSE_NONE &&
+            (decline.cause == LEDGER_CAUSE_NONE || decline.cause == LEDGER_CAUSE_NO_ACCOUNT))
+            decline = (struct ledger_decline){cause, account->id};
         terms[i] = account->terms;
     }
+    if (decline.cause != LEDGER_CAUSE_NONE) return declined(&call->arena, decline);
     if (!ledger_validate_balance(asked->legs, terms, asked->leg_count, &text))
         return refusal_take(&call->arena, LEDGER_INVALID, &text);
     return (struct ledger_reply){LEDGER_DONE, .transfer_count = 1, .transfers = &item->history};
