@@ -4,6 +4,8 @@
 static const struct command *const parts[] = {
     &command_ledger_account,
 
+    &command_ledger_check,
+
     &command_statement,
     &command_balance,
     &command_look_up,
@@ -13,6 +15,7 @@ static const struct command *const parts[] = {
 
 static const struct command_heading headings[] = {
     {&command_ledger_account, "Accounts"},
+    {&command_ledger_check, "Whole ledgers"},
     {&command_statement, "Counters with journals, and idempotency keys"},
     {0}};
 

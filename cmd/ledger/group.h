@@ -7,5 +7,6 @@
 extern const struct command command_ledger;
 
 extern const struct command command_ledger_account;
+extern const struct command command_ledger_check;
 
 #endif

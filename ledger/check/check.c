@@ -55,7 +55,7 @@ void ledger_check_row(struct ledger_check *check, const struct range_row *row) {
     struct slice counter = row->key;
     struct txn_journal_name name;
     struct ledger_key key;
-    ASSERT_CMP(slice_compare(slice_from_buf(&check->last_key), row->key), <, 0);
+    ASSERT(slice_compare(slice_from_buf(&check->last_key), row->key) < 0);
     buf_assign(&check->last_key, row->key);
     arena_reset(&pass->scratch);
     pass->summary.rows++;
