@@ -189,6 +189,7 @@ struct count {
     const struct rpc_message_limits *limits;
     uint32_t elements, fields;
     bool malformed;
+    const ProtobufCFieldDescriptor *cut_text; /* a field that is_cut_short */
 };
 
 static bool within(const struct count *count) {
@@ -254,6 +255,13 @@ static bool is_given_again(const ProtobufCMessageDescriptor *type,
     return *seen == before;
 }
 
+/* The unpacker makes a C string of a text, so a zero byte would turn one name into another. */
+static bool is_cut_short(const ProtobufCMessageDescriptor *type,
+                         const ProtobufCFieldDescriptor *field, struct slice value) {
+    return field && field->type == PROTOBUF_C_TYPE_STRING && value.len > 0 &&
+           memchr(value.data, 0, value.len) && strcmp(type->package_name, "flotilla.v1") == 0;
+}
+
 static void count_message(struct count *count, const ProtobufCMessageDescriptor *type,
                           struct slice bytes, unsigned depth) {
     uint64_t seen = 0;
@@ -289,6 +297,7 @@ static void count_message(struct count *count, const ProtobufCMessageDescriptor 
         const ProtobufCFieldDescriptor *field =
             protobuf_c_message_descriptor_get_field(type, (unsigned)(key >> 3));
         if (is_given_again(type, field, &seen)) count->malformed = true;
+        if (is_cut_short(type, field, value)) count->cut_text = field;
         count_field(count, field, value, has_bytes, depth);
     }
 }
@@ -315,6 +324,11 @@ enum status rpc_message_check(const struct rpc_message_limits *limits,
     }
     if (count.malformed) {
         buf_printf(error, "the bytes are not a message of type %s", type->name);
+        return STATUS_INVALID;
+    }
+    if (count.cut_text) {
+        buf_printf(error, "the field %s in %s has a zero byte, which text must not contain",
+                   count.cut_text->name, type->name);
         return STATUS_INVALID;
     }
     return STATUS_OK;

@@ -23,7 +23,8 @@ const struct rpc_message_limits *rpc_message_limits_of(const ProtobufCMessageDes
 const struct rpc_message_limits *rpc_message_limits_at(size_t idx);
 
 /* TOO_LARGE: `error` names the type and the bound that it passes. INVALID: such bytes are no
- * message, or give a field that holds a single message twice. */
+ * message, give a field that holds a single message twice, or have a zero byte in a string of
+ * flotilla.v1. */
 enum status rpc_message_check(const struct rpc_message_limits *limits,
                               const ProtobufCMessageDescriptor *type, struct slice bytes,
                               struct buf *error) MUST_CHECK;
