@@ -14,7 +14,9 @@ from .v1 import kv_pb2 as kv
 from .v1 import ledger_pb2 as pb
 
 BATCH_TRANSFERS_MAX = 1000
-BATCH_BYTES = 1 << 20  # a call is full with the transfer that passes this size
+# A call is full with the transfer that passes this size. So it also stays below a server's limit on
+# the legs and steps of one request, each of which takes at least 7 bytes.
+BATCH_BYTES = 128 << 10
 NO_BOUND = "none"
 TIMEOUT_MS_MAX = 2**63  # the server refuses far less, and names its limit
 ERRORS: dict[int, type[Error]] = {

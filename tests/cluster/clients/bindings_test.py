@@ -156,7 +156,7 @@ await db.get("k").catch((error) => console.log(String(error))).finally(() => db.
         self.assertIn("ada", self.run_typescript("".join(blocks("clients/node/README.md", "ts"))))
 
     def test_the_package_has_the_present_protos_and_hides_no_generated_stubs(self):
-        for name in "kv", "auth":
+        for name in "kv", "auth", "ledger":
             messages, _ = cluster.generated_client(self.c.directory, name)
             packaged = self.run_quietly(*PYTHON, "-c", f"""if True:
                 from flotilla.v1 import {name}_pb2 as messages, {name}_pb2_grpc
