@@ -6,7 +6,7 @@ subdir('restore')
 subdir('standby')
 subdir('feed')
 
-backup_uses = [router_dep, placement_dep, dependency('libzstd'),
+backup_uses = [router_dep, ledger_dep, placement_dep, dependency('libzstd'),
                dependency('libcrypto', version: '>=3.0', include_type: 'system')]
 backup_lib = static_library('backup', backup_sources,
   implicit_include_directories: false, include_directories: root_inc, dependencies: backup_uses)

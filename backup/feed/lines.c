@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "backup/feed/ledger_lines.h"
 #include "base/json.h"
 
 static void add_version(cJSON *object, const char *name, uint64_t version) {
@@ -15,7 +16,14 @@ void backup_line_of_event(struct buf *out, const struct range_event *event,
                           struct backup_line_style style) {
     cJSON *object = json_object();
     json_add_bytes(object, "key", event->key, style.hex);
-    if (!event->deleted) json_add_bytes(object, "value", event->value, style.hex);
+    const enum backup_ledger_row row =
+        style.ledger ? backup_ledger_add_fields(object, event) : BACKUP_LEDGER_FOREIGN;
+    if (row == BACKUP_LEDGER_INTERNAL) {
+        cJSON_Delete(object);
+        return;
+    }
+    if (row == BACKUP_LEDGER_FOREIGN && !event->deleted)
+        json_add_bytes(object, "value", event->value, style.hex);
     add_version(object, "version", event->version);
     json_add_bool(object, "deleted", event->deleted);
     if (style.previous && event->previous_version > 0) {
@@ -34,8 +42,9 @@ void backup_line_of_mark(struct buf *out, uint64_t resolved_ts) {
 void backup_lines_of_batch(struct buf *out, const struct backup_feed_batch *batch,
                            struct backup_line_style style) {
     for (size_t i = 0; i < batch->count; i++) {
+        const size_t len = out->len;
         backup_line_of_event(out, &batch->events[i], style);
-        buf_append_byte(out, '\n');
+        if (out->len > len) buf_append_byte(out, '\n');
     }
     if (batch->resolved_ts == 0) return;
     backup_line_of_mark(out, batch->resolved_ts);

@@ -11,9 +11,10 @@
 struct backup_line_style {
     bool hex;      /* text is written in hexadecimal, too */
     bool previous; /* with the version and value that an event replaces */
+    bool ledger;   /* a ledger's rows come as fields, or not at all (ledger_lines.h) */
 };
 
-/* These two append no newline. */
+/* These two append no newline. The first appends nothing for a row that the style leaves out. */
 void backup_line_of_event(struct buf *out, const struct range_event *event,
                           struct backup_line_style style);
 void backup_line_of_mark(struct buf *out, uint64_t resolved_ts);

@@ -2,6 +2,7 @@ backup_sources += files(
   'definition.c',
   'feed.c',
   'files.c',
+  'ledger_lines.c',
   'lines.c',
   'owner.c',
   'position.c',

@@ -14,6 +14,7 @@
 #include "cmd/cli/progress.h"
 #include "cmd/kv/kv.h"
 #include "cmd/moment.h"
+#include "ledger/keys.h"
 
 #define COMMAND "feed run"
 #define BATCH_BYTES (4u << 20)
@@ -27,7 +28,7 @@ struct feed_options {
     struct job_options job;
     uint64_t broken_exit_code;
     struct config_list name;
-    char *prefix, *after, *kafka_config_file;
+    char *prefix, *ledger, *after, *kafka_config_file;
     bool hex, ordered, previous, scan, once, new_sink;
     uint64_t interval_ms, expire_after_s;
 };
@@ -40,6 +41,8 @@ static const struct config_option feed_options[] = {
                "the sink: - for standard output, a directory, s3://BUCKET/PATH or "
                "kafka://HOST:PORT/TOPIC"),
     OPTION("prefix", CONFIG_TEXT, prefix, "", "", 0, 0, "only keys with this prefix"),
+    OPTION("ledger", CONFIG_TEXT, ledger, "", "", 0, 0,
+           "only this ledger, with its accounts, transfers and entries as fields"),
     FLAG("scan", scan, "begin a new feed with the existing keys"),
     FLAG("ordered", ordered, "deliver whole transactions, in commit order"),
     FLAG("previous", previous, "add the version and value that each change replaces"),
@@ -108,7 +111,17 @@ static uint64_t interval_ms(const struct run *run) {
     return writes_files(run) ? FILES_INTERVAL_MS : STREAM_INTERVAL_MS;
 }
 
-/* Returns what is wrong, or NULL. */
+/* These two return what is wrong, or NULL. */
+static const char *parse_ledger(struct run *run) {
+    const struct feed_options *options = run->options;
+    if (*options->prefix || options->hex || options->previous)
+        return "--ledger takes no --prefix, --hex or --previous";
+    if (!ledger_name_is_valid(slice_from_text(options->ledger)))
+        return "--ledger takes a ledger's name, which has 1 to 64 letters, digits and . - _ @";
+    buf_printf(&run->prefix, ACCESS_LEDGER_PREFIX "%s/", options->ledger);
+    return NULL;
+}
+
 static const char *parse_sink_and_prefix(struct run *run) {
     const struct feed_options *options = run->options;
     const char *problem = backup_url_parse(options->job.url, &run->url);
@@ -117,6 +130,7 @@ static const char *parse_sink_and_prefix(struct run *run) {
         return "--kafka-config-file needs --to kafka://HOST:PORT/TOPIC";
     if (options->expire_after_s * 1000 < 2 * interval_ms(run))
         return "--expire-after must be at least twice --interval";
+    if (*options->ledger) return parse_ledger(run);
     if (!options->hex)
         buf_append(&run->prefix, slice_from_text(options->prefix));
     else if (!kv_parse_hex(slice_from_text(options->prefix), &run->prefix))
@@ -160,7 +174,8 @@ static void warn_of_kafka(const char *reason) {
 static int open_sink(struct run *run) {
     struct job *job = run->job;
     const struct feed_options *options = run->options;
-    const struct backup_line_style style = {.hex = options->hex, .previous = options->previous};
+    const struct backup_line_style style = {
+        .hex = options->hex, .previous = options->previous, .ledger = *options->ledger != 0};
     if (writes_files(run)) {
         job->patience_us = options->once ? job->patience_us : UINT64_MAX;
         job->shares_files = true;

@@ -203,7 +203,8 @@ static void attempt_write(struct kafka *kafka, const struct backup_feed_batch *b
     for (size_t i = 0; i < batch->count; i++) {
         const struct range_event *event = &batch->events[i];
         backup_line_of_event(&kafka->line, event, kafka->config.style);
-        produce(kafka, partition_of(kafka, event->key), event->key, cancelled);
+        if (kafka->line.len > 0)
+            produce(kafka, partition_of(kafka, event->key), event->key, cancelled);
     }
     await_acknowledgements(kafka, cancelled);
     if (batch->resolved_ts > 0) write_mark(kafka, batch->resolved_ts, cancelled);

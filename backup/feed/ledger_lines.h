@@ -1,0 +1,16 @@
+/* A ledger's rows as fields, for `flotilla feed run --ledger` (docs/feeds.md). For lines.c. */
+#ifndef FLOTILLA_BACKUP_FEED_LEDGER_LINES_H
+#define FLOTILLA_BACKUP_FEED_LEDGER_LINES_H
+
+#include "backup/feed/sink.h"
+#include "base/json.h"
+
+enum backup_ledger_row {
+    BACKUP_LEDGER_TOLD,     /* its fields are in the object */
+    BACKUP_LEDGER_INTERNAL, /* a counter, an index or an archived entry, which tell nothing new */
+    BACKUP_LEDGER_FOREIGN,  /* the ledger would not have made this change */
+};
+
+enum backup_ledger_row backup_ledger_add_fields(cJSON *object, const struct range_event *event);
+
+#endif
