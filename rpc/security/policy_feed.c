@@ -30,6 +30,7 @@ struct policy_feed {
     uint64_t confirmed_us; /* when placement last confirmed the server's policy */
     bool warned;           /* that this is long ago */
     bool in_parts;         /* placement has shown that it knows such requests */
+    bool knows_ledgers;    /* likewise, for that field */
     struct pass pass;
 };
 
@@ -76,7 +77,9 @@ static enum status take_page(struct policy_feed *feed,
 
 static enum status install(struct policy_feed *feed,
                            const Flotilla__V1__GetPolicyResponse *response) {
-    bool asked_parts = feed->in_parts;
+    /* Parts that were asked for without `knows_ledgers` lack something if placement knows it. */
+    bool asked_parts = feed->in_parts && feed->knows_ledgers == (bool)response->knows_ledgers;
+    feed->knows_ledgers = response->knows_ledgers;
     feed->in_parts = response->has_parts;
     if (!response->has_parts) return take_whole(feed, rpc_slice_from_bytes(response->policy));
     return asked_parts ? take_page(feed, response) : STATUS_BUSY;
@@ -118,6 +121,7 @@ static void poll_placement(struct rpc_timer *timer) {
     request.checksum = feed->checksum;
     if (feed->in_parts) {
         request.in_parts = true;
+        request.knows_ledgers = feed->knows_ledgers;
         request.checksum = access_policy_summary(feed->pass.draft).checksum;
         request.since = feed->pass.since;
         request.first_part = feed->pass.next_part;

@@ -2,6 +2,7 @@
 
 #include "base/access/access_change.h"
 #include "base/access/access_parts.h"
+#include "base/assert.h"
 #include "base/memory.h"
 #include "rpc/placement/placement_messages.h"
 #include "rpc/security/login/login_service.h"
@@ -20,6 +21,7 @@ struct policy_source {
     const struct clock *clock;
     struct rpc_turn_hook hook;
     struct edition version_6, released; /* for releases 0.3.0 and 0.2.0 */
+    struct access_policy *version_7;    /* for 0.4.0; counted. NULL: it is outdated. */
     struct arena arena;                 /* of the request at hand */
     struct login_service *logins;       /* both NULL without TLS */
     struct password_checker *checker;
@@ -29,6 +31,31 @@ static void publish(struct policy_source *source, struct access_policy *policy) 
     rpc_server_set_policy(source->server, policy);
     buf_clear(&source->version_6.bytes);
     buf_clear(&source->released.bytes);
+    access_policy_unref(source->version_7);
+    source->version_7 = NULL;
+}
+
+/* Release 0.4.0 would refuse the whole policy for a ledger's permission, and so miss revocations.
+ * The revisions of this copy need not continue those of the last one: a router that ends up with
+ * another checksum fetches all parts again. */
+static const struct access_policy *policy_without_ledgers(struct policy_source *source) {
+    struct access_policy *policy = rpc_server_policy(source->server);
+    size_t count;
+    if (source->version_7) return source->version_7;
+    source->version_7 = access_policy_ref(policy);
+    struct access_row *grants = access_rows_list(policy, ACCESS_ROW_GRANT, SLICE_EMPTY, &count);
+    for (size_t i = 0; i < count; i++) {
+        struct access_row grant = grants[i];
+        const uint8_t kept = grant.value.data[0] & (uint8_t)~ACCESS_OF_LEDGERS;
+        if (kept == grant.value.data[0]) continue;
+        grant.value = slice_make(&kept, 1);
+        if (kept)
+            ASSERT(access_policy_put(&source->version_7, &grant));
+        else
+            access_policy_delete(&source->version_7, &grant);
+    }
+    memory_free(grants);
+    return source->version_7;
 }
 
 /* A released router keeps its last policy when it gets an error or too many bytes. So in place of
@@ -82,8 +109,11 @@ static void reply_policy(struct policy_source *source, struct rpc_call *call,
         current ? SLICE_EMPTY : placement_driver_not_leader_text(source->driver), 0);
     struct buf page = {0};
     response.has_parts = placement_driver_policy_is_in_parts(source->driver);
+    response.knows_ledgers = true;
     if (current && request->in_parts && response.has_parts) {
-        add_page(rpc_server_policy(source->server), request, &page, &response);
+        add_page(request->knows_ledgers ? rpc_server_policy(source->server)
+                                        : policy_without_ledgers(source),
+                 request, &page, &response);
     } else if (current) {
         const struct edition *edition = edition_for(source, rpc_call_is_released(call));
         if (request->checksum != edition->checksum)
@@ -135,6 +165,7 @@ void policy_source_free(struct policy_source *source) {
     rpc_loop_remove_hook(source->loop, &source->hook);
     buf_done(&source->version_6.bytes);
     buf_done(&source->released.bytes);
+    access_policy_unref(source->version_7);
     arena_done(&source->arena);
     memory_free(source);
 }
