@@ -39,6 +39,7 @@ ALLOWED = {
     "Health": KNOWN,
     "KeyValue": USERS,
     "KeyValue/Role": EVERYONE,
+    "Ledger": USERS,
     "Member/Join": {"placement"},
     "Member/List": KNOWN,
     "Member/Raft": {"placement"},
