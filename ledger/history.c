@@ -1,7 +1,7 @@
 /* A transfer with what has become of it: one scan of its group of keys. */
 #include "ledger/call.h"
 
-#define PAGE_ROWS (2U + LEDGER_LEGS_MAX + LEDGER_REVERSALS_SHOWN_MAX + 1U)
+#define PAGE_ROWS 512U /* an audit rule would take 1,000 for an export */
 
 struct run {
     struct ledger_span span; /* that is left */

@@ -1,0 +1,159 @@
+#!/usr/bin/python3
+"""The permissions and the audit of a ledger, and its feed. The till has `ledger`, the boss
+`ledger-admin`, and support `read`."""
+
+# Takes about 5 s.
+
+import json
+import pathlib
+import sys
+import unittest
+
+import cluster
+
+sys.path.insert(0, f"{cluster.ROOT}/clients/python")
+import flotilla  # noqa: E402
+from flotilla import add, if_absent, put  # noqa: E402
+
+SHOP = "@ledger:shop/"
+GRANTS = {"boss": [("ledger-admin", SHOP)], "support": [("read", SHOP)],
+          "till": [("ledger", SHOP), ("write", "order/")]}
+
+
+class Users(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        c = cls.c = cluster.Cluster(nodes=1, split_keys=f"{SHOP}d:,{SHOP}t:,order/", secure=True)
+        c.router.arguments += ["--audit-log", c.path("router.audit"), "--audit-keys"]
+        cls.enterClassContext(c)
+        c.admin("audit", "add", SHOP)
+        c.admin("audit", "add", "order/")
+        cls.db = {"root": cls.connect("root")}
+        for user, grants in GRANTS.items():
+            c.issue(user, f"user:{user}")
+            c.admin("role", "add", user)
+            for grant in grants:
+                c.admin("role", "grant", user, *grant)
+            c.admin("user", "add", user)
+            c.admin("user", "grant", user, user)
+            cls.db[user] = cls.connect(user)
+        cluster.wait_until("the last grant has reached router and node", cls.till_reads)
+        cls.boss, cls.till, cls.support = (cls.db[user].ledger("shop")
+                                           for user in ("boss", "till", "support"))
+        cls.boss.open("bank", "EUR", floor=None)
+        cls.till.open("ada", "EUR")
+
+    @classmethod
+    def connect(cls, user):
+        return cls.enterClassContext(
+            flotilla.Client(cls.c.router_address, certs_dir=cls.c.certs(user), timeout=60))
+
+    @classmethod
+    def till_reads(cls):
+        try:
+            return cls.db["till"].get(SHOP) is None
+        except flotilla.Denied:
+            return False
+
+    def audited(self):
+        lines = pathlib.Path(self.c.path("router.audit.data")).read_text().split("\n")[:-1]
+        return [(record["principal"], record["key"]) for record in map(json.loads, lines)]
+
+    def test_the_till_makes_transfers_of_all_kinds_also_in_groups(self):
+        self.till.open("bea", "EUR", ceiling=1000)
+        self.till.authorize("kinds-1", {"bank": -5, "bea": 5}, expires_in=600)
+        self.till.post("kinds-2", of="kinds-1")
+        self.till.reverse("kinds-3", of="kinds-2")
+        self.till.authorize("kinds-4", {"bank": -5, "bea": 5})
+        self.till.void("kinds-4")
+        self.till.update("bea", data="Bea")
+        outcomes = self.till.batch(flotilla.NewTransfer(f"many-{n}", {"bank": -1, "bea": 1})
+                                   for n in range(100))
+        self.assertEqual({outcome.result for outcome in outcomes}, {"done"})
+        self.assertEqual(self.support.account("bea").posted, 100)
+
+    def test_nobody_but_a_writer_reaches_the_rows(self):
+        counter = f"{SHOP}a:ada/available"
+        for user in GRANTS:
+            for step in add(counter, 1, journal=True), put(f"{SHOP}a:ada/", "EUR 2 open none none"):
+                with self.subTest(user), self.assertRaises(flotilla.Denied):
+                    self.db[user].write(step)
+        with self.assertRaises(flotilla.Invalid):
+            self.till.transfer("forged", {"bank": -1, "ada": 1}, also=[add(counter, 1)])
+
+    def test_what_could_make_money_needs_the_higher_permission(self):
+        for call in (lambda ledger: ledger.open("overdraft", "EUR", floor=-1),
+                     lambda ledger: ledger.open("world", "EUR", floor=None),
+                     lambda ledger: ledger.open("past", "EUR", importing=True),
+                     lambda ledger: ledger.update("overdraft", floor=-2),
+                     lambda ledger: ledger.update("overdraft", ceiling=5),
+                     lambda ledger: ledger.freeze("overdraft"),
+                     lambda ledger: ledger.import_transfers([])):
+            self.assertRaisesRegex(flotilla.Denied, "ledger-admin", call, self.till)
+            call(self.boss)
+
+    def test_a_reader_only_looks_and_a_grant_ends_with_its_ledger(self):
+        self.assertEqual(self.support.account("ada").currency, "EUR")
+        self.assertRaises(flotilla.Denied, self.support.transfer, "no", {"bank": -1, "ada": 1})
+        self.assertRaises(flotilla.Denied, self.db["boss"].ledger("shop2").account, "ada")
+        self.assertIsNone(self.support.look_up("no"))
+
+    def test_a_transfers_own_steps_are_the_callers(self):
+        legs = {"bank": -1, "ada": 1}
+        for step in put("secret/1", ""), if_absent("order/1"):
+            self.assertRaises(flotilla.Denied, self.till.transfer, "own", legs, also=[step])
+        self.assertFalse(self.till.transfer("own", legs, also=[put("order/1", "paid")]).replayed)
+        self.boss.update("ada", floor=-1)
+        terms = ("user:boss", f"{SHOP}a:ada/")
+        cluster.wait_until("the change of terms is audited", lambda: terms in self.audited())
+        self.assertIn(("user:till", "order/1"), self.audited())
+        self.assertEqual([key for _, key in self.audited() if key.startswith(f"{SHOP}t:")], [])
+
+    def test_the_permissions_apply_only_to_ledgers(self):
+        code, _, error = cluster.run(["admin", "role", "grant", "till", "ledger", "", "--placement",
+                                      self.c.placement_address])
+        self.assertNotEqual(code, 0)
+        self.assertIn("@ledger:shop/", error)
+
+    def test_a_router_of_0_4_0_gets_a_policy_that_it_can_read(self):
+        def grants_in_answer_to(request):
+            with cluster.grpc_channel(self.c.placement_address, [], self.c.certs("router")) as way:
+                answer = way.unary_unary("/flotilla.v1.Placement/GetPolicy")(request, timeout=60)
+            return answer.count(SHOP.encode())
+
+        in_parts, knows_ledgers = b"\x10\x01", b"\x28\x01"
+        self.assertEqual(grants_in_answer_to(in_parts + knows_ledgers)
+                         - grants_in_answer_to(in_parts), 2)
+
+    def test_a_feed_delivers_fields(self):
+        fed = self.db["root"].ledger("fed")
+        fed.open("bank", "JPY", floor=None)
+        fed.open("a/b", "JPY")
+        fed.authorize("p", {"bank": -7, "a/b": 7})
+        version = fed.post("q", of="p", legs={"bank": -5, "a/b": 5}, data="é").version
+        self.assertRaises(flotilla.Declined, fed.transfer, "r", {"a/b": -6, "bank": 6})
+        self.db["root"].put("@ledger:fed/stray", "x")
+        code, out, error = cluster.run(["feed", "run", "fed", "--ledger", "fed", "--scan", "--once",
+                                        "--to", "-", "--placement", self.c.placement_address])
+        self.assertEqual(code, 0, error)
+        lines = [line for line in map(json.loads, out.splitlines()) if "version" in line]
+
+        def of_type(name, *fields):
+            return sorted(tuple(line.get(field) for field in fields)
+                          for line in lines if line.get("type") == name)
+
+        self.assertEqual(len(lines), 9)
+        self.assertEqual(of_type("account", "account", "decimals", "floor"),
+                         [("a/b", 0, "0"), ("bank", 0, None)])
+        self.assertEqual(of_type("transfer", "transfer", "kind", "of", "cause", "data"),
+                         [("p", "pending", None, None, ""), ("q", "posting", "p", None, "é"),
+                          ("r", "transfer", None, "insufficient_funds", "")])
+        self.assertEqual(of_type("entry", "account", "transfer", "amount", "held_amount"),
+                         [("a/b", "q", "5", "0"), ("bank", "p", "0", "7"), ("bank", "q", "-5", "-7")])
+        self.assertIn(("q", str(version)), of_type("entry", "transfer", "at"))
+        self.assertEqual(of_type(None, "value"), [("x",)])
+
+
+if __name__ == "__main__":
+    cluster.need_binary()
+    sys.exit(unittest.main(verbosity=2))
