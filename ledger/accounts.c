@@ -67,6 +67,10 @@ static void on_existing(struct ledger_call *call, const struct router_reply *rep
 
 static void on_opened(struct ledger_call *call, const struct router_reply *reply) {
     const struct run *run = call->state;
+    if (reply->outcome->result == TXN_REFUSED_GUARD) {
+        ledger_call_half_copied(call);
+        return;
+    }
     if (reply->outcome->result != TXN_DONE) {
         ledger_call_get(call, LEDGER_NEW_SNAPSHOT, run->keys, DATA + 1, on_existing);
         return;
@@ -82,7 +86,8 @@ void ledger_open_begin(struct ledger_call *call) {
     if (run->terms.state == 0) run->terms.state = LEDGER_OPEN;
     run->terms.counts_posted = run->terms.ceiling.is_set;
     run->terms.imported_ms = run->terms.imported_version = 0;
-    run->command.ops = run->ops;
+    run->command = (struct txn_command){.guard_count = 1, .guards = run->guards, .ops = run->ops};
+    run->guards[0] = ledger_guard_version(ledger_prefix(&call->arena, call->request->ledger), 0);
     add_op(run, ledger_op_on(TXN_OP_INSERT, run->keys[TERMS],
                              ledger_terms_encode(&call->arena, &run->terms)));
     add_op(run, ledger_op_on(TXN_OP_INSERT, run->keys[DATA], change->data));

@@ -133,6 +133,13 @@ void ledger_call_cancel(struct ledger_call *call) {
                                       .text = SLICE_LITERAL("the server has ended the call")});
 }
 
+void ledger_call_half_copied(struct ledger_call *call) {
+    fail(call, &(struct router_reply){
+                   .code = ROUTER_UNAVAILABLE,
+                   .text = SLICE_LITERAL("the ledger is half copied; let its import or restore "
+                                         "finish, or resume that if it has stopped")});
+}
+
 /* ---- keys ---- */
 
 struct slice ledger_call_key(struct ledger_call *call, struct ledger_key key) {
@@ -184,11 +191,33 @@ static void send(struct ledger_call *call, struct router_request request, ledger
     call->env.port.submit(call->env.port.ctx, &request, on_reply, call);
 }
 
+/* The marker is the last key of each get. */
+static void on_rows(struct ledger_call *call, const struct router_reply *reply) {
+    struct router_reply asked = *reply;
+    if (reply->rows[--asked.row_count].version > 0)
+        ledger_call_half_copied(call);
+    else
+        call->after_get(call, &asked);
+}
+
 void ledger_call_get(struct ledger_call *call, uint64_t at, const struct slice *keys,
                      uint32_t count, ledger_reply_fn *then) {
-    const struct router_request request = {
-        .op = ROUTER_GET, .read_mode = RANGE_READ_AT, .at = at, .key_count = count, .keys = keys};
-    send(call, request, then);
+    struct slice *all = ARENA_NEW_ARRAY(&call->arena, struct slice, count + 1);
+    for (uint32_t i = 0; i < count; i++)
+        all[i] = keys[i];
+    all[count] = ledger_prefix(&call->arena, call->request->ledger);
+    const struct router_request request = {.op = ROUTER_GET,
+                                           .read_mode = RANGE_READ_AT,
+                                           .at = at,
+                                           .key_count = count + 1,
+                                           .keys = all};
+    call->after_get = then;
+    send(call, request, on_rows);
+}
+
+static void scan_at_snapshot(struct ledger_call *call, const struct router_reply *reply) {
+    call->scan->at = reply->as_of;
+    send(call, *call->scan, call->after_scan);
 }
 
 void ledger_call_scan(struct ledger_call *call, uint64_t at, struct ledger_span span,
@@ -196,10 +225,17 @@ void ledger_call_scan(struct ledger_call *call, uint64_t at, struct ledger_span 
     const struct router_request request = {.op = ROUTER_SCAN,
                                            .read_mode = RANGE_READ_AT,
                                            .at = at,
-                                           .start = span.start,
-                                           .end = span.end,
+                                           .start = arena_copy(&call->arena, span.start),
+                                           .end = arena_copy(&call->arena, span.end),
                                            .row_limit = row_limit};
-    send(call, request, then);
+    if (at != LEDGER_NEW_SNAPSHOT) {
+        send(call, request, then);
+        return;
+    }
+    call->scan = arena_alloc(&call->arena, sizeof(*call->scan));
+    *call->scan = request;
+    call->after_scan = then;
+    ledger_call_get(call, at, NULL, 0, scan_at_snapshot);
 }
 
 /* With a request id, the router sees the write through elections and splits. Nobody else will send

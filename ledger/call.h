@@ -23,7 +23,8 @@ struct ledger_call {
     uint32_t key_count; /* of that request */
     uint32_t writes;    /* so far */
     bool is_admitted;
-    ledger_reply_fn *then;
+    ledger_reply_fn *then, *after_get, *after_scan;
+    struct router_request *scan;   /* to be sent once the marker has been read; NULL: none */
     struct router_statement *page; /* of a journal; NULL: none has been begun */
     ledger_step_fn *after_page;
 };
@@ -41,6 +42,7 @@ void ledger_call_refuse(struct ledger_call *call, enum ledger_result result, con
                         ...) __attribute__((format(printf, 3, 4)));
 void ledger_call_decline(struct ledger_call *call, struct ledger_decline decline);
 void ledger_call_lacks_account(struct ledger_call *call); /* the one of the request's `id` */
+void ledger_call_half_copied(struct ledger_call *call);   /* the ledger has a marker (copy.h) */
 void ledger_call_damaged(struct ledger_call *call, const char *what, struct slice id);
 /* Puts one into the reply. The history is valid as long as the call. */
 struct ledger_history *ledger_call_tell_record(struct ledger_call *call,
@@ -57,7 +59,8 @@ struct slice ledger_account_key(struct ledger_call *call, enum ledger_row row,
                                 struct slice account);
 struct slice ledger_transfer_key(struct ledger_call *call, enum ledger_row row, struct slice hash);
 
-/* ---- requests. `then` gets a reply that is OK. Any other ends the call. ---- */
+/* ---- requests. `then` gets a reply that is OK. Any other ends the call, and so does a read
+ * that finds the ledger half copied. ---- */
 
 #define LEDGER_NEW_SNAPSHOT RANGE_AT_NOW
 
@@ -95,5 +98,6 @@ void ledger_void_begin(struct ledger_call *call);          /* void.c */
 void ledger_get_transfer_begin(struct ledger_call *call);  /* history.c */
 void ledger_statement_begin(struct ledger_call *call);     /* statement.c */
 void ledger_import_begin(struct ledger_call *call);        /* import.c */
+void ledger_archive_begin(struct ledger_call *call);       /* archive.c */
 
 #endif

@@ -20,6 +20,7 @@ static const struct {
     [LEDGER_LIST_PENDING] = {ledger_list_pending_begin, ACCESS_READ},
     [LEDGER_STATEMENT] = {ledger_statement_begin, ACCESS_READ},
     [LEDGER_IMPORT] = {ledger_import_begin, ACCESS_LEDGER_ADMIN},
+    [LEDGER_ARCHIVE] = {ledger_archive_begin, ACCESS_LEDGER_ADMIN},
     [LEDGER_EXPIRE_TRANSFER] = {ledger_void_begin, ACCESS_LEDGER},
 };
 

@@ -37,6 +37,7 @@ enum ledger_op {
     LEDGER_LIST_PENDING,   /* id of the account, limit, cursor */
     LEDGER_STATEMENT,      /* id, after, until, newest_first, with_pending, limit, cursor */
     LEDGER_IMPORT,         /* transfers, dry_run */
+    LEDGER_ARCHIVE,        /* id of the account, until, copied_at */
     /* For the expirer: as VOID, but NOT_FOUND before the deadline. */
     LEDGER_EXPIRE_TRANSFER,
 };
@@ -70,7 +71,7 @@ struct ledger_request {
     uint32_t transfer_count;
     const struct ledger_transfer *transfers;
     bool dry_run;
-    uint64_t after, until;
+    uint64_t after, until, copied_at;
     bool newest_first, with_pending;
     uint32_t limit;
     struct slice cursor;

@@ -1,5 +1,6 @@
 ledger_sources = files(
   'accounts.c',
+  'archive.c',
   'balances.c',
   'booking.c',
   'call.c',
@@ -8,6 +9,7 @@ ledger_sources = files(
   'check/facts.c',
   'check/findings.c',
   'check/transfers.c',
+  'copy.c',
   'expirer.c',
   'history.c',
   'import.c',

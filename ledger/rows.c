@@ -2,6 +2,7 @@
 
 #define FORMAT 1U
 #define NO_BOUND "none"
+#define COPY "copy"
 #define COUNTING "counting"
 
 static const char *const state_names[] = {[LEDGER_OPEN] = "open",
@@ -140,9 +141,13 @@ static void append_terms(struct buf *out, const struct ledger_terms *terms) {
         buf_append(out, SLICE_LITERAL(COUNTING));
     else
         ledger_bound_append(out, terms->ceiling);
-    if (terms->state != LEDGER_IMPORTING) return;
-    append_number(out, terms->imported_ms);
-    append_number(out, terms->imported_version);
+    if (terms->state == LEDGER_IMPORTING) {
+        append_number(out, terms->imported_ms);
+        append_number(out, terms->imported_version);
+    }
+    if (terms->copy == 0) return;
+    buf_append(out, SLICE_LITERAL(" " COPY));
+    append_number(out, terms->copy);
 }
 
 struct slice ledger_terms_encode(struct arena *arena, const struct ledger_terms *terms) {
@@ -174,6 +179,9 @@ bool ledger_terms_decode(struct slice value, struct ledger_terms *ret_terms) {
         (!take_unsigned(&rest, INT64_MAX, &terms.imported_ms) ||
          !take_unsigned(&rest, INT64_MAX, &terms.imported_version)))
         return false;
+    if (rest.len > 0 && (!slice_equal(take_word(&rest), SLICE_LITERAL(COPY)) ||
+                         !take_unsigned(&rest, INT64_MAX, &terms.copy) || terms.copy == 0))
+        return false;
     if (rest.len > 0 || value.data[value.len - 1] == ' ') return false;
     *ret_terms = terms;
     return true;
@@ -190,7 +198,8 @@ static bool bounds_equal(struct ledger_bound a, struct ledger_bound b) {
 bool ledger_terms_equal(const struct ledger_terms *a, const struct ledger_terms *b) {
     return ledger_same_currency(a, b) && a->state == b->state && bounds_equal(a->floor, b->floor) &&
            bounds_equal(a->ceiling, b->ceiling) && a->counts_posted == b->counts_posted &&
-           a->imported_ms == b->imported_ms && a->imported_version == b->imported_version;
+           a->imported_ms == b->imported_ms && a->imported_version == b->imported_version &&
+           a->copy == b->copy;
 }
 
 /* ---- transfers ---- */

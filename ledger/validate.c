@@ -219,6 +219,7 @@ bool ledger_validate_request(const struct ledger_request *request, struct buf *e
     case LEDGER_GET_ACCOUNT:
     case LEDGER_LIST_PENDING:
     case LEDGER_STATEMENT:
+    case LEDGER_ARCHIVE:
         return validate_id("an account's id", request->id, error);
     case LEDGER_LIST_ACCOUNTS:
         return request->id.len == 0 || validate_id("the prefix", request->id, error);

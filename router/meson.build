@@ -1,4 +1,5 @@
 router_sources = files(
+  'archive.c',
   'bulk.c',
   'export.c',
   'record_gc.c',

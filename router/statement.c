@@ -1,10 +1,11 @@
 /* The phases of a page, through which `advance` goes:
  *
- *   COUNTER  reads the counter, which fixes the snapshot
+ *   COUNTER  reads the counter and the pointer to the opening entry, which fixes the snapshot
  *   PAGE     scans the page's entries, and the neighbour `beyond` them
  *   BACK     scans the other way, for the neighbour `back`; left out if nothing needs that
  *
- * 1. The phase only rises, and a finished statement takes no further answer.
+ * 1. The phase only rises, unless the pointer proves wrong, which it does once at most. A finished
+ *    statement takes no further answer.
  * 2. After COUNTER, `after` <= `until` <= `as_of`.
  * 3. A page has at most `limit` entries. A scan ends with the first neighbour that it finds.
  * 4. All pauses together last at most ROUTER_STATEMENT_WAIT_US_MAX. */
@@ -81,6 +82,8 @@ enum status router_statement_init(struct router_statement *statement,
     if (status != STATUS_OK) return status;
     struct router_statement_request *own = &statement->request;
     own->key = arena_copy(&statement->arena, request->key);
+    statement->keys[0] = own->key;
+    statement->keys[1] = txn_journal_key(&statement->arena, own->key, TXN_JOURNAL_POINTER);
     own->cursor = arena_copy(&statement->arena, request->cursor);
     if (own->limit == 0) own->limit = ROUTER_STATEMENT_ENTRIES_DEFAULT;
     if (own->balance_only) own->limit = 0;
@@ -130,8 +133,8 @@ static struct router_balance balance_between(const struct router_statement *stat
     uint64_t at = statement->request.until;
     /* Nothing tells when a counter without a version was deleted. */
     bool held_since = next.version > 0 ? next.version <= at : at == statement->as_of;
-    if (newer && newer->origin == TXN_JOURNAL_OPENING) /* the entries of that time are archived */
-        return (struct router_balance){.at = at};
+    if (newer && newer->origin == TXN_JOURNAL_OPENING)
+        return (struct router_balance){.archived = true, .at = at};
     if (!has_gap(older, next))
         return (struct router_balance){.sum = next.number, .exact = true, .at = at};
     if (held_since && next.is_number)
@@ -143,8 +146,9 @@ static struct router_balance balance_between(const struct router_statement *stat
 
 static bool is_wanted(const struct router_statement *statement,
                       const struct txn_journal_entry *entry) {
-    return entry && entry->name.version > statement->request.after &&
-           entry->name.version <= statement->request.until;
+    if (!entry || entry->name.version <= statement->request.after) return false;
+    return entry->name.version <= statement->request.until ||
+           (statement->is_overtaken && statement->request.newest_first);
 }
 
 /* In the page's order; -1 and `count` are its neighbours. */
@@ -164,6 +168,7 @@ static void finish(struct router_statement *statement) {
     for (int64_t i = 0; i < statement->count; i++)
         statement->entries[i].gap =
             has_gap(entry_at(statement, i + older), before_entry(entry_at(statement, i)));
+    if (statement->is_overtaken && statement->count > 0) statement->entries[0].gap = true;
     if (more)
         statement->cursor =
             cursor_of(statement, statement->entries[statement->count - 1].entry.name);
@@ -188,8 +193,8 @@ struct router_request router_statement_next(const struct router_statement *state
         return (struct router_request){.op = ROUTER_GET,
                                        .read_mode = RANGE_READ_AT,
                                        .at = RANGE_AT_NOW,
-                                       .key_count = 1,
-                                       .keys = &statement->request.key};
+                                       .key_count = 2,
+                                       .keys = statement->keys};
     uint32_t left = statement->request.limit - statement->count;
     return (struct router_request){.op = ROUTER_SCAN,
                                    .read_mode = RANGE_READ_AT,
@@ -238,6 +243,22 @@ static struct slice edge_of_page(struct router_statement *statement) {
     return slice_compare(edge, oldest) > 0 ? oldest : edge;
 }
 
+/* The journal ends with its opening entry. */
+static void find_bounds(struct router_statement *statement) {
+    statement->top = key_of_version(statement, statement->as_of);
+    statement->bottom = key_of_version(statement, 0);
+    statement->edge = edge_of_page(statement);
+    statement->is_overtaken = false;
+    if (statement->opening.version == 0) return;
+    const struct slice opening =
+        txn_journal_key(&statement->arena, statement->request.key, statement->opening);
+    statement->bottom = slice_make(opening.data, opening.len + 1);
+    if (slice_compare(statement->edge, statement->bottom) < 0) return;
+    statement->is_overtaken = statement->request.cursor.len > 0;
+    statement->edge =
+        statement->is_overtaken && statement->request.newest_first ? opening : statement->bottom;
+}
+
 /* How long to wait for the cluster to reach `until`; 0: it has, or would not in time. The least
  * pause doubles, so a standby that stands still is asked only a few times. Later pages do not wait
  * again. */
@@ -263,9 +284,40 @@ static void take_counter(struct router_statement *statement, const struct router
     statement->ends_early = request->until > reply->as_of;
     request->until = request->until > 0 ? min_u64(request->until, reply->as_of) : reply->as_of;
     request->after = min_u64(request->after, request->until);
-    statement->top = key_of_version(statement, reply->as_of);
-    statement->bottom = key_of_version(statement, 0);
-    statement->edge = edge_of_page(statement);
+    if (reply->row_count < 2 ||
+        !txn_journal_name_parse(reply->rows[1].value, &statement->opening) ||
+        statement->opening.version > reply->as_of)
+        statement->opening = (struct txn_journal_name){0};
+    find_bounds(statement);
+}
+
+static bool is_opening(const struct router_statement *statement, const struct range_row *row) {
+    struct txn_journal_entry entry;
+    return slice_equal(row->key, slice_make(statement->bottom.data, statement->bottom.len - 1)) &&
+           txn_journal_value_decode(row->value, &entry) && entry.origin == TXN_JOURNAL_OPENING;
+}
+
+/* False: the scan has passed the place that the pointer names, and no opening entry lies there.
+ * Archived entries that are imported again overwrite that entry, but leave the pointer. */
+static bool check_pointer(struct router_statement *statement, const struct router_reply *reply) {
+    if (statement->opening.version == 0 || !slice_equal(statement->end, statement->bottom))
+        return true;
+    const bool is_forward = scans_older(statement);
+    if (reply->row_count > 0 &&
+        is_opening(statement, &reply->rows[is_forward ? reply->row_count - 1 : 0]))
+        statement->has_met_opening = true;
+    const bool has_passed =
+        !reply->more || (!is_forward && slice_compare(reply->resume, statement->bottom) < 0);
+    return statement->has_met_opening || !has_passed;
+}
+
+static void begin_without_pointer(struct router_statement *statement) {
+    statement->opening = (struct txn_journal_name){0};
+    statement->phase = STATEMENT_COUNTER;
+    statement->count = 0;
+    statement->beyond = statement->back = NULL;
+    find_bounds(statement);
+    advance(statement);
 }
 
 /* Keeps a row as an entry of the page or as its neighbour. A row that is no entry is passed over.
@@ -281,6 +333,7 @@ static bool take_row(struct router_statement *statement, const struct range_row 
         entry.note = arena_copy(&statement->arena, entry.note);
         statement->entries[statement->count++] = (struct router_statement_entry){
             .entry = entry,
+            .row_version = row->version,
             .rewritten = entry.origin == TXN_JOURNAL_ADDED && row->version != entry.name.version};
         return true;
     }
@@ -315,7 +368,10 @@ uint64_t router_statement_take(struct router_statement *statement, const struct 
     ASSERT_CMP(reply->code, ==, ROUTER_OK);
     ASSERT(!statement->finished); /* invariant 1 */
     if (statement->phase != STATEMENT_COUNTER) {
-        if (!take_rows(statement, reply)) advance(statement);
+        if (!check_pointer(statement, reply))
+            begin_without_pointer(statement);
+        else if (!take_rows(statement, reply))
+            advance(statement);
         return 0;
     }
     uint64_t pause_us = pause_for_until_us(statement, reply->as_of, left_us);

@@ -3,7 +3,8 @@
  *
  * All reads of a page are of one snapshot. Beside the page's entries they fetch the neighbours on
  * both sides, or the counter itself, because a gap shows between two of those. A journal only grows
- * at its head, so pages of different snapshots fit together.
+ * at its head, so pages of different snapshots fit together. If entries are archived between two
+ * pages, the opening entry that stands for them has a gap.
  *
  * The cluster may not have reached `until`: the caller's clock is ahead, or a standby lags. The
  * first page then waits a little. If that is not enough, the statement ends at the moment that was
@@ -31,11 +32,13 @@ struct router_statement_request {
 struct router_statement_entry {
     struct txn_journal_entry entry;
     bool gap, rewritten;
+    uint64_t row_version; /* not in kv.proto */
 };
 
 struct router_balance {
     txn_amount sum;
     bool gap, exact;
+    bool archived; /* not in kv.proto: the moment lies before the opening entry */
     uint64_t at;
 };
 
@@ -48,11 +51,15 @@ struct router_statement {
     bool has_closing;
     struct router_balance closing;
     bool ends_early; /* at `closing.at`, because the cluster has not reached `until` */
+    uint64_t as_of;  /* the snapshot */
     /* ---- private ---- */
     struct router_statement_request request;
     enum { STATEMENT_COUNTER, STATEMENT_PAGE, STATEMENT_BACK } phase;
     struct arena arena;
-    uint64_t as_of;
+    struct slice keys[2];            /* of the counter, and of its journal's pointer */
+    struct txn_journal_name opening; /* as the pointer says; version 0: there is none */
+    bool has_met_opening;
+    bool is_overtaken;               /* the entries that follow the cursor are archived */
     uint64_t waited_us;              /* for the cluster to reach `until` */
     uint32_t pauses;                 /* of that wait */
     struct txn_journal_name resumed; /* of the request's cursor */

@@ -39,7 +39,9 @@ static const struct config_table statement_table = {
         "Prints the journal of a counter, oldest first. Each line has the time, the version, the "
         "delta, the sum after it, and the note, with tabs between them. A further field `gap` says "
         "that the counter was changed without an entry before this one, and `rewritten` that "
-        "somebody has put this entry. The closing balance follows on standard error, and so does "
+        "somebody has put this entry. `imported` marks one that was made elsewhere, and `opening` "
+        "one that stands for those that are archived. The closing balance follows on standard "
+        "error, and so does "
         "a cursor if entries are left; with --json they are a last object. A warning says if the "
         "cluster has not reached --until. Exit codes: 0 done, 2 usage error, 3 timed out, 5 "
         "permission denied.",
@@ -60,7 +62,8 @@ static const struct config_table balance_table = {
     .synopsis =
         "Prints what a counter held at any past moment, by its journal. If the counter was "
         "changed without an entry around then, a warning follows on standard error. Exit "
-        "codes: 0 exact, 1 the journal cannot tell and the sum is that of the entry before, or "
+        "codes: 0 exact, 1 the journal cannot tell and the sum is that of the entry before, the "
+        "entries of that time are archived, or "
         "the cluster has not reached the moment after up to 5 seconds, 2 usage error, 3 timed "
         "out, 5 permission denied.",
     .examples = "  flotilla ledger balance acct/ada --at '2026-12-01 00:00 UTC'\n",
@@ -80,6 +83,10 @@ struct reading {
     bool ends_early; /* that balance is of an earlier moment than the one asked for */
 };
 
+static const char *const origin_names[] = {[TXN_JOURNAL_ADDED] = "added",
+                                           [TXN_JOURNAL_IMPORTED] = "imported",
+                                           [TXN_JOURNAL_OPENING] = "opening"};
+
 static void append_entry(struct buf *out, const struct router_statement_entry *told,
                          const struct kv_options *options) {
     const struct txn_journal_entry *entry = &told->entry;
@@ -94,6 +101,7 @@ static void append_entry(struct buf *out, const struct router_statement_entry *t
         json_add_bytes(object, "note", entry->note, options->hex);
         json_add_bool(object, "gap", told->gap);
         json_add_bool(object, "rewritten", told->rewritten);
+        json_add_text(object, "origin", origin_names[entry->origin]);
         json_print_take(out, object);
     } else {
         buf_printf(out, "%s\t%" PRIu64 "\t", time.text, entry->name.version);
@@ -103,6 +111,8 @@ static void append_entry(struct buf *out, const struct router_statement_entry *t
         buf_append_byte(out, '\t');
         kv_append_word(out, entry->note, options->hex);
         buf_printf(out, "%s%s", told->gap ? "\tgap" : "", told->rewritten ? "\trewritten" : "");
+        if (entry->origin != TXN_JOURNAL_ADDED)
+            buf_printf(out, "\t%s", origin_names[entry->origin]);
     }
     buf_append_byte(out, '\n');
 }
@@ -152,6 +162,13 @@ static void warn_of_gap(const struct reading *reading) {
                                                 : "so it may have held another sum then");
 }
 
+static void warn_of_archive(const struct reading *reading) {
+    if (!reading->closing.archived) return;
+    common_complain_text(reading->command,
+                         "the entries of that time are archived, so the balance is not known; "
+                         "import the archive's files to get it");
+}
+
 static void warn_of_early_end(const struct reading *reading) {
     if (!reading->ends_early) return;
     common_complain_text(reading->command,
@@ -171,7 +188,7 @@ static void print_end(struct reading *reading) {
         kv_print_json_take(reading->session, object);
         return;
     }
-    if (reading->has_closing) {
+    if (reading->has_closing && !reading->closing.archived) {
         struct buf text = {0};
         buf_printf(&text, "closing balance: ");
         txn_amount_append(&text, reading->closing.sum);
@@ -199,6 +216,7 @@ static int print_statement(struct reading *reading, const struct statement_optio
     } while (exit_code == CMD_OK && reading->cursor.len > 0 && reading->count < limit);
     if (exit_code != CMD_OK) return exit_code;
     print_end(reading);
+    warn_of_archive(reading);
     warn_of_early_end(reading);
     return CMD_OK;
 }
@@ -210,13 +228,14 @@ static int print_balance(struct reading *reading) {
     if (exit_code != CMD_OK) return exit_code;
     if (kv_session_options(reading->session)->json) {
         kv_print_json_take(reading->session, add_balance(json_object(), &reading->closing));
-    } else if (!reading->ends_early) {
+    } else if (!reading->ends_early && !reading->closing.archived) {
         struct buf out = {0};
         txn_amount_append(&out, reading->closing.sum);
         buf_append_byte(&out, '\n');
         (void)kv_print_take(reading->session, &out); /* kv_main tells */
         warn_of_gap(reading);
     }
+    warn_of_archive(reading);
     warn_of_early_end(reading);
     return reading->closing.exact ? CMD_OK : CMD_FAILED;
 }

@@ -232,6 +232,9 @@ void ledger_pass_entry(struct ledger_pass *pass, const struct ledger_key *counte
     const size_t journal = journal_of(counter->row);
     struct txn_journal_entry entry = {.name = name};
     struct ledger_note note;
+    /* Readers verify a journal's pointer, so a wrong one does no harm. */
+    if (name.version == 0 && txn_journal_name_parse(row->value, &(struct txn_journal_name){0}))
+        return;
     if (account->journals[journal].opening_version > 0) {
         pass->summary.leftovers++;
         return;

@@ -60,9 +60,12 @@ void ledger_check_row(struct ledger_check *check, const struct range_row *row) {
     arena_reset(&pass->scratch);
     pass->summary.rows++;
     const bool is_entry = txn_journal_key_parse(row->key, &counter, &name);
-    if (!ledger_key_decode(&pass->scratch, counter, &key) ||
-        !slice_equal(key.ledger, check->config.ledger) ||
-        (is_entry && key.row != LEDGER_ROW_AVAILABLE && key.row != LEDGER_ROW_HELD))
+    if (slice_equal(row->key, ledger_prefix(&pass->scratch, check->config.ledger)))
+        ledger_pass_report(pass, (struct ledger_finding){LEDGER_DAMAGE_UNEXPECTED, .key = row->key},
+                           "the ledger is half copied; let its import or restore finish");
+    else if (!ledger_key_decode(&pass->scratch, counter, &key) ||
+             !slice_equal(key.ledger, check->config.ledger) ||
+             (is_entry && key.row != LEDGER_ROW_AVAILABLE && key.row != LEDGER_ROW_HELD))
         ledger_pass_report(pass,
                            (struct ledger_finding){LEDGER_DAMAGE_FOREIGN_KEY, .key = row->key},
                            "no row of a ledger has such a key");

@@ -99,6 +99,7 @@
     X(get_account_request, SMALL_BYTES, 0, SLACK)                                                  \
     X(account_response, SMALL_BYTES, 0, SLACK)                                                     \
     X(list_accounts_request, SMALL_BYTES, 0, SLACK)                                                \
+    X(archive_entries_request, SMALL_BYTES, 0, SLACK)                                              \
     X(transfer_name, SMALL_BYTES, 0, SLACK)                                                        \
     X(list_pending_request, SMALL_BYTES, 0, SLACK)                                                 \
     X(account_statement_request, SMALL_BYTES, 0, SLACK)                                            \

@@ -5,7 +5,9 @@
  *   name   ~version (16 hexadecimal digits) ‖ ~position (4 of them)
  *   value  delta ‖ ' ' ‖ sum ‖ ' ' ‖ previous ‖ ' ' ‖ note          the numbers as decimal text
  *
- * From cluster version 8, a value may begin with its origin: "imported " or "opening ".
+ * From cluster version 8, a value may begin with its origin: "imported " or "opening ". A journal
+ * with an opening entry also has a *pointer*: the row of the name TXN_JOURNAL_POINTER, whose value
+ * is that entry's name. Readers stop there, and so step over no deleted rows.
  *
  * The *head* of a journal at a timestamp is all that lies behind the counter, up to the last name
  * that an add of that timestamp or a later one may take. Threads: any. */
@@ -29,6 +31,8 @@ struct txn_journal_name {
     uint64_t version;  /* of the counter that the add has made */
     uint32_t position; /* among the entries of that version, from 0 */
 };
+
+#define TXN_JOURNAL_POINTER ((struct txn_journal_name){0, 0}) /* it lies behind all entries */
 
 /* Only an entry that an add has left has its name's version as that of its row. */
 enum txn_journal_origin {

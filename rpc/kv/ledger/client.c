@@ -60,7 +60,8 @@ struct attempt {
 bool ledger_request_changes(const struct ledger_request *request) {
     const enum ledger_op op = request->op;
     return op == LEDGER_OPEN_ACCOUNT || op == LEDGER_UPDATE_ACCOUNT || op == LEDGER_MAKE_TRANSFER ||
-           op == LEDGER_VOID_TRANSFER || (op == LEDGER_IMPORT && !request->dry_run);
+           op == LEDGER_VOID_TRANSFER || op == LEDGER_ARCHIVE ||
+           (op == LEDGER_IMPORT && !request->dry_run);
 }
 
 /* ---- servers ---- */

@@ -24,8 +24,9 @@ const struct ledger_method *ledger_method_of(enum ledger_op op, bool is_batch) {
         [LEDGER_LIST_PENDING] = METHOD("ListPending", list_pending_response),
         [LEDGER_STATEMENT] = METHOD("AccountStatement", account_statement_response),
         [LEDGER_IMPORT] = METHOD("ImportTransfers", transfer_batch_response),
+        [LEDGER_ARCHIVE] = METHOD("ArchiveEntries", account_response),
     };
-    ASSERT_CMP(op, <=, LEDGER_IMPORT);
+    ASSERT_CMP(op, <=, LEDGER_ARCHIVE);
     ASSERT(!is_batch || op == LEDGER_MAKE_TRANSFER);
     return is_batch ? &batch : &methods[op];
 }
@@ -83,6 +84,16 @@ static ProtobufCMessage *write_get_account(struct writer *writer,
     get->id = write_text(writer, from->id);
     get->at = from->until;
     return &get->base;
+}
+
+static ProtobufCMessage *write_archive(struct writer *writer, const struct ledger_request *from) {
+    Flotilla__V1__ArchiveEntriesRequest *archive = KV_NEW(
+        writer->arena, Flotilla__V1__ArchiveEntriesRequest, flotilla__v1__archive_entries_request);
+    archive->ledger = write_text(writer, from->ledger);
+    archive->account = write_text(writer, from->id);
+    archive->until = from->until;
+    archive->copied_at = from->copied_at;
+    return &archive->base;
 }
 
 /* ---- transfers ---- */
@@ -205,9 +216,10 @@ ledger_request_to_proto(struct arena *arena, const struct ledger_request *reques
         [LEDGER_MAKE_TRANSFER] = write_transfer,  [LEDGER_VOID_TRANSFER] = write_name,
         [LEDGER_GET_TRANSFER] = write_name,       [LEDGER_LIST_PENDING] = write_list_pending,
         [LEDGER_STATEMENT] = write_statement,     [LEDGER_IMPORT] = write_import,
+        [LEDGER_ARCHIVE] = write_archive,
     };
     struct writer writer = {.arena = arena};
-    ASSERT_CMP(request->op, <=, LEDGER_IMPORT);
+    ASSERT_CMP(request->op, <=, LEDGER_ARCHIVE);
     const ProtobufCMessage *message =
         is_batch ? write_batch(&writer, request) : writes[request->op](&writer, request);
     return writer.met_zero_byte ? NULL : message;

@@ -161,6 +161,11 @@ bool ledger_request_from_proto(struct arena *arena, const ProtobufCMessage *mess
         const Flotilla__V1__ImportTransfersRequest *import = from;
         request->ledger = slice_from_text(import->ledger);
         request->dry_run = import->dry_run;
+    } else if (request->op == LEDGER_ARCHIVE) {
+        const Flotilla__V1__ArchiveEntriesRequest *archive = from;
+        set_names(request, archive->ledger, archive->account);
+        request->until = archive->until;
+        request->copied_at = archive->copied_at;
     } else {
         read_look_up(from, request);
     }

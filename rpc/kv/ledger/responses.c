@@ -228,6 +228,7 @@ ProtobufCMessage *ledger_reply_to_proto(struct arena *arena, const struct ledger
     case LEDGER_OPEN_ACCOUNT:
     case LEDGER_UPDATE_ACCOUNT:
     case LEDGER_GET_ACCOUNT:
+    case LEDGER_ARCHIVE:
         return write_account_response(arena, reply);
     case LEDGER_LIST_ACCOUNTS:
         return write_accounts(arena, reply);

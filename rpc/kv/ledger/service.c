@@ -31,6 +31,7 @@ static const struct method methods[] = {
     METHOD("ListPending", list_pending_request, LEDGER_LIST_PENDING),
     METHOD("AccountStatement", account_statement_request, LEDGER_STATEMENT),
     METHOD("ImportTransfers", import_transfers_request, LEDGER_IMPORT),
+    METHOD("ArchiveEntries", archive_entries_request, LEDGER_ARCHIVE),
 };
 #define METHOD_COUNT (sizeof(methods) / sizeof(*methods))
 

@@ -129,6 +129,18 @@ class AccountStatementResponse(_message.Message):
     text: str
     def __init__(self, result: _Optional[_Union[LedgerResult, str]] = ..., text: _Optional[str] = ..., entries: _Optional[_Iterable[_Union[AccountEntry, _Mapping]]] = ..., cursor: _Optional[str] = ..., closing: _Optional[_Union[Balances, _Mapping]] = ..., currency: _Optional[str] = ..., decimals: _Optional[int] = ..., exact: bool = ...) -> None: ...
 
+class ArchiveEntriesRequest(_message.Message):
+    __slots__ = ["account", "copied_at", "ledger", "until"]
+    ACCOUNT_FIELD_NUMBER: _ClassVar[int]
+    COPIED_AT_FIELD_NUMBER: _ClassVar[int]
+    LEDGER_FIELD_NUMBER: _ClassVar[int]
+    UNTIL_FIELD_NUMBER: _ClassVar[int]
+    account: str
+    copied_at: int
+    ledger: str
+    until: int
+    def __init__(self, ledger: _Optional[str] = ..., account: _Optional[str] = ..., until: _Optional[int] = ..., copied_at: _Optional[int] = ...) -> None: ...
+
 class Balances(_message.Message):
     __slots__ = ["at", "available", "exact", "held", "posted"]
     AT_FIELD_NUMBER: _ClassVar[int]
