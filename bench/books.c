@@ -3,9 +3,11 @@
 #include "base/memory.h"
 #include "bench/digits.h"
 #include "bench/limits.h"
+#include "bench/transfers.h"
 #include "txn/journal/entry.h"
 
 #define ROW_BIT (1U << PAYMENTS_LEGS_MAX)
+#define AVAILABLE_SUFFIX "/available"
 
 void books_init(struct books *books, const struct payments_config *config, struct slice outcomes) {
     *books = (struct books){
@@ -19,11 +21,16 @@ void books_done(struct books *books) {
     buf_done(&books->verdict.details);
 }
 
+static struct slice accounts_of(enum payments_form form) {
+    return slice_from_text(payments_use_ledger(form) ? PAYMENTS_LEDGER_ACCOUNT_PREFIX
+                                                     : PAYMENTS_ACCOUNT_PREFIX);
+}
+
 uint32_t books_prefixes(enum payments_form form, struct slice ret_prefixes[BOOKS_PREFIXES_MAX]) {
-    ret_prefixes[0] = slice_from_text(form == PAYMENTS_RESERVATION ? PAYMENTS_ISSUER_PREFIX
-                                                                   : PAYMENTS_ACCOUNT_PREFIX);
+    ret_prefixes[0] =
+        form == PAYMENTS_RESERVATION ? SLICE_LITERAL(PAYMENTS_ISSUER_PREFIX) : accounts_of(form);
     ret_prefixes[1] = SLICE_LITERAL(PAYMENTS_ORDER_PREFIX);
-    return form == PAYMENTS_PURCHASE ? 2 : 1;
+    return payments_have_orders(form) ? 2 : 1;
 }
 
 /* `count` is one of the verdict's. `subject` is a key or an ID. */
@@ -87,8 +94,10 @@ static unsigned leg_of(struct books *books, uint64_t number, txn_amount delta) {
     const struct payment payment = payments_draw(books->config, number);
     for (uint32_t i = 0; i < payment.leg_count; i++) {
         if (payment.legs[i].delta != delta) continue;
-        buf_clear(&books->scratch);
-        payments_append_account(&books->scratch, payment.legs[i].account);
+        buf_assign(&books->scratch, accounts_of(books->config->form));
+        bench_append_decimal(&books->scratch, payment.legs[i].account, PAYMENTS_ACCOUNT_DIGITS);
+        if (payments_use_ledger(books->config->form))
+            buf_append(&books->scratch, SLICE_LITERAL(AVAILABLE_SUFFIX));
         if (slice_equal(slice_from_buf(&books->scratch), slice_from_buf(&books->counter)))
             return 1U << i;
     }
@@ -96,7 +105,16 @@ static unsigned leg_of(struct books *books, uint64_t number, txn_amount delta) {
 }
 
 static bool is_unsettled_hold(const struct books *books, uint64_t number) {
-    return books->config->form == PAYMENTS_HOLD && books->outcomes.data[number] == BENCH_UNKNOWN;
+    const enum payments_form form = books->config->form;
+    return (form == PAYMENTS_HOLD || form == PAYMENTS_PENDING) &&
+           books->outcomes.data[number] == BENCH_UNKNOWN;
+}
+
+/* Empty: the entry stands for no leg. A pending transfer's entry stands for the payer's, so that of
+ * its posting, which leaves the available amount as it is, does not. */
+static struct slice id_of(const struct books *books, const struct txn_journal_entry *entry) {
+    if (!payments_use_ledger(books->config->form)) return entry->note;
+    return entry->delta != 0 ? transfers_id_of_note(entry->note) : SLICE_EMPTY;
 }
 
 static void take_entry(struct books *books, struct slice counter, struct slice value) {
@@ -110,12 +128,13 @@ static void take_entry(struct books *books, struct slice counter, struct slice v
     expect_rest(books, entry.sum);
     books->rest -= entry.delta;
     if (entry.sum < 0) find(books, &books->verdict.overbooked, counter, "it was below zero");
-    if (!number_of(books, entry.note, &number) || is_unsettled_hold(books, number)) return;
+    const struct slice id = id_of(books, &entry);
+    if (!number_of(books, id, &number) || is_unsettled_hold(books, number)) return;
     unsigned leg = leg_of(books, number, entry.delta);
     if (leg == 0)
-        find(books, &books->verdict.lost, entry.note, "an entry has another account or amount");
+        find(books, &books->verdict.lost, id, "an entry has another account or amount");
     else
-        mark_seen(books, number, entry.note, leg);
+        mark_seen(books, number, id, leg);
 }
 
 /* Of an order or a reservation. Returns its amount. */
@@ -141,13 +160,30 @@ static bool is_counter(struct slice key) {
            (slice_has_prefix(key, accounts) && key.len == accounts.len + PAYMENTS_ACCOUNT_DIGITS);
 }
 
+static void take_ledger_row(struct books *books, struct slice key, struct slice value) {
+    const size_t account_bytes = strlen(PAYMENTS_LEDGER_ACCOUNT_PREFIX) + PAYMENTS_ACCOUNT_DIGITS;
+    struct slice counter;
+    struct txn_journal_name name;
+    const bool is_entry = txn_journal_key_parse(key, &counter, &name);
+    if (!is_entry) counter = key;
+    if (counter.len < account_bytes ||
+        !slice_equal(behind(counter, account_bytes), SLICE_LITERAL(AVAILABLE_SUFFIX)))
+        return;
+    if (is_entry)
+        take_entry(books, counter, value);
+    else
+        take_counter(books, key, value);
+}
+
 void books_row(void *ctx, struct slice key, struct slice value) {
     const struct slice orders = SLICE_LITERAL(PAYMENTS_ORDER_PREFIX);
     const struct slice reservations = SLICE_LITERAL(PAYMENTS_RESERVATION_PREFIX);
     struct books *books = ctx;
     struct slice counter;
     struct txn_journal_name name;
-    if (txn_journal_key_parse(key, &counter, &name)) {
+    if (slice_has_prefix(key, SLICE_LITERAL(PAYMENTS_LEDGER_ACCOUNT_PREFIX))) {
+        take_ledger_row(books, key, value);
+    } else if (txn_journal_key_parse(key, &counter, &name)) {
         take_entry(books, counter, value);
     } else if (is_counter(key)) {
         take_counter(books, key, value);
@@ -171,7 +207,7 @@ static void find_payment(struct books *books, uint64_t *count, uint64_t number, 
 
 void books_close(struct books *books) {
     enum payments_form form = books->config->form;
-    bool has_row = form == PAYMENTS_PURCHASE || form == PAYMENTS_RESERVATION;
+    bool has_row = payments_have_orders(form) || form == PAYMENTS_RESERVATION;
     unsigned legs = (1U << payments_draw(books->config, 0).leg_count) - 1;
     unsigned whole = legs | (has_row ? ROW_BIT : 0);
     struct verdict *verdict = &books->verdict;

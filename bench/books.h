@@ -9,7 +9,10 @@
  *   malformed   a row that no run writes
  *
  * Entries and rows of other runs count in the sums, and are otherwise not judged. A hold of unknown
- * outcome may have any of its entries. */
+ * outcome may have any of its entries, and so may a pending transfer.
+ *
+ * Of a ledger's rows it judges the available amounts and their entries. `flotilla ledger check`
+ * holds the others against those. */
 #ifndef FLOTILLA_BENCH_BOOKS_H
 #define FLOTILLA_BENCH_BOOKS_H
 

@@ -14,6 +14,7 @@ bench_sources = files(
   'session.c',
   'stages.c',
   'stages_report.c',
+  'transfers.c',
   'verify.c',
   'zipf.c',
   'roof/allocation.c',

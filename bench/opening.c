@@ -4,7 +4,6 @@
 #include "bench/digits.h"
 
 #define ADDS_PER_WRITE 250U
-#define OPENING_BALANCE INT64_C(1000000000000)
 
 void opening_done(struct opening *opening) {
     arena_done(&opening->arena);
@@ -50,7 +49,7 @@ static void open_account(struct opening *opening, uint32_t account) {
     buf_clear(&opening->scratch);
     payments_append_account(&opening->scratch, account);
     struct slice key = arena_copy(&opening->arena, slice_from_buf(&opening->scratch));
-    add_entry(&opening->command, key, OPENING_BALANCE, SLICE_LITERAL("opened"));
+    add_entry(&opening->command, key, PAYMENTS_OPENING_BALANCE, SLICE_LITERAL("opened"));
     for (uint32_t i = 0; i < opening->config->old_entries; i++)
         add_entry(&opening->command, key, 1, old_note(opening, &prng));
     opening->guard = (struct txn_guard){.kind = TXN_GUARD_ABSENT, .key = key};

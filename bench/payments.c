@@ -13,7 +13,6 @@
 #define AMOUNT_MAX 100U
 #define EXPOSURE_MAX INT64_C(1000000000000000)
 #define ORDER_BYTES 100U
-#define HOLD_TTL_MS 3600000U
 #define SEED_STRIDE UINT64_C(0x9e3779b97f4a7c15) /* keeps the payments of near seeds apart */
 
 void payments_done(struct payments *payments) {
@@ -50,7 +49,7 @@ struct payment payments_draw(const struct payments_config *config, uint64_t numb
     struct payment payment = {.amount = (int64_t)prng_between(&prng, AMOUNT_MIN, AMOUNT_MAX)};
     if (config->form == PAYMENTS_RESERVATION) return payment;
     add_party(&payment, &prng, config->accounts, -payment.amount);
-    if (config->form != PAYMENTS_PURCHASE) {
+    if (!payments_are_purchases(config->form)) {
         add_party(&payment, &prng, config->accounts, payment.amount);
         return payment;
     }
@@ -72,11 +71,13 @@ void payments_append_account(struct buf *out, uint32_t account) {
     bench_append_decimal(out, account, PAYMENTS_ACCOUNT_DIGITS);
 }
 
-enum status payments_append_split_keys(struct buf *out, uint32_t accounts, uint32_t ranges) {
+enum status payments_append_split_keys(struct buf *out, struct slice prefix, uint32_t accounts,
+                                       uint32_t ranges) {
     if (ranges == 0 || accounts < ranges) return STATUS_INVALID;
     for (uint32_t cut = 1; cut < ranges; cut++) {
         if (cut > 1) buf_append_byte(out, ',');
-        payments_append_account(out, (uint32_t)((uint64_t)cut * accounts / ranges));
+        buf_append(out, prefix);
+        bench_append_decimal(out, (uint64_t)cut * accounts / ranges, PAYMENTS_ACCOUNT_DIGITS);
     }
     return STATUS_OK;
 }
@@ -118,39 +119,36 @@ static void add_guard(struct payments *payments) {
 }
 
 /* Its value is the amount, padded with blanks to `value_bytes`. */
-static void add_row(struct payments *payments, const struct payment *payment, struct slice prefix,
-                    size_t value_bytes) {
+static struct txn_op row_of(struct payments *payments, const struct payment *payment,
+                            struct slice prefix, size_t value_bytes) {
     buf_assign(&payments->row_key, prefix);
     buf_append(&payments->row_key, slice_from_buf(&payments->id));
     buf_clear(&payments->row_value);
     bench_append_decimal(&payments->row_value, (uint64_t)payment->amount, 1);
     while (payments->row_value.len < value_bytes)
         buf_append_byte(&payments->row_value, ' ');
-    payments->ops[payments->command.op_count++] =
-        (struct txn_op){.kind = TXN_OP_INSERT,
-                        .key = slice_from_buf(&payments->row_key),
-                        .value = slice_from_buf(&payments->row_value)};
+    return (struct txn_op){.kind = TXN_OP_INSERT,
+                           .key = slice_from_buf(&payments->row_key),
+                           .value = slice_from_buf(&payments->row_value)};
+}
+
+struct txn_op payments_order(struct payments *payments, const struct payment *payment) {
+    return row_of(payments, payment, SLICE_LITERAL(PAYMENTS_ORDER_PREFIX), ORDER_BYTES);
 }
 
 static void add_steps(struct payments *payments, const struct payment *payment) {
+    const enum payments_form form = payments->config.form;
+    struct txn_command *command = &payments->command;
+    ASSERT(!payments_use_ledger(form));
     add_legs(payments, payment);
-    switch (payments->config.form) {
-    case PAYMENTS_PAYMENT:
-    case PAYMENTS_HOLD:
-        break;
-    case PAYMENTS_GUARDED:
-        add_guard(payments);
-        break;
-    case PAYMENTS_PURCHASE:
-        add_guard(payments);
-        add_guard(payments);
-        add_row(payments, payment, SLICE_LITERAL(PAYMENTS_ORDER_PREFIX), ORDER_BYTES);
-        break;
-    case PAYMENTS_RESERVATION:
-        add_exposure(payments, payment);
-        add_row(payments, payment, SLICE_LITERAL(PAYMENTS_RESERVATION_PREFIX), 0);
-        break;
-    }
+    if (form == PAYMENTS_GUARDED || form == PAYMENTS_PURCHASE) add_guard(payments);
+    if (form == PAYMENTS_PURCHASE) add_guard(payments);
+    if (payments_have_orders(form))
+        command->ops[command->op_count++] = payments_order(payments, payment);
+    if (form != PAYMENTS_RESERVATION) return;
+    add_exposure(payments, payment);
+    command->ops[command->op_count++] =
+        row_of(payments, payment, SLICE_LITERAL(PAYMENTS_RESERVATION_PREFIX), 0);
 }
 
 /* Returns the request's `once`. */
@@ -208,7 +206,7 @@ static void submit_hold(struct payments *payments, uint32_t client,
     const struct lease_request hold = {.op = confirms ? LEASE_HOLD_CONFIRM : LEASE_HOLD_RESERVE,
                                        .deadline_us = write->deadline_us,
                                        .id = payments->hold,
-                                       .ttl_ms = confirms ? 0 : HOLD_TTL_MS,
+                                       .ttl_ms = confirms ? 0 : PAYMENTS_HOLD_TTL_MS,
                                        .command = &command,
                                        .once = write->once,
                                        .step_count = confirms ? 0 : 1,

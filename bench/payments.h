@@ -2,15 +2,18 @@
  *
  *   bench/account/NNNNNN            a counter with a journal; account 0 collects the fees
  *   bench/account/NNNNNN/frozen     the flag that guards ask for, which is never set
- *   bench/order/ID                  the row of a purchase
+ *   bench/order/ID                  the row of an order or a purchase
  *   bench/MUNI-77/exposure          the hot key, which sorts before all accounts
  *   bench/MUNI-77/reservation/ID    the row of a reservation, with its amount
+ *
+ * transfers.h makes the forms of a ledger, whose accounts lie there.
  *
  * A payment's parties, amounts and ID follow from its number, so a run remembers only its outcome.
  * The ID is its idempotency key or request id, and the note of its entries. */
 #ifndef FLOTILLA_BENCH_PAYMENTS_H
 #define FLOTILLA_BENCH_PAYMENTS_H
 
+#include "base/access/access.h"
 #include "bench/session.h"
 
 #define PAYMENTS_ACCOUNT_PREFIX "bench/account/"
@@ -20,6 +23,14 @@
 #define PAYMENTS_EXPOSURE_KEY PAYMENTS_ISSUER_PREFIX "exposure"
 #define PAYMENTS_RESERVATION_PREFIX PAYMENTS_ISSUER_PREFIX "reservation/"
 
+#define PAYMENTS_LEDGER "bench"
+#define PAYMENTS_LEDGER_ID_PREFIX "user-" /* of an account; its digits follow */
+#define PAYMENTS_LEDGER_ACCOUNT_PREFIX \
+    ACCESS_LEDGER_PREFIX PAYMENTS_LEDGER "/a:" PAYMENTS_LEDGER_ID_PREFIX
+#define PAYMENTS_POSTING_PREFIX "post " /* before the ID of its pending transfer */
+
+#define PAYMENTS_OPENING_BALANCE INT64_C(1000000000000)
+#define PAYMENTS_HOLD_TTL_MS 3600000U
 #define PAYMENTS_LEGS_MAX 4U
 #define PAYMENTS_GUARDS_MAX 2U
 #define PAYMENTS_ACCOUNTS_MIN PAYMENTS_LEGS_MAX
@@ -33,7 +44,24 @@ enum payments_form {
     PAYMENTS_PURCHASE,    /* buyer, seller, courier and fee; two guards; an order row */
     PAYMENTS_HOLD,        /* a hold takes the amount, and its confirmation credits the payee */
     PAYMENTS_RESERVATION, /* the README's program: a bounded add to the hot key, and a row */
+    PAYMENTS_ORDER,       /* a payment, and an order row */
+    /* ---- calls of a ledger ---- */
+    PAYMENTS_TRANSFER,        /* two legs */
+    PAYMENTS_LEDGER_PURCHASE, /* the legs and the order row of a purchase */
+    PAYMENTS_PENDING,         /* a pending transfer with two legs, and its posting */
 };
+
+static inline bool payments_use_ledger(enum payments_form form) {
+    return form >= PAYMENTS_TRANSFER;
+}
+
+static inline bool payments_are_purchases(enum payments_form form) {
+    return form == PAYMENTS_PURCHASE || form == PAYMENTS_LEDGER_PURCHASE;
+}
+
+static inline bool payments_have_orders(enum payments_form form) {
+    return form == PAYMENTS_ORDER || payments_are_purchases(form);
+}
 
 enum payments_identity {
     PAYMENTS_SCOPED_KEY, /* a key and a fingerprint; the scope is the payer or the reservation */
@@ -82,8 +110,11 @@ struct bench_target payments_target(struct payments *payments);
 struct payment payments_draw(const struct payments_config *config, uint64_t number);
 void payments_append_id(struct buf *out, const struct payments_config *config, uint64_t number);
 void payments_append_account(struct buf *out, uint32_t account);
-/* Comma-separated. INVALID: there are fewer accounts than ranges. */
-enum status payments_append_split_keys(struct buf *out, uint32_t accounts,
+/* Inserts the order row of `payments->id`. Valid until the next request. */
+struct txn_op payments_order(struct payments *payments, const struct payment *payment);
+/* Comma-separated. `prefix` is that of the accounts' keys. INVALID: there are fewer accounts than
+ * ranges. */
+enum status payments_append_split_keys(struct buf *out, struct slice prefix, uint32_t accounts,
                                        uint32_t ranges) MUST_CHECK;
 
 #endif

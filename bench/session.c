@@ -5,6 +5,7 @@
 #include "bench/etcd_client/client.h"
 #include "bench/limits.h"
 #include "rpc/kv/leaders.h"
+#include "rpc/kv/ledger/client.h"
 
 /* Longer than any run: run_until is given it where only an event ends the wait. */
 #define FOREVER_US (1000ull * 365 * 24 * 3600 * 1000000)
@@ -17,6 +18,7 @@ struct connection {
     struct etcd_client *etcd;
     struct kv_leaders *leaders; /* that has `flotilla` as a home; NULL: none */
     bool owns_leaders;
+    struct ledger_client *ledger; /* NULL until it is asked for */
 };
 
 struct bench_session {
@@ -192,6 +194,7 @@ void bench_session_free(struct bench_session *session) {
         if (connection->owns_leaders) kv_leaders_free(connection->leaders);
         if (!connection->leaders) kv_client_free(connection->flotilla);
         etcd_client_free(connection->etcd);
+        ledger_client_free(connection->ledger);
     }
     rpc_loop_remove_hook(session->loop, &session->hook);
     memory_free(session->connections);
@@ -204,6 +207,19 @@ const struct bench_target *bench_session_target(const struct bench_session *sess
 
 struct kv_client *bench_session_connection(const struct bench_session *session, uint32_t client) {
     return session->connections[client % session->config.connections].flotilla;
+}
+
+struct ledger_client *bench_session_ledger_client(struct bench_session *session, uint32_t client) {
+    const struct bench_session_config *config = &session->config;
+    const uint32_t number = client % config->connections;
+    struct connection *connection = &session->connections[number];
+    if (!connection->ledger) {
+        struct buf addresses = {0};
+        append_rotated(&addresses, config->addresses, config->spreads ? number : 0);
+        connection->ledger = ledger_client_new(session->loop, (const char *)addresses.data);
+        buf_done(&addresses);
+    }
+    return connection->ledger;
 }
 
 uint64_t bench_session_conflicts(const struct bench_session *session) {

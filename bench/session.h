@@ -47,6 +47,8 @@ void bench_session_free(struct bench_session *session);
 const struct bench_target *bench_session_target(const struct bench_session *session);
 /* That a client uses, for calls that are no router's requests. NULL with etcd. */
 struct kv_client *bench_session_connection(const struct bench_session *session, uint32_t client);
+/* The same for calls of a ledger. Not with etcd. */
+struct ledger_client *bench_session_ledger_client(struct bench_session *session, uint32_t client);
 /* Of etcd: transactions whose comparison failed, so far. */
 uint64_t bench_session_conflicts(const struct bench_session *session);
 

@@ -52,7 +52,7 @@ packages_of() { # experiment
     slow-follower | thaw) echo "python3 gcc libc6-dev iproute2" ;;
     kubernetes-size) echo "python3 python3-grpcio openssl" ;;
     leases) echo "$packages_split etcd-server $packages_etcd_go $packages_postgresql" ;;
-    ledger) echo "$packages_split gcc libc6-dev $packages_postgresql" ;;
+    journals | ledger) echo "$packages_split gcc libc6-dev $packages_postgresql" ;;
     placement) echo "$packages_placement" ;;
     size | soak) echo "$packages_split gnuplot-nox" ;;
     watch) echo "$packages_split etcd-server" ;;

@@ -20,6 +20,7 @@ LEADER_MOVERS = "colocate,balance-leaders,hot"
 COUNTERS = {"commands": "range_commands_proposed_total", "timestamps": "placement_timestamps_total"}
 
 Figures = dict[str, Any]
+Work = workloads.Load | workloads.Procedure
 
 
 @dataclasses.dataclass(frozen=True)
@@ -31,8 +32,11 @@ class Setup:
 class Ledger(systems.FlotillaWithTls):
     """Three nodes with open accounts. Nobody but `prepare` moves leaders."""
 
+    space = "payments"  # of `flotilla bench split-keys`
+    grants: tuple[tuple[str, str], ...] = (("read,write", "bench/"),)
+
     def __init__(self, directory: str, program: str, ranges: int, accounts: int) -> None:
-        super().__init__(directory, systems.cuts("payments", ranges or 1, keys=accounts),
+        super().__init__(directory, systems.cuts(self.space, ranges or 1, keys=accounts),
                          workloads.NO_SPLITS if ranges else (), program=program,
                          paused="all" if ranges else LEADER_MOVERS)
         self.accounts, self.ranges = accounts, ranges
@@ -47,19 +51,26 @@ class Ledger(systems.FlotillaWithTls):
             process.wrapper = wrapper
         self.cluster.start()
         self.cluster.issue(USER, f"user:{USER}")
-        for words in (("role", "add", "payer"), ("role", "grant", "payer", "read,write", "bench/"),
+        for words in (("role", "add", "payer"),
+                      *(("role", "grant", "payer", *grant) for grant in self.grants),
                       ("user", "add", USER), ("user", "grant", USER, "payer")):
             self.cluster.admin(*words)
         for node in self.members:
             cluster.wait_until("the user's role has reached the node", lambda: cluster.run(
                 ["get", "bench/", "--router", f"127.0.0.1:{node.port}", "--json",
                  "--certs-dir", self.cluster.certs(USER)])[1])
+        self.fill(history_bytes)
+
+    def fill(self, history_bytes: float) -> None:
         entries = round(history_bytes / OLD_ENTRY_BYTES / self.accounts)
         fleet.flotilla("bench", "payments", *self.options(), "--accounts", self.accounts,
                        "--old-entries", entries, "--identity", "request-id", "--count", 1,
                        "--timeout-ms", 30000, "--no-verify", timeout_s=FILL_S_MAX)
         if entries:
             costs.wait_rested(self.cluster)
+
+    def check(self) -> None:
+        """After its last load. Those of payments have verified everything themselves."""
 
     def options(self) -> list[str]:
         return ["--router", ",".join(f"127.0.0.1:{node.port}" for node in self.members),
@@ -98,10 +109,12 @@ class Ledger(systems.FlotillaWithTls):
                 sums[name] += sum(map(int, re.findall(rf"(?m)^\w*{metric} (\d+)$", page)))
         return sums
 
-    def measure(self, load: workloads.Load, settings: workloads.Settings) -> Figures:
+    def measure(self, load: Work, settings: workloads.Settings) -> Figures:
         """The figures of a load without a warm-up, and the COUNTERS for each payment."""
         before = self.counters()
         figures: Figures = load.run(self, settings)
+        if "done" not in figures:  # it has only read
+            return figures
         grown = self.counters() - before
         if not figures["done"] or set(grown) != set(COUNTERS):
             raise measure.Failed(f"{load.name} did nothing, or a counter did not grow: {grown}")

@@ -4,6 +4,7 @@ Unlike the rows of rows.py, these keep their clusters from round to round and fr
 because a history takes minutes to write. README.md has the method."""
 import dataclasses
 import functools
+import math
 import os
 import statistics
 import time
@@ -18,14 +19,14 @@ import slow_syncs
 import workloads
 from experiment import say
 from floors import Bounds, at_least, at_most
-from payment_clusters import COUNTERS, Figures, Ledger, Setup
+from payment_clusters import COUNTERS, Figures, Ledger, Setup, Work
 
 TABLE = "payments"
 POSTGRESQL_CLIENTS = (32, 64, 128, 256)
 TRIAL_S = 2  # of each of those
 ROOM_PER_HISTORY = 4  # of a cluster's disk: three replicas, their logs and compactions
-UNITS = {"per_s": "/s", "server_cpu_us": " µs", "p50_ms": " ms"}
-SHOWN = ("per_s", "p50_ms", "p99_ms", "server_cpu_us", *COUNTERS, "ranges")
+UNITS = {"per_s": "/s", "server_cpu_us": " µs", "p50_ms": " ms", "read_ms": " ms"}
+SHOWN = ("per_s", "p50_ms", "p99_ms", "read_ms", "server_cpu_us", *COUNTERS, "ranges")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -34,11 +35,14 @@ class Side:
 
     system: str = "flotilla"
     form: str = "payment"
-    identity: str = "scoped-key"
-    in_flight: int = 64  # 0: the best of POSTGRESQL_CLIENTS
+    identity: str = "scoped-key"  # empty: the form has its own
+    in_flight: int = 64  # 0: the best of `tried`
+    tried: tuple[int, ...] = POSTGRESQL_CLIENTS
+    one_server: bool = False  # as the libraries send a program's holds and calls of a ledger
 
     def __str__(self) -> str:
-        return f"{self.system}, {self.form} by {self.identity}, {self.in_flight or 'best'}"
+        identity = f" by {self.identity}" if self.identity else ""
+        return f"{self.system}, {self.form}{identity}, {self.in_flight or 'best'}"
 
 
 def previous(in_flight: int = 64) -> Side:
@@ -72,7 +76,8 @@ BATCHES = [
         Floor("payment-cpu-64", "CPU time of a payment in 64 ranges, against the last release",
               "server_cpu_us", at_most(0.75, 0.5), Side(), previous()),
         Floor("payment-hold", "CPU time of a hold and its confirmation, in payments",
-              "server_cpu_us", at_most(2.5, 2), Side(form="hold", identity="key"), Side())]),
+              "server_cpu_us", at_most(2.5, 2), Side(form="hold", identity="key", one_server=True),
+              Side())]),
     (Setup(64), [
         Floor("payment-hot-key", "The README's program on a hot key, against a request id",
               "per_s", at_least(0.9, 1), Side(form="reservation"),
@@ -97,10 +102,10 @@ Batch = tuple[Setup, list[Floor]]
 Rounds = Mapping[Side, Sequence[Figures]]
 
 
-def batches_of(names: Collection[str]) -> list[Batch]:
+def batches_of(names: Collection[str], batches: Sequence[Batch] = BATCHES) -> list[Batch]:
     """Of floors, or of the whole TABLE."""
     chosen = [(setup, [floor for floor in batch if TABLE in names or floor.name in names])
-              for setup, batch in BATCHES]
+              for setup, batch in batches]
     return [(setup, batch) for setup, batch in chosen if batch]
 
 
@@ -120,8 +125,9 @@ def judged(floor: Floor, rounds: Rounds) -> floors.Figure:
 
 
 def describe(figures: Figures) -> str:
-    text = str(workloads.describe(figures))
-    if "ranges" in figures:
+    text = str(workloads.describe({name: value for name, value in figures.items()
+                                   if name not in (*COUNTERS, "ranges", "stolen_share")}))
+    if COUNTERS.keys() <= figures.keys():
         text += "".join(f", {figures[name]:.2f} {name}" for name in COUNTERS)
         text += f", {figures['ranges']} ranges"
     return f"{text}; {figures['stolen_share']:.0%} stolen"
@@ -132,7 +138,7 @@ class Run:
     settings: workloads.Settings
     history_bytes: float
     data: str  # the directory of the clusters
-    programs: Mapping[str, str]  # of flotilla and previous
+    programs: Mapping[str, str]  # of each system but PostgreSQL
     with_postgresql: bool
     attempts: int
     began: float = dataclasses.field(default_factory=time.monotonic)
@@ -141,7 +147,7 @@ class Run:
     medians: dict[str, dict[str, float]] = dataclasses.field(default_factory=dict)
     failed: list[str] = dataclasses.field(default_factory=list)
 
-    def report(self, batches: Sequence[Batch], json_path: str) -> int:
+    def report(self, batches: Sequence[Batch], json_path: str | None) -> int:
         """Leaves no process. Returns the exit code."""
         try:
             return floors.report(self._figures(batches), self.failed,
@@ -156,6 +162,8 @@ class Run:
                               or all(side.system != "postgresql" for side in floor.sides)])
             try:
                 rounds = self._rounds(setup, sides)
+                for key in self._unneeded(batches[index + 1:]):
+                    self.ledgers[key].check()
             except (measure.Failed, fleet.Failed, AssertionError) as error:
                 for ledger in self.ledgers.values():
                     say(ledger.tails())
@@ -165,10 +173,12 @@ class Run:
                 continue
             yield from (judged(floor, rounds) for floor in batch)
 
+    def _unneeded(self, batches: Sequence[Batch]) -> set[tuple[str, int]]:
+        return set(self.ledgers) - {(side.system, setup.ranges) for setup, batch in batches
+                                    for side in sides_of(batch)}
+
     def _close_all_but(self, batches: Sequence[Batch]) -> None:
-        needed = {(side.system, setup.ranges) for setup, batch in batches
-                  for side in sides_of(batch)}
-        for key in set(self.ledgers) - needed:
+        for key in self._unneeded(batches):
             self.ledgers.pop(key).close()
         if self.peer:  # a new one takes a second
             self.peer.close()
@@ -194,19 +204,20 @@ class Run:
                 for name in SHOWN if name in made[0]}
         return rounds
 
-    def _load(self, setup: Setup, side: Side) -> workloads.Load:
+    def _load(self, setup: Setup, side: Side) -> Work:
         """A verification would read the whole history, and push the accounts out of the caches."""
         clients = side.in_flight if side.system == "postgresql" else min(side.in_flight, 64)
-        options = [*workloads.payment_options(side.form, self.settings.keys, side.identity),
+        options = [*workloads.payment_options(side.form, self.settings.keys,
+                                              side.identity or "scoped-key"),
                    "--no-open", *([] if setup.ranges else ["--no-verify"])]
         return workloads.Load(str(side), "payments", options, clients, side.in_flight // clients,
                               everywhere=True)
 
-    def _warm_up(self, setup: Setup, side: Side) -> workloads.Load:
+    def _warm_up(self, setup: Setup, side: Side) -> Work:
         """Returns the load to be measured."""
         if side.in_flight == 0:
             loads = {clients: self._load(setup, dataclasses.replace(side, in_flight=clients))
-                     for clients in POSTGRESQL_CLIENTS}
+                     for clients in side.tried}
             rates = {clients: int(self._turn(setup, side, load, TRIAL_S)["per_s"])
                      for clients, load in loads.items()}
             self._say(f"PostgreSQL's rates by its number of clients: {rates}")
@@ -217,21 +228,24 @@ class Run:
                        self.settings.warm_up_s if setup.ranges else self.settings.seconds)
         return load
 
-    def _turn(self, setup: Setup, side: Side, load: workloads.Load, seconds: int) -> Figures:
+    def _turn(self, setup: Setup, side: Side, load: Work, seconds: int) -> Figures:
         ledger = None if side.system == "postgresql" else self._ledger(setup, side.system)
         peer = None if ledger else self._postgresql()
         for other in self.ledgers.values():
             measure.wait_quiet(other, busy_share=0.2 + other.ranges / 2000)
         os.sync()
         settings = dataclasses.replace(self.settings, seconds=seconds, warm_up_s=0)
-        if side.form == "hold":  # the libraries send all holds of a program to one server
+        if side.one_server:
             settings.connections = 1
         began, stolen_s = time.monotonic(), measure.stolen_s()
         figures: Figures = ledger.measure(load, settings) if ledger else load.run(peer, settings)
-        if setup.slow and figures["p50_ms"] < slow_syncs.DELAY_MS:
+        if setup.slow and figures.get("p50_ms", math.inf) < slow_syncs.DELAY_MS:
             raise measure.Failed(f"{side} answered faster than a slow sync")
         stolen_share = (measure.stolen_s() - stolen_s) / (time.monotonic() - began)
         return {**figures, "stolen_share": stolen_share}
+
+    def _kind(self, system: str) -> type[Ledger]:
+        return Ledger
 
     def _ledger(self, setup: Setup, system: str) -> Ledger:
         key = (system, setup.ranges)
@@ -241,8 +255,9 @@ class Run:
             self._say(f"starting {system} with " + (
                 f"{setup.ranges} ranges" if setup.ranges
                 else f"{history_bytes / costs.GB:g} GB of history"))
-            self.ledgers[key] = Ledger(os.path.join(self.data, f"{system}-{setup.ranges}"),
-                                       self.programs[system], setup.ranges, self.settings.keys)
+            self.ledgers[key] = self._kind(system)(
+                os.path.join(self.data, f"{system}-{setup.ranges}"), self.programs[system],
+                setup.ranges, self.settings.keys)
             self.ledgers[key].open_accounts(history_bytes)
             spent_s = costs.processor_s(self.ledgers[key].cluster.processes())
             self._say(f"its accounts are open, after {spent_s:.0f} s of CPU in the servers")

@@ -73,10 +73,10 @@ def claim(fingerprint: str) -> str:
     end if;"""
 
 
-def book(account: str, delta: str, condition: str = "") -> str:
+def book(account: str, delta: str, condition: str = "", table: str = "account") -> str:
     """One leg. It is spelled out in each function, because a call would cost time."""
     return f"""
-    with booked as (update account set balance = balance + {delta}
+    with booked as (update {table} set balance = balance + {delta}
                     where number = {account} {condition} returning balance)
     insert into journal (account, delta, sum, note)
         select {account}, {delta}, balance, id from booked;
@@ -122,6 +122,49 @@ begin{claim("concat_ws(' ', payer, payee, courier, amount)")}
         {book("leg.party", "leg.delta", "and not (frozen and leg.guarded)")}
     end loop;
     {book("0", "1")}
+end $$;
+"""
+
+
+def book_by_terms(account: str, delta: str) -> str:
+    """A leg of a ledger is checked against the state, and the bound that it moves towards."""
+    return book(account, delta, f"""and currency = unit and case when {delta} < 0
+            then state = 'open' and (lowest is null or balance + {delta} >= lowest)
+            else state <> 'closed' and (highest is null or balance + held + {delta} <= highest)
+            end""", "ledger_account")
+
+
+# The forms that call a ledger. The row of an id stays for good, and has the legs. A decline would be
+# recorded by a second call, as in Flotilla, so that other transfers need no subtransaction.
+SCHEMA += f"""
+create table ledger_account (number bigint primary key, balance bigint not null,
+                             held bigint not null default 0, currency text not null default 'EUR',
+                             state text not null default 'open', lowest bigint default 0,
+                             highest bigint) with (fillfactor = 50);
+
+create function transfer(id text, payer bigint, payee bigint, amount bigint) returns void
+language plpgsql as $$
+declare
+    unit constant text := 'EUR';
+    to_greater bigint := case when payer > payee then -amount else amount end;
+begin{claim("concat_ws(' ', payer, payee, amount)")}
+    {book_by_terms("greatest(payer, payee)", "to_greater")}
+    {book_by_terms("least(payer, payee)", "-to_greater")}
+end $$;
+
+create function ledger_purchase(id text, payer bigint, payee bigint, courier bigint, amount bigint)
+returns void language plpgsql as $$
+declare
+    unit constant text := 'EUR';
+    leg record;
+begin{claim("concat_ws(' ', payer, payee, courier, amount)")}
+    insert into document values (id, rpad(amount::text, 100));
+    for leg in select * from (values (payer, -amount), (payee, amount - 4),
+                                     (courier, 3)) legs (party, delta)
+               order by party desc loop
+        {book_by_terms("leg.party", "leg.delta")}
+    end loop;
+    {book_by_terms("0", "1")}
 end $$;
 """
 
@@ -218,23 +261,25 @@ def reservations(workload: str, options: Sequence[object]) -> Work:
 def payments(options: Sequence[object]) -> Work:
     form, last = option(options, "--form"), int(option(options, "--accounts")) - 1
     parties = PARTIES.format(last=last)
-    empty = "truncate account, journal, request, document, exposure; "
+    empty = "truncate account, ledger_account, journal, request, document, exposure; "
     if form == "reservation":
         return Work(f"{parties}select keyed_reservation(:id, :amount);\n",
                     f"{empty}insert into exposure values (0, 0, 1e15)",
                     "select count(*) = {done} and {done} = (select count(*) from request) "
                     "and sum(value::bigint) = (select reserved from exposure) from document")
-    call, legs, orders = {
-        "payment": ("select payment(:id, :payer, :payee, :amount);\n", 2, 0),
-        "purchase": (f"\\set courier random(1, {last})\n"
-                     "select purchase(:id, :payer, :payee, :courier, :amount);\n", 4, 1)}[form]
+    table = "ledger_account" if form in ("transfer", "ledger-purchase") else "account"
+    function = form.replace("-", "_")
+    call, legs, orders = f"select {function}(:id, :payer, :payee, :amount);\n", 2, 0
+    if form.endswith("purchase"):
+        call, legs, orders = (f"\\set courier random(1, {last})\n"
+                              f"select {function}(:id, :payer, :payee, :courier, :amount);\n", 4, 1)
     check = f"""select sum(entries) = {legs} * {{done}} and sum(total) = 0
             and bool_and(balance = {OPENING_BALANCE} + coalesce(total, 0))
             and (select count(*) from request) = {{done}}
             and (select count(*) from document) = {orders} * {{done}}
-        from account left join (select account number, count(*) entries, sum(delta) total
+        from {table} left join (select account number, count(*) entries, sum(delta) total
                                 from journal group by account) sums using (number)"""
-    return Work(parties + call, f"{empty}insert into account select i, {OPENING_BALANCE} "
+    return Work(parties + call, f"{empty}insert into {table} select i, {OPENING_BALANCE} "
                 f"from generate_series(0, {last}) i", check)
 
 

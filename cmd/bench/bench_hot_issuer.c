@@ -332,13 +332,14 @@ struct split_options {
 
 static const struct config_option split_options[] = {
     {"workload", CONFIG_CHOICE, offsetof(struct split_options, workload), "hot-issuer",
-     "hot-issuer|put|payments", 0, 0, "hot-issuer, put or payments"},
+     "hot-issuer|put|payments|ledger", 0, 0,
+     "hot-issuer, put, payments, or ledger for the forms of payments that call one"},
     {"ranges", CONFIG_U64, offsetof(struct split_options, ranges), "16", "", 1, 100000,
      "number of ranges to split the key space into"},
     {"issuers", CONFIG_U64, offsetof(struct split_options, issuers), "256", "", 1,
      BENCH_ISSUERS_MAX, "for hot-issuer: the --issuers of the run"},
     {"keys", CONFIG_U64, offsetof(struct split_options, keys), "100000", "", 1, BENCH_KEYS_MAX,
-     "for put: the --keys of the run; for payments: its --accounts"},
+     "for put: the --keys of the run; for payments and ledger: its --accounts"},
 };
 
 static const struct config_table split_table = {
@@ -357,7 +358,11 @@ static int run_split_keys(const struct split_options *options) {
     if (strcmp(options->workload, "hot-issuer") == 0) {
         status = issuer_append_split_keys(&keys, (uint32_t)options->issuers, ranges);
     } else if (strcmp(options->workload, "payments") == 0) {
-        status = payments_append_split_keys(&keys, (uint32_t)options->keys, ranges);
+        status = payments_append_split_keys(&keys, SLICE_LITERAL(PAYMENTS_ACCOUNT_PREFIX),
+                                            (uint32_t)options->keys, ranges);
+    } else if (strcmp(options->workload, "ledger") == 0) {
+        status = payments_append_split_keys(&keys, SLICE_LITERAL(PAYMENTS_LEDGER_ACCOUNT_PREFIX),
+                                            (uint32_t)options->keys, ranges);
     } else {
         status = key_value_append_split_keys(&keys, (uint32_t)options->keys, ranges);
     }

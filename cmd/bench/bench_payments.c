@@ -4,10 +4,12 @@
 #include "bench/books.h"
 #include "bench/limits.h"
 #include "bench/opening.h"
+#include "bench/transfers.h"
 #include "cmd/bench/bench.h"
 #include "cmd/commands.h"
 
-#define OPENINGS_IN_FLIGHT 8U
+#define OPENINGS_IN_FLIGHT 8U           /* writes with many accounts */
+#define LEDGER_OPENINGS_IN_FLIGHT 1024U /* calls with one */
 #define PATIENCE_US 30000000U
 
 struct payments_options {
@@ -21,7 +23,7 @@ struct payments_options {
 #define OPTION(...) OPTION_OF(struct payments_options, __VA_ARGS__)
 
 /* In the order of their enums. */
-#define FORMS "payment|guarded|purchase|hold|reservation"
+#define FORMS "payment|guarded|purchase|hold|reservation|order|transfer|ledger-purchase|pending"
 #define IDENTITIES "scoped-key|key|request-id"
 
 static const struct config_option payments_option_table[] = {
@@ -29,14 +31,17 @@ static const struct config_option payments_option_table[] = {
            "payment: two escrow adds with journal entries; guarded: the same, unless the payer is "
            "frozen; purchase: four legs, one of them a hot fee, two guards and an order row; hold: "
            "a hold whose confirmation credits the payee; reservation: a bounded add to one hot "
-           "key, and a row"),
+           "key, and a row; order: a payment and an order row. The others call the ledger `bench`. "
+           "transfer: two legs; ledger-purchase: the legs and the order row of a purchase; "
+           "pending: a pending transfer and its posting"),
     OPTION("identity", CONFIG_CHOICE, identity, "scoped-key", IDENTITIES, 0, 0,
            "what makes a retry count once: an idempotency key with a fingerprint, with or without "
-           "a scope, or a request id. The scope is the payer or the reservation; holds take none"),
+           "a scope, or a request id. The scope is the payer or the reservation; holds take none. "
+           "A transfer has only its id"),
     OPTION("accounts", CONFIG_U64, accounts, "100000", "", PAYMENTS_ACCOUNTS_MIN,
            PAYMENTS_ACCOUNTS_MAX, "number of accounts"),
     OPTION("open", CONFIG_BOOL, opens, "true", "", 0, 0,
-           "first open the accounts that do not exist yet"),
+           "first open the accounts that do not exist yet; in a ledger, that needs ledger-admin"),
     OPTION("old-entries", CONFIG_U64, old_entries, "0", "", 0, PAYMENTS_OLD_ENTRIES_MAX,
            "give each account that is opened a history of this many entries of 1 kB"),
     LOAD_OPTIONS(struct payments_options),
@@ -45,12 +50,14 @@ static const struct config_option payments_option_table[] = {
 
 static const struct config_table payments_table = {
     .command = "bench payments",
-    .synopsis = "Makes payments between accounts under bench/, in the forms that the manual "
+    .synopsis = "Makes payments between accounts under bench/ or in the ledger `bench`, in the "
+                "forms that the manual "
                 "teaches. At the end the books are read back: every acknowledged payment must be "
                 "booked once and whole, and each account must equal the sum of its entries. Exits "
                 "with 0 only if that holds. Nothing else may write those accounts meanwhile.",
     .examples = "  flotilla bench payments --clients 64 --in-flight 1 --connections 3\n"
                 "  flotilla bench payments --form purchase\n"
+                "  flotilla bench payments --form transfer\n"
                 "  flotilla bench payments --form reservation --identity request-id\n",
     TABLE_OPTIONS(payments_option_table),
 };
@@ -64,20 +71,29 @@ static unsigned place_of(const char *choice, const char *list) {
     return place;
 }
 
-static void open_accounts(struct load_run *run, const struct payments_config *config,
-                          struct buf *error) {
-    struct opening opening = {.config = config};
-    const struct bench_workload workload = opening_workload(&opening);
-    const struct bench_load_config load_config = {.clients = 1,
-                                                  .in_flight = OPENINGS_IN_FLIGHT,
-                                                  .attempt_timeout_us = PATIENCE_US,
-                                                  .settle_us = PATIENCE_US};
-    fprintf(stderr, "opening the accounts\n");
-    struct bench_load *load = load_run_once(run, &load_config, &workload, error);
+static void run_opening(struct load_run *run, struct bench_workload workload, uint32_t in_flight,
+                        struct buf *error) {
+    const struct bench_load_config config = {.clients = 1,
+                                             .in_flight = in_flight,
+                                             .attempt_timeout_us = PATIENCE_US,
+                                             .settle_us = PATIENCE_US};
+    struct bench_load *load = load_run_once(run, &config, &workload, error);
     const struct bench_totals *totals = bench_load_totals(load);
     if (error->len == 0 && totals->done + totals->refused < totals->issued)
         buf_printf(error, "some accounts were not opened in time; see `flotilla admin status`");
     bench_load_free(load);
+}
+
+static void open_accounts(struct load_run *run, struct transfers *transfers, struct buf *error) {
+    struct opening opening = {.config = &transfers->payments.config};
+    fprintf(stderr, "opening the accounts\n");
+    if (payments_use_ledger(opening.config->form)) {
+        run_opening(run, transfers_openings(transfers), LEDGER_OPENINGS_IN_FLIGHT, error);
+        if (error->len == 0)
+            run_opening(run, transfers_deposits(transfers), OPENINGS_IN_FLIGHT, error);
+    } else {
+        run_opening(run, opening_workload(&opening), OPENINGS_IN_FLIGHT, error);
+    }
     opening_done(&opening);
 }
 
@@ -127,22 +143,28 @@ static bool finish(const struct load_run *run, const struct payments *payments,
 
 static bool measure(struct load_run *run, const struct payments_options *options,
                     struct buf *error) {
-    struct payments payments = {.config = {.form = place_of(options->form, FORMS),
+    const struct payments_config config = {.form = place_of(options->form, FORMS),
                                            .identity = place_of(options->identity, IDENTITIES),
                                            .accounts = (uint32_t)options->accounts,
                                            .old_entries = (uint32_t)options->old_entries,
                                            .seed = options->load.seed,
-                                           .run = prng_seed_from_system()},
-                                .session = run->session};
-    if (options->opens && payments.config.form != PAYMENTS_RESERVATION)
-        open_accounts(run, &payments.config, error);
-    if (error->len > 0) return false;
-    const struct bench_workload workload = payments_workload(&payments);
-    run->target = payments_target(&payments);
-    struct bench_load *load = load_run_measure(run, &workload, error);
-    bool right = finish(run, &payments, load, error);
-    bench_load_free(load);
-    payments_done(&payments);
+                                           .run = prng_seed_from_system()};
+    struct transfers transfers = {.payments = {.config = config, .session = run->session}};
+    struct payments *payments = &transfers.payments;
+    const bool uses_ledger = payments_use_ledger(config.form);
+    bool right = false;
+    if (uses_ledger) run->target = transfers_target(&transfers);
+    if (options->opens && config.form != PAYMENTS_RESERVATION)
+        open_accounts(run, &transfers, error);
+    if (!uses_ledger) run->target = payments_target(payments);
+    if (error->len == 0) {
+        const struct bench_workload workload =
+            uses_ledger ? transfers_workload(&transfers) : payments_workload(payments);
+        struct bench_load *load = load_run_measure(run, &workload, error);
+        right = finish(run, payments, load, error);
+        bench_load_free(load);
+    }
+    transfers_done(&transfers);
     return right;
 }
 
@@ -151,6 +173,8 @@ static enum status check(const struct payments_options *options, struct buf *err
         buf_printf(error, "etcd has no journals and no idempotency keys; leave out --target");
     else if (options->load.unary && place_of(options->form, FORMS) == PAYMENTS_HOLD)
         buf_printf(error, "--form hold uses the Pipe stream; leave out --unary");
+    else if (options->old_entries > 0 && payments_use_ledger(place_of(options->form, FORMS)))
+        buf_printf(error, "a ledger's accounts get no history; leave out --old-entries");
     return error->len > 0 ? STATUS_INVALID : STATUS_OK;
 }
 

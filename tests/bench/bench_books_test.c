@@ -35,21 +35,36 @@ static void feed_entry(struct books *books, struct slice counter, struct txn_jou
     arena_done(&arena);
 }
 
+/* The counter of a leg, and the note of its entry. */
+static void name_leg(enum payments_form form, struct payment_leg leg, struct slice id,
+                     struct buf *key, struct buf *note) {
+    if (payments_use_ledger(form)) {
+        const char *of_pending = leg.delta < 0 ? "pending 1 " : "posting 0 post ";
+        buf_printf(key, "@ledger:bench/a:user-%06u/available", leg.account);
+        buf_printf(note, "%s", form == PAYMENTS_PENDING ? of_pending : "transfer 0 ");
+    } else {
+        payments_append_account(key, leg.account);
+    }
+    buf_append(note, id);
+}
+
 static void feed_account(struct books *books, struct payment_leg leg, struct slice id,
                          enum flaw flaw) {
-    struct buf key = {0};
-    payments_append_account(&key, leg.account);
+    struct buf key = {0}, note = {0};
+    name_leg(books->config->form, leg, id, &key, &note);
     int64_t opened = flaw == BELOW_ZERO ? 0 : OPENED, delta = leg.delta + (flaw == OTHER_AMOUNT);
     int64_t times = flaw == TWICE ? 2 : flaw != NO_LAST_LEG && flaw != ABSENT;
     int64_t sum = opened + times * delta;
     feed_number(books, slice_from_buf(&key), sum + (flaw == COUNTER_HIGH) - (flaw == COUNTER_LOW));
     for (; times > 0; times--, sum -= delta)
-        feed_entry(books, slice_from_buf(&key),
-                   (struct txn_journal_entry){.delta = delta, .sum = sum, .note = id});
+        feed_entry(
+            books, slice_from_buf(&key),
+            (struct txn_journal_entry){.delta = delta, .sum = sum, .note = slice_from_buf(&note)});
     if (flaw != NO_OLD_ENTRY)
         feed_entry(books, slice_from_buf(&key),
                    (struct txn_journal_entry){.delta = opened, .sum = opened});
     buf_done(&key);
+    buf_done(&note);
 }
 
 static void feed_row(struct books *books, const char *prefix, struct slice id, int64_t amount) {
@@ -71,7 +86,7 @@ static void expect(enum payments_form form, uint8_t outcome, enum flaw flaw, con
         bool flawed = flaw == ABSENT || i == (flaw == BELOW_ZERO ? 0 : payment.leg_count - 1);
         feed_account(&books, payment.legs[i], slice_from_buf(&id), flawed ? flaw : NONE);
     }
-    if (form == PAYMENTS_PURCHASE && flaw != NO_ROW && flaw != ABSENT)
+    if (payments_have_orders(form) && flaw != NO_ROW && flaw != ABSENT)
         feed_row(&books, PAYMENTS_ORDER_PREFIX, slice_from_buf(&id), payment.amount);
     if (form == PAYMENTS_RESERVATION && flaw != ABSENT) {
         int64_t amount = payment.amount + (flaw == OTHER_AMOUNT);
@@ -92,7 +107,7 @@ static void expect(enum payments_form form, uint8_t outcome, enum flaw flaw, con
 
 /* What the client was told decides whether a payment must be there, or must not. */
 Test(bench_books, holds_each_form_against_its_outcome) {
-    for (enum payments_form form = PAYMENTS_PAYMENT; form <= PAYMENTS_RESERVATION; form++) {
+    for (enum payments_form form = PAYMENTS_PAYMENT; form <= PAYMENTS_PENDING; form++) {
         expect(form, BENCH_DONE, NONE, "0 0 0 0");
         expect(form, BENCH_DONE, ABSENT, "1 0 0 0");
         expect(form, BENCH_UNKNOWN, NONE, "0 0 0 0");
@@ -102,12 +117,17 @@ Test(bench_books, holds_each_form_against_its_outcome) {
     }
 }
 
-/* Only a hold may be left half done. */
+/* Only a hold or a pending transfer may be left half done. */
 Test(bench_books, finds_a_payment_that_is_not_booked_once_and_whole) {
     expect(PAYMENTS_PAYMENT, BENCH_UNKNOWN, NO_LAST_LEG, "1 0 0 0");
     expect(PAYMENTS_HOLD, BENCH_UNKNOWN, NO_LAST_LEG, "0 0 0 0");
     expect(PAYMENTS_HOLD, BENCH_DONE, NO_LAST_LEG, "1 0 0 0");
     expect(PAYMENTS_PURCHASE, BENCH_DONE, NO_ROW, "1 0 0 0");
+    expect(PAYMENTS_LEDGER_PURCHASE, BENCH_DONE, NO_ROW, "1 0 0 0");
+    expect(PAYMENTS_TRANSFER, BENCH_UNKNOWN, NO_LAST_LEG, "1 0 0 0");
+    expect(PAYMENTS_PENDING, BENCH_UNKNOWN, NO_LAST_LEG, "0 0 0 0");
+    expect(PAYMENTS_PENDING, BENCH_DONE, NO_LAST_LEG, "1 0 0 0");
+    expect(PAYMENTS_TRANSFER, BENCH_DONE, TWICE, "0 1 0 0");
     expect(PAYMENTS_PAYMENT, BENCH_DONE, TWICE, "0 1 0 0");
     expect(PAYMENTS_PAYMENT, BENCH_DONE, OTHER_AMOUNT, "2 0 0 0");
     expect(PAYMENTS_RESERVATION, BENCH_DONE, OTHER_AMOUNT, "1 0 0 0");
@@ -117,6 +137,7 @@ Test(bench_books, finds_a_payment_that_is_not_booked_once_and_whole) {
 Test(bench_books, finds_a_counter_that_its_rows_do_not_explain) {
     expect(PAYMENTS_PAYMENT, BENCH_DONE, COUNTER_LOW, "1 0 0 0");
     expect(PAYMENTS_PAYMENT, BENCH_DONE, COUNTER_HIGH, "0 1 0 0");
+    expect(PAYMENTS_TRANSFER, BENCH_DONE, COUNTER_HIGH, "0 1 0 0");
     expect(PAYMENTS_RESERVATION, BENCH_DONE, COUNTER_LOW, "1 0 0 0");
     expect(PAYMENTS_RESERVATION, BENCH_DONE, COUNTER_HIGH, "0 1 0 0");
     expect(PAYMENTS_PAYMENT, BENCH_DONE, NO_OLD_ENTRY, "0 1 0 0");

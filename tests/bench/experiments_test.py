@@ -14,6 +14,8 @@ sys.path += [str(BENCH / folder) for folder in ("harness", "compare", "faults", 
 
 import compare  # noqa: E402
 import faults  # noqa: E402
+import ledger_floors  # noqa: E402
+import payment_floors  # noqa: E402
 import scale  # noqa: E402
 from floors import Bounds, Figure, at_least, at_most, report  # noqa: E402
 
@@ -41,6 +43,13 @@ class Floors(unittest.TestCase):
     def test_what_could_not_be_measured_is_not_met(self):
         code, line = reported([], ["nodes"])
         self.assertEqual((code, line["met"]), (2, False))
+
+
+class LedgerFloors(unittest.TestCase):
+    def test_rows_that_are_chosen_together_share_their_transfers(self):
+        [(setup, batch)] = ledger_floors.batches_of(["cpu", "pending"], ranges=3)
+        self.assertEqual((setup.ranges, setup.slow), (3, True))
+        self.assertEqual([side.form for side in payment_floors.sides_of(batch)], ["transfer", "order", "pending"])
 
 
 class Aliases(unittest.TestCase):

@@ -1,0 +1,197 @@
+/* Of a pending transfer, an operation's `subject` is 1 once its posting is due. */
+#include "bench/transfers.h"
+
+#include "base/containers/list.h"
+#include "base/memory.h"
+#include "base/numbers.h"
+#include "bench/digits.h"
+#include "rpc/kv/ledger/client.h"
+
+#define WORLD "world"
+#define DEPOSITS_PER_TRANSFER (LEDGER_LEGS_MAX - 1)
+
+void transfers_done(struct transfers *transfers) {
+    payments_done(&transfers->payments);
+    arena_done(&transfers->arena);
+    buf_done(&transfers->scratch);
+}
+
+struct slice transfers_id_of_note(struct slice note) {
+    const struct slice posting = SLICE_LITERAL(PAYMENTS_POSTING_PREFIX);
+    struct ledger_note parts;
+    if (!ledger_note_decode(note, &parts)) return SLICE_EMPTY;
+    if (!slice_has_prefix(parts.transfer, posting)) return parts.transfer;
+    return slice_make(parts.transfer.data + posting.len, parts.transfer.len - posting.len);
+}
+
+/* ---- the parts of a call ---- */
+
+static struct slice account_id(struct transfers *transfers, uint64_t account) {
+    buf_assign(&transfers->scratch, SLICE_LITERAL(PAYMENTS_LEDGER_ID_PREFIX));
+    bench_append_decimal(&transfers->scratch, account, PAYMENTS_ACCOUNT_DIGITS);
+    return arena_copy(&transfers->arena, slice_from_buf(&transfers->scratch));
+}
+
+static struct ledger_request *begin_request(struct transfers *transfers, enum ledger_op op) {
+    arena_reset(&transfers->arena);
+    transfers->request = arena_alloc(&transfers->arena, sizeof(*transfers->request));
+    *transfers->request =
+        (struct ledger_request){.op = op, .ledger = SLICE_LITERAL(PAYMENTS_LEDGER)};
+    return transfers->request;
+}
+
+static struct ledger_transfer *begin_transfer(struct transfers *transfers) {
+    struct ledger_request *request = begin_request(transfers, LEDGER_MAKE_TRANSFER);
+    struct ledger_transfer *transfer = arena_alloc(&transfers->arena, sizeof(*transfer));
+    *transfer = (struct ledger_transfer){0};
+    request->transfer_count = 1;
+    request->transfers = transfer;
+    return transfer;
+}
+
+/* ---- the target ---- */
+
+struct caller {
+    router_done_fn *done;
+    void *ctx;
+};
+
+/* The accounts are rich and nobody is frozen, so any other answer than DONE ends the run. */
+static void on_reply(void *ctx, const struct ledger_reply *reply) {
+    const struct caller caller = *(struct caller *)ctx;
+    struct router_reply answer = {.code = ROUTER_INVALID, .text = reply->text};
+    if (reply->result == LEDGER_DONE) answer.code = ROUTER_OK;
+    if (reply->result == LEDGER_FAILED) answer.code = reply->failure.code;
+    if (reply->decline.cause == LEDGER_CAUSE_NO_ACCOUNT)
+        answer.text = SLICE_LITERAL("an account does not exist; leave out --no-open");
+    memory_free(ctx);
+    caller.done(caller.ctx, &answer);
+}
+
+/* The engine's request has only the deadline. */
+static void submit(void *ctx, uint32_t client, const struct router_request *request,
+                   router_done_fn *done, void *done_ctx) {
+    struct transfers *transfers = ctx;
+    struct caller *caller = MEMORY_NEW(struct caller);
+    *caller = (struct caller){done, done_ctx};
+    transfers->request->deadline_us = request->deadline_us;
+    ledger_client_submit(bench_session_ledger_client(transfers->payments.session, client),
+                         transfers->request, on_reply, caller);
+}
+
+struct bench_target transfers_target(struct transfers *transfers) {
+    return (struct bench_target){transfers, submit};
+}
+
+/* ---- what the workloads share ---- */
+
+static struct transfers *transfers_of(void *payments) {
+    return CONTAINER_OF(payments, struct transfers, payments);
+}
+
+static bool judge(void *ctx, const struct bench_op *op, const struct router_reply *reply,
+                  enum bench_outcome *ret_outcome, struct buf *error) {
+    *ret_outcome = BENCH_DONE;
+    return true;
+}
+
+/* ---- payments ---- */
+
+static void request_payment(void *ctx, const struct bench_op *op,
+                            struct router_request *ret_request) {
+    struct transfers *transfers = transfers_of(ctx);
+    struct payments *payments = ctx;
+    struct ledger_transfer *transfer = begin_transfer(transfers);
+    buf_clear(&payments->id);
+    payments_append_id(&payments->id, &payments->config, op->entry);
+    transfer->id = slice_from_buf(&payments->id);
+    if (op->subject != 0) {
+        buf_assign(&transfers->scratch, SLICE_LITERAL(PAYMENTS_POSTING_PREFIX));
+        buf_append(&transfers->scratch, transfer->id);
+        *transfer = (struct ledger_transfer){
+            .id = slice_from_buf(&transfers->scratch), .kind = LEDGER_POSTING, .of = transfer->id};
+        return;
+    }
+    const struct payment payment = payments_draw(&payments->config, op->entry);
+    struct ledger_leg *legs =
+        ARENA_NEW_ARRAY(&transfers->arena, struct ledger_leg, payment.leg_count);
+    for (uint32_t i = 0; i < payment.leg_count; i++)
+        legs[i] = (struct ledger_leg){account_id(transfers, payment.legs[i].account),
+                                      payment.legs[i].delta};
+    transfer->leg_count = payment.leg_count;
+    transfer->legs = legs;
+    if (payments->config.form == PAYMENTS_PENDING) {
+        transfer->kind = LEDGER_PENDING;
+        transfer->timeout_ms = PAYMENTS_HOLD_TTL_MS;
+    }
+    if (payments_have_orders(payments->config.form)) {
+        payments->ops[transfer->op_count++] = payments_order(payments, &payment);
+        transfer->ops = payments->ops;
+    }
+}
+
+static enum bench_step step(void *ctx, struct bench_op *op, const struct router_reply *reply) {
+    const struct payments *payments = ctx;
+    if (payments->config.form != PAYMENTS_PENDING || op->subject != 0) return BENCH_STEP_JUDGE;
+    op->subject = 1;
+    return BENCH_STEP_NEXT;
+}
+
+struct bench_workload transfers_workload(struct transfers *transfers) {
+    struct bench_workload workload = payments_workload(&transfers->payments);
+    workload.request = request_payment;
+    workload.step = step;
+    workload.judge = judge;
+    return workload;
+}
+
+/* ---- opening the accounts ---- */
+
+static void ignore(void *ctx, const struct bench_op *op, enum bench_outcome outcome) {}
+
+static bool next_opening(void *ctx, struct bench_op *op) {
+    const struct transfers *transfers = ctx;
+    return op->sequence <= transfers->payments.config.accounts;
+}
+
+/* The world comes first, so that a missing permission shows at once. */
+static void request_opening(void *ctx, const struct bench_op *op,
+                            struct router_request *ret_request) {
+    struct ledger_request *request = begin_request(ctx, LEDGER_OPEN_ACCOUNT);
+    const bool is_world = op->sequence == 0;
+    request->id = is_world ? SLICE_LITERAL(WORLD) : account_id(ctx, op->sequence - 1);
+    request->change.terms = (struct ledger_terms){
+        .currency = "EUR", .decimals = 2, .state = LEDGER_OPEN, .floor.is_set = !is_world};
+}
+
+struct bench_workload transfers_openings(struct transfers *transfers) {
+    return (struct bench_workload){transfers, next_opening, request_opening, NULL, judge, ignore};
+}
+
+static bool next_deposit(void *ctx, struct bench_op *op) {
+    const struct transfers *transfers = ctx;
+    op->subject = op->sequence * DEPOSITS_PER_TRANSFER;
+    return op->subject < transfers->payments.config.accounts;
+}
+
+static void request_deposit(void *ctx, const struct bench_op *op,
+                            struct router_request *ret_request) {
+    struct transfers *transfers = ctx;
+    const uint32_t count =
+        (uint32_t)min_u64(DEPOSITS_PER_TRANSFER, transfers->payments.config.accounts - op->subject);
+    struct ledger_transfer *transfer = begin_transfer(transfers);
+    struct ledger_leg *legs = ARENA_NEW_ARRAY(&transfers->arena, struct ledger_leg, count + 1);
+    for (uint32_t i = 0; i < count; i++)
+        legs[i] =
+            (struct ledger_leg){account_id(transfers, op->subject + i), PAYMENTS_OPENING_BALANCE};
+    legs[count] =
+        (struct ledger_leg){SLICE_LITERAL(WORLD), -(txn_amount)count * PAYMENTS_OPENING_BALANCE};
+    buf_clear(&transfers->scratch);
+    buf_printf(&transfers->scratch, "deposits for %u from %u on", count, (unsigned)op->subject);
+    *transfer = (struct ledger_transfer){
+        .id = slice_from_buf(&transfers->scratch), .leg_count = count + 1, .legs = legs};
+}
+
+struct bench_workload transfers_deposits(struct transfers *transfers) {
+    return (struct bench_workload){transfers, next_deposit, request_deposit, NULL, judge, ignore};
+}
