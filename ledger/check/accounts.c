@@ -209,7 +209,6 @@ static void take_movement(struct ledger_pass *pass, size_t journal,
                                      .transfer = note->transfer,
                                      .kind = note->kind,
                                      .version = entry->name.version,
-                                     .is_moved = entry->origin == TXN_JOURNAL_IMPORTED,
                                      .amount = entry->delta,
                                      .held = note->held};
     ledger_facts_add(pass->facts, &fact, 1);

@@ -56,7 +56,6 @@ static void encode_fact(struct buf *out, const struct ledger_fact *fact) {
     encode_bytes(out, fact->other);
     encode_u8(out, (uint8_t)fact->kind);
     encode_u64(out, fact->version);
-    encode_u8(out, fact->is_moved);
     txn_amount_encode(out, fact->amount);
     txn_amount_encode(out, fact->held);
 }

@@ -17,7 +17,6 @@ struct ledger_fact {
     struct slice other; /* END: the posting; REVERSAL: the reversal */
     enum ledger_kind kind;
     uint64_t version; /* DEADLINE: the deadline */
-    bool is_moved;    /* imported or copied */
     /* An entry: its delta, and what its note says. END: a checksum of what is released. REVERSED:
      * the sign of the original's leg. */
     txn_amount amount, held;

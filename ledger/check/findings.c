@@ -47,10 +47,9 @@ static void report_entry(struct ledger_pass *pass, struct ledger_finding finding
                          const struct ledger_fact *fact) {
     const bool is_missing = finding.damage == LEDGER_DAMAGE_MISSING;
     ledger_pass_report(
-        pass, finding, "the journal of `%s` %s %s entry of %s (%s, version %" PRIu64 ") that %s",
+        pass, finding, "the journal of `%s` %s an entry of %s (%s, version %" PRIu64 ") that %s",
         fact->row == LEDGER_ROW_HELD ? "held" : "available", is_missing ? "lacks" : "has",
-        fact->is_moved ? "an imported" : "an", ledger_pass_digits(pass, fact->amount),
-        ledger_kind_name(fact->kind), fact->version,
+        ledger_pass_digits(pass, fact->amount), ledger_kind_name(fact->kind), fact->version,
         is_missing ? "the transfer calls for" : "no transfer calls for");
 }
 

@@ -34,12 +34,12 @@ static void expect_entry(struct ledger_pass *pass, struct ledger_checked_account
         ledger_facts_add(pass->facts, entry, -1);
 }
 
-/* `entry` has the kind, the version, and whether it was moved. */
-static void expect_entries(struct ledger_pass *pass, struct ledger_fact entry) {
+/* An entry's origin does not count: a lost entry or record may have been restored by itself. */
+static void expect_entries(struct ledger_pass *pass, enum ledger_kind kind, uint64_t version) {
     const struct ledger_record *record = &pass->transfer_rows.record;
-    entry.transfer = record->id;
+    struct ledger_fact entry = {.transfer = record->id, .kind = kind, .version = version};
     for (uint32_t i = 0; i < record->leg_count; i++) {
-        const struct ledger_movement movement = ledger_movement_of(entry.kind, &record->legs[i]);
+        const struct ledger_movement movement = ledger_movement_of(kind, &record->legs[i]);
         if (!ledger_movement_is_entered(movement)) continue;
         entry.account = record->legs[i].account;
         struct ledger_checked_account *account = ledger_pass_find_account(pass, entry.account);
@@ -83,13 +83,12 @@ static txn_amount checksum_of_held(const struct ledger_pass *pass) {
     return checksum;
 }
 
-static void expect_end(struct ledger_pass *pass, bool is_moved) {
+static void expect_end(struct ledger_pass *pass) {
     const struct ledger_record *posting = &pass->transfer_rows.record;
     const struct ledger_fact end = {.row = LEDGER_ROW_END,
                                     .transfer = posting->of,
                                     .other = posting->id,
                                     .version = posting->version,
-                                    .is_moved = is_moved,
                                     .amount = checksum_of_held(pass)};
     ledger_facts_add(pass->facts, &end, -1);
 }
@@ -194,12 +193,9 @@ static void take_record(struct ledger_pass *pass, const struct range_row *row) {
         pass->summary.declined++;
         return;
     }
-    const bool is_moved = record->version != row->version;
     check_balance(pass, row);
-    expect_entries(pass, (struct ledger_fact){.kind = record->kind,
-                                              .version = record->version,
-                                              .is_moved = is_moved});
-    if (record->kind == LEDGER_POSTING) expect_end(pass, is_moved);
+    expect_entries(pass, record->kind, record->version);
+    if (record->kind == LEDGER_POSTING) expect_end(pass);
     if (record->kind == LEDGER_REVERSAL) expect_reversed(pass);
 }
 
@@ -215,17 +211,16 @@ static void take_end(struct ledger_pass *pass, const struct range_row *row) {
                            "the row is no end of this pending transfer");
         return;
     }
-    struct ledger_fact fact = {.version = end.version, .is_moved = end.version != row->version};
     if (end.kind != LEDGER_POSTING) {
-        fact.kind = end.kind;
-        expect_entries(pass, fact);
+        expect_entries(pass, end.kind, end.version);
         return;
     }
-    fact.row = LEDGER_ROW_END;
-    fact.transfer = pending->id;
-    fact.other = end.posting;
-    fact.amount = checksum_of_held(pass);
-    ledger_facts_add(pass->facts, &fact, 1);
+    const struct ledger_fact posted = {.row = LEDGER_ROW_END,
+                                       .transfer = pending->id,
+                                       .other = end.posting,
+                                       .version = end.version,
+                                       .amount = checksum_of_held(pass)};
+    ledger_facts_add(pass->facts, &posted, 1);
 }
 
 static void take_reversed(struct ledger_pass *pass, uint32_t index, const struct range_row *row) {

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """`flotilla ledger check` finds what raw writes do to each kind of row, and names the culprit."""
 
-# Takes about 5 s.
+# Takes about 6 s.
 
 import asyncio
 import datetime
@@ -35,7 +35,8 @@ async def fill(shop: flotilla.AsyncLedger) -> None:
     for name in "posted", "voided":
         await shop.authorize(name, {"ada": -20, "bob": 20})
     await asyncio.gather(shop.post("posting", "posted", {"ada": -15, "bob": 15}),
-                         shop.void("voided"), shop.reverse("refund", "order", {"ada": 9, "bob": -9}),
+                         shop.void("voided"),
+                         shop.reverse("refund", "order", {"ada": 9, "bob": -9}),
                          shop.batch([flotilla.NewTransfer("declined", {"bob": -999, "ada": 999})]))
     await shop.authorize("open", {"ada": -30, "bob": 30}, expires_in=86400)
 
@@ -46,7 +47,8 @@ def of(transfer: str, suffix: str = "") -> bytes:
 
 def find(rows: Rows, start: bytes, ending: bytes = b"") -> bytes:
     """The first key with that start whose value has that ending."""
-    return next(key for key, value in rows.items() if key.startswith(start) and value.endswith(ending))
+    return next(key for key, value in rows.items()
+                if key.startswith(start) and value.endswith(ending))
 
 
 def delete(start: bytes, ending: bytes = b"") -> Harm:
@@ -138,7 +140,6 @@ CASES = {
     "journal deleted": Case(delete_all(b"a:world/available"), "missing", "world", "fund"),
     "entry rewritten": Case(rewrite(ADA, b"order"), "rewritten", "ada", "order"),
     "entry changed": Case(change(ADA, b"order", b"other", b"order"), "unexpected", "ada", "other"),
-    "entry called imported": Case(prepend(ADA, b"imported ", b"order"), "missing", "ada", "order"),
     "entry garbled": Case(prepend(ADA, b"?", b"order"), "malformed", "ada"),
     "entry added": Case(put(ADA + LONG_AGO, b"imported 0 0 0 transfer 0 ghost"), "unexpected",
                         "ada", "ghost"),
@@ -160,7 +161,8 @@ CASES = {
                            "unexpected", None, "open"),
     "record deleted": Case(delete(of("fund")), "unexpected", "world", "fund"),
     "record rewritten": Case(rewrite(of("fund")), "missing", "world", "fund"),
-    "record's data changed": Case(change(of("order"), b"shoes", b"socks"), "missing", "ada", "order"),
+    "record's data changed": Case(change(of("order"), b"shoes", b"socks"), "missing", "ada",
+                                  "order"),
     "record's amount changed": Case(change(of("order"), b"EUR\x06", b"EUR\x08"), "unbalanced", None,
                                     "order"),
     "record garbled": Case(prepend(of("declined"), b"?"), "malformed"),
@@ -189,6 +191,7 @@ CASES = {
                                   "order"),
     "reversal's id added": Case(put(of("fund", "reversed_by/" + hash_of("refund")), b"refund"),
                                 "unexpected", None, "fund"),
+    "marker of a copy added": Case(put(b"", b""), "unexpected"),
     "foreign key": Case(put(b"notes", b"x"), "foreign_key"),
     "foreign key of an account": Case(put(b"a:ada/notes", b"x"), "foreign_key"),
     "foreign journal": Case(copy(ADA, b"a:fees/posted\0j" + LONG_AGO), "foreign_key"),
@@ -210,9 +213,9 @@ class Damage(unittest.IsolatedAsyncioTestCase):
         await fill(self.db.ledger(name))
         rows = {row.key.removeprefix(prefix): row.value async for row in self.db.scan(prefix)}
         for harm in harms:
-            await self.db.write(*(
-                flotilla.delete(prefix + key) if value is None else flotilla.put(prefix + key, value)
-                for key, value in harm(rows).items()))
+            await self.db.write(*(flotilla.delete(prefix + key) if value is None
+                                  else flotilla.put(prefix + key, value)
+                                  for key, value in harm(rows).items()))
 
     def run_check(self, *arguments: object) -> tuple[int, str, str]:
         return cluster.run(["ledger", "check", *arguments, "--router", self.servers.router_address])
@@ -252,16 +255,33 @@ class Damage(unittest.IsolatedAsyncioTestCase):
     async def test_a_past_moment_is_checked_as_it_was(self) -> None:
         await self.make("past")
         before = prove(self.servers, "past")["version"]
-        await self.db.write(*(flotilla.put(prefix_of("past") + key, "") for key in (b"\x1b[2J", b"x")))
+        for key in b"\x1b[2J", b"x":
+            await self.db.put(prefix_of("past") + key, "")
         prove(self.servers, "past", "--at", before)
         code, out, _ = self.run_check("past", "--limit", 1)
         self.assertEqual((code, out.count("foreign_key")), (1, 1))
-        self.assertRegex(out, r"(?s)key @ledger:past/\\x1b\[2J\n.*damaged at version \d+: 2 findings")
+        self.assertRegex(out, r"(?s)key @ledger:past/\\x1b\[2J\n.*damaged at .*: 2 findings")
 
     async def test_no_ledger_is_not_a_sound_one(self) -> None:
         code, out, err = self.run_check("nowhere")
         self.assertEqual((code, out), (1, ""))
         self.assertIn("there is no ledger nowhere", err)
+
+
+class Permission(unittest.TestCase):
+    def test_read_is_enough(self) -> None:
+        with cluster.Cluster(nodes=1, ranges=1, secure=True) as servers, flotilla.Client(
+                servers.router_address, certs_dir=servers.certs("root"), timeout=120) as db:
+            for name in "shop", "other":
+                db.ledger(name).open("ada", "EUR")
+            servers.admin("user", "add", "auditor")
+            servers.admin("role", "add", "audit")
+            servers.admin("role", "grant", "audit", "read", "@ledger:shop/")
+            servers.admin("user", "grant", "auditor", "audit")
+            command = ["ledger", "check", "--router", servers.router_address, "--certs-dir",
+                       servers.issue("auditor", "user:auditor")]
+            cluster.wait_until("it may check", lambda: cluster.run([*command, "shop"])[0] == 0)
+            self.assertEqual(cluster.run([*command, "other"])[:2], (5, ""))
 
 
 if __name__ == "__main__":

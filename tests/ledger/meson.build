@@ -1,0 +1,4 @@
+test('ledger', executable('test_ledger',
+  'check_test.c',
+  dependencies: [criterion_dep, ledger_dep, single_threaded_dep]),
+  timeout: 300)
