@@ -1,40 +1,143 @@
-/* `flotilla ledger account`. */
+/* `flotilla ledger account` and `accounts`: balances. */
 #include "cmd/ledger/decimal.h"
 #include "cmd/ledger/group.h"
-#include "cmd/ledger/session.h"
+#include "cmd/ledger/listing.h"
+#include "cmd/ledger/print.h"
+#include "cmd/moment.h"
 
 struct account_options {
     struct kv_options kv;
+    bool csv;
 };
 
-static const struct config_option account_options[] = {KV_CONNECTION(struct account_options)};
+static const struct config_option account_options[] = {
+    KV_ENTRY(struct account_options, "at", CONFIG_TEXT, at, "now", "", 0, 0,
+             "a version, a time (2026-12-26 14:05) or an age (-30d), however long ago"),
+    LEDGER_OPTIONS(struct account_options),
+};
 
 static const struct config_table account_table = {
     .command = "ledger account",
-    .synopsis = "Prints what an account has available.",
-    .examples = "  flotilla ledger account shop ada\n",
+    .synopsis = "Prints an account's present terms, and its posted, held and available amounts now "
+                "or at a past moment. Exit codes: 0 exact, 1 there is no such account, or a warning "
+                "says why the amounts are not exact, 2 usage error, 3 timed out, 5 permission denied.",
+    .examples = "  flotilla ledger account shop ada\n"
+                "  flotilla ledger account shop ada --at '2026-12-01 00:00 UTC'\n",
     TABLE_OPTIONS(account_options),
     LEDGER_OPERANDS(struct account_options, " ACCOUNT", 2, 2),
 };
 
+static const struct config_option accounts_options[] = {
+    LEDGER_CSV_OPTION(struct account_options),
+    LEDGER_OPTIONS(struct account_options),
+};
+
+static const struct config_table accounts_table = {
+    .command = "ledger accounts",
+    .synopsis = "Lists the accounts whose ids begin with PREFIX, with their balances, in the order "
+                "of their ids. Each 1,000 accounts are read at a moment of their own. Exit codes: 0 "
+                "done, 2 usage error, 3 timed out, 5 permission denied.",
+    .examples = "  flotilla ledger accounts shop\n"
+                "  flotilla ledger accounts shop seller/ --csv >sellers.csv\n",
+    TABLE_OPTIONS(accounts_options),
+    LEDGER_OPERANDS(struct account_options, " [PREFIX]", 1, 2),
+};
+
+/* ---- one account ---- */
+
+static void append_bound(struct buf *out, const char *name, struct ledger_bound bound,
+                         uint8_t decimals) {
+    ledger_begin_field(out, name);
+    if (bound.is_set) ledger_decimal_append(out, bound.amount, decimals);
+    buf_printf(out, "%s\n", bound.is_set ? "" : "none");
+}
+
+static void append_account(struct buf *out, const struct ledger_account *account) {
+    const struct ledger_terms *terms = &account->terms;
+    const txn_amount available = account->balances.available;
+    const txn_amount held = account->balances.held;
+    const struct moment_text time = moment_format(account->balances.at);
+    ledger_append_field(out, "account", account->id);
+    ledger_append_field(out, "currency", slice_from_text(terms->currency));
+    ledger_append_field(out, "state", slice_from_text(ledger_account_state_name(terms->state)));
+    append_bound(out, "floor", terms->floor, terms->decimals);
+    append_bound(out, "ceiling", terms->ceiling, terms->decimals);
+    ledger_append_field(out, "data", account->data);
+    ledger_append_field(out, "at", slice_from_text(time.text));
+    append_bound(out, "posted", (struct ledger_bound){true, ledger_posted(available, held)},
+                 terms->decimals);
+    append_bound(out, "held", (struct ledger_bound){true, held}, terms->decimals);
+    append_bound(out, "available", (struct ledger_bound){true, available}, terms->decimals);
+}
+
 static int print_account(struct ledger_session *session, void *target) {
-    const struct ledger_reply *reply =
-        ledger_ask(session, (struct ledger_request){.op = LEDGER_GET_ACCOUNT,
-                                                    .id = ledger_operand(session, 1)});
+    struct ledger_request request = {.op = LEDGER_GET_ACCOUNT, .id = ledger_operand(session, 1)};
+    struct buf out = {0};
+    if (!ledger_parse_moment(session, "--at", session->options->at, &request.until))
+        return CMD_USAGE;
+    const struct ledger_reply *reply = ledger_ask(session, request);
     if (reply->result != LEDGER_DONE) return ledger_complain(session, reply);
     const struct ledger_account *account = reply->accounts;
-    struct buf out = {0};
-    ledger_decimal_append(&out, account->balances.available, account->terms.decimals);
-    buf_printf(&out, " %s\n", account->terms.currency);
-    return kv_print_take(session->kv, &out) ? CMD_OK : CMD_FAILED;
+    if (session->options->json) {
+        kv_print_json_take(session->kv, ledger_json_account(json_object(), account));
+    } else {
+        append_account(&out, account);
+        (void)kv_print_take(session->kv, &out); /* kv_main tells */
+    }
+    if (account->balances.exact) return CMD_OK;
+    ledger_warn_not_exact(session, account->terms.state, request.until, account->balances.at);
+    return CMD_FAILED;
 }
 
-static int run_account(const struct command_args *args) {
+/* ---- the list ---- */
+
+static void add_row(struct ledger_listing *listing, const struct ledger_account *account) {
+    const struct ledger_balances *balances = &account->balances;
+    const uint8_t decimals = account->terms.decimals;
+    ledger_listing_add(listing, account->id);
+    ledger_listing_add_amount(listing, ledger_posted(balances->available, balances->held), decimals);
+    ledger_listing_add_amount(listing, balances->held, decimals);
+    ledger_listing_add_amount(listing, balances->available, decimals);
+    ledger_listing_add_text(listing, account->terms.currency);
+    ledger_listing_add_text(listing, ledger_account_state_name(account->terms.state));
+}
+
+static int print_accounts(struct ledger_session *session, void *target) {
+    static const struct table_column columns[] = {
+        {"account", TABLE_TEXT},  {"posted", TABLE_NUMBER}, {"held", TABLE_NUMBER},
+        {"available", TABLE_NUMBER}, {"currency", TABLE_TEXT}, {"state", TABLE_TEXT}, {0}};
+    const struct account_options *options = target;
+    struct ledger_request request = {
+        .op = LEDGER_LIST_ACCOUNTS, .id = ledger_operand(session, 1), .limit = LEDGER_PAGE_MAX};
+    struct ledger_listing listing = ledger_listing_make(session, columns, options->csv);
+    const struct ledger_reply *page;
+    do {
+        page = ledger_ask(session, request);
+        for (uint32_t i = 0; i < page->account_count; i++)
+            if (listing.form == LEDGER_LISTING_JSON)
+                ledger_listing_add_json_take(&listing,
+                                             ledger_json_account(json_object(), &page->accounts[i]));
+            else
+                add_row(&listing, &page->accounts[i]);
+        request.cursor = page->cursor;
+    } while (page->cursor.len > 0 && ledger_listing_flush(&listing));
+    ledger_listing_end(&listing, page->result == LEDGER_DONE);
+    return ledger_complain(session, page);
+}
+
+static int run_command(const struct command_args *args) {
     struct account_options options = {0};
-    return ledger_main(args, &options, &options.kv, print_account);
+    return ledger_main(args, &options, &options.kv,
+                       args->table == &account_table ? print_account : print_accounts);
 }
 
-const struct command command_ledger_account = {.name = "account",
-                                               .help = "print an account with its balances",
-                                               .run = run_account,
-                                               .table = &account_table};
+const struct command command_ledger_account = {
+    .name = "account",
+    .help = "print an account with its balances, now or at a past moment",
+    .run = run_command,
+    .table = &account_table};
+
+const struct command command_ledger_accounts = {.name = "accounts",
+                                                .help = "list accounts with their balances",
+                                                .run = run_command,
+                                                .table = &accounts_table};

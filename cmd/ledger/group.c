@@ -2,7 +2,23 @@
 
 /* clang-format off */
 static const struct command *const parts[] = {
+    &command_ledger_open,
+    &command_ledger_update,
+    &command_ledger_freeze,
+    &command_ledger_unfreeze,
+    &command_ledger_seal,
+    &command_ledger_close,
     &command_ledger_account,
+    &command_ledger_accounts,
+    &command_ledger_entries,
+
+    &command_ledger_transfer,
+    &command_ledger_authorize,
+    &command_ledger_post,
+    &command_ledger_void,
+    &command_ledger_reverse,
+    &command_ledger_show,
+    &command_ledger_pending,
 
     &command_ledger_check,
 
@@ -14,7 +30,8 @@ static const struct command *const parts[] = {
 /* clang-format on */
 
 static const struct command_heading headings[] = {
-    {&command_ledger_account, "Accounts"},
+    {&command_ledger_open, "Accounts"},
+    {&command_ledger_transfer, "Transfers"},
     {&command_ledger_check, "Whole ledgers"},
     {&command_statement, "Counters with journals, and idempotency keys"},
     {0}};

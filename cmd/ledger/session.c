@@ -1,5 +1,9 @@
 #include "cmd/ledger/session.h"
 
+#include "base/numbers.h"
+
+#define PROBE_US 1000000U
+
 struct start {
     const char *command;
     int (*run)(struct ledger_session *session, void *target);
@@ -39,11 +43,40 @@ struct slice ledger_operand(const struct ledger_session *session, size_t index) 
     return index < operands->count ? slice_from_text(operands->items[index].text) : SLICE_EMPTY;
 }
 
+bool ledger_parse_moment(const struct ledger_session *session, const char *flag, const char *text,
+                         uint64_t *ret_version) {
+    const bool is_moment = kv_parse_moment(session->command, flag, text, ret_version);
+    if (*ret_version == RANGE_AT_NOW) *ret_version = 0;
+    return is_moment;
+}
+
+/* The failure, if every address refuses the connection. Otherwise NULL. */
+static const struct ledger_reply *probe(struct ledger_session *session) {
+    struct ledger_reply *failure = NULL;
+    struct buf why = {0};
+    const uint64_t timeout_us = min_u64(PROBE_US, session->options->timeout_ms * 1000);
+    if (library_client_probe(kv_library(session->kv), timeout_us, &why) == ROUTER_UNAVAILABLE) {
+        failure = arena_alloc(&session->arena, sizeof(*failure));
+        *failure = (struct ledger_reply){.result = LEDGER_FAILED,
+                                         .text = arena_copy(&session->arena, slice_from_buf(&why)),
+                                         .failure.code = ROUTER_UNAVAILABLE};
+    }
+    buf_done(&why);
+    return failure;
+}
+
 const struct ledger_reply *ledger_ask(struct ledger_session *session,
                                       struct ledger_request request) {
+    const struct ledger_reply *failure = session->has_connected ? NULL : probe(session);
+    if (failure) return failure;
+    session->has_connected = true;
     request.ledger = session->ledger;
     const struct library_ledger_call call = {request, session->options->timeout_ms * 1000};
     return library_ledger_call(kv_library(session->kv), session->client, &call);
+}
+
+const struct ledger_reply *ledger_ask_for_account(struct ledger_session *session, struct slice id) {
+    return ledger_ask(session, (struct ledger_request){.op = LEDGER_GET_ACCOUNT, .id = id});
 }
 
 int ledger_exit_code(const struct ledger_reply *reply) {

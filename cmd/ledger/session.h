@@ -27,6 +27,7 @@ struct ledger_session {
      * interrupted, call ledger_client_cancel. */
     struct ledger_client *client;
     struct arena arena; /* for whatever lives as long as the command */
+    bool has_connected;
 };
 
 /* Loads the options into `target`, whose member is `options`, and runs the command. */
@@ -35,10 +36,16 @@ int ledger_main(const struct command_args *args, void *target, struct kv_options
 /* The operand at that place; the ledger has 0. Empty: it is not given. */
 struct slice ledger_operand(const struct ledger_session *session, size_t index);
 
+/* As kv_parse_moment, but "now" is 0 too. */
+bool ledger_parse_moment(const struct ledger_session *session, const char *flag, const char *text,
+                         uint64_t *ret_version);
+
 /* Fills in the ledger, and waits for the answer up to --timeout-ms. It prints nothing. The next
- * call replaces the reply. */
+ * call replaces the reply, whose parts may be in its request. The first call fails at once if no
+ * server takes the connection. */
 const struct ledger_reply *ledger_ask(struct ledger_session *session,
                                       struct ledger_request request);
+const struct ledger_reply *ledger_ask_for_account(struct ledger_session *session, struct slice id);
 /* Of a call's result: CMD_OK for DONE, CMD_USAGE for INVALID, CMD_DENIED, CMD_UNKNOWN or
  * CMD_UNAVAILABLE for FAILED, and otherwise CMD_FAILED. */
 int ledger_exit_code(const struct ledger_reply *reply);

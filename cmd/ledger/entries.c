@@ -1,0 +1,279 @@
+/* `flotilla ledger entries`: an account's statement. Its opening and closing balances are those
+ * around the entries that it prints, so it adds up also where --limit cuts it. */
+#include "base/numbers.h"
+#include "cmd/ledger/group.h"
+#include "cmd/ledger/listing.h"
+#include "cmd/ledger/print.h"
+#include "cmd/moment.h"
+
+struct entries_options {
+    struct kv_options kv;
+    char *after, *until, *cursor;
+    uint64_t limit;
+    bool newest_first, with_pending, csv;
+};
+
+#define OPTION(...) OPTION_OF(struct entries_options, __VA_ARGS__)
+
+static const struct config_option entries_options[] = {
+    OPTION("after", CONFIG_TEXT, after, "", "", 0, 0,
+           "only entries after this version, time (2026-12-01 00:00) or age (-30d)"),
+    OPTION("until", CONFIG_TEXT, until, "", "", 0, 0,
+           "only entries up to this version, time or age"),
+    OPTION("with-pending", CONFIG_BOOL, with_pending, "false", "", 0, 0,
+           "also pending transfers, voids and expiries, and the held and available amounts"),
+    OPTION("newest-first", CONFIG_BOOL, newest_first, "false", "", 0, 0,
+           "begin with the newest entry"),
+    OPTION("limit", CONFIG_U64, limit, "0", "rows", 0, UINT64_MAX,
+           "print at most this many entries; 0: no limit"),
+    OPTION("cursor", CONFIG_TEXT, cursor, "", "", 0, 0,
+           "go on where the same command has stopped at its --limit"),
+    LEDGER_CSV_OPTION(struct entries_options),
+    LEDGER_OPTIONS(struct entries_options),
+};
+
+static const struct config_table entries_table = {
+    .command = "ledger entries",
+    .synopsis =
+        "Prints an account's statement: the opening balance, each entry with its transfer, its "
+        "kind, its amount and the posted balance after it, and the closing balance. Pending "
+        "movements are left out, so a customer can be given it. With --json, both balances are in "
+        "a last object. Exit codes: 0 exact, 1 there is no such account, or a warning says why the "
+        "statement is not exact, 2 usage error, 3 timed out, 5 permission denied.",
+    .examples = "  flotilla ledger entries shop ada --newest-first --limit 10\n"
+                "  flotilla ledger entries shop ada --after '2026-11-01 00:00' \\\n"
+                "      --until '2026-12-01 00:00' --csv >november.csv\n",
+    TABLE_OPTIONS(entries_options),
+    LEDGER_OPERANDS(struct entries_options, " ACCOUNT", 2, 2),
+};
+
+#define FIRST_COLUMNS                                                       \
+    {"time", TABLE_TEXT}, {"transfer", TABLE_TEXT}, {"kind", TABLE_TEXT}, { \
+        "amount", TABLE_NUMBER                                              \
+    }
+
+static const struct table_column customer_columns[] = {
+    FIRST_COLUMNS, {"balance", TABLE_NUMBER}, {"currency", TABLE_TEXT}, {0}};
+static const struct table_column full_columns[] = {FIRST_COLUMNS,
+                                                   {"balance", TABLE_NUMBER},
+                                                   {"held", TABLE_NUMBER},
+                                                   {"available", TABLE_NUMBER},
+                                                   {"currency", TABLE_TEXT},
+                                                   {0}};
+
+struct balance {
+    bool is_known;
+    txn_amount posted, held;
+    uint64_t at; /* 0: not known */
+};
+
+struct statement {
+    struct ledger_session *session;
+    struct ledger_request request; /* of the next page */
+    bool is_resumed;               /* by --cursor */
+    struct ledger_terms terms;
+    struct ledger_listing listing;
+    uint64_t count;
+    struct balance opening, closing;
+    uint64_t reached; /* `until`, or the earlier moment that the cluster has reached */
+    bool exact;
+};
+
+/* It wraps as ledger_posted does. */
+static txn_amount less(txn_amount amount, txn_amount part) {
+    txn_amount rest;
+    (void)__builtin_sub_overflow(amount, part, &rest);
+    return rest;
+}
+
+/* ---- rows ---- */
+
+static void add_balances(struct statement *statement, struct balance balance) {
+    struct ledger_listing *listing = &statement->listing;
+    const uint8_t decimals = statement->terms.decimals;
+    ledger_listing_add_amount(listing, balance.posted, decimals);
+    if (statement->request.with_pending) {
+        ledger_listing_add_amount(listing, balance.held, decimals);
+        ledger_listing_add_amount(listing, less(balance.posted, balance.held), decimals);
+    }
+    ledger_listing_add_text(listing, statement->terms.currency);
+}
+
+static cJSON *add_balances_json(const struct statement *statement, cJSON *object,
+                                struct balance balance) {
+    ledger_json_amount(object, "posted", balance.posted);
+    if (!statement->request.with_pending) return object;
+    ledger_json_amount(object, "held", balance.held);
+    ledger_json_amount(object, "available", less(balance.posted, balance.held));
+    return object;
+}
+
+static void add_balance_row(struct statement *statement, bool is_opening) {
+    const struct balance balance = is_opening ? statement->opening : statement->closing;
+    struct ledger_listing *listing = &statement->listing;
+    if (!balance.is_known || listing->form == LEDGER_LISTING_JSON) return;
+    ledger_listing_add_time(listing, balance.at);
+    ledger_listing_add_text(listing, "");
+    ledger_listing_add_text(listing, is_opening ? "opening" : "closing");
+    ledger_listing_add_text(listing, "");
+    add_balances(statement, balance);
+}
+
+static void add_entry_row(struct statement *statement, const struct ledger_entry *entry,
+                          struct balance after) {
+    struct ledger_listing *listing = &statement->listing;
+    if (listing->form != LEDGER_LISTING_JSON) {
+        ledger_listing_add_time(listing, entry->version);
+        ledger_listing_add(listing, entry->transfer);
+        ledger_listing_add_text(listing, ledger_kind_name(entry->kind));
+        ledger_listing_add_amount(listing, entry->movement.posted, statement->terms.decimals);
+        add_balances(statement, after);
+        return;
+    }
+    cJSON *object = json_object();
+    ledger_json_moment(object, "version", entry->version);
+    json_add_bytes(object, "transfer", entry->transfer, false);
+    json_add_text(object, "kind", ledger_kind_name(entry->kind));
+    json_add_bool(object, "imported", entry->imported);
+    ledger_json_amount(object, "amount", entry->movement.posted);
+    if (statement->request.with_pending)
+        ledger_json_amount(object, "held_amount", entry->movement.held);
+    ledger_listing_add_json_take(listing, add_balances_json(statement, object, after));
+}
+
+/* ---- pages ---- */
+
+/* An entry that stands for archived ones is the opening balance. */
+static void take_opening_entry(struct statement *statement, struct balance balance) {
+    statement->opening = balance;
+    if (!statement->closing.is_known) statement->closing = balance;
+    common_complain_text(statement->session->command,
+                         "the entries up to %s are archived, so the statement opens there",
+                         moment_format(balance.at).text);
+}
+
+static void take_entry(struct statement *statement, const struct ledger_entry *entry) {
+    const bool newest_first = statement->request.newest_first;
+    const bool is_first = statement->count == 0;
+    const struct balance after = {true, ledger_posted(entry->available, entry->held), entry->held,
+                                  entry->version};
+    struct balance before = {true, less(after.posted, entry->movement.posted),
+                             less(after.held, entry->movement.held)};
+    if (entry->kind == LEDGER_OPENING && (newest_first || is_first)) {
+        take_opening_entry(statement, after);
+        return;
+    }
+    if (!newest_first && !statement->is_resumed) before.at = statement->request.after;
+    if (newest_first || !statement->opening.is_known) statement->opening = before;
+    if (!newest_first || !statement->closing.is_known) statement->closing = after;
+    if (is_first) add_balance_row(statement, !newest_first);
+    add_entry_row(statement, entry, after);
+    statement->count++;
+}
+
+static void take_closing(struct statement *statement, const struct ledger_account *account) {
+    const struct ledger_balances *told = &account->balances;
+    if (!account->has_balances) return;
+    statement->closing =
+        (struct balance){true, ledger_posted(told->available, told->held), told->held, told->at};
+    statement->reached = told->at;
+    statement->exact &= told->exact;
+}
+
+static void take_page(struct statement *statement, const struct ledger_reply *page) {
+    statement->exact &= page->exact;
+    if (statement->request.newest_first) take_closing(statement, page->accounts);
+    for (uint32_t i = 0; i < page->entry_count; i++)
+        take_entry(statement, &page->entries[i]);
+    if (!statement->request.newest_first) take_closing(statement, page->accounts);
+    statement->request.cursor = page->cursor;
+}
+
+/* ---- the end ---- */
+
+static void add_summary_json(struct statement *statement, const char *cursor) {
+    const struct balance balances[] = {statement->opening, statement->closing};
+    cJSON *object = json_object();
+    for (size_t i = 0; i < 2 && balances[i].is_known; i++) {
+        cJSON *told = json_add_object(object, i == 0 ? "opening" : "closing");
+        add_balances_json(statement, told, balances[i]);
+        if (balances[i].at > 0) ledger_json_moment(told, "at", balances[i].at);
+    }
+    json_add_text(object, "currency", statement->terms.currency);
+    json_add_u64(object, "decimals", statement->terms.decimals);
+    json_add_u64(object, "count", statement->count);
+    json_add_bool(object, "exact", statement->exact);
+    if (cursor[0]) json_add_text(object, "cursor", cursor);
+    ledger_listing_add_json_take(&statement->listing, object);
+}
+
+static int finish(struct statement *statement) {
+    const struct ledger_request *request = &statement->request;
+    const char *cursor = arena_copy_text(&statement->session->arena, request->cursor);
+    struct balance *opening = &statement->opening;
+    if (!opening->is_known) { /* it has no entries */
+        *opening = statement->closing;
+        opening->at = statement->is_resumed ? 0 : request->after;
+    }
+    if (request->newest_first && !cursor[0] && opening->at == 0) opening->at = request->after;
+    if (statement->count == 0) add_balance_row(statement, !request->newest_first);
+    add_balance_row(statement, request->newest_first);
+    if (statement->listing.form == LEDGER_LISTING_JSON) add_summary_json(statement, cursor);
+    ledger_listing_end(&statement->listing, true);
+    if (cursor[0] && statement->listing.form != LEDGER_LISTING_JSON)
+        common_complain_text(statement->session->command,
+                             "more entries may follow; go on with --cursor %s", cursor);
+    if (statement->exact) return CMD_OK;
+    ledger_warn_not_exact(statement->session, statement->terms.state, request->until,
+                          statement->reached);
+    return CMD_FAILED;
+}
+
+static int read_pages(struct statement *statement, uint64_t limit) {
+    const struct ledger_reply *page;
+    do {
+        statement->request.limit = (uint32_t)min_u64(limit - statement->count, LEDGER_PAGE_MAX);
+        page = ledger_ask(statement->session, statement->request);
+        if (page->result != LEDGER_DONE) break;
+        take_page(statement, page);
+        if (page->cursor.len == 0 || statement->count >= limit) return finish(statement);
+    } while (ledger_listing_flush(&statement->listing));
+    ledger_listing_end(&statement->listing, false);
+    return ledger_complain(statement->session, page);
+}
+
+static int print_statement(struct ledger_session *session, void *target) {
+    const struct entries_options *options = target;
+    struct statement statement = {.session = session,
+                                  .request = {.op = LEDGER_STATEMENT,
+                                              .id = ledger_operand(session, 1),
+                                              .newest_first = options->newest_first,
+                                              .with_pending = options->with_pending,
+                                              .cursor = slice_from_text(options->cursor)},
+                                  .is_resumed = options->cursor[0] != 0,
+                                  .exact = true};
+    struct ledger_request *request = &statement.request;
+    if (!kv_parse_moment(session->command, "--after", options->after, &request->after) ||
+        !ledger_parse_moment(session, "--until", options->until, &request->until))
+        return CMD_USAGE;
+    const struct ledger_reply *found = ledger_ask_for_account(session, request->id);
+    if (found->result != LEDGER_DONE) return ledger_complain(session, found);
+    statement.terms = found->accounts->terms;
+    if (request->after == RANGE_AT_NOW) request->after = found->accounts->balances.at;
+    /* Without an end, the statement of a busy account might never finish. */
+    if (request->until == 0) request->until = max_u64(found->accounts->balances.at, request->after);
+    statement.reached = request->until;
+    statement.listing = ledger_listing_make(
+        session, options->with_pending ? full_columns : customer_columns, options->csv);
+    return read_pages(&statement, options->limit > 0 ? options->limit : UINT64_MAX);
+}
+
+static int run_command(const struct command_args *args) {
+    struct entries_options options = {0};
+    return ledger_main(args, &options, &options.kv, print_statement);
+}
+
+const struct command command_ledger_entries = {.name = "entries",
+                                               .help = "print an account's statement, also as CSV",
+                                               .run = run_command,
+                                               .table = &entries_table};

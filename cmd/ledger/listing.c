@@ -1,0 +1,113 @@
+#include "cmd/ledger/listing.h"
+
+#include <unistd.h>
+
+#include "cmd/ledger/decimal.h"
+#include "cmd/moment.h"
+
+/* At a terminal, a longer list begins anew with its header. */
+#define ALIGNED_ROWS_MAX 5000U
+
+/* A spreadsheet may skip blanks and quotes before a formula. With its own ' among the marks, a
+ * reader can always take one ' away. */
+static bool looks_like_formula(struct slice text) {
+    static const char *const marks[] = {"=", "+", "-", "@", "'", "\uff1d", "\uff0b", "\uff0d", "\uff20"};
+    while (text.len > 0 && (text.data[0] <= ' ' || text.data[0] == '"'))
+        text = slice_make(text.data + 1, text.len - 1);
+    for (size_t i = 0; i < sizeof(marks) / sizeof(*marks); i++)
+        if (slice_has_prefix(text, slice_from_text(marks[i]))) return true;
+    return false;
+}
+
+/* Where the separator of lists is a semicolon, spreadsheets begin a cell there despite the quotes.
+ */
+static void append_csv_text(struct buf *out, struct slice text) {
+    bool needs_quotes = false;
+    for (size_t i = 0; i < text.len; i++)
+        needs_quotes |= text.data[i] < ' ' || strchr(",;\"", text.data[i]);
+    if (needs_quotes) buf_append_byte(out, '"');
+    for (size_t i = 0; i < text.len; i++) {
+        if ((i == 0 || text.data[i - 1] == ';' || text.data[i - 1] < ' ') &&
+            looks_like_formula(slice_make(text.data + i, text.len - i)))
+            buf_append_byte(out, '\'');
+        if (text.data[i] == '"') buf_append_byte(out, '"');
+        buf_append_byte(out, text.data[i]);
+    }
+    if (needs_quotes) buf_append_byte(out, '"');
+}
+
+struct ledger_listing ledger_listing_make(const struct ledger_session *session,
+                                          const struct table_column *columns, bool csv) {
+    struct ledger_listing listing = {
+        .kv = session->kv, .columns = columns, .table.columns = columns};
+    if (!csv && session->options->json) {
+        listing.form = LEDGER_LISTING_JSON;
+    } else if (csv || !isatty(STDOUT_FILENO)) {
+        listing.form = csv ? LEDGER_LISTING_CSV : LEDGER_LISTING_TABS;
+        for (const struct table_column *column = columns; column->header; column++)
+            ledger_listing_add_text(&listing, column->header);
+        listing.row_count = 0;
+    }
+    return listing;
+}
+
+void ledger_listing_add(struct ledger_listing *listing, struct slice cell) {
+    const struct table_column *column = &listing->columns[listing->column];
+    const bool is_last = !column[1].header;
+    ASSERT(listing->form != LEDGER_LISTING_JSON);
+    listing->row_count += is_last;
+    listing->column = is_last ? 0 : listing->column + 1;
+    if (listing->form == LEDGER_LISTING_ALIGNED) {
+        table_add(&listing->table, cell);
+        listing->table_rows += is_last;
+        return;
+    }
+    const uint8_t separator = listing->form == LEDGER_LISTING_CSV ? ',' : '\t';
+    if (listing->form == LEDGER_LISTING_CSV && column->kind != TABLE_NUMBER)
+        append_csv_text(&listing->out, cell);
+    else
+        kv_append_word(&listing->out, cell, false);
+    buf_append_byte(&listing->out, is_last ? '\n' : separator);
+}
+
+void ledger_listing_add_text(struct ledger_listing *listing, const char *cell) {
+    ledger_listing_add(listing, slice_from_text(cell));
+}
+
+void ledger_listing_add_amount(struct ledger_listing *listing, txn_amount amount,
+                               uint8_t decimals) {
+    struct buf text = {0};
+    ledger_decimal_append(&text, amount, decimals);
+    ledger_listing_add(listing, slice_from_buf(&text));
+    buf_done(&text);
+}
+
+void ledger_listing_add_time(struct ledger_listing *listing, uint64_t version) {
+    const struct moment_text time = moment_format(version);
+    ledger_listing_add_text(listing, version > 0 ? time.text : "");
+}
+
+void ledger_listing_add_json_take(struct ledger_listing *listing, cJSON *object) {
+    json_print_take(&listing->out, object);
+    buf_append_byte(&listing->out, '\n');
+    listing->row_count++;
+}
+
+static bool print_rows(struct ledger_listing *listing) {
+    ASSERT_CMP(listing->column, ==, 0);
+    if (listing->table_rows > 0) table_print_take(&listing->table, &listing->out);
+    listing->table = (struct table){.columns = listing->columns};
+    listing->table_rows = 0;
+    return kv_print_take(listing->kv, &listing->out);
+}
+
+bool ledger_listing_flush(struct ledger_listing *listing) {
+    const bool waits =
+        listing->form == LEDGER_LISTING_ALIGNED && listing->table_rows < ALIGNED_ROWS_MAX;
+    return waits || print_rows(listing);
+}
+
+void ledger_listing_end(struct ledger_listing *listing, bool is_complete) {
+    if (!is_complete && listing->row_count == 0) buf_clear(&listing->out);
+    (void)print_rows(listing); /* kv_main tells */
+}

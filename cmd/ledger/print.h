@@ -1,0 +1,33 @@
+/* Accounts, transfers and the outcomes of calls, as JSON and as text. */
+#ifndef FLOTILLA_CMD_LEDGER_PRINT_H
+#define FLOTILLA_CMD_LEDGER_PRINT_H
+
+#include "cmd/ledger/session.h"
+
+/* ---- JSON. Each returns the object, which it has filled in. ---- */
+
+/* Always a text, in the smallest unit. */
+void ledger_json_amount(cJSON *object, const char *name, txn_amount amount);
+void ledger_json_moment(cJSON *object, const char *name, uint64_t version); /* and its time */
+cJSON *ledger_json_account(cJSON *object, const struct ledger_account *account);
+cJSON *ledger_json_transfer(cJSON *object, const struct ledger_history *history);
+
+/* ---- text ---- */
+
+const char *ledger_transfer_state_name(enum ledger_transfer_state state); /* static */
+/* Appends the name with which a line of `account` or `show` begins. */
+void ledger_begin_field(struct buf *out, const char *name);
+/* Appends a whole such line, unless the value is empty. */
+void ledger_append_field(struct buf *out, const char *name, struct slice value);
+
+/* Says why the amounts of the moment `asked` (0: now) are not exact. They are of `reached`. */
+void ledger_warn_not_exact(const struct ledger_session *session, enum ledger_state state,
+                           uint64_t asked, uint64_t reached);
+
+/* Of a call that changes something, or of a look-up on its way. It prints the reply with --json,
+ * and otherwise `done_text` if that is DONE. Other results are told on standard error. `is_of_id`:
+ * a transfer's id is at stake, which an earlier run may have decided. Returns the exit code. */
+int ledger_print_outcome(const struct ledger_session *session, const struct ledger_reply *reply,
+                         const char *done_text, bool is_of_id);
+
+#endif

@@ -1,0 +1,238 @@
+/* `flotilla ledger open`, `update`, `freeze`, `unfreeze`, `seal` and `close`. */
+#include "cmd/ledger/group.h"
+#include "cmd/ledger/print.h"
+#include "cmd/ledger/typed.h"
+
+#define EXIT_CODES                                                                              \
+    " Exit codes: 0 done, now or earlier, 1 not possible (the message says why), 2 usage error, 3 " \
+    "timed out and nothing was changed, 4 outcome unknown (run it again), 5 permission denied."
+
+struct terms_options {
+    struct kv_options kv;
+    char *decimals, *floor, *ceiling, *data;
+    bool importing, minor_units;
+    bool clears_data;        /* --data is given and empty */
+    enum ledger_state state; /* that the command sets */
+    bool seals;
+};
+
+#define OPTION(...) OPTION_OF(struct terms_options, __VA_ARGS__)
+#define DATA_HELP "your own text about the account, of up to 1,024 bytes"
+
+static const struct config_option open_options[] = {
+    OPTION("decimals", CONFIG_TEXT, decimals, "", "", 0, 0,
+           "0 to 30; if empty, those of ISO 4217 for a code of three letters, and otherwise 0"),
+    OPTION("floor", CONFIG_TEXT, floor, "0", "", 0, 0,
+           "the least available amount, or none for an account that stands for the outside world"),
+    OPTION("ceiling", CONFIG_TEXT, ceiling, "none", "", 0, 0, "the greatest posted amount, or none"),
+    OPTION("data", CONFIG_TEXT, data, "", "", 0, 0, DATA_HELP),
+    OPTION("importing", CONFIG_BOOL, importing, "false", "", 0, 0,
+           "take only past transfers, until `flotilla ledger seal`"),
+    LEDGER_MINOR_UNITS_OPTION(struct terms_options),
+    LEDGER_OPTIONS(struct terms_options),
+};
+
+static const struct config_table open_table = {
+    .command = "ledger open",
+    .synopsis = "Opens an account, and with its first account a ledger. If the account exists with "
+                "this currency, floor and ceiling, nothing changes. A floor below zero, no floor "
+                "and --importing need the permission ledger-admin." EXIT_CODES,
+    .examples = "  flotilla ledger open shop ada EUR\n"
+                "  flotilla ledger open shop bank EUR --floor none\n"
+                "  flotilla ledger open shop card/7 EUR --floor -500.00 --ceiling 2000.00\n"
+                "  flotilla ledger open shop ada/btc BTC --decimals 8\n",
+    TABLE_OPTIONS(open_options),
+    LEDGER_OPERANDS(struct terms_options, " ACCOUNT CURRENCY", 3, 3),
+};
+
+static const struct config_option update_options[] = {
+    OPTION("floor", CONFIG_TEXT, floor, "", "", 0, 0, "the least available amount, or none"),
+    OPTION("ceiling", CONFIG_TEXT, ceiling, "", "", 0, 0, "the greatest posted amount, or none"),
+    OPTION("data", CONFIG_TEXT, data, "", "", 0, 0, DATA_HELP "; '' removes it"),
+    LEDGER_MINOR_UNITS_OPTION(struct terms_options),
+    LEDGER_OPTIONS(struct terms_options),
+};
+
+static const struct config_table update_table = {
+    .command = "ledger update",
+    .synopsis = "Changes an account's floor, ceiling or data. What you leave out stays as it is. "
+                "Anything but --data needs the permission ledger-admin." EXIT_CODES,
+    .examples = "  flotilla ledger update shop ada --floor -100.00\n"
+                "  flotilla ledger update shop ada --ceiling none --data 'Ada Lovelace'\n",
+    TABLE_OPTIONS(update_options),
+    LEDGER_OPERANDS(struct terms_options, " ACCOUNT", 2, 2),
+};
+
+static const struct config_option state_options[] = {LEDGER_OPTIONS(struct terms_options)};
+
+#define STATE_TABLE(word, text)                                                                   \
+    {                                                                                             \
+        .command = "ledger " word,                                                                \
+        .synopsis = text " It takes the accounts in turn, and stops at the first failure. It needs " \
+                         "the permission ledger-admin." EXIT_CODES,                                \
+        .examples = "  flotilla ledger " word " shop ada\n", TABLE_OPTIONS(state_options),        \
+        LEDGER_OPERANDS(struct terms_options, " ACCOUNT...", 2, SIZE_MAX)                         \
+    }
+
+static const struct config_table freeze_table =
+    STATE_TABLE("freeze", "Freezes accounts, so that they can receive, but not pay. This also ends "
+                          "an account's import.");
+static const struct config_table unfreeze_table =
+    STATE_TABLE("unfreeze", "Lets frozen accounts pay again.");
+static const struct config_table seal_table =
+    STATE_TABLE("seal", "Ends the import of accounts for good, so that they take live transfers.");
+static const struct config_table close_table = STATE_TABLE(
+    "close", "Closes accounts for good. They must have no balance, and nothing held. Their "
+             "statements stay.");
+
+static int print_reply(struct ledger_session *session, const struct ledger_reply *reply) {
+    struct buf text = {0};
+    if (reply->result == LEDGER_DONE) {
+        const struct ledger_terms *terms = &reply->accounts->terms;
+        buf_printf(&text, "%s: account ", reply->replayed ? "unchanged" : "done");
+        kv_append_word(&text, reply->accounts->id, false);
+        buf_printf(&text, " is %s, in %s with %u decimals", ledger_account_state_name(terms->state),
+                   terms->currency, terms->decimals);
+    }
+    const int exit_code = ledger_print_outcome(session, reply, buf_text(&text), false);
+    buf_done(&text);
+    return exit_code;
+}
+
+/* ---- open and update ---- */
+
+static bool is_amount(const char *text) {
+    return text[0] && strcmp(text, "none") != 0;
+}
+
+/* `currency` is as for ledger_typed_amount. A bound that is not given stays unset. */
+static bool read_bounds(const struct ledger_session *session, const struct terms_options *options,
+                        const struct ledger_terms *currency, struct ledger_terms *terms) {
+    terms->floor.is_set = is_amount(options->floor);
+    terms->ceiling.is_set = is_amount(options->ceiling);
+    return (!terms->floor.is_set ||
+            ledger_typed_amount(session, "--floor", slice_from_text(options->floor), currency,
+                                &terms->floor.amount)) &&
+           (!terms->ceiling.is_set ||
+            ledger_typed_amount(session, "--ceiling", slice_from_text(options->ceiling), currency,
+                                &terms->ceiling.amount));
+}
+
+static bool read_currency(const struct ledger_session *session, const char *decimals,
+                          struct ledger_terms *terms) {
+    const struct slice currency = ledger_operand(session, 2);
+    int64_t count = ledger_usual_decimals(currency);
+    if (!ledger_currency_is_valid(currency)) {
+        common_complain_text(session->command,
+                             "a currency has 1 to %u capital letters and digits, such as EUR",
+                             LEDGER_CURRENCY_BYTES_MAX);
+        return false;
+    }
+    if (decimals[0] && (!txn_number_parse(slice_from_text(decimals), &count) || count < 0 ||
+                        count > LEDGER_DECIMALS_MAX)) {
+        common_complain_text(session->command, "--decimals takes a number from 0 to %u",
+                             LEDGER_DECIMALS_MAX);
+        return false;
+    }
+    memcpy(terms->currency, currency.data, currency.len);
+    terms->decimals = (uint8_t)count;
+    return true;
+}
+
+static int open_account(struct ledger_session *session, void *target) {
+    const struct terms_options *options = target;
+    struct ledger_request request = {.op = LEDGER_OPEN_ACCOUNT,
+                                     .id = ledger_operand(session, 1),
+                                     .change.data = slice_from_text(options->data)};
+    struct ledger_terms *terms = &request.change.terms;
+    terms->state = options->importing ? LEDGER_IMPORTING : LEDGER_OPEN;
+    if (!read_currency(session, options->decimals, terms) ||
+        !read_bounds(session, options, options->minor_units ? NULL : terms, terms))
+        return CMD_USAGE;
+    terms->floor.is_set |= !options->floor[0]; /* only "none" takes it away */
+    return print_reply(session, ledger_ask(session, request));
+}
+
+static int update_account(struct ledger_session *session, void *target) {
+    const struct terms_options *options = target;
+    const struct ledger_terms *currency = NULL;
+    struct ledger_request request = {
+        .op = LEDGER_UPDATE_ACCOUNT,
+        .id = ledger_operand(session, 1),
+        .change = {.data = slice_from_text(options->data),
+                   .sets_floor = options->floor[0] != 0,
+                   .sets_ceiling = options->ceiling[0] != 0,
+                   .sets_data = options->data[0] != 0 || options->clears_data}};
+    if (!request.change.sets_floor && !request.change.sets_ceiling && !request.change.sets_data) {
+        common_complain_text(session->command, "give --floor, --ceiling or --data");
+        return CMD_USAGE;
+    }
+    if (!options->minor_units && (is_amount(options->floor) || is_amount(options->ceiling))) {
+        const struct ledger_reply *found = ledger_ask_for_account(session, request.id);
+        if (found->result != LEDGER_DONE) return print_reply(session, found);
+        currency = &found->accounts->terms;
+    }
+    if (!read_bounds(session, options, currency, &request.change.terms)) return CMD_USAGE;
+    return print_reply(session, ledger_ask(session, request));
+}
+
+/* ---- states ---- */
+
+/* The service only sets a state. Sealing must not lift a freeze, nor unfreezing end an import, so
+ * these two look first. */
+static int set_state(struct ledger_session *session, const struct terms_options *options,
+                     struct slice id) {
+    const struct ledger_request request = {
+        .op = LEDGER_UPDATE_ACCOUNT, .id = id, .change.terms.state = options->state};
+    if (options->state != LEDGER_OPEN) return print_reply(session, ledger_ask(session, request));
+    struct ledger_reply found = *ledger_ask_for_account(session, id);
+    if (found.result != LEDGER_DONE) return print_reply(session, &found);
+    const bool is_importing = found.accounts->terms.state == LEDGER_IMPORTING;
+    if (options->seals == is_importing) return print_reply(session, ledger_ask(session, request));
+    found.replayed = options->seals;
+    if (is_importing) {
+        found.result = LEDGER_DECLINED;
+        found.decline = (struct ledger_decline){LEDGER_CAUSE_IMPORTING, id};
+        found.text = SLICE_LITERAL("the account is not frozen, but importing; `flotilla ledger "
+                                   "seal` ends that");
+    }
+    return print_reply(session, &found);
+}
+
+static int set_states(struct ledger_session *session, void *target) {
+    int exit_code = CMD_OK;
+    for (size_t i = 1; exit_code == CMD_OK && i < session->options->operands.count; i++)
+        exit_code = set_state(session, target, ledger_operand(session, i));
+    return exit_code;
+}
+
+static int run_terms(const struct command_args *args) {
+    struct terms_options options = {.clears_data = common_is_given_empty(args, "--data")};
+    if (common_is_given_empty(args, "--floor") || common_is_given_empty(args, "--ceiling")) {
+        common_complain_text(args->table->command,
+                             "--floor or --ceiling is empty; give an amount or none");
+        return CMD_USAGE;
+    }
+    return ledger_main(args, &options, &options.kv,
+                       args->table == &open_table ? open_account : update_account);
+}
+
+static int run_state(const struct command_args *args) {
+    struct terms_options options = {.state = LEDGER_OPEN, .seals = args->table == &seal_table};
+    if (args->table == &freeze_table) options.state = LEDGER_FROZEN;
+    if (args->table == &close_table) options.state = LEDGER_CLOSED;
+    return ledger_main(args, &options, &options.kv, set_states);
+}
+
+const struct command command_ledger_open = {
+    .name = "open", .help = "open an account", .run = run_terms, .table = &open_table};
+const struct command command_ledger_update = {.name = "update",
+    .help = "change an account's floor, ceiling or data", .run = run_terms, .table = &update_table};
+const struct command command_ledger_freeze = {.name = "freeze",
+    .help = "keep accounts from paying", .run = run_state, .table = &freeze_table};
+const struct command command_ledger_unfreeze = {.name = "unfreeze",
+    .help = "let frozen accounts pay again", .run = run_state, .table = &unfreeze_table};
+const struct command command_ledger_seal = {.name = "seal",
+    .help = "end the import of accounts", .run = run_state, .table = &seal_table};
+const struct command command_ledger_close = {.name = "close",
+    .help = "close empty accounts for good", .run = run_state, .table = &close_table};

@@ -1,0 +1,249 @@
+#!/usr/bin/python3
+"""The commands on accounts and transfers, against real servers."""
+
+# Takes about 15 s.
+
+import csv
+import decimal
+import io
+import json
+import os
+import pathlib
+import pty
+import re
+import subprocess
+import unittest
+from typing import Any
+
+import cluster
+
+MILLISECOND = 1 << 18  # in versions
+PATIENCE = ("--timeout-ms", "60000")
+Json = dict[str, Any]
+
+
+class Commands(unittest.TestCase):
+    """Each test has a ledger of its own, in which ada has 50.00 EUR."""
+
+    servers: cluster.Cluster
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.servers = cls.enterClassContext(cluster.Cluster(nodes=1, ranges=1, secure=False))
+
+    def setUp(self) -> None:
+        self.name = self.id().rpartition(".")[2][:64]
+        self.ledger("open", "bank", "EUR", "--floor", "none")
+        for account in "ada", "seller", "fees":
+            self.ledger("open", account, "EUR")
+        self.funded = int(self.one("transfer", "fund", "bank=-50.00", "ada=50.0")["transfer"]["version"])
+
+    def flotilla(self, *words: str, code: int = 0, text: str = "") -> tuple[str, str]:
+        done = subprocess.run([cluster.BIN, *words], input=text, text=True, capture_output=True,
+                              timeout=120, check=False,
+                              env={**cluster.environment(), "FLOTILLA_TIMEOUT_MS": "60000",
+                                   "FLOTILLA_ROUTER": self.servers.router_address})
+        self.assertEqual(done.returncode, code, done.stdout + done.stderr)
+        return done.stdout, done.stderr
+
+    def ledger(self, command: str, *words: str, code: int = 0) -> str:
+        """Standard output, or after a failure standard error."""
+        return self.flotilla("ledger", command, self.name, *words, code=code)[code != 0]
+
+    def objects(self, command: str, *words: str, code: int = 0) -> list[Json]:
+        printed = self.flotilla("ledger", command, self.name, "--json", *words, code=code)[0]
+        return [json.loads(line) for line in printed.splitlines()]
+
+    def one(self, command: str, *words: str, code: int = 0) -> Json:
+        [told] = self.objects(command, *words, code=code)
+        return told
+
+    def amounts(self, account: str, *words: str) -> tuple[str, str, str]:
+        told = self.one("account", account, *words)
+        return told["posted"], told["held"], told["available"]
+
+    def rows(self, command: str, *words: str) -> list[dict[str, str]]:
+        return list(csv.DictReader(io.StringIO(self.ledger(command, "--csv", *words))))
+
+    def test_an_id_keeps_its_first_outcome(self) -> None:
+        order = ("order", "ada=-10.00", "seller=9.70", "fees=0.30", "--insert", f"{self.name} paid")
+        self.assertRegex(self.ledger("transfer", *order), r"^done: version \d+\n$")
+        self.assertTrue(self.one("transfer", *order)["replayed"])
+        self.assertEqual(self.flotilla("get", self.name)[0].strip(), "paid")
+        self.assertEqual(self.one("transfer", *order[:4], code=1)["outcome"], "mismatch")
+        self.assertIn(f"declined: key {self.name}: ",
+                      self.ledger("transfer", "other", *order[1:], code=1))
+        guarded = self.one("transfer", "guarded", *order[1:4], "--guard", "exists nothing", code=1)
+        self.assertEqual(guarded["decline"], {"cause": "guard", "index": 0, "refusal": "guard"})
+        big = ("transfer", "big", "ada=-99.00", "seller=99.00")
+        self.assertIn("declined: account ada: insufficient funds", self.ledger(*big, code=1))
+        self.ledger("update", "ada", "--floor", "-100.00")
+        told = self.one(*big, code=1)
+        self.assertEqual((told["outcome"], told["replayed"], told["decline"]),
+                         ("declined", True, {"cause": "insufficient_funds", "account": "ada"}))
+        self.assertEqual(self.amounts("ada"), ("4000", "0", "4000"))
+
+    def test_an_amount_is_never_guessed(self) -> None:
+        for amount, why in (("10", "write -10.00"), ("10,00", "without commas"), ("", "no amount"),
+                            ("1.000", "too many decimals"), ("9" * 40 + ".0", "too large")):
+            self.assertIn(why, self.ledger("transfer", "t", f"ada=-{amount}", "fees=10.00", code=2))
+        self.assertIn("no integer", self.ledger("transfer", "t", "ada=-1.00", "fees=1.00",
+                                                "--minor-units", code=2))
+        self.assertIn("EUR sum to -0.30", self.ledger("transfer", "t", "ada=-1.00", "fees=0.70", code=2))
+        self.assertIn("no leg", self.ledger("transfer", "t", "ada", "fees=1.00", code=2))
+        self.assertIn("no account adda", self.ledger("transfer", "t", "adda=-1.00", "fees=1.00", code=1))
+        self.assertIn("decimal point", self.ledger("update", "ada", "--ceiling", "500", code=2))
+        self.assertIn("is empty", self.ledger("open", "eve", "EUR", "--floor", "", code=2))
+        self.ledger("show", "t", code=1)
+        self.ledger("transfer", "t", "ada=-10", "fees=10", "--minor-units")
+        self.assertEqual(self.amounts("fees")[0], "10")
+        self.ledger("open", "a=b", "JPY", "--floor", "-500")
+        self.ledger("open", "yen", "JPY")
+        self.ledger("open", "mint", "ETH", "--decimals", "18", "--floor", "none")
+        self.ledger("open", "ether", "ETH", "--decimals", "18")
+        self.ledger("transfer", "both", "a=b=-500", "yen=500", "mint=-100.5", "ether=100.5")
+        self.assertEqual([(row["account"], row["posted"]) for row in self.rows("accounts", "a")],
+                         [("a=b", "-500"), ("ada", "49.90")])
+        self.assertEqual(self.amounts("ether")[0], str(1005 * 10**17))
+
+    def test_terms_and_states(self) -> None:
+        self.assertIn("unchanged", self.ledger("open", "ada", "EUR"))
+        self.assertEqual(self.one("open", "ada", "USD", code=1)["outcome"], "mismatch")
+        self.ledger("update", "ada", "--ceiling", "60.00", "--data", "A\x1b[2J")
+        self.assertRegex(self.ledger("account", "ada"),
+                         r"floor +0.00\nceiling +60.00\ndata +A\\x1b\[2J\n(.*\n)*available +50.00\n")
+        told = self.one("update", "ada", "--data", "")["account"]
+        self.assertEqual((told["data"], told["ceiling"]), ("", "6000"))
+        self.ledger("freeze", "ada", "seller")
+        self.assertIn("unchanged: account ada is frozen", self.ledger("seal", "ada"))
+        self.assertIn("frozen", self.ledger("transfer", "t", "ada=-1.00", "fees=1.00", code=1))
+        self.assertIn("done: account ada is open", self.ledger("unfreeze", "ada"))
+        self.assertEqual(self.one("close", "ada", code=1)["decline"]["cause"], "not_empty")
+        self.ledger("close", "fees")
+        self.ledger("open", "old", "EUR", "--importing")
+        self.assertIn("ledger seal", self.ledger("unfreeze", "old", code=1))
+        for command in "account", "entries":
+            self.assertIn("not exact: the account is importing", self.ledger(command, "old", code=1))
+        self.ledger("seal", "old")
+        self.assertEqual([told["state"] for told in self.objects("accounts")],
+                         ["open", "open", "closed", "open", "frozen"])
+
+    def test_pending_transfers_and_reversals(self) -> None:
+        self.ledger("authorize", "ride", "ada=-30.00", "seller=30.00", "fees=0", "--expires-in", "1h")
+        self.ledger("authorize", "spare", "ada=-5.00", "seller=5.00")
+        self.assertEqual({(row["transfer"], row["amount"], bool(row["expires"]))
+                          for row in self.rows("pending", "ada")},
+                         {("ride", "-30.00", True), ("spare", "-5.00", False)})
+        self.assertEqual(self.amounts("ada"), ("5000", "3500", "1500"))
+        self.ledger("post", "fare", "--of", "ride", "ada=-24.00", "seller=22.00", "fees=2.00")
+        self.assertEqual(self.one("void", "ride", code=1)["decline"]["cause"], "already_posted")
+        self.assertEqual(self.one("void", "spare")["transfer"]["state"], "voided")
+        self.assertIn("voided earlier", self.ledger("void", "spare"))
+        self.assertRegex(self.ledger("show", "ride"), r"state +posted\n(.*\n)*posting +fare\n")
+        self.ledger("reverse", "part", "--of", "fare", "ada=2.00", "seller=-2.00")
+        self.assertRegex(self.ledger("show", "fare"),
+                         r"reversal +part\n(.*\n)*leg +ada=-24.00 EUR, reversed 2.00\n")
+        self.ledger("reverse", "rest", "--of", "fare")
+        self.assertEqual(sorted(self.one("show", "fare")["reversals"]), ["part", "rest"])
+        self.assertEqual(self.amounts("ada"), ("5000", "0", "5000"))
+        self.assertEqual(self.objects("pending", "ada"), [])
+        self.ledger("authorize", "brief", "ada=-5.00", "seller=5.00", "--expires-in", "1ms")
+        cluster.wait_until("it expires", lambda: self.one("show", "brief")["state"] == "expired", 120, 0.2)
+        self.assertIn("expired", self.ledger("void", "brief"))
+
+    def check_adds_up(self, rows: list[dict[str, str]], opening: str, *transfers: str) -> None:
+        self.assertEqual([row["transfer"] or row["kind"] for row in rows],
+                         ["opening", *transfers, "closing"])
+        self.assertEqual(rows[0]["balance"], opening)
+        balance = decimal.Decimal(opening)
+        for row in rows[1:]:
+            balance += decimal.Decimal(row["amount"] or 0)
+            self.assertEqual(str(balance), row["balance"])
+
+    def test_a_statement_adds_up_without_its_pending_movements(self) -> None:
+        self.ledger("authorize", "ride", "ada=-30.00", "seller=30.00")
+        paid = self.one("transfer", "a", "ada=-1.00", "fees=1.00")["transfer"]["version"]
+        self.ledger("post", "fare", "--of", "ride", "ada=-24.00", "seller=24.00")
+        self.ledger("authorize", "open", "ada=-3.00", "seller=3.00")
+        self.check_adds_up(self.rows("entries", "ada"), "0.00", "fund", "a", "fare")
+        self.check_adds_up(self.rows("entries", "ada", "--newest-first")[::-1], "0.00", "fund", "a", "fare")
+        self.check_adds_up(self.rows("entries", "ada", "--after", str(self.funded), "--until", paid),
+                           "50.00", "a")
+        self.check_adds_up(self.rows("entries", "ada", "--after", "now"), "25.00")
+        self.check_adds_up(self.rows("entries", "ada", "--newest-first", "--limit", "2")[::-1],
+                           "50.00", "a", "fare")
+        cursor = self.objects("entries", "ada", "--limit", "2")[-1]["cursor"]
+        self.check_adds_up(self.rows("entries", "ada", "--cursor", cursor), "49.00", "fare")
+        self.assertEqual([row["held"] for row in self.rows("entries", "ada", "--with-pending")],
+                         ["0.00", "0.00", "30.00", "30.00", "0.00", "3.00", "3.00"])
+        *entries, end = self.objects("entries", "ada", "--after", str(self.funded))
+        self.assertEqual(([entry["amount"] for entry in entries], end["opening"]["posted"],
+                          end["closing"]["posted"], end["exact"]), (["-100", "-2400"], "5000", "2500", True))
+        self.assertEqual(self.amounts("ada", "--at", paid), ("4900", "3000", "1900"))
+        future = str(self.funded + 3_600_000 * MILLISECOND)
+        self.assertIn("has only reached", self.ledger("entries", "ada", "--until", future, code=1))
+        self.flotilla("put", f"@ledger:{self.name}/a:ada/available", "7")
+        self.assertIn("ledger check", self.ledger("entries", "ada", "--until", "now", code=1))
+
+    def test_ids_stay_text(self) -> None:
+        ids = {"=1+1": "'=1+1", " @SUM(1)": "' @SUM(1)", 'a,"b";-2': 'a,"b";\'-2', "'x": "''x", "é-1": "é-1"}
+        for name in ids:
+            self.ledger("transfer", name, "ada=-1.00", "fees=1.00")
+        rows = self.rows("entries", "ada")[2:-1]
+        self.assertEqual([(row["transfer"], row["amount"]) for row in rows],
+                         [(shown, "-1.00") for shown in ids.values()])
+        self.assertEqual([told["transfer"] for told in self.objects("entries", "ada")[1:-1]], list(ids))
+
+    def test_a_terminal_gets_aligned_columns(self) -> None:
+        ours, theirs = pty.openpty()
+        self.addCleanup(os.close, ours)
+        self.addCleanup(os.close, theirs)
+        subprocess.run([cluster.BIN, "ledger", "accounts", self.name, *PATIENCE, "--router",
+                        self.servers.router_address], stdout=theirs, env=cluster.environment(),
+                       timeout=120, check=True)
+        shown = b""
+        while shown.count(b"\n") < 5:
+            shown += os.read(ours, 4096)
+        self.assertEqual(len({line.index(b"EUR") for line in shown.splitlines()[1:]}), 1)
+        self.assertNotIn(b"\t", shown)
+        self.assertIn("\nada\t50.00\t0.00\t50.00\tEUR\topen\n", self.ledger("accounts"))
+
+    def test_the_interactive_shell_passes_its_options_on(self) -> None:
+        script = f"ledger transfer {self.name} t ada=-1.00 fees=1.00\nledger account {self.name} fees\n"
+        made, account = map(json.loads, self.flotilla("shell", "--json", text=script)[0].splitlines())
+        self.assertEqual((made["outcome"], account["posted"]), ("done", "100"))
+
+    def test_a_silent_router_leaves_time_for_the_next(self) -> None:
+        router, node = self.servers.router, self.servers.nodes[0]
+        both = f"{self.servers.router_address},127.0.0.1:{node.port}"
+        payment = ("transfer", "t", "ada=-100", "fees=100", "--minor-units")
+        router.pause()
+        try:
+            told = self.one(*payment, "--timeout-ms", "300", code=4)
+            self.assertEqual(told["outcome"], "unknown")
+            self.ledger(*payment, "--router", both)
+        finally:
+            router.resume()
+        self.assertEqual(self.amounts("fees")[0], "100")
+
+    def test_without_a_cluster_only_a_transfer_is_unknown(self) -> None:
+        nowhere = ("--router", f"127.0.0.1:{cluster.free_port()}", "--timeout-ms", "3600000")
+        self.ledger("freeze", "ada", *nowhere, code=3)
+        self.assertIn("Run the same command again",
+                      self.ledger("transfer", "t", "ada=-1.00", "fees=1.00", *nowhere, code=4))
+
+    def test_the_manual_runs_as_printed(self) -> None:
+        page = pathlib.Path(cluster.ROOT, "docs/ledger-shell.md").read_text()
+        script = 'flotilla() { "$0" "$@"; }\n' + "".join(re.findall(r"```sh\n(.*?)```", page, re.S))
+        printed = subprocess.run(["bash", "-e", "-c", script, cluster.BIN], text=True, check=True,
+                                 stdout=subprocess.PIPE, timeout=300,
+                                 env={**cluster.environment(), "FLOTILLA_TIMEOUT_MS": "60000",
+                                      "FLOTILLA_ROUTER": self.servers.router_address}).stdout
+        [expected] = re.findall(r"```csv\n(.*?)```", page, re.S)
+        times = re.compile(r"^20.*?Z", re.M)
+        self.assertIn(times.sub("", expected), times.sub("", printed))
+
+
+if __name__ == "__main__":
+    cluster.need_binary()
+    unittest.main(verbosity=2)
