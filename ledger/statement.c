@@ -87,6 +87,7 @@ static void on_page(struct ledger_call *call) {
     run->account->has_balances = page->has_closing;
     if (page->has_closing) { /* no entry lies between the page's newest and that moment */
         held.until = page->closing.at;
+        if (page->closing.gap) call->reply.exact = false; /* the entries may not lead to it */
         run->account->balances = (struct ledger_balances){
             .available = page->closing.sum,
             .at = page->closing.at,
