@@ -11,6 +11,7 @@ fuzz_targets = [
   ['config', [base_dep], files('../base/config_print.c')],
   ['console_parameters', [cmd_dep]],
   ['control', [base_dep]],
+  ['decimal', [cmd_dep]],
   ['decoder', [base_dep]],
   ['etcd_requests', [etcd_kv_dep, etcd_lock_dep, rpc_dep], files('../etcd/kv/mock.c')],
   ['etcd_source', [etcd_import_dep]],
