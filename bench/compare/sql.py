@@ -134,8 +134,8 @@ def book_by_terms(account: str, delta: str) -> str:
             end""", "ledger_account")
 
 
-# The forms that call a ledger. The row of an id stays for good, and has the legs. A decline would be
-# recorded by a second call, as in Flotilla, so that other transfers need no subtransaction.
+# The forms that call a ledger. The row of an id stays for good, and has the legs. A decline would
+# be recorded by a second call, as in Flotilla, so that other transfers need no subtransaction.
 SCHEMA += f"""
 create table ledger_account (number bigint primary key, balance bigint not null,
                              held bigint not null default 0, currency text not null default 'EUR',

@@ -14,6 +14,7 @@ import re
 import subprocess
 import threading
 import time
+from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 
 import cluster
@@ -119,7 +120,7 @@ class Procedure:
     """A measurement that is more than one run of the generator."""
 
     name: str
-    run: object  # (system, settings) -> figures
+    run: Callable  # (system, settings) -> figures
     systems: tuple = NO_SQL
 
 

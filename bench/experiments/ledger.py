@@ -55,7 +55,8 @@ def main() -> int:
     with tempfile.TemporaryDirectory(prefix="ledger-", dir=options.work) as data:
         os.chmod(data, 0o755)  # PostgreSQL does not run as root
         programs = dict.fromkeys(ledger_floors.CLUSTERS, cluster.BIN)
-        run = ledger_floors.Run(settings, 0, data, programs, postgresql.available(), options.attempts)
+        run = ledger_floors.Run(settings, 0, data, programs, postgresql.available(),
+                                options.attempts)
         return run.report(ledger_floors.batches_of(options.rows, options.ranges), options.json)
 
 
