@@ -9,6 +9,7 @@
 #include "clients/c/internal.h"
 #include "clients/c/renewer.h"
 #include "rpc/kv/client/standby.h"
+#include "rpc/kv/ledger/client.h"
 #include "rpc/kv/watch_client.h"
 #include "rpc/security/login/login.h"
 #include "rpc/security/tls/loopback.h"
@@ -130,6 +131,7 @@ static void move(struct rpc_task *task) {
     rpc_login_move(rpc_loop_login(db->loop), db->route.addresses);
     library_client_move(db->client, &db->route);
     library_lease_caller_disconnect(&db->leases);
+    ledger_client_move(db->ledgers, db->route.addresses);
     library_renewer_move(db->renewer);
     if (db->watch) watch_client_move(db->watch, db->route.addresses);
 }
@@ -159,6 +161,7 @@ static enum status open_with(struct flotilla *db, const struct flotilla_config *
     if (status == STATUS_OK) status = library_client_new(db->loop, &db->route, error, &db->client);
     if (status != STATUS_OK) return status;
     db->leases = (struct library_lease_caller){db->client, db->loop, db->route.addresses};
+    db->ledgers = ledger_client_new(db->loop, db->route.addresses);
     db->renewer = library_renewer_new(&db->route, rpc_loop_tls(db->loop));
     return db->route.own_router ? await_map(db, error) : STATUS_OK;
 }
@@ -190,6 +193,7 @@ void flotilla_close(struct flotilla *db) {
     db->standby = NULL;
     library_renewer_free(db->renewer);
     library_lease_caller_done(&db->leases);
+    ledger_client_free(db->ledgers);
     library_client_free(db->client);
     struct rpc_login *login = db->loop ? rpc_loop_login(db->loop) : NULL;
     rpc_loop_free(db->loop);

@@ -23,6 +23,7 @@ extern "C" {
 
 struct flotilla;
 struct flotilla_command;
+struct flotilla_decline;
 struct flotilla_txn;
 
 /* Only an answer from the record of a request id settles that id: OK, REFUSED or ABORTED. Any other
@@ -43,6 +44,7 @@ enum flotilla_code {
                       */
     FLOTILLA_INTERRUPTED,
     FLOTILLA_COMPACTED, /* what a watch was to tell is forgotten by now */
+    FLOTILLA_DAMAGED,   /* a raw write has changed a ledger's rows; run `flotilla ledger check` */
 };
 
 struct flotilla_bytes {
@@ -135,6 +137,7 @@ enum flotilla_refusal {
     FLOTILLA_REFUSAL_JOURNAL_BOUND,     /* a range begins there */
     FLOTILLA_REFUSAL_MISMATCH,          /* the idempotency key belongs to another request */
     FLOTILLA_REFUSAL_HOLD_ENDED,        /* a hold that a write or transaction was to end */
+    FLOTILLA_REFUSAL_DECLINED,          /* by a ledger; see the report's `decline` */
 };
 
 enum flotilla_hold_state {
@@ -177,6 +180,7 @@ struct flotilla_report {
     const char *const *wide_numbers; /* as `numbers`, but as decimal text, and of any width */
     size_t wide_number_count;
     bool standby; /* INVALID: the cluster is a standby, which takes no writes */
+    const struct flotilla_decline *decline; /* with the refusal DECLINED; otherwise NULL */
 };
 
 const struct flotilla_report *flotilla_last(const struct flotilla *db);
@@ -316,7 +320,7 @@ void flotilla_command_max(struct flotilla_command *command, struct flotilla_byte
 void flotilla_command_min(struct flotilla_command *command, struct flotilla_bytes key,
                           int64_t number);
 
-/* ---- ledgers (docs/ledgers.md), since cluster version 7. Amounts are decimal text as the store
+/* ---- journals (docs/journals.md), since cluster version 7. Amounts are decimal text as the store
  * writes it: "-17", without blanks, "+" or leading zeros. ---- */
 
 struct flotilla_add_options {
@@ -382,6 +386,266 @@ enum flotilla_code flotilla_statement(struct flotilla *db, struct flotilla_bytes
 /* What a counter held at a version of any age, by its journal. 0: now. */
 enum flotilla_code flotilla_balance(struct flotilla *db, struct flotilla_bytes key, uint64_t at,
                                     uint32_t timeout_ms, struct flotilla_balance *ret_balance);
+
+/* ---- accounts and transfers, since cluster version 8. docs/ledgers.md has their rules. ----
+ *
+ * Amounts are decimal text in the currency's smallest unit: "-1050" is a debit of 10.50 EUR. A call
+ * is repeated until it is answered or its time is over. After UNKNOWN, repeat it with the same id.
+ * REFUSED has the refusal DECLINED, MISMATCH (the id belongs to other content) or MISSING (there is
+ * no such account or transfer). The report also has `replayed`, `decline` and a transfer's version.
+ * What these calls hand out is valid as long as the report, or until the callback returns. */
+
+/* A ledger needs no opening or closing: `const struct flotilla_ledger shop = {db, "shop"};` */
+struct flotilla_ledger {
+    struct flotilla *db; /* connected by `addresses`, not by `placement` */
+    const char *name;
+    uint32_t timeout_ms; /* of each call, and of each page of a list; 0: 10 s */
+};
+
+/* The numbers of the next four are those of ledger.proto, which explains them. */
+enum flotilla_account_state {
+    FLOTILLA_ACCOUNT_OPEN = 1,
+    FLOTILLA_ACCOUNT_FROZEN,
+    FLOTILLA_ACCOUNT_CLOSED,
+    FLOTILLA_ACCOUNT_IMPORTING,
+};
+
+enum flotilla_transfer_kind {
+    FLOTILLA_KIND_TRANSFER,
+    FLOTILLA_KIND_PENDING,
+    FLOTILLA_KIND_POSTING,
+    FLOTILLA_KIND_REVERSAL,
+    /* Only entries have these: */
+    FLOTILLA_KIND_VOID,
+    FLOTILLA_KIND_EXPIRY,
+    FLOTILLA_KIND_OPENING,
+};
+
+enum flotilla_transfer_state {
+    FLOTILLA_TRANSFER_POSTED = 1,
+    FLOTILLA_TRANSFER_DECLINED,
+    FLOTILLA_TRANSFER_PENDING,
+    FLOTILLA_TRANSFER_VOIDED,
+    FLOTILLA_TRANSFER_EXPIRED,
+};
+
+enum flotilla_cause {
+    FLOTILLA_CAUSE_NO_ACCOUNT = 1,
+    FLOTILLA_CAUSE_INSUFFICIENT_FUNDS,
+    FLOTILLA_CAUSE_OVER_CEILING,
+    FLOTILLA_CAUSE_FROZEN,
+    FLOTILLA_CAUSE_CLOSED,
+    FLOTILLA_CAUSE_IMPORTING,
+    FLOTILLA_CAUSE_OVERFLOW,
+    FLOTILLA_CAUSE_NO_TRANSFER,
+    FLOTILLA_CAUSE_NOT_PENDING,
+    FLOTILLA_CAUSE_NOT_POSTED,
+    FLOTILLA_CAUSE_ALREADY_POSTED,
+    FLOTILLA_CAUSE_ALREADY_VOIDED,
+    FLOTILLA_CAUSE_EXPIRED,
+    FLOTILLA_CAUSE_EXCEEDS_ORIGINAL,
+    FLOTILLA_CAUSE_GUARD,
+    FLOTILLA_CAUSE_OPERATION,
+    FLOTILLA_CAUSE_NOT_EMPTY,
+    FLOTILLA_CAUSE_NOT_IMPORTING,
+    FLOTILLA_CAUSE_OUT_OF_ORDER,
+};
+
+struct flotilla_decline {
+    enum flotilla_cause cause;
+    const char *account; /* "": the cause lies with none */
+    uint32_t index;      /* GUARD, OPERATION: which of those in `also`, and why */
+    enum flotilla_refusal refusal;
+};
+
+struct flotilla_account_options {
+    size_t size;
+    /* An amount, or "none". NULL: in an opening "0" and "none"; an update leaves it as it is. */
+    const char *floor, *ceiling;
+    struct flotilla_bytes data; /* up to 1,024 bytes; an update leaves them if `data.data` is NULL */
+    /* Only for an opening: */
+    const uint32_t *decimals; /* NULL: those of ISO 4217 for a code of three letters, otherwise 0 */
+    uint64_t importing;       /* if true, it takes only imports until it is sealed */
+};
+
+/* If the account exists with this currency, floor and ceiling, it is OK and `replayed`. */
+enum flotilla_code flotilla_ledger_open(const struct flotilla_ledger *ledger, const char *id,
+                                        const char *currency,
+                                        const struct flotilla_account_options *options);
+enum flotilla_code flotilla_ledger_update(const struct flotilla_ledger *ledger, const char *id,
+                                          const struct flotilla_account_options *options);
+/* These set the state to FROZEN, OPEN, OPEN and CLOSED. Each of them ends an import for good. */
+enum flotilla_code flotilla_ledger_freeze(const struct flotilla_ledger *ledger, const char *id);
+enum flotilla_code flotilla_ledger_unfreeze(const struct flotilla_ledger *ledger, const char *id);
+enum flotilla_code flotilla_ledger_seal(const struct flotilla_ledger *ledger, const char *id);
+enum flotilla_code flotilla_ledger_close_account(const struct flotilla_ledger *ledger,
+                                                 const char *id);
+
+struct flotilla_balances {
+    const char *posted, *held, *available;
+    uint64_t at; /* the moment that they are of */
+    /* False: the account is importing, the moment is archived or not reached yet, or a raw write
+     * has left a gap. */
+    bool exact;
+};
+
+struct flotilla_account {
+    const char *id, *currency;
+    uint32_t decimals;
+    enum flotilla_account_state state;
+    const char *floor, *ceiling; /* an amount, or "none" */
+    struct flotilla_bytes data;
+    const struct flotilla_balances *balances;
+};
+
+/* The callbacks of lists borrow an item. False: no more are wanted. */
+typedef bool flotilla_account_fn(void *ctx, const struct flotilla_account *account);
+
+/* With its present terms, and its balances at a version of any age. 0: now. */
+enum flotilla_code flotilla_ledger_account(const struct flotilla_ledger *ledger, const char *id,
+                                           uint64_t at,
+                                           const struct flotilla_account **ret_account);
+/* Those whose ids begin with the prefix, which may be NULL, in the order of their ids. */
+enum flotilla_code flotilla_ledger_accounts(const struct flotilla_ledger *ledger,
+                                            const char *prefix, flotilla_account_fn *each,
+                                            void *ctx);
+
+struct flotilla_leg {
+    const char *account;
+    const char *amount; /* negative: the account pays */
+};
+
+struct flotilla_transfer_options {
+    size_t size;
+    struct flotilla_bytes data; /* up to 1,024 bytes */
+    /* Guards and operations on keys outside all ledgers, which commit with the transfer. */
+    const struct flotilla_command *also;
+    uint64_t expires_in_ms; /* of a pending transfer; default: never */
+    uint64_t time_ms;       /* of an imported transfer: its date, in Unix time */
+};
+
+/* The legs sum to zero in each currency. The id counts for good: a repeat gets the first outcome.
+ */
+enum flotilla_code flotilla_ledger_transfer(const struct flotilla_ledger *ledger, const char *id,
+                                            const struct flotilla_leg *legs, size_t leg_count,
+                                            const struct flotilla_transfer_options *options);
+/* A pending transfer, which sets its debits aside until it is posted, voided or expires. */
+enum flotilla_code flotilla_ledger_authorize(const struct flotilla_ledger *ledger, const char *id,
+                                             const struct flotilla_leg *legs, size_t leg_count,
+                                             const struct flotilla_transfer_options *options);
+/* Without legs, these two post all of the transfer `of`, or reverse all that is left of it. */
+enum flotilla_code flotilla_ledger_post(const struct flotilla_ledger *ledger, const char *id,
+                                        const char *of, const struct flotilla_leg *legs,
+                                        size_t leg_count,
+                                        const struct flotilla_transfer_options *options);
+enum flotilla_code flotilla_ledger_reverse(const struct flotilla_ledger *ledger, const char *id,
+                                           const char *of, const struct flotilla_leg *legs,
+                                           size_t leg_count,
+                                           const struct flotilla_transfer_options *options);
+/* OK if the pending transfer is voided or has expired, now or earlier. */
+enum flotilla_code flotilla_ledger_void(const struct flotilla_ledger *ledger, const char *id);
+
+struct flotilla_new_transfer {
+    const char *id;
+    const struct flotilla_leg *legs;
+    size_t leg_count;
+    const struct flotilla_transfer_options *options;
+    enum flotilla_transfer_kind kind;
+    const char *of; /* of a posting or a reversal */
+};
+
+/* What a call of its own would have returned and reported. This struct never grows. */
+struct flotilla_transfer_outcome {
+    enum flotilla_code code; /* OK, REFUSED, INVALID, DENIED or DAMAGED */
+    enum flotilla_refusal refusal;
+    const char *text;
+    const struct flotilla_decline *decline;
+    uint64_t version;
+    bool replayed;
+};
+
+/* Up to 1,000 transfers, in no particular order. OK: each has its own outcome, at the same index.
+ * After UNKNOWN some may be done; repeat the whole batch. */
+enum flotilla_code flotilla_ledger_batch(const struct flotilla_ledger *ledger,
+                                         const struct flotilla_new_transfer *transfers,
+                                         size_t count,
+                                         const struct flotilla_transfer_outcome **ret_outcomes);
+/* Likewise for up to 800 past transfers with 1,600 legs in all, oldest first, between accounts that
+ * are importing. None is written if an outcome is not OK, or with `dry_run`. */
+enum flotilla_code
+flotilla_ledger_import_transfers(const struct flotilla_ledger *ledger,
+                                 const struct flotilla_new_transfer *transfers, size_t count,
+                                 bool dry_run,
+                                 const struct flotilla_transfer_outcome **ret_outcomes);
+
+/* This struct never grows. */
+struct flotilla_booked_leg {
+    const char *account, *amount;
+    const char *currency; /* "" if the transfer was declined */
+    const char *reversed; /* so much of the amount, without a sign */
+};
+
+struct flotilla_transfer {
+    const char *id;
+    enum flotilla_transfer_kind kind;
+    enum flotilla_transfer_state state;
+    const struct flotilla_booked_leg *legs;
+    size_t leg_count;
+    const char *of; /* "": none */
+    struct flotilla_bytes data;
+    uint64_t version;
+    bool imported;
+    const struct flotilla_decline *decline; /* NULL unless it was declined */
+    /* Of a pending transfer: the Unix time of its expiry, the version of its end, and the id of its
+     * posting. 0 or "": it has none. */
+    uint64_t deadline_ms, ended_at;
+    const char *posting;
+    const char *const *reversals; /* the ids of up to 1,000 */
+    size_t reversal_count;
+    bool more_reversals;
+};
+
+typedef bool flotilla_transfer_fn(void *ctx, const struct flotilla_transfer *transfer);
+
+/* MISSING: the id has no outcome so far. This does not use it up. */
+enum flotilla_code flotilla_ledger_look_up(const struct flotilla_ledger *ledger, const char *id,
+                                           const struct flotilla_transfer **ret_transfer);
+/* The open pending transfers that name the account, in no particular order. */
+enum flotilla_code flotilla_ledger_pending(const struct flotilla_ledger *ledger,
+                                           const char *account, flotilla_transfer_fn *each,
+                                           void *ctx);
+
+struct flotilla_account_entry {
+    uint64_t version;
+    const char *transfer; /* "" for an opening entry, which stands for archived ones */
+    enum flotilla_transfer_kind kind;
+    const char *amount, *held_amount;      /* what it adds to the posted and the held amount */
+    const char *posted, *held, *available; /* after it */
+    bool imported;
+};
+
+typedef bool flotilla_account_entry_fn(void *ctx, const struct flotilla_account_entry *entry);
+
+struct flotilla_account_statement_options {
+    size_t size;
+    uint64_t after, until; /* the versions above `after`, and up to `until`; default: all */
+    uint64_t newest_first; /* if true */
+    uint64_t with_pending; /* if true, also the entries that leave the posted amount as it is */
+};
+
+struct flotilla_account_statement {
+    const char *currency;
+    uint32_t decimals;
+    const struct flotilla_balances *closing; /* at `until`; NULL if `each` has stopped before it */
+    bool exact; /* false: the account is importing, or a raw write has changed these entries */
+};
+
+/* `ret_statement` may be NULL. */
+enum flotilla_code
+flotilla_ledger_statement(const struct flotilla_ledger *ledger, const char *account,
+                          const struct flotilla_account_statement_options *options,
+                          flotilla_account_entry_fn *each, void *ctx,
+                          const struct flotilla_account_statement **ret_statement);
 
 /* ---- leases, holds and locks (docs/leases.md). A `timeout_ms` of 0 is 10 s. ----
  * To settle a write of this section that was UNKNOWN, repeat the call with its request id. */

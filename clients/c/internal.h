@@ -27,6 +27,7 @@ struct flotilla {
     struct library_client *client;
     struct library_renewer *renewer;
     struct library_lease_caller leases;
+    struct ledger_client *ledgers;
     struct library_reports reports;
     struct prng prng;
 };

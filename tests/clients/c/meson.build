@@ -3,7 +3,7 @@ test('library_symbols', find_program('symbols.py'), args: [flotilla_so, flotilla
 
 # It needs a cluster: tests/cluster/clients/library_test.py runs it.
 if criterion_dep.found()
-  executable('calls', 'calls.c', 'idempotency.c', 'leases.c', 'ledger.c',
+  executable('calls', 'accounts.c', 'calls.c', 'idempotency.c', 'leases.c', 'ledger.c',
     dependencies: [criterion_dep, flotilla_dep, threads_dep])
   test('tuple', executable('test_tuple', 'tuple_test.c',
     dependencies: [criterion_dep, flotilla_dep, base_dep]))

@@ -75,16 +75,20 @@ class Config(ctypes.Structure):
                 ("spread", ctypes.c_uint64)]
 
 
+class Ledger(ctypes.Structure):
+    _fields_ = [("db", ctypes.c_void_p), ("name", ctypes.c_char_p), ("timeout_ms", ctypes.c_uint32)]
+
+
 class Manual(unittest.TestCase):
-    def test_its_first_program_reserves(self):
+    def test_its_programs_reserve_and_pay(self):
         page = pathlib.Path(cluster.ROOT, "docs/library.md").read_text()
-        program = page.split("```c\n")[1].split("```")[0]
+        programs = [block.split("```")[0] for block in page.split("```c\n")[1:3]]
         with small_cluster() as c:
-            source = pathlib.Path(c.path("first.c"))
-            source.write_text(program.replace("127.0.0.1:7000", c.router_address))
-            must(*CC, source, *installed["flags"], "-o", c.path("first"))
-            printed = must(c.path("first"), LD_LIBRARY_PATH=installed["libdir"])
-        self.assertEqual(printed, "reserved\n")
+            for program, expected in zip(programs, ("reserved\n", "5000\n"), strict=True):
+                source = pathlib.Path(c.path("program.c"))
+                source.write_text(program.replace("127.0.0.1:7000", c.router_address))
+                must(*CC, source, *installed["flags"], "-o", c.path("program"))
+                self.assertEqual(must(c.path("program"), LD_LIBRARY_PATH=installed["libdir"]), expected)
 
 
 class Library(unittest.TestCase):
@@ -128,7 +132,7 @@ class Library(unittest.TestCase):
         with small_cluster(secure=True) as c:
             self.check_reservations(c)
             c.router.kill()
-            self.check_calls(c, "placement")
+            self.check_calls(c, "placement", "!(accounts/*)")  # only servers keep ledgers
 
     def test_a_router_of_its_own_gives_a_user_no_more_rights(self):
         def admin(*words):
@@ -191,6 +195,21 @@ class Library(unittest.TestCase):
                 c.router.kill()
                 c.router.start()
                 self.assertEqual(read.result(), 0)
+
+    @unittest.skipIf(SANITIZED, "Python cannot load a sanitized library")
+    def test_a_call_of_a_ledger_passes_a_router_that_falls_silent(self):
+        """Each of the many addresses has a short share of the time."""
+        library = ctypes.CDLL(str(installed["libdir"] / "libflotilla.so.1"))
+        library.flotilla_open.restype = ctypes.c_void_p
+        with small_cluster() as c:
+            addresses = ",".join([c.router_address] + [f"127.0.0.1:{c.nodes[0].port}"] * 15)
+            shop = Ledger(library.flotilla_open(addresses.encode()), b"shop", 600_000)
+            self.addCleanup(library.flotilla_close, ctypes.c_void_p(shop.db))
+            self.assertEqual(library.flotilla_ledger_open(ctypes.byref(shop), b"ada", b"EUR", None), 0)
+            c.router.pause()
+            shop.timeout_ms = 16_000
+            self.assertEqual(library.flotilla_ledger_freeze(ctypes.byref(shop), b"ada"), 0)
+            c.router.kill()
 
 
 if __name__ == "__main__":
