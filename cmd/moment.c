@@ -157,7 +157,7 @@ static bool is_zone_rule(const char *zone) {
 }
 
 /* The C library silently takes a zone that it cannot find for UTC. */
-static bool local_zone_exists(void) {
+bool moment_local_zone_exists(void) {
     const char *zone = getenv("TZ"), *folder = getenv("TZDIR");
     if (!zone) return true;
     if (zone[0] == ':') zone++;
@@ -175,7 +175,7 @@ static bool local_zone_exists(void) {
 /* `shown` is what the local clock showed, read as UTC. Near a change of the clocks, the offsets
  * from before and after the change may both fit, or neither. */
 static const char *find_local_zone(time_t shown, long *ret_offset_s) {
-    if (!local_zone_exists()) {
+    if (!moment_local_zone_exists()) {
         return "is a local time, but this machine does not know the zone in TZ; correct TZ, "
                "install tzdata, or add an offset like +01:00";
     }

@@ -22,6 +22,9 @@ struct moment {
 enum status moment_parse(struct slice text, uint64_t now_ms, struct buf *error,
                          struct moment *ret_moment) MUST_CHECK;
 
+/* Whether this machine knows the zone in TZ. */
+bool moment_local_zone_exists(void);
+
 struct moment_text {
     char text[32];
 };

@@ -12,3 +12,4 @@ cmd_sources += files(
   'transfer.c',
   'typed.c',
 )
+subdir('import')

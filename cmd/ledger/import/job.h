@@ -1,0 +1,147 @@
+/* One run of `ledger import`, and its steps in their order. Folder-private.
+ *
+ * 1. Nothing is written before every row has passed here, and every transfer a trial at the server.
+ *    An account takes no entry before its newest, so a refused row could not be added later.
+ * 2. What is written comes from the sorted copy that was judged, never from the file again.
+ * 3. An account's transfers are written in their order, and never by two calls at once. So wherever
+ *    a run ends, each account has the oldest of them, and another run adds the rest.
+ * 4. An id that is made up depends only on what the row says, and on how many equal rows are older.
+ *    Later releases must make the same ids.
+ *
+ * A step returns an exit code, and unless that is CMD_OK it has said why. A refused row does not
+ * end a step, so that one run names them all. */
+#ifndef FLOTILLA_CMD_LEDGER_IMPORT_JOB_H
+#define FLOTILLA_CMD_LEDGER_IMPORT_JOB_H
+
+#include "base/containers/hashmap.h"
+#include "cmd/ledger/import/date.h"
+#include "cmd/ledger/import/number.h"
+#include "cmd/ledger/import/reader.h"
+#include "cmd/ledger/import/sorter.h"
+#include "cmd/ledger/session.h"
+
+/* For "%.*s". */
+#define IMPORT_TEXT(slice) (int)(slice).len, (slice).len > 0 ? (const char *)(slice).data : ""
+
+struct import_account {
+    struct bytesmap_node node; /* its key is the id */
+    uint32_t number;           /* its place in the job's list */
+    bool exists;
+    bool is_busy;              /* a write under way names it */
+    uint64_t passed_over_in;   /* the last choice of a batch that left one of its transfers out */
+    struct ledger_terms terms; /* its own, or those that it would be opened with */
+    txn_amount posted;         /* with the new transfers that have been judged */
+    txn_amount turnover;       /* the sum of the same amounts, without their signs */
+};
+
+/* How the file is to be read. The flags begin it, and the survey settles the rest. */
+struct import_forms {
+    unsigned marks, date_formats;
+    enum { IMPORT_UNITS_UNKNOWN, IMPORT_UNITS_MAJOR, IMPORT_UNITS_MINOR } units;
+    enum { IMPORT_ORDER_UNKNOWN, IMPORT_OLDEST_FIRST, IMPORT_NEWEST_FIRST } order;
+    bool debits_have_minus;
+    struct import_zone zone;
+};
+
+struct import_job {
+    struct ledger_session *session;
+    const char *name; /* of the input */
+    struct slice id_prefix, currency, opening_balance;
+    int decimals;                                     /* of new accounts; -1: the usual ones */
+    struct import_account *account, *counter_account; /* of a statement; NULL: not given */
+    struct import_forms forms;
+    struct import_reader reader;
+
+    struct bytesmap accounts_by_id;
+    struct import_account **accounts;
+    size_t account_count, account_cap;
+    struct import_sorter *movements; /* by id */
+    struct import_sorter *transfers; /* oldest first */
+    uint8_t *is_there;               /* a bit for each of those: the ledger has it already */
+
+    uint64_t refused, empty_rows, transfer_count, new_count, written, opened, sealed;
+    uint64_t first_ms, last_ms;
+    bool has_closing;
+    txn_amount closing; /* what the balance column implies for the time after the last row */
+};
+
+/* ---- job.c ---- */
+
+/* It is added if it is new. NULL: no account can have that id. */
+struct import_account *import_job_account(struct import_job *job, struct slice id);
+/* Says what is wrong with a row, and counts it. Line 0 is the opening balance. */
+void import_job_refuse(struct import_job *job, uint64_t line, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+/* Says why the input cannot be read, and frees the sentence. Returns the exit code. */
+int import_job_fail_take(const struct import_job *job, struct buf *error);
+/* CMD_OK, unless a signal has come. */
+int import_job_check_signals(const struct import_job *job);
+/* Until *done. After a signal, all calls are answered FAILED. */
+void import_job_wait(const struct import_job *job, const bool *done);
+void import_job_submit(const struct import_job *job, struct ledger_request request,
+                       ledger_done_fn *done, void *ctx);
+/* Says why a call has failed, unless `*exit_code` tells of an earlier one, and sets that. */
+void import_job_note_failure(const struct import_job *job, const struct ledger_reply *reply,
+                             int *exit_code);
+/* Calls `take` for each row of a pass, until it returns something other than CMD_OK. */
+typedef int import_row_fn(void *ctx, const struct import_row *row, struct slice wrong);
+int import_job_read_rows(struct import_job *job, const char *verb, import_row_fn *take, void *ctx);
+void import_job_done(struct import_job *job);
+
+/* ---- the steps ---- */
+
+int import_survey(struct import_job *job);           /* survey.c */
+int import_look_up_accounts(struct import_job *job); /* accounts.c */
+int import_read_movements(struct import_job *job);   /* movements.c */
+int import_make_transfers(struct import_job *job);   /* transfers.c */
+int import_check_balances(struct import_job *job);   /* transfers.c */
+int import_try_transfers(struct import_job *job);    /* batches.c */
+int import_open_accounts(struct import_job *job);    /* accounts.c */
+int import_write_transfers(struct import_job *job);  /* batches.c */
+int import_seal_accounts(struct import_job *job);    /* accounts.c */
+
+/* ---- report.c ---- */
+
+void import_report_layout(const struct import_job *job);
+/* False: the statement's last balance would not be its account's, which it has said. */
+bool import_report_closing(const struct import_job *job);
+void import_report_result(const struct import_job *job, bool is_dry_run);
+
+/* ---- records.c: what the sorters hold ---- */
+
+/* What one row says. */
+struct import_movement {
+    struct slice id; /* if it is made up, it lacks the number among equal rows */
+    bool is_id_made_up, has_balance;
+    uint64_t line, time_ms;
+    struct import_account *account; /* it gets the amount */
+    struct import_account *other;   /* it pays the amount; NULL: the row is a leg */
+    txn_amount amount, balance;
+    struct slice data;
+};
+
+struct import_transfer {
+    uint64_t line; /* of its first row */
+    bool has_balance;
+    txn_amount balance; /* of its first leg's account, after it */
+    struct ledger_transfer content;
+    struct import_account *const *accounts; /* of its legs */
+};
+
+/* These two replace what `out` holds. */
+void import_movement_encode(const struct import_job *job, const struct import_movement *movement,
+                            struct buf *out);
+void import_transfer_encode(const struct import_job *job, const struct import_transfer *transfer,
+                            struct buf *out);
+/* It borrows from the record. */
+struct import_movement import_movement_decode(const struct import_job *job, struct slice record);
+/* One block with a copy of everything, for memory_free. */
+struct import_transfer *import_transfer_decode(const struct import_job *job, struct slice record);
+
+/* ---- survey.c ---- */
+
+/* False: the field is no amount. A number of JSON has a decimal point, whatever the file has. */
+bool import_row_number(const struct import_row *row, enum import_role role,
+                       struct import_number *ret_number);
+
+#endif

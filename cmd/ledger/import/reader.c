@@ -1,0 +1,387 @@
+#include "cmd/ledger/import/reader.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <unistd.h>
+
+#include "base/config/config_text.h"
+#include "cmd/ledger/import/date.h"
+#include "cmd/ledger/import/number.h"
+#include "cmd/ledger/import/scan.h"
+
+#define LINE_BYTES_MAX (1U << 20)
+#define TITLE_LINES_MAX 100U
+#define DELIMITERS "\t;,|"
+
+/* Appends the sentence, and is false. */
+#define REJECT(error, ...) (buf_printf(error, __VA_ARGS__), false)
+
+/* ---- lines ---- */
+
+enum status import_reader_rewind(struct import_reader *reader, struct buf *error) {
+    const int fd = reader->lines.fd;
+    line_reader_done(&reader->lines);
+    reader->lines =
+        (struct line_reader){.fd = fd, .line_bytes_max = LINE_BYTES_MAX, .cr_ends_line = true};
+    reader->next_leg = NULL;
+    reader->record.in_quotes = false;
+    if (lseek(fd, 0, SEEK_SET) == 0) return STATUS_OK;
+    buf_printf(error, "it cannot be read again: %s", strerror(errno));
+    return STATUS_IO;
+}
+
+static enum status next_line(struct import_reader *reader, struct buf *error,
+                             struct slice *ret_line) {
+    enum status status;
+    do
+        status = line_reader_next(&reader->lines, error, ret_line);
+    while (status == STATUS_BUSY);
+    if (status != STATUS_OK && status != STATUS_NOT_FOUND)
+        buf_printf(error, " (line %" PRIu64 ")", reader->lines.number + 1);
+    return status;
+}
+
+static enum status next_filled_line(struct import_reader *reader, struct buf *error,
+                                    struct slice *ret_line) {
+    enum status status;
+    do
+        status = next_line(reader, error, ret_line);
+    while (status == STATUS_OK && config_text_trim(*ret_line).len == 0);
+    return status;
+}
+
+static bool is_skipped(const struct import_reader *reader, uint64_t line) {
+    for (size_t i = 0; i < reader->options.skipped_count; i++)
+        if (reader->options.skipped_lines[i] == line) return true;
+    return false;
+}
+
+static struct slice field_at(const struct import_reader *reader, size_t index) {
+    return config_text_trim(csv_record_field(&reader->record, index));
+}
+
+/* ---- the header ---- */
+
+static void add_name(struct import_reader *reader, struct slice name) {
+    if (reader->header_count < IMPORT_COLUMNS_MAX)
+        reader->header[reader->header_count++] =
+            slice_make(arena_copy_text(&reader->arena, name), name.len);
+}
+
+static bool find_columns(struct import_reader *reader, struct buf *error) {
+    return import_columns_find(&reader->options.names, reader->header, reader->header_count, error,
+                               &reader->columns);
+}
+
+static bool split_line(struct import_reader *reader, struct slice line, uint8_t delimiter) {
+    struct buf ignored = {0}; /* a line that is malformed is no header */
+    reader->record.delimiter = delimiter;
+    reader->record.in_quotes = false;
+    const bool is_whole =
+        csv_record_feed(&reader->record, line, &ignored) == STATUS_OK && !reader->record.in_quotes;
+    buf_done(&ignored);
+    return is_whole && reader->record.count <= IMPORT_COLUMNS_MAX;
+}
+
+/* The line that comes closest to a header, and what it lacks. */
+struct candidate {
+    size_t known;
+    struct buf error;
+};
+
+static bool is_header(struct import_reader *reader, struct candidate *best) {
+    struct buf lack = {0};
+    arena_reset(&reader->arena);
+    reader->header_count = 0;
+    for (size_t i = 0; i < reader->record.count; i++)
+        add_name(reader, field_at(reader, i));
+    const size_t known =
+        import_columns_count_known(&reader->options.names, reader->header, reader->header_count);
+    const bool is_complete = find_columns(reader, &lack);
+    if (!is_complete && known > best->known && reader->record.count > 1) {
+        best->known = known;
+        buf_clear(&best->error);
+        buf_printf(&best->error, "line %" PRIu64 " seems to be the header, but %s",
+                   reader->lines.number, buf_text(&lack));
+    }
+    buf_done(&lack);
+    return is_complete;
+}
+
+/* Whether the line is the header, or with --columns has their number of fields. */
+static bool shows_delimiter(struct import_reader *reader, struct slice line,
+                            struct candidate *best) {
+    if (line.len == 5 && slice_has_prefix(line, SLICE_LITERAL("sep=")) && line.data[4] != '"' &&
+        !reader->options.delimiter)
+        reader->options.delimiter = line.data[4];
+    const char only[] = {(char)reader->options.delimiter, 0};
+    for (const char *next = only[0] ? only : DELIMITERS; *next; next++) {
+        if (!split_line(reader, line, (uint8_t)*next)) continue;
+        if (reader->options.columns ? reader->record.count == reader->header_count
+                                    : is_header(reader, best))
+            return true;
+    }
+    return false;
+}
+
+static enum status find_table(struct import_reader *reader, struct slice line, struct buf *error) {
+    const char *columns = reader->options.columns;
+    struct candidate best = {0};
+    enum status status = STATUS_OK;
+    for (struct slice rest = columns ? slice_from_text(columns) : SLICE_EMPTY; rest.len > 0;)
+        add_name(reader, slice_next_item(&rest));
+    if (columns && !find_columns(reader, error)) return STATUS_INVALID;
+    uint64_t above = 0;
+    while (status == STATUS_OK && !shows_delimiter(reader, line, &best))
+        status =
+            ++above <= TITLE_LINES_MAX ? next_filled_line(reader, error, &line) : STATUS_NOT_FOUND;
+    if (status == STATUS_OK && !columns) {
+        reader->header_line = reader->lines.number;
+        reader->title_lines = above;
+    } else if (status == STATUS_NOT_FOUND && columns) {
+        buf_printf(error, "no line has %zu fields; correct --columns, or give --delimiter",
+                   reader->header_count);
+    } else if (status == STATUS_NOT_FOUND) {
+        buf_printf(error, "%s",
+                   best.known > 0 ? buf_text(&best.error)
+                                  : "no header names a date and an amount; name all columns in "
+                                    "their order, as in --columns date,from,to,amount");
+    }
+    buf_done(&best.error);
+    return status == STATUS_NOT_FOUND ? STATUS_INVALID : status;
+}
+
+/* False: there are too many. */
+static bool add_members(struct import_reader *reader, const cJSON *object) {
+    for (const cJSON *member = object->child; member; member = member->next) {
+        const struct slice name = slice_from_text(member->string);
+        size_t at = 0;
+        while (at < reader->header_count && !slice_equal(reader->header[at], name))
+            at++;
+        if (at == IMPORT_COLUMNS_MAX) return false;
+        if (at == reader->header_count) add_name(reader, name);
+    }
+    return true;
+}
+
+/* The header of JSON lines has the members of all of them. */
+static enum status find_members(struct import_reader *reader, struct slice line,
+                                struct buf *error) {
+    struct buf wrong = {0}; /* a pass tells of each */
+    enum status status = STATUS_OK;
+    bool fits = true;
+    for (; status == STATUS_OK && fits; status = next_filled_line(reader, error, &line)) {
+        buf_clear(&wrong);
+        if (!import_json_line_parse(&reader->json, line, &wrong)) continue;
+        const cJSON *legs = reader->json.legs;
+        reader->has_json_legs |= legs != NULL;
+        fits = add_members(reader, reader->json.object);
+        for (const cJSON *leg = legs ? legs->child : NULL; leg && fits; leg = leg->next)
+            fits = add_members(reader, leg);
+    }
+    if (!fits)
+        buf_printf(error, "its objects have more than %u different members; choose some with `jq`",
+                   IMPORT_COLUMNS_MAX);
+    else if (status == STATUS_NOT_FOUND && reader->header_count == 0 && wrong.len > 0)
+        buf_append(error, slice_from_buf(&wrong));
+    else if (status == STATUS_NOT_FOUND && find_columns(reader, error))
+        status = STATUS_OK;
+    buf_done(&wrong);
+    return !fits || status == STATUS_NOT_FOUND ? STATUS_INVALID : status;
+}
+
+static bool begins_json(struct slice line) {
+    scan_blanks(&line);
+    const bool opens_array = scan_word(&line, "[");
+    scan_blanks(&line);
+    return scan_word(&line, "{") || (opens_array && line.len == 0);
+}
+
+enum status import_reader_open(struct import_reader *reader, int fd,
+                               const struct import_reader_options *options, struct buf *error) {
+    struct slice line;
+    *reader = (struct import_reader){.options = *options, .lines.fd = fd, .record.padded = true};
+    arena_init(&reader->arena, 0);
+    enum status status = import_reader_rewind(reader, error);
+    if (status == STATUS_OK) status = next_filled_line(reader, error, &line);
+    if (status != STATUS_OK) return status;
+    reader->is_json = begins_json(line);
+    return reader->is_json ? find_members(reader, line, error) : find_table(reader, line, error);
+}
+
+void import_reader_done(struct import_reader *reader) {
+    arena_done(&reader->arena);
+    line_reader_done(&reader->lines);
+    csv_record_done(&reader->record);
+    import_json_line_done(&reader->json);
+    buf_done(&reader->date);
+    buf_done(&reader->data);
+}
+
+/* ---- rows of CSV ---- */
+
+static void join_date_and_time(struct import_reader *reader, struct import_row *row) {
+    struct slice *date = &row->fields[IMPORT_DATE];
+    const struct slice time = row->fields[IMPORT_TIME];
+    if (date->len == 0) {
+        *date = time;
+    } else if (time.len > 0) {
+        buf_assign(&reader->date, *date);
+        buf_append_byte(&reader->date, ' ');
+        buf_append(&reader->date, time);
+        *date = slice_from_buf(&reader->date);
+    }
+}
+
+static struct slice first_filled_field(const struct import_reader *reader) {
+    for (size_t i = 0; i < reader->record.count; i++)
+        if (field_at(reader, i).len > 0) return field_at(reader, i);
+    return SLICE_EMPTY;
+}
+
+static bool begins_total(struct slice field) {
+    size_t len = 0;
+    while (len < field.len && scan_is_letter(field.data[len]))
+        len++;
+    return (len == field.len || field.data[len] == ' ' || field.data[len] == ':') &&
+           scan_is_among(slice_make(field.data, len),
+                         "total,totals,subtotal,grand,sum,balance,opening,closing,summe,gesamt,"
+                         "saldo,anfangssaldo,endsaldo,kontostand,solde");
+}
+
+static bool has_amount(const struct import_row *row) {
+    struct import_number number;
+    return import_number_parse(row->fields[IMPORT_AMOUNT], &number) ||
+           import_number_parse(row->fields[IMPORT_DEBIT], &number) ||
+           import_number_parse(row->fields[IMPORT_CREDIT], &number);
+}
+
+static bool is_remark(const struct import_reader *reader, const struct import_row *row) {
+    const struct slice date = row->fields[IMPORT_DATE], text = slice_from_buf(&reader->record.text);
+    bool has_digit = false;
+    if (scan_at_digit(date) || import_date_formats(date, IMPORT_ANY_ORDER) != 0) return false;
+    for (size_t i = 0; i < text.len; i++)
+        has_digit |= scan_is_digit(text.data[i]);
+    const bool is_outside = row->line > reader->last_row_line ||
+                            (reader->header_line == 0 && row->line < reader->first_row_line);
+    return !has_digit || begins_total(first_filled_field(reader)) ||
+           (is_outside && !has_amount(row));
+}
+
+/* A delimiter in an amount or a text would shift the fields behind it. */
+static bool check_width(struct import_reader *reader, struct buf *error) {
+    const size_t count = reader->record.count;
+    size_t named = reader->header_count;
+    while (named > 0 && reader->header[named - 1].len == 0)
+        named--;
+    bool fits = count >= named;
+    for (size_t i = named; i < count && fits; i++)
+        fits = field_at(reader, i).len == 0;
+    if (fits && reader->first_row_fields == 0) reader->first_row_fields = count;
+    const size_t expected = fits ? reader->first_row_fields : named;
+    return count == expected ||
+           REJECT(error, "it has %zu field%s instead of %zu; %s", count, count == 1 ? "" : "s",
+                  expected,
+                  count > expected ? "put text that holds the delimiter in quotes"
+                                   : "an empty field needs its delimiter too");
+}
+
+/* The header of a joined file may have the columns in another order. */
+static bool check_remark(const struct import_reader *reader, struct buf *error) {
+    size_t moved = 0;
+    for (size_t i = 0; i < reader->record.count && reader->header_line > 0; i++) {
+        const enum import_role role = import_role_of(&reader->options.names, field_at(reader, i));
+        moved += role != IMPORT_ROLES && import_columns_have(&reader->columns, role) &&
+                 reader->columns.at[role] != i;
+    }
+    return moved < 2 || REJECT(error, "it is a header with the columns in another order; import "
+                                      "what follows as a file of its own");
+}
+
+static void take_record(struct import_reader *reader, struct import_row *row, struct buf *error) {
+    for (enum import_role role = 0; role < IMPORT_ROLES; role++)
+        row->fields[role] = field_at(reader, reader->columns.at[role]);
+    join_date_and_time(reader, row);
+    const bool is_wanted = !is_skipped(reader, row->line);
+    if (!is_wanted || is_remark(reader, row)) {
+        row->kind = !is_wanted || check_remark(reader, error) ? IMPORT_REMARK : IMPORT_WRONG_ROW;
+        row->fields[IMPORT_DATA] = first_filled_field(reader);
+        return;
+    }
+    if (reader->first_row_line == 0) reader->first_row_line = row->line;
+    if (row->line > reader->last_row_line) reader->last_row_line = row->line;
+    row->kind = check_width(reader, error) ? IMPORT_ROW : IMPORT_WRONG_ROW;
+}
+
+static enum status next_csv_row(struct import_reader *reader, struct buf *error,
+                                struct import_row *row) {
+    struct csv_record *record = &reader->record;
+    for (;;) {
+        struct slice line;
+        const enum status status = next_line(reader, error, &line);
+        if (status == STATUS_NOT_FOUND && record->in_quotes) {
+            record->in_quotes = false;
+            buf_printf(error, "a quote opens here and is never closed; is the file cut off?");
+            return STATUS_OK;
+        }
+        if (status != STATUS_OK) return status;
+        if (reader->lines.number <= reader->header_line) continue;
+        if (!record->in_quotes) row->line = reader->lines.number;
+        line = record->in_quotes ? reader->lines.raw : line_without_mark(reader->lines.raw);
+        if (csv_record_feed(record, line, error) != STATUS_OK) return STATUS_OK;
+        if (record->in_quotes || first_filled_field(reader).len == 0) continue;
+        take_record(reader, row, error);
+        return STATUS_OK;
+    }
+}
+
+/* ---- rows of JSON ---- */
+
+static bool take_member(struct import_reader *reader, const cJSON *leg, enum import_role role,
+                        struct import_row *row, struct buf *error) {
+    const char *name = (const char *)reader->header[reader->columns.at[role]].data;
+    const cJSON *member;
+    if (!import_json_line_find(&reader->json, leg, name, error, &member)) return false;
+    if (!member) return true;
+    if (cJSON_IsString(member) || cJSON_IsRaw(member)) {
+        row->fields[role] = config_text_trim(slice_from_text(member->valuestring));
+        if (cJSON_IsRaw(member)) row->json_numbers |= 1U << role;
+        return true;
+    }
+    if (role != IMPORT_DATA) return REJECT(error, "\"%s\" must be a string or a number", name);
+    buf_clear(&reader->data);
+    json_print_take(&reader->data, cJSON_Duplicate(member, true));
+    row->fields[role] = slice_from_buf(&reader->data);
+    return true;
+}
+
+static enum status next_json_row(struct import_reader *reader, struct buf *error,
+                                 struct import_row *row) {
+    const cJSON *leg = reader->next_leg;
+    struct slice line = SLICE_EMPTY;
+    const enum status status = leg ? STATUS_OK : next_filled_line(reader, error, &line);
+    if (status != STATUS_OK) return status;
+    row->line = reader->lines.number;
+    if (is_skipped(reader, row->line)) {
+        row->kind = IMPORT_REMARK;
+        row->fields[IMPORT_DATA] = line;
+        return STATUS_OK;
+    }
+    if (!leg && !import_json_line_parse(&reader->json, line, error)) return STATUS_OK;
+    if (!leg && reader->json.legs) leg = reader->json.legs->child;
+    reader->next_leg = leg ? leg->next : NULL;
+    for (enum import_role role = 0; role < IMPORT_ROLES; role++)
+        if (import_columns_have(&reader->columns, role) &&
+            !take_member(reader, leg, role, row, error))
+            return STATUS_OK;
+    join_date_and_time(reader, row);
+    row->kind = IMPORT_ROW;
+    return STATUS_OK;
+}
+
+enum status import_reader_next(struct import_reader *reader, struct buf *error,
+                               struct import_row *ret_row) {
+    *ret_row = (struct import_row){.kind = IMPORT_WRONG_ROW};
+    return reader->is_json ? next_json_row(reader, error, ret_row)
+                           : next_csv_row(reader, error, ret_row);
+}

@@ -1,0 +1,139 @@
+/* What an import tells: how it reads the file, and what has become of the ledger. */
+#include <inttypes.h>
+
+#include "cmd/ledger/decimal.h"
+#include "cmd/ledger/import/job.h"
+#include "cmd/moment.h"
+#include "storage/mvcc.h"
+
+#define ACCOUNTS_SHOWN_MAX 10U
+#define DAY_BYTES 10
+
+static const char *plural(uint64_t count) {
+    return count == 1 ? "" : "s";
+}
+
+void import_report_layout(const struct import_job *job) {
+    const struct import_reader *reader = &job->reader;
+    const char *command = job->session->command;
+    struct buf unused = {0};
+    if (reader->title_lines > 0)
+        common_complain_text(command, "%s: the header is line %" PRIu64 "; all above is skipped",
+                             job->name, reader->header_line);
+    for (size_t i = 0; i < reader->header_count; i++) {
+        bool is_used = false;
+        for (enum import_role role = 0; role < IMPORT_ROLES; role++)
+            is_used |= reader->columns.at[role] == i;
+        if (!is_used && reader->header[i].len > 0)
+            buf_printf(&unused, "%s'%.*s'", unused.len > 0 ? ", " : "",
+                       IMPORT_TEXT(reader->header[i]));
+    }
+    if (unused.len > 0)
+        common_complain_text(command, "%s: these columns are not imported: %s", job->name,
+                             buf_text(&unused));
+    buf_done(&unused);
+}
+
+bool import_report_closing(const struct import_job *job) {
+    if (!job->has_closing || job->new_count == 0 || job->closing == job->account->posted)
+        return true;
+    const struct import_account *account = job->account;
+    const uint8_t decimals = account->terms.decimals;
+    struct buf text = {0};
+    buf_printf(&text, "%s ends with a balance of ", job->name);
+    ledger_decimal_append(&text, job->closing, decimals);
+    buf_printf(&text, ", but account %.*s would have ", IMPORT_TEXT(account->node.key));
+    ledger_decimal_append(&text, account->posted, decimals);
+    if (job->opening_balance.len > 0) {
+        buf_printf(&text, "; correct --opening-balance");
+    } else {
+        buf_printf(&text, "; import the statements before it, or if its history begins here, give "
+                          "--opening-balance=");
+        ledger_decimal_append(&text, job->closing - account->posted, decimals);
+    }
+    common_complain_text(job->session->command, "%s", buf_text(&text));
+    buf_done(&text);
+    return false;
+}
+
+/* An import checks no bounds, but the live transfers after it do. */
+static void warn_of_bounds(const struct import_job *job) {
+    const char *command = job->session->command;
+    struct buf amount = {0};
+    uint64_t count = 0;
+    for (size_t i = 0; i < job->account_count; i++) {
+        const struct import_account *account = job->accounts[i];
+        const struct ledger_terms *terms = &account->terms;
+        const bool is_below = terms->floor.is_set && account->posted < terms->floor.amount;
+        const bool is_above = terms->ceiling.is_set && account->posted > terms->ceiling.amount;
+        if ((!is_below && !is_above) || ++count > ACCOUNTS_SHOWN_MAX) continue;
+        buf_clear(&amount);
+        ledger_decimal_append(&amount, account->posted, terms->decimals);
+        common_complain_text(command,
+                             "account %.*s ends at %s %s, %s; `flotilla ledger update` changes "
+                             "that bound",
+                             IMPORT_TEXT(account->node.key), buf_text(&amount), terms->currency,
+                             is_below ? "below its floor, and cannot pay"
+                                      : "above its ceiling, and cannot receive");
+    }
+    if (count > ACCOUNTS_SHOWN_MAX)
+        common_complain_text(command, "%" PRIu64 " more accounts end beyond a bound",
+                             count - ACCOUNTS_SHOWN_MAX);
+    buf_done(&amount);
+}
+
+struct counts {
+    uint64_t new_accounts, importing;
+};
+
+static void print_json(const struct import_job *job, bool is_dry_run, struct counts counts) {
+    cJSON *object = json_object();
+    json_add_bool(object, "dry_run", is_dry_run);
+    json_add_u64(object, "imported", job->new_count);
+    json_add_u64(object, "replayed", job->transfer_count - job->new_count);
+    json_add_u64(object, "zero_rows", job->empty_rows);
+    json_add_u64(object, "opened", counts.new_accounts);
+    json_add_u64(object, "sealed", job->sealed);
+    json_add_u64(object, "importing", counts.importing);
+    kv_print_json_take(job->session->kv, object);
+}
+
+static void print_text(const struct import_job *job, bool is_dry_run, struct counts counts) {
+    const uint64_t replayed = job->transfer_count - job->new_count;
+    struct buf text = {0};
+    buf_printf(&text, "%s %" PRIu64 " transfer%s and %s %" PRIu64 " account%s",
+               is_dry_run ? "would import" : "imported", job->new_count, plural(job->new_count),
+               is_dry_run ? "open" : "opened", counts.new_accounts, plural(counts.new_accounts));
+    if (replayed > 0)
+        buf_printf(&text, "; %" PRIu64 " %s there already", replayed,
+                   replayed == 1 ? "transfer was" : "transfers were");
+    if (job->transfer_count > 0)
+        buf_printf(&text, "\nthe file runs from %.*s to %.*s (UTC)", DAY_BYTES,
+                   moment_format(job->first_ms << MVCC_TS_COUNTER_BITS).text, DAY_BYTES,
+                   moment_format(job->last_ms << MVCC_TS_COUNTER_BITS).text);
+    if (job->empty_rows > 0)
+        buf_printf(&text, "\nskipped %" PRIu64 " row%s with an amount of 0", job->empty_rows,
+                   plural(job->empty_rows));
+    if (job->sealed > 0)
+        buf_printf(&text, "\nsealed %" PRIu64 " account%s", job->sealed, plural(job->sealed));
+    if (counts.importing > 0 && !is_dry_run)
+        buf_printf(&text,
+                   "\n%" PRIu64 " %s no live transfers yet; after the last file, give --seal or "
+                   "run `flotilla ledger seal`",
+                   counts.importing, counts.importing == 1 ? "account takes" : "accounts take");
+    buf_append_byte(&text, '\n');
+    kv_print_take(job->session->kv, &text);
+}
+
+void import_report_result(const struct import_job *job, bool is_dry_run) {
+    struct counts counts = {0};
+    for (size_t i = 0; i < job->account_count; i++) {
+        counts.new_accounts += !job->accounts[i]->exists;
+        counts.importing += job->accounts[i]->terms.state == LEDGER_IMPORTING;
+    }
+    warn_of_bounds(job);
+    if (job->session->options->json)
+        print_json(job, is_dry_run, counts);
+    else
+        print_text(job, is_dry_run, counts);
+}

@@ -1,0 +1,80 @@
+/* Any bytes are refused with a reason, or are rows whose amounts and dates have one reading. */
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "base/assert.h"
+#include "cmd/ledger/import/date.h"
+#include "cmd/ledger/import/number.h"
+#include "cmd/ledger/import/reader.h"
+#include "cmd/ledger/import/text.h"
+#include "ledger/rows.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+/* What needs no flag must be read alike under every flag that allows it. */
+static void check_number(struct slice text) {
+    struct import_number number;
+    txn_amount amount, again;
+    bool is_ambiguous;
+    if (!import_number_parse(text, &number) ||
+        import_number_value(&number, IMPORT_ANY_MARK, 3, &is_ambiguous, &amount))
+        return;
+    ASSERT(ledger_amount_fits(amount));
+    for (unsigned mark = IMPORT_POINT; mark <= IMPORT_COMMA; mark++)
+        ASSERT(import_number_value(&number, mark, 3, &is_ambiguous, &again) || again == amount);
+}
+
+static void check_date(struct slice text) {
+    const struct import_zone zone = {IMPORT_ZONE_LOCAL};
+    struct import_date date, again;
+    bool needs_flag;
+    uint64_t ms;
+    const bool is_clear = !import_date_parse(text, IMPORT_ANY_ORDER, &needs_flag, &date);
+    for (unsigned format = IMPORT_DMY; format <= IMPORT_EXCEL; format *= 2) {
+        if (import_date_parse(text, format, &needs_flag, &again)) continue;
+        ASSERT(!is_clear || format > IMPORT_YMD || again.shown_ms == date.shown_ms);
+        ASSERT(import_date_moment(&again, &zone, &needs_flag, &ms) ||
+               ms >= LEDGER_IMPORT_TIME_MS_MIN);
+    }
+}
+
+static void check_rows(int fd, bool is_statement) {
+    const struct import_reader_options options = {
+        .names = {.has_account = is_statement, .has_counter_account = is_statement}};
+    struct import_reader reader;
+    struct import_row row;
+    struct buf error = {0};
+    enum status status = import_reader_open(&reader, fd, &options, &error);
+    if (status == STATUS_OK) status = import_reader_rewind(&reader, &error);
+    while (status == STATUS_OK &&
+           (status = import_reader_next(&reader, &error, &row)) == STATUS_OK) {
+        ASSERT(row.line > 0 && (row.kind == IMPORT_WRONG_ROW) == (error.len > 0));
+        buf_clear(&error);
+        check_number(row.fields[IMPORT_AMOUNT]);
+        check_date(row.fields[IMPORT_DATE]);
+    }
+    ASSERT((status == STATUS_NOT_FOUND) == (error.len == 0));
+    import_reader_done(&reader);
+    buf_done(&error);
+}
+
+static bool never(void *ctx) {
+    return false;
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
+    struct import_text text = {memfd_create("rows", MFD_CLOEXEC), .is_interrupted = never};
+    struct buf error = {0};
+    check_number(slice_make(data, size));
+    check_date(slice_make(data, size));
+    ASSERT(pwrite(text.fd, data, size, 0) == (ssize_t)size);
+    const enum status status = import_text_prepare(&text, &error);
+    ASSERT((status == STATUS_OK) == (error.len == 0));
+    if (status == STATUS_OK) {
+        check_rows(text.fd, false);
+        check_rows(text.fd, true);
+    }
+    ASSERT(close(text.fd) == 0);
+    buf_done(&error);
+    return 0;
+}
