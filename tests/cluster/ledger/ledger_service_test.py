@@ -2,6 +2,7 @@
 """The ledger's service under races, load, splits and wrong guesses. Each test ends with a check."""
 
 # Takes about 15 s.
+# Only in CI: it needs several seconds of processor time.
 
 import asyncio
 import collections
@@ -46,26 +47,26 @@ async def until(condition: Callable[[], Awaitable[bool]]) -> None:
 class Scene(unittest.IsolatedAsyncioTestCase):
     """A ledger of the test's own. `shops` reach it through the router and through each node."""
     nodes = 1
-    splits = "a:f", "a:n", "t:", "t:8"
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        splits = sorted(f"@ledger:{test}/{key}" for key in ("a:f", "a:n", "t:", "t:8")
+                        for test in unittest.TestLoader().getTestCaseNames(cls))
+        cls.servers = cls.enterClassContext(
+            cluster.Cluster(nodes=cls.nodes, split_keys=",".join(splits), secure=False))
 
     async def asyncSetUp(self) -> None:
         asyncio.get_running_loop().set_debug(False)
-        self.name = self._testMethodName[-60:]
+        self.name = self._testMethodName
         self.clients = [await self.enterAsyncContext(
             flotilla.AsyncClient(f"127.0.0.1:{server.port}", timeout=PATIENCE_S))
             for server in (self.servers.router, *self.servers.nodes)]
         self.db = self.clients[0]
         self.shops = [client.ledger(self.name) for client in self.clients]
         self.shop = self.shops[0]
-        self.split(key.encode() for key in self.splits)
         await asyncio.gather(self.shop.open("world", "EUR", floor=None),
                              *(self.shop.open(name, "EUR") for name in ("ada", "fees", "seller")))
         await self.shop.transfer("fund", {"world": -10**6, "ada": 10**6})
-
-    @classmethod
-    def setUpClass(cls) -> None:
-        cls.servers = cls.enterClassContext(
-            cluster.Cluster(nodes=cls.nodes, ranges=1, secure=False))
 
     async def asyncTearDown(self) -> None:
         prove(self.servers, self.name)
