@@ -3,7 +3,8 @@ import { writeFileSync } from "node:fs";
 
 import protobuf from "protobufjs";
 
-const root = protobuf.loadSync(
-  ["kv", "auth"].map((name) => `../../rpc/proto/flotilla/v1/${name}.proto`));
+const root = new protobuf.Root();
+root.resolvePath = (_, name) => `../../rpc/proto/${name}`; // as protoc resolves imports
+root.loadSync(["kv", "auth", "ledger"].map((name) => `flotilla/v1/${name}.proto`));
 writeFileSync(
   "src/generated/schema.ts", `export const SCHEMA: object = ${JSON.stringify(root.toJSON())};\n`);

@@ -11,6 +11,7 @@ import { withJson } from "./json";
 import { KeyedRuns } from "./keyed";
 import { Leaders } from "./leaders";
 import { Lease, withLock, writeWithLease, type Lock } from "./leases";
+import { Ledger } from "./ledger/ledger";
 import {
   askOutcome, keyOutcomeOf, lookUp, toQuestion, type KeyOutcome, type Outcome,
 } from "./outcome";
@@ -161,6 +162,11 @@ export class Client {
       await link.call(KEY_VALUE.GetLease, request, attempts.limitMs(), race);
       return performance.now() - began;
     });
+  }
+
+  /** The accounts and transfers of this name. A ledger exists once it has an account. */
+  ledger(name: string): Ledger {
+    return new Ledger(this.session, name);
   }
 
   // ---- reads ----

@@ -14,7 +14,7 @@ export class FlotillaError extends Error {
 export type Reason =
   | "guard" | "exists" | "bound" | "not_a_number" | "overflow" | "request_id_reused" | "work"
   | "too_old" | "ended" | "missing" | "journal_keys" | "journal_bound" | "mismatch" | "hold_ended"
-  | "other";
+  | "declined" | "other";
 
 export type HoldState =
   | "open" | "confirmed" | "released" | "lapsed" | "give_back_refused" | "unknown";
@@ -43,7 +43,7 @@ export class Refused extends FlotillaError {
 /**
  * The write may have been applied, or may still be. Repeat the call with `idempotencyKey` and
  * `scope` if it had them, and otherwise with `requestId`. To stop retrying, give this error to
- * `outcome`.
+ * `outcome`. A ledger's call is settled only by a repeat, with the same id.
  */
 export class Unknown extends FlotillaError {
   constructor(
@@ -125,14 +125,17 @@ export interface Once {
   requestId?: Buffer;
   idempotencyKey?: Buffer;
   scope?: Buffer;
+  /** In place of these, for a ledger's call: words for what a repeat must have. */
+  same?: string;
 }
 
 export function unknown(
-  why: string, { requestId, idempotencyKey, scope }: Once = {}, anchor?: Buffer,
+  why: string, { requestId, idempotencyKey, scope, same }: Once = {}, anchor?: Buffer,
 ): Unknown {
   let how = requestId ? ` with requestId ${quoted(requestId)}` : "";
   if (idempotencyKey) how = ` with idempotencyKey ${quoted(idempotencyKey)}`;
   if (scope) how += ` and scope ${quoted(scope)}`;
+  if (same) how = ` with ${same}`;
   const text = `the outcome is unknown; repeat the call${how}: ${why}`;
   return new Unknown(text, requestId, idempotencyKey, requestId && anchor, scope);
 }

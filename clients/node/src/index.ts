@@ -13,6 +13,17 @@ export type { HoldState, Reason } from "./errors";
 export type { Amounts, HoldEnd } from "./holds";
 export type { Balance, Entry, Statement, StatementOptions } from "./journals";
 export type { Lease, Lock } from "./leases";
+export { Damaged, Declined, Mismatch, NotFound } from "./ledger/answers";
+export type {
+  Account, AccountEntry, Balances, Decline, DeclineCause, Leg, Transfer, TransferOutcome,
+} from "./ledger/answers";
+export type {
+  AccountStatementOptions, Done, Ledger, OpenOptions, TransferOptions,
+} from "./ledger/ledger";
+export type { AccountStatement, List, ListOptions } from "./ledger/lists";
+export type {
+  AccountChange, Legs, NewTransfer, PastTransfer, TransferExtras, TransferKind,
+} from "./ledger/requests";
 export type { KeyOutcome, Outcome } from "./outcome";
 export type { Scan, ScanOptions } from "./reads";
 export type { Committed, TransactOptions } from "./runs";

@@ -192,6 +192,11 @@ export class Session {
     return new Attempts(toMs(timeoutMs), signal, this.pace, true, write, anchor);
   }
 
+  /** For a ledger's call. `same` is as in Once. */
+  changing({ timeoutMs = this.timeoutMs, signal }: CallOptions, same: string): Attempts {
+    return new Attempts(toMs(timeoutMs), signal, this.pace, true, { same });
+  }
+
   /** Of the server that gets the next call. */
   address(): string {
     const { address } = this.servers[0];

@@ -3,6 +3,7 @@ import { fromJSON, type MethodDefinition } from "@grpc/proto-loader";
 
 import type { AuthDefinition } from "./generated/flotilla/v1/Auth";
 import type { KeyValueDefinition } from "./generated/flotilla/v1/KeyValue";
+import type { LedgerDefinition } from "./generated/flotilla/v1/Ledger";
 import { SCHEMA } from "./generated/schema";
 
 export type {
@@ -38,6 +39,7 @@ const protos = fromJSON(SCHEMA, { longs: String, enums: String, defaults: true }
 
 export const KEY_VALUE = protos["flotilla.v1.KeyValue"] as unknown as KeyValueDefinition;
 export const AUTH = protos["flotilla.v1.Auth"] as unknown as AuthDefinition;
+export const LEDGER = protos["flotilla.v1.Ledger"] as unknown as LedgerDefinition;
 export const HEALTH: Method<object, object> = {
   path: "/grpc.health.v1.Health/Check",
   requestSerialize: () => Buffer.alloc(0),

@@ -221,21 +221,25 @@ export function anchorOf({ guards, operations, holdEnds }: WriteRequest): Buffer
   return (inserted ?? operations.at(0) ?? guards.at(0))?.key;
 }
 
-export function writeRequest(
-  steps: readonly Step[], options: OnceOptions & ScopeOptions = {},
-): WriteRequest {
-  const request: WriteRequest = {
-    guards: [], operations: [], ...toOnce(options), ...toRepeat(options),
-    ...toScope(options.scope, options.idempotencyKey),
-  };
+export function toSteps(steps: readonly Step[]): Pick<WriteRequest, "guards" | "operations"> {
+  const sorted: ReturnType<typeof toSteps> = { guards: [], operations: [] };
   const mistake = "expected an array of steps, such as [put(key, value)]";
   if (!Array.isArray(steps)) throw new TypeError(mistake);
   for (const step of steps) {
-    if (isOperation(step)) request.operations.push(step.operation);
-    else if (isGuard(step)) request.guards.push(step.guard);
+    if (isOperation(step)) sorted.operations.push(step.operation);
+    else if (isGuard(step)) sorted.guards.push(step.guard);
     else throw new TypeError(mistake);
   }
-  return request;
+  return sorted;
+}
+
+export function writeRequest(
+  steps: readonly Step[], options: OnceOptions & ScopeOptions = {},
+): WriteRequest {
+  return {
+    ...toOnce(options), ...toRepeat(options), ...toScope(options.scope, options.idempotencyKey),
+    ...toSteps(steps),
+  };
 }
 
 export function refused(answer: WriteResponse | Outcome, key?: Buffer, number?: bigint): Refused {

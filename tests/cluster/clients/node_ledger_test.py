@@ -1,12 +1,14 @@
 #!/usr/bin/python3
-"""Journals, fingerprints, the ends of holds and tuple keys through clients/node."""
+"""Ledgers, journals, fingerprints, the ends of holds and tuple keys through clients/node."""
 
 # Takes about 5 s.
 
+import contextlib
 import subprocess
 import unittest
 
 import cluster
+from dropper import Dropper
 from paying_test import TESTS, older_server
 
 
@@ -21,6 +23,16 @@ class Ledger(unittest.TestCase):
         c = self.enterContext(cluster.Cluster(nodes=1, split_keys="m", secure=False))
         self.passes("ledger.mjs", FLOTILLA_ROUTER=c.router_address,
                     OLDER_ADDRESS=self.enterContext(older_server(c.router_address)))
+
+    def test_accounts_and_transfers(self):
+        c = self.enterContext(cluster.Cluster(nodes=1, ranges=1, secure=False))
+        relays = {}
+        for name in "LOSES_TRANSFER", "LOSES_BATCH", "LOSES_ALL_TRANSFERS", "LOSES_ALL_WRITES":
+            relays[name] = self.enterContext(contextlib.closing(Dropper(c.router.port)))
+            relays[name].drop("answer", 2, for_good="_ALL_" in name)  # the first is a greeting
+        self.passes("accounts.mjs", FLOTILLA_ROUTER=c.router_address,
+                    **{name: relay.address for name, relay in relays.items()})
+        self.assertTrue(relays["LOSES_TRANSFER"].dropped and relays["LOSES_BATCH"].dropped)
 
     def test_tuples(self):
         self.passes("tuples.mjs")

@@ -1,0 +1,332 @@
+// The calls of a ledger. The server judges them, and any of them may be repeated.
+import { Invalid, NotDone, quoted, Standby, unknown } from "../errors";
+import type { NewTransfer as TransferMessage } from "../generated/flotilla/v1/NewTransfer";
+import type {
+  TransferResponse__Output as TransferResponse,
+} from "../generated/flotilla/v1/TransferResponse";
+import type { UpdateAccountRequest } from "../generated/flotilla/v1/UpdateAccountRequest";
+import { withJson } from "../json";
+import { asFailure, Code, Failure } from "../link";
+import type { Attempts, Session } from "../session";
+import { checkOptions, kindOf, toMoment, type CallOptions, type Moment } from "../values";
+import { LEDGER, promised, type Method } from "../wire";
+import {
+  accountOf, accountWithBalancesOf, check, Damaged, errorOf, transferOf, type Account,
+  type Balances, type Transfer, type TransferOutcome,
+} from "./answers";
+import { AccountStatement, List, type ListOptions } from "./lists";
+import {
+  toChange, toPastTransfer, toText, toTransfer, type AccountChange, type Legs, type NewTransfer,
+  type PastTransfer, type TransferExtras,
+} from "./requests";
+
+const CALL_OPTIONS = ["timeoutMs", "signal"] as const;
+const CHANGE_OPTIONS = ["floor", "ceiling", "data", ...CALL_OPTIONS] as const;
+const TRANSFER_OPTIONS = ["data", "also", ...CALL_OPTIONS] as const;
+const LIST_OPTIONS = ["limit", "cursor", ...CALL_OPTIONS] as const;
+const DECIMALS_MAX = 30;
+const SAME_IDS = "the same transfers and ids";
+
+export interface OpenOptions extends AccountChange, CallOptions {
+  /** By default those of ISO 4217 for a code of three letters, and otherwise 0. */
+  decimals?: number;
+  /** It takes only `importTransfers`, until it is sealed. */
+  importing?: boolean;
+}
+
+export interface TransferOptions extends TransferExtras, CallOptions {}
+
+export interface AccountStatementOptions extends ListOptions {
+  /** The entries after this moment, and up to `until`; by default all. */
+  after?: Moment;
+  until?: Moment;
+  newestFirst?: boolean;
+  /** Also pending transfers, voids and expiries, which leave the posted amount as it is. */
+  withPending?: boolean;
+}
+
+/** The result of a call that changes something. */
+export type Done<Subject> = Subject & {
+  /** It was so already, by an earlier attempt of this call or by another call. */
+  replayed: boolean;
+};
+
+/** FAILED_PRECONDITION is final only from this service. */
+class DamageFailure extends Failure {
+  override readonly isFinal = true;
+
+  override notDone(): NotDone {
+    return new Damaged(this.message);
+  }
+}
+
+function throwFinalIfDamaged(error: unknown): never {
+  const { code, message } = asFailure(error);
+  throw code === Code.FAILED_PRECONDITION ? new DamageFailure(code, message) : error;
+}
+
+function sameId(id: string): string {
+  return `the id ${quoted(Buffer.from(id))}`;
+}
+
+function toEach<Given, Message>(
+  transfers: readonly Given[], convert: (transfer: Given) => Message,
+): Message[] {
+  if (Array.isArray(transfers)) return Array.from(transfers, (each: Given) => convert(each));
+  throw new TypeError(`expected an array of transfers, not ${kindOf(transfers)}`);
+}
+
+function doneOf(answer: TransferResponse, asked?: TransferMessage): Done<Transfer> {
+  check(answer, asked);
+  return Object.assign(transferOf(promised(answer.transfer)), { replayed: answer.replayed });
+}
+
+/** A denial or damage speaks only for its own attempt, and an earlier one may have been done. */
+function outcomeOf(
+  answer: TransferResponse, asked: TransferMessage & { id: string }, inDoubt: boolean,
+): TransferOutcome {
+  const { id } = asked;
+  let error = errorOf(answer, asked);
+  if (inDoubt && error instanceof NotDone && !(error instanceof Invalid)) {
+    error = unknown(error.message, { same: sameId(id) });
+  }
+  const version = error ? 0n : BigInt(answer.version);
+  return withJson({ id, error, version, replayed: answer.replayed });
+}
+
+/**
+ * Accounts and transfers. Amounts are whole numbers of the currency's smallest unit.
+ *
+ * A call that changes something throws Declined, Mismatch, a kind of NotDone, or Unknown. After
+ * Unknown, repeat the same call.
+ */
+export class Ledger {
+  readonly name: string;
+
+  /** @internal */
+  constructor(private readonly session: Session, name: string) {
+    this.name = toText(name, "a ledger's name");
+  }
+
+  // ---- accounts ----
+
+  /** By default the floor is 0, and there is no ceiling. A repeat must have the same terms. */
+  async open(id: string, currency: string, options: OpenOptions = {}): Promise<Done<Account>> {
+    checkOptions(options, "decimals", "importing", ...CHANGE_OPTIONS);
+    const { decimals = 0, importing } = options;
+    if (!Number.isInteger(decimals) || decimals < 0 || decimals > DECIMALS_MAX) {
+      throw new Invalid(`decimals is a whole number from 0 to ${DECIMALS_MAX}`);
+    }
+    const request = {
+      id: toText(id, "an account's id"), currency: toText(currency, "a currency"),
+      ...toChange(options),
+      ...options.decimals !== undefined && { decimals },
+      ...importing && { state: "ACCOUNT_STATE_IMPORTING" as const },
+    };
+    const attempts = this.session.changing(options, sameId(id));
+    const answer = await this.call(LEDGER.OpenAccount, request, attempts);
+    check(answer);
+    return Object.assign(accountOf(promised(answer.account)), { replayed: answer.replayed });
+  }
+
+  /** Changes what the options name, and leaves the rest. */
+  async update(id: string, options: AccountChange & CallOptions): Promise<Done<Account>> {
+    checkOptions(options, ...CHANGE_OPTIONS);
+    return this.change(id, toChange(options), options);
+  }
+
+  /** The account can then receive, but not pay. */
+  async freeze(id: string, options: CallOptions = {}): Promise<Done<Account>> {
+    checkOptions(options, ...CALL_OPTIONS);
+    return this.change(id, { state: "ACCOUNT_STATE_FROZEN" }, options);
+  }
+
+  /** Makes a frozen account an open one. */
+  async unfreeze(id: string, options: CallOptions = {}): Promise<Done<Account>> {
+    checkOptions(options, ...CALL_OPTIONS);
+    return this.change(id, { state: "ACCOUNT_STATE_OPEN" }, options);
+  }
+
+  /** Ends an account's import, for good. Like `unfreeze`, it makes the account an open one. */
+  async seal(id: string, options: CallOptions = {}): Promise<Done<Account>> {
+    return this.unfreeze(id, options);
+  }
+
+  /** Closes it for good. That is declined while it has a balance or a held amount. */
+  async closeAccount(id: string, options: CallOptions = {}): Promise<Done<Account>> {
+    checkOptions(options, ...CALL_OPTIONS);
+    return this.change(id, { state: "ACCOUNT_STATE_CLOSED" }, options);
+  }
+
+  /** Its present terms, and its balances now or `at` a moment of any age; or undefined. */
+  async account(
+    id: string, options: CallOptions & { at?: Moment } = {},
+  ): Promise<(Account & Balances) | undefined> {
+    checkOptions(options, "at", ...CALL_OPTIONS);
+    const { at = 0n } = options;
+    const request = { id: toText(id, "an account's id"), at: toMoment(at) };
+    const answer = await this.call(LEDGER.GetAccount, request, this.session.reading(options));
+    if (answer.result === "LEDGER_RESULT_NOT_FOUND") return undefined;
+    return accountWithBalancesOf(promised(answer.account));
+  }
+
+  /** The accounts whose ids begin with the prefix, in order. Each page is of its own moment. */
+  accounts(prefix = "", options: ListOptions = {}): List<Account & Balances> {
+    checkOptions(options, ...LIST_OPTIONS);
+    const request = { prefix: toText(prefix, "a prefix") };
+    return new List(async (wanted) => {
+      const attempts = this.session.reading(options);
+      const page = await this.call(LEDGER.ListAccounts, { ...request, ...wanted }, attempts);
+      return [page.accounts.map(accountWithBalancesOf), page.cursor];
+    }, options);
+  }
+
+  /** The account's entries, the oldest first. Without such an account, it throws NotFound. */
+  statement(account: string, options: AccountStatementOptions = {}): AccountStatement {
+    checkOptions(options, "after", "until", "newestFirst", "withPending", ...LIST_OPTIONS);
+    const { after = 0n, until = 0n, newestFirst, withPending } = options;
+    const request = {
+      account: toText(account, "an account's id"), after: toMoment(after), until: toMoment(until),
+      newestFirst, withPending,
+    };
+    return new AccountStatement(async (wanted) => {
+      const attempts = this.session.reading(options);
+      const page = await this.call(LEDGER.AccountStatement, { ...request, ...wanted }, attempts);
+      check(page);
+      return page;
+    }, options);
+  }
+
+  /** The open pending transfers that name the account. Without that, it throws NotFound. */
+  pending(account: string, options: ListOptions = {}): List<Transfer> {
+    checkOptions(options, ...LIST_OPTIONS);
+    const request = { account: toText(account, "an account's id") };
+    return new List(async (wanted) => {
+      const attempts = this.session.reading(options);
+      const page = await this.call(LEDGER.ListPending, { ...request, ...wanted }, attempts);
+      check(page);
+      return [page.transfers.map(transferOf), page.cursor];
+    }, options);
+  }
+
+  // ---- transfers ----
+
+  /** Moves money. The id counts for good: a repeat gets the first outcome, done or declined. */
+  async transfer(id: string, legs: Legs, options: TransferOptions = {}): Promise<Done<Transfer>> {
+    checkOptions(options, ...TRANSFER_OPTIONS);
+    return this.make({ id, legs }, options);
+  }
+
+  /** Makes a pending transfer. Its debits are held until it is posted, voided or expires. */
+  async authorize(
+    id: string, legs: Legs, options: TransferOptions & { expiresInMs?: number } = {},
+  ): Promise<Done<Transfer>> {
+    checkOptions(options, "expiresInMs", ...TRANSFER_OPTIONS);
+    return this.make({ id, kind: "pending", legs, expiresInMs: options.expiresInMs }, options);
+  }
+
+  /** Posts the pending transfer `of`. With `legs` it moves only those, and the rest returns. */
+  async post(
+    id: string, of: string, options: TransferOptions & { legs?: Legs } = {},
+  ): Promise<Done<Transfer>> {
+    return this.follow({ id, kind: "posting", of }, options);
+  }
+
+  /** Moves back all that is left of the transfer `of`, or only `legs`, with the opposite signs. */
+  async reverse(
+    id: string, of: string, options: TransferOptions & { legs?: Legs } = {},
+  ): Promise<Done<Transfer>> {
+    return this.follow({ id, kind: "reversal", of }, options);
+  }
+
+  /** Returns what a pending transfer holds. It is also done if that has expired. */
+  async void(id: string, options: CallOptions = {}): Promise<Done<Transfer>> {
+    checkOptions(options, ...CALL_OPTIONS);
+    const request = { id: toText(id, "a transfer's id") };
+    const attempts = this.session.changing(options, sameId(id));
+    return doneOf(await this.call(LEDGER.VoidTransfer, request, attempts));
+  }
+
+  /** The transfer, even if it was declined. Undefined: its id has no outcome so far. */
+  async lookUp(id: string, options: CallOptions = {}): Promise<Transfer | undefined> {
+    checkOptions(options, ...CALL_OPTIONS);
+    const request = { id: toText(id, "a transfer's id") };
+    const answer = await this.call(LEDGER.GetTransfer, request, this.session.reading(options));
+    if (answer.result === "LEDGER_RESULT_NOT_FOUND") return undefined;
+    return transferOf(promised(answer.transfer));
+  }
+
+  /** Makes up to 1,000 transfers, in no particular order, and returns the outcome of each. */
+  async batch(
+    transfers: readonly NewTransfer[], options: CallOptions = {},
+  ): Promise<TransferOutcome[]> {
+    checkOptions(options, ...CALL_OPTIONS);
+    const asked = toEach(transfers, toTransfer);
+    const attempts = this.session.changing(options, SAME_IDS);
+    const { results } = await this.call(LEDGER.TransferBatch, { transfers: asked }, attempts)
+      .catch((error: unknown) => { // a cluster can become a standby in the middle of a batch
+        throw error instanceof Standby ? unknown(error.message, { same: SAME_IDS }) : error;
+      });
+    return asked.map((each, at) => outcomeOf(promised(results.at(at)), each, attempts.inDoubt));
+  }
+
+  /**
+   * Books up to 800 past transfers into importing accounts, the oldest first. If one is refused,
+   * none is written, and the other new ones get a plain NotDone. A `dryRun` writes nothing, and
+   * gives only the refused ones an error.
+   */
+  async importTransfers(
+    transfers: readonly PastTransfer[], options: CallOptions & { dryRun?: boolean } = {},
+  ): Promise<TransferOutcome[]> {
+    checkOptions(options, "dryRun", ...CALL_OPTIONS);
+    const { dryRun } = options;
+    const asked = toEach(transfers, toPastTransfer);
+    const { session } = this;
+    const attempts = dryRun ? session.reading(options) : session.changing(options, SAME_IDS);
+    const request = { transfers: asked, dryRun };
+    const { results } = await this.call(LEDGER.ImportTransfers, request, attempts);
+    const outcomes = asked.map(
+      (each, at) => outcomeOf(promised(results.at(at)), each, attempts.inDoubt));
+    const refused = dryRun ? undefined : outcomes.find(({ error }) => error);
+    if (!refused) return outcomes;
+    const text = `it was not imported, since the transfer with ${sameId(refused.id)} was refused`;
+    const unwritten = new Set<string>(); // a second copy of one of these counts as replayed
+    for (const outcome of outcomes) {
+      if (outcome.error || (outcome.replayed && !unwritten.has(outcome.id))) continue;
+      unwritten.add(outcome.id);
+      Object.assign(outcome, { error: new NotDone(text), version: 0n, replayed: false });
+    }
+    return outcomes;
+  }
+
+  private async change(
+    id: string, change: UpdateAccountRequest, options: CallOptions,
+  ): Promise<Done<Account>> {
+    const request = { ...change, id: toText(id, "an account's id") };
+    const attempts = this.session.changing(options, sameId(id));
+    const answer = await this.call(LEDGER.UpdateAccount, request, attempts);
+    check(answer);
+    return Object.assign(accountOf(promised(answer.account)), { replayed: answer.replayed });
+  }
+
+  private follow(
+    transfer: NewTransfer, options: TransferOptions & { legs?: Legs },
+  ): Promise<Done<Transfer>> {
+    checkOptions(options, "legs", ...TRANSFER_OPTIONS);
+    return this.make("legs" in options ? { ...transfer, legs: options.legs } : transfer, options);
+  }
+
+  private async make(given: NewTransfer, options: TransferOptions): Promise<Done<Transfer>> {
+    const transfer = toTransfer({ ...given, data: options.data, also: options.also });
+    const attempts = this.session.changing(options, sameId(transfer.id));
+    return doneOf(await this.call(LEDGER.Transfer, { transfer }, attempts), transfer);
+  }
+
+  private call<Request, Answer>(
+    method: Method<Request, Answer>, fields: Request, attempts: Attempts,
+  ): Promise<Answer> {
+    const request = { ...fields, ledger: this.name };
+    return this.session.retry(attempts, (link, race) =>
+      link.call(method, request, attempts.limitMs(), race).catch(throwFinalIfDamaged));
+  }
+}
