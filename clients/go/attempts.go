@@ -31,6 +31,7 @@ type attempts struct {
 	write   *kv.WriteRequest // nil if the call changes nothing
 	ownsID  bool             // the client has made up its request id
 	anchor  []byte           // where the outcome of the write can be asked for
+	same    string           // of a ledger's call: words for what a repeat must have
 	inDoubt bool             // an attempt that has failed may have written all the same
 	lacking int              // servers that do not have the method
 	last    *failure         // the one to report: the last that says more than "too late"
@@ -208,6 +209,9 @@ func (a *attempts) giveUp() error {
 	}
 	if a.ofProxy != nil && a.ofProxy.text != f.text {
 		f.text += "; before that, " + a.ofProxy.text
+	}
+	if a.inDoubt && a.same != "" {
+		return unknownWith(a.same, f)
 	}
 	if a.inDoubt {
 		return unknown(f, a.write, a.anchor)

@@ -25,6 +25,8 @@ var (
 	ErrDenied        = fmt.Errorf("%w: denied", ErrNotDone)      // the login, or a permission
 	ErrInvalid       = fmt.Errorf("%w: invalid", ErrNotDone)     // malformed, or beyond a limit
 	ErrStandby       = fmt.Errorf("%w: standby", ErrInvalid)     // the cluster takes no writes
+	ErrNotFound      = fmt.Errorf("%w: not found", ErrNotDone)   // a ledger has no such account
+	ErrDamaged       = fmt.Errorf("%w: damaged", ErrNotDone)     // run `flotilla ledger check`
 	ErrCompacted     = fmt.Errorf("%w: compacted", ErrNotDone)   // a watch's history is gone
 	ErrHistoryBroken = fmt.Errorf("%w: history broken", ErrCompacted)
 )
@@ -48,6 +50,7 @@ const (
 	ReasonMismatch        Reason = "mismatch"
 	ReasonHoldEnded       Reason = "hold_ended" // a hold that a write or a transaction was to end
 	ReasonEnded           Reason = "ended"      // a lease, or the hold of a call on a hold
+	ReasonDeclined        Reason = "declined"   // by a ledger; see DeclinedError
 	ReasonOther           Reason = "other"
 )
 
@@ -83,7 +86,7 @@ func ReasonOf(err error) Reason {
 
 // An UnknownError means that the write may have been applied, or may still be. Repeat the call with
 // its IdempotencyKey and Scope if it had them, and otherwise with its RequestID. Or ask
-// Client.Outcome.
+// Client.Outcome. A ledger's call is settled only by a repeat, with the same id.
 type UnknownError struct {
 	RequestID      string
 	IdempotencyKey string
@@ -111,6 +114,15 @@ func unknown(why error, write *kv.WriteRequest, anchor []byte) error {
 		e.Anchor = string(anchor)
 		e.text += fmt.Sprintf(" with the request id %q", e.RequestID)
 	}
+	return e.because(why)
+}
+
+// unknownWith is like unknown for a ledger's call. Its words say what a repeat must have.
+func unknownWith(same string, why error) error {
+	return (&UnknownError{text: "repeat the call with " + same}).because(why)
+}
+
+func (e *UnknownError) because(why error) error {
 	if f, ok := why.(*failure); ok {
 		e.text += ": " + f.text // f.Error() has the words "not done", which would mislead
 		e.cause = f.cause

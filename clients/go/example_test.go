@@ -43,6 +43,36 @@ func Example() {
 	// bob is refused: seat/17 exists
 }
 
+func ExampleLedger() {
+	shop := db.Ledger("shop")
+	must(shop.Open(ctx, "bank", "EUR", flotilla.NoFloor())) // the outside world
+	for _, id := range []string{"ada", "seller", "fees"} {
+		must(shop.Open(ctx, id, "EUR"))
+	}
+	leg := flotilla.NewLeg[int64] // amounts are in cents; NewLeg also takes a *big.Int
+	must(shop.Transfer(ctx, "deposit-1", []flotilla.Leg{leg("bank", -1500), leg("ada", 1500)}))
+
+	purchase := []flotilla.Leg{leg("ada", -1000), leg("seller", 970), leg("fees", 30)}
+	for _, id := range []string{"order-17", "order-18"} {
+		_, err := shop.Transfer(ctx, id, purchase, flotilla.Also(flotilla.Put(id, []byte("paid"))))
+		var declined *flotilla.DeclinedError
+		if errors.As(err, &declined) {
+			fmt.Println(id, declined.Cause, declined.Account) // order-18 insufficient_funds ada
+		} else if err != nil {
+			panic(err) // after flotilla.ErrUnknown, repeat the call with the same id
+		}
+	}
+	must(shop.Reverse(ctx, "refund-17", "order-17"))
+	for _, entry := range must(shop.Statement(ctx, "ada", nil).All()) {
+		fmt.Println(entry.Transfer, entry.Amount, entry.Posted)
+	}
+	// Output:
+	// order-18 insufficient_funds ada
+	// deposit-1 1500 1500
+	// order-17 -1000 500
+	// refund-17 1000 1500
+}
+
 func ExampleClient_Transact() {
 	must(db.Put(ctx, "stock", []byte("3")))
 	must(db.Transact(ctx, func(txn *flotilla.Txn) error {

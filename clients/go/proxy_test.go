@@ -179,6 +179,23 @@ func TestACancelledWriteIsUnknownOnceItIsSent(t *testing.T) {
 	fails(t, errorOf(plainClient(t, server).Put(limited, "k", nil)), flotilla.ErrUnknown)
 }
 
+func TestAnUnknownWriteNamesItsScope(t *testing.T) {
+	script, server := serve(t, 1000)
+	limited, cancel := context.WithCancel(ctx)
+	go func() {
+		<-script.requestIDs
+		cancel()
+	}()
+	_, err := plainClient(t, server).Put(limited, "ada", nil,
+		flotilla.IdempotencyKey("order"), flotilla.Scope("ada"))
+	var unknown *flotilla.UnknownError
+	if !errors.As(err, &unknown) {
+		t.Fatal(err)
+	}
+	equal(t, []string{unknown.IdempotencyKey, unknown.Scope}, "[order ada]")
+	equal(t, strings.Contains(err.Error(), `key "order" and the scope "ada"`), true)
+}
+
 func TestCallersThatCancelEarlyLeaveASilentPipe(t *testing.T) {
 	t.Parallel()
 	_, server := serve(t, 1)

@@ -37,7 +37,8 @@ class GoClient(unittest.TestCase):
 
     def test_the_generated_code_is_up_to_date(self):
         subprocess.run(["protoc", f"-I{ROOT}/rpc/proto", "--go_out=plugins=grpc:.",
-                        "flotilla/v1/kv.proto", "flotilla/v1/auth.proto"],
+                        "flotilla/v1/kv.proto", "flotilla/v1/auth.proto",
+                        "flotilla/v1/ledger.proto"],
                        cwd=self.directory, check=True)
 
         def declarations(path):
@@ -45,7 +46,7 @@ class GoClient(unittest.TestCase):
             code = path.read_text().partition("\nvar fileDescriptor_")[0]
             return [line.split() for line in code.splitlines() if line.strip()[:2] not in "//"]
 
-        for name in "kv.pb.go", "auth.pb.go":
+        for name in "kv.pb.go", "auth.pb.go", "ledger.pb.go":
             self.assertTrue(declarations(self.directory / "flotilla/v1" / name)
                             == declarations(ROOT / "clients/go/flotillav1" / name),
                             f"{name} is out of date; run ./dev clients --generate")

@@ -1,0 +1,291 @@
+// A ledger's accounts, and their statements.
+
+package flotilla
+
+import (
+	"context"
+	"fmt"
+	"math/big"
+
+	kv "example.org/flotilla/flotillav1"
+)
+
+const noBound = "none"
+
+// An AccountState says what an account can do. Later servers may have more.
+type AccountState string
+
+// The states of an account.
+const (
+	AccountOpen      AccountState = "open"
+	AccountFrozen    AccountState = "frozen"    // it can receive, but not pay
+	AccountClosed    AccountState = "closed"    // it does neither, for good
+	AccountImporting AccountState = "importing" // it takes only imports, until it is sealed
+)
+
+// An Account has its present terms, and your data.
+type Account struct {
+	ID       string
+	Currency string
+	Decimals int
+	State    AccountState
+	Floor    *big.Int // of the available amount; nil: it has none
+	Ceiling  *big.Int // of the posted amount; nil: it has none
+	Data     []byte
+	Balances      // only Ledger.Account and Ledger.Accounts tell them
+	Replayed bool // of a call that opens or changes it: it was so already
+}
+
+// Balances are an account's amounts at a version. Posted is Available plus Held.
+type Balances struct {
+	Posted, Held, Available *big.Int
+	At                      Version
+	// Exact is false while the account is importing, for an archived or future moment, and after
+	// a raw write has left a gap.
+	Exact bool
+}
+
+// An AccountOption sets one of an account's terms, or its data.
+type AccountOption func(*kv.OpenAccountRequest)
+
+// Floor is the least available amount.
+func Floor[N Number](amount N) AccountOption {
+	text := fmt.Sprintf("%d", amount)
+	return func(r *kv.OpenAccountRequest) { r.Floor = text }
+}
+
+// NoFloor is for an account that stands for the outside world.
+func NoFloor() AccountOption { return func(r *kv.OpenAccountRequest) { r.Floor = noBound } }
+
+// Ceiling is the greatest posted amount.
+func Ceiling[N Number](amount N) AccountOption {
+	text := fmt.Sprintf("%d", amount)
+	return func(r *kv.OpenAccountRequest) { r.Ceiling = text }
+}
+
+// NoCeiling removes the ceiling.
+func NoCeiling() AccountOption { return func(r *kv.OpenAccountRequest) { r.Ceiling = noBound } }
+
+// AccountData is up to 1,024 bytes of your own.
+func AccountData(data []byte) AccountOption {
+	return func(r *kv.OpenAccountRequest) { r.Data = clone(data) }
+}
+
+// Decimals replaces the default of Open: those of ISO 4217 for a code of three letters, or else 0.
+func Decimals(count uint32) AccountOption {
+	return func(r *kv.OpenAccountRequest) {
+		r.Scale = &kv.OpenAccountRequest_Decimals{Decimals: count}
+	}
+}
+
+// Importing opens an account that takes only ImportTransfers, until it is sealed.
+func Importing() AccountOption {
+	return func(r *kv.OpenAccountRequest) { r.State = kv.AccountState_ACCOUNT_STATE_IMPORTING }
+}
+
+// Open opens an account. By default its floor is 0, and it has no ceiling. A repeat must have the
+// same terms.
+func (l *Ledger) Open(ctx context.Context, id, currency string,
+	options ...AccountOption) (Account, error) {
+	request := &kv.OpenAccountRequest{Ledger: l.name, Id: id, Currency: currency}
+	for _, option := range options {
+		option(request)
+	}
+	answer, err := callLedger[kv.AccountResponse](l.changing(ctx, id), "OpenAccount", request)
+	return changedAccount(answer, err)
+}
+
+// Update changes what the options name, and leaves the rest.
+func (l *Ledger) Update(ctx context.Context, id string, options ...AccountOption) (Account, error) {
+	var given kv.OpenAccountRequest
+	for _, option := range options {
+		option(&given)
+	}
+	if given.Scale != nil || given.State != kv.AccountState_ACCOUNT_STATE_UNSPECIFIED {
+		return Account{}, invalid("only Open takes Decimals and Importing")
+	}
+	request := &kv.UpdateAccountRequest{Id: id, Floor: given.Floor, Ceiling: given.Ceiling}
+	if given.Data != nil {
+		request.NewData = &kv.UpdateAccountRequest_Data{Data: given.Data}
+	}
+	return l.update(ctx, request)
+}
+
+// Freeze lets the account receive, but not pay.
+func (l *Ledger) Freeze(ctx context.Context, id string) (Account, error) {
+	return l.setState(ctx, id, kv.AccountState_ACCOUNT_STATE_FROZEN)
+}
+
+// Unfreeze makes a frozen account an open one.
+func (l *Ledger) Unfreeze(ctx context.Context, id string) (Account, error) {
+	return l.setState(ctx, id, kv.AccountState_ACCOUNT_STATE_OPEN)
+}
+
+// Seal ends an account's import, for good. Like Unfreeze, it makes the account an open one.
+func (l *Ledger) Seal(ctx context.Context, id string) (Account, error) {
+	return l.setState(ctx, id, kv.AccountState_ACCOUNT_STATE_OPEN)
+}
+
+// CloseAccount closes it for good. That is declined while it has a balance or a held amount.
+func (l *Ledger) CloseAccount(ctx context.Context, id string) (Account, error) {
+	return l.setState(ctx, id, kv.AccountState_ACCOUNT_STATE_CLOSED)
+}
+
+func (l *Ledger) setState(ctx context.Context, id string, state kv.AccountState) (Account, error) {
+	return l.update(ctx, &kv.UpdateAccountRequest{Id: id, State: state})
+}
+
+func (l *Ledger) update(ctx context.Context, request *kv.UpdateAccountRequest) (Account, error) {
+	request.Ledger = l.name
+	a := l.changing(ctx, request.Id)
+	answer, err := callLedger[kv.AccountResponse](a, "UpdateAccount", request)
+	return changedAccount(answer, err)
+}
+
+func changedAccount(answer *kv.AccountResponse, err error) (Account, error) {
+	if err == nil {
+		err = errorOfAccount(answer.Result, answer.Text, answer.Decline)
+	}
+	if err != nil {
+		return Account{}, err
+	}
+	account := accountOf(answer.Account)
+	account.Replayed = answer.Replayed
+	return account, nil
+}
+
+// Account returns an account with its balances at a version of any age, or nil. 0 is now.
+func (l *Ledger) Account(ctx context.Context, id string, at Version) (*Account, error) {
+	request := &kv.GetAccountRequest{Ledger: l.name, Id: id, At: uint64(at)}
+	answer, err := callLedger[kv.AccountResponse](l.client.reading(ctx), "GetAccount", request)
+	if err != nil || answer.Result == kv.LedgerResult_LEDGER_RESULT_NOT_FOUND {
+		return nil, err
+	}
+	account := accountOf(answer.Account)
+	return &account, nil
+}
+
+// Accounts lists those whose ids begin with the prefix, in order. Each page is of its own moment.
+// The options may be nil.
+func (l *Ledger) Accounts(ctx context.Context, prefix string, options *ListOptions) *List[Account] {
+	request := &kv.ListAccountsRequest{Ledger: l.name, Prefix: prefix}
+	return newList[Account](options, func(limit uint32, cursor string) ([]Account, string, error) {
+		request.Limit, request.Cursor = limit, cursor
+		a := l.client.reading(ctx)
+		page, err := callLedger[kv.ListAccountsResponse](a, "ListAccounts", request)
+		return convert(page.GetAccounts(), accountOf), page.GetCursor(), err
+	})
+}
+
+// An AccountEntry is one line of an account's statement.
+type AccountEntry struct {
+	Version  Version
+	Transfer string // its id; of a void or an expiry, the pending transfer's
+	Kind     TransferKind
+	// What it adds to the posted amount and to the held one, and the balances after it.
+	Amount, HeldAmount      *big.Int
+	Posted, Held, Available *big.Int
+	Imported                bool
+}
+
+// AccountStatementOptions narrow a statement, or turn it round.
+type AccountStatementOptions struct {
+	After, Until Version // an Until of 0 is now
+	NewestFirst  bool
+	WithPending  bool   // also pending transfers, voids and expiries
+	Limit        uint32 // as in ListOptions
+	Cursor       string
+}
+
+// An AccountStatement lists an account's entries. Its fields are set as its pages are read.
+type AccountStatement struct {
+	*List[AccountEntry]
+	Currency string
+	Decimals int
+	Closing  *Balances // as of Until; the first page has it with NewestFirst, or else the last
+	Exact    bool      // false: the account is importing, or a raw write has changed these entries
+}
+
+// Statement lists the account's entries, the oldest first. The options may be nil. Without such an
+// account, its error matches ErrNotFound.
+func (l *Ledger) Statement(ctx context.Context, account string,
+	options *AccountStatementOptions) *AccountStatement {
+	var o AccountStatementOptions
+	if options != nil {
+		o = *options
+	}
+	request := &kv.AccountStatementRequest{
+		Ledger:      l.name,
+		Account:     account,
+		After:       uint64(o.After),
+		Until:       uint64(o.Until),
+		NewestFirst: o.NewestFirst,
+		WithPending: o.WithPending,
+	}
+	s := &AccountStatement{}
+	wereExact := true
+	ask := func(limit uint32, cursor string) ([]AccountEntry, string, error) {
+		request.Limit, request.Cursor = limit, cursor
+		a := l.client.reading(ctx)
+		page, err := callLedger[kv.AccountStatementResponse](a, "AccountStatement", request)
+		if err == nil {
+			err = errorOfAccount(page.Result, page.Text, nil)
+		}
+		if err != nil {
+			return nil, "", err
+		}
+		s.Currency, s.Decimals = page.Currency, int(page.Decimals)
+		wereExact = wereExact && page.Exact
+		s.Exact = wereExact
+		if page.Closing != nil {
+			closing := balancesOf(page.Closing)
+			s.Closing = &closing
+		}
+		return convert(page.Entries, accountEntryOf), page.Cursor, nil
+	}
+	s.List = newList[AccountEntry](&ListOptions{o.Limit, o.Cursor}, ask)
+	return s
+}
+
+// amountOf returns nil for a text that is no number: "none", or a field that is left out.
+func amountOf(text string) *big.Int {
+	amount, _ := new(big.Int).SetString(text, 10)
+	return amount
+}
+
+func accountOf(a *kv.Account) Account {
+	return Account{
+		ID:       a.GetId(),
+		Currency: a.GetCurrency(),
+		Decimals: int(a.GetDecimals()),
+		State:    nameOf[AccountState](a.GetState(), kv.AccountState_name, "ACCOUNT_STATE_"),
+		Floor:    amountOf(a.GetFloor()),
+		Ceiling:  amountOf(a.GetCeiling()),
+		Data:     a.GetData(),
+		Balances: balancesOf(a.GetBalances()),
+	}
+}
+
+func balancesOf(b *kv.Balances) Balances {
+	return Balances{
+		Posted:    amountOf(b.GetPosted()),
+		Held:      amountOf(b.GetHeld()),
+		Available: amountOf(b.GetAvailable()),
+		At:        Version(b.GetAt()),
+		Exact:     b.GetExact(),
+	}
+}
+
+func accountEntryOf(e *kv.AccountEntry) AccountEntry {
+	return AccountEntry{
+		Version:    Version(e.Version),
+		Transfer:   e.Transfer,
+		Kind:       kindOf(e.Kind),
+		Amount:     amountOf(e.Amount),
+		HeldAmount: amountOf(e.HeldAmount),
+		Posted:     amountOf(e.Posted),
+		Held:       amountOf(e.Held),
+		Available:  amountOf(e.Available),
+		Imported:   e.Imported,
+	}
+}

@@ -1,0 +1,353 @@
+// A ledger's transfers.
+
+package flotilla
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/big"
+	"time"
+
+	kv "example.org/flotilla/flotillav1"
+)
+
+// A TransferKind is the kind of a transfer or of an entry. Later servers may have more.
+type TransferKind string
+
+// The kinds. Only entries have the last three.
+const (
+	KindTransfer TransferKind = "transfer"
+	KindPending  TransferKind = "pending"
+	KindPosting  TransferKind = "posting"
+	KindReversal TransferKind = "reversal"
+	KindVoid     TransferKind = "void"
+	KindExpiry   TransferKind = "expiry"
+	KindOpening  TransferKind = "opening" // it stands for the entries that were archived
+)
+
+var newKinds = map[TransferKind]kv.TransferKind{
+	"":           kv.TransferKind_TRANSFER_KIND_TRANSFER,
+	KindTransfer: kv.TransferKind_TRANSFER_KIND_TRANSFER,
+	KindPending:  kv.TransferKind_TRANSFER_KIND_PENDING,
+	KindPosting:  kv.TransferKind_TRANSFER_KIND_POSTING,
+	KindReversal: kv.TransferKind_TRANSFER_KIND_REVERSAL,
+}
+
+// A TransferState says what has become of a transfer. Later servers may have more.
+type TransferState string
+
+// The states of a transfer.
+const (
+	TransferPosted   TransferState = "posted"
+	TransferDeclined TransferState = "declined"
+	TransferPending  TransferState = "pending"
+	TransferVoided   TransferState = "voided"
+	TransferExpired  TransferState = "expired"
+)
+
+// A Leg is one account's part in a transfer. A new transfer uses only Account and Amount.
+type Leg struct {
+	Account  string
+	Amount   *big.Int // negative: the account pays
+	Currency string   // empty in a declined transfer
+	Reversed *big.Int // how much has been reversed, without a sign; only LookUp tells it
+}
+
+// NewLeg makes a leg. With a negative amount, the account pays.
+func NewLeg[N Number](account string, amount N) Leg {
+	return Leg{Account: account, Amount: amountOf(fmt.Sprintf("%d", amount))}
+}
+
+// A NewTransfer is one transfer of a batch or an import.
+type NewTransfer struct {
+	ID        string
+	Kind      TransferKind  // empty: KindTransfer
+	Legs      []Leg         // nil in a posting or a reversal: all that is left of the original
+	Of        string        // of a posting or a reversal: the original's id
+	ExpiresIn time.Duration // of a pending transfer; 0: never
+	Data      []byte        // as TransferData
+	Also      []Step        // as Also
+	Time      time.Time     // only in an import: when it happened
+}
+
+// A TransferOption adds to the content of a transfer, so a repeat must have the same.
+type TransferOption func(*NewTransfer)
+
+// TransferData is up to 1,024 bytes of your own.
+func TransferData(data []byte) TransferOption { return func(t *NewTransfer) { t.Data = data } }
+
+// Also adds guards and operations on keys outside the ledger, which commit with the transfer.
+func Also(steps ...Step) TransferOption {
+	return func(t *NewTransfer) { t.Also = append(t.Also, steps...) }
+}
+
+// A Transfer is what a ledger keeps under an id.
+type Transfer struct {
+	ID       string
+	Kind     TransferKind
+	State    TransferState // LookUp tells the present one; the call that makes it, the first one
+	Legs     []Leg
+	Of       string // of a posting or a reversal: the original's id
+	Data     []byte
+	Version  Version // of its entries, or of its decline
+	Imported bool
+	Decline  *Decline // nil unless it was declined
+	// Of a pending transfer: when it expires, when it has ended, and its posting's id; or zero.
+	Deadline time.Time
+	EndedAt  Version
+	Posting  string
+	// Only LookUp tells these: the ids of up to 1,000 reversals, and whether it has more.
+	Reversals     []string
+	MoreReversals bool
+	Replayed      bool // an earlier attempt had done it, in this call or in another
+}
+
+// A TransferOutcome is what became of one transfer among several.
+type TransferOutcome struct {
+	ID       string
+	Err      error   // as of Ledger.Transfer; nil: it is done
+	Version  Version // of the transfer that is done
+	Replayed bool    // an earlier attempt had decided, in this call or in another
+}
+
+// Transfer moves money. The id counts for good: a repeat gets the first outcome, done or declined.
+func (l *Ledger) Transfer(ctx context.Context, id string, legs []Leg,
+	options ...TransferOption) (Transfer, error) {
+	return l.submit(ctx, NewTransfer{ID: id, Legs: legs}, options)
+}
+
+// Authorize makes a pending transfer. Its debits are held until it is posted, voided or expires.
+// With an expiresIn of 0, it never expires.
+func (l *Ledger) Authorize(ctx context.Context, id string, legs []Leg, expiresIn time.Duration,
+	options ...TransferOption) (Transfer, error) {
+	pending := NewTransfer{ID: id, Kind: KindPending, Legs: legs, ExpiresIn: expiresIn}
+	return l.submit(ctx, pending, options)
+}
+
+// Post moves what a pending transfer has named. The posting has an id of its own.
+func (l *Ledger) Post(ctx context.Context, id, of string,
+	options ...TransferOption) (Transfer, error) {
+	return l.submit(ctx, NewTransfer{ID: id, Kind: KindPosting, Of: of}, options)
+}
+
+// PostPart is like Post, but may debit less and credit differently. The rest returns.
+func (l *Ledger) PostPart(ctx context.Context, id, of string, legs []Leg,
+	options ...TransferOption) (Transfer, error) {
+	part := append([]Leg{}, legs...) // nil would stand for all
+	return l.submit(ctx, NewTransfer{ID: id, Kind: KindPosting, Of: of, Legs: part}, options)
+}
+
+// Reverse moves back all that is left of a transfer.
+func (l *Ledger) Reverse(ctx context.Context, id, of string,
+	options ...TransferOption) (Transfer, error) {
+	return l.submit(ctx, NewTransfer{ID: id, Kind: KindReversal, Of: of}, options)
+}
+
+// ReversePart moves back a part of a transfer. Its legs have the opposite signs.
+func (l *Ledger) ReversePart(ctx context.Context, id, of string, legs []Leg,
+	options ...TransferOption) (Transfer, error) {
+	part := append([]Leg{}, legs...) // nil would stand for all
+	return l.submit(ctx, NewTransfer{ID: id, Kind: KindReversal, Of: of, Legs: part}, options)
+}
+
+// Void returns what a pending transfer holds. It is also done if that has expired.
+func (l *Ledger) Void(ctx context.Context, id string) (Transfer, error) {
+	request := &kv.TransferName{Ledger: l.name, Id: id}
+	answer, err := callLedger[kv.TransferResponse](l.changing(ctx, id), "VoidTransfer", request)
+	if err != nil {
+		return Transfer{}, err
+	}
+	return doneTransfer(answer, nil)
+}
+
+// LookUp returns a transfer, even if it was declined, or nil if its id has no outcome so far.
+func (l *Ledger) LookUp(ctx context.Context, id string) (*Transfer, error) {
+	request := &kv.TransferName{Ledger: l.name, Id: id}
+	answer, err := callLedger[kv.TransferResponse](l.client.reading(ctx), "GetTransfer", request)
+	if err != nil || answer.Result == kv.LedgerResult_LEDGER_RESULT_NOT_FOUND {
+		return nil, err
+	}
+	transfer := transferOf(answer.Transfer)
+	return &transfer, nil
+}
+
+// Pending lists the open pending transfers that name the account. The options may be nil. Without
+// such an account, its error matches ErrNotFound.
+func (l *Ledger) Pending(ctx context.Context, account string,
+	options *ListOptions) *List[Transfer] {
+	request := &kv.ListPendingRequest{Ledger: l.name, Account: account}
+	ask := func(limit uint32, cursor string) ([]Transfer, string, error) {
+		request.Limit, request.Cursor = limit, cursor
+		a := l.client.reading(ctx)
+		page, err := callLedger[kv.ListPendingResponse](a, "ListPending", request)
+		if err == nil {
+			err = errorOfAccount(page.Result, page.Text, nil)
+		}
+		return convert(page.GetTransfers(), transferOf), page.GetCursor(), err
+	}
+	return newList[Transfer](options, ask)
+}
+
+// Batch makes up to 1,000 transfers, in no particular order, and returns the outcome of each.
+func (l *Ledger) Batch(ctx context.Context, transfers []NewTransfer) ([]TransferOutcome, error) {
+	a := l.client.changing(ctx)
+	request := &kv.TransferBatchRequest{Ledger: l.name, Transfers: encodeAll(a, transfers)}
+	answer, err := callLedger[kv.TransferBatchResponse](a, "TransferBatch", request)
+	if errors.Is(err, ErrStandby) { // a cluster can become one in the middle of a batch
+		return nil, unknownWith(a.same, err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return outcomesOf(a, answer, request.Transfers)
+}
+
+// ImportTransfers books up to 800 past transfers into importing accounts, the oldest first. If one
+// is refused, none is written, and the error of each other new one matches only ErrNotDone.
+func (l *Ledger) ImportTransfers(ctx context.Context,
+	transfers []NewTransfer) ([]TransferOutcome, error) {
+	outcomes, err := l.importAll(l.client.changing(ctx), transfers, false)
+	for _, outcome := range outcomes {
+		if outcome.Err != nil {
+			markUnwritten(outcomes, outcome.ID)
+			break
+		}
+	}
+	return outcomes, err
+}
+
+// TryImport writes nothing, and tells which transfers ImportTransfers would refuse.
+func (l *Ledger) TryImport(ctx context.Context,
+	transfers []NewTransfer) ([]TransferOutcome, error) {
+	return l.importAll(l.client.reading(ctx), transfers, true)
+}
+
+func (l *Ledger) importAll(a *attempts, transfers []NewTransfer,
+	dryRun bool) ([]TransferOutcome, error) {
+	request := &kv.ImportTransfersRequest{
+		Ledger:    l.name,
+		Transfers: encodeAll(a, transfers),
+		DryRun:    dryRun,
+	}
+	answer, err := callLedger[kv.TransferBatchResponse](a, "ImportTransfers", request)
+	if err != nil {
+		return nil, err
+	}
+	return outcomesOf(a, answer, request.Transfers)
+}
+
+// markUnwritten gives an error to the new transfers that the server has accepted but not written.
+func markUnwritten(outcomes []TransferOutcome, refused string) {
+	text := fmt.Sprintf("it was not imported, since the transfer %q was refused", refused)
+	err := &failure{kind: ErrNotDone, text: text}
+	unwritten := map[string]bool{} // a second copy of one of these counts as replayed
+	for i, outcome := range outcomes {
+		if outcome.Err == nil && (!outcome.Replayed || unwritten[outcome.ID]) {
+			unwritten[outcome.ID] = true
+			outcomes[i] = TransferOutcome{ID: outcome.ID, Err: err}
+		}
+	}
+}
+
+func (l *Ledger) submit(ctx context.Context, transfer NewTransfer,
+	options []TransferOption) (Transfer, error) {
+	for _, option := range options {
+		option(&transfer)
+	}
+	a := l.changing(ctx, transfer.ID)
+	request := &kv.TransferRequest{Ledger: l.name, Transfer: transfer.encode(a)}
+	answer, err := callLedger[kv.TransferResponse](a, "Transfer", request)
+	if err != nil {
+		return Transfer{}, err
+	}
+	return doneTransfer(answer, request.Transfer)
+}
+
+// encode makes the call invalid if the message would say something else than the transfer.
+func (t NewTransfer) encode(a *attempts) *kv.NewTransfer {
+	kind, isKnown := newKinds[t.Kind]
+	also := withSteps(&kv.WriteRequest{}, t.Also...)
+	a.require(isKnown, "a new transfer is a plain or pending one, a posting or a reversal")
+	a.require(t.Legs == nil || len(t.Legs) > 0, "the legs are empty; a transfer has at least two")
+	a.require(t.ExpiresIn >= 0, "the time until a transfer expires cannot be negative")
+	a.require(len(also.HoldEnds) == 0, "a transfer cannot end a hold")
+	return &kv.NewTransfer{
+		Id:   t.ID,
+		Kind: kind,
+		Legs: convert(t.Legs, func(leg Leg) *kv.Leg {
+			return &kv.Leg{Account: leg.Account, Amount: leg.Amount.String()}
+		}),
+		Of:         t.Of,
+		TimeoutMs:  toMillis(t.ExpiresIn),
+		Data:       t.Data,
+		Guards:     also.Guards,
+		Operations: also.Operations,
+		TimeMs:     uint64(greater(t.Time.UnixMilli(), 0)),
+	}
+}
+
+func encodeAll(a *attempts, transfers []NewTransfer) []*kv.NewTransfer {
+	a.same = "the same transfers and ids"
+	return convert(transfers, func(t NewTransfer) *kv.NewTransfer { return t.encode(a) })
+}
+
+func doneTransfer(answer *kv.TransferResponse, asked *kv.NewTransfer) (Transfer, error) {
+	if err := errorOfResult(answer, asked); err != nil {
+		return Transfer{}, err
+	}
+	transfer := transferOf(answer.Transfer)
+	transfer.Replayed = answer.Replayed
+	return transfer, nil
+}
+
+func outcomesOf(a *attempts, answer *kv.TransferBatchResponse,
+	asked []*kv.NewTransfer) ([]TransferOutcome, error) {
+	if len(answer.Results) != len(asked) {
+		return nil, unknownWith(a.same, errors.New("the server's answer is incomplete"))
+	}
+	outcomes := make([]TransferOutcome, len(asked))
+	for i, result := range answer.Results {
+		err := errorOfResult(result, asked[i])
+		// These speak only for their own attempt, and an earlier one may have been done.
+		if a.inDoubt && (errors.Is(err, ErrDenied) || errors.Is(err, ErrDamaged)) {
+			err = unknownWith(sameID(asked[i].Id), err)
+		}
+		outcomes[i] = TransferOutcome{ID: asked[i].Id, Err: err, Replayed: result.Replayed}
+		if err == nil {
+			outcomes[i].Version = Version(result.Version)
+		}
+	}
+	return outcomes, nil
+}
+
+func kindOf(kind kv.TransferKind) TransferKind {
+	return nameOf[TransferKind](kind, kv.TransferKind_name, "TRANSFER_KIND_")
+}
+
+func transferOf(r *kv.TransferRecord) Transfer {
+	t := Transfer{
+		ID:    r.GetId(),
+		Kind:  kindOf(r.GetKind()),
+		State: nameOf[TransferState](r.GetState(), kv.TransferState_name, "TRANSFER_STATE_"),
+		Legs: convert(r.GetLegs(), func(leg *kv.Leg) Leg {
+			return Leg{leg.Account, amountOf(leg.Amount), leg.Currency, amountOf(leg.Reversed)}
+		}),
+		Of:            r.GetOf(),
+		Data:          r.GetData(),
+		Version:       Version(r.GetVersion()),
+		Imported:      r.GetImported(),
+		EndedAt:       Version(r.GetEndedAt()),
+		Posting:       r.GetPosting(),
+		Reversals:     r.GetReversals(),
+		MoreReversals: r.GetMoreReversals(),
+	}
+	if r.GetDecline() != nil {
+		decline := declineOf(r.Decline)
+		t.Decline = &decline
+	}
+	if r.GetDeadlineMs() > 0 {
+		t.Deadline = time.UnixMilli(int64(r.DeadlineMs))
+	}
+	return t
+}
