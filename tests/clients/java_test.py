@@ -24,7 +24,8 @@ import cluster
 from dropper import Dropper
 
 ROOT = pathlib.Path(cluster.ROOT)
-_, BUILD, RUN = re.findall(r"```sh\n(.*?)```", (ROOT / "examples/java/README.md").read_text(), re.S)
+_, BUILD, RUN_BOOKS, RUN = re.findall(
+    r"```sh\n(.*?)```", (ROOT / "examples/java/README.md").read_text(), re.S)
 DONE, REFUSED, USAGE, NOT_DONE, UNKNOWN = range(5)
 FAR_S = 3000  # the test gives up before any attempt of the program does
 PATIENCE_S = 300
@@ -126,7 +127,7 @@ class Java(unittest.TestCase):
             (cls.directory / folder).symlink_to(ROOT / folder)
         cls.environment = cluster.environment()
         code, out = cls.output_of("bash", "-ec", BUILD + 'echo "$CLASSPATH"')
-        assert code == 0 and "Reserve.java" not in out, out  # javac names it in any warning
+        assert code == 0 and "examples/java" not in out, out  # javac names it in any warning
         cls.environment["CLASSPATH"] = out.splitlines()[-1]
 
     @classmethod
@@ -141,6 +142,14 @@ class Java(unittest.TestCase):
                               via.address if via else self.c.router_address,
                               issuer, key, str(amount), str(seconds))
 
+    def books(self, *arguments, via=None):
+        return self.output_of("java", "-XX:TieredStopAtLevel=1", "Books",
+                              via.address if via else self.c.router_address, *arguments)
+
+    def open_accounts(self, payer, payee):
+        self.expect(self.books("open", payer, "EUR", "none"), DONE, "(?m)^opened")
+        self.expect(self.books("open", payee, "EUR", "0"), DONE, "(?m)^opened")
+
     def expect(self, outcome, code, pattern):
         self.assertEqual(outcome[0], code, outcome[1])
         self.assertRegex(outcome[1], pattern)
@@ -150,6 +159,37 @@ class Java(unittest.TestCase):
                                       self.c.router_address, "--timeout-ms", cluster.PATIENCE_MS])
         self.assertEqual(code, 0, err)
         return int(out)
+
+    def test_the_readme_keeps_books(self):
+        command = RUN_BOOKS.replace("127.0.0.1:7000", self.c.router_address)
+        self.assertNotEqual(command, RUN_BOOKS)
+        self.expect(self.output_of("bash", "-ec", command), DONE, "\n5000 available, 0 held\n$")
+
+    def test_a_transfer_is_repeated_until_it_is_answered_and_counts_once(self):
+        wide = str(10**30)
+        self.open_accounts("a", "b")
+        with LossyRelay(self.c.router.port) as relay:
+            self.expect(self.books("transfer", "lost", "a", "b", wide, via=relay), DONE,
+                        "^repeating the call after (?s:.*)\npaid before\n$")
+        self.assertTrue(relay.dropped)
+        self.expect(self.books("balance", "b"), DONE, f"(?m)^{wide} available")
+
+    def test_a_decline_a_mismatch_and_a_rejection_are_final(self):
+        self.open_accounts("c", "d")
+        self.expect(self.books("transfer", "much", "d", "c", "1"), REFUSED,
+                    "(?m)^declined: INSUFFICIENT_FUNDS d$")
+        self.expect(self.books("transfer", "much", "c", "d", "1"), REFUSED, "(?m)^refused: ")
+        self.expect(self.books("transfer", "", "c", "d", "1"), NOT_DONE, "rejected: INVALID_ARG")
+        self.expect(self.books("transfer", "back", "c", "d", "-1"), USAGE, "^usage")
+
+    def test_a_transfer_outlasts_silence_proxies_and_pauses(self):
+        with Failing(None, from_proxy(404), from_proxy(403),
+                     failure(StatusCode.RESOURCE_EXHAUSTED, "NOT_WRITTEN", 2 * 10**6),
+                     DENIED) as server:
+            self.expect(self.books("transfer", "t", "a", "b", "1", via=server), NOT_DONE,
+                        "rejected: PERMISSION_DENIED")
+        self.assertEqual(server.requests, server.requests[:1] * 5)
+        self.assertGreaterEqual(server.times[4] - server.times[3], 2)
 
     def test_the_readme_reserves(self):
         command = RUN.replace("127.0.0.1:7000", self.c.router_address)
