@@ -23,7 +23,7 @@ nothing was lost, doubled or overbooked.
     ./dev demo --nodes 5 --story                  nodes come, go, fail and restart, with commentary
     ./dev demo --disaster                         all disks are lost; restore, and retry every write
     ./dev demo --sale                             buyers hold seats, and pay, leave or retry
-    ./dev demo --wallet                           statements add up through kills and restores
+    ./dev demo --wallet                           a ledger stays sound through kills and restores
     ./dev demo --standby                          the wallet switches over and back, and loses a site
     ./dev demo --kubernetes                       Kubernetes runs on it while nodes are killed
 TEXT

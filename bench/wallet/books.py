@@ -1,15 +1,19 @@
-"""Judges the wallet's books by what its users were told, and by the stored rows."""
+"""Judges the wallet's books by what its users were told, and by `flotilla ledger check`."""
 
 import collections
 import dataclasses
 from collections.abc import Iterable, Iterator
+from typing import Any
 
+import cluster
 import flotilla
-from wallet import Event, Wallet, available_key, held_key
+from backups import PATIENCE_S
+from wallet import LEDGER, Event, Wallet
 
-FINDINGS = ("unbalanced", "lost", "doubled", "wrong_events", "changed_by_restore")
+FINDINGS = ("unbalanced", "lost", "doubled", "wrong_events", "paid_while_frozen",
+            "changed_by_restore", "failed_checks")
 Finding = tuple[str, str]
-Statements = dict[bytes, list[flotilla.Entry]]
+Statements = dict[str, list[flotilla.AccountEntry]]
 
 
 @dataclasses.dataclass
@@ -19,40 +23,57 @@ class Payment:
     payee: str
     amount: int
     plan: str  # what its client does
-    paid: int = 0  # what the payee must have got
-    events: tuple[str, ...] = ()  # none if it was refused
+    # What that was told: the legs that were posted, by transfer; the events that are due; and the
+    # last of those, or how else it has ended.
+    posted: dict[str, flotilla.Legs] = dataclasses.field(default_factory=dict)
+    events: tuple[str, ...] = ()
+    end: str = ""
+
+    def note_done(self, event: str, transfer: str, legs: flotilla.Legs) -> None:
+        self.posted[transfer] = legs
+        self.events += (event,)
+        self.end = event
 
 
-def keys(wallet: Wallet) -> list[bytes]:
-    return [key(name) for name in wallet.names() for key in (available_key, held_key)]
+@dataclasses.dataclass
+class Freeze:
+    account: str
+    versions: range  # in which it was surely frozen
 
 
 def statements(wallet: Wallet, until: int | None = None) -> Statements:
-    return {key: list(wallet.statement(key, until=until)) for key in keys(wallet)}
+    return {account.id: list(wallet.ledger.statement(account.id, until=until, with_pending=True))
+            for account in wallet.ledger.accounts()}
+
+
+def check(servers: Any) -> tuple[str, list[Finding]]:
+    """What `flotilla ledger check` prints, and a finding unless the ledger is sound."""
+    code, out, error = cluster.run(["ledger", "check", LEDGER, "--router", servers.router_address],
+                                   PATIENCE_S)
+    return out, [("failed_checks", out + error)] if code else []
 
 
 def add_up(wallet: Wallet) -> Iterator[Finding]:
-    """The wallet's own audit, and one against the counters themselves, read at one moment."""
-    yield from (("unbalanced", what) for what in wallet.audit())
-    rows = [row for row in wallet.db.get_many(keys(wallet)) if row]
-    if total := sum(row.number for row in rows):
-        yield "unbalanced", f"the counters add up to {total}"
-    for row in rows:
-        entries = wallet.statement(row.key, until=row.version)
-        if (total := sum(entry.delta for entry in entries)) != row.number:
-            yield "unbalanced", f"{row.key!r} has {row.number}, and its statement {total}"
+    """As a client sees them. The accounts fit on one page, so their balances are of one moment."""
+    accounts = list(wallet.ledger.accounts())
+    if total := sum(account.posted for account in accounts):
+        yield "unbalanced", f"the accounts add up to {total}"
+    for account in accounts:
+        statement = wallet.ledger.statement(account.id, until=account.at)
+        total = sum(entry.amount for entry in statement)
+        if total != account.posted or not statement.exact:
+            yield "unbalanced", f"{account.id} has {account.posted}, and its statement {total}"
 
 
 def as_told(books: Statements, payments: Iterable[Payment]) -> Iterator[Finding]:
-    """Once no authorization is open."""
-    moved: collections.Counter[tuple[bytes, str]] = collections.Counter()
-    for key, entries in books.items():
+    moved: collections.Counter[tuple[str, str | None]] = collections.Counter()
+    for account, entries in books.items():
         for entry in entries:
-            moved[key, entry.note.decode()] += entry.delta
-    told: collections.Counter[tuple[bytes, str]] = collections.Counter()
+            moved[account, entry.transfer] += entry.amount
+    told: collections.Counter[tuple[str, str | None]] = collections.Counter()
     for payment in payments:
-        told[available_key(payment.payer), payment.id] -= payment.paid
-        told[available_key(payment.payee), payment.id] += payment.paid
+        for transfer, legs in payment.posted.items():
+            told.update({(account, transfer): amount for account, amount in legs.items()})
     for place in moved.keys() | told.keys():
         if moved[place] != told[place]:
             yield ("doubled" if abs(moved[place]) > abs(told[place]) else "lost",
@@ -66,7 +87,14 @@ def as_announced(events: Iterable[Event], payments: Iterable[Payment]) -> Iterat
         yield "wrong_events", f"{each} is {'missing' if each in due else 'not due'}"
 
 
+def as_frozen(books: Statements, freezes: Iterable[Freeze]) -> Iterator[Finding]:
+    for freeze in freezes:
+        for entry in books[freeze.account]:
+            if entry.version in freeze.versions and (entry.amount < 0 or entry.held_amount > 0):
+                yield "paid_while_frozen", f"{freeze.account} has {entry}"
+
+
 def as_before(restored: Statements, books: Statements, moment: int) -> Iterator[Finding]:
-    for key, entries in books.items():
-        if restored.get(key) != [entry for entry in entries if entry.version <= moment]:
-            yield "changed_by_restore", f"the statement of {key!r} up to {moment}"
+    for account, entries in books.items():
+        if restored.get(account) != [entry for entry in entries if entry.version <= moment]:
+            yield "changed_by_restore", f"the statement of {account} up to {moment}"

@@ -22,11 +22,12 @@ import demos  # noqa: E402
 import flotilla  # noqa: E402
 import standbys  # noqa: E402
 from backups import PATIENCE_S, Backup  # noqa: E402
-from payers import PAYERS, SHOP, Payers  # noqa: E402
+from payers import PAYERS, SHOP, Payers, first_key_of  # noqa: E402
 from subscribers import Subscribers  # noqa: E402
-from wallet import Wallet, available_key  # noqa: E402
+from wallet import Wallet  # noqa: E402
 
-FINDINGS = "unbalanced", "lost", "doubled", "wrong_events", "missed_changes", "second_primaries"
+FINDINGS = ("unbalanced", "lost", "doubled", "wrong_events", "failed_checks", "missed_changes",
+            "second_primaries")
 FINDINGS_SHOWN = 10
 
 
@@ -122,8 +123,9 @@ class Demo:
         self.say(f"The clients are at {self.primary.name}: {len(payers.payments):,} payments.")
 
     def judge(self, payers: Payers) -> None:
+        payers.void_what_was_left()  # deadlines go by timestamps, which a promotion has set ahead
         payers.settle()
-        self.findings += [*books.add_up(payers.wallet),
+        self.findings += [*books.add_up(payers.wallet), *books.check(self.primary.servers)[1],
                           *books.as_told(books.statements(payers.wallet), payers.payments),
                           *books.as_announced(payers.events, payers.payments)]
 
@@ -137,7 +139,7 @@ class Demo:
         payers.is_abandoned = False
 
     def retry(self, payers: Payers) -> None:
-        kept = {entry.note.decode() for entries in books.statements(payers.wallet).values()
+        kept = {entry.transfer for entries in books.statements(payers.wallet).values()
                 for entry in entries}
         missing = sum(bool(each.events) and each.id not in kept for each in payers.payments)
         self.figures["missing_before_retry"] = missing
@@ -175,9 +177,8 @@ class Demo:
         with flotilla.Client(self.primary.servers.router_address, timeout=5,
                              standby=self.second.servers.router_address) as db:
             payers = Payers(Wallet(db), self.arguments.rate)
-            cut = available_key(SHOP).hex()
-            self.primary.servers.admin("range", "split", "--hex", "--key", cut)
-            self.say(f"{PAYERS} clients that know both clusters transfer, authorize and capture.")
+            self.primary.servers.admin("range", "split", "--key", first_key_of(SHOP))
+            self.say(f"{PAYERS} clients that know both clusters buy, authorize and get refunds.")
             subscribers = Subscribers(db, self.directory)
             stack.callback(subscribers.stop_feed)
             subscribers.run_feed(self.primary.servers)
@@ -189,7 +190,8 @@ class Demo:
             self.judge(payers)
             self.say("The books are checked against all that the clients were told.")
             self.lose_primary(self.set_up_standby(), payers)
-        with flotilla.Client(self.primary.servers.router_address) as payers.wallet.db:
+        with flotilla.Client(self.primary.servers.router_address) as db:
+            payers.wallet = Wallet(db)
             self.retry(payers)
             self.judge(payers)
         self.let_old_primary_return()

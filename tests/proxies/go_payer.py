@@ -9,7 +9,7 @@ import threading
 from books import Payment
 from go_programs import go_program
 from payers import COIN, NAMES, SHOP
-from wallet import BANK
+from wallet import BANK, transfer_legs
 from writers import launch
 
 PROGRAM = go_program("examples/wallet/go")
@@ -29,9 +29,9 @@ class GoPayer:
             print(payment.id, payer, payee, payment.amount, file=child.stdin, flush=True)
             answer = child.stdout.readline().strip()
             if answer == f"{payment.id} paid":
-                payment.paid, payment.events = payment.amount, ("paid",)
+                payment.note_done("paid", payment.id, transfer_legs(payer, payee, payment.amount))
             else:
-                assert answer == f"{payment.id} refused bound", answer
+                assert answer == f"{payment.id} declined insufficient_funds", answer
             self.payments.append(payment)
 
     @contextlib.contextmanager

@@ -242,7 +242,7 @@ def wallet():
         payments = [payment for crowd in crowds for payment in crowd.payments]
         findings = [*books.add_up(first.wallet), *books.as_announced(first.events, payments),
                     *books.as_told(books.statements(first.wallet), payments)]
-        paid = [sum(payment.paid > 0 for payment in crowd.payments) for crowd in crowds]
+        paid = [sum(bool(payment.posted) for payment in crowd.payments) for crowd in crowds]
         say(f"wallet: {len(payments)} payments; Python, then Go paid {paid} through {INSTALLED}")
         assert all(paid) and not findings, findings[:10]
 

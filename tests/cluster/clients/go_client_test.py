@@ -3,7 +3,6 @@
 
 # Takes about 60 s.
 
-import json
 import os
 import pathlib
 import shutil
@@ -17,7 +16,6 @@ from go_programs import GO, ROOT, go_program
 
 sys.path[:0] = [str(ROOT / "clients/python"), str(ROOT / "examples/wallet")]
 import wallet  # noqa: E402
-from flotilla import tuples  # noqa: E402
 from flotilla.testing import TemporaryCluster  # noqa: E402
 
 MODULE = "example.org/flotilla"
@@ -92,14 +90,13 @@ class GoClient(unittest.TestCase):
             input=f"first bank zoë {10**20}\nfirst bank zoë 1\nsecond zoë bank 30\n"
                   f"third zoë bank {10**20}\nfourth bank nobody 1\n")
         self.assertEqual(printed.splitlines(), [
-            "first paid", "first refused mismatch", "second paid", "third refused bound",
-            "fourth refused missing"])
+            "first paid", "first mismatch", "second paid", "third declined insufficient_funds",
+            "fourth declined no_account"])
+        events = []
+        books.relay(events.append)
+        self.assertEqual(events, [{"kind": "paid", "payment": id} for id in ("first", "second")])
         books.transfer("second", "zoë", "bank", 30)
-        self.assertEqual(books.balance("zoë"), (10**20 - 30, 0))
-        event = db.get(tuples.pack(("wallet", "outbox", "second", "paid")))
-        self.assertEqual(event.text, json.dumps(
-            {"kind": "paid", "payment": "second", "payer": "zoë", "payee": "bank", "amount": 30}))
-        self.assertEqual(list(books.audit()), [])
+        self.assertEqual(books.ledger.account("zoë").posted, 10**20 - 30)
 
 
 if __name__ == "__main__":

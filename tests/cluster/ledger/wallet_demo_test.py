@@ -11,6 +11,7 @@ import os
 import re
 import subprocess
 import sys
+import tempfile
 import unittest
 
 import cluster
@@ -18,8 +19,9 @@ import cluster
 sys.path.insert(0, os.path.join(cluster.ROOT, "bench", "wallet"))
 
 import wallet_demo  # noqa: E402
+import books  # noqa: E402
 import flotilla  # noqa: E402
-from wallet import available_key  # noqa: E402
+from payers import first_key_of  # noqa: E402
 
 EXAMPLE = os.path.join(cluster.ROOT, "examples", "wallet")
 
@@ -30,27 +32,30 @@ class Wallet(unittest.TestCase):
             code = wallet_demo.main("--wallet --seconds 2 --restores 1".split())
         figures = json.loads(out.getvalue())
         self.assertEqual(code, 0, figures)
-        for name in "paid", "captured", "expired", "kills", "splits":
+        for name in "purchased", "refunded", "captured", "expired", "frozen", "kills", "splits":
             self.assertGreater(figures[name], 0, figures)
 
-    def test_the_readme_runs_and_the_audit_finds_a_forged_balance(self):
+    def test_the_readme_runs_and_the_check_finds_a_forged_balance(self):
         def shell(script):
             return subprocess.run(["sh", "-ec", script], cwd=EXAMPLE, capture_output=True,
                                   text=True, timeout=120,
                                   env={**os.environ, "FLOTILLA_ROUTER": servers.router_address,
+                                       "PATH": f"{programs}:{os.environ['PATH']}",
                                        "PYTHONPATH": f"{cluster.ROOT}/clients/python"})
+        programs = self.enterContext(tempfile.TemporaryDirectory())
+        os.symlink(os.path.abspath(cluster.BIN), f"{programs}/flotilla")
         with open(f"{EXAMPLE}/README.md") as page:
             script = re.search(r"```sh\n(.*?)```", page.read(), re.S)[1]
         with cluster.Cluster(nodes=1, split_keys="", secure=False) as servers:
             done = shell(script)
             self.assertEqual(done.returncode, 0, done.stderr)
-            self.assertIn("75.50 available, 0.00 held", done.stdout)
+            self.assertIn("75.50", done.stdout)
             self.assertEqual(re.findall('"kind": "(.*?)"', done.stdout),
-                             ["paid", "authorized", "captured"])
+                             ["paid", "purchased", "refunded", "authorized", "captured"])
             self.assertEqual(shell("./cli.py transfer salary-1 bank ada 1000").returncode, 1)
             with flotilla.Client(servers.router_address) as db:
-                db.put(available_key("ada"), "1")
-            self.assertIn("the statement of ada", shell("./cli.py audit").stderr)
+                db.put(first_key_of("ada") + "available", "1")
+            self.assertEqual([kind for kind, _ in books.check(servers)[1]], ["failed_checks"])
 
 
 if __name__ == "__main__":
