@@ -1,6 +1,7 @@
 backup_sources += files(
   'call.c',
   'fill.c',
+  'history.c',
   'layers.c',
   'merge.c',
   'pages.c',

@@ -1,6 +1,7 @@
 #include "backup/restore/prefix.h"
 
 #include "backup/archive/runs.h"
+#include "backup/restore/history.h"
 #include "base/memory.h"
 #include "storage/row_meta.h"
 #include "txn/reserved.h"
@@ -16,6 +17,7 @@ struct backup_prefix {
     struct backup_merge *merge; /* NULL: all is sent */
     struct buf key, batch;
     uint32_t batch_keys;
+    struct backup_history history;
 };
 
 /* An increment covers all keys, so it says little about the prefix. */
@@ -37,7 +39,8 @@ struct backup_prefix *backup_prefix_new(struct backup_layers *layers,
     *prefix = (struct backup_prefix){.state = sender->state,
                                      .layers = layers,
                                      .sender = sender,
-                                     .merge = backup_layers_read(layers, config->prefix)};
+                                     .merge = backup_layers_read(layers, config->prefix),
+                                     .history.sender = sender};
     sender->state->report.expected_bytes = bytes_of_bases(sender->state);
     struct backup_send scan = {.op = ROUTER_SCAN, .start = config->into};
     if (buf_assign_prefix_end(&prefix->key, config->into)) scan.end = slice_from_buf(&prefix->key);
@@ -50,6 +53,7 @@ void backup_prefix_free(struct backup_prefix *prefix) {
     backup_merge_free(prefix->merge);
     buf_done(&prefix->key);
     buf_done(&prefix->batch);
+    backup_history_done(&prefix->history);
     memory_free(prefix);
 }
 
@@ -87,6 +91,7 @@ static void take_row(struct backup_prefix *prefix, struct range_export_row row) 
     size_t replaced = state->config.prefix.len;
     buf_assign(&prefix->key, state->config.into);
     buf_append(&prefix->key, slice_make(row.key.data + replaced, row.key.len - replaced));
+    backup_history_take(&prefix->history, &row, slice_from_buf(&prefix->key));
     row.key = slice_from_buf(&prefix->key);
     if (!state->report.begun) {
         rehearse(prefix, &row);
@@ -112,16 +117,25 @@ static void end_pass(struct backup_prefix *prefix) {
         send_batch(prefix);
     } else if (state->report.rehearsed_bytes > 0) {
         state->report.expected_bytes = state->report.rehearsed_bytes;
-        state->report.begun = true;
-        prefix->merge = backup_layers_read(prefix->layers, state->config.prefix);
     } else {
         backup_restoring_fail(state, STATUS_NOT_FOUND,
                               "no key had this prefix at that moment; check --prefix and --at");
     }
 }
 
+/* Between the two readings. False: not yet. */
+static bool begin_writing(struct backup_prefix *prefix) {
+    struct backup_restoring *state = prefix->state;
+    if (state->report.over || !backup_history_begin(&prefix->history)) return false;
+    state->report.begun = true;
+    prefix->merge = backup_layers_read(prefix->layers, state->config.prefix);
+    return true;
+}
+
 bool backup_prefix_poll(struct backup_prefix *prefix) {
     if (!prefix->state->report.begun && prefix->sender->count > 0) return false; /* the scan */
+    if (!prefix->merge && !prefix->state->report.begun && !begin_writing(prefix)) return false;
+    if (!backup_history_is_ready(&prefix->history)) return false;
     while (prefix->merge && prefix->sender->count < WRITES_MAX) {
         struct range_export_row row;
         enum backup_read read = backup_merge_next(prefix->merge, &row);
@@ -132,5 +146,8 @@ bool backup_prefix_poll(struct backup_prefix *prefix) {
         else if (row.kind != RANGE_EXPORT_RECORD && !txn_key_is_reserved(row.key))
             take_row(prefix, row);
     }
-    return !prefix->merge && prefix->sender->count == 0;
+    if (prefix->merge || prefix->sender->count > 0) return false;
+    if (prefix->state->report.begun) return backup_history_finish(&prefix->history);
+    backup_restoring_wait(prefix->state, prefix->state->now_us, SLICE_EMPTY);
+    return false;
 }

@@ -71,6 +71,7 @@ struct backup_restore_report {
     uint64_t kept_bytes;                 /* those of `row_bytes` that an earlier run had imported */
     uint64_t existing_keys;              /* left as they are, and not among `keys` */
     uint64_t leased_keys;                /* of a prefix: made permanent, or with KEEP left out */
+    uint64_t rewritten_entries;          /* of a prefix: they arrive marked so (ledger/copy.h) */
     const struct backup_verify *checked; /* the pieces that were read ahead, and their damage */
     const char *trouble;                 /* why a request is being repeated, or NULL */
     bool spreading;                      /* it waits for placement to spread the empty ranges */

@@ -16,7 +16,7 @@ struct call {
     size_t head_bytes; /* before the rows */
     uint64_t due_us;   /* UINT64_MAX: the router has it */
     struct buf why;    /* its last attempt failed */
-    bool one_range;
+    bool one_range, is_unconditional, removes;
     bool has_answer; /* an enum range_import_answer */
     uint64_t to_node;
     struct backup_answers *answers;
@@ -56,6 +56,8 @@ void backup_sender_add(struct backup_sender *sender, const struct backup_send *s
                           .start = buf_from_slice(send->start),
                           .end = buf_from_slice(send->end),
                           .one_range = send->one_range,
+                          .is_unconditional = send->is_unconditional,
+                          .removes = send->removes,
                           .has_answer = sender->state->claimant || sender->state->is_increment ||
                                         send->table.number,
                           .to_node = send->to_node,
@@ -139,6 +141,11 @@ static void write_missing(struct call *call, const struct router_reply *reply) {
 
 static void on_served(struct call *call, const struct router_reply *reply) {
     struct backup_sender *sender = call->sender;
+    if (call->op == ROUTER_SCAN && call->is_unconditional) {
+        sender->state->cluster_ts = reply->as_of;
+        call_free(call);
+        return;
+    }
     enum txn_result result = call->op == ROUTER_WRITE ? reply->outcome->result : TXN_DONE;
     if (result == TXN_REFUSED_EXISTS && sender->state->config.existing == BACKUP_EXISTING_KEEP)
         backup_sender_add(
@@ -219,7 +226,12 @@ static void submit_write(struct call *call) {
     struct range_export_row row;
     for (size_t cap = 0; range_export_row_decode(&rows, &row);) {
         MEMORY_RESERVE(command.ops, cap, command.op_count + 2);
-        add_ops(&command, &row, state->config.existing == BACKUP_EXISTING_OVERWRITE);
+        if (call->removes)
+            command.ops[command.op_count++] =
+                (struct txn_op){.kind = TXN_OP_DELETE, .key = row.key};
+        else
+            add_ops(&command, &row,
+                    call->is_unconditional || state->config.existing == BACKUP_EXISTING_OVERWRITE);
     }
     const struct router_request request = {.op = ROUTER_WRITE, .command = &command};
     router_submit_narrowed(state->config.router, &request, state->now_us, answered, call);
@@ -244,16 +256,19 @@ static void submit_get(struct call *call) {
 static void submit(struct call *call) {
     const struct backup_restoring *state = call->sender->state;
     const uint64_t stage_us = (uint64_t)STAGE_RETRIES * state->config.retry_us;
-    const struct router_request request = {.op = call->op,
-                                           .deadline_us =
-                                               call->to_node ? state->now_us + stage_us : 0,
-                                           .to_node = call->to_node,
-                                           .start = slice_from_buf(&call->start),
-                                           .end = slice_from_buf(&call->end),
-                                           .keys_only = true,
-                                           .row_limit = 1,
-                                           .split_key = slice_from_buf(&call->start),
-                                           .import = slice_from_buf(&call->bytes)};
+    const bool asks_time = call->op == ROUTER_SCAN && call->is_unconditional;
+    const struct router_request request = {
+        .op = call->op,
+        .read_mode = asks_time ? RANGE_READ_AT : RANGE_READ_LINEARIZABLE,
+        .at = asks_time ? RANGE_AT_NOW : 0,
+        .deadline_us = call->to_node ? state->now_us + stage_us : 0,
+        .to_node = call->to_node,
+        .start = slice_from_buf(&call->start),
+        .end = slice_from_buf(&call->end),
+        .keys_only = true,
+        .row_limit = 1,
+        .split_key = slice_from_buf(&call->start),
+        .import = slice_from_buf(&call->bytes)};
     call->due_us = UINT64_MAX;
     if (call->op == ROUTER_WRITE)
         submit_write(call);

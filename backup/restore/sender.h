@@ -31,6 +31,9 @@ struct backup_answers {
 struct backup_send {
     enum router_op op;
     struct slice start, end, rows; /* copied */
+    /* It ignores `existing`. A WRITE puts its rows, or deletes them if it `removes`. A SCAN only
+     * learns the cluster's time. */
+    bool is_unconditional;
     /* ---- IMPORT ---- */
     bool seals, removes;
     bool one_range; /* it ends with the first */

@@ -13,11 +13,12 @@ struct backup_restoring {
     struct buf prefix_end; /* empty: none */
     uint64_t begun_ts;     /* as in range_import, like the next */
     uint64_t claimant;
-    bool is_increment; /* as in range_import: every version is merged and sent */
-    bool is_plain;     /* the pieces did not shrink, so tables will not either */
-    struct buf spare;  /* the memory of the last span, for the next */
-    bool stages;       /* the cluster takes staged tables */
-    uint64_t tables;   /* that were begun */
+    uint64_t cluster_ts; /* of a prefix: the cluster has reached it */
+    bool is_increment;   /* as in range_import: every version is merged and sent */
+    bool is_plain;       /* the pieces did not shrink, so tables will not either */
+    struct buf spare;    /* the memory of the last span, for the next */
+    bool stages;         /* the cluster takes staged tables */
+    uint64_t tables;     /* that were begun */
     uint64_t shunned_node, shunned_until_us; /* no table is staged there for a while */
     struct backup_restore_report report;
     struct buf error, trouble;

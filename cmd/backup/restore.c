@@ -183,6 +183,15 @@ static void warn_of_leases(const struct run *run, uint64_t count) {
                          run->options->missing_only ? "left out" : "made permanent");
 }
 
+static void warn_of_entries(uint64_t count) {
+    if (count == 0) return;
+    common_complain_text(restore_table.command,
+                         "journal entries that arrive marked as rewritten: %" PRIu64
+                         "; in the backup they are rewritten or followed by a gap, or this "
+                         "cluster's upgrade is not finished",
+                         count);
+}
+
 static int conclude(struct run *run, struct backup_archive *archive) {
     struct backup_restore_report report = backup_restore_report(run->restore);
     if (!report.over || report.status != STATUS_OK) {
@@ -203,6 +212,7 @@ static int conclude(struct run *run, struct backup_archive *archive) {
     if (report.keys + report.records > 0) progress_finish(&run->progress.importing);
     warn_of_damage(report.checked);
     warn_of_leases(run, report.leased_keys);
+    warn_of_entries(report.rewritten_entries);
     if (run->options->json)
         print_json(&report);
     else

@@ -16,6 +16,7 @@
 #include "cmd/moment.h"
 #include "cmd/rows/export_file.h"
 #include "cmd/rows/json_row.h"
+#include "ledger/copy.h"
 
 struct export_options {
     struct kv_options kv;
@@ -42,7 +43,8 @@ static const struct config_table export_table = {
     .synopsis =
         "Exports the keys from START up to but not including END, or all keys, for `flotilla "
         "import`. Each line is a JSON object with key and value (key_hex and value_hex for binary "
-        "data). The export is one consistent snapshot and does not block writes. The file of --to "
+        "data). Entries of journals and rows of ledgers also have their version. The export is one "
+        "consistent snapshot and does not block writes. The file of --to "
         "appears only when it is complete, and import refuses a truncated or damaged copy. Without "
         "--to, bare rows go to standard output. Progress goes to standard error; --timeout-ms "
         "applies to each page. Exit codes: 0 complete, 1 the output could not be written, 2 usage "
@@ -63,6 +65,7 @@ struct export_run {
     bool cut_off;      /* nobody takes the rows */
     bool framed;       /* by a header and an end */
     struct export_tally tally;
+    struct ledger_copy_source history;
     struct export_file file; /* not open: the rows go to standard output */
     struct buf error;        /* of the file */
 };
@@ -77,6 +80,11 @@ static void emit_take(struct export_run *run, struct buf *text) {
     buf_done(text);
 }
 
+static uint64_t stated_version(struct export_run *run, const struct range_row *row) {
+    const struct ledger_copy_row copied = {row->key, row->value, row->version};
+    return ledger_copy_source_take(&run->history, &copied);
+}
+
 static bool print_page(void *ctx, const struct router_reply *reply) {
     struct export_run *run = ctx;
     bool hex = kv_session_options(run->session)->hex;
@@ -85,8 +93,11 @@ static bool print_page(void *ctx, const struct router_reply *reply) {
     if (run->cut_off) return false;
     struct buf out = {0};
     for (uint32_t i = 0; i < reply->row_count; i++) {
-        json_row_append(&out, reply->rows[i].key, reply->rows[i].value, hex);
-        export_tally_add(&run->tally, reply->rows[i].key, reply->rows[i].value);
+        const struct range_row *row = &reply->rows[i];
+        const uint64_t version = stated_version(run, row);
+        json_row_append_with_version(&out, row->key, row->value, version, hex);
+        export_tally_add(&run->tally, row->key, row->value);
+        export_tally_add_version(&run->tally, version);
     }
     run->progress.rows += reply->row_count;
     run->progress.bytes += out.len;
@@ -146,20 +157,27 @@ static enum status open_file(struct export_run *run, const struct export_options
     return status;
 }
 
-static bool skip_page(void *ctx, const struct router_reply *reply) {
-    return false;
+static bool recall_row(void *ctx, const struct router_reply *reply) {
+    if (reply->row_count > 0) (void)stated_version(ctx, reply->rows); /* the file has it */
+    return reply->row_count == 0;
 }
 
-/* A large file takes longer to read than an idle scan keeps its history, so it asks for a page now
+/* The exit code. */
+static int recall_last_row(struct export_run *run) {
+    struct router_request request = {.op = ROUTER_SCAN,
+                                     .at = run->file.as_of,
+                                     .start = slice_from_buf(&run->file.last_key),
+                                     .end = slice_from_buf(&run->span.end)};
+    return kv_scan(run->session, &request, 1, recall_row, run);
+}
+
+/* A large file takes longer to read than an idle scan keeps its history, so it asks for a row now
  * and then. The exit code. */
 static int read_earlier_rows(struct export_run *run) {
     int exit_code = CMD_OK;
-    while (exit_code == CMD_OK && export_file_read(&run->file)) {
-        struct router_request request = {.op = ROUTER_SCAN,
-                                         .at = run->file.as_of,
-                                         .start = slice_from_buf(&run->file.last_key),
-                                         .end = slice_from_buf(&run->span.end)};
-        exit_code = kv_scan(run->session, &request, 1, skip_page, NULL);
+    for (bool has_more = true; exit_code == CMD_OK && has_more;) {
+        has_more = export_file_read(&run->file);
+        if (run->file.as_of > 0) exit_code = recall_last_row(run);
     }
     run->as_of = run->file.as_of;
     run->tally = run->file.tally;
@@ -267,6 +285,7 @@ static int run_export(struct kv_session *session, void *target) {
     buf_done(&run.error);
     span_done(&run.span);
     buf_done(&run.resume);
+    ledger_copy_source_done(&run.history);
     return exit_code;
 }
 

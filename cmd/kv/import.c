@@ -21,6 +21,7 @@
 #include "cmd/cli/progress.h"
 #include "cmd/commands.h"
 #include "cmd/kv/import_etcd.h"
+#include "cmd/kv/import_history.h"
 #include "cmd/rows/export_check.h"
 #include "cmd/rows/key_repeats.h"
 
@@ -28,7 +29,7 @@
 #define BATCH_ROWS 1000u
 #define BATCH_BYTES (1024u * 1024u)
 #define ROW_OVERHEAD_BYTES 64u
-_Static_assert(BATCH_ROWS <= TXN_COMMAND_PARTS_MAX, "a batch is one write");
+_Static_assert(2 * BATCH_ROWS <= TXN_COMMAND_PARTS_MAX, "a batch is one write");
 _Static_assert(BATCH_BYTES + TXN_KEY_BYTES_MAX + TXN_VALUE_BYTES_MAX +
                        BATCH_ROWS * ROW_OVERHEAD_BYTES <=
                    TXN_COMMAND_BYTES_MAX,
@@ -120,7 +121,10 @@ static const struct config_table import_table = {
         "Imports keys from FILE or standard input: JSON lines as `flotilla export` writes them, "
         "JSON documents by --key-column, or "
         "CSV or TSV with the columns key and value. A file from `export --to` is verified first, "
-        "and nothing is imported unless it is intact. Rows are written in batches, so an import is "
+        "and nothing is imported unless it is intact. Journals and ledgers keep their statements; "
+        "if "
+        "the source's clock was ahead, the import waits for up to a minute. Rows are written in "
+        "batches, so an import is "
         "not atomic; --timeout-ms applies to each batch. It stops at the first failure and prints "
         "the line to resume from. Progress goes to standard error. Exit codes: 0 all imported, 1 a "
         "line is invalid or a batch was refused, 2 usage error, 3 a batch timed out, 4 the outcome "
@@ -148,6 +152,8 @@ struct batch {
     size_t bytes;
     struct arena arena; /* of the keys and values */
     struct txn_op ops[BATCH_ROWS];
+    uint64_t versions[BATCH_ROWS]; /* that their rows state */
+    struct txn_guard guards[BATCH_ROWS];
 };
 
 struct import {
@@ -158,6 +164,7 @@ struct import {
     const char *id;
     struct row_reader reader;
     struct export_check check;
+    struct import_history history;
     struct batch batches[LIBRARY_WRITES_MAX]; /* one for each stripe */
     struct progress progress;
     struct key_repeats keys;
@@ -177,6 +184,7 @@ static bool follows_an_attempt(const struct import *import) {
 static void batch_add(struct import *import, struct batch *batch) {
     const struct json_row *row = &import->reader.row;
     if (batch->count == 0) batch->first_line = import->reader.first_line;
+    batch->versions[batch->count] = row->version;
     batch->ops[batch->count++] =
         (struct txn_op){.kind = TXN_OP_PUT,
                         .key = arena_copy(&batch->arena, slice_from_buf(&row->key)),
@@ -213,6 +221,8 @@ static void batch_answered(void *ctx, const struct router_reply *reply) {
                                         : kv_exit_code(reply->code);
     struct slice why =
         decided ? slice_from_text(txn_result_text(reply->outcome->result)) : reply->text;
+    if (decided && reply->outcome->result == TXN_REFUSED_GUARD)
+        why = SLICE_LITERAL("another command has opened or deleted the ledger meanwhile");
     const char *outcome =
         unknown ? "unknown whether an earlier run imported them; this one did not" : "not done";
     if (reply->code == ROUTER_UNKNOWN) outcome = "unknown whether done";
@@ -224,21 +234,26 @@ static void batch_answered(void *ctx, const struct router_reply *reply) {
 /* The exit code. After a failure `next_line` is the first batch's first. */
 static int write_batches(struct import *import, uint32_t count) {
     struct library_write writes[LIBRARY_WRITES_MAX];
-    for (uint32_t i = 0; i < count; i++) {
+    for (uint32_t i = 0; i < count && import->batch_exit_code == CMD_OK; i++) {
         struct batch *batch = &import->batches[i];
         snprintf(batch->request_id, sizeof(batch->request_id), "%s-%" PRIu64, import->id,
                  batch->first_line);
         batch->import = import;
         batch->command = (struct txn_command){.request_id = slice_from_text(batch->request_id),
                                               .op_count = batch->count,
-                                              .ops = batch->ops};
+                                              .ops = batch->ops,
+                                              .guards = batch->guards};
+        import->batch_exit_code = import_history_prepare(&import->history, &batch->command,
+                                                         batch->versions, &batch->arena);
         writes[i] = (struct library_write){.command = &batch->command,
                                            .timeout_us = import->options->kv.timeout_ms * 1000,
                                            .done = batch_answered,
                                            .ctx = batch};
     }
-    library_write_all(kv_library(import->session), writes, count);
+    const bool is_prepared = import->batch_exit_code == CMD_OK;
+    if (is_prepared) library_write_all(kv_library(import->session), writes, count);
     if (import->batch_exit_code != CMD_OK) import->next_line = import->batches[0].first_line;
+    if (!is_prepared && import->progress.rows == 0) import->next_line = 1;
     for (uint32_t i = 0; i < count; i++)
         batch_clear(&import->batches[i]);
     return import->batch_exit_code;
@@ -431,6 +446,12 @@ static void say_what_is_imported(const struct import *import) {
     progress_finish(&left);
 }
 
+static void note_history(void *ctx, const struct json_row *row, bool is_skipped) {
+    const struct ledger_copy_row copied = {slice_from_buf(&row->key), slice_from_buf(&row->value),
+                                           row->version};
+    import_history_note(ctx, &copied, is_skipped);
+}
+
 static int import_from(struct import *import, int fd) {
     struct stat file;
     row_reader_init(&import->reader, fd, &import->reading);
@@ -439,7 +460,11 @@ static int import_from(struct import *import, int fd) {
     if (fstat(fd, &file) == 0 && S_ISREG(file.st_mode))
         import->progress.total_bytes = (uint64_t)file.st_size;
     import->keys.remembered_max = KEYS_REMEMBERED;
+    import->history = (struct import_history){import->session, import->name};
+    import->check = (struct export_check){note_history, &import->history};
     int exit_code = import_lines(import);
+    if (exit_code == CMD_OK && import->options->from_line <= import->next_line)
+        exit_code = import_history_finish(&import->history);
     key_repeats_finish(&import->keys);
     if (exit_code != CMD_OK) {
         say_how_to_go_on(import, exit_code);
@@ -452,6 +477,7 @@ static int import_from(struct import *import, int fd) {
     }
     row_reader_done(&import->reader);
     export_check_done(&import->check);
+    import_history_done(&import->history);
     for (uint32_t i = 0; i < LIBRARY_WRITES_MAX; i++)
         arena_done(&import->batches[i].arena);
     return exit_code;

@@ -21,6 +21,7 @@ static const struct command *const parts[] = {
     &command_ledger_pending,
 
     &command_ledger_check,
+    &command_ledger_archive,
     &command_ledger_import,
 
     &command_statement,

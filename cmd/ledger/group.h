@@ -11,6 +11,6 @@ extern const struct command command_ledger_open, command_ledger_update, command_
     command_ledger_accounts, command_ledger_entries;
 extern const struct command command_ledger_transfer, command_ledger_authorize, command_ledger_post,
     command_ledger_void, command_ledger_reverse, command_ledger_show, command_ledger_pending;
-extern const struct command command_ledger_check, command_ledger_import;
+extern const struct command command_ledger_check, command_ledger_archive, command_ledger_import;
 
 #endif

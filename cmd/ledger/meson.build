@@ -1,5 +1,8 @@
 cmd_sources += files(
   'account.c',
+  'archive.c',
+  'archive_files.c',
+  'archiver.c',
   'check.c',
   'decimal.c',
   'entries.c',

@@ -37,6 +37,7 @@ static enum status read_to_end(const struct export_check *check, struct kv_sessi
     struct progress progress;
     progress_init(&progress, "checked");
     while (!kv_signalled(session)) {
+        const uint64_t rows_before = reader->tally.rows;
         enum status status = row_reader_next(reader, error);
         if (status == STATUS_BUSY && kv_interrupted(session)) break;
         if (status == STATUS_BUSY) continue;
@@ -44,6 +45,8 @@ static enum status read_to_end(const struct export_check *check, struct kv_sessi
         struct slice raw = reader->lines.raw;
         if (check->copy && fwrite(raw.data, 1, raw.len, check->copy) != raw.len)
             return refuse_copy(error);
+        if (check->sees_row && reader->tally.rows > rows_before)
+            check->sees_row(check->ctx, &reader->row, !reader->has_row);
         progress.rows += reader->has_row;
         progress.bytes = reader->lines.taken_bytes;
         progress_show(&progress);

@@ -10,6 +10,9 @@
 
 /* A zeroed one is valid. */
 struct export_check {
+    /* Gets each row, also those that the reader skips. May be NULL. */
+    void (*sees_row)(void *ctx, const struct json_row *row, bool is_skipped);
+    void *ctx;
     bool passed;
     FILE *copy; /* owned; NULL: none was needed */
 };

@@ -41,7 +41,7 @@ bool export_file_read(struct export_file *file) {
     while (as_of > 0 && file->bytes < step_end &&
            (len = getline(&line, &cap, file->whole.stream)) > 0 && line[len - 1] == '\n' &&
            json_row_parse(slice_make(line, (size_t)len - 1), &row, &ignored) == STATUS_OK) {
-        export_tally_add(&file->tally, slice_from_buf(&row.key), slice_from_buf(&row.value));
+        export_tally_add_row(&file->tally, &row);
         buf_assign(&file->last_key, slice_from_buf(&row.key));
         file->as_of = as_of;
         file->bytes += (size_t)len;

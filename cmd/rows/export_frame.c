@@ -1,5 +1,6 @@
 #include "cmd/rows/export_frame.h"
 
+#include <endian.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,6 +18,17 @@ void export_tally_add(struct export_tally *tally, struct slice key, struct slice
     tally->checksum = checksum64_seeded(value, checksum64_seeded(key, tally->checksum));
 }
 
+void export_tally_add_version(struct export_tally *tally, uint64_t version) {
+    const uint64_t bytes = htole64(version);
+    if (version > 0)
+        tally->versions = checksum64_seeded(slice_make(&bytes, sizeof(bytes)), tally->versions);
+}
+
+void export_tally_add_row(struct export_tally *tally, const struct json_row *row) {
+    export_tally_add(tally, slice_from_buf(&row->key), slice_from_buf(&row->value));
+    export_tally_add_version(tally, row->version);
+}
+
 void export_frame_append_header(struct buf *out) {
     buf_append(out, SLICE_LITERAL(EXPORT_FRAME_HEADER));
 }
@@ -24,21 +36,30 @@ void export_frame_append_header(struct buf *out) {
 void export_frame_append_end(struct buf *out, struct export_tally tally, uint64_t as_of) {
     buf_printf(out,
                "{\"" END_NAME "\":%d,\"rows\":%" PRIu64 ",\"checksum\":\"%016" PRIx64
-               "\",\"as_of\":\"%" PRIu64 "\"}\n",
+               "\",\"as_of\":\"%" PRIu64 "\"",
                FORMAT_VERSION, tally.rows, tally.checksum, as_of);
+    if (tally.versions != 0) buf_printf(out, ",\"versions\":\"%016" PRIx64 "\"", tally.versions);
+    buf_printf(out, "}\n");
+}
+
+static bool read_checksum(const cJSON *member, uint64_t *ret_checksum) {
+    const char *digits = cJSON_GetStringValue(member);
+    if (!digits || strlen(digits) != CHECKSUM_DIGITS ||
+        strspn(digits, "0123456789abcdef") != CHECKSUM_DIGITS)
+        return false;
+    *ret_checksum = strtoull(digits, NULL, 16);
+    return true;
 }
 
 static bool read_tally(const cJSON *end, struct export_tally *ret_tally) {
     const cJSON *rows = cJSON_GetObjectItemCaseSensitive(end, "rows");
-    const char *checksum = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(end, "checksum"));
+    const cJSON *versions = cJSON_GetObjectItemCaseSensitive(end, "versions");
     if (!cJSON_IsNumber(rows) || rows->valuedouble < 0 ||
         rows->valuedouble > (double)JSON_NUMBER_MAX)
         return false;
-    if (!checksum || strlen(checksum) != CHECKSUM_DIGITS ||
-        strspn(checksum, "0123456789abcdef") != CHECKSUM_DIGITS)
-        return false;
-    *ret_tally = (struct export_tally){(uint64_t)rows->valuedouble, strtoull(checksum, NULL, 16)};
-    return true;
+    *ret_tally = (struct export_tally){.rows = (uint64_t)rows->valuedouble};
+    return read_checksum(cJSON_GetObjectItemCaseSensitive(end, "checksum"), &ret_tally->checksum) &&
+           (!versions || read_checksum(versions, &ret_tally->versions));
 }
 
 static enum status read_frame(const cJSON *object, struct slice rest, struct buf *error,

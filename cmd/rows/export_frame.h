@@ -5,17 +5,19 @@
  *
  * The 1 is the version of this format. Other members are ignored. The checksum begins as 0; each
  * key and then its value replace it by their XXH3-64, seeded with it. So it covers the rows' bytes
- * and order, and not how the lines spell them. */
+ * and order, and not how the lines spell them. If rows state versions, the member "versions" is
+ * such a checksum of those, each as 8 bytes in little-endian order. */
 #ifndef FLOTILLA_CMD_ROWS_EXPORT_FRAME_H
 #define FLOTILLA_CMD_ROWS_EXPORT_FRAME_H
 
 #include "base/slice.h"
 #include "base/status.h"
+#include "cmd/rows/json_row.h"
 
 #define EXPORT_FRAME_HEADER "{\"flotilla_export\":1}\n"
 
 struct export_tally {
-    uint64_t rows, checksum;
+    uint64_t rows, checksum, versions;
 };
 
 struct export_frame {
@@ -24,6 +26,8 @@ struct export_frame {
 };
 
 void export_tally_add(struct export_tally *tally, struct slice key, struct slice value);
+void export_tally_add_version(struct export_tally *tally, uint64_t version); /* 0 changes nothing */
+void export_tally_add_row(struct export_tally *tally, const struct json_row *row); /* both */
 /* Each with the line's end. */
 void export_frame_append_header(struct buf *out);
 void export_frame_append_end(struct buf *out, struct export_tally tally, uint64_t as_of);

@@ -11,9 +11,15 @@
 #define NAME_SHOWN_BYTES 40u
 
 void json_row_append(struct buf *out, struct slice key, struct slice value, bool hex) {
+    json_row_append_with_version(out, key, value, 0, hex);
+}
+
+void json_row_append_with_version(struct buf *out, struct slice key, struct slice value,
+                                  uint64_t version, bool hex) {
     cJSON *object = json_object();
     json_add_bytes(object, "key", key, hex);
     json_add_bytes(object, "value", value, hex);
+    if (version > 0) json_add_u64(object, "version", version);
     json_print_take(out, object);
     buf_append_byte(out, '\n');
 }
@@ -134,6 +140,14 @@ static enum status take_member(struct field *field, const cJSON *member, struct 
     return STATUS_OK;
 }
 
+static uint64_t version_of(struct slice line, const cJSON *member, size_t index) {
+    txn_amount number;
+    const struct slice text = cJSON_IsString(member) ? slice_from_text(member->valuestring)
+                                                     : source_of_member(line, index);
+    return txn_amount_parse(text, &number) && number > 0 && number <= INT64_MAX ? (uint64_t)number
+                                                                                : 0;
+}
+
 static enum status refuse_member(const cJSON *member, struct buf *error) {
     buf_printf(error, "\"");
     json_append_escaped(error,
@@ -165,6 +179,7 @@ enum status json_row_parse(struct slice line, struct json_row *row, struct buf *
     enum status status = parse_object(line, false, error, &object);
     if (status != STATUS_OK) return status;
     size_t index = 0;
+    row->version = 0;
     for (const cJSON *member = object->child; member && status == STATUS_OK;
          member = member->next, index++) {
         struct field *field = names(&key, member) ? &key : names(&value, member) ? &value : NULL;
@@ -173,7 +188,9 @@ enum status json_row_parse(struct slice line, struct json_row *row, struct buf *
                                   : SLICE_EMPTY;
         if (field)
             status = take_member(field, member, number, error);
-        else if (strcmp(member->string, "version") != 0)
+        else if (strcmp(member->string, "version") == 0)
+            row->version = version_of(line, member, index);
+        else
             status = refuse_member(member, error);
     }
     cJSON_Delete(object);
@@ -216,6 +233,7 @@ enum status json_row_parse_document(struct slice line, struct json_fields fields
     cJSON *object;
     enum status status = parse_object(line, true, error, &object);
     if (status != STATUS_OK) return status;
+    row->version = 0;
     status = take_field(line, object, fields.key ? fields.key : "key", true, &row->key, error);
     if (!fields.value)
         buf_assign(&row->value, config_text_trim(line));

@@ -4,7 +4,8 @@
  *   {"key":"picture","value_hex":"ffd8ffe0"}
  *
  * Bytes that are no UTF-8, or have a zero, stand in hexadecimal under <name>_hex. A whole
- * number may stand for the text of its digits. */
+ * number may stand for the text of its digits. Entries of journals and rows of ledgers also have
+ * their "version" (ledger/copy.h). */
 #ifndef FLOTILLA_CMD_JSON_ROW_H
 #define FLOTILLA_CMD_JSON_ROW_H
 
@@ -17,12 +18,15 @@
 
 struct json_row {
     struct buf key, value;
+    uint64_t version; /* 0: the line states none */
 };
 
 /* With the line's end. `hex`: text is written in hexadecimal, too. */
 void json_row_append(struct buf *out, struct slice key, struct slice value, bool hex);
+void json_row_append_with_version(struct buf *out, struct slice key, struct slice value,
+                                  uint64_t version, bool hex);
 /* Replaces what `row` holds. It takes nothing that it would have to guess at, and nothing beyond
- * the limits of a key and a value; a "version", as `scan --json` prints it, is ignored. NOT_FOUND:
+ * the limits of a key and a value; a "version" that is none is ignored. NOT_FOUND:
  * the line is blank. INVALID with a sentence. */
 enum status json_row_parse(struct slice line, struct json_row *row, struct buf *error) MUST_CHECK;
 /* Top-level members of a document. NULL: the key is "key", and the value is the whole document. */

@@ -38,7 +38,7 @@ static enum status take_end(struct row_reader *reader, struct export_tally end, 
                    end.rows, reader->tally.rows);
         return STATUS_INVALID;
     }
-    if (end.checksum != reader->tally.checksum)
+    if (end.checksum != reader->tally.checksum || end.versions != reader->tally.versions)
         return refuse(error, "the rows do not match the export's checksum; if you have edited "
                              "them, remove the first and the last line");
     reader->state = ROW_BEHIND_EXPORT;
@@ -103,8 +103,7 @@ static enum status take_json(struct row_reader *reader, struct slice line, struc
     if (status != STATUS_OK || reader->state == ROW_IN_JSON) return status;
     if (reader->state == ROW_BEHIND_EXPORT)
         return refuse(error, "a row follows the end of the export; import it by itself");
-    export_tally_add(&reader->tally, slice_from_buf(&reader->row.key),
-                     slice_from_buf(&reader->row.value));
+    export_tally_add_row(&reader->tally, &reader->row);
     return STATUS_OK;
 }
 

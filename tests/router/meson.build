@@ -1,4 +1,5 @@
 test_sources = files(
+  'archive_test.c',
   'once_test.c',
   'router_chaos_test.c',
   'router_export_test.c',

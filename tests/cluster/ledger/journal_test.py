@@ -132,7 +132,7 @@ class Journals(unittest.TestCase):
         self.assertEqual([(e.sum, e.gap) for e in self.entries(b"fee")],
                          [("100", False), ("101", True)])
 
-    def test_an_import_shows_as_a_gap_and_new_entries_come_first(self):
+    def test_an_import_leaves_no_mark_and_new_entries_come_first(self):
         self.write(self.add(b"moved", 7, note="Müller\n".encode()))
         file = self.servers.path("export")
         self.shell("export", "--prefix", "moved", "--to", file)
@@ -142,7 +142,7 @@ class Journals(unittest.TestCase):
         self.write(self.add(b"moved", 1))
         self.assertEqual([(e.sum, e.note.decode(), e.gap, e.rewritten)
                           for e in self.entries(b"moved")],
-                         [("7", "Müller\n", False, True), ("8", "", True, False)])
+                         [("7", "Müller\n", False, False), ("8", "", False, False)])
 
     def test_a_journal_splits_at_its_entries_and_not_at_its_head(self):
         for _ in range(4):

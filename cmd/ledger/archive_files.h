@@ -1,0 +1,32 @@
+/* The files of `flotilla ledger archive`, in a directory or a bucket. Each is an export
+ * (rows/export_frame.h) with the name RUN-NUMBER.jsonl, where RUN is the version at which the
+ * command began. Functions that return an exit code have said why, unless it is CMD_OK. */
+#ifndef FLOTILLA_CMD_LEDGER_ARCHIVE_FILES_H
+#define FLOTILLA_CMD_LEDGER_ARCHIVE_FILES_H
+
+#include "backup/io/target.h"
+#include "backup/retrying.h"
+#include "cmd/ledger/session.h"
+#include "cmd/rows/export_frame.h"
+#include "router/statement.h"
+
+/* A zeroed one can be closed. */
+struct archive_files {
+    struct ledger_session *session;
+    struct backup_objects *target;
+    struct backup_retrying *retrying;
+    uint64_t run;
+    uint64_t count;  /* of the files that are stored */
+    struct buf text; /* of the next one */
+    struct export_tally tally;
+};
+
+int archive_files_open(struct archive_files *files, struct ledger_session *session,
+                       const struct backup_target_config *config, uint64_t run);
+void archive_files_add(struct archive_files *files, struct slice counter,
+                       const struct router_statement_entry *entry);
+/* CMD_OK: all entries that were added are durable, and have been read back. */
+int archive_files_store(struct archive_files *files);
+void archive_files_close(struct archive_files *files);
+
+#endif
