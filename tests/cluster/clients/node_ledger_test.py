@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Ledgers, journals, fingerprints, the ends of holds and tuple keys through clients/node."""
 
-# Takes about 5 s.
+# Takes about 10 s.
 
 import contextlib
 import subprocess
