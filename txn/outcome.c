@@ -115,7 +115,8 @@ const char *txn_result_text(enum txn_result result) {
         return "the key does not exist";
     case TXN_REFUSED_JOURNAL_KEYS:
         return "other keys lie between the key and its journal; they begin with the key and a zero "
-               "byte, and must be deleted or renamed";
+               "byte. If they are entries from a cluster whose clock was ahead, keep them, and "
+               "wait until their time has come; rename any other key";
     case TXN_REFUSED_JOURNAL_BOUND:
         return "a range begins between the key and its journal; find its start with `flotilla "
                "admin ranges`, and join the two with `flotilla admin range merge --hex`";

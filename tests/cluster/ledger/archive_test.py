@@ -5,6 +5,7 @@
 
 import os
 import pathlib
+import re
 import subprocess
 import threading
 import unittest
@@ -137,6 +138,24 @@ class Archive(unittest.TestCase):
         self.db.put("gappy", "5")
         self.db.write(add("gappy", 1, note="after a put"))
         self.assertIn("only the files show from now on: 1", self.archive("--key", "gappy"))
+
+    def test_the_manual_runs_as_printed(self) -> None:
+        servers = self.enterContext(cluster.Cluster(nodes=1, ranges=1))
+        db = self.enterContext(flotilla.Client(servers.router_address, timeout=60))
+        fill(db.ledger("shop"))
+        db.write(add("account/ada", 100, note="opened"))
+        script = 'flotilla() { "$0" "$@"; }\n'
+        for page, heading in (("journals", "Archiving"), ("ledger-operations", "Archiving"),
+                              ("ledger-operations", "Copying")):
+            text = pathlib.Path(cluster.ROOT, f"docs/{page}.md").read_text()
+            section = text.split(f"\n## {heading}")[1].split("\n## ")[0]
+            script += "".join(re.findall(r"```sh\n(.*?)```", section, re.DOTALL))
+        printed = subprocess.check_output(
+            ["bash", "-e", "-c", script, os.path.abspath(cluster.BIN)], cwd=servers.directory,
+            text=True, timeout=300, env={**cluster.environment(), "FLOTILLA_TIMEOUT_MS": "60000",
+                                         "FLOTILLA_ROUTER": servers.router_address})
+        self.assertIn("\topening", printed)
+        self.assertTrue(all(entry.imported for entry in db.ledger("shop").statement("ada")))
 
     def test_mistakes_are_refused(self) -> None:
         self.db.ledger("small").open("ada", "EUR")
