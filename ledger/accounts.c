@@ -186,6 +186,7 @@ static void on_account(struct ledger_call *call, const struct router_reply *repl
     const struct slice id = call->request->id;
     struct ledger_terms before;
     struct buf error = {0};
+    call->read_again = read_account;
     if (reply->rows[TERMS].version == 0) {
         ledger_call_lacks_account(call);
         return;

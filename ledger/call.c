@@ -17,8 +17,24 @@ static void drop_page(struct ledger_call *call) {
     call->page = NULL;
 }
 
+static void on_primary(struct ledger_call *call, const struct router_reply *reply) {
+    call->read_again(call);
+}
+
+/* A write of nothing, which a standby refuses. */
+static void ask_for_primary(struct ledger_call *call) {
+    struct txn_guard guard = {.kind = TXN_GUARD_ABSENT,
+                              .key = ledger_prefix(&call->arena, call->request->ledger)};
+    call->reply = (struct ledger_reply){0};
+    ledger_call_write(call, (struct txn_command){.guard_count = 1, .guards = &guard}, on_primary);
+}
+
 void ledger_call_answer(struct ledger_call *call, enum ledger_result result) {
     ASSERT((result == LEDGER_DONE) == (call->reply.text.len == 0));
+    if (call->read_again && call->writes == 0 && result <= LEDGER_INVALID) {
+        ask_for_primary(call);
+        return;
+    }
     call->reply.result = result;
     call->done(call->ctx, &call->reply);
     drop_page(call);

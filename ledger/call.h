@@ -23,6 +23,10 @@ struct ledger_call {
     uint32_t key_count; /* of that request */
     uint32_t writes;    /* so far */
     bool is_admitted;
+    /* A standby serves reads from the past. A call that is meant to write sets this if its answer
+     * may rest on rows that have changed since. Unless it has written, it then first makes sure
+     * that the cluster takes writes, and reads again with this step. */
+    ledger_step_fn *read_again;
     ledger_reply_fn *then, *after_get, *after_scan;
     struct router_request *scan;   /* to be sent once the marker has been read; NULL: none */
     struct router_statement *page; /* of a journal; NULL: none has been begun */

@@ -254,6 +254,7 @@ static void judge_all(struct ledger_call *call, const struct range_row *rows) {
     }
     for (uint32_t i = 0; i < run->account_count; i++)
         if (run->accounts[i].has_changed) store_account(call, &run->accounts[i]);
+    if (is_refused && !call->request->dry_run && run->key_count > 0) call->read_again = read_rows;
     if (is_refused || call->request->dry_run || run->command.op_count == 0)
         answer(call);
     else

@@ -6,7 +6,8 @@
  * 3. A guess gives no answer but DONE. Every other answer follows a read, of one snapshot, and a
  *    record that this read finds comes before all else.
  * 4. A refused write becomes a decline only if that read shows that the terms it has used were in
- *    force from before it was sent. Otherwise the call writes again.
+ *    force from before it was sent, and that the transfer still has the same legs. Otherwise the
+ *    call writes again.
  *
  *   begin ─ guesses ─────▶ book ─ done ──────────────────────────────▶ answer
  *     │                    ▲  │ refused
@@ -207,7 +208,10 @@ static void guess_or_read(struct ledger_call *call) {
 /* Invariant 4. `rows` has the terms of the legs of `run->read`. */
 static bool refusal_stands(const struct run *run, const struct range_row *rows) {
     const struct refusal *refusal = &run->refusal;
+    if (refusal->leg_count != run->record.leg_count) return false;
     for (uint32_t i = 0; i < refusal->leg_count; i++) {
+        /* What is left for a reversal may have shrunk. */
+        if (refusal->legs[i].amount != run->record.legs[i].amount) return false;
         const struct range_row *row = &rows[ledger_find_leg(run->read, refusal->legs[i].account)];
         struct ledger_terms terms;
         if (row->version > refusal->sent_after_ts || !ledger_terms_decode(row->value, &terms) ||

@@ -33,6 +33,7 @@ static void on_pending(struct ledger_call *call, const struct router_reply *repl
     const struct slice id = call->request->id;
     const struct ledger_end *end;
     if (reply->rows[0].version == 0) {
+        call->read_again = read_pending;
         ledger_call_decline(call, (struct ledger_decline){.cause = LEDGER_CAUSE_NO_TRANSFER});
         return;
     }

@@ -1,0 +1,143 @@
+/* Calls whose reads are out of date. The test plays the cluster. */
+#include <criterion/criterion.h>
+
+#include "ledger/ledger.h"
+#include "storage/mvcc.h"
+
+#define TEXT(text) SLICE_LITERAL(text)
+#define ROWS_MAX 16U
+#define NOW (UINT64_C(1798293901000) << MVCC_TS_COUNTER_BITS)
+
+static struct arena arena;
+static struct range_row rows[ROWS_MAX];
+static uint32_t row_count, writes;
+static bool is_standby;
+static void (*at_first_write)(const struct txn_command *command, struct txn_outcome *outcome);
+static struct ledger_reply told;
+static txn_amount first_leg; /* of the transfer that it has told */
+
+static void tear_down(void) {
+    arena_done(&arena);
+}
+
+TestSuite(ledger_races, .fini = tear_down);
+
+static struct slice key_of(struct ledger_key key) {
+    key.ledger = TEXT("shop");
+    return ledger_key_encode(&arena, &key);
+}
+
+static void put(struct ledger_key key, struct slice value) {
+    cr_assert_lt(row_count, ROWS_MAX);
+    rows[row_count++] = (struct range_row){.key = key_of(key), .value = value, .version = 1};
+}
+
+static struct router_reply get(const struct router_request *request) {
+    struct range_row *found = ARENA_NEW_ARRAY(&arena, struct range_row, request->key_count);
+    for (uint32_t i = 0; i < request->key_count; i++) {
+        found[i] = (struct range_row){0};
+        for (uint32_t row = 0; row < row_count; row++)
+            if (slice_equal(rows[row].key, request->keys[i])) found[i] = rows[row];
+    }
+    return (struct router_reply){.row_count = request->key_count, .rows = found, .as_of = NOW};
+}
+
+/* A write changes no row. */
+static void submit(void *ctx, const struct router_request *request, router_done_fn *done,
+                   void *done_ctx) {
+    struct txn_outcome outcome = {.result = TXN_DONE, .commit_ts = NOW + 1};
+    struct router_reply reply = {.outcome = &outcome};
+    if (request->op == ROUTER_GET)
+        reply = get(request);
+    else if (is_standby)
+        reply = (struct router_reply){ROUTER_INVALID, REASON_STANDBY, .text = TEXT("a standby")};
+    else if (++writes == 1 && at_first_write)
+        at_first_write(request->command, &outcome);
+    done(done_ctx, &reply);
+}
+
+static uint64_t now_us(void *ctx) {
+    return 1;
+}
+
+static void on_reply(void *ctx, const struct ledger_reply *reply) {
+    told = *reply;
+    if (reply->transfer_count > 0 && reply->transfers->record.leg_count > 0)
+        first_leg = reply->transfers->record.legs->amount;
+}
+
+static enum ledger_result call(struct ledger_request request) {
+    const struct ledger_env env = {ledger_memory_new(1), {.submit = submit, .now_us = now_us}};
+    request.ledger = TEXT("shop");
+    writes = 0;
+    ledger_submit(&env, &request, on_reply, NULL);
+    ledger_memory_free(env.memory);
+    return told.result;
+}
+
+static void open_account(struct slice id, struct slice terms) {
+    put((struct ledger_key){LEDGER_ROW_TERMS, .account = id}, terms);
+}
+
+/* ---- standbys ---- */
+
+static void expect_only_from_a_primary(struct ledger_request request, enum ledger_result result) {
+    is_standby = true;
+    cr_expect(call(request) == LEDGER_FAILED && told.failure.reason == REASON_STANDBY);
+    is_standby = false;
+    cr_expect_eq(call(request), result);
+    cr_expect_eq(writes, 1);
+}
+
+/* The primary may have thawed the account since, or have got what the standby lacks. */
+Test(ledger_races, a_standby_decides_no_call_that_is_meant_to_write) {
+    const struct ledger_leg legs[] = {{TEXT("ada"), -1}, {TEXT("bob"), 1}};
+    const struct ledger_transfer past = {TEXT("t"), .leg_count = 2, .legs = legs,
+                                         .time_ms = LEDGER_IMPORT_TIME_MS_MIN};
+    struct ledger_request freeze = {LEDGER_UPDATE_ACCOUNT, .id = TEXT("ada"),
+                                    .change.terms.state = LEDGER_FROZEN};
+    expect_only_from_a_primary(freeze, LEDGER_NOT_FOUND);
+    open_account(TEXT("ada"), TEXT("EUR 2 frozen 0 none"));
+    expect_only_from_a_primary(freeze, LEDGER_DONE);
+    expect_only_from_a_primary((struct ledger_request){LEDGER_VOID_TRANSFER, .id = TEXT("t")},
+                               LEDGER_DECLINED);
+    expect_only_from_a_primary(
+        (struct ledger_request){LEDGER_IMPORT, .transfer_count = 1, .transfers = &past},
+        LEDGER_DONE);
+}
+
+/* ---- reversals ---- */
+
+static void refuse_sellers_debit(const struct txn_command *command, struct txn_outcome *outcome) {
+    const struct slice key =
+        key_of((struct ledger_key){LEDGER_ROW_AVAILABLE, .account = TEXT("seller")});
+    *outcome = (struct txn_outcome){.result = TXN_REFUSED_BOUND};
+    while (!slice_equal(command->ops[outcome->index].key, key))
+        outcome->index++;
+}
+
+static void refund_a_part_first(const struct txn_command *command, struct txn_outcome *outcome) {
+    const struct slice hash = ledger_hash(&arena, TEXT("sale"));
+    for (uint32_t leg = 0; leg < 2; leg++)
+        put((struct ledger_key){LEDGER_ROW_REVERSED, .hash = hash, .leg = leg}, TEXT("40"));
+    refuse_sellers_debit(command, outcome);
+}
+
+/* The seller has had enough for what was left, both before and after the other refund. */
+Test(ledger_races, a_refund_of_the_rest_is_not_declined_for_an_amount_that_has_shrunk) {
+    struct ledger_leg legs[] = {{TEXT("ada"), -100, TEXT("EUR")},
+                                {TEXT("seller"), 100, TEXT("EUR")}};
+    const struct ledger_record sale = {.id = TEXT("sale"), .leg_count = 2, .legs = legs};
+    const struct ledger_transfer refund = {TEXT("refund"), LEDGER_REVERSAL, sale.id};
+    const struct ledger_request request = {LEDGER_MAKE_TRANSFER, .transfer_count = 1,
+                                           .transfers = &refund};
+    open_account(TEXT("ada"), TEXT("EUR 2 open 0 none"));
+    open_account(TEXT("seller"), TEXT("EUR 2 open 0 none"));
+    put((struct ledger_key){LEDGER_ROW_RECORD, .hash = ledger_hash(&arena, sale.id)},
+        ledger_record_encode(&arena, &sale));
+    at_first_write = refuse_sellers_debit;
+    cr_expect(call(request) == LEDGER_DECLINED &&
+              told.decline.cause == LEDGER_CAUSE_INSUFFICIENT_FUNDS);
+    at_first_write = refund_a_part_first;
+    cr_expect(call(request) == LEDGER_DONE && first_leg == 60);
+}
