@@ -26,6 +26,15 @@ sim_sources = sim_backup_sources + sim_etcd_sources + files(
   'journals/judge.c',
   'journals/readers.c',
   'journals/writers.c',
+  'ledger/answers.c',
+  'ledger/books.c',
+  'ledger/check.c',
+  'ledger/history.c',
+  'ledger/replay.c',
+  'ledger/replies.c',
+  'ledger/requests.c',
+  'ledger/run.c',
+  'ledger/verdict.c',
   'faults/copies.c',
   'faults/crash_points.c',
   'faults/detours.c',
@@ -68,7 +77,7 @@ sim_sources = sim_backup_sources + sim_etcd_sources + files(
 )
 # Neither gRPC nor RocksDB: if this does not link, the layering is broken.
 sim_deps = [base_dep, memory_engine_dep, raft_dep, txn_dep, range_dep, placement_dep, backup_dep,
-            memory_objects_dep, leases_dep, etcd_watch_dep, sim_etcd_clients_dep]
+            memory_objects_dep, leases_dep, ledger_dep, etcd_watch_dep, sim_etcd_clients_dep]
 sim_lib = static_library('sim', sim_sources, dependencies: sim_deps, implicit_include_directories: false)
 sim_deps += single_threaded_dep
 
@@ -77,7 +86,7 @@ flotilla_sim = executable('flotilla_sim', 'main.c', link_whole: sim_lib, depende
 
 # A quick look in every test run. CI adds more seeds, and ./dev sim runs any number.
 test('simulated_clusters', flotilla_sim, timeout: 900, suite: 'program', priority: 3,
-  args: ['--scenario', 'all', '--seconds', '6', '--jobs', '1', '--seeds', sanitized or meson.is_cross_build() ? '24' : '36'])
+  args: ['--scenario', 'all', '--seconds', '6', '--jobs', '1', '--seeds', sanitized or meson.is_cross_build() ? '24' : '37'])
 
 idle_beats = executable('idle_beats', 'idle_beats.c',
   dependencies: [base_dep, memory_engine_dep, range_dep, single_threaded_dep],

@@ -10,6 +10,8 @@
 #include "tests/sim/clients/programs.h"
 #include "tests/sim/clients/transactions.h"
 #include "tests/sim/journals/journals.h"
+#include "tests/sim/ledger/books.h"
+#include "tests/sim/ledger/run.h"
 #include "tests/sim/rules/rules.h"
 #include "tests/sim/trace.h"
 
@@ -191,6 +193,8 @@ static void ask(struct sim *sim) {
         choose_reserved_cut(sim, &splitter->key);
     else if (sim->config.programs == SIM_PROGRAMS_JOURNALS && sim_chance(sim, 700))
         sim_journals_cut(sim, &splitter->key);
+    else if (sim_keeps_ledger(sim))
+        books_cut(sim, &splitter->key);
     else if (sim->config.programs)
         buf_append(&splitter->key,
                    sim_program_key((uint32_t)prng_between(&sim->prng, 1, SERIAL_KEYS - 1)));

@@ -5,6 +5,7 @@
 #include "range/limits.h"
 #include "tests/sim/clients/programs.h"
 #include "tests/sim/faults/spikes.h"
+#include "tests/sim/ledger/run.h"
 #include "tests/sim/world.h"
 
 #define BIT(fault) (1u << SIM_FAULT_##fault)
@@ -194,6 +195,10 @@ static const struct scenario scenarios[] = {
      .what = "journaled transfers and statements; bounds, locks and keys in a head; any fault",
      .faults = EVERYTHING,
      .programs = SIM_PROGRAMS_JOURNALS},
+    {.name = "ledger",
+     .what = "accounts and transfers under any fault, also through a restore or a switch",
+     .faults = EVERYTHING,
+     .programs = SIM_PROGRAMS_BACKUP},
     {.name = "bulk",
      .what = "large writes over links of 32 to 100 Mbit/s, and no other fault",
      .programs = SIM_PROGRAMS_BULK},
@@ -472,6 +477,12 @@ static void choose_breaks(struct sim *sim) {
     sim->config.order_pause_us = 0;
 }
 
+/* The judge reads every version, and nothing lies among the keys of programs. */
+static void choose_ledger(struct sim *sim) {
+    sim->config.retention_ms = 0;
+    sim->config.ranges = 1;
+}
+
 static void choose_etcd(struct sim *sim) {
     struct sim_config *config = &sim->config;
     sim->night_ms = UINT64_C(3) * 365 * 24 * 3600000; /* revisions begin in 2026 */
@@ -593,6 +604,7 @@ void sim_config_make(struct sim *sim) {
     if (scenario->programs) choose_programs(sim);
     if (!speed) choose_expiry(sim);
     if (scenario->programs == SIM_PROGRAMS_BACKUP) choose_backup(sim);
+    if (sim_keeps_ledger(sim)) choose_ledger(sim);
     if (scenario->programs == SIM_PROGRAMS_BREAKS) choose_breaks(sim);
     if (scenario->programs == SIM_PROGRAMS_STANDBY) choose_backup(sim);
     if (scenario->programs == SIM_PROGRAMS_ETCD) choose_etcd(sim);

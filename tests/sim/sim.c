@@ -29,6 +29,7 @@
 #include "tests/sim/faults/spikes.h"
 #include "tests/sim/faults/unfit.h"
 #include "tests/sim/journals/journals.h"
+#include "tests/sim/ledger/run.h"
 #include "tests/sim/machines/links.h"
 #include "tests/sim/rules/rules_health.h"
 #include "tests/sim/trace.h"
@@ -443,7 +444,9 @@ void sim_run(const struct sim_options *options, struct sim_result *ret_result) {
     (void)signal(SIGALRM, on_signal);
     create(sim);
     *ret_result = (struct sim_result){0};
-    if (sim->config.programs == SIM_PROGRAMS_BACKUP)
+    if (sim_keeps_ledger(sim))
+        ret_result->operations = sim_ledger_run(sim);
+    else if (sim->config.programs == SIM_PROGRAMS_BACKUP)
         ret_result->operations = sim_backup_run(sim);
     else if (sim->config.programs == SIM_PROGRAMS_BREAKS)
         ret_result->operations = sim_breaks_run(sim);

@@ -89,6 +89,13 @@ struct sim_options {
     X(promotions_undoing, "that removed half an increment")           \
     X(promotions_planned, "that followed a switch")                   \
     X(switches_cancelled, "switches cancelled")                       \
+    X(ledger_done, "transfers that ledgers have booked") \
+    X(ledger_postings, "postings among them") \
+    X(ledger_reversals, "reversals among them") \
+    X(ledger_imports, "imported ones among them") \
+    X(ledger_declined, "transfers that they have declined") \
+    X(ledger_expiries, "pending transfers that expired") \
+    X(ledger_closed, "accounts closed") \
     X(busy, "requests refused by a full queue")                       \
     X(memory_mib, "MiB at most, all processes, summed over seeds")
 

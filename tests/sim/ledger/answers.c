@@ -1,0 +1,266 @@
+/* An answer must be true of the history at some moment between its call's first attempt and its
+ * reply. Each `is_true_of_` function asks that of one moment. */
+#include <inttypes.h>
+
+#include "tests/sim/ledger/history.h"
+
+#define RULE_ANSWERS "every answer of a ledger is true of its history"
+
+struct trial {
+    const struct history *history;
+    const struct books_call *call;
+    uint64_t ts;
+};
+
+static const struct history_state *subject_state(const struct trial *trial) {
+    return history_state_at(trial->history, trial->call->subject, trial->ts);
+}
+
+static bool is_of_call(const struct trial *trial, uint64_t ts) {
+    return trial->call->asked_ts <= ts && ts <= trial->call->told_ts;
+}
+
+/* ---- accounts ---- */
+
+static bool has_terms(const struct trial *trial) {
+    const struct books_answer *answer = &trial->call->answer;
+    return answer->account_count == 1 && answer->accounts->number == trial->call->subject &&
+           history_same_terms(&answer->accounts->terms, &subject_state(trial)->terms);
+}
+
+static bool is_true_of_opening(const struct trial *trial) {
+    const struct books_answer *answer = &trial->call->answer;
+    const struct history_state *state = subject_state(trial);
+    const bool is_same = history_same_bounds(&state->terms, &trial->call->request.change.terms);
+    if (!has_terms(trial) || answer->result != (is_same ? LEDGER_DONE : LEDGER_MISMATCH))
+        return false;
+    return !is_same || answer->replayed ||
+           history_state_at(trial->history, trial->call->subject, trial->ts - 1)->terms.state == 0;
+}
+
+static bool is_true_of_update(const struct trial *trial) {
+    const struct books_answer *answer = &trial->call->answer;
+    const struct history_state *state = subject_state(trial);
+    const struct ledger_terms asked =
+        history_changed_terms(state->terms, &trial->call->request.change);
+    if (!has_terms(trial)) return false;
+    if (history_same_terms(&asked, &state->terms)) return answer->result == LEDGER_DONE;
+    if (state->terms.state == LEDGER_CLOSED) return answer->cause == LEDGER_CAUSE_CLOSED;
+    return answer->cause == LEDGER_CAUSE_NOT_EMPTY && asked.state == LEDGER_CLOSED &&
+           (state->available != 0 || state->held != 0);
+}
+
+/* By the entries' versions, which an import takes from the past. */
+static bool are_balances(const struct history_account *account,
+                         const struct ledger_balances *balances) {
+    size_t count = account->entry_count;
+    while (count > 0 && account->entries[count - 1].entry.version > balances->at)
+        count--;
+    const struct books_entry last = count > 0 ? account->entries[count - 1].entry
+                                              : (struct books_entry){0};
+    return balances->available == last.available && balances->held == last.held;
+}
+
+/* A moment that the cluster had reached when it was asked gets an exact answer. */
+static bool is_true_of_balances(const struct trial *trial, const struct ledger_balances *balances) {
+    const uint64_t until = trial->call->request.until;
+    if (subject_state(trial)->terms.state == LEDGER_IMPORTING) return !balances->exact;
+    if (!balances->exact) return until > trial->call->asked_ts;
+    return (until > 0 ? balances->at == until : is_of_call(trial, balances->at)) &&
+           are_balances(&trial->history->accounts[trial->call->subject], balances);
+}
+
+static bool is_true_of_account(const struct trial *trial) {
+    return has_terms(trial) && is_true_of_balances(trial, &trial->call->answer.accounts->balances);
+}
+
+static bool is_true_of_list(const struct trial *trial) {
+    const struct books_answer *answer = &trial->call->answer;
+    uint32_t missing = 0;
+    for (uint32_t account = 0; account < BOOKS_ACCOUNTS; account++)
+        if (history_state_at(trial->history, account, trial->ts)->terms.state != 0)
+            missing |= 1U << account;
+    for (const struct books_told_account *told = answer->accounts;
+         told < answer->accounts + answer->account_count; told++) {
+        const struct history_state *state =
+            history_state_at(trial->history, told->number, trial->ts);
+        if (!(missing >> told->number & 1) || !history_same_terms(&told->terms, &state->terms) ||
+            told->balances.available != state->available || told->balances.held != state->held ||
+            told->balances.exact == (state->terms.state == LEDGER_IMPORTING))
+            return false;
+        missing &= ~(1U << told->number);
+    }
+    return missing == 0 || answer->has_more;
+}
+
+/* ---- statements ---- */
+
+static bool same_entries(const struct books_entry *a, const struct books_entry *b) {
+    return a->version == b->version && a->id == b->id && a->kind == b->kind &&
+           a->imported == b->imported && a->posted_change == b->posted_change &&
+           a->held_change == b->held_change && a->available == b->available && a->held == b->held;
+}
+
+static bool has_all_entries(const struct trial *trial) {
+    const struct ledger_request *request = &trial->call->request;
+    const struct books_statement *statement = &trial->call->statement;
+    const struct history_account *account = &trial->history->accounts[trial->call->subject];
+    size_t shown = 0;
+    for (size_t i = 0; i < account->entry_count; i++) {
+        const struct books_entry *due =
+            &account->entries[request->newest_first ? account->entry_count - 1 - i : i].entry;
+        if (due->version <= request->after || due->version > statement->closing.at ||
+            (due->posted_change == 0 && !request->with_pending))
+            continue;
+        if (shown == statement->count || !same_entries(&statement->entries[shown++], due))
+            return false;
+    }
+    return shown == statement->count;
+}
+
+static bool is_true_of_statement(const struct trial *trial) {
+    const struct books_statement *statement = &trial->call->statement;
+    if (subject_state(trial)->terms.state == 0) return false;
+    if (statement->is_inexact) return subject_state(trial)->terms.state == LEDGER_IMPORTING;
+    return is_true_of_balances(trial, &statement->closing) &&
+           (!statement->closing.exact || has_all_entries(trial));
+}
+
+/* ---- transfers ---- */
+
+static bool is_told(const struct books_told_transfer *told, const struct history_fate *fate) {
+    return fate && told->content == fate->content->number && told->version == fate->version &&
+           memcmp(told->legs.amounts, fate->legs.amounts, sizeof(fate->legs.amounts)) == 0;
+}
+
+/* For an id that has an outcome. */
+static bool is_outcome(const struct books_answer *answer, const struct books_content *content,
+                       const struct history_fate *fate) {
+    if (fate->content != content) return answer->result == LEDGER_MISMATCH;
+    return answer->result == (fate->cause == LEDGER_CAUSE_NONE ? LEDGER_DONE : LEDGER_DECLINED) &&
+           answer->cause == fate->cause && answer->cause_account == fate->cause_account &&
+           answer->transfer_count == 1 && is_told(answer->transfers, fate);
+}
+
+static bool is_true_of_transfer(const struct trial *trial) {
+    const struct books_call *call = trial->call;
+    const struct history_fate *fate = history_fate_at(trial->history, call->subject, trial->ts);
+    if (fate) return is_outcome(&call->answer, call->contents[0], fate);
+    return call->answer.result == LEDGER_INVALID &&
+           history_verdict_at(trial->history, call->contents[0], trial->ts).is_unbalanced;
+}
+
+static bool is_true_of_void(const struct trial *trial) {
+    const struct books_answer *answer = &trial->call->answer;
+    const enum ledger_cause cause =
+        history_why_not_open(trial->history, trial->call->subject, trial->ts);
+    const struct history_fate *fate = &trial->history->fates[trial->call->subject];
+    if (cause != LEDGER_CAUSE_ALREADY_VOIDED && cause != LEDGER_CAUSE_EXPIRED)
+        return answer->result == LEDGER_DECLINED && answer->cause == cause;
+    return answer->result == LEDGER_DONE && answer->transfers->ended_at == fate->end_ts &&
+           (answer->replayed || (fate->end == LEDGER_VOID && fate->end_ts == trial->ts));
+}
+
+static enum ledger_transfer_state state_of(const struct history_fate *fate, uint64_t ts) {
+    if (fate->cause != LEDGER_CAUSE_NONE) return LEDGER_IS_DECLINED;
+    if (history_is_open(fate, ts)) return LEDGER_IS_PENDING;
+    if (fate->end == LEDGER_VOID) return LEDGER_IS_VOIDED;
+    return fate->end == LEDGER_EXPIRY ? LEDGER_IS_EXPIRED : LEDGER_IS_POSTED;
+}
+
+static bool is_true_of_look_up(const struct trial *trial) {
+    const struct books_call *call = trial->call;
+    const struct history_fate *fate = history_fate_at(trial->history, call->subject, trial->ts);
+    const struct books_told_transfer *told = call->answer.transfers;
+    uint32_t count;
+    if (call->answer.result == LEDGER_NOT_FOUND) return !fate;
+    if (!is_told(told, fate) || told->state != state_of(fate, trial->ts)) return false;
+    const struct books_legs reversed =
+        history_reversed(trial->history, call->subject, trial->ts, &count);
+    for (uint32_t account = 0; account < BOOKS_ACCOUNTS; account++) {
+        const txn_amount sum = reversed.amounts[account];
+        if (told->reversed.amounts[account] != (sum < 0 ? -sum : sum)) return false;
+    }
+    return told->reversal_count == count;
+}
+
+static bool is_pending_here(const struct trial *trial, const struct history_fate *fate) {
+    return history_is_open(fate, trial->ts) && books_name(&fate->legs, trial->call->subject);
+}
+
+static bool is_true_of_pending(const struct trial *trial) {
+    const struct history *history = trial->history;
+    const struct books_answer *answer = &trial->call->answer;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < answer->transfer_count; i++) {
+        const struct books_told_transfer *told = &answer->transfers[i];
+        const struct history_fate *fate = &history->fates[history->books->contents[told->content]->id];
+        if (!is_pending_here(trial, fate) || !is_told(told, fate)) return false;
+    }
+    for (uint32_t id = 0; id < history->id_count; id++)
+        count += is_pending_here(trial, &history->fates[id]);
+    return count == answer->transfer_count || answer->has_more;
+}
+
+/* If an import is written, the moment is that of its commit. */
+static bool is_true_of_import(const struct trial *trial) {
+    const struct books_call *call = trial->call;
+    bool is_written = !call->request.dry_run;
+    for (uint32_t i = 0; i < call->request.transfer_count; i++)
+        is_written &= call->answer.outcomes[i].result == LEDGER_DONE;
+    for (uint32_t i = 0; i < call->request.transfer_count; i++) {
+        const struct books_content *content = call->contents[i];
+        const struct books_answer *outcome = &call->answer.outcomes[i];
+        const struct history_fate *fate = history_fate_at(trial->history, content->id, trial->ts);
+        if (fate ? !is_outcome(outcome, content, fate) : is_written || outcome->replayed)
+            return false;
+        if (!fate && outcome->result != LEDGER_DONE &&
+            !history_objects(trial->history, content, outcome->cause, outcome->cause_account,
+                             trial->ts, trial->ts))
+            return false;
+    }
+    return true;
+}
+
+/* ---- all ---- */
+
+static bool is_true(const struct trial *trial) {
+    static bool (*const judges[])(const struct trial *) = {
+        [LEDGER_OPEN_ACCOUNT] = is_true_of_opening,   [LEDGER_UPDATE_ACCOUNT] = is_true_of_update,
+        [LEDGER_GET_ACCOUNT] = is_true_of_account,    [LEDGER_LIST_ACCOUNTS] = is_true_of_list,
+        [LEDGER_MAKE_TRANSFER] = is_true_of_transfer, [LEDGER_VOID_TRANSFER] = is_true_of_void,
+        [LEDGER_GET_TRANSFER] = is_true_of_look_up,   [LEDGER_LIST_PENDING] = is_true_of_pending,
+        [LEDGER_STATEMENT] = is_true_of_statement,    [LEDGER_IMPORT] = is_true_of_import};
+    const enum ledger_op op = trial->call->request.op;
+    if (trial->call->answer.result == LEDGER_NOT_FOUND && op != LEDGER_GET_TRANSFER)
+        return op != LEDGER_MAKE_TRANSFER && op != LEDGER_VOID_TRANSFER &&
+               subject_state(trial)->terms.state == 0;
+    return judges[op](trial);
+}
+
+/* A client may ship an order when it hears that the payment is no repeat. */
+static void judge_news(struct history *history, const struct books_call *call) {
+    struct history_fate *fate = &history->fates[call->subject];
+    if (call->request.op != LEDGER_MAKE_TRANSFER || call->answer.replayed ||
+        call->answer.result > LEDGER_DECLINED)
+        return;
+    if (fate->was_news || fate->ts <= call->asked_ts)
+        sim_broken(history->books->sim, "at most one answer about an id is no replay", "t%u",
+                   call->subject);
+    fate->was_news = true;
+}
+
+void history_judge_answer(struct history *history, const struct books_call *call) {
+    const struct books_answer *answer = &call->answer;
+    struct trial trial = {history, call, call->asked_ts};
+    while (!is_true(&trial)) {
+        trial.ts = history_next_ts(history, trial.ts);
+        if (trial.ts > call->told_ts || trial.ts == UINT64_MAX)
+            sim_broken(history->books->sim, RULE_ANSWERS,
+                       "call %d about %u, from %" PRIu64 " to %" PRIu64
+                       ": result %d, cause %s, replayed %d",
+                       call->request.op, call->subject, call->asked_ts, call->told_ts,
+                       answer->result, ledger_cause_name(answer->cause), answer->replayed);
+    }
+    judge_news(history, call);
+}
