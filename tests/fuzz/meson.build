@@ -21,6 +21,7 @@ fuzz_targets = [
   ['json_row', [cmd_dep]],
   ['lease_rows', [leases_dep]],
   ['ledger_import', [cmd_dep]],
+  ['ledger_rows', [ledger_dep]],
   ['maintenance', [range_dep, placement_dep, memory_engine_dep]],
   ['moment', [cmd_dep]],
   ['mvcc_key', [txn_dep, memory_engine_dep]],

@@ -1,0 +1,37 @@
+/* Any bytes as a key or a value of a ledger. Keys, terms and notes have one form each. What a
+ * record or an end says survives being written again. */
+#include "base/assert.h"
+#include "ledger/rows.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void try_record(struct arena *arena, struct slice bytes) {
+    struct ledger_record record;
+    if (!ledger_record_decode(arena, bytes, 0, &record)) return;
+    const struct slice written = ledger_record_encode(arena, &record);
+    ASSERT(ledger_record_decode(arena, written, 0, &record));
+    ASSERT(slice_equal(ledger_record_encode(arena, &record), written));
+    ASSERT(ledger_kind_name(record.kind) && ledger_cause_name(record.decline.cause));
+    for (uint32_t i = 0; i < record.leg_count; i++)
+        ASSERT(ledger_amount_fits(ledger_movement_of(record.kind, &record.legs[i]).held));
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
+    const struct slice bytes = slice_make(data, size);
+    struct arena arena = {0};
+    struct ledger_key key;
+    struct ledger_terms terms;
+    struct ledger_note note;
+    struct ledger_end end;
+    if (ledger_key_decode(&arena, bytes, &key))
+        ASSERT(slice_equal(ledger_key_encode(&arena, &key), bytes));
+    if (ledger_terms_decode(bytes, &terms))
+        ASSERT(slice_equal(ledger_terms_encode(&arena, &terms), bytes));
+    if (ledger_note_decode(bytes, &note))
+        ASSERT(slice_equal(ledger_note_encode(&arena, &note), bytes));
+    if (ledger_end_decode(bytes, 0, &end))
+        ASSERT(slice_equal(ledger_end_encode(&arena, &end), bytes));
+    try_record(&arena, bytes);
+    arena_done(&arena);
+    return 0;
+}
