@@ -44,8 +44,10 @@ static void check_link(struct ledger_pass *pass, size_t journal,
                        const struct txn_journal_entry *older) {
     const struct ledger_journal_link *link = &pass->account_rows.links[journal];
     if (link->is_broken || !has_gap(link, older)) return;
+    const enum ledger_damage damage =
+        link->sum == (older ? older->sum : 0) ? LEDGER_DAMAGE_GAP : LEDGER_DAMAGE_WRONG_AMOUNT;
     struct ledger_finding finding =
-        at_row(pass, LEDGER_DAMAGE_GAP, pass->account_rows.account, journals[journal].row);
+        at_row(pass, damage, pass->account_rows.account, journals[journal].row);
     const bool is_counter = link->newer.version == 0;
     if (!is_counter) finding.key = txn_journal_key(&pass->scratch, finding.key, link->newer);
     ledger_pass_report(

@@ -23,7 +23,7 @@ enum ledger_damage {
     LEDGER_DAMAGE_MISSING,      /* other rows call for a row that is absent, or differs */
     LEDGER_DAMAGE_UNEXPECTED,   /* no other row calls for this one, as it is */
     LEDGER_DAMAGE_REWRITTEN,    /* an entry was written after its movement */
-    LEDGER_DAMAGE_GAP,          /* a counter or an entry does not follow from the entry before */
+    LEDGER_DAMAGE_GAP,          /* a counter was written without an entry, but its sum is right */
     LEDGER_DAMAGE_WRONG_AMOUNT, /* it is not the sum of what it stands for */
     LEDGER_DAMAGE_UNBALANCED,   /* a currency or a transfer does not sum to zero */
     LEDGER_DAMAGE_BROKEN_TERMS, /* an account has what its terms rule out */

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """`flotilla ledger check` finds what raw writes do to each kind of row, and names the culprit."""
 
-# Takes about 6 s.
+# Takes about 8 s.
 
 import asyncio
 import datetime
@@ -11,6 +11,7 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 import cluster
+from backups import PATIENCE_S, Backup
 from ledger_rows import check, hash_of, prefix_of, prove
 
 sys.path.insert(0, f"{cluster.ROOT}/clients/python")
@@ -123,8 +124,8 @@ CASES = {
                             "order"),
     "available changed": Case(prepend(b"a:ada/available", b"1"), "unbalanced"),
     "available moved": Case(both(put(b"a:fees/available", b"4"), put(b"a:old/available", b"6")),
-                            "gap", "old"),
-    "available deleted": Case(delete(b"a:ada/available"), "gap", "ada"),
+                            "wrong_amount", "old"),
+    "available deleted": Case(delete(b"a:ada/available"), "wrong_amount", "ada"),
     "available rewritten": Case(rewrite(b"a:ada/available"), "gap", "ada"),
     "available garbled": Case(put(b"a:ada/available", b"1e3"), "malformed", "ada"),
     "available added": Case(put(b"a:idle%2F50%25/available", b"0"), "gap", "idle/50%"),
@@ -136,7 +137,7 @@ CASES = {
     "posted deleted": Case(delete(b"a:fees/posted"), "wrong_amount", "fees"),
     "posted added": Case(put(b"a:bob/posted", b"53"), "unexpected", "bob"),
     "entry deleted": Case(delete(ADA, b"order"), "missing", "ada", "order"),
-    "oldest entry deleted": Case(delete(ADA, b"fund"), "gap", "ada"),
+    "oldest entry deleted": Case(delete(ADA, b"fund"), "wrong_amount", "ada"),
     "journal deleted": Case(delete_all(b"a:world/available"), "missing", "world", "fund"),
     "entry rewritten": Case(rewrite(ADA, b"order"), "rewritten", "ada", "order"),
     "entry changed": Case(change(ADA, b"order", b"other", b"order"), "unexpected", "ada", "other"),
@@ -209,8 +210,11 @@ class Damage(unittest.IsolatedAsyncioTestCase):
             flotilla.AsyncClient(self.servers.router_address, timeout=120))
 
     async def make(self, name: str, *harms: Harm) -> None:
-        prefix = prefix_of(name)
         await fill(self.db.ledger(name))
+        await self.damage(name, *harms)
+
+    async def damage(self, name: str, *harms: Harm) -> None:
+        prefix = prefix_of(name)
         rows = {row.key.removeprefix(prefix): row.value async for row in self.db.scan(prefix)}
         for harm in harms:
             await self.db.write(*(flotilla.delete(prefix + key) if value is None
@@ -261,6 +265,38 @@ class Damage(unittest.IsolatedAsyncioTestCase):
         code, out, _ = self.run_check("past", "--limit", 1)
         self.assertEqual((code, out.count("foreign_key")), (1, 1))
         self.assertRegex(out, r"(?s)key @ledger:past/\\x1b\[2J\n.*damaged at .*: 2 findings")
+
+    async def test_the_manual_repairs_each_damage(self) -> None:
+        def run(*arguments: object) -> None:
+            code, out, err = cluster.run([*arguments, "--router", self.servers.router_address])
+            self.assertEqual(code, 0, out + err)
+
+        shop, prefix = self.db.ledger("shop"), prefix_of("shop")
+        await self.make("shop")
+        backup = Backup(self.servers.path("backup"))
+        self.assertEqual(backup.agent(self.servers).launch().wait(PATIENCE_S), 0)
+        await self.damage("shop", delete(ADA, b"order"), delete(of("fund")))
+        await shop.void("open")
+        backup.restore(self.servers, "--prefix", prefix.decode(), "--missing-only")
+        findings, _ = check(self.servers, "shop")
+        self.assertEqual([found["damage"] for found in findings], ["unexpected"] * 3)
+        await self.db.write(*(flotilla.delete(found["key"]) for found in findings))
+        prove(self.servers, "shop")
+
+        await self.damage("shop", rewrite(b"a:ada/available"))
+        await shop.transfer("later", {"ada": -1, "bob": 1})
+        self.assertEqual([found["damage"] for found in check(self.servers, "shop")[0]], ["gap"])
+        run("ledger", "archive", "shop", "--account", "ada", "--until", "now", "--to",
+            self.servers.path("archive"))
+        sound_at = prove(self.servers, "shop")["version"]
+
+        await self.damage("shop", put(b"a:ada/available", b"5"))
+        run("export", "--prefix", prefix.decode(), "--at", sound_at,
+            "--to", self.servers.path("all"))
+        run("delete-span", "--prefix", prefix.decode())
+        run("import", self.servers.path("all"))
+        self.assertTrue((await shop.transfer("later", {"ada": -1, "bob": 1})).replayed)
+        prove(self.servers, "shop")
 
     async def test_no_ledger_is_not_a_sound_one(self) -> None:
         code, out, err = self.run_check("nowhere")
