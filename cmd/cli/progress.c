@@ -72,10 +72,11 @@ static void print_counts(const struct progress *progress, bool is_final) {
     uint64_t now_us = clock_monotonic_us(clock_system());
     double seconds = (double)(now_us - progress->began_us) / 1e6;
     struct buf line = {0};
-    buf_printf(&line, "%s%s %" PRIu64 " %s%s, %s in %.1f s",
-               progress->in_place ? ERASE_TO_THE_RIGHT : "", progress->verb, progress->rows,
-               progress->noun, progress->rows == 1 ? "" : "s", size_format(progress->bytes).text,
-               seconds);
+    buf_printf(&line, "%s%s %" PRIu64 " %s%s", progress->in_place ? ERASE_TO_THE_RIGHT : "",
+               progress->verb, progress->rows, progress->noun, progress->rows == 1 ? "" : "s");
+    if (is_final || progress->bytes > 0 || progress->rows == 0)
+        buf_printf(&line, ", %s", size_format(progress->bytes).text);
+    buf_printf(&line, " in %.1f s", seconds);
     if (!is_final) progress_append_outlook(&line, progress, now_us);
     /* The cursor waits at the start, so that a complaint writes over the line. */
     buf_append_byte(&line, progress->in_place && !is_final ? '\r' : '\n');

@@ -4,6 +4,7 @@
 #include "cmd/rows/line_reader.h"
 
 #define DELIMITERS "\t;,"
+#define TITLE_LINES_MAX 100U
 
 /* ---- the first lines ---- */
 
@@ -38,6 +39,36 @@ bool csv_table_recognizes(const struct csv_options *options, struct slice line) 
     bool recognized = declared_delimiter(line) != 0 || find_header(options, line, &header);
     csv_record_done(&header);
     return recognized;
+}
+
+/* Empty: no whole line is left. */
+static struct slice take_whole_line(struct slice *rest) {
+    for (size_t len = 1; len <= rest->len; len++) {
+        const bool has_lf_next = len < rest->len && rest->data[len] == '\n';
+        if (rest->data[len - 1] != '\n' && (rest->data[len - 1] != '\r' || has_lf_next)) continue;
+        const struct slice line = slice_make(rest->data, len);
+        *rest = slice_make(rest->data + len, rest->len - len);
+        return line;
+    }
+    return SLICE_EMPTY;
+}
+
+/* A header behind a byte order mark begins another file, so what stands above it is no title. */
+uint32_t csv_table_count_title(struct csv_options options, struct slice start) {
+    struct csv_record header = {0};
+    uint32_t count = 0;
+    bool in_quotes = false, is_found = false;
+    for (start = line_without_mark(start); count <= TITLE_LINES_MAX; count++) {
+        const struct slice line = take_whole_line(&start);
+        if (line.len == 0 || line_without_mark(line).len < line.len) break;
+        if (declared_delimiter(line)) options.delimiter = declared_delimiter(line);
+        is_found = !in_quotes && find_header(&options, line, &header);
+        if (is_found) break;
+        for (size_t i = 0; i < line.len; i++)
+            in_quotes ^= line.data[i] == '"';
+    }
+    csv_record_done(&header);
+    return is_found ? count : 0;
 }
 
 /* NOT_FOUND: the line is no header. */
@@ -165,7 +196,13 @@ enum status csv_table_take(struct csv_table *table, struct slice line, struct js
     if (!table->record.in_quotes) {
         size_t marked_len = line.len;
         line = line_without_mark(line);
+        const bool is_title = table->title_lines > 0;
+        if (is_title) table->title_lines--;
         if (is_blank(line)) return STATUS_NOT_FOUND;
+        if (is_title && !declared_delimiter(line)) {
+            table->stage = CSV_BELOW_TITLE;
+            return STATUS_NOT_FOUND;
+        }
         enum status status = take_layout(table, line, line.len < marked_len, error);
         if (status != STATUS_NOT_FOUND) return status == STATUS_OK ? STATUS_NOT_FOUND : status;
     }

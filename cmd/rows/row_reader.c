@@ -116,6 +116,12 @@ static enum status take_table(struct row_reader *reader, struct buf *error) {
     return STATUS_NOT_FOUND;
 }
 
+static uint32_t count_title(const struct row_reader *reader) {
+    const struct slice line = reader->lines.raw;
+    const size_t len = line.len + line_reader_ahead(&reader->lines).len;
+    return csv_table_count_title(reader->options.csv, slice_make(line.data, len));
+}
+
 /* `text` is the first line, without blanks around it. */
 static bool begins_table(const struct row_reader *reader, struct slice text) {
     enum row_format format = reader->options.format;
@@ -126,7 +132,7 @@ static bool begins_table(const struct row_reader *reader, struct slice text) {
     if ((text.data[0] == '{' || text.data[0] == '[') &&
         (inside.len == 0 || slice_has_prefix(inside, SLICE_LITERAL("{\""))))
         return false;
-    return format == ROW_FORMAT_LIKELY_TABLE ||
+    return format == ROW_FORMAT_LIKELY_TABLE || count_title(reader) > 0 ||
            csv_table_recognizes(&reader->options.csv, reader->lines.raw);
 }
 
@@ -155,7 +161,10 @@ static enum status take_line(struct row_reader *reader, struct slice line, struc
                 error,
                 "this is a database or snapshot of etcd; start an etcd on it (a snapshot needs "
                 "`etcdutl snapshot restore` first), and give its URL with --from-etcd");
-        if (begins_table(reader, text)) reader->state = ROW_IN_TABLE;
+        if (begins_table(reader, text)) {
+            reader->state = ROW_IN_TABLE;
+            reader->table.title_lines = count_title(reader);
+        }
     }
     size_t error_len = error->len;
     enum status status =

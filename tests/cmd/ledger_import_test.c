@@ -1,6 +1,7 @@
 /* What `ledger import` makes of amounts, dates and files: one reading, or none. */
 #include <criterion/criterion.h>
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <time.h>

@@ -79,6 +79,14 @@ Test(row_reader, reads_tables_as_spreadsheets_save_them) {
     reads(&table, "a\t250000\nb\tx\n", "a=250000|b=x|");
 }
 
+Test(row_reader, skips_any_lines_above_a_header) {
+    reads(&table, "Account;4711\r\nFrom;1.3.2024, Berlin\r\n\r\nkey;value\r\na;1\r\n", "a=1|");
+    reads(&any, MARK "Limits\nexported,today\nkey,value\na,1\n", "a=1|");
+    reads(&any, "sep=|\nbank|7\nkey|value\na|1\n", "a=1|");
+    reads(&table, "a,1\n" MARK "key,value\nb,2\n", "a=1|b=2|");
+    reads(&table, "a,1\nb,\"\nkey,value\n\"\n", "a=1|b=\nkey,value\n|");
+}
+
 Test(row_reader, leaves_the_text_of_a_field_alone) {
     reads(&any, "key,value\n007, 1.10 \n1e3,=A1\nnull,5\" \\x41\n",
           "007= 1.10 |1e3==A1|null=5\" \\x41|");
