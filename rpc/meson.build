@@ -73,7 +73,7 @@ rpc_sources = files(
   'grpc/server/server_unread.c',
   'grpc/server/shared_port.c',
   'grpc/server/silence.c',
-  'kv/client/cluster_version.c',
+  'kv/client/cluster_facts.c',
   'kv/client/pending.c',
   'kv/client/pipe.c',
   'kv/client/standby.c',

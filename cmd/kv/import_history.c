@@ -9,10 +9,10 @@
 #include "base/containers/list.h"
 #include "base/numbers.h"
 #include "clients/c/client.h"
-#include "cmd/kv/steps.h"
 #include "cmd/moment.h"
 
 #define COMMAND "import"
+#define PAUSE_MS_MIN 50U
 #define UNTOLD_WAIT_MS 1000U
 #define TEXT(slice) (int)(slice).len, (const char *)(slice).data
 
@@ -75,12 +75,12 @@ void import_history_note(struct import_history *history, const struct ledger_cop
 /* ---- the cluster's version and clock ---- */
 
 static bool takes_moved_entries(const struct import_history *history) {
-    return feature_is_on(FEATURE_MOVED_ENTRIES, history->cluster_version);
+    return feature_is_on(FEATURE_MOVED_ENTRIES, history->cluster.version);
 }
 
 static int learn_version(struct import_history *history) {
-    if (history->cluster_version > 0) return CMD_OK;
-    return kv_ask_version(history->session, COMMAND, &history->cluster_version);
+    if (history->cluster.version > 0) return CMD_OK;
+    return kv_ask_facts(history->session, COMMAND, &history->cluster);
 }
 
 static int need_moved_entries(struct import_history *history) {
@@ -107,23 +107,23 @@ static int pause_until(struct import_history *history, uint64_t moment, uint64_t
     if (wait_ms > UNTOLD_WAIT_MS)
         common_complain_text(COMMAND, "the source's clock was ahead; waiting %" PRIu64 " s",
                              wait_s);
-    if (library_client_pause(kv_library(history->session), wait_ms * 1000)) return CMD_OK;
+    if (library_client_pause(kv_library(history->session), max_u64(wait_ms, PAUSE_MS_MIN) * 1000))
+        return CMD_OK;
     common_complain_text(COMMAND, "interrupted");
     return CMD_UNAVAILABLE;
 }
 
-/* Any key that the user may read tells the time. */
-static int await_moment(struct import_history *history, uint64_t moment, struct slice key) {
-    struct kv_found found = {0};
-    int exit_code = CMD_OK;
-    while (exit_code == CMD_OK && moment > history->now_ts) {
-        exit_code = kv_find(history->session, key, &found);
-        history->now_ts = found.as_of;
-        const uint64_t wait_ms = ledger_copy_wait_ms(moment, found.as_of);
-        if (exit_code == CMD_OK && wait_ms > 0) exit_code = pause_until(history, moment, wait_ms);
+/* Servers of release 0.4.0 do not tell the time. */
+static int await_moment(struct import_history *history, uint64_t moment) {
+    if (history->cluster.version > 0 && history->cluster.reached_ts == 0) return CMD_OK;
+    while (moment > history->cluster.reached_ts) {
+        int exit_code = kv_ask_facts(history->session, COMMAND, &history->cluster);
+        if (exit_code != CMD_OK || history->cluster.reached_ts == 0) return exit_code;
+        const uint64_t wait_ms = ledger_copy_wait_ms(moment, history->cluster.reached_ts);
+        if (wait_ms > 0) exit_code = pause_until(history, moment, wait_ms);
+        if (exit_code != CMD_OK) return exit_code;
     }
-    buf_done(&found.value);
-    return exit_code;
+    return CMD_OK;
 }
 
 /* ---- markers ---- */
@@ -194,7 +194,7 @@ static int claim_ledgers(struct import_history *history, bool begins) {
 }
 
 /* All that can refuse an export comes before the first marker. */
-static int begin(struct import_history *history, struct slice key) {
+static int begin(struct import_history *history) {
     history->has_begun = true;
     if (history->has_marker_row) {
         common_complain_text(COMMAND,
@@ -205,7 +205,7 @@ static int begin(struct import_history *history, struct slice key) {
     }
     int exit_code = next_ledger(history, NULL) ? need_moved_entries(history) : CMD_OK;
     if (exit_code == CMD_OK) exit_code = claim_ledgers(history, false);
-    if (exit_code == CMD_OK) exit_code = await_moment(history, history->newest_moment, key);
+    if (exit_code == CMD_OK) exit_code = await_moment(history, history->newest_moment);
     return exit_code == CMD_OK ? claim_ledgers(history, true) : exit_code;
 }
 
@@ -230,7 +230,7 @@ int import_history_finish(struct import_history *history) {
     common_complain_text(
         COMMAND, "journal entries that arrive marked as rewritten: %" PRIu64 "; %s",
         history->rewritten,
-        history->cluster_version > 0 && !takes_moved_entries(history)
+        history->cluster.version > 0 && !takes_moved_entries(history)
             ? "to keep their statements, finish this cluster's upgrade and import them again"
             : "at the source they were rewritten or followed by a gap, or the input lacks their "
               "versions, as exports of release 0.4.0 do");
@@ -257,13 +257,12 @@ static int admit_row(struct import_history *history, const struct ledger_copy_ro
     }
     int exit_code = kind == LEDGER_COPY_ADDED ? learn_version(history) : CMD_OK;
     if (kind == LEDGER_COPY_MOVED) exit_code = need_moved_entries(history);
-    return exit_code == CMD_OK ? await_moment(history, ledger_copy_moment(row), row->key)
-                               : exit_code;
+    return exit_code == CMD_OK ? await_moment(history, ledger_copy_moment(row)) : exit_code;
 }
 
 int import_history_prepare(struct import_history *history, struct txn_command *write,
                            const uint64_t *versions, struct arena *arena) {
-    int exit_code = history->has_begun ? CMD_OK : begin(history, write->ops->key);
+    int exit_code = history->has_begun ? CMD_OK : begin(history);
     for (uint32_t i = 0; exit_code == CMD_OK && i < write->op_count; i++) {
         struct txn_op *put = &write->ops[i];
         const struct ledger_copy_row row = {put->key, put->value, versions[i]};

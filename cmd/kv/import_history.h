@@ -4,18 +4,17 @@
 #define FLOTILLA_CMD_KV_IMPORT_HISTORY_H
 
 #include "base/containers/hashmap.h"
-#include "cmd/kv/kv.h"
+#include "cmd/kv/steps.h"
 #include "ledger/copy.h"
 
 /* Zeroed, but for the first two. */
 struct import_history {
     struct kv_session *session;
-    const char *name;         /* of the input */
-    struct bytesmap ledgers;  /* of the export, by their prefixes */
-    struct arena arena;       /* of those */
-    uint64_t newest_moment;   /* of the export */
-    uint64_t now_ts;          /* the cluster has reached it */
-    uint32_t cluster_version; /* 0: it has not been asked */
+    const char *name;                /* of the input */
+    struct bytesmap ledgers;         /* of the export, by their prefixes */
+    struct arena arena;              /* of those */
+    uint64_t newest_moment;          /* of the export */
+    struct kv_cluster_facts cluster; /* version 0: it has not been asked */
     bool has_marker_row, has_begun;
     uint64_t rewritten; /* entries that arrive so */
 };

@@ -1,7 +1,6 @@
 #include "cmd/kv/steps.h"
 
 #include "clients/c/retry.h"
-#include "rpc/kv/client/cluster_version.h"
 
 static uint64_t timeout_us(const struct kv_session *session) {
     return kv_session_options(session)->timeout_ms * 1000;
@@ -20,12 +19,13 @@ int kv_find(struct kv_session *session, struct slice key, struct kv_found *found
     return kv_read(session, &get, on_found, found);
 }
 
-int kv_ask_version(struct kv_session *session, const char *command, uint32_t *ret_version) {
+int kv_ask_facts(struct kv_session *session, const char *command,
+                 struct kv_cluster_facts *ret_facts) {
     struct buf error = {0};
-    buf_printf(&error, "cannot learn the cluster's version: ");
+    buf_printf(&error, "cannot learn the cluster's version and time: ");
     const enum status status =
-        kv_ask_cluster_version(kv_loop(session), kv_session_options(session)->router,
-                               timeout_us(session), &error, ret_version);
+        kv_ask_cluster_facts(kv_loop(session), kv_session_options(session)->router,
+                             timeout_us(session), &error, ret_facts);
     if (status != STATUS_OK) common_complain(command, &error);
     buf_done(&error);
     return status == STATUS_OK ? CMD_OK : CMD_UNAVAILABLE;

@@ -4,6 +4,7 @@
 #define FLOTILLA_CMD_KV_STEPS_H
 
 #include "cmd/kv/kv.h"
+#include "rpc/kv/client/cluster_facts.h"
 
 struct kv_found {
     struct buf value;
@@ -13,7 +14,8 @@ struct kv_found {
 
 /* Reads a key now. `found` is zeroed or was used before. The caller frees its value. */
 int kv_find(struct kv_session *session, struct slice key, struct kv_found *found);
-int kv_ask_version(struct kv_session *session, const char *command, uint32_t *ret_version);
+int kv_ask_facts(struct kv_session *session, const char *command,
+                 struct kv_cluster_facts *ret_facts);
 /* Sends a write under a new request id until it is decided. The caller tells of a refusal, for
  * which the commit timestamp is 0. */
 int kv_decide(struct kv_session *session, const char *command, struct txn_command write,

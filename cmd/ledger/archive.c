@@ -173,9 +173,10 @@ static int add_journals_under(struct archiver *archiver, struct slice prefix) {
 
 static int try_cluster(struct kv_session *kv) {
     struct buf error = {0};
-    uint32_t version;
-    int exit_code = kv_ask_version(kv, COMMAND, &version);
-    if (exit_code == CMD_OK && feature_check(FEATURE_MOVED_ENTRIES, version, &error) != STATUS_OK) {
+    struct kv_cluster_facts facts;
+    int exit_code = kv_ask_facts(kv, COMMAND, &facts);
+    if (exit_code == CMD_OK &&
+        feature_check(FEATURE_MOVED_ENTRIES, facts.version, &error) != STATUS_OK) {
         common_complain(COMMAND, &error);
         exit_code = CMD_USAGE;
     }

@@ -34,6 +34,7 @@ static void on_role(void *ctx, const struct control_reply *reply) {
     service->answer.switched = reply->role.role == CLUSTER_PRIMARY && reply->role.is_planned;
     service->answer.unproven = is_unproven(reply);
     service->answer.cluster_version = reply->facts.cluster_version;
+    service->answer.reached = reply->facts.now_ts;
     if (is_known) service->kept_until_us = rpc_loop_now_us(service->loop) + KEPT_US;
     while (service->waiting_count > 0) {
         struct rpc_call *call = service->waiting[--service->waiting_count];

@@ -1,5 +1,6 @@
 test('ledger', executable('test_ledger',
   'check_test.c',
+  'copy_test.c',
   'formats_test.c',
   'judge_test.c',
   'memory_test.c',

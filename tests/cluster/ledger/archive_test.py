@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """`flotilla ledger archive` leaves opening entries, and loses nothing."""
 
-# Takes about 6 s.
+# Takes about 10 s.
 
 import os
 import pathlib
@@ -66,8 +66,10 @@ class Archive(unittest.TestCase):
         self.assertIn("archived 0 rows", self.archive("--prefix", "acct/", until=first))
         self.assertEqual([(e.origin, e.delta, e.sum, e.gap) for e in entries(self.db, "acct/a")],
                          [("opening", 2105, 2105, False), ("added", -3, 2102, False)])
-        self.assertEqual([self.db.balance("acct/a", at).exact for at in (first, second)], [False, True])
-        self.assertIn("archived", command(self.servers, "ledger", "balance", "acct/a", "--at", first, code=1))
+        self.assertEqual([self.db.balance("acct/a", at).exact for at in (first, second)],
+                         [False, True])
+        self.assertIn("archived",
+                      command(self.servers, "ledger", "balance", "acct/a", "--at", first, code=1))
 
         self.import_files()
         self.assertEqual({key: content(entries(self.db, key)) for key in before}, before)
@@ -93,7 +95,8 @@ class Archive(unittest.TestCase):
                 words = ["ledger", "archive", "shop", "--until", str(until), "--file-bytes", "1",
                          "--to", str(self.directory), "--router", self.servers.router_address]
                 with subprocess.Popen([cluster.BIN, *words], env=cluster.environment()) as doomed:
-                    cluster.wait_until("a file", lambda: any(self.directory.glob("*.jsonl")), poll_s=0.001)
+                    cluster.wait_until("a file", lambda: any(self.directory.glob("*.jsonl")),
+                                       poll_s=0.001)
                     doomed.kill()
                 prove(self.servers, "shop")
                 self.archive("shop", until=until)
@@ -103,7 +106,8 @@ class Archive(unittest.TestCase):
         _, _, _, _, posted, held = before["ada"][-20]
         self.assertEqual(movements(shop, "ada")[:20],
                          [(until, None, "opening", posted, posted, held), *before["ada"][-19:]])
-        self.assertEqual([shop.account("ada", at).exact for at in (until - 1, until)], [False, True])
+        self.assertEqual([shop.account("ada", at).exact for at in (until - 1, until)],
+                         [False, True])
         self.assertTrue(shop.transfer("buy-0", {"ada": -1, "bob": 1}).replayed)
         shop.void("open")
         prove(self.servers, "shop")
@@ -164,7 +168,8 @@ class Archive(unittest.TestCase):
                 (["small", "--account", ""], 2, "is empty"), (["acct/a"], 2, "give --key"),
                 (["--prefix", "@ledger:small/"], 2, "lies in a ledger"),
                 (["--prefix", "@"], 1, "ledgers are left out"), (["none"], 1, "no ledger"),
-                (["small", "--account", "bob"], 1, "no account"), (["--key", "none"], 1, "no journal")):
+                (["small", "--account", "bob"], 1, "no account"),
+                (["--key", "none"], 1, "no journal")):
             with self.subTest(words):
                 self.assertIn(text, self.archive(*words, code=code))
         self.assertIn("only reached", self.archive("small", until="2140-01-01 00:00", code=2))
@@ -173,21 +178,26 @@ class Archive(unittest.TestCase):
 class Permissions(unittest.TestCase):
     def test_ledger_admin_suffices_and_ledger_does_not(self) -> None:
         servers = self.enterContext(cluster.Cluster(nodes=1, ranges=1, secure=True))
-        for user, permission in ("keeper", "ledger-admin"), ("till", "ledger"):
+        for user, permission in ("keeper", "ledger-admin"), ("till", "ledger"), ("loader", "write"):
             servers.issue(user, f"user:{user}")
             servers.admin("user", "add", user)
             servers.admin("role", "add", user)
             servers.admin("role", "grant", user, permission, "@ledger:shop/")
             servers.admin("user", "grant", user, user)
         servers.make_current()
-        db = self.enterContext(flotilla.Client(servers.router_address, certs_dir=servers.certs("root")))
+        db = self.enterContext(flotilla.Client(servers.router_address, timeout=60,
+                                               certs_dir=servers.certs("root")))
         fill(db.ledger("shop"))
         directory = pathlib.Path(servers.path("archive"))
         words = ["ledger", "archive", "shop", "--until", "now", "--to", directory, "--certs-dir"]
         self.assertIn("ledger-admin", command(servers, *words, servers.certs("till"), code=5))
         self.assertFalse(directory.exists())
         command(servers, *words, servers.certs("keeper"))
-        self.assertEqual([kind for _, _, kind, *_ in movements(db.ledger("shop"), "ada")], ["opening"])
+        self.assertEqual([each[2] for each in movements(db.ledger("shop"), "ada")], ["opening"])
+
+        for file in directory.glob("*.jsonl"):  # without `read`
+            command(servers, "import", file, "--certs-dir", servers.certs("loader"))
+        self.assertEqual(movements(db.ledger("shop"), "ada")[0][1], "fund")
 
 
 if __name__ == "__main__":

@@ -38,7 +38,7 @@ class Copies(unittest.TestCase):
         return file
 
     def test_a_journal_keeps_its_statement_and_takes_adds(self) -> None:
-        versions = [self.db.write(add("moved/a", delta, note="rent")).version for delta in (9, -3, 1)]
+        versions = [self.db.write(add("moved/a", n, note="rent")).version for n in (9, -3, 1)]
         self.assertNotIn("rewritten", command(self.target, "import", self.export("moved/")))
         self.copy.write(add("moved/a", 1, note="first here"))
         found = entries(self.copy, "moved/a")
@@ -47,7 +47,8 @@ class Copies(unittest.TestCase):
                          [("imported", False)] * 3 + [("added", False)])
         past = self.copy.balance("moved/a", versions[1])
         self.assertEqual((past.sum, past.exact), (6, True))
-        shown = cluster.run(["ledger", "statement", "moved/a", "--router", self.target.router_address])
+        shown = cluster.run(["ledger", "statement", "moved/a",
+                             "--router", self.target.router_address])
         self.assertEqual([line.split("\t")[5:] for line in shown[1].splitlines()],
                          [["imported"]] * 3 + [[]])
 
@@ -62,7 +63,8 @@ class Copies(unittest.TestCase):
         unseen = self.db.put("marked/back", "50").version
         self.db.put("marked/back", "10")
         self.db.write(add("marked/back", 1, note="interest"))
-        self.assertIn("marked as rewritten: 2", command(self.target, "import", self.export("marked/")))
+        self.assertIn("marked as rewritten: 2",
+                      command(self.target, "import", self.export("marked/")))
         self.assertTrue(entries(self.copy, "marked/put")[0].rewritten)
         self.assertTrue(entries(self.copy, "marked/back")[1].gap)
         self.assertFalse(self.copy.balance("marked/back", unseen).exact)
@@ -86,7 +88,8 @@ class Copies(unittest.TestCase):
         command(self.target, "import", write_journal(b"ahead", now + SECOND))
         self.assertGreater(self.copy.get("ahead").version, now + SECOND)
         self.copy.write(add("ahead", -10, note="rent"))
-        self.assertEqual([(e.sum, e.gap) for e in entries(self.copy, "ahead")], [(70, False), (60, False)])
+        self.assertEqual([(e.sum, e.gap) for e in entries(self.copy, "ahead")],
+                         [(70, False), (60, False)])
 
         refusal = command(self.target, "import", write_journal(b"far", now + 3600 * SECOND), code=1)
         self.assertRegex(refusal, re.compile("at most 60 s.*nothing is imported", re.DOTALL))
@@ -153,7 +156,8 @@ class Copies(unittest.TestCase):
         fill(self.db.ledger("saved"))
         self.db.write(add("saved/a", 7, note="opened"))
         backup = self.source.path("backup")
-        saved = cluster.run(["backup", "run", "--to", backup, "--placement", self.source.placement_address])
+        saved = cluster.run(["backup", "run", "--to", backup,
+                             "--placement", self.source.placement_address])
         self.assertEqual(saved[0], 0, saved)
         for prefix, into in ("@ledger:saved/", "@ledger:restored/"), ("saved/", "restored/"):
             done = cluster.run(["restore", "--from", backup, "--prefix", prefix, "--into", into,
@@ -161,7 +165,8 @@ class Copies(unittest.TestCase):
             self.assertEqual(done[0], 0, done)
         self.assertEqual(self.marker_while_copied("restored"), b"restore")
         self.expect_same_books(self.db.ledger("saved"), self.copy.ledger("restored"))
-        self.assertEqual(content(entries(self.copy, "restored/a")), content(entries(self.db, "saved/a")))
+        self.assertEqual(content(entries(self.copy, "restored/a")),
+                         content(entries(self.db, "saved/a")))
 
 
 if __name__ == "__main__":

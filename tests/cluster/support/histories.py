@@ -41,8 +41,8 @@ def fill(shop: flotilla.Ledger, purchases: int = 0) -> None:
     shop.post("posting", "posted", {"ada": -15, "bob": 15})
     shop.void("voided")
     shop.reverse("refund", "posting", {"ada": 5, "bob": -5})
-    shop.batch([flotilla.NewTransfer("declined", {"bob": -10**7, "ada": 10**7}),
-                *(flotilla.NewTransfer(f"buy-{n}", {"ada": -1, "bob": 1}) for n in range(purchases))])
+    buys = [flotilla.NewTransfer(f"buy-{n}", {"ada": -1, "bob": 1}) for n in range(purchases)]
+    shop.batch([flotilla.NewTransfer("declined", {"bob": -10**7, "ada": 10**7}), *buys])
 
 
 def movements(shop: flotilla.Ledger, account: str, **bounds: Any) -> list[tuple[Any, ...]]:

@@ -1,4 +1,4 @@
-#include "rpc/kv/client/cluster_version.h"
+#include "rpc/kv/client/cluster_facts.h"
 
 #include "base/numbers.h"
 #include "rpc/kv/kv_messages.h"
@@ -10,8 +10,8 @@
 
 struct question {
     struct rpc_failover *servers;
-    bool has_ended;   /* the attempt */
-    uint32_t version; /* 0: it is not known yet */
+    bool has_ended;                /* the attempt */
+    struct kv_cluster_facts facts; /* version 0: they are not known yet */
     enum rpc_failover_verdict verdict;
 };
 
@@ -23,16 +23,16 @@ static void on_answer(void *ctx, const struct rpc_status *ended, struct slice by
         rpc_response_unpack(&status, &arena, &flotilla__v1__role_response__descriptor, bytes);
     question->has_ended = true;
     if (role && role->cluster_version > 0)
-        question->version = role->cluster_version;
+        question->facts = (struct kv_cluster_facts){role->cluster_version, role->reached};
     else if (role || status.code == RPC_UNIMPLEMENTED)
-        question->version = LAST_UNTOLD_VERSION;
+        question->facts.version = LAST_UNTOLD_VERSION;
     else
         question->verdict = rpc_failover_end(question->servers, &status);
     arena_done(&arena);
 }
 
-enum status kv_ask_cluster_version(struct rpc_loop *loop, const char *addresses,
-                                   uint64_t timeout_us, struct buf *error, uint32_t *ret_version) {
+enum status kv_ask_cluster_facts(struct rpc_loop *loop, const char *addresses, uint64_t timeout_us,
+                                 struct buf *error, struct kv_cluster_facts *ret_facts) {
     struct question question = {rpc_failover_new(loop, addresses, "a router or a node")};
     const uint64_t deadline_us = rpc_loop_now_us(loop) + timeout_us;
     const struct rpc_call_options options = {.timeout_us = max_u64(timeout_us / 2, ATTEMPT_US),
@@ -43,11 +43,11 @@ enum status kv_ask_cluster_version(struct rpc_loop *loop, const char *addresses,
         rpc_client_call(rpc_failover_begin(question.servers), KV_METHOD("Role"), SLICE_EMPTY,
                         &options, on_answer, &question);
         rpc_loop_wait(loop, &question.has_ended);
-    } while (question.version == 0 && rpc_loop_now_us(loop) < deadline_us);
-    if (question.version > 0)
-        *ret_version = question.version;
+    } while (question.facts.version == 0 && rpc_loop_now_us(loop) < deadline_us);
+    if (question.facts.version > 0)
+        *ret_facts = question.facts;
     else
         buf_append(error, rpc_failover_reason(question.servers));
     rpc_failover_free(question.servers);
-    return question.version > 0 ? STATUS_OK : STATUS_UNAVAILABLE;
+    return question.facts.version > 0 ? STATUS_OK : STATUS_UNAVAILABLE;
 }
