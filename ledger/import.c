@@ -8,6 +8,8 @@
  *    time. A transfer at midnight belongs to the day that begins, not to the one that ends.
  * 3. If a transfer is refused, none is written. Later entries would otherwise shut it out for good.
  */
+#include <stdlib.h>
+
 #include "base/containers/hashmap.h"
 #include "base/containers/list.h"
 #include "ledger/booking.h"
@@ -147,7 +149,8 @@ static void enter(struct ledger_call *call, struct account *account,
         .previous = account->terms.imported_version,
         .note = ledger_note_encode(&call->arena, &(struct ledger_note){.transfer = record->id})};
     txn_journal_value_encode(&value, &entry);
-    add_op(call->state, TXN_OP_INSERT,
+    /* By invariants 1 and 2 the key is new, and an insert would make every replica look for it. */
+    add_op(call->state, TXN_OP_PUT,
            txn_journal_key(&call->arena, account->keys[AVAILABLE], entry.name),
            arena_copy(&call->arena, slice_from_buf(&value)));
     buf_done(&value);
@@ -189,6 +192,15 @@ static void store_account(struct ledger_call *call, const struct account *accoun
     add_op(run, TXN_OP_PUT, account->keys[AVAILABLE], amount);
     if (account->terms.counts_posted)
         add_op(run, TXN_OP_PUT, ledger_account_key(call, LEDGER_ROW_POSTED, account->id), amount);
+}
+
+static int compare_ops(const void *a, const void *b) {
+    return slice_compare(((const struct txn_op *)a)->key, ((const struct txn_op *)b)->key);
+}
+
+/* In the order of their keys, the operations meet the same parts of a replica's trees in turn. */
+static void sort_ops(struct txn_command *command) {
+    qsort(command->ops, command->op_count, sizeof(struct txn_op), compare_ops);
 }
 
 static void answer(struct ledger_call *call) {
@@ -254,6 +266,7 @@ static void judge_all(struct ledger_call *call, const struct range_row *rows) {
     }
     for (uint32_t i = 0; i < run->account_count; i++)
         if (run->accounts[i].has_changed) store_account(call, &run->accounts[i]);
+    if (!call->request->dry_run) sort_ops(&run->command);
     if (is_refused && !call->request->dry_run && run->key_count > 0) call->read_again = read_rows;
     if (is_refused || call->request->dry_run || run->command.op_count == 0)
         answer(call);
