@@ -2,13 +2,21 @@
  *
  * For invariant 3, a batch passes over a transfer if a write under way names one of its accounts,
  * and then over every later transfer of its accounts. A batch that is not full waits until nothing
- * is under way. So a file in which one account takes part in everything goes a batch at a time. */
+ * is under way. So a file in which one account takes part in everything goes a batch at a time.
+ *
+ * A write holds thousands of locks, which expire if the cluster is too slow to renew them. So the
+ * size of a write follows the time that the last ones took. */
 #include "base/memory.h"
+#include "base/numbers.h"
 #include "cmd/cli/progress.h"
 #include "cmd/ledger/import/job.h"
 
 #define BATCHES_MAX 4U /* under way */
 #define WAITING_MAX (3U * LEDGER_IMPORT_TRANSFERS_MAX)
+#define BATCH_LEGS_MIN LEDGER_LEGS_MAX
+#define BATCH_LEGS_AT_FIRST 400U
+#define FAST_WRITE_US 300000U
+#define SLOW_WRITE_US 1000000U
 #define BATCH_DATA_BYTES_MAX (256U << 10)
 
 struct item {
@@ -22,6 +30,7 @@ struct sender {
     struct item waiting[WAITING_MAX]; /* oldest first */
     uint32_t waiting_count, open;
     uint64_t read_count, choice_count;
+    uint64_t legs_max; /* of the next batch */
     bool has_read_all, has_answer;
     struct ledger_transfer contents[LEDGER_IMPORT_TRANSFERS_MAX]; /* of the request being made */
     struct progress progress;
@@ -30,6 +39,7 @@ struct sender {
 
 struct batch {
     struct sender *sender;
+    uint64_t sent_us, legs_max; /* the sender's, at that time */
     uint32_t count;
     struct item items[LEDGER_IMPORT_TRANSFERS_MAX];
 };
@@ -100,6 +110,17 @@ static void take_write(const struct batch *batch, const struct ledger_reply *out
         batch->sender->exit_code = CMD_FAILED;
 }
 
+static uint64_t now_us(const struct sender *sender) {
+    return library_client_now_us(kv_library(sender->job->session->kv));
+}
+
+static void adjust_size(struct sender *sender, const struct batch *batch) {
+    const uint64_t took_us = now_us(sender) - batch->sent_us;
+    if (took_us > SLOW_WRITE_US) sender->legs_max = max_u64(batch->legs_max / 2, BATCH_LEGS_MIN);
+    if (took_us < FAST_WRITE_US)
+        sender->legs_max = min_u64(batch->legs_max * 2, LEDGER_IMPORT_LEGS_MAX);
+}
+
 static void on_reply(void *ctx, const struct ledger_reply *reply) {
     struct batch *batch = ctx;
     struct sender *sender = batch->sender;
@@ -107,6 +128,7 @@ static void on_reply(void *ctx, const struct ledger_reply *reply) {
         import_job_note_failure(sender->job, reply, &sender->exit_code);
     else if (!sender->is_trial)
         take_write(batch, reply->outcomes);
+    if (!sender->is_trial) adjust_size(sender, batch);
     for (uint32_t i = 0; i < batch->count; i++) {
         if (reply->result == LEDGER_DONE && sender->is_trial)
             take_trial(sender->job, &batch->items[i], &reply->outcomes[i]);
@@ -155,7 +177,7 @@ static bool choose(struct sender *sender, bool is_chosen[WAITING_MAX]) {
         if (!sender->is_trial && must_wait(transfer, choice)) continue;
         legs += transfer->content.leg_count;
         data_bytes += transfer->content.data.len;
-        if (++count > LEDGER_IMPORT_TRANSFERS_MAX || legs > LEDGER_IMPORT_LEGS_MAX ||
+        if (++count > LEDGER_IMPORT_TRANSFERS_MAX || legs > sender->legs_max ||
             data_bytes > BATCH_DATA_BYTES_MAX)
             return true;
         is_chosen[i] = true;
@@ -171,6 +193,8 @@ static bool send_batch(struct sender *sender) {
     struct batch *batch = MEMORY_NEW(struct batch);
     uint32_t left = 0;
     batch->sender = sender;
+    batch->sent_us = now_us(sender);
+    batch->legs_max = sender->legs_max;
     for (uint32_t i = 0; i < sender->waiting_count; i++) {
         const struct item item = sender->waiting[i];
         if (!is_chosen[i]) {
@@ -198,6 +222,7 @@ static int send_all(struct import_job *job, bool is_trial) {
     struct sender *sender = MEMORY_NEW(struct sender);
     sender->job = job;
     sender->is_trial = is_trial;
+    sender->legs_max = is_trial ? LEDGER_IMPORT_LEGS_MAX : BATCH_LEGS_AT_FIRST;
     progress_init(&sender->progress, is_trial ? "tried" : "imported");
     sender->progress.noun = "transfer";
     sender->progress.total_parts = is_trial ? job->transfer_count : job->new_count;

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -233,15 +234,37 @@ static int open_input(struct import_job *job, const struct import_reader_options
     if (status == STATUS_OK) status = import_reader_open(&job->reader, text->fd, reading, &error);
     if (status == STATUS_NOT_FOUND) buf_printf(&error, "it is empty");
     if (status != STATUS_OK) return import_job_fail_take(job, &error);
+    buf_done(&error);
     import_report_layout(job);
     return CMD_OK;
 }
 
-static int judge(const struct options *options, struct import_job *job) {
+/* The survey's findings hold only for the file that it has read. */
+static int check_unchanged(const struct import_job *job, const struct stat *before) {
+    struct stat now;
+    if (fstat(job->reader.lines.fd, &now) == 0 && now.st_size == before->st_size &&
+        now.st_mtim.tv_sec == before->st_mtim.tv_sec &&
+        now.st_mtim.tv_nsec == before->st_mtim.tv_nsec)
+        return CMD_OK;
+    common_complain_text(job->session->command,
+                         "%s changed while it was read, so nothing was written; run the command "
+                         "again when the file is complete",
+                         job->name);
+    return CMD_FAILED;
+}
+
+static int read_file(const struct options *options, struct import_job *job) {
+    struct stat before;
+    ASSERT(fstat(job->reader.lines.fd, &before) == 0); /* it has succeeded on this file */
     int exit_code = import_survey(job);
     if (exit_code == CMD_OK) lift_floors(options, job);
     if (exit_code == CMD_OK) exit_code = import_look_up_accounts(job);
     if (exit_code == CMD_OK) exit_code = import_read_movements(job);
+    return check_unchanged(job, &before) == CMD_OK ? exit_code : CMD_FAILED;
+}
+
+static int judge(const struct options *options, struct import_job *job) {
+    int exit_code = read_file(options, job);
     if (exit_code == CMD_OK) exit_code = import_make_transfers(job);
     if (exit_code == CMD_OK) exit_code = import_check_balances(job);
     if (exit_code == CMD_OK) exit_code = import_try_transfers(job);

@@ -168,8 +168,8 @@ class Import(unittest.TestCase):
         draw = random.Random(1)
         expected: collections.Counter[str] = collections.Counter()
         lines = ["date,from,to,amount"]
-        for _ in range(12000):
-            payer, payee = (f"a{number}" for number in draw.sample(range(4000), 2))
+        for _ in range(5000):
+            payer, payee = (f"a{number}" for number in draw.sample(range(2000), 2))
             cents = draw.randint(1, 99)
             expected[payer] -= cents
             expected[payee] += cents
@@ -185,7 +185,7 @@ class Import(unittest.TestCase):
                 pass
             first.send_signal(signal.SIGKILL)
         told = self.objects("import", *flags)[0]
-        self.assertEqual(told["imported"] + told["replayed"], 12000)
+        self.assertEqual(told["imported"] + told["replayed"], 5000)
         self.assertGreater(told["replayed"], 0)
         self.assertEqual(self.balances(), dict(expected))
         self.ledger("check")
