@@ -37,6 +37,12 @@ static bool is_zero(const struct import_number *number) {
     return true;
 }
 
+/* Data frames write 1050 cents as 1050.0. */
+static bool may_be_whole(const struct import_number *number) {
+    const struct slice digits = number->digits;
+    return digits.len > 2 && memcmp(digits.data + digits.len - 2, ".0", 2) == 0;
+}
+
 static void survey_amount(struct survey *survey, const struct import_row *row,
                           enum import_role role) {
     struct import_forms *forms = &survey->job->forms;
@@ -44,7 +50,7 @@ static void survey_amount(struct survey *survey, const struct import_row *row,
     if (row->fields[role].len == 0 || !import_row_number(row, role, &number)) return;
     narrow(&forms->marks, number.marks);
     if (is_zero(&number)) return;
-    for (unsigned mark = IMPORT_POINT; mark <= IMPORT_COMMA; mark++)
+    for (unsigned mark = IMPORT_POINT; mark <= IMPORT_COMMA && !may_be_whole(&number); mark++)
         if (import_number_has_fraction(&number, mark)) survey->fraction_marks |= mark;
     survey->has_currency_sign |= number.currency.len > 0;
     survey->has_minus |= role == IMPORT_AMOUNT && number.is_negative;

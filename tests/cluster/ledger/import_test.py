@@ -161,8 +161,18 @@ class Import(unittest.TestCase):
                             ("--decimal-mark", "comma"), ("--major-units", "true")]:
             self.assertIn(flag, self.refusal(rows, *flags).splitlines()[-1])
             flags.append(f"{flag}={value}")
+        self.assertIn("--minor-units", self.refusal("date,amount\n2024-01-01,50.0", *GIRO, *EUR))
         self.load(rows, *flags, "--seal")
         self.assertEqual(self.balance_at("giro", "2024-02-01 09:00:01 UTC"), 100000)
+
+    def test_the_example_of_the_manual(self) -> None:
+        page = pathlib.Path(cluster.ROOT, "docs/ledger-operations.md").read_text(encoding="utf-8")
+        script = page.split("## Importing history")[1].split("```sh")[1].split("```")[0]
+        path = f"{pathlib.Path(cluster.BIN).parent}:{self.environment['PATH']}"
+        done = subprocess.run(["sh", "-ec", script], cwd=self.file.parent, text=True, timeout=300,
+                              env={**self.environment, "PATH": path}, check=True,
+                              stdout=subprocess.PIPE)
+        self.assertRegex(done.stdout, r"(?s)sealed 3 accounts.*50\.00")
 
     def test_an_interrupted_import_goes_on(self) -> None:
         draw = random.Random(1)
