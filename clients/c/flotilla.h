@@ -462,7 +462,8 @@ struct flotilla_account_options {
     size_t size;
     /* An amount, or "none". NULL: in an opening "0" and "none"; an update leaves it as it is. */
     const char *floor, *ceiling;
-    struct flotilla_bytes data; /* up to 1,024 bytes; an update leaves them if `data.data` is NULL */
+    struct flotilla_bytes
+        data; /* up to 1,024 bytes; an update leaves them if `data.data` is NULL */
     /* Only for an opening: */
     const uint32_t *decimals; /* NULL: those of ISO 4217 for a code of three letters, otherwise 0 */
     uint64_t importing;       /* if true, it takes only imports until it is sealed */
@@ -572,11 +573,9 @@ enum flotilla_code flotilla_ledger_batch(const struct flotilla_ledger *ledger,
                                          const struct flotilla_transfer_outcome **ret_outcomes);
 /* Likewise for up to 800 past transfers with 1,600 legs in all, oldest first, between accounts that
  * are importing. None is written if an outcome is not OK, or with `dry_run`. */
-enum flotilla_code
-flotilla_ledger_import_transfers(const struct flotilla_ledger *ledger,
-                                 const struct flotilla_new_transfer *transfers, size_t count,
-                                 bool dry_run,
-                                 const struct flotilla_transfer_outcome **ret_outcomes);
+enum flotilla_code flotilla_ledger_import_transfers(
+    const struct flotilla_ledger *ledger, const struct flotilla_new_transfer *transfers,
+    size_t count, bool dry_run, const struct flotilla_transfer_outcome **ret_outcomes);
 
 /* This struct never grows. */
 struct flotilla_booked_leg {

@@ -25,11 +25,12 @@ const struct flotilla_decline *library_ledger_decline(struct arena *arena,
                                                       const struct ledger_decline *from) {
     if (from->cause == LEDGER_CAUSE_NONE) return NULL;
     struct flotilla_decline *decline = arena_alloc(arena, sizeof(*decline));
-    *decline = (struct flotilla_decline){
-        .cause = (enum flotilla_cause)from->cause,
-        .account = arena_copy_text(arena, from->account),
-        .index = from->index,
-        .refusal = from->refusal == TXN_DONE ? FLOTILLA_REFUSAL_NONE : library_refusal(from->refusal)};
+    *decline = (struct flotilla_decline){.cause = (enum flotilla_cause)from->cause,
+                                         .account = arena_copy_text(arena, from->account),
+                                         .index = from->index,
+                                         .refusal = from->refusal == TXN_DONE
+                                                        ? FLOTILLA_REFUSAL_NONE
+                                                        : library_refusal(from->refusal)};
     return decline;
 }
 
@@ -39,7 +40,8 @@ static enum flotilla_code code_of(const struct ledger_reply *reply) {
         [LEDGER_MISMATCH] = FLOTILLA_REFUSED, [LEDGER_NOT_FOUND] = FLOTILLA_REFUSED,
         [LEDGER_INVALID] = FLOTILLA_INVALID,  [LEDGER_DENIED] = FLOTILLA_DENIED,
         [LEDGER_DAMAGED] = FLOTILLA_DAMAGED};
-    return reply->result == LEDGER_FAILED ? library_code(reply->failure.code) : codes[reply->result];
+    return reply->result == LEDGER_FAILED ? library_code(reply->failure.code)
+                                          : codes[reply->result];
 }
 
 struct flotilla_transfer_outcome library_ledger_outcome(struct arena *arena,

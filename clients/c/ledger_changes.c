@@ -21,7 +21,8 @@ static const char *read_change(const struct flotilla_account_options *given,
     change->sets_ceiling = own->ceiling != NULL;
     change->sets_data = own->data.data != NULL;
     if ((own->floor && !ledger_bound_parse(slice_from_text(own->floor), &change->terms.floor)) ||
-        (own->ceiling && !ledger_bound_parse(slice_from_text(own->ceiling), &change->terms.ceiling)))
+        (own->ceiling &&
+         !ledger_bound_parse(slice_from_text(own->ceiling), &change->terms.ceiling)))
         return "a floor or ceiling is \"none\", or an integer in the currency's smallest unit "
                "between -2^126 and 2^126";
     return NULL;
@@ -38,7 +39,7 @@ enum flotilla_code flotilla_ledger_open(const struct flotilla_ledger *ledger, co
     const char *problem = read_change(options, &own, &request.change);
     if (problem) return library_report_invalid(ledger->db, problem);
     /* What does not fit is left invalid, for the service to refuse. */
-    if (ledger_currency_is_valid(code)) memcpy(terms->currency, code.data, code.len);
+    if (currency && ledger_currency_is_valid(code)) memcpy(terms->currency, code.data, code.len);
     terms->decimals = ledger_usual_decimals(slice_from_text(terms->currency));
     if (own.decimals) terms->decimals = (uint8_t)min_u64(*own.decimals, UINT8_MAX);
     terms->state = own.importing ? LEDGER_IMPORTING : LEDGER_OPEN;
@@ -129,7 +130,8 @@ static const struct ledger_reply *send_transfers(const struct flotilla_ledger *l
     struct arena arena;
     size_t taken = 0;
     if (count > LEDGER_BATCH_MAX) {
-        library_report_invalid(ledger->db, "a call takes at most 1,000 transfers, and an import 800");
+        library_report_invalid(ledger->db,
+                               "a call takes at most 1,000 transfers, and an import 800");
         return NULL;
     }
     arena_init(&arena, 0);
@@ -152,32 +154,36 @@ static enum flotilla_code send_one(const struct flotilla_ledger *ledger,
 enum flotilla_code flotilla_ledger_transfer(const struct flotilla_ledger *ledger, const char *id,
                                             const struct flotilla_leg *legs, size_t leg_count,
                                             const struct flotilla_transfer_options *options) {
-    return send_one(ledger, (struct flotilla_new_transfer){id, legs, leg_count, options, FLOTILLA_KIND_TRANSFER});
+    return send_one(ledger, (struct flotilla_new_transfer){id, legs, leg_count, options,
+                                                           FLOTILLA_KIND_TRANSFER});
 }
 
 enum flotilla_code flotilla_ledger_authorize(const struct flotilla_ledger *ledger, const char *id,
                                              const struct flotilla_leg *legs, size_t leg_count,
                                              const struct flotilla_transfer_options *options) {
-    return send_one(ledger, (struct flotilla_new_transfer){id, legs, leg_count, options, FLOTILLA_KIND_PENDING});
+    return send_one(ledger, (struct flotilla_new_transfer){id, legs, leg_count, options,
+                                                           FLOTILLA_KIND_PENDING});
 }
 
 enum flotilla_code flotilla_ledger_post(const struct flotilla_ledger *ledger, const char *id,
                                         const char *of, const struct flotilla_leg *legs,
                                         size_t leg_count,
                                         const struct flotilla_transfer_options *options) {
-    return send_one(ledger, (struct flotilla_new_transfer){id, legs, leg_count, options, FLOTILLA_KIND_POSTING, of});
+    return send_one(ledger, (struct flotilla_new_transfer){id, legs, leg_count, options,
+                                                           FLOTILLA_KIND_POSTING, of});
 }
 
 enum flotilla_code flotilla_ledger_reverse(const struct flotilla_ledger *ledger, const char *id,
                                            const char *of, const struct flotilla_leg *legs,
                                            size_t leg_count,
                                            const struct flotilla_transfer_options *options) {
-    return send_one(ledger, (struct flotilla_new_transfer){id, legs, leg_count, options, FLOTILLA_KIND_REVERSAL, of});
+    return send_one(ledger, (struct flotilla_new_transfer){id, legs, leg_count, options,
+                                                           FLOTILLA_KIND_REVERSAL, of});
 }
 
 enum flotilla_code flotilla_ledger_void(const struct flotilla_ledger *ledger, const char *id) {
-    return change(ledger,
-                  (struct ledger_request){.op = LEDGER_VOID_TRANSFER, .id = library_text_slice(id)});
+    return change(
+        ledger, (struct ledger_request){.op = LEDGER_VOID_TRANSFER, .id = library_text_slice(id)});
 }
 
 static enum flotilla_code send_several(const struct flotilla_ledger *ledger,
@@ -203,11 +209,9 @@ enum flotilla_code flotilla_ledger_batch(const struct flotilla_ledger *ledger,
     return send_several(ledger, call, transfers, count, ret_outcomes);
 }
 
-enum flotilla_code
-flotilla_ledger_import_transfers(const struct flotilla_ledger *ledger,
-                                 const struct flotilla_new_transfer *transfers, size_t count,
-                                 bool dry_run,
-                                 const struct flotilla_transfer_outcome **ret_outcomes) {
+enum flotilla_code flotilla_ledger_import_transfers(
+    const struct flotilla_ledger *ledger, const struct flotilla_new_transfer *transfers,
+    size_t count, bool dry_run, const struct flotilla_transfer_outcome **ret_outcomes) {
     const struct library_ledger_call call = {.request = {.op = LEDGER_IMPORT, .dry_run = dry_run}};
     return send_several(ledger, call, transfers, count, ret_outcomes);
 }

@@ -172,7 +172,8 @@ static enum flotilla_code read_pages(const struct flotilla_ledger *ledger,
 enum flotilla_code flotilla_ledger_accounts(const struct flotilla_ledger *ledger,
                                             const char *prefix, flotilla_account_fn *each,
                                             void *ctx) {
-    const struct ledger_request request = {.op = LEDGER_LIST_ACCOUNTS, .id = library_text_slice(prefix)};
+    const struct ledger_request request = {.op = LEDGER_LIST_ACCOUNTS,
+                                           .id = library_text_slice(prefix)};
     struct list list = {.deliver = deliver_accounts, .each_account = each, .ctx = ctx};
     return read_pages(ledger, request, &list);
 }
@@ -180,7 +181,8 @@ enum flotilla_code flotilla_ledger_accounts(const struct flotilla_ledger *ledger
 enum flotilla_code flotilla_ledger_pending(const struct flotilla_ledger *ledger,
                                            const char *account, flotilla_transfer_fn *each,
                                            void *ctx) {
-    const struct ledger_request request = {.op = LEDGER_LIST_PENDING, .id = library_text_slice(account)};
+    const struct ledger_request request = {.op = LEDGER_LIST_PENDING,
+                                           .id = library_text_slice(account)};
     struct list list = {.deliver = deliver_transfers, .each_transfer = each, .ctx = ctx};
     return read_pages(ledger, request, &list);
 }

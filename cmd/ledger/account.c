@@ -18,9 +18,10 @@ static const struct config_option account_options[] = {
 
 static const struct config_table account_table = {
     .command = "ledger account",
-    .synopsis = "Prints an account's present terms, and its posted, held and available amounts now "
-                "or at a past moment. Exit codes: 0 exact, 1 there is no such account, or a warning "
-                "says why the amounts are not exact, 2 usage error, 3 timed out, 5 permission denied.",
+    .synopsis =
+        "Prints an account's present terms, and its posted, held and available amounts now "
+        "or at a past moment. Exit codes: 0 exact, 1 there is no such account, or a warning "
+        "says why the amounts are not exact, 2 usage error, 3 timed out, 5 permission denied.",
     .examples = "  flotilla ledger account shop ada\n"
                 "  flotilla ledger account shop ada --at '2026-12-01 00:00 UTC'\n",
     TABLE_OPTIONS(account_options),
@@ -34,9 +35,10 @@ static const struct config_option accounts_options[] = {
 
 static const struct config_table accounts_table = {
     .command = "ledger accounts",
-    .synopsis = "Lists the accounts whose ids begin with PREFIX, with their balances, in the order "
-                "of their ids. Each 1,000 accounts are read at a moment of their own. Exit codes: 0 "
-                "done, 2 usage error, 3 timed out, 5 permission denied.",
+    .synopsis =
+        "Lists the accounts whose ids begin with PREFIX, with their balances, in the order "
+        "of their ids. Each 1,000 accounts are read at a moment of their own. Exit codes: 0 "
+        "done, 2 usage error, 3 timed out, 5 permission denied.",
     .examples = "  flotilla ledger accounts shop\n"
                 "  flotilla ledger accounts shop seller/ --csv >sellers.csv\n",
     TABLE_OPTIONS(accounts_options),
@@ -95,7 +97,8 @@ static void add_row(struct ledger_listing *listing, const struct ledger_account 
     const struct ledger_balances *balances = &account->balances;
     const uint8_t decimals = account->terms.decimals;
     ledger_listing_add(listing, account->id);
-    ledger_listing_add_amount(listing, ledger_posted(balances->available, balances->held), decimals);
+    ledger_listing_add_amount(listing, ledger_posted(balances->available, balances->held),
+                              decimals);
     ledger_listing_add_amount(listing, balances->held, decimals);
     ledger_listing_add_amount(listing, balances->available, decimals);
     ledger_listing_add_text(listing, account->terms.currency);
@@ -103,9 +106,13 @@ static void add_row(struct ledger_listing *listing, const struct ledger_account 
 }
 
 static int print_accounts(struct ledger_session *session, void *target) {
-    static const struct table_column columns[] = {
-        {"account", TABLE_TEXT},  {"posted", TABLE_NUMBER}, {"held", TABLE_NUMBER},
-        {"available", TABLE_NUMBER}, {"currency", TABLE_TEXT}, {"state", TABLE_TEXT}, {0}};
+    static const struct table_column columns[] = {{"account", TABLE_TEXT},
+                                                  {"posted", TABLE_NUMBER},
+                                                  {"held", TABLE_NUMBER},
+                                                  {"available", TABLE_NUMBER},
+                                                  {"currency", TABLE_TEXT},
+                                                  {"state", TABLE_TEXT},
+                                                  {0}};
     const struct account_options *options = target;
     struct ledger_request request = {
         .op = LEDGER_LIST_ACCOUNTS, .id = ledger_operand(session, 1), .limit = LEDGER_PAGE_MAX};
@@ -115,8 +122,8 @@ static int print_accounts(struct ledger_session *session, void *target) {
         page = ledger_ask(session, request);
         for (uint32_t i = 0; i < page->account_count; i++)
             if (listing.form == LEDGER_LISTING_JSON)
-                ledger_listing_add_json_take(&listing,
-                                             ledger_json_account(json_object(), &page->accounts[i]));
+                ledger_listing_add_json_take(
+                    &listing, ledger_json_account(json_object(), &page->accounts[i]));
             else
                 add_row(&listing, &page->accounts[i]);
         request.cursor = page->cursor;

@@ -11,7 +11,8 @@
 /* A spreadsheet may skip blanks and quotes before a formula. With its own ' among the marks, a
  * reader can always take one ' away. */
 static bool looks_like_formula(struct slice text) {
-    static const char *const marks[] = {"=", "+", "-", "@", "'", "\uff1d", "\uff0b", "\uff0d", "\uff20"};
+    static const char *const marks[] = {"=",      "+",      "-",      "@",     "'",
+                                        "\uff1d", "\uff0b", "\uff0d", "\uff20"};
     while (text.len > 0 && (text.data[0] <= ' ' || text.data[0] == '"'))
         text = slice_make(text.data + 1, text.len - 1);
     for (size_t i = 0; i < sizeof(marks) / sizeof(*marks); i++)

@@ -6,9 +6,10 @@
 #include "base/table.h"
 #include "cmd/ledger/session.h"
 
-#define LEDGER_CSV_OPTION(type)                                \
-    OPTION_OF(type, "csv", CONFIG_BOOL, csv, "false", "", 0, 0, \
-              "print CSV, also in place of --json; a text that looks like a formula gets a ' first")
+#define LEDGER_CSV_OPTION(type)                           \
+    OPTION_OF(                                            \
+        type, "csv", CONFIG_BOOL, csv, "false", "", 0, 0, \
+        "print CSV, also in place of --json; a text that looks like a formula gets a ' first")
 
 enum ledger_listing_form {
     LEDGER_LISTING_ALIGNED,

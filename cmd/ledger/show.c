@@ -30,9 +30,10 @@ static const struct config_option pending_options[] = {
 
 static const struct config_table pending_table = {
     .command = "ledger pending",
-    .synopsis = "Lists the open pending transfers that name an account, in no particular order, "
-                "each with the amount of that account's leg. Exit codes: 0 done, 1 there is no such "
-                "account, 2 usage error, 3 timed out, 5 permission denied.",
+    .synopsis =
+        "Lists the open pending transfers that name an account, in no particular order, "
+        "each with the amount of that account's leg. Exit codes: 0 done, 1 there is no such "
+        "account, 2 usage error, 3 timed out, 5 permission denied.",
     .examples = "  flotilla ledger pending shop ada\n",
     TABLE_OPTIONS(pending_options),
     LEDGER_OPERANDS(struct show_options, " ACCOUNT", 2, 2),
@@ -148,8 +149,9 @@ static void add_pending(struct ledger_listing *listing, const struct ledger_hist
 }
 
 static int list_pending(struct ledger_session *session, void *target) {
-    static const struct table_column columns[] = {{"time", TABLE_TEXT}, {"transfer", TABLE_TEXT},
-        {"amount", TABLE_NUMBER}, {"currency", TABLE_TEXT}, {"expires", TABLE_TEXT}, {0}};
+    static const struct table_column columns[] = {
+        {"time", TABLE_TEXT},     {"transfer", TABLE_TEXT}, {"amount", TABLE_NUMBER},
+        {"currency", TABLE_TEXT}, {"expires", TABLE_TEXT},  {0}};
     const struct show_options *options = target;
     struct ledger_request request = {.op = LEDGER_LIST_PENDING, .id = ledger_operand(session, 1)};
     const struct ledger_reply *reply = ledger_ask_for_account(session, request.id);
@@ -172,7 +174,12 @@ static int run_command(const struct command_args *args) {
                        args->table == &show_table ? show_transfer : list_pending);
 }
 
-const struct command command_ledger_show = {.name = "show",
-    .help = "print a transfer with its state, legs and reversals", .run = run_command, .table = &show_table};
+const struct command command_ledger_show = {
+    .name = "show",
+    .help = "print a transfer with its state, legs and reversals",
+    .run = run_command,
+    .table = &show_table};
 const struct command command_ledger_pending = {.name = "pending",
-    .help = "list an account's open pending transfers", .run = run_command, .table = &pending_table};
+                                               .help = "list an account's open pending transfers",
+                                               .run = run_command,
+                                               .table = &pending_table};

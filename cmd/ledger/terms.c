@@ -3,8 +3,9 @@
 #include "cmd/ledger/print.h"
 #include "cmd/ledger/typed.h"
 
-#define EXIT_CODES                                                                              \
-    " Exit codes: 0 done, now or earlier, 1 not possible (the message says why), 2 usage error, 3 " \
+#define EXIT_CODES                                                                                \
+    " Exit codes: 0 done, now or earlier, 1 not possible (the message says why), 2 usage error, " \
+    "3 "                                                                                          \
     "timed out and nothing was changed, 4 outcome unknown (run it again), 5 permission denied."
 
 struct terms_options {
@@ -24,7 +25,8 @@ static const struct config_option open_options[] = {
            "0 to 30; if empty, those of ISO 4217 for a code of three letters, and otherwise 0"),
     OPTION("floor", CONFIG_TEXT, floor, "0", "", 0, 0,
            "the least available amount, or none for an account that stands for the outside world"),
-    OPTION("ceiling", CONFIG_TEXT, ceiling, "none", "", 0, 0, "the greatest posted amount, or none"),
+    OPTION("ceiling", CONFIG_TEXT, ceiling, "none", "", 0, 0,
+           "the greatest posted amount, or none"),
     OPTION("data", CONFIG_TEXT, data, "", "", 0, 0, DATA_HELP),
     OPTION("importing", CONFIG_BOOL, importing, "false", "", 0, 0,
            "take only past transfers, until `flotilla ledger seal`"),
@@ -65,13 +67,14 @@ static const struct config_table update_table = {
 
 static const struct config_option state_options[] = {LEDGER_OPTIONS(struct terms_options)};
 
-#define STATE_TABLE(word, text)                                                                   \
-    {                                                                                             \
-        .command = "ledger " word,                                                                \
-        .synopsis = text " It takes the accounts in turn, and stops at the first failure. It needs " \
-                         "the permission ledger-admin." EXIT_CODES,                                \
-        .examples = "  flotilla ledger " word " shop ada\n", TABLE_OPTIONS(state_options),        \
-        LEDGER_OPERANDS(struct terms_options, " ACCOUNT...", 2, SIZE_MAX)                         \
+#define STATE_TABLE(word, text)                                                              \
+    {                                                                                        \
+        .command = "ledger " word,                                                           \
+        .synopsis =                                                                          \
+            text " It takes the accounts in turn, and stops at the first failure. It needs " \
+                 "the permission ledger-admin." EXIT_CODES,                                  \
+        .examples = "  flotilla ledger " word " shop ada\n", TABLE_OPTIONS(state_options),   \
+        LEDGER_OPERANDS(struct terms_options, " ACCOUNT...", 2, SIZE_MAX)                    \
     }
 
 static const struct config_table freeze_table =
@@ -227,12 +230,20 @@ static int run_state(const struct command_args *args) {
 const struct command command_ledger_open = {
     .name = "open", .help = "open an account", .run = run_terms, .table = &open_table};
 const struct command command_ledger_update = {.name = "update",
-    .help = "change an account's floor, ceiling or data", .run = run_terms, .table = &update_table};
+                                              .help = "change an account's floor, ceiling or data",
+                                              .run = run_terms,
+                                              .table = &update_table};
 const struct command command_ledger_freeze = {.name = "freeze",
-    .help = "keep accounts from paying", .run = run_state, .table = &freeze_table};
+                                              .help = "keep accounts from paying",
+                                              .run = run_state,
+                                              .table = &freeze_table};
 const struct command command_ledger_unfreeze = {.name = "unfreeze",
-    .help = "let frozen accounts pay again", .run = run_state, .table = &unfreeze_table};
-const struct command command_ledger_seal = {.name = "seal",
-    .help = "end the import of accounts", .run = run_state, .table = &seal_table};
+                                                .help = "let frozen accounts pay again",
+                                                .run = run_state,
+                                                .table = &unfreeze_table};
+const struct command command_ledger_seal = {
+    .name = "seal", .help = "end the import of accounts", .run = run_state, .table = &seal_table};
 const struct command command_ledger_close = {.name = "close",
-    .help = "close empty accounts for good", .run = run_state, .table = &close_table};
+                                             .help = "close empty accounts for good",
+                                             .run = run_state,
+                                             .table = &close_table};

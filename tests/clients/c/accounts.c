@@ -21,7 +21,8 @@ static void set_up(void) {
                                            .addresses = getenv("LIBRARY_ROUTER"),
                                            .certs_dir = getenv("FLOTILLA_CERTS_DIR")};
     char error[FLOTILLA_ERROR_BYTES];
-    shop = (struct flotilla_ledger){flotilla_connect(&config, error), criterion_current_test->name, 60000};
+    shop = (struct flotilla_ledger){flotilla_connect(&config, error), criterion_current_test->name,
+                                    60000};
     cr_assert(shop.db, "%s", error);
     OK(flotilla_ledger_open(&shop, "bank", "EUR", ACCOUNT(.floor = "none")));
     OK(flotilla_ledger_open(&shop, "ada", "EUR", NULL));
@@ -40,7 +41,8 @@ static void expect_refusal(enum flotilla_code code, enum flotilla_refusal refusa
     cr_assert_eq(flotilla_last(shop.db)->refusal, refusal, "%s", flotilla_last(shop.db)->text);
 }
 
-static const struct flotilla_decline *expect_decline(enum flotilla_code code, enum flotilla_cause cause) {
+static const struct flotilla_decline *expect_decline(enum flotilla_code code,
+                                                     enum flotilla_cause cause) {
     expect_refusal(code, FLOTILLA_REFUSAL_DECLINED);
     cr_assert_eq(flotilla_last(shop.db)->decline->cause, cause, "%s", flotilla_last(shop.db)->text);
     return flotilla_last(shop.db)->decline;
@@ -70,14 +72,21 @@ Test(accounts, an_id_keeps_its_first_outcome) {
     cr_assert(flotilla_last(shop.db)->replayed && flotilla_last(shop.db)->version == version);
     expect_refusal(flotilla_ledger_transfer(&shop, "order", PAY("ada", "bob", "1000"), NULL),
                    FLOTILLA_REFUSAL_MISMATCH);
-    cr_assert_eq(expect_decline(flotilla_ledger_transfer(&shop, "again", PAY("ada", "bob", "1"), options),
-                       FLOTILLA_CAUSE_OPERATION)->refusal, FLOTILLA_REFUSAL_EXISTS);
+    cr_assert_eq(
+        expect_decline(flotilla_ledger_transfer(&shop, "again", PAY("ada", "bob", "1"), options),
+                       FLOTILLA_CAUSE_OPERATION)
+            ->refusal,
+        FLOTILLA_REFUSAL_EXISTS);
     flotilla_command_free(order);
-    cr_assert_str_eq(expect_decline(flotilla_ledger_transfer(&shop, "big", PAY("ada", "bob", "4001"), NULL),
-                       FLOTILLA_CAUSE_INSUFFICIENT_FUNDS)->account, "ada");
+    cr_assert_str_eq(
+        expect_decline(flotilla_ledger_transfer(&shop, "big", PAY("ada", "bob", "4001"), NULL),
+                       FLOTILLA_CAUSE_INSUFFICIENT_FUNDS)
+            ->account,
+        "ada");
     cr_assert_eq(look_up("big")->state, FLOTILLA_TRANSFER_DECLINED);
     cr_assert_str_eq(look_up("order")->data.data, "tea");
-    EXPECT(flotilla_ledger_transfer(&shop, "odd", PAY("ada", "bob", "1.50"), NULL), FLOTILLA_INVALID);
+    EXPECT(flotilla_ledger_transfer(&shop, "odd", PAY("ada", "bob", "1.50"), NULL),
+           FLOTILLA_INVALID);
     expect_refusal(flotilla_ledger_look_up(&shop, "odd", &none), FLOTILLA_REFUSAL_MISSING);
     cr_assert_str_eq(account_at("ada", 0)->balances->posted, "4000");
     cr_assert_str_eq(account_at("ada", version - 1)->balances->posted, "5000");
@@ -85,7 +94,8 @@ Test(accounts, an_id_keeps_its_first_outcome) {
 
 Test(accounts, an_update_leaves_what_it_does_not_name) {
     const uint32_t decimals = 8;
-    OK(flotilla_ledger_open(&shop, "coin", "BTC", ACCOUNT(.decimals = &decimals, .data = T("cold"))));
+    OK(flotilla_ledger_open(&shop, "coin", "BTC",
+                            ACCOUNT(.decimals = &decimals, .data = T("cold"))));
     OK(flotilla_ledger_update(&shop, "coin", ACCOUNT(.ceiling = "7")));
     const struct flotilla_account *coin = account_at("coin", 0);
     cr_assert(coin->decimals == 8 && coin->data.len == 4);
@@ -93,7 +103,8 @@ Test(accounts, an_update_leaves_what_it_does_not_name) {
     cr_assert_str_eq(coin->ceiling, "7");
     EXPECT(flotilla_ledger_update(&shop, "coin", ACCOUNT(.floor = "")), FLOTILLA_INVALID);
     OK(flotilla_ledger_freeze(&shop, "ada"));
-    expect_decline(flotilla_ledger_transfer(&shop, "t", PAY("ada", "bob", "1"), NULL), FLOTILLA_CAUSE_FROZEN);
+    expect_decline(flotilla_ledger_transfer(&shop, "t", PAY("ada", "bob", "1"), NULL),
+                   FLOTILLA_CAUSE_FROZEN);
     OK(flotilla_ledger_unfreeze(&shop, "ada"));
     expect_decline(flotilla_ledger_close_account(&shop, "ada"), FLOTILLA_CAUSE_NOT_EMPTY);
     OK(flotilla_ledger_close_account(&shop, "bob"));
@@ -101,7 +112,8 @@ Test(accounts, an_update_leaves_what_it_does_not_name) {
 }
 
 Test(accounts, a_pending_transfer_is_posted_in_part_and_reversed) {
-    OK(flotilla_ledger_authorize(&shop, "ride", PAY("ada", "bob", "3000"), TRANSFER(.expires_in_ms = 3600000)));
+    OK(flotilla_ledger_authorize(&shop, "ride", PAY("ada", "bob", "3000"),
+                                 TRANSFER(.expires_in_ms = 3600000)));
     cr_assert_str_eq(account_at("ada", 0)->balances->available, "2000");
     OK(flotilla_ledger_post(&shop, "fare", "ride", PAY("ada", "bob", "2400"), NULL));
     expect_decline(flotilla_ledger_void(&shop, "ride"), FLOTILLA_CAUSE_ALREADY_POSTED);
@@ -134,7 +146,8 @@ Test(accounts, a_batch_has_separate_outcomes_and_lists_follow_their_cursors) {
     const struct flotilla_leg legs[] = {{"ada", "-1"}, {"bob", "1"}, {"nobody", "-1"}};
     const struct flotilla_transfer_outcome *outcomes = NULL;
     const struct flotilla_account_statement *statement = NULL;
-    struct flotilla_new_transfer batch[MANY + 2] = {{"stranger", legs + 1, 2}, {"unbalanced", legs, 3}};
+    struct flotilla_new_transfer batch[MANY + 2] = {{"stranger", legs + 1, 2},
+                                                    {"unbalanced", legs, 3}};
     char ids[MANY][16];
     unsigned counts[3] = {0};
     for (unsigned i = 0; i < MANY; i++) {
@@ -147,7 +160,8 @@ Test(accounts, a_batch_has_separate_outcomes_and_lists_follow_their_cursors) {
     cr_assert(outcomes[MANY + 1].code == FLOTILLA_OK && outcomes[MANY + 1].version > 0);
     OK(flotilla_ledger_pending(&shop, "ada", count_transfer, &counts[0]));
     OK(flotilla_ledger_accounts(&shop, "b", count_first_account, &counts[1]));
-    OK(flotilla_ledger_statement(&shop, "ada",
+    OK(flotilla_ledger_statement(
+        &shop, "ada",
         SIZED(flotilla_account_statement_options, .newest_first = true, .with_pending = true),
         count_entry, &counts[2], &statement));
     cr_assert(counts[0] == MANY && counts[1] == 1 && counts[2] == MANY + 1 && statement->exact);
@@ -155,7 +169,8 @@ Test(accounts, a_batch_has_separate_outcomes_and_lists_follow_their_cursors) {
 }
 
 Test(accounts, an_import_keeps_its_dates) {
-    const struct flotilla_new_transfer past = {"past", PAY("old", "older", "7"), TRANSFER(.time_ms = YEAR_2017_MS)};
+    const struct flotilla_new_transfer past = {"past", PAY("old", "older", "7"),
+                                               TRANSFER(.time_ms = YEAR_2017_MS)};
     const struct flotilla_transfer_outcome *outcomes = NULL;
     OK(flotilla_ledger_open(&shop, "old", "EUR", ACCOUNT(.importing = true)));
     OK(flotilla_ledger_open(&shop, "older", "EUR", ACCOUNT(.importing = true)));

@@ -284,6 +284,11 @@ static enum flotilla_code balance(struct flotilla_command *command) {
     return code;
 }
 
+static enum flotilla_code open_account(struct flotilla_command *command) {
+    const struct flotilla_ledger ledger = {db, "drivers", timeout_ms};
+    return flotilla_ledger_open(&ledger, words[0], "EUR", NULL);
+}
+
 /* Of any size that fits in a line. */
 static struct flotilla_element integer_of(const char *text) {
     static uint8_t magnitude[255];
@@ -317,27 +322,17 @@ static enum flotilla_code tuple(struct flotilla_command *command) {
 static const struct {
     const char *name;
     enum flotilla_code (*run)(struct flotilla_command *command);
-} commands[] = {{"put", put},
-                {"get", get},
-                {"reserve", reserve},
-                {"scan", scan},
-                {"watch", watch},
-                {"count", count},
-                {"book", book},
-                {"increment", increment},
-                {"lease", lease},
-                {"lock", lock},
-                {"hold", hold},
-                {"confirm", confirm},
-                {"release", release},
-                {"clamp", clamp},
-                {"clamp_in_txn", clamp_in_txn},
-                {"pay", pay},
-                {"pay_in_txn", pay_in_txn},
-                {"look_up", look_up},
-                {"statement", statement},
-                {"balance", balance},
-                {"tuple", tuple}};
+} commands[] = {{"put", put},         {"get", get},
+                {"reserve", reserve}, {"scan", scan},
+                {"watch", watch},     {"count", count},
+                {"book", book},       {"increment", increment},
+                {"lease", lease},     {"lock", lock},
+                {"hold", hold},       {"open_account", open_account},
+                {"confirm", confirm}, {"release", release},
+                {"clamp", clamp},     {"clamp_in_txn", clamp_in_txn},
+                {"pay", pay},         {"pay_in_txn", pay_in_txn},
+                {"look_up", look_up}, {"statement", statement},
+                {"balance", balance}, {"tuple", tuple}};
 
 static void print_outcome(enum flotilla_code code) {
     static const char *const reasons[] = {"none",

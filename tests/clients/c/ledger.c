@@ -55,6 +55,12 @@ static const char *value_of(const char *key) {
     return row.value.data;
 }
 
+Test(ledger, only_a_server_keeps_accounts) {
+    const struct flotilla_ledger shop = {db, "shop", 60000};
+    EXPECT(flotilla_ledger_open(&shop, "ada", "EUR", NULL),
+           getenv("LIBRARY_PLACEMENT") ? FLOTILLA_INVALID : FLOTILLA_OK);
+}
+
 Test(ledger, a_wide_amount_is_never_cut) {
     OK(flotilla_write(db, add("wide", WIDE, ADD(.wide = true)), NULL));
     cr_assert_eq(flotilla_last(db)->number_count, 0);

@@ -61,6 +61,7 @@ class Switches(unittest.TestCase):
         for words in ("user add ada", "role add all", "user grant ada all"):
             self.east.admin(*words.split())
         self.east.admin("role", "grant", "all", "read,write", "")
+        self.east.admin("role", "grant", "all", "ledger", "@ledger:drivers/")
         self.east.admin("user", "password", "ada", "--new-password-file", self.password)
 
     def launch(self, process):
@@ -172,6 +173,8 @@ class Switches(unittest.TestCase):
         for client, hold, lease in held:
             client.expect(f"confirm {hold}")
             client.expect(f"put leased 1 {lease}")
+        idlers[0].expect("open_account late")  # in C
+        self.assertIn(b"@ledger:drivers/d:late", stored_rows(west))
         self.check_writes_reach(west, self.clients(east, west), "late")
         self.check_locks_last_until_stolen(leaders, idlers[0])
 

@@ -12,10 +12,14 @@ import pathlib
 import pty
 import re
 import subprocess
+import sys
 import unittest
 from typing import Any
 
 import cluster
+
+sys.path.insert(0, f"{cluster.ROOT}/clients/python")
+import flotilla  # noqa: E402
 
 MILLISECOND = 1 << 18  # in versions
 PATIENCE = ("--timeout-ms", "60000")
@@ -36,7 +40,8 @@ class Commands(unittest.TestCase):
         self.ledger("open", "bank", "EUR", "--floor", "none")
         for account in "ada", "seller", "fees":
             self.ledger("open", account, "EUR")
-        self.funded = int(self.one("transfer", "fund", "bank=-50.00", "ada=50.0")["transfer"]["version"])
+        self.funded = int(self.one("transfer", "fund", "bank=-50.00",
+                                   "ada=50.0")["transfer"]["version"])
 
     def flotilla(self, *words: str, code: int = 0, text: str = "") -> tuple[str, str]:
         done = subprocess.run([cluster.BIN, *words], input=text, text=True, capture_output=True,
@@ -89,9 +94,11 @@ class Commands(unittest.TestCase):
             self.assertIn(why, self.ledger("transfer", "t", f"ada=-{amount}", "fees=10.00", code=2))
         self.assertIn("no integer", self.ledger("transfer", "t", "ada=-1.00", "fees=1.00",
                                                 "--minor-units", code=2))
-        self.assertIn("EUR sum to -0.30", self.ledger("transfer", "t", "ada=-1.00", "fees=0.70", code=2))
+        self.assertIn("EUR sum to -0.30",
+                      self.ledger("transfer", "t", "ada=-1.00", "fees=0.70", code=2))
         self.assertIn("no leg", self.ledger("transfer", "t", "ada", "fees=1.00", code=2))
-        self.assertIn("no account adda", self.ledger("transfer", "t", "adda=-1.00", "fees=1.00", code=1))
+        self.assertIn("no account adda",
+                      self.ledger("transfer", "t", "adda=-1.00", "fees=1.00", code=1))
         self.assertIn("decimal point", self.ledger("update", "ada", "--ceiling", "500", code=2))
         self.assertIn("is empty", self.ledger("open", "eve", "EUR", "--floor", "", code=2))
         self.ledger("show", "t", code=1)
@@ -111,7 +118,7 @@ class Commands(unittest.TestCase):
         self.assertEqual(self.one("open", "ada", "USD", code=1)["outcome"], "mismatch")
         self.ledger("update", "ada", "--ceiling", "60.00", "--data", "A\x1b[2J")
         self.assertRegex(self.ledger("account", "ada"),
-                         r"floor +0.00\nceiling +60.00\ndata +A\\x1b\[2J\n(.*\n)*available +50.00\n")
+                         r"floor +0.00\nceiling +60.00\ndata +A\\x1b\[2J\n(.*\n)*available +50.00")
         told = self.one("update", "ada", "--data", "")["account"]
         self.assertEqual((told["data"], told["ceiling"]), ("", "6000"))
         self.ledger("freeze", "ada", "seller")
@@ -123,13 +130,15 @@ class Commands(unittest.TestCase):
         self.ledger("open", "old", "EUR", "--importing")
         self.assertIn("ledger seal", self.ledger("unfreeze", "old", code=1))
         for command in "account", "entries":
-            self.assertIn("not exact: the account is importing", self.ledger(command, "old", code=1))
+            self.assertIn("not exact: the account is importing",
+                          self.ledger(command, "old", code=1))
         self.ledger("seal", "old")
         self.assertEqual([told["state"] for told in self.objects("accounts")],
                          ["open", "open", "closed", "open", "frozen"])
 
     def test_pending_transfers_and_reversals(self) -> None:
-        self.ledger("authorize", "ride", "ada=-30.00", "seller=30.00", "fees=0", "--expires-in", "1h")
+        self.ledger("authorize", "ride", "ada=-30.00", "seller=30.00", "fees=0", "--expires-in",
+                    "1h")
         self.ledger("authorize", "spare", "ada=-5.00", "seller=5.00")
         self.assertEqual({(row["transfer"], row["amount"], bool(row["expires"]))
                           for row in self.rows("pending", "ada")},
@@ -148,7 +157,8 @@ class Commands(unittest.TestCase):
         self.assertEqual(self.amounts("ada"), ("5000", "0", "5000"))
         self.assertEqual(self.objects("pending", "ada"), [])
         self.ledger("authorize", "brief", "ada=-5.00", "seller=5.00", "--expires-in", "1ms")
-        cluster.wait_until("it expires", lambda: self.one("show", "brief")["state"] == "expired", 120, 0.2)
+        cluster.wait_until("it expires", lambda: self.one("show", "brief")["state"] == "expired",
+                           120, 0.2)
         self.assertIn("expired", self.ledger("void", "brief"))
 
     def check_adds_up(self, rows: list[dict[str, str]], opening: str, *transfers: str) -> None:
@@ -166,8 +176,10 @@ class Commands(unittest.TestCase):
         self.ledger("post", "fare", "--of", "ride", "ada=-24.00", "seller=24.00")
         self.ledger("authorize", "open", "ada=-3.00", "seller=3.00")
         self.check_adds_up(self.rows("entries", "ada"), "0.00", "fund", "a", "fare")
-        self.check_adds_up(self.rows("entries", "ada", "--newest-first")[::-1], "0.00", "fund", "a", "fare")
-        self.check_adds_up(self.rows("entries", "ada", "--after", str(self.funded), "--until", paid),
+        self.check_adds_up(self.rows("entries", "ada", "--newest-first")[::-1], "0.00", "fund", "a",
+                           "fare")
+        self.check_adds_up(self.rows("entries", "ada", "--after", str(self.funded), "--until",
+                                     paid),
                            "50.00", "a")
         self.check_adds_up(self.rows("entries", "ada", "--after", "now"), "25.00")
         self.check_adds_up(self.rows("entries", "ada", "--newest-first", "--limit", "2")[::-1],
@@ -178,21 +190,46 @@ class Commands(unittest.TestCase):
                          ["0.00", "0.00", "30.00", "30.00", "0.00", "3.00", "3.00"])
         *entries, end = self.objects("entries", "ada", "--after", str(self.funded))
         self.assertEqual(([entry["amount"] for entry in entries], end["opening"]["posted"],
-                          end["closing"]["posted"], end["exact"]), (["-100", "-2400"], "5000", "2500", True))
+                          end["closing"]["posted"], end["exact"]), (["-100", "-2400"], "5000",
+                                                                    "2500", True))
         self.assertEqual(self.amounts("ada", "--at", paid), ("4900", "3000", "1900"))
         future = str(self.funded + 3_600_000 * MILLISECOND)
         self.assertIn("has only reached", self.ledger("entries", "ada", "--until", future, code=1))
         self.flotilla("put", f"@ledger:{self.name}/a:ada/available", "7")
         self.assertIn("ledger check", self.ledger("entries", "ada", "--until", "now", code=1))
 
+    def test_archived_entries_become_the_opening_balance(self) -> None:
+        paid = self.one("transfer", "a", "ada=-1.00", "fees=1.00")["transfer"]["version"]
+        self.ledger("transfer", "b", "ada=-2.00", "fees=2.00")
+        self.ledger("archive", "--until", paid, "--to", self.servers.path("archive"))
+        self.check_adds_up(self.rows("entries", "ada"), "49.00", "b")
+        self.check_adds_up(self.rows("entries", "ada", "--newest-first")[::-1], "49.00", "b")
+        self.check_adds_up(self.rows("entries", "ada", "--until", paid), "49.00")
+        for command, flag in ("account", "--at"), ("entries", "--until"):
+            self.assertIn("archived", self.ledger(command, "ada", flag, str(self.funded), code=1))
+
+    def test_lists_go_on_behind_their_first_page(self) -> None:
+        legs = {"ada": -1, "fees": 1}
+        batch = [flotilla.NewTransfer(f"t{number}", legs, "pending" if number < 110 else "transfer")
+                 for number in range(1010)]
+        with flotilla.Client(self.servers.router_address, timeout=120) as db:
+            self.assertTrue(all(outcome.done for outcome in db.ledger(self.name).batch(batch)))
+        self.assertEqual(len(self.rows("pending", "ada")), 110)
+        rows = self.rows("entries", "ada")
+        self.assertEqual((len(rows), rows[-1]["balance"]), (903, "41.00"))
+        self.check_adds_up(self.rows("entries", "ada", "--newest-first")[::-1], "0.00",
+                           *(row["transfer"] for row in rows[1:-1]))
+
     def test_ids_stay_text(self) -> None:
-        ids = {"=1+1": "'=1+1", " @SUM(1)": "' @SUM(1)", 'a,"b";-2': 'a,"b";\'-2', "'x": "''x", "é-1": "é-1"}
+        ids = {"=1+1": "'=1+1", " @SUM(1)": "' @SUM(1)", 'a,"b";-2': 'a,"b";\'-2', "'x": "''x",
+               "é-1": "é-1"}
         for name in ids:
             self.ledger("transfer", name, "ada=-1.00", "fees=1.00")
         rows = self.rows("entries", "ada")[2:-1]
         self.assertEqual([(row["transfer"], row["amount"]) for row in rows],
                          [(shown, "-1.00") for shown in ids.values()])
-        self.assertEqual([told["transfer"] for told in self.objects("entries", "ada")[1:-1]], list(ids))
+        self.assertEqual([told["transfer"] for told in self.objects("entries", "ada")[1:-1]],
+                         list(ids))
 
     def test_a_terminal_gets_aligned_columns(self) -> None:
         ours, theirs = pty.openpty()
@@ -209,8 +246,10 @@ class Commands(unittest.TestCase):
         self.assertIn("\nada\t50.00\t0.00\t50.00\tEUR\topen\n", self.ledger("accounts"))
 
     def test_the_interactive_shell_passes_its_options_on(self) -> None:
-        script = f"ledger transfer {self.name} t ada=-1.00 fees=1.00\nledger account {self.name} fees\n"
-        made, account = map(json.loads, self.flotilla("shell", "--json", text=script)[0].splitlines())
+        script = (f"ledger transfer {self.name} t ada=-1.00 fees=1.00\n"
+                  f"ledger account {self.name} fees\n")
+        made, account = map(json.loads,
+                            self.flotilla("shell", "--json", text=script)[0].splitlines())
         self.assertEqual((made["outcome"], account["posted"]), ("done", "100"))
 
     def test_a_silent_router_leaves_time_for_the_next(self) -> None:
@@ -242,6 +281,28 @@ class Commands(unittest.TestCase):
         [expected] = re.findall(r"```csv\n(.*?)```", page, re.S)
         times = re.compile(r"^20.*?Z", re.M)
         self.assertIn(times.sub("", expected), times.sub("", printed))
+
+
+class Users(unittest.TestCase):
+    def test_a_denied_transfer_may_have_been_done_before(self) -> None:
+        with cluster.Cluster(nodes=1, ranges=1, secure=True) as servers:
+            def as_till(*words: str) -> tuple[int, str, str]:
+                told: tuple[int, str, str] = cluster.run(
+                    ["ledger", *words, "--router", servers.router_address, "--certs-dir", certs])
+                return told
+
+            certs = servers.issue("till", "user:till")
+            for words in ("role add till", "role grant till ledger @ledger:shop/", "user add till",
+                          "user grant till till"):
+                servers.admin(*words.split())
+            cluster.wait_until("the till may open an account",
+                               lambda: as_till("open", "shop", "ada", "EUR")[0] == 0, 120, 0.2)
+            code, _, error = as_till("freeze", "shop", "ada", *PATIENCE)
+            self.assertEqual((code, "ledger-admin" in error), (5, True), error)
+            code, printed, _ = as_till("transfer", "bank", "t", "a=-1.00", "b=1.00", "--json",
+                                       *PATIENCE)
+            told = json.loads(printed)
+            self.assertEqual((code, told["outcome"], told["denied"]), (4, "unknown", True))
 
 
 if __name__ == "__main__":
