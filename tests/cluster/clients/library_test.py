@@ -11,7 +11,10 @@ import shlex
 import signal
 import subprocess
 import tempfile
+import threading
 import unittest
+
+import grpc
 
 import cluster
 from cluster import Cluster, run, wait_until
@@ -197,19 +200,24 @@ class Library(unittest.TestCase):
                 self.assertEqual(read.result(), 0)
 
     @unittest.skipIf(SANITIZED, "Python cannot load a sanitized library")
-    def test_a_call_of_a_ledger_passes_a_router_that_falls_silent(self):
+    def test_a_call_of_a_ledger_passes_a_server_that_answers_only_pings(self):
         """Each of the many addresses has a short share of the time."""
+        over = threading.Event()
+        never = grpc.unary_unary_rpc_method_handler(lambda request, context: over.wait())
+        stuck = grpc.server(concurrent.futures.ThreadPoolExecutor(1), [
+            grpc.method_handlers_generic_handler("flotilla.v1.Ledger", {"OpenAccount": never})],
+            options=[("grpc.http2.max_ping_strikes", 0)])
+        port = stuck.add_insecure_port("127.0.0.1:0")
+        stuck.start()
+        self.addCleanup(over.set)
+        self.addCleanup(stuck.stop, None)
         library = ctypes.CDLL(str(installed["libdir"] / "libflotilla.so.1"))
         library.flotilla_open.restype = ctypes.c_void_p
         with small_cluster() as c:
-            addresses = ",".join([c.router_address] + [f"127.0.0.1:{c.nodes[0].port}"] * 15)
-            shop = Ledger(library.flotilla_open(addresses.encode()), b"shop", 600_000)
+            addresses = ",".join([f"127.0.0.1:{port}"] + [c.router_address] * 59)
+            shop = Ledger(library.flotilla_open(addresses.encode()), b"shop", 60_000)
             self.addCleanup(library.flotilla_close, ctypes.c_void_p(shop.db))
             self.assertEqual(library.flotilla_ledger_open(ctypes.byref(shop), b"ada", b"EUR", None), 0)
-            c.router.pause()
-            shop.timeout_ms = 16_000
-            self.assertEqual(library.flotilla_ledger_freeze(ctypes.byref(shop), b"ada"), 0)
-            c.router.kill()
 
 
 if __name__ == "__main__":
