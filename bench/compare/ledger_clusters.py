@@ -25,6 +25,7 @@ LEGS_MAX = 100
 BATCH = 250  # transfers with so many legs
 LISTINGS = 20  # in a turn
 TIMEOUT_S = 120
+PATIENCE = ("--timeout-ms", 30000)
 FIRST_DATE = datetime.datetime(2015, 1, 1, tzinfo=datetime.timezone.utc)
 
 
@@ -35,7 +36,7 @@ class CheckedLedger(Ledger):
 
     def check(self) -> None:
         self.cluster.make_current()
-        fleet.flotilla("ledger", "check", NAME, *self.options(), timeout_s=FILL_S_MAX)
+        fleet.flotilla("ledger", "check", NAME, *self.options(), *PATIENCE, timeout_s=FILL_S_MAX)
 
     def as_root(self) -> list[str]:
         return self.options()[:2]
@@ -48,8 +49,7 @@ class LiveLedger(CheckedLedger):
 
     def fill(self, history_bytes: float) -> None:
         fleet.flotilla("bench", "payments", *self.as_root(), "--form", "transfer", "--count", 1,
-                       "--accounts", self.accounts, "--timeout-ms", 30000, "--no-verify",
-                       timeout_s=FILL_S_MAX)
+                       "--accounts", self.accounts, *PATIENCE, "--no-verify", timeout_s=FILL_S_MAX)
         self.listed: set[str] = set()
 
     def pay_from_python(self, form: str, in_flight: int, seconds: int) -> Figures:
@@ -144,7 +144,7 @@ class ImportingLedger(CheckedLedger):
                 self.imported += 1
         began = time.monotonic()
         fleet.flotilla("ledger", "import", NAME, path, "--currency", "EUR", *self.options(),
-                       timeout_s=FILL_S_MAX)
+                       *PATIENCE, timeout_s=FILL_S_MAX)
         return time.monotonic() - began
 
     def import_transfers(self, settings: workloads.Settings) -> Figures:
