@@ -106,7 +106,7 @@ static unsigned leg_of(struct books *books, uint64_t number, txn_amount delta) {
 
 static bool is_unsettled_hold(const struct books *books, uint64_t number) {
     const enum payments_form form = books->config->form;
-    return (form == PAYMENTS_HOLD) &&
+    return (form == PAYMENTS_HOLD || form == PAYMENTS_PENDING) &&
            books->outcomes.data[number] == BENCH_UNKNOWN;
 }
 

@@ -20,7 +20,7 @@ struct slice transfers_id_of_note(struct slice note) {
     const struct slice posting = SLICE_LITERAL(PAYMENTS_POSTING_PREFIX);
     struct ledger_note parts;
     if (!ledger_note_decode(note, &parts)) return SLICE_EMPTY;
-    if (posting.len) return parts.transfer;
+    if (!slice_has_prefix(parts.transfer, posting)) return parts.transfer;
     return slice_make(parts.transfer.data + posting.len, parts.transfer.len - posting.len);
 }
 
