@@ -106,8 +106,8 @@ class Archive(unittest.TestCase):
         _, _, _, _, posted, held = before["ada"][-20]
         self.assertEqual(movements(shop, "ada")[:20],
                          [(until, None, "opening", posted, posted, held), *before["ada"][-19:]])
-        self.assertEqual([shop.account("ada", at).exact for at in (until - 1, until)],
-                         [False, True])
+        past = [shop.account("ada", at) for at in (until - 1, until)]
+        self.assertEqual([account and account.exact for account in past], [False, True])
         self.assertTrue(shop.transfer("buy-0", {"ada": -1, "bob": 1}).replayed)
         shop.void("open")
         prove(self.servers, "shop")
@@ -163,13 +163,14 @@ class Archive(unittest.TestCase):
 
     def test_mistakes_are_refused(self) -> None:
         self.db.ledger("small").open("ada", "EUR")
-        for words, code, text in (
-                ([], 2, "give one of"), (["small", "--key", "a"], 2, "give one of"),
-                (["small", "--account", ""], 2, "is empty"), (["acct/a"], 2, "give --key"),
-                (["--prefix", "@ledger:small/"], 2, "lies in a ledger"),
-                (["--prefix", "@"], 1, "ledgers are left out"), (["none"], 1, "no ledger"),
-                (["small", "--account", "bob"], 1, "no account"),
-                (["--key", "none"], 1, "no journal")):
+        mistakes: tuple[tuple[list[str], int, str], ...] = (
+            ([], 2, "give one of"), (["small", "--key", "a"], 2, "give one of"),
+            (["small", "--account", ""], 2, "is empty"), (["acct/a"], 2, "give --key"),
+            (["--prefix", "@ledger:small/"], 2, "lies in a ledger"),
+            (["--prefix", "@"], 1, "ledgers are left out"), (["none"], 1, "no ledger"),
+            (["small", "--account", "bob"], 1, "no account"),
+            (["--key", "none"], 1, "no journal"))
+        for words, code, text in mistakes:
             with self.subTest(words):
                 self.assertIn(text, self.archive(*words, code=code))
         self.assertIn("only reached", self.archive("small", until="2140-01-01 00:00", code=2))

@@ -7,6 +7,7 @@ import json
 import pathlib
 import re
 import unittest
+from collections.abc import Callable
 from functools import partial
 from typing import Any
 
@@ -86,7 +87,7 @@ class Copies(unittest.TestCase):
 
         now = self.copy.put("clock", "").version
         command(self.target, "import", write_journal(b"ahead", now + SECOND))
-        self.assertGreater(self.copy.get("ahead").version, now + SECOND)
+        self.assertGreater(min(row.version for row in self.copy.scan("ahead")), now + SECOND)
         self.copy.write(add("ahead", -10, note="rent"))
         self.assertEqual([(e.sum, e.gap) for e in entries(self.copy, "ahead")],
                          [(70, False), (60, False)])
@@ -124,10 +125,11 @@ class Copies(unittest.TestCase):
     def marker_while_copied(self, ledger: str) -> bytes:
         """It must have lain there when each row arrived."""
         prefix = prefix_of(ledger)
-        markers = {self.copy.get(prefix, at=version).value
-                   for version in {row.version for row in self.copy.scan(prefix)}}
-        self.assertEqual(len(markers), 1)
-        return bytes(markers.pop())
+        markers = [self.copy.get(prefix, at=version)
+                   for version in {row.version for row in self.copy.scan(prefix)}]
+        self.assertEqual(markers, markers[:1] * len(markers))
+        assert markers[0]
+        return markers[0].value
 
     def test_a_half_copied_ledger_takes_no_call(self) -> None:
         shop, prefix = self.copy.ledger("half"), prefix_of("half")
@@ -139,9 +141,11 @@ class Copies(unittest.TestCase):
 
         self.copy.put(prefix, self.marker_while_copied("half"))
         self.copy.delete_span(prefix + b"t:")
-        for call in (partial(shop.transfer, "fund", {"world": -10**5, "ada": 10**5}),
-                     partial(shop.open, "cy", "EUR"), partial(shop.void, "open"),
-                     partial(shop.look_up, "fund")):
+        calls: list[Callable[..., Any]] = [
+            partial(shop.transfer, "fund", {"world": -10**5, "ada": 10**5}),
+            partial(shop.open, "cy", "EUR"), partial(shop.void, "open"),
+            partial(shop.look_up, "fund")]
+        for call in calls:
             with self.assertRaises(flotilla.Error) as failure:
                 call(timeout=0.2)
             self.assertNotIsInstance(failure.exception, flotilla.Declined)

@@ -8,6 +8,8 @@ import cluster
 sys.path.insert(0, f"{cluster.ROOT}/clients/python")
 import flotilla  # noqa: E402
 
+__all__ = ["command", "content", "entries", "fill", "flotilla", "movements"]
+
 
 def command(servers: Any, *words: Any, code: int = 0) -> str:
     """Runs a command that must exit with that code, and returns its standard error."""
@@ -48,6 +50,7 @@ def fill(shop: flotilla.Ledger, purchases: int = 0) -> None:
 def movements(shop: flotilla.Ledger, account: str, **bounds: Any) -> list[tuple[Any, ...]]:
     """Of a statement that must be exact."""
     statement = shop.statement(account, with_pending=True, **bounds)
-    found = [(e.version, e.transfer, e.kind, e.amount, e.posted, e.held) for e in statement]
+    found: list[tuple[Any, ...]] = [(e.version, e.transfer, e.kind, e.amount, e.posted, e.held)
+                                    for e in statement]
     assert statement.exact
     return found
