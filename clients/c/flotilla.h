@@ -351,8 +351,17 @@ struct flotilla_entry {
     const char *delta, *sum; /* the sum is what the counter held after this add */
     struct flotilla_bytes note;
     bool gap;       /* since the next older entry, the counter was changed or entries are deleted */
-    bool rewritten; /* somebody has put or imported this row */
+    bool rewritten; /* somebody has put this row, here or before it was imported */
 };
+
+enum flotilla_origin {
+    FLOTILLA_ORIGIN_ADDED = 0,    /* an add in this cluster has left it */
+    FLOTILLA_ORIGIN_IMPORTED = 1, /* it was made elsewhere, and has kept its version */
+    FLOTILLA_ORIGIN_OPENING = 2,  /* it stands for the archived entries; its delta is their sum */
+};
+
+/* Of an entry that flotilla_statement has returned, while that is valid. */
+enum flotilla_origin flotilla_entry_origin(const struct flotilla_entry *entry);
 
 struct flotilla_balance {
     const char *sum; /* in a gap, it may only be that of the newest entry up to `at`, or 0 */

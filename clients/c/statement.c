@@ -2,6 +2,22 @@
 #include "clients/c/internal.h"
 #include "clients/c/retry.h"
 
+_Static_assert((int)FLOTILLA_ORIGIN_IMPORTED == TXN_JOURNAL_IMPORTED &&
+                   (int)FLOTILLA_ORIGIN_OPENING == TXN_JOURNAL_OPENING,
+               "origins are passed on as numbers");
+
+/* The released struct cannot grow, so an entry's origin is the byte before its delta. */
+static const char *delta_with_origin(struct arena *arena, const struct txn_journal_entry *entry) {
+    uint8_t *bytes = arena_alloc(arena, 1 + TXN_AMOUNT_TEXT_BYTES_MAX + 1);
+    bytes[0] = (uint8_t)entry->origin;
+    bytes[1 + txn_amount_format(entry->delta, bytes + 1)] = 0;
+    return (const char *)bytes + 1;
+}
+
+enum flotilla_origin flotilla_entry_origin(const struct flotilla_entry *entry) {
+    return (enum flotilla_origin)entry->delta[-1];
+}
+
 static struct flotilla_statement copy_page(struct arena *arena,
                                            const struct router_statement *from) {
     struct flotilla_entry *entries = ARENA_NEW_ARRAY(arena, struct flotilla_entry, from->count + 1);
@@ -9,7 +25,7 @@ static struct flotilla_statement copy_page(struct arena *arena,
         const struct txn_journal_entry *entry = &from->entries[i].entry;
         entries[i] = (struct flotilla_entry){.version = entry->name.version,
                                              .position = entry->name.position,
-                                             .delta = library_amount_text(arena, entry->delta),
+                                             .delta = delta_with_origin(arena, entry),
                                              .sum = library_amount_text(arena, entry->sum),
                                              .note = library_copy_terminated(arena, entry->note),
                                              .gap = from->entries[i].gap,

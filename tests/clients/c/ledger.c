@@ -87,6 +87,20 @@ Test(ledger, nothing_commits_without_an_add_that_was_malformed) {
     cr_assert_str_eq(value_of("half/b"), "");
 }
 
+Test(ledger, an_entry_tells_its_origin) {
+    static const char key[] = "opened\0jfffffffffffffffaffff";
+    struct flotilla_statement page;
+    struct flotilla_command *command = add("opened", "5", ADD(.note = T("new")));
+    flotilla_command_put(command, (struct flotilla_bytes){key, sizeof(key) - 1},
+                         T("opening 0 0 0 "));
+    OK(flotilla_write(db, command, NULL));
+    OK(flotilla_statement(db, T("opened"), NULL, &page));
+    cr_assert_eq(page.count, 2);
+    cr_assert_eq(flotilla_entry_origin(&page.entries[0]), FLOTILLA_ORIGIN_OPENING);
+    cr_assert_eq(flotilla_entry_origin(&page.entries[1]), FLOTILLA_ORIGIN_ADDED);
+    cr_assert_str_eq(page.entries[1].delta, "5");
+}
+
 Test(ledger, a_statement_has_pages_gaps_and_past_balances) {
     struct flotilla_statement_options options = {.size = sizeof(options), .limit = 1};
     struct flotilla_statement page;
