@@ -1,4 +1,5 @@
-/* A statement up to a moment that the cluster has not reached. The counter has no entries. */
+/* A statement up to a moment that the cluster has not reached, of a counter without entries. And
+ * one of an entry that was moved here. */
 #include "router/statement.h"
 
 #include <criterion/criterion.h>
@@ -84,4 +85,47 @@ Test(statement, a_standby_that_stands_still_is_asked_a_few_times_within_the_dead
         cr_assert_leq(trial.waited_us, ROUTER_STATEMENT_WAIT_US_MAX);
         cr_assert_leq(trial.gets, 24);
     }
+}
+
+/* The journal has one entry, whose name is a day older than its row and than the counter. */
+static void read_moved(struct router_statement *statement, const char *value, const char *counter) {
+    const struct router_statement_request request = {.key = SLICE_LITERAL("account")};
+    const struct txn_journal_name name = {START - 86400000 * MILLISECOND};
+    const struct range_row counters[2] = {{.value = slice_from_text(counter), .version = START}};
+    cr_assert_eq(router_statement_init(statement, &request, &(struct buf){0}), STATUS_OK);
+    const struct range_row entry = {.key = txn_journal_key(&statement->arena, request.key, name),
+                                    .value = slice_from_text(value),
+                                    .version = START};
+    while (!statement->finished) {
+        const struct router_request read = router_statement_next(statement);
+        struct router_reply reply = {.row_count = read.key_count, .rows = counters, .as_of = START};
+        if (read.op == ROUTER_SCAN) {
+            reply.rows = &entry;
+            reply.row_count =
+                slice_compare(read.start, entry.key) <= 0 && slice_compare(entry.key, read.end) < 0;
+        }
+        cr_assert_eq(router_statement_take(statement, &reply, 0), 0);
+    }
+    cr_assert(statement->count == 1 && statement->has_closing);
+}
+
+Test(statement, only_an_entry_that_says_it_was_moved_may_be_older_than_its_row) {
+    static const char *const values[] = {[TXN_JOURNAL_ADDED] = "5 5 0 ",
+                                         [TXN_JOURNAL_IMPORTED] = "imported 5 5 0 ",
+                                         [TXN_JOURNAL_OPENING] = "opening 5 5 0 "};
+    for (unsigned origin = TXN_JOURNAL_ADDED; origin <= TXN_JOURNAL_OPENING; origin++) {
+        struct router_statement statement;
+        read_moved(&statement, values[origin], "5");
+        cr_expect_eq(statement.entries->entry.origin, origin);
+        cr_expect_eq(statement.entries->rewritten, origin == TXN_JOURNAL_ADDED);
+        cr_expect_eq(statement.closing.gap, origin == TXN_JOURNAL_ADDED);
+        router_statement_done(&statement);
+    }
+}
+
+Test(statement, a_counter_that_differs_from_a_moved_entry_is_still_a_gap) {
+    struct router_statement statement;
+    read_moved(&statement, "imported 5 5 0 ", "6");
+    cr_expect(statement.closing.gap);
+    router_statement_done(&statement);
 }

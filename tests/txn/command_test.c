@@ -60,6 +60,32 @@ Test(txn_command, reads_back_what_it_writes) {
     arena_done(&arena);
 }
 
+/* Nodes ask for another permission where the mark is, and older ones cannot read it. */
+Test(txn_command, keeps_the_mark_of_bookkeeping_on_its_operations) {
+    for (uint32_t marked = 0; marked < 4; marked++) {
+        struct build build;
+        struct buf encoded = {0};
+        struct arena arena = {0};
+        struct txn_command decoded;
+        build_begin(&build, "id");
+        build_put(&build, "a", "v");
+        build_delete(&build, "b");
+        build_insert(&build, "c", "v");
+        build_add(&build, "d", -5, 0, 100);
+        build.command.ops[marked].is_bookkeeping = true;
+        txn_command_encode(&encoded, &build.command);
+        cr_assert_eq(txn_command_encoded_bytes(&build.command), encoded.len);
+        cr_assert_eq(txn_command_decode(slice_from_buf(&encoded), &arena, &decoded), STATUS_OK);
+        for (uint32_t i = 0; i < decoded.op_count; i++) {
+            cr_assert_eq(decoded.ops[i].kind, build.command.ops[i].kind);
+            cr_assert(decoded.ops[i].is_bookkeeping == (i == marked) && !decoded.ops[i].is_scope);
+        }
+        cr_assert_eq(txn_command_feature(&decoded), FEATURE_ACCOUNTS);
+        buf_done(&encoded);
+        arena_done(&arena);
+    }
+}
+
 /* Cut, extended or foreign bytes are refused, whatever the place of the damage. */
 Test(txn_command, refuses_bytes_that_are_not_a_command) {
     struct build build;

@@ -336,3 +336,24 @@ Test(txn_journal, amounts_survive_text_and_bytes) {
     cr_assert_not(txn_amount_parse(text("-170141183460469231731687303715884105729"), &amount));
     cr_assert_not(txn_amount_parse(text("9999999999999999999999999999999999999999"), &amount));
 }
+
+/* An entry that an add has left keeps the form of release 0.4.0, whatever its note says. */
+Test(txn_journal, a_value_begins_with_its_origin) {
+    static const char *const values[] = {[TXN_JOURNAL_ADDED] = "-5 95 7 opening day",
+                                         [TXN_JOURNAL_IMPORTED] = "imported -5 95 7 opening day",
+                                         [TXN_JOURNAL_OPENING] = "opening -5 95 7 opening day"};
+    struct txn_journal_entry read = {.origin = TXN_JOURNAL_OPENING};
+    struct txn_journal_entry entry = {
+        .delta = -5, .sum = 95, .previous = 7, .note = SLICE_LITERAL("opening day")};
+    for (; entry.origin <= TXN_JOURNAL_OPENING; entry.origin++) {
+        struct buf value = {0};
+        txn_journal_value_encode(&value, &entry);
+        cr_assert_str_eq(buf_text(&value), values[entry.origin]);
+        cr_assert(txn_journal_value_decode(slice_from_text(values[entry.origin]), &read));
+        cr_assert(read.origin == entry.origin && read.delta == -5 && read.sum == 95);
+        cr_assert(read.previous == 7 && slice_equal(read.note, entry.note));
+        buf_done(&value);
+    }
+    cr_assert_not(txn_journal_value_decode(SLICE_LITERAL("imported opening 1 1 0 "), &read));
+    cr_assert_not(txn_journal_value_decode(SLICE_LITERAL("imported"), &read));
+}
