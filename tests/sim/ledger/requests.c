@@ -244,6 +244,14 @@ static void authorize(struct books *books) {
     send_transfer(books, payment_new(books, LEDGER_PENDING));
 }
 
+void books_leave_pending(struct books *books, uint64_t timeout_ms) {
+    if (books->content_count == BOOKS_CONTENTS_MAX) return;
+    struct books_content *content = content_new(books, LEDGER_PENDING);
+    content->transfer.timeout_ms = timeout_ms;
+    move(content, BOOKS_WORLD, BOOKS_FEES, UNIT);
+    send_transfer(books, content);
+}
+
 static void end_pending(struct books *books) {
     const struct books_content *pending = some_content(books, LEDGER_PENDING);
     for (uint32_t rivals = draw(books, 1, 3); rivals > 0; rivals--) {
@@ -289,7 +297,8 @@ static void serve_guest(struct books *books) {
 
 /* The dates of one call ascend. Calls may overtake each other, and a seal. */
 static void import(struct books *books) {
-    struct books_call call = {.request = {.op = LEDGER_IMPORT,
+    struct books_call call = {.subject = books->content_count,
+                              .request = {.op = LEDGER_IMPORT,
                                           .transfer_count = draw(books, 1, BOOKS_IMPORTS_MAX + 1),
                                           .dry_run = chance(books, 100)}};
     struct ledger_transfer *transfers =
@@ -306,7 +315,6 @@ static void import(struct books *books) {
         call.contents[i] = content;
         transfers[i] = content->transfer;
     }
-    call.subject = call.contents[0]->id;
     call.request.transfers = transfers;
     books_begin(books, &call);
     if (chance(books, 200)) books_begin(books, &call);

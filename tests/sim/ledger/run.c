@@ -12,6 +12,7 @@
 
 #define PACE_US 2000U /* by so much the primary's time may be behind the standby's */
 #define FIRST_CUTS_MAX 10U
+#define LAST_TIMEOUT_MS UINT64_C(1500) /* it ends while nothing else changes */
 #define EXPIRY_LOOKS 15U
 #define EXPIRY_LOOK_US (UINT64_C(2) * SIM_SECOND_US)
 
@@ -88,11 +89,13 @@ static void judge(struct run *run) {
 static void finish(struct run *run) {
     struct sim *sim = run->site->sim;
     stop_clients(run, false);
-    const uint64_t healed_ms = sim->rules->last_timestamp >> MVCC_TS_COUNTER_BITS;
+    uint64_t due_ms = sim->rules->last_timestamp >> MVCC_TS_COUNTER_BITS;
+    if (!site_oracle_is_ahead(sim)) due_ms += 2 * LAST_TIMEOUT_MS; /* else its time stands still */
+    books_leave_pending(run->books, LAST_TIMEOUT_MS);
     books_read_all(run->books);
     site_await(run->clock, all_are_answered, run, "everything can be read in the end");
     judge(run);
-    for (uint32_t looks = 0; !books_have_expired(run->books, healed_ms); looks++) {
+    for (uint32_t looks = 0; !books_have_expired(run->books, due_ms); looks++) {
         if (looks == EXPIRY_LOOKS)
             sim_broken(sim, "a pending transfer expires", "not within 30 s of virtual time");
         sim_run_us(sim, EXPIRY_LOOK_US);
@@ -119,12 +122,16 @@ static void run_one_cluster(struct run *run, struct sim *sim, struct memory_obje
 
 /* ---- a second cluster ---- */
 
-/* What prunes and failing agents do to a backup is the matter of the scenario `backup`. */
+/* What prunes and rival agents do to a backup is the matter of the scenario `backup`. */
 static void start_backup(struct run *run) {
     agents_start(&run->agents, &run->first);
     run->agents.config.keeps_history = true;
     run->agents.continuous_per_mille = 1000;
+    run->agents.has_rival = run->agents.has_sharers = false;
     site_retire(&run->agents.pruner);
+    site_retire(&run->agents.rival.job);
+    for (uint32_t i = 0; i < AGENTS_SHARERS; i++)
+        site_retire(&run->agents.sharers[i].job);
 }
 
 static void go_on_in_second(struct run *run, uint64_t at_ts) {
