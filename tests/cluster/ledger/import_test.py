@@ -145,13 +145,15 @@ class Import(unittest.TestCase):
                 "g,2023-07-01,live,new,1.00": "account live: only an account that was opened",
                 "h,2999-01-01,bank,new,1.00": "future",
                 "old,2023-06-01,bank,ada,6.00": "other content",
+                'i,2023-07-01,"x"y,new,1.00': "closing quote",
                 "declined,2023-07-01,x,y,0.01": "was declined"}
         text = head + "\n".join(rows)
         said = self.refusal(text, *EUR)
         for line, why in enumerate(rows.values(), 2):
             self.assertEqual([why in one for one in said.splitlines() if f", line {line}:" in one],
                              [True] if why else [], said)
-        self.assertEqual(self.load(text, *EUR, "--skip-lines", "3,4,5,6,7,8,9,10,11,12")["imported"], 1)
+        told = self.load(text, *EUR, "--skip-lines", "3,4,5,6,7,8,9,10,11,12,13")
+        self.assertEqual(told["imported"], 1)
 
     def test_what_is_ambiguous_needs_its_flag(self) -> None:
         rows = "date;amount;kind\n01/02/2024 10:00;1.000;in\n"
