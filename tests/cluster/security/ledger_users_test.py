@@ -72,6 +72,12 @@ class Users(unittest.TestCase):
         self.assertEqual({outcome.result for outcome in outcomes}, {"done"})
         self.assertEqual(self.support.account("bea").posted, 100)
 
+    def test_the_till_is_answered_where_nothing_changes(self):
+        """Such a call sends an empty write, to learn that the cluster is no standby."""
+        for _ in range(2):
+            self.assertEqual(self.till.update("ada", data="Ada").id, "ada")
+        self.assertRaises(flotilla.Declined, self.till.void, "never-made")
+
     def test_nobody_but_a_writer_reaches_the_rows(self):
         counter = f"{SHOP}a:ada/available"
         for user in GRANTS:
