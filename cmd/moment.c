@@ -14,14 +14,15 @@
 
 #define COUNTER_MASK ((UINT64_C(1) << MVCC_TS_COUNTER_BITS) - 1)
 #define DAY_S 86400
-/* The years 2000 to 2149. A Unix time in any unit, read as a version, lies outside of them. */
-#define EARLIEST_MS INT64_C(946684800000)
+/* The years 1971, from which a ledger imports, to 2149. A Unix time in any unit, read as a version,
+ * lies outside of them. */
+#define EARLIEST_MS INT64_C(31536000000)
 #define LATEST_MS INT64_C(5680281599999)
 
 /* The readers below return NULL, or what is wrong with the text. */
 static const char unknown_form[] = "is not a time; write it like '2026-12-26 14:05', "
                                    "'2026-12-26 14:05:07 +01:00' or -10m, or give a version";
-static const char out_of_range[] = "is not in the years 2000 to 2149";
+static const char out_of_range[] = "is not in the years 1971 to 2149";
 
 static void advance(struct slice *rest, size_t len) {
     *rest = slice_make(rest->data + len, rest->len - len);

@@ -112,6 +112,7 @@ static void on_updated(struct ledger_call *call, const struct router_reply *repl
 static struct ledger_terms changed_terms(struct ledger_terms terms,
                                          const struct ledger_change *change) {
     if (change->terms.state != 0) terms.state = change->terms.state;
+    if (change->seals && terms.state == LEDGER_IMPORTING) terms.state = LEDGER_OPEN;
     if (terms.state != LEDGER_IMPORTING) terms.imported_ms = terms.imported_version = 0;
     if (change->sets_floor) terms.floor = change->terms.floor;
     if (change->sets_ceiling) {
@@ -196,6 +197,8 @@ static void on_account(struct ledger_call *call, const struct router_reply *repl
     run->terms = changed_terms(before, &call->request->change);
     if (before.state == LEDGER_CLOSED && !ledger_terms_equal(&before, &run->terms))
         ledger_call_decline(call, (struct ledger_decline){LEDGER_CAUSE_CLOSED, id});
+    else if (before.state == LEDGER_IMPORTING && call->request->change.terms.state != 0)
+        ledger_call_decline(call, (struct ledger_decline){LEDGER_CAUSE_IMPORTING, id});
     else if (!ledger_validate_bounds(&run->terms, &error))
         ledger_call_refuse(call, LEDGER_INVALID, "%s", buf_text(&error));
     else

@@ -74,6 +74,7 @@ struct slice ledger_decline_text(struct arena *arena, const struct ledger_declin
         [LEDGER_CAUSE_NOT_EMPTY] = "it cannot close while it has a balance or a held amount",
         [LEDGER_CAUSE_NOT_IMPORTING] = "only an account that was opened for an import takes one",
         [LEDGER_CAUSE_OUT_OF_ORDER] = "it already has an entry with a later date",
+        [LEDGER_CAUSE_WITHHELD] = "it was not imported, since another transfer was refused",
     };
     struct buf text = {0};
     ASSERT(decline->cause != LEDGER_CAUSE_NONE && decline->cause <= LEDGER_CAUSE_LAST);

@@ -255,6 +255,15 @@ static bool judge_item(struct ledger_call *call, uint32_t index, const struct ra
     return true;
 }
 
+/* Invariant 3. The second copy of a new transfer has been judged as a repeat of the first. */
+static void withhold_new(struct ledger_call *call, const struct range_row *rows) {
+    const struct run *run = call->state;
+    const struct ledger_decline withheld = {.cause = LEDGER_CAUSE_WITHHELD};
+    for (uint32_t i = 0; i < call->request->transfer_count; i++)
+        if (run->outcomes[i].result == LEDGER_DONE && rows[run->items[i].row].version == 0)
+            run->outcomes[i] = declined(&call->arena, withheld);
+}
+
 static void judge_all(struct ledger_call *call, const struct range_row *rows) {
     struct run *run = call->state;
     bool is_refused = false;
@@ -266,6 +275,7 @@ static void judge_all(struct ledger_call *call, const struct range_row *rows) {
     }
     for (uint32_t i = 0; i < run->account_count; i++)
         if (run->accounts[i].has_changed) store_account(call, &run->accounts[i]);
+    if (is_refused && !call->request->dry_run) withhold_new(call, rows);
     if (!call->request->dry_run) sort_ops(&run->command);
     if (is_refused && !call->request->dry_run && run->key_count > 0) call->read_again = read_rows;
     if (is_refused || call->request->dry_run || run->command.op_count == 0)

@@ -31,7 +31,7 @@ enum access_permission ledger_permission(const struct ledger_request *request) {
         (!terms->floor.is_set || terms->floor.amount < 0 || terms->state == LEDGER_IMPORTING))
         return ACCESS_LEDGER_ADMIN;
     if (request->op == LEDGER_UPDATE_ACCOUNT &&
-        (terms->state != 0 || change->sets_floor || change->sets_ceiling))
+        (terms->state != 0 || change->seals || change->sets_floor || change->sets_ceiling))
         return ACCESS_LEDGER_ADMIN;
     return ops[request->op].permission;
 }

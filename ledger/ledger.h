@@ -58,7 +58,7 @@ struct ledger_transfer {
 struct ledger_change {
     struct ledger_terms terms; /* state 0: it stays. An update reads only state and bounds. */
     struct slice data;
-    bool sets_floor, sets_ceiling, sets_data; /* of an update */
+    bool sets_floor, sets_ceiling, sets_data, seals; /* of an update */
 };
 
 /* Borrowed until the reply. */

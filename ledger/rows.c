@@ -34,6 +34,7 @@ static const char *const cause_names[] = {
     [LEDGER_CAUSE_NOT_EMPTY] = "not_empty",
     [LEDGER_CAUSE_NOT_IMPORTING] = "not_importing",
     [LEDGER_CAUSE_OUT_OF_ORDER] = "out_of_order",
+    [LEDGER_CAUSE_WITHHELD] = "withheld",
 };
 
 const char *ledger_account_state_name(enum ledger_state state) {

@@ -57,8 +57,9 @@ enum ledger_cause {
     LEDGER_CAUSE_NOT_EMPTY,
     LEDGER_CAUSE_NOT_IMPORTING,
     LEDGER_CAUSE_OUT_OF_ORDER,
+    LEDGER_CAUSE_WITHHELD,
 };
-#define LEDGER_CAUSE_LAST LEDGER_CAUSE_OUT_OF_ORDER
+#define LEDGER_CAUSE_LAST LEDGER_CAUSE_WITHHELD
 
 const char *ledger_account_state_name(enum ledger_state state); /* "open" */
 const char *ledger_kind_name(enum ledger_kind kind);            /* "transfer" */

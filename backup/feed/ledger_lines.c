@@ -91,7 +91,7 @@ static enum backup_ledger_row add_fields(cJSON *object, struct arena *arena,
     if (!ledger_key_decode(arena, is_entry ? counter : event->key, &key))
         return BACKUP_LEDGER_FOREIGN;
     bool is_told;
-    if (is_entry && key.row == LEDGER_ROW_AVAILABLE && !event->deleted)
+    if (is_entry && key.row == LEDGER_ROW_AVAILABLE && !event->deleted && name.version > 0)
         is_told = add_entry(object, key.account, name.version, event->value);
     else if (!is_entry && key.row == LEDGER_ROW_TERMS)
         is_told = !event->deleted && add_account(object, key.account, event->value);

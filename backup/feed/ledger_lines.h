@@ -7,7 +7,7 @@
 
 enum backup_ledger_row {
     BACKUP_LEDGER_TOLD,     /* its fields are in the object */
-    BACKUP_LEDGER_INTERNAL, /* a counter, an index or an archived entry, which tell nothing new */
+    BACKUP_LEDGER_INTERNAL, /* a counter, an index, or what archiving deletes or points with */
     BACKUP_LEDGER_FOREIGN,  /* the ledger would not have made this change */
 };
 

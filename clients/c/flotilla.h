@@ -458,6 +458,7 @@ enum flotilla_cause {
     FLOTILLA_CAUSE_NOT_EMPTY,
     FLOTILLA_CAUSE_NOT_IMPORTING,
     FLOTILLA_CAUSE_OUT_OF_ORDER,
+    FLOTILLA_CAUSE_WITHHELD,
 };
 
 struct flotilla_decline {

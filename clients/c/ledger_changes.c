@@ -72,7 +72,9 @@ enum flotilla_code flotilla_ledger_unfreeze(const struct flotilla_ledger *ledger
 }
 
 enum flotilla_code flotilla_ledger_seal(const struct flotilla_ledger *ledger, const char *id) {
-    return set_state(ledger, id, LEDGER_OPEN);
+    return change(ledger, (struct ledger_request){.op = LEDGER_UPDATE_ACCOUNT,
+                                                  .id = library_text_slice(id),
+                                                  .change.seals = true});
 }
 
 enum flotilla_code flotilla_ledger_close_account(const struct flotilla_ledger *ledger,

@@ -54,6 +54,7 @@ const (
 	CauseNotEmpty          Cause = "not_empty"
 	CauseNotImporting      Cause = "not_importing"
 	CauseOutOfOrder        Cause = "out_of_order"
+	CauseWithheld          Cause = "withheld"
 	CauseOther             Cause = "other"
 )
 

@@ -121,9 +121,9 @@ func (l *Ledger) Unfreeze(ctx context.Context, id string) (Account, error) {
 	return l.setState(ctx, id, kv.AccountState_ACCOUNT_STATE_OPEN)
 }
 
-// Seal ends an account's import, for good. Like Unfreeze, it makes the account an open one.
+// Seal ends an account's import, for good. It leaves any other account as it is.
 func (l *Ledger) Seal(ctx context.Context, id string) (Account, error) {
-	return l.setState(ctx, id, kv.AccountState_ACCOUNT_STATE_OPEN)
+	return l.update(ctx, &kv.UpdateAccountRequest{Id: id, Seal: true})
 }
 
 // CloseAccount closes it for good. That is declined while it has a balance or a held amount.

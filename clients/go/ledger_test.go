@@ -204,8 +204,8 @@ func TestAnImportIsWrittenWhollyOrNotAtAll(t *testing.T) {
 	bad := flotilla.NewTransfer{ID: "bad", Time: then, Legs: move("old", "ada", 5)}
 	equal(t, must(l.TryImport(ctx, []flotilla.NewTransfer{good}))[0].Err, nil)
 	outcomes := must(l.ImportTransfers(ctx, []flotilla.NewTransfer{good, good, bad}))
-	fails(t, outcomes[0].Err, flotilla.ErrNotDone)
-	fails(t, outcomes[1].Err, flotilla.ErrNotDone)
+	declined(t, outcomes[0].Err, flotilla.CauseWithheld, "")
+	declined(t, outcomes[1].Err, flotilla.CauseWithheld, "")
 	declined(t, outcomes[2].Err, flotilla.CauseNotImporting, "ada")
 	equal(t, must(l.LookUp(ctx, "good")) == nil, true)
 

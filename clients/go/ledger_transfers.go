@@ -204,17 +204,10 @@ func (l *Ledger) Batch(ctx context.Context, transfers []NewTransfer) ([]Transfer
 }
 
 // ImportTransfers books up to 800 past transfers into importing accounts, the oldest first. If one
-// is refused, none is written, and the error of each other new one matches only ErrNotDone.
+// is refused, none is written, and each other new one is declined with CauseWithheld.
 func (l *Ledger) ImportTransfers(ctx context.Context,
 	transfers []NewTransfer) ([]TransferOutcome, error) {
-	outcomes, err := l.importAll(l.client.changing(ctx), transfers, false)
-	for _, outcome := range outcomes {
-		if outcome.Err != nil {
-			markUnwritten(outcomes, outcome.ID)
-			break
-		}
-	}
-	return outcomes, err
+	return l.importAll(l.client.changing(ctx), transfers, false)
 }
 
 // TryImport writes nothing, and tells which transfers ImportTransfers would refuse.
@@ -235,19 +228,6 @@ func (l *Ledger) importAll(a *attempts, transfers []NewTransfer,
 		return nil, err
 	}
 	return outcomesOf(a, answer, request.Transfers)
-}
-
-// markUnwritten gives an error to the new transfers that the server has accepted but not written.
-func markUnwritten(outcomes []TransferOutcome, refused string) {
-	text := fmt.Sprintf("it was not imported, since the transfer %q was refused", refused)
-	err := &failure{kind: ErrNotDone, text: text}
-	unwritten := map[string]bool{} // a second copy of one of these counts as replayed
-	for i, outcome := range outcomes {
-		if outcome.Err == nil && (!outcome.Replayed || unwritten[outcome.ID]) {
-			unwritten[outcome.ID] = true
-			outcomes[i] = TransferOutcome{ID: outcome.ID, Err: err}
-		}
-	}
 }
 
 func (l *Ledger) submit(ctx context.Context, transfer NewTransfer,

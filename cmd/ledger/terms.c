@@ -181,25 +181,12 @@ static int update_account(struct ledger_session *session, void *target) {
 
 /* ---- states ---- */
 
-/* The service only sets a state. Sealing must not lift a freeze, nor unfreezing end an import, so
- * these two look first. */
 static int set_state(struct ledger_session *session, const struct terms_options *options,
                      struct slice id) {
-    const struct ledger_request request = {
-        .op = LEDGER_UPDATE_ACCOUNT, .id = id, .change.terms.state = options->state};
-    if (options->state != LEDGER_OPEN) return print_reply(session, ledger_ask(session, request));
-    struct ledger_reply found = *ledger_ask_for_account(session, id);
-    if (found.result != LEDGER_DONE) return print_reply(session, &found);
-    const bool is_importing = found.accounts->terms.state == LEDGER_IMPORTING;
-    if (options->seals == is_importing) return print_reply(session, ledger_ask(session, request));
-    found.replayed = options->seals;
-    if (is_importing) {
-        found.result = LEDGER_DECLINED;
-        found.decline = (struct ledger_decline){LEDGER_CAUSE_IMPORTING, id};
-        found.text = SLICE_LITERAL("the account is not frozen, but importing; `flotilla ledger "
-                                   "seal` ends that");
-    }
-    return print_reply(session, &found);
+    struct ledger_request request = {
+        .op = LEDGER_UPDATE_ACCOUNT, .id = id, .change.seals = options->seals};
+    if (!options->seals) request.change.terms.state = options->state;
+    return print_reply(session, ledger_ask(session, request));
 }
 
 static int set_states(struct ledger_session *session, void *target) {

@@ -6,7 +6,8 @@ HoldState = Literal["open", "confirmed", "released", "lapsed", "give_back_refuse
 Cause = Literal[
     "no_account", "insufficient_funds", "over_ceiling", "frozen", "closed", "importing", "overflow",
     "no_transfer", "not_pending", "not_posted", "already_posted", "already_voided", "expired",
-    "exceeds_original", "guard", "operation", "not_empty", "not_importing", "out_of_order", "other"]
+    "exceeds_original", "guard", "operation", "not_empty", "not_importing", "out_of_order",
+    "withheld", "other"]
 
 
 class Error(Exception):

@@ -80,8 +80,8 @@ class AsyncLedger:
         return await self._update(id, timeout, state=pb.ACCOUNT_STATE_OPEN)
 
     async def seal(self, id: str, *, timeout: float | None = None) -> AccountChange:
-        """Ends an account's import for good, by making its state "open"."""
-        return await self._update(id, timeout, state=pb.ACCOUNT_STATE_OPEN)
+        """Ends an account's import for good. It leaves any other account as it is."""
+        return await self._update(id, timeout, seal=True)
 
     async def close_account(self, id: str, *, timeout: float | None = None) -> AccountChange:
         """Closes the account for good. Raises Declined while it has a balance or a held amount."""
@@ -193,7 +193,8 @@ class AsyncLedger:
             await send("ImportTransfers", request, timeout))
         if not request.dry_run:
             for result, asked in zip(answer.results, request.transfers):
-                check(result, asked)
+                if result.decline.cause != pb.Decline.WITHHELD:
+                    check(result, asked)
         return outcomes_of([asked.id for asked in request.transfers], answer)
 
     async def look_up(self, id: str, *, timeout: float | None = None) -> Transfer | None:

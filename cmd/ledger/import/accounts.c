@@ -151,8 +151,7 @@ int import_open_accounts(struct import_job *job) {
 
 static bool ask_to_seal(const struct round *round, const struct import_account *account,
                         struct ledger_request *ret_request) {
-    *ret_request =
-        (struct ledger_request){.op = LEDGER_UPDATE_ACCOUNT, .change.terms.state = LEDGER_OPEN};
+    *ret_request = (struct ledger_request){.op = LEDGER_UPDATE_ACCOUNT, .change.seals = true};
     return account->terms.state == LEDGER_IMPORTING;
 }
 

@@ -103,7 +103,8 @@ static void take_write(const struct batch *batch, const struct ledger_reply *out
     struct import_job *job = batch->sender->job;
     const uint64_t refused = job->refused;
     for (uint32_t i = 0; i < batch->count; i++)
-        if (outcomes[i].result != LEDGER_DONE) refuse(job, &batch->items[i], &outcomes[i]);
+        if (outcomes[i].result != LEDGER_DONE && outcomes[i].decline.cause != LEDGER_CAUSE_WITHHELD)
+            refuse(job, &batch->items[i], &outcomes[i]);
     if (job->refused == refused)
         job->written += batch->count;
     else if (batch->sender->exit_code == CMD_OK)

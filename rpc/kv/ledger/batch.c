@@ -14,6 +14,7 @@ struct batch {
     uint32_t begun, open;
     bool is_beginning;           /* inside `begin_more`, which a transfer may answer at once */
     bool is_admitted;            /* a transfer has been decided */
+    bool has_written;            /* by this call */
     struct ledger_reply failure; /* the first; result 0: there is none */
 };
 
@@ -41,7 +42,9 @@ static void on_transfer(void *ctx, const struct ledger_reply *reply) {
     else
         batch->response.results[item->index] =
             ledger_outcome_to_proto(&batch->serving->arena, reply);
-    batch->is_admitted |= reply->result == LEDGER_DONE || reply->result == LEDGER_DECLINED;
+    const bool is_decided = reply->result == LEDGER_DONE || reply->result == LEDGER_DECLINED;
+    batch->is_admitted |= is_decided;
+    batch->has_written |= (is_decided && !reply->replayed) || reply->failure.code == ROUTER_UNKNOWN;
     batch->open--;
     if (!batch->is_beginning) begin_more(batch);
 }
@@ -74,6 +77,9 @@ static void begin_more(struct batch *batch) {
         begin_next(batch);
     batch->is_beginning = false;
     if (batch->open > 0) return;
+    /* A standby's refusal says that nothing has changed. The client's repeat will hear it. */
+    if (batch->has_written && batch->failure.failure.code == ROUTER_INVALID)
+        batch->failure.failure = (struct router_reply){.code = ROUTER_UNAVAILABLE};
     if (batch->failure.result != 0)
         ledger_serving_fail(batch->serving, &batch->failure);
     else

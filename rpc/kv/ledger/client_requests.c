@@ -67,6 +67,7 @@ static ProtobufCMessage *write_update(struct writer *writer, const struct ledger
     update->ledger = write_text(writer, from->ledger);
     update->id = write_text(writer, from->id);
     update->state = (Flotilla__V1__AccountState)change->terms.state;
+    update->seal = change->seals;
     if (change->sets_floor) update->floor = write_bound(writer, change->terms.floor);
     if (change->sets_ceiling) update->ceiling = write_bound(writer, change->terms.ceiling);
     if (change->sets_data) {

@@ -99,6 +99,7 @@ static bool read_update(const Flotilla__V1__UpdateAccountRequest *from,
     request->ledger = slice_from_text(from->ledger);
     request->id = slice_from_text(from->id);
     change->terms.state = (enum ledger_state)from->state;
+    change->seals = from->seal;
     change->sets_floor = from->floor[0] != 0;
     change->sets_ceiling = from->ceiling[0] != 0;
     change->sets_data = from->new_data_case == FLOTILLA__V1__UPDATE_ACCOUNT_REQUEST__NEW_DATA_DATA;

@@ -4,7 +4,7 @@
 #include "rpc/kv/ledger/amounts.h"
 
 _Static_assert((int)LEDGER_DAMAGED == (int)FLOTILLA__V1__LEDGER_RESULT__LEDGER_RESULT_DAMAGED &&
-                   (int)LEDGER_CAUSE_LAST == (int)FLOTILLA__V1__DECLINE__CAUSE__OUT_OF_ORDER &&
+                   (int)LEDGER_CAUSE_LAST == (int)FLOTILLA__V1__DECLINE__CAUSE__WITHHELD &&
                    (int)LEDGER_IMPORTING ==
                        (int)FLOTILLA__V1__ACCOUNT_STATE__ACCOUNT_STATE_IMPORTING &&
                    (int)LEDGER_OPENING == (int)FLOTILLA__V1__TRANSFER_KIND__TRANSFER_KIND_OPENING &&

@@ -194,7 +194,11 @@ class Served(Case):
                          ("not_importing", "ada"))
         self.assertIsNone(self.shop.look_up("rent"))
         self.shop.import_transfers([good])
+        for change in self.shop.freeze, self.shop.unfreeze, self.shop.close_account:
+            self.assertEqual(self.decline(change, "old"), ("importing", "old"))
         self.assertEqual(self.shop.seal("old").state, "open")
+        self.shop.freeze("old")
+        self.assertEqual(self.shop.seal("old").state, "frozen")
         self.assertEqual([(each.time, each.imported) for each in self.shop.statement("old")],
                          [(day, True)])
 

@@ -44,6 +44,8 @@ static bool is_true_of_update(const struct trial *trial) {
     const struct ledger_terms asked =
         history_changed_terms(state->terms, &trial->call->request.change);
     if (!has_terms(trial)) return false;
+    if (state->terms.state == LEDGER_IMPORTING && trial->call->request.change.terms.state != 0)
+        return answer->cause == LEDGER_CAUSE_IMPORTING;
     if (history_same_terms(&asked, &state->terms)) return answer->result == LEDGER_DONE;
     if (state->terms.state == LEDGER_CLOSED) return answer->cause == LEDGER_CAUSE_CLOSED;
     return answer->cause == LEDGER_CAUSE_NOT_EMPTY && asked.state == LEDGER_CLOSED &&
@@ -56,8 +58,8 @@ static bool are_balances(const struct history_account *account,
     size_t count = account->entry_count;
     while (count > 0 && account->entries[count - 1].entry.version > balances->at)
         count--;
-    const struct books_entry last = count > 0 ? account->entries[count - 1].entry
-                                              : (struct books_entry){0};
+    const struct books_entry last =
+        count > 0 ? account->entries[count - 1].entry : (struct books_entry){0};
     return balances->available == last.available && balances->held == last.held;
 }
 
@@ -194,7 +196,8 @@ static bool is_true_of_pending(const struct trial *trial) {
     uint32_t count = 0;
     for (uint32_t i = 0; i < answer->transfer_count; i++) {
         const struct books_told_transfer *told = &answer->transfers[i];
-        const struct history_fate *fate = &history->fates[history->books->contents[told->content]->id];
+        const struct history_fate *fate =
+            &history->fates[history->books->contents[told->content]->id];
         if (!is_pending_here(trial, fate) || !is_told(told, fate)) return false;
     }
     for (uint32_t id = 0; id < history->id_count; id++)
@@ -214,7 +217,8 @@ static bool is_true_of_import(const struct trial *trial) {
         const struct history_fate *fate = history_fate_at(trial->history, content->id, trial->ts);
         if (fate ? !is_outcome(outcome, content, fate) : is_written || outcome->replayed)
             return false;
-        if (!fate && outcome->result != LEDGER_DONE &&
+        if (!fate && outcome->result == LEDGER_DONE && !call->request.dry_run) return false;
+        if (!fate && outcome->result != LEDGER_DONE && outcome->cause != LEDGER_CAUSE_WITHHELD &&
             !history_objects(trial->history, content, outcome->cause, outcome->cause_account,
                              trial->ts, trial->ts))
             return false;

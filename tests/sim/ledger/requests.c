@@ -95,6 +95,12 @@ static void set_state(struct books *books, uint32_t account, enum ledger_state s
     books_begin(books, &call);
 }
 
+static void seal(struct books *books, uint32_t account) {
+    struct books_call call = account_call(books, LEDGER_UPDATE_ACCOUNT, account);
+    call.request.change.seals = true;
+    books_begin(books, &call);
+}
+
 static void change_terms(struct books *books) {
     const uint32_t account = draw(books, BOOKS_FIRST_CUSTOMER, BOOKS_FIRST_IMPORTED);
     struct books_call call = account_call(books, LEDGER_UPDATE_ACCOUNT, account);
@@ -318,8 +324,9 @@ static void import(struct books *books) {
     call.request.transfers = transfers;
     books_begin(books, &call);
     if (chance(books, 200)) books_begin(books, &call);
-    if (chance(books, 150))
-        set_state(books, draw(books, BOOKS_FIRST_IMPORTED, BOOKS_FIRST_GUEST), LEDGER_OPEN);
+    if (chance(books, 150)) seal(books, draw(books, BOOKS_FIRST_IMPORTED, BOOKS_FIRST_GUEST));
+    if (chance(books, 50))
+        set_state(books, draw(books, BOOKS_FIRST_IMPORTED, BOOKS_FIRST_GUEST), LEDGER_FROZEN);
 }
 
 /* ---- calls that read ---- */

@@ -10,7 +10,10 @@ static void object(struct history_verdict *verdict, enum ledger_cause cause, uin
 
 struct ledger_terms history_changed_terms(struct ledger_terms terms,
                                           const struct ledger_change *change) {
-    if (change->terms.state != 0) terms.state = change->terms.state;
+    if (terms.state == LEDGER_IMPORTING)
+        terms.state = change->seals ? LEDGER_OPEN : LEDGER_IMPORTING;
+    else if (change->terms.state != 0)
+        terms.state = change->terms.state;
     if (change->sets_floor) terms.floor = change->terms.floor;
     if (change->sets_ceiling) terms.ceiling = change->terms.ceiling;
     return terms;

@@ -19,7 +19,7 @@ export type DeclineCause =
   | "no_account" | "insufficient_funds" | "over_ceiling" | "frozen" | "closed" | "importing"
   | "overflow" | "no_transfer" | "not_pending" | "not_posted" | "already_posted" | "already_voided"
   | "expired" | "exceeds_original" | "guard" | "operation" | "not_empty" | "not_importing"
-  | "out_of_order" | "other";
+  | "out_of_order" | "withheld" | "other";
 
 export interface Decline {
   cause: DeclineCause;

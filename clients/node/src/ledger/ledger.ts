@@ -147,9 +147,10 @@ export class Ledger {
     return this.change(id, { state: "ACCOUNT_STATE_OPEN" }, options);
   }
 
-  /** Ends an account's import, for good. Like `unfreeze`, it makes the account an open one. */
+  /** Ends an account's import, for good. It leaves any other account as it is. */
   async seal(id: string, options: CallOptions = {}): Promise<Done<Account>> {
-    return this.unfreeze(id, options);
+    checkOptions(options, ...CALL_OPTIONS);
+    return this.change(id, { seal: true }, options);
   }
 
   /** Closes it for good. That is declined while it has a balance or a held amount. */
@@ -272,7 +273,7 @@ export class Ledger {
 
   /**
    * Books up to 800 past transfers into importing accounts, the oldest first. If one is refused,
-   * none is written, and the other new ones get a plain NotDone. A `dryRun` writes nothing, and
+   * none is written, and the other new ones are declined as "withheld". A `dryRun` writes nothing, and
    * gives only the refused ones an error.
    */
   async importTransfers(
@@ -285,18 +286,7 @@ export class Ledger {
     const attempts = dryRun ? session.reading(options) : session.changing(options, SAME_IDS);
     const request = { transfers: asked, dryRun };
     const { results } = await this.call(LEDGER.ImportTransfers, request, attempts);
-    const outcomes = asked.map(
-      (each, at) => outcomeOf(promised(results.at(at)), each, attempts.inDoubt));
-    const refused = dryRun ? undefined : outcomes.find(({ error }) => error);
-    if (!refused) return outcomes;
-    const text = `it was not imported, since the transfer with ${sameId(refused.id)} was refused`;
-    const unwritten = new Set<string>(); // a second copy of one of these counts as replayed
-    for (const outcome of outcomes) {
-      if (outcome.error || (outcome.replayed && !unwritten.has(outcome.id))) continue;
-      unwritten.add(outcome.id);
-      Object.assign(outcome, { error: new NotDone(text), version: 0n, replayed: false });
-    }
-    return outcomes;
+    return asked.map((each, at) => outcomeOf(promised(results.at(at)), each, attempts.inDoubt));
   }
 
   private async change(

@@ -183,6 +183,7 @@ class Decline(_message.Message):
     OVERFLOW: Decline.Cause
     OVER_CEILING: Decline.Cause
     REFUSAL_FIELD_NUMBER: _ClassVar[int]
+    WITHHELD: Decline.Cause
     account: str
     cause: Decline.Cause
     index: int
@@ -386,20 +387,22 @@ class TransferResponse(_message.Message):
     def __init__(self, result: _Optional[_Union[LedgerResult, str]] = ..., text: _Optional[str] = ..., replayed: bool = ..., decline: _Optional[_Union[Decline, _Mapping]] = ..., transfer: _Optional[_Union[TransferRecord, _Mapping]] = ..., version: _Optional[int] = ...) -> None: ...
 
 class UpdateAccountRequest(_message.Message):
-    __slots__ = ["ceiling", "data", "floor", "id", "ledger", "state"]
+    __slots__ = ["ceiling", "data", "floor", "id", "ledger", "seal", "state"]
     CEILING_FIELD_NUMBER: _ClassVar[int]
     DATA_FIELD_NUMBER: _ClassVar[int]
     FLOOR_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     LEDGER_FIELD_NUMBER: _ClassVar[int]
+    SEAL_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
     ceiling: str
     data: bytes
     floor: str
     id: str
     ledger: str
+    seal: bool
     state: AccountState
-    def __init__(self, ledger: _Optional[str] = ..., id: _Optional[str] = ..., state: _Optional[_Union[AccountState, str]] = ..., floor: _Optional[str] = ..., ceiling: _Optional[str] = ..., data: _Optional[bytes] = ...) -> None: ...
+    def __init__(self, ledger: _Optional[str] = ..., id: _Optional[str] = ..., state: _Optional[_Union[AccountState, str]] = ..., floor: _Optional[str] = ..., ceiling: _Optional[str] = ..., data: _Optional[bytes] = ..., seal: bool = ...) -> None: ...
 
 class LedgerResult(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []
