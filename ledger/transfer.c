@@ -29,6 +29,7 @@
 /* Of the last write. */
 struct refusal {
     bool is_damage;                /* none of the ledger's own writes can cause it */
+    bool is_cut;                   /* that is, a range begins in the head of a journal */
     struct ledger_decline decline; /* NONE: only a read can say what it means */
     uint64_t sent_after_ts;        /* the oracle had issued this before it was sent */
     uint32_t leg_count;
@@ -135,6 +136,7 @@ static void explain_refusal(struct run *run, const struct txn_outcome *outcome) 
         /* A row may exist because another call has the id or has ended the pending transfer. The
          * read then finds that first. */
         refusal->is_damage = true;
+        refusal->is_cut = result == TXN_REFUSED_JOURNAL_BOUND;
         refusal->decline.account = booking->meanings[outcome->index].account;
     }
 }
@@ -254,6 +256,11 @@ static void judge_terms(struct ledger_call *call, const struct range_row *rows) 
         book(call, (call->as_of >> MVCC_TS_COUNTER_BITS) + 1);
     else if (!run->refusal.is_damage)
         record_decline(call, *refused);
+    else if (run->refusal.is_cut)
+        ledger_call_refuse(call, LEDGER_DAMAGED,
+                           "a range begins between the amounts of account %.*s and their entries; "
+                           "find it with `flotilla admin ranges`, and merge it",
+                           LEDGER_TEXT(refused->account));
     else if (refused->account.len > 0)
         ledger_call_damaged(call, "amounts or entries of account", refused->account);
     else

@@ -128,7 +128,7 @@ class Commands(unittest.TestCase):
         self.assertEqual(self.one("close", "ada", code=1)["decline"]["cause"], "not_empty")
         self.ledger("close", "fees")
         self.ledger("open", "old", "EUR", "--importing")
-        self.assertIn("ledger seal", self.ledger("unfreeze", "old", code=1))
+        self.assertIn("until it is sealed", self.ledger("unfreeze", "old", code=1))
         for command in "account", "entries":
             self.assertIn("not exact: the account is importing",
                           self.ledger(command, "old", code=1))
