@@ -62,7 +62,9 @@ static struct ledger_entry entry_of(struct ledger_call *call,
     const bool is_opening = from->entry.origin == TXN_JOURNAL_OPENING;
     struct ledger_note note = {.kind = is_opening ? LEDGER_OPENING : LEDGER_TRANSFER};
     const bool is_ours = is_opening || ledger_note_decode(from->entry.note, &note);
-    if (from->gap || from->rewritten || !is_ours) call->reply.exact = false;
+    /* An opening entry also stands for entries from before `after`. */
+    const bool begins_in_archive = is_opening && call->request->after > 0;
+    if (from->gap || from->rewritten || !is_ours || begins_in_archive) call->reply.exact = false;
     return (struct ledger_entry){
         .version = from->entry.name.version,
         .transfer = arena_copy(&call->arena, note.transfer),
@@ -87,7 +89,8 @@ static void on_page(struct ledger_call *call) {
     run->account->has_balances = page->has_closing;
     if (page->has_closing) { /* no entry lies between the page's newest and that moment */
         held.until = page->closing.at;
-        if (page->closing.gap) call->reply.exact = false; /* the entries may not lead to it */
+        /* The entries may not lead to that balance, or the balance may not be that of `until`. */
+        if (page->closing.gap || !page->closing.exact) call->reply.exact = false;
         run->account->balances = (struct ledger_balances){
             .available = page->closing.sum,
             .at = page->closing.at,

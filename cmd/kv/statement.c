@@ -36,7 +36,9 @@ static const struct config_option statement_option_table[] = {
 static const struct config_table statement_table = {
     .command = "ledger statement",
     .synopsis =
-        "Prints the journal of a counter, oldest first. Each line has the time, the version, the "
+        "Prints the journal of a counter, oldest first; for an account, use `flotilla ledger "
+        "entries`. "
+        "Each line has the time, the version, the "
         "delta, the sum after it, and the note, with tabs between them. A further field `gap` says "
         "that the counter was changed without an entry before this one, and `rewritten` that "
         "somebody has put this entry. `imported` marks one that was made elsewhere, and `opening` "
@@ -60,7 +62,8 @@ static const struct config_option balance_option_table[] = {
 static const struct config_table balance_table = {
     .command = "ledger balance",
     .synopsis =
-        "Prints what a counter held at any past moment, by its journal. If the counter was "
+        "Prints what a counter held at any past moment, by its journal; for an account, use "
+        "`flotilla ledger account`. If the counter was "
         "changed without an entry around then, a warning follows on standard error. Exit "
         "codes: 0 exact, 1 the journal cannot tell and the sum is that of the entry before, the "
         "entries of that time are archived, or "

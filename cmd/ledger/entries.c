@@ -254,6 +254,7 @@ static int print_statement(struct ledger_session *session, void *target) {
                                   .exact = true};
     struct ledger_request *request = &statement.request;
     if (!kv_parse_moment(session->command, "--after", options->after, &request->after) ||
+        !ledger_check_version(session, "--after", request->after) ||
         !ledger_parse_moment(session, "--until", options->until, &request->until))
         return CMD_USAGE;
     const struct ledger_reply *found = ledger_ask_for_account(session, request->id);

@@ -168,7 +168,7 @@ static void complain(const struct ledger_session *session, const struct ledger_r
     else if (reply->result == LEDGER_DECLINED)
         common_complain_text(session->command, "declined%s: %.*s%s",
                              kv_decided_by(reply->replayed, NULL), len, text,
-                             is_of_id ? ". Nothing has moved; to try again, use a new id" : "");
+                             is_of_id ? ". Nothing has moved, and this id is used up" : "");
     else
         (void)ledger_complain(session, reply); /* that is the exit code */
 }

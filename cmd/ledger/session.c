@@ -1,6 +1,7 @@
 #include "cmd/ledger/session.h"
 
 #include "base/numbers.h"
+#include "storage/mvcc.h"
 
 #define PROBE_US 1000000U
 
@@ -43,11 +44,20 @@ struct slice ledger_operand(const struct ledger_session *session, size_t index) 
     return index < operands->count ? slice_from_text(operands->items[index].text) : SLICE_EMPTY;
 }
 
+bool ledger_check_version(const struct ledger_session *session, const char *flag,
+                          uint64_t version) {
+    if (version == 0 || version >> MVCC_TS_COUNTER_BITS >= LEDGER_IMPORT_TIME_MS_MIN) return true;
+    common_complain_text(session->command,
+                         "%s: this number is no version; write a time like '2026-12-26 14:05'",
+                         flag);
+    return false;
+}
+
 bool ledger_parse_moment(const struct ledger_session *session, const char *flag, const char *text,
                          uint64_t *ret_version) {
     const bool is_moment = kv_parse_moment(session->command, flag, text, ret_version);
     if (*ret_version == RANGE_AT_NOW) *ret_version = 0;
-    return is_moment;
+    return is_moment && ledger_check_version(session, flag, *ret_version);
 }
 
 /* The failure, if every address refuses the connection. Otherwise NULL. */

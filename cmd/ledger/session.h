@@ -39,6 +39,8 @@ struct slice ledger_operand(const struct ledger_session *session, size_t index);
 /* As kv_parse_moment, but "now" is 0 too. */
 bool ledger_parse_moment(const struct ledger_session *session, const char *flag, const char *text,
                          uint64_t *ret_version);
+/* False, with a complaint: it lies before all entries, so it is rather a year or a date. */
+bool ledger_check_version(const struct ledger_session *session, const char *flag, uint64_t version);
 
 /* Fills in the ledger, and waits for the answer up to --timeout-ms. It prints nothing. The next
  * call replaces the reply, whose parts may be in its request. The first call fails at once if no

@@ -196,6 +196,18 @@ static struct slice name_refused_key(struct ledger_session *session,
     return kept;
 }
 
+/* Without its id, a command would take the first leg for one, and a refund would be whole. */
+static bool looks_like_leg(struct slice id) {
+    const uint8_t *equals = id.len > 0 ? memrchr(id.data, '=', id.len) : NULL;
+    if (!equals || equals == id.data) return false;
+    bool has_digit = false;
+    for (const uint8_t *at = equals + 1; at < id.data + id.len; at++) {
+        if (!memchr("0123456789+-.,", *at, 14)) return false;
+        has_digit |= *at >= '0';
+    }
+    return has_digit;
+}
+
 static int send_transfer(struct ledger_session *session, const struct transfer_options *options,
                          const struct txn_command *steps) {
     struct legs legs = {0};
@@ -209,6 +221,11 @@ static int send_transfer(struct ledger_session *session, const struct transfer_o
                                        .guards = steps->guards,
                                        .ops = steps->ops};
     struct buf text = {0};
+    if (looks_like_leg(transfer.id)) {
+        common_complain_text(session->command, "the id is missing: give it before the legs. An id "
+                                               "cannot have the form ACCOUNT=AMOUNT here");
+        return CMD_USAGE;
+    }
     if (!read_expiry(session, options->expires_in, &transfer.timeout_ms)) return CMD_USAGE;
     int exit_code = read_legs(session, options->minor_units, &legs);
     if (exit_code != CMD_OK) return exit_code;

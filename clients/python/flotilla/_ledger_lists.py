@@ -80,7 +80,8 @@ class AsyncAccountStatement(AsyncListing[AccountEntry]):
 
     @property
     def exact(self) -> bool:
-        """False if the account is importing, or a raw write has changed an entry read so far."""
+        """False if the account is importing, a moment is archived or not reached yet, or a raw
+        write has changed an entry. It is final once the iteration has ended."""
         self._last_page()
         return self._exact
 

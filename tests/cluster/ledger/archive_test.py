@@ -108,6 +108,11 @@ class Archive(unittest.TestCase):
                          [(until, None, "opening", posted, posted, held), *before["ada"][-19:]])
         past = [shop.account("ada", at) for at in (until - 1, until)]
         self.assertEqual([account and account.exact for account in past], [False, True])
+        for after, end, exact in ((until - 1, None, False), (None, until - 1, False),
+                                  (until, None, True), (None, None, True)):
+            statement = shop.statement("ada", after=after, until=end)
+            list(statement)
+            self.assertEqual(statement.exact, exact, (after, end))
         self.assertTrue(shop.transfer("buy-0", {"ada": -1, "bob": 1}).replayed)
         shop.void("open")
         prove(self.servers, "shop")

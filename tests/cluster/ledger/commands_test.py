@@ -113,6 +113,11 @@ class Commands(unittest.TestCase):
                          [("a=b", "-500"), ("ada", "49.90")])
         self.assertEqual(self.amounts("ether")[0], str(1005 * 10**17))
 
+    def test_a_leg_is_no_id_and_a_year_no_version(self) -> None:
+        self.assertIn("the id is missing", self.ledger("reverse", "--of", "x", "ada=2.00", code=2))
+        self.assertIn("no version", self.ledger("account", "ada", "--at", "2026", code=2))
+        self.assertIn("no version", self.ledger("entries", "ada", "--after", "20261201", code=2))
+
     def test_terms_and_states(self) -> None:
         self.assertIn("unchanged", self.ledger("open", "ada", "EUR"))
         self.assertEqual(self.one("open", "ada", "USD", code=1)["outcome"], "mismatch")

@@ -123,9 +123,11 @@ static bool has_all_entries(const struct trial *trial) {
 static bool is_true_of_statement(const struct trial *trial) {
     const struct books_statement *statement = &trial->call->statement;
     if (subject_state(trial)->terms.state == 0) return false;
-    if (statement->is_inexact) return subject_state(trial)->terms.state == LEDGER_IMPORTING;
-    return is_true_of_balances(trial, &statement->closing) &&
-           (!statement->closing.exact || has_all_entries(trial));
+    if (statement->is_inexact)
+        return subject_state(trial)->terms.state == LEDGER_IMPORTING ||
+               trial->call->request.until > trial->call->asked_ts;
+    return statement->closing.exact && is_true_of_balances(trial, &statement->closing) &&
+           has_all_entries(trial);
 }
 
 /* ---- transfers ---- */
