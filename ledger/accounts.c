@@ -90,7 +90,8 @@ void ledger_open_begin(struct ledger_call *call) {
     run->guards[0] = ledger_guard_version(ledger_prefix(&call->arena, call->request->ledger), 0);
     add_op(run, ledger_op_on(TXN_OP_INSERT, run->keys[TERMS],
                              ledger_terms_encode(&call->arena, &run->terms)));
-    add_op(run, ledger_op_on(TXN_OP_INSERT, run->keys[DATA], change->data));
+    /* A put, so that an audit rule records who has opened the account. */
+    add_op(run, ledger_op_on(TXN_OP_PUT, run->keys[DATA], change->data));
     ledger_call_write(call, run->command, on_opened);
 }
 

@@ -30,7 +30,7 @@ bool range_audit_command(const struct range_auditor *auditor, const struct txn_c
     for (uint32_t i = 0; i < command->op_count; i++) {
         const struct txn_op *op = &command->ops[i];
         if (range_op_appends(op) || txn_key_is_reserved(op->key)) continue;
-        /* A ledger puts a row only when an account is changed, and in an import. */
+        /* A ledger puts a row only when an account is opened, changed, imported or archived. */
         if (op->is_bookkeeping && op->kind != TXN_OP_PUT) continue;
         const struct access_row *rule = rule_of(auditor->rules, op->key);
         if (!rule) continue;

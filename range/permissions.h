@@ -39,7 +39,8 @@ bool range_permits_get(struct range_permission_check *check, const struct slice 
 bool range_permits_command(struct range_permission_check *check, const struct txn_command *command);
 
 /* Whether `append` allows it: an insert or a journaled add, of a key that has not the form of a
- * journal's entry. Only a node can tell whether another key lies in a journal. */
+ * journal's entry, and lies in no ledger. Only a node can tell whether another key lies in a
+ * journal. */
 bool range_op_appends(const struct txn_op *op);
 
 /* Appends a sentence for the user. It holds nothing that was not in the check. */

@@ -17,6 +17,7 @@ from flotilla import add, if_absent, put  # noqa: E402
 
 SHOP = "@ledger:shop/"
 GRANTS = {"boss": [("ledger-admin", SHOP)], "support": [("read", SHOP)],
+          "clerk": [("read,append", "")],
           "till": [("ledger", SHOP), ("write", "order/")]}
 
 
@@ -109,10 +110,12 @@ class Users(unittest.TestCase):
         for step in put("secret/1", ""), if_absent("order/1"):
             self.assertRaises(flotilla.Denied, self.till.transfer, "own", legs, also=[step])
         self.assertFalse(self.till.transfer("own", legs, also=[put("order/1", "paid")]).replayed)
+        self.assertTrue(self.boss.transfer("own", legs, also=[put("order/1", "paid")]).replayed)
         self.boss.update("ada", floor=-1)
         terms = ("user:boss", f"{SHOP}a:ada/")
         cluster.wait_until("the change of terms is audited", lambda: terms in self.audited())
         self.assertIn(("user:till", "order/1"), self.audited())
+        self.assertIn(("user:boss", f"{SHOP}d:bank"), self.audited())
         self.assertEqual([key for _, key in self.audited() if key.startswith(f"{SHOP}t:")], [])
 
     def test_the_permissions_apply_only_to_ledgers(self):
