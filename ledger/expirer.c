@@ -3,6 +3,10 @@
  * begins once a second, if one of those ranges has changed, a deadline has come, or the last pass
  * has left something undone.
  *
+ * Ended transfers leave deleted rows among the deadlines of the future. So while the ranges keep
+ * changing, a pass looks only a little beyond their newest write. The first pass after they have
+ * come to rest looks further, to learn when the next one is due.
+ *
  * The expirer only chooses what to try. Each call reads its transfer, and judges by the oracle. */
 #include "ledger/expirer.h"
 
@@ -10,12 +14,14 @@
 #include "base/numbers.h"
 #include "ledger/memory.h"
 #include "range/store.h"
+#include "storage/mvcc.h"
 
 #define PASS_PERIOD_US UINT64_C(1000000)
 #define SLEEP_US_MAX UINT64_C(600000000) /* until a deadline, since the oracle may leap */
 #define POLL_US UINT64_C(2000)
 #define TIMEOUT_US UINT64_C(3000000)
 #define PAGE_ROWS 256U
+#define HORIZON_MS 2000U
 
 struct span {
     struct buf start, end;
@@ -36,7 +42,12 @@ struct ledger_expirer {
     uint64_t next_hash;   /* while the ranges are listed */
     uint64_t look_us;     /* when it next asks whether a pass is due */
     uint64_t due_us;      /* when a pass is due although no range has changed */
-    uint32_t open;        /* requests and calls under way */
+    uint64_t newest_ts;   /* of any write in those ranges */
+    uint64_t horizon_ms; /* the deadlines from this one on are left out of this pass; 0: none are */
+    /* A page that fails ends its ledger's turn, so that it delays no other ledger for long. */
+    bool has_failed;
+    struct buf resume; /* where that ledger's next turn begins; empty: there is none */
+    uint32_t open;     /* requests and calls under way */
     bool freed;
 };
 
@@ -96,6 +107,7 @@ static void add_span(void *ctx, const struct range_status *status) {
     if (slice_compare(start, span.start) > 0) span.start = start;
     if (end.len > 0 && slice_compare(end, span.end) < 0) span.end = end;
     if (slice_compare(span.start, span.end) >= 0 || lacks_deadlines(&expirer->arena, span)) return;
+    expirer->newest_ts = max_u64(expirer->newest_ts, status->last_commit_ts);
     const uint64_t position[] = {status->descriptor->range_id, status->term, status->applied_index};
     expirer->next_hash += checksum64(slice_make(position, sizeof(position)));
     MEMORY_RESERVE(expirer->spans, expirer->span_cap, expirer->span_count + 1);
@@ -117,8 +129,11 @@ static void begin_pass_if_due(struct ledger_expirer *expirer, struct range_store
         drop_spans(expirer);
         return;
     }
+    const bool has_changed = expirer->next_hash != expirer->ranges_hash;
     expirer->ranges_hash = expirer->next_hash;
-    expirer->due_us = UINT64_MAX;
+    expirer->horizon_ms =
+        has_changed ? (expirer->newest_ts >> MVCC_TS_COUNTER_BITS) + HORIZON_MS : 0;
+    expirer->due_us = has_changed ? 0 : UINT64_MAX;
 }
 
 /* ---- replies ---- */
@@ -127,6 +142,7 @@ static void destroy(struct ledger_expirer *expirer) {
     drop_spans(expirer);
     ledger_memory_free(expirer->env.memory);
     buf_done(&expirer->ledger);
+    buf_done(&expirer->resume);
     arena_done(&expirer->arena);
     memory_free(expirer->spans);
     memory_free(expirer);
@@ -169,6 +185,7 @@ static void on_time(void *ctx, const struct router_reply *reply) {
 /* A damaged transfer is tried again when its range changes, or after the longest sleep. */
 static void on_expired(void *ctx, const struct ledger_reply *reply) {
     struct ledger_expirer *expirer = ((struct expiry *)ctx)->expirer;
+    expirer->has_failed |= reply->result == LEDGER_FAILED;
     if (reply->result == LEDGER_FAILED || reply->result == LEDGER_NOT_FOUND) expirer->due_us = 0;
     if (reply->result == LEDGER_DAMAGED)
         expirer->due_us = min_u64(expirer->due_us, now_us(expirer) + SLEEP_US_MAX);
@@ -231,6 +248,29 @@ static void on_deadlines(void *ctx, const struct router_reply *page) {
 
 /* ---- turns ---- */
 
+/* Of the current ledger, as far as this pass looks. */
+static struct ledger_span next_deadlines(struct ledger_expirer *expirer) {
+    const struct slice ledger = slice_from_buf(&expirer->ledger);
+    struct ledger_span deadlines = deadlines_of(&expirer->arena, ledger);
+    const struct ledger_key horizon = {
+        .row = LEDGER_ROW_DEADLINE, .ledger = ledger, .deadline_ms = expirer->horizon_ms};
+    if (expirer->horizon_ms > 0) deadlines.end = ledger_key_encode(&expirer->arena, &horizon);
+    if (slice_has_prefix(slice_from_buf(&expirer->resume), deadlines.start)) {
+        deadlines.start = arena_copy(&expirer->arena, slice_from_buf(&expirer->resume));
+        buf_clear(&expirer->resume);
+        expirer->due_us = 0; /* for those before it */
+    }
+    return deadlines;
+}
+
+static void leave_if_failed(struct ledger_expirer *expirer) {
+    const bool has_more = expirer->has_failed && expirer->ledger.len > 0;
+    expirer->has_failed = false;
+    if (!has_more) return;
+    buf_assign(&expirer->resume, slice_from_buf(&current_span(expirer)->start));
+    leave_ledger(expirer);
+}
+
 static void read_on(struct ledger_expirer *expirer) {
     const struct span *span = current_span(expirer);
     struct router_request scan = {.op = ROUTER_SCAN,
@@ -243,8 +283,7 @@ static void read_on(struct ledger_expirer *expirer) {
         ask(expirer, scan, on_first_key);
         return;
     }
-    const struct ledger_span deadlines =
-        deadlines_of(&expirer->arena, slice_from_buf(&expirer->ledger));
+    const struct ledger_span deadlines = next_deadlines(expirer);
     if (slice_compare(deadlines.start, scan.start) > 0) scan.start = deadlines.start;
     if (slice_compare(deadlines.end, scan.end) < 0) scan.end = deadlines.end;
     if (slice_compare(scan.start, scan.end) < 0)
@@ -257,6 +296,7 @@ uint64_t ledger_expirer_turn(struct ledger_expirer *expirer, struct range_store 
     const uint64_t now = now_us(expirer);
     if (expirer->open > 0) return now + POLL_US;
     arena_reset(&expirer->arena);
+    leave_if_failed(expirer);
     if (expirer->span_count == 0 && now >= expirer->look_us) begin_pass_if_due(expirer, store);
     if (expirer->span_count == 0) return expirer->look_us;
     read_on(expirer);
