@@ -183,6 +183,14 @@ static uint64_t now_us(const struct ledger_call *call) {
 
 static void on_reply(void *ctx, const struct router_reply *reply) {
     struct ledger_call *call = ctx;
+    ledger_reply_fn *if_rejected = call->if_rejected;
+    const bool is_rejected = reply->code == ROUTER_DENIED ||
+                             (reply->code == ROUTER_INVALID && reply->reason != REASON_STANDBY);
+    call->if_rejected = NULL;
+    if (is_rejected && if_rejected) {
+        if_rejected(call, reply);
+        return;
+    }
     if (reply->code != ROUTER_OK) {
         fail(call, reply);
         return;

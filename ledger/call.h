@@ -28,6 +28,9 @@ struct ledger_call {
      * that the cluster takes writes, and reads again with this step. */
     ledger_step_fn *read_again;
     ledger_reply_fn *then, *after_get, *after_scan;
+    /* Not NULL: it gets the next reply if that is DENIED or INVALID, but for a standby's refusal.
+     */
+    ledger_reply_fn *if_rejected;
     struct router_request *scan;   /* to be sent once the marker has been read; NULL: none */
     struct router_statement *page; /* of a journal; NULL: none has been begun */
     ledger_step_fn *after_page;

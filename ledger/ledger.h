@@ -71,6 +71,7 @@ struct ledger_request {
     uint32_t transfer_count;
     const struct ledger_transfer *transfers;
     bool dry_run;
+    bool may_be_repeat; /* so a transfer reads its record first, and spares a write in vain */
     uint64_t after, until, copied_at;
     bool newest_first, with_pending;
     uint32_t limit;

@@ -47,6 +47,9 @@ struct run {
     const struct ledger_record *read; /* the terms of its legs are being read; NULL: none are */
     struct ledger_booking booking;
     struct refusal refusal;
+    /* The answer unless the id has a record, since the write cannot be made. 0: there is none. */
+    enum ledger_result rejection;
+    struct slice rejection_text;
 };
 
 static void read_facts(struct ledger_call *call);
@@ -141,11 +144,25 @@ static void explain_refusal(struct run *run, const struct txn_outcome *outcome) 
     }
 }
 
+/* An earlier call may have booked the id, when the caller's steps were still possible. */
+static void reject_unless_booked(struct ledger_call *call, enum ledger_result result,
+                                 struct slice text) {
+    struct run *run = call->state;
+    run->rejection = result;
+    run->rejection_text = arena_copy(&call->arena, text);
+    read_facts(call);
+}
+
+static void on_rejected(struct ledger_call *call, const struct router_reply *reply) {
+    reject_unless_booked(call, reply->code == ROUTER_DENIED ? LEDGER_DENIED : LEDGER_INVALID,
+                         reply->text);
+}
+
 static void on_booked(struct ledger_call *call, const struct router_reply *reply) {
     struct run *run = call->state;
     if (reply->outcome->result == TXN_REFUSED_WORK) {
-        ledger_call_refuse(call, LEDGER_INVALID, "the transfer's guards and operations: %s",
-                           txn_result_text(TXN_REFUSED_WORK));
+        reject_unless_booked(call, LEDGER_INVALID,
+                             slice_from_text(txn_result_text(TXN_REFUSED_WORK)));
         return;
     }
     if (reply->outcome->result != TXN_DONE) {
@@ -174,6 +191,7 @@ static void book(struct ledger_call *call, uint64_t now_ms) {
                                     .leg_count = record->leg_count,
                                     .legs = record->legs,
                                     .terms = run->terms};
+    call->if_rejected = on_rejected;
     ledger_call_write(call, run->booking.command, on_booked);
 }
 
@@ -342,6 +360,8 @@ static void on_facts(struct ledger_call *call, const struct router_reply *reply)
     const struct run *run = call->state;
     if (reply->rows[OWN_ROW].version > 0)
         replay(call, &reply->rows[OWN_ROW]);
+    else if (run->rejection != 0)
+        ledger_call_refuse(call, run->rejection, "%.*s", LEDGER_TEXT(run->rejection_text));
     else if (has_original(run))
         judge_original(call, reply->rows);
     else
@@ -381,7 +401,7 @@ void ledger_transfer_begin(struct ledger_call *call) {
     run->record = (struct ledger_record){.kind = asked->kind, .id = asked->id, .data = asked->data};
     ledger_digest(asked, run->record.digest);
     take_asked_legs(call);
-    if (has_original(run))
+    if (has_original(run) || call->request->may_be_repeat)
         read_facts(call);
     else
         guess_or_read(call);

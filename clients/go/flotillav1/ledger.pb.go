@@ -34,7 +34,7 @@ const (
 	// The id belongs to other content, which stands.
 	LedgerResult_LEDGER_RESULT_MISMATCH  LedgerResult = 3
 	LedgerResult_LEDGER_RESULT_NOT_FOUND LedgerResult = 4
-	// Only of one transfer among several, in place of the three final status codes. Its id stays unused.
+	// Only of one transfer among several, in place of the three final status codes.
 	LedgerResult_LEDGER_RESULT_INVALID LedgerResult = 5
 	LedgerResult_LEDGER_RESULT_DENIED  LedgerResult = 6
 	LedgerResult_LEDGER_RESULT_DAMAGED LedgerResult = 7
@@ -2067,7 +2067,8 @@ type AccountStatementResponse struct {
 	Closing  *Balances `protobuf:"bytes,5,opt,name=closing,proto3" json:"closing,omitempty"`
 	Currency string    `protobuf:"bytes,6,opt,name=currency,proto3" json:"currency,omitempty"`
 	Decimals uint32    `protobuf:"varint,7,opt,name=decimals,proto3" json:"decimals,omitempty"`
-	// False: the account is importing, or a raw write has changed the entries of this page.
+	// False: the account is importing, `after` or `until` lies among archived entries, `until` is not
+	// reached yet, or a raw write has changed the entries. A statement is exact if all its pages are.
 	Exact                bool     `protobuf:"varint,8,opt,name=exact,proto3" json:"exact,omitempty"`
 	XXX_NoUnkeyedLiteral struct{} `json:"-"`
 	XXX_unrecognized     []byte   `json:"-"`

@@ -6,6 +6,7 @@
 #include "rpc/kv/ledger/serving.h"
 
 #define WINDOW 256U
+#define FIRST_WINDOW 16U /* until one transfer has shown whether the batch is a repeat */
 
 struct batch {
     struct ledger_serving *serving;
@@ -14,6 +15,7 @@ struct batch {
     uint32_t begun, open;
     bool is_beginning;           /* inside `begin_more`, which a transfer may answer at once */
     bool is_admitted;            /* a transfer has been decided */
+    bool has_replayed;           /* so it is probably a repeat */
     bool has_written;            /* by this call */
     struct ledger_reply failure; /* the first; result 0: there is none */
 };
@@ -44,6 +46,7 @@ static void on_transfer(void *ctx, const struct ledger_reply *reply) {
             ledger_outcome_to_proto(&batch->serving->arena, reply);
     const bool is_decided = reply->result == LEDGER_DONE || reply->result == LEDGER_DECLINED;
     batch->is_admitted |= is_decided;
+    batch->has_replayed |= reply->replayed;
     batch->has_written |= (is_decided && !reply->replayed) || reply->failure.code == ROUTER_UNKNOWN;
     batch->open--;
     if (!batch->is_beginning) begin_more(batch);
@@ -57,6 +60,7 @@ static void begin_next(struct batch *batch) {
     item->request.transfer_count = 1;
     item->request.transfers = &item->transfer;
     item->request.is_admitted = batch->is_admitted;
+    item->request.may_be_repeat = batch->has_replayed;
     batch->open++;
     if (ledger_transfer_from_proto(&serving->arena, batch->asked->transfers[item->index],
                                    &item->transfer, &error))
@@ -72,8 +76,9 @@ static void begin_more(struct batch *batch) {
         note_failure(batch,
                      &(struct ledger_reply){.text = SLICE_LITERAL("the server has ended the call"),
                                             .failure.code = ROUTER_UNAVAILABLE});
+    const uint32_t window = batch->is_admitted || count <= WINDOW ? WINDOW : FIRST_WINDOW;
     batch->is_beginning = true;
-    while (batch->failure.result == 0 && batch->begun < count && batch->open < WINDOW)
+    while (batch->failure.result == 0 && batch->begun < count && batch->open < window)
         begin_next(batch);
     batch->is_beginning = false;
     if (batch->open > 0) return;
