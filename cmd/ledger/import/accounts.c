@@ -163,6 +163,29 @@ static bool take_seal(struct import_job *job, struct import_account *account,
     return true;
 }
 
+/* Those of other files may still await history, and a seal is for good, so they are only named. */
+static int find_unsealed(struct import_job *job) {
+    struct ledger_request request = {.op = LEDGER_LIST_ACCOUNTS, .limit = LEDGER_PAGE_MAX};
+    struct arena *arena = &job->session->arena;
+    int exit_code = CMD_OK;
+    do {
+        const struct ledger_reply *reply = ledger_ask(job->session, request);
+        if (reply->result != LEDGER_DONE) {
+            import_job_note_failure(job, reply, &exit_code);
+            break;
+        }
+        for (uint32_t i = 0; i < reply->account_count; i++) {
+            if (reply->accounts[i].terms.state != LEDGER_IMPORTING) continue;
+            if (job->unsealed < IMPORT_ACCOUNTS_SHOWN_MAX)
+                job->unsealed_ids[job->unsealed] = arena_copy(arena, reply->accounts[i].id);
+            job->unsealed++;
+        }
+        request.cursor = arena_copy(arena, reply->cursor);
+    } while (request.cursor.len > 0);
+    return exit_code;
+}
+
 int import_seal_accounts(struct import_job *job) {
-    return run_round(&(struct round){job, "sealed", ask_to_seal, take_seal});
+    const int exit_code = run_round(&(struct round){job, "sealed", ask_to_seal, take_seal});
+    return exit_code == CMD_OK ? find_unsealed(job) : exit_code;
 }

@@ -66,6 +66,7 @@ static void refuse(struct import_job *job, const struct item *item,
                    const struct ledger_reply *outcome) {
     import_job_refuse(job, item->transfer->line, "%.*s%s", IMPORT_TEXT(outcome->text),
                       advice_for(outcome));
+    job->refused_as_live += outcome->decline.cause == LEDGER_CAUSE_NOT_IMPORTING;
 }
 
 /* While its turnover fits, so does each balance of an account. */
@@ -102,6 +103,11 @@ static void take_trial(struct import_job *job, const struct item *item,
 static void take_write(const struct batch *batch, const struct ledger_reply *outcomes) {
     struct import_job *job = batch->sender->job;
     const uint64_t refused = job->refused;
+    for (uint32_t i = 0; i < batch->count; i++) {
+        if (outcomes[i].result != LEDGER_FAILED) continue;
+        import_job_note_failure(job, &outcomes[i], &batch->sender->exit_code);
+        return;
+    }
     for (uint32_t i = 0; i < batch->count; i++)
         if (outcomes[i].result != LEDGER_DONE && outcomes[i].decline.cause != LEDGER_CAUSE_WITHHELD)
             refuse(job, &batch->items[i], &outcomes[i]);

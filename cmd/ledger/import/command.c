@@ -263,6 +263,12 @@ static int read_file(const struct options *options, struct import_job *job) {
     return check_unchanged(job, &before) == CMD_OK ? exit_code : CMD_FAILED;
 }
 
+static const char *advice_on_refusals(const struct import_job *job) {
+    if (job->refused_as_live == 0) return "correct the file, or leave lines out with --skip-lines";
+    return "an account that was opened in the usual way, or sealed, takes no history. Import into "
+           "new accounts or a new ledger, and let the import open them";
+}
+
 static int judge(const struct options *options, struct import_job *job) {
     int exit_code = read_file(options, job);
     if (exit_code == CMD_OK) exit_code = import_make_transfers(job);
@@ -271,9 +277,8 @@ static int judge(const struct options *options, struct import_job *job) {
     if (exit_code != CMD_OK) return exit_code;
     if (job->refused > 0) {
         common_complain_text(job->session->command,
-                             "%" PRIu64 " %s refused, so nothing was written; correct the file, or "
-                             "leave lines out with --skip-lines",
-                             job->refused, job->refused == 1 ? "row is" : "rows are");
+                             "%" PRIu64 " %s refused, so nothing was written; %s", job->refused,
+                             job->refused == 1 ? "row is" : "rows are", advice_on_refusals(job));
         return CMD_FAILED;
     }
     if (job->transfer_count > 0) return import_report_closing(job) ? CMD_OK : CMD_FAILED;

@@ -23,6 +23,8 @@
 /* For "%.*s". */
 #define IMPORT_TEXT(slice) (int)(slice).len, (slice).len > 0 ? (const char *)(slice).data : ""
 
+#define IMPORT_ACCOUNTS_SHOWN_MAX 10U
+
 struct import_account {
     struct bytesmap_node node; /* its key is the id */
     uint32_t number;           /* its place in the job's list */
@@ -60,6 +62,9 @@ struct import_job {
     uint8_t *is_there;               /* a bit for each of those: the ledger has it already */
 
     uint64_t refused, empty_rows, transfer_count, new_count, written, opened, sealed;
+    uint64_t refused_as_live; /* those of `refused` whose account is not importing */
+    uint64_t unsealed;        /* the ledger's accounts that are importing after --seal */
+    struct slice unsealed_ids[IMPORT_ACCOUNTS_SHOWN_MAX]; /* the first of those */
     uint64_t first_ms, last_ms;
     bool has_closing;
     txn_amount closing; /* what the balance column implies for the time after the last row */
@@ -143,5 +148,8 @@ struct import_transfer *import_transfer_decode(const struct import_job *job, str
 /* False: the field is no amount. A number of JSON has a decimal point, whatever the file has. */
 bool import_row_number(const struct import_row *row, enum import_role role,
                        struct import_number *ret_number);
+bool import_row_is_json_number(const struct import_row *row, enum import_role role);
+/* What the column `direction` says: -1 for a debit, 1 for a credit, and otherwise 0. */
+int import_row_direction(const struct import_row *row);
 
 #endif

@@ -109,9 +109,19 @@ static bool take_number(struct pass *pass, enum import_role role, const struct l
         reject_field(pass, role, "is not in its account's currency");
         return REJECT(pass, ", %s", terms->currency);
     }
+    const bool is_debit =
+        role == IMPORT_DEBIT || (role == IMPORT_AMOUNT && import_row_direction(pass->row) < 0);
+    if (is_debit && number.says_credit)
+        return reject_field(pass, role,
+                            "is marked as a credit, but stands as a debit; correct one of them");
+    const unsigned marks = import_row_is_json_number(pass->row, role) ? IMPORT_POINT : forms->marks;
     const char *wrong =
-        import_number_value(&number, forms->marks, decimals, &pass->needs_flag, ret_amount);
+        import_number_value(&number, marks, decimals, &pass->needs_flag, ret_amount);
     if (wrong) return reject_field(pass, role, wrong);
+    if (forms->units == IMPORT_UNITS_MINOR && *ret_amount != 0 &&
+        !import_number_is_whole(&number, marks))
+        return reject_field(pass, role,
+                            "has decimals, so it does not count cents; leave out --minor-units");
     pass->needs_flag = forms->units == IMPORT_UNITS_UNKNOWN && decimals > 0 && *ret_amount != 0;
     return !pass->needs_flag ||
            reject_field(pass, role,
@@ -145,14 +155,18 @@ static bool take_debit_and_credit(struct pass *pass, const struct ledger_terms *
 }
 
 static bool take_direction(struct pass *pass, txn_amount *amount) {
-    const struct slice word = pass->row->fields[IMPORT_DIRECTION];
-    const bool is_debit = scan_is_among(word, "debit,d,dr,db,dbit,out,withdrawal,s,soll,af,-");
-    if (!is_debit && !scan_is_among(word, "credit,c,cr,crdt,in,deposit,h,haben,bij,+"))
+    const int direction = import_row_direction(pass->row);
+    const bool is_debit = direction < 0;
+    if (direction == 0)
         return reject_field(pass, IMPORT_DIRECTION,
                             "is neither debit nor credit; if the amounts have signs, give "
                             "--direction-column none");
     if (!is_debit && *amount < 0)
         return reject_field(pass, IMPORT_AMOUNT, "is negative, but a credit; correct one of them");
+    if (is_debit && *amount != 0 && (*amount < 0) != pass->job->forms.debits_have_minus)
+        return reject_field(pass, IMPORT_AMOUNT,
+                            "has another sign than the first debit; if money came in, make it a "
+                            "credit");
     if (is_debit && *amount > 0) *amount = -*amount;
     return true;
 }

@@ -7,7 +7,7 @@
 
 struct affixes {
     unsigned signs, opened, closed;
-    bool is_negative;
+    bool is_negative, says_credit;
     struct slice currency;
 };
 
@@ -48,6 +48,7 @@ static bool take_affixes(struct slice *rest, bool is_before, struct affixes *fou
             found->signs++;
             found->opened += opens;
             found->is_negative = is_minus || scan_is_among(name, "dr");
+            found->says_credit = scan_is_among(name, "cr");
         } else if (name.len > 0 && found->currency.len == 0) {
             found->currency = name;
         } else {
@@ -108,7 +109,8 @@ bool import_number_parse(struct slice text, struct import_number *ret_number) {
     const unsigned marks = (can_be_read(digits, '.') ? IMPORT_POINT : 0) |
                            (can_be_read(digits, ',') ? IMPORT_COMMA : 0);
     if (marks == 0 || found.signs > 1 || found.opened != found.closed) return false;
-    *ret_number = (struct import_number){found.is_negative, digits, found.currency, marks};
+    *ret_number =
+        (struct import_number){found.is_negative, found.says_credit, digits, found.currency, marks};
     return true;
 }
 
@@ -117,6 +119,12 @@ bool import_number_has_fraction(const struct import_number *number, unsigned mar
     marks &= number->marks;
     return ((marks & IMPORT_POINT) && memchr(digits.data, '.', digits.len)) ||
            ((marks & IMPORT_COMMA) && memchr(digits.data, ',', digits.len));
+}
+
+bool import_number_is_whole(const struct import_number *number, unsigned marks) {
+    const struct slice digits = number->digits;
+    return !import_number_has_fraction(number, marks) ||
+           (digits.len > 2 && memcmp(digits.data + digits.len - 2, ".0", 2) == 0);
 }
 
 /* ---- values ---- */

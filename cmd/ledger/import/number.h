@@ -16,6 +16,7 @@ enum { IMPORT_POINT = 1, IMPORT_COMMA = 2, IMPORT_ANY_MARK = 3 };
 
 struct import_number {
     bool is_negative;
+    bool says_credit;      /* it has "CR" */
     struct slice digits;   /* with the marks between them; borrowed */
     struct slice currency; /* its sign or code; empty: it has none */
     unsigned marks;        /* the decimal marks with which it can be read */
@@ -24,6 +25,8 @@ struct import_number {
 bool import_number_parse(struct slice text, struct import_number *ret_number);
 /* Whether it has a decimal mark, if the file's mark is among `marks`. */
 bool import_number_has_fraction(const struct import_number *number, unsigned marks);
+/* Whether its fraction, if any, is ".0": data frames write 1050 cents as 1050.0. */
+bool import_number_is_whole(const struct import_number *number, unsigned marks);
 /* The number times ten to the power of `decimals`, if all readings with `marks` agree.
  * `ret_is_ambiguous` tells whether they do not. */
 const char *import_number_value(const struct import_number *number, unsigned marks,

@@ -329,13 +329,16 @@ static enum status next_csv_row(struct import_reader *reader, struct buf *error,
         if (!record->in_quotes) row->line = reader->lines.number;
         line = record->in_quotes ? reader->lines.raw : line_without_mark(reader->lines.raw);
         const size_t error_len = error->len;
-        if (csv_record_feed(record, line, error) != STATUS_OK) {
-            if (!is_skipped(reader, row->line)) return STATUS_OK;
+        const bool is_malformed = csv_record_feed(record, line, error) != STATUS_OK;
+        /* A stray quote on a skipped line must not take the next rows along. */
+        if ((is_malformed || record->in_quotes) && is_skipped(reader, row->line)) {
+            record->in_quotes = false;
             error->len = error_len;
             row->kind = IMPORT_REMARK;
             row->fields[IMPORT_DATA] = config_text_trim(line);
             return STATUS_OK;
         }
+        if (is_malformed) return STATUS_OK;
         if (record->in_quotes || first_filled_field(reader).len == 0) continue;
         take_record(reader, row, error);
         return STATUS_OK;

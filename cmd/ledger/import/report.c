@@ -3,10 +3,10 @@
 
 #include "cmd/ledger/decimal.h"
 #include "cmd/ledger/import/job.h"
+#include "cmd/ledger/import/scan.h"
 #include "cmd/moment.h"
 #include "storage/mvcc.h"
 
-#define ACCOUNTS_SHOWN_MAX 10U
 #define DAY_BYTES 10
 
 static const char *plural(uint64_t count) {
@@ -66,7 +66,7 @@ static void warn_of_bounds(const struct import_job *job) {
         const struct ledger_terms *terms = &account->terms;
         const bool is_below = terms->floor.is_set && account->posted < terms->floor.amount;
         const bool is_above = terms->ceiling.is_set && account->posted > terms->ceiling.amount;
-        if ((!is_below && !is_above) || ++count > ACCOUNTS_SHOWN_MAX) continue;
+        if ((!is_below && !is_above) || ++count > IMPORT_ACCOUNTS_SHOWN_MAX) continue;
         buf_clear(&amount);
         ledger_decimal_append(&amount, account->posted, terms->decimals);
         common_complain_text(command,
@@ -76,9 +76,9 @@ static void warn_of_bounds(const struct import_job *job) {
                              is_below ? "below its floor, and cannot pay"
                                       : "above its ceiling, and cannot receive");
     }
-    if (count > ACCOUNTS_SHOWN_MAX)
+    if (count > IMPORT_ACCOUNTS_SHOWN_MAX)
         common_complain_text(command, "%" PRIu64 " more accounts end beyond a bound",
-                             count - ACCOUNTS_SHOWN_MAX);
+                             count - IMPORT_ACCOUNTS_SHOWN_MAX);
     buf_done(&amount);
 }
 
@@ -96,6 +96,33 @@ static void print_json(const struct import_job *job, bool is_dry_run, struct cou
     json_add_u64(object, "sealed", job->sealed);
     json_add_u64(object, "importing", counts.importing);
     kv_print_json_take(job->session->kv, object);
+}
+
+static void append_shell_word(struct buf *out, struct slice word) {
+    bool is_plain = true;
+    for (size_t i = 0; i < word.len; i++)
+        is_plain &= scan_is_letter(word.data[i]) || scan_is_digit(word.data[i]) ||
+                    strchr("-_.:/@", word.data[i]) != NULL;
+    buf_printf(out, "%s", is_plain ? " " : " '");
+    for (size_t i = 0; i < word.len; i++) {
+        if (word.data[i] == '\'') buf_printf(out, "'\\'");
+        buf_append_byte(out, word.data[i]);
+    }
+    if (!is_plain) buf_append_byte(out, '\'');
+}
+
+static void append_unsealed(const struct import_job *job, struct buf *out) {
+    const bool are_all_shown = job->unsealed <= IMPORT_ACCOUNTS_SHOWN_MAX;
+    buf_printf(
+        out,
+        "\n%" PRIu64
+        " other %s no live transfers yet; import %s again with --seal%s: flotilla ledger seal --",
+        job->unsealed, job->unsealed == 1 ? "account takes" : "accounts take",
+        job->unsealed == 1 ? "its file" : "their files",
+        are_all_shown ? ", or run" : ". This seals only the first of them");
+    append_shell_word(out, job->session->ledger);
+    for (size_t i = 0; i < job->unsealed && i < IMPORT_ACCOUNTS_SHOWN_MAX; i++)
+        append_shell_word(out, job->unsealed_ids[i]);
 }
 
 static void print_text(const struct import_job *job, bool is_dry_run, struct counts counts) {
@@ -116,17 +143,19 @@ static void print_text(const struct import_job *job, bool is_dry_run, struct cou
                    plural(job->empty_rows));
     if (job->sealed > 0)
         buf_printf(&text, "\nsealed %" PRIu64 " account%s", job->sealed, plural(job->sealed));
-    if (counts.importing > 0 && !is_dry_run)
+    if (job->unsealed > 0)
+        append_unsealed(job, &text);
+    else if (counts.importing > 0 && !is_dry_run)
         buf_printf(&text,
-                   "\n%" PRIu64 " %s no live transfers yet; after the last file, give --seal or "
-                   "run `flotilla ledger seal`",
+                   "\n%" PRIu64 " %s no live transfers yet; when all history is imported, run "
+                   "this command again with --seal",
                    counts.importing, counts.importing == 1 ? "account takes" : "accounts take");
     buf_append_byte(&text, '\n');
     kv_print_take(job->session->kv, &text);
 }
 
 void import_report_result(const struct import_job *job, bool is_dry_run) {
-    struct counts counts = {0};
+    struct counts counts = {.importing = job->unsealed};
     for (size_t i = 0; i < job->account_count; i++) {
         counts.new_accounts += !job->accounts[i]->exists;
         counts.importing += job->accounts[i]->terms.state == LEDGER_IMPORTING;

@@ -4,6 +4,7 @@
 #include <ctype.h>
 
 #include "cmd/ledger/import/job.h"
+#include "cmd/ledger/import/scan.h"
 
 #define ORDERS 3U
 
@@ -15,15 +16,25 @@ struct trend {
 struct survey {
     struct import_job *job;
     unsigned fraction_marks; /* those with which some amount has a fraction */
-    bool has_currency_sign, has_debit, has_minus;
+    bool has_currency_sign, has_json_fraction, has_debit, has_minus;
     uint64_t row_count;
     struct trend trends[ORDERS];
 };
 
+bool import_row_is_json_number(const struct import_row *row, enum import_role role) {
+    return row->json_numbers >> role & 1;
+}
+
+int import_row_direction(const struct import_row *row) {
+    const struct slice word = row->fields[IMPORT_DIRECTION];
+    if (scan_is_among(word, "debit,d,dr,db,dbit,out,withdrawal,s,soll,af,-")) return -1;
+    return scan_is_among(word, "credit,c,cr,crdt,in,deposit,h,haben,bij,+") ? 1 : 0;
+}
+
 bool import_row_number(const struct import_row *row, enum import_role role,
                        struct import_number *ret_number) {
     if (!import_number_parse(row->fields[role], ret_number)) return false;
-    if (row->json_numbers >> role & 1) ret_number->marks &= IMPORT_POINT;
+    if (import_row_is_json_number(row, role)) ret_number->marks &= IMPORT_POINT;
     return ret_number->marks != 0;
 }
 
@@ -37,25 +48,24 @@ static bool is_zero(const struct import_number *number) {
     return true;
 }
 
-/* Data frames write 1050 cents as 1050.0. */
-static bool may_be_whole(const struct import_number *number) {
-    const struct slice digits = number->digits;
-    return digits.len > 2 && memcmp(digits.data + digits.len - 2, ".0", 2) == 0;
-}
-
+/* A number of JSON proves nothing about how the amounts in strings are written. */
 static void survey_amount(struct survey *survey, const struct import_row *row,
                           enum import_role role) {
     struct import_forms *forms = &survey->job->forms;
     struct import_number number;
     if (row->fields[role].len == 0 || !import_row_number(row, role, &number)) return;
-    narrow(&forms->marks, number.marks);
+    const bool is_json = import_row_is_json_number(row, role);
+    if (!is_json) narrow(&forms->marks, number.marks);
     if (is_zero(&number)) return;
-    for (unsigned mark = IMPORT_POINT; mark <= IMPORT_COMMA && !may_be_whole(&number); mark++)
-        if (import_number_has_fraction(&number, mark)) survey->fraction_marks |= mark;
+    for (unsigned mark = IMPORT_POINT; mark <= IMPORT_COMMA && !is_json; mark++)
+        if (!import_number_is_whole(&number, mark)) survey->fraction_marks |= mark;
+    survey->has_json_fraction |= is_json && !import_number_is_whole(&number, IMPORT_POINT);
     survey->has_currency_sign |= number.currency.len > 0;
     survey->has_minus |= role == IMPORT_AMOUNT && number.is_negative;
-    if (role == IMPORT_DEBIT && !survey->has_debit) forms->debits_have_minus = number.is_negative;
-    survey->has_debit |= role == IMPORT_DEBIT;
+    const bool is_debit =
+        role == IMPORT_DEBIT || (role == IMPORT_AMOUNT && import_row_direction(row) < 0);
+    if (is_debit && !survey->has_debit) forms->debits_have_minus = number.is_negative;
+    survey->has_debit |= is_debit;
 }
 
 /* The formats that stand alone have the first. */
@@ -126,7 +136,8 @@ int import_survey(struct import_job *job) {
     const int exit_code = import_job_read_rows(job, "surveyed", survey_row, &survey);
     if (exit_code != CMD_OK) return exit_code;
     if (forms->units == IMPORT_UNITS_UNKNOWN &&
-        ((survey.fraction_marks & forms->marks) || survey.has_currency_sign))
+        ((survey.fraction_marks & forms->marks) || survey.has_json_fraction ||
+         survey.has_currency_sign))
         forms->units = IMPORT_UNITS_MAJOR;
     const unsigned format = forms->date_formats & -forms->date_formats;
     if (forms->order == IMPORT_ORDER_UNKNOWN && trend_of(&survey, format)->rises_less_falls < 0)

@@ -7,6 +7,7 @@ import collections
 import json
 import pathlib
 import random
+import shlex
 import signal
 import subprocess
 import tempfile
@@ -166,6 +167,49 @@ class Import(unittest.TestCase):
         self.assertIn("--minor-units", self.refusal("date,amount\n2024-01-01,50.0", *GIRO, *EUR))
         self.load(rows, *flags, "--seal")
         self.assertEqual(self.balance_at("giro", "2024-02-01 09:00:01 UTC"), 100000)
+
+    def test_a_skipped_line_with_a_stray_quote_takes_no_other_along(self) -> None:
+        rows = ('id,date,from,to,amount,memo\na,2024-01-01,bank,ada,1.00,"12 inch\n'
+                'b,2024-01-02,bank,ada,2.00,ok\nc,2024-01-03,bank,ada,4.00,"x, y"\n')
+        self.assertIn("line 2:", self.refusal(rows, *EUR))
+        self.load(rows, *EUR, "--skip-lines", "2")
+        self.assertEqual(self.balances()["ada"], 600)
+
+    def test_a_sign_that_contradicts_its_direction_is_refused(self) -> None:
+        for head, first, second in [("amount,direction", "30.00,D", "-30.00,D"),
+                                    ("amount,direction", "-30.00,D", "30.00,D"),
+                                    ("amount,direction", "30.00,D", "30.00 CR,D"),
+                                    ("debit,credit", "30.00,", "30.00 CR,")]:
+            rows = f"date,{head}\n2024-01-01,{first}\n2024-01-02,{second}\n"
+            self.assertIn("line 3:", self.refusal(rows, *GIRO, *EUR))
+        self.load("date,amount,direction\n2024-01-01,5.00,C\n2024-01-02,-1.00,D\n", *GIRO, *EUR)
+        self.assertEqual(self.balances()["giro"], 400)
+
+    def test_cents_have_no_decimals(self) -> None:
+        rows = "date,amount\n2024-01-01,-5.00\n"
+        self.assertIn("leave out --minor-units", self.refusal(rows, *GIRO, *EUR, "--minor-units"))
+        self.load("date,amount\n2024-01-01,1050.0\n", *GIRO, *EUR, "--minor-units")
+        self.assertEqual(self.balances()["giro"], 1050)
+
+    def test_a_number_of_json_proves_no_decimal_mark(self) -> None:
+        rows = "".join(json.dumps({"date": "2024-01-01", "amount": amount}) + "\n"
+                       for amount in (5, 0.5, "1,250"))
+        self.assertIn("--decimal-mark", self.refusal(rows, *GIRO, *EUR))
+        self.load(rows, *GIRO, *EUR, "--decimal-mark", "comma")
+        self.assertEqual(self.balances()["giro"], 675)
+
+    def test_a_seal_names_the_accounts_of_other_files(self) -> None:
+        head = "date,from,to,amount\n"
+        self.load(head + "2023-01-01,bank,ada's old,1.00\n", *EUR)
+        rows = head + "2024-01-01,bank,new,1.00\n"
+        said = self.ledger("import", "-", *EUR, "--seal", text=rows)[0]
+        self.assertIn("1 other account takes no live transfers", said)
+        advice = shlex.split(said.partition("run: flotilla ")[2])
+        subprocess.run([cluster.BIN, *advice], env=self.environment, timeout=300, check=True,
+                       stdout=subprocess.DEVNULL)
+        self.assertEqual(self.load(rows, "--seal")["importing"], 0)
+        said = self.refusal(head + "2024-02-01,bank,new,1.00\n")
+        self.assertIn("Import into new accounts", said.splitlines()[-1])
 
     def test_the_example_of_the_manual(self) -> None:
         page = pathlib.Path(cluster.ROOT, "docs/ledger-operations.md").read_text(encoding="utf-8")
