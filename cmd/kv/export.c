@@ -204,9 +204,21 @@ static int begin_frame(struct export_run *run, const struct export_options *opti
     return run->cut_off ? CMD_FAILED : CMD_OK;
 }
 
+static bool cuts_ledger(const struct buf *bound) {
+    struct slice name;
+    return ledger_of_key(slice_from_buf(bound), &name) &&
+           name.data + name.len + 1 < bound->data + bound->len;
+}
+
 static void end_frame(struct export_run *run) {
     struct buf end = {0};
-    export_frame_append_end(&end, run->tally, run->as_of);
+    if (cuts_ledger(&run->span.start) || cuts_ledger(&run->span.end)) {
+        common_complain_text("export",
+                             "the span has only a part of a ledger, which import refuses");
+        export_frame_append_cut_end(&end, run->tally, run->as_of);
+    } else {
+        export_frame_append_end(&end, run->tally, run->as_of);
+    }
     emit_take(run, &end);
     if (!run->cut_off && run->file.whole.stream)
         run->cut_off = export_file_commit(&run->file, &run->error) != STATUS_OK;

@@ -280,9 +280,9 @@ static enum status take_line(struct import *import, struct batch *batch, struct 
     if (status != STATUS_OK) return status;
     if (was_undecided && reader->state != ROW_UNDECIDED)
         warn_of_unused(import->options, input_of(reader));
-    if (reader->table.notice)
+    if (reader->table.notice[0])
         common_complain_text("import", "%s: %s", import->name, reader->table.notice);
-    reader->table.notice = NULL;
+    reader->table.notice[0] = 0;
     if (reader->has_row) batch_add(import, batch);
     return STATUS_OK;
 }

@@ -178,10 +178,14 @@ static int claim_ledger(struct import_history *history, struct copied_ledger *le
         .guard_count = 1, .guards = &empty, .op_count = 1, .ops = &put};
     if (!found.has_rows) exit_code = kv_decide(history->session, COMMAND, write, &ledger->copy);
     if (exit_code != CMD_OK || ledger->copy > 0) return exit_code;
-    common_complain_text(COMMAND,
-                         "the ledger %.*s has rows here already, and a copy would corrupt its "
-                         "books; to replace it, first run `flotilla delete-span --prefix %.*s`",
-                         TEXT(span.start), TEXT(span.start));
+    common_complain_text(
+        COMMAND,
+        "the ledger %.*s has rows here already. If an earlier run of this import "
+        "has finished, there is nothing to do; `flotilla ledger check` tells whether "
+        "the ledger is whole. A copy needs an empty prefix: to replace the ledger "
+        "and lose all its transfers here, export it, and then delete it with "
+        "`flotilla delete-span`",
+        TEXT(span.start));
     return CMD_FAILED;
 }
 

@@ -74,7 +74,7 @@ enum status csv_columns_take_row(const struct csv_columns *columns, const struct
  * layout:
  *
  *   sep=;          Excel's line that names the delimiter; optional
- *   a title        up to 100 lines of any kind, if a header follows; optional
+ *   a title        lines that cannot be rows, if a header follows; optional
  *   the header     names the columns (csv_columns.c), and shows the delimiter: comma, semicolon or
  *                  tab. If its names have spaces around them, so may all fields.
  *
@@ -93,16 +93,18 @@ enum csv_stage { CSV_AT_START, CSV_BELOW_TITLE, CSV_IN_ROWS };
 struct csv_table {
     struct csv_options options; /* set by the owner; the rest begins as zeros */
     uint32_t title_lines;       /* that are still to be skipped; see csv_table_count_title */
+    uint32_t skipped_lines;     /* of the title, without blank ones */
     enum csv_stage stage;
     struct csv_columns columns; /* CSV_IN_ROWS */
     struct csv_record record;
-    const char *notice; /* static: what was assumed, to be told to the user; or NULL */
+    char notice[80]; /* what was assumed, to be told to the user; or empty */
 };
 
 /* Whether the line, with its end, shows by itself that the input is such a table. */
 bool csv_table_recognizes(const struct csv_options *options, struct slice line);
-/* How many lines stand above a header in this beginning of the input; 0 if it has no header. */
-uint32_t csv_table_count_title(struct csv_options options, struct slice start);
+/* How many lines stand above a header in this beginning of the input; 0 if it has no header, or
+ * one of them could be a row, other than the first `unwanted`. */
+uint32_t csv_table_count_title(struct csv_options options, struct slice start, uint64_t unwanted);
 /* Takes the next line, with its end and with a byte order mark that it may have. OK: `row` holds a
  * row. NOT_FOUND: the line completes none. INVALID with a sentence. */
 enum status csv_table_take(struct csv_table *table, struct slice line, struct json_row *row,

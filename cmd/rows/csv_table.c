@@ -1,4 +1,5 @@
 #include <ctype.h>
+#include <stdio.h>
 
 #include "cmd/rows/csv.h"
 #include "cmd/rows/line_reader.h"
@@ -53,13 +54,53 @@ static struct slice take_whole_line(struct slice *rest) {
     return SLICE_EMPTY;
 }
 
+static size_t count_filled(const struct csv_record *record) {
+    size_t count = 0;
+    for (size_t i = 0; i < record->count; i++)
+        count += csv_record_field(record, i).len > 0;
+    return count;
+}
+
+static bool is_number(struct slice text) {
+    size_t digit_count = 0;
+    for (size_t i = 0; i < text.len; i++) {
+        if (isdigit(text.data[i]))
+            digit_count++;
+        else if (text.data[i] == 0 || !strchr("+-.,", text.data[i]))
+            return false;
+    }
+    return digit_count > 0;
+}
+
+/* Whether the line is a row of the header's table, or would begin a table without a header. */
+static bool could_be_row(const struct csv_options *options, const struct csv_record *header,
+                         struct slice line) {
+    const bool has_names = options->names.key || options->names.value;
+    struct csv_record record = {.padded = true};
+    struct buf ignored = {0};
+    bool could = false;
+    for (const char *next = DELIMITERS; *next && !could; next++) {
+        record.delimiter = options->delimiter ? options->delimiter : (uint8_t)*next;
+        record.in_quotes = false;
+        if (csv_record_feed(&record, line, &ignored) != STATUS_OK) continue;
+        const bool fits = record.delimiter == header->delimiter && record.count == header->count;
+        could =
+            record.in_quotes || (count_filled(&record) > 1 &&
+                                 (fits || (!has_names && is_number(csv_record_field(&record, 1)))));
+    }
+    csv_record_done(&record);
+    buf_done(&ignored);
+    return could;
+}
+
 /* A header behind a byte order mark begins another file, so what stands above it is no title. */
-uint32_t csv_table_count_title(struct csv_options options, struct slice start) {
+uint32_t csv_table_count_title(struct csv_options options, struct slice start, uint64_t unwanted) {
     struct csv_record header = {0};
     uint32_t count = 0;
     bool in_quotes = false, is_found = false;
-    for (start = line_without_mark(start); count <= TITLE_LINES_MAX; count++) {
-        const struct slice line = take_whole_line(&start);
+    start = line_without_mark(start);
+    for (struct slice rest = start; count <= TITLE_LINES_MAX; count++) {
+        const struct slice line = take_whole_line(&rest);
         if (line.len == 0 || line_without_mark(line).len < line.len) break;
         if (declared_delimiter(line)) options.delimiter = declared_delimiter(line);
         is_found = !in_quotes && find_header(&options, line, &header);
@@ -67,8 +108,21 @@ uint32_t csv_table_count_title(struct csv_options options, struct slice start) {
         for (size_t i = 0; i < line.len; i++)
             in_quotes ^= line.data[i] == '"';
     }
+    for (uint32_t i = 0; i < count && is_found; i++) {
+        const struct slice line = take_whole_line(&start);
+        is_found = i < unwanted || !could_be_row(&options, &header, line);
+    }
     csv_record_done(&header);
     return is_found ? count : 0;
+}
+
+static void set_notice(struct csv_table *table, const char *text) {
+    snprintf(table->notice, sizeof(table->notice), "%s", text);
+}
+
+static void skip_title_line(struct csv_table *table) {
+    table->stage = CSV_BELOW_TITLE;
+    table->skipped_lines++;
 }
 
 /* NOT_FOUND: the line is no header. */
@@ -79,7 +133,9 @@ static enum status take_header(struct csv_table *table, struct slice line, struc
         status = csv_columns_read(&header, table->options.names, error, &table->columns);
     if (status == STATUS_OK) {
         if (table->stage == CSV_BELOW_TITLE)
-            table->notice = "the title above the header is skipped";
+            snprintf(table->notice, sizeof(table->notice),
+                     "the title above the header is skipped (%u line%s)", table->skipped_lines,
+                     table->skipped_lines == 1 ? "" : "s");
         table->stage = CSV_IN_ROWS;
         table->record.delimiter = header.delimiter;
         table->record.padded = header.had_padding;
@@ -112,27 +168,10 @@ static enum status refuse_missing_header(const struct csv_table *table, struct b
     const struct csv_names *names = &table->options.names;
     buf_printf(error,
                "it is not a header with the columns \"%s\" and \"%s\"; name the columns with "
-               "--key-column and --value-column, or give --no-header if this line is a row",
+               "--key-column and --value-column, give --no-header if this line is a row, or "
+               "give the header's line as --from-line if this is a title",
                names->key ? names->key : "key", names->value ? names->value : "value");
     return STATUS_INVALID;
-}
-
-static bool is_number(struct slice text) {
-    size_t digit_count = 0;
-    for (size_t i = 0; i < text.len; i++) {
-        if (isdigit(text.data[i]))
-            digit_count++;
-        else if (text.data[i] == 0 || !strchr("+-.,", text.data[i]))
-            return false;
-    }
-    return digit_count > 0;
-}
-
-static size_t count_filled(const struct csv_record *record) {
-    size_t count = 0;
-    for (size_t i = 0; i < record->count; i++)
-        count += csv_record_field(record, i).len > 0;
-    return count;
 }
 
 /* Judges a record that stands before any header. NOT_FOUND: it may be a title. */
@@ -140,13 +179,13 @@ static enum status begin_without_header(struct csv_table *table, struct buf *err
     const struct csv_options *options = &table->options;
     if (!options->no_header) {
         if (count_filled(&table->record) == 1) {
-            table->stage = CSV_BELOW_TITLE;
+            skip_title_line(table);
             return STATUS_NOT_FOUND;
         }
         if (table->stage == CSV_BELOW_TITLE || options->names.key || options->names.value ||
             !is_number(csv_record_field(&table->record, 1)))
             return refuse_missing_header(table, error);
-        table->notice = "there is no header, so the first line is imported as a row";
+        set_notice(table, "there is no header, so the first line is imported as a row");
     }
     table->stage = CSV_IN_ROWS;
     table->columns = CSV_COLUMNS_WITHOUT_HEADER;
@@ -163,7 +202,7 @@ static enum status take_layout(struct csv_table *table, struct slice line, bool 
         return has_mark ? take_header(table, line, error) : STATUS_NOT_FOUND;
     if (declared_delimiter(line)) {
         if (table->options.delimiter && table->options.delimiter != declared_delimiter(line))
-            table->notice = "--delimiter is ignored: the line sep= names another";
+            set_notice(table, "--delimiter is ignored: the line sep= names another");
         table->options.delimiter = declared_delimiter(line);
         return STATUS_OK;
     }
@@ -179,7 +218,8 @@ static enum status take_record(struct csv_table *table, struct json_row *row, st
         table->stage == CSV_IN_ROWS ? STATUS_OK : begin_without_header(table, error);
     if (status != STATUS_OK) return status;
     if (!table->options.no_header && csv_columns_is_header(record, table->options.names)) {
-        buf_printf(error, "it repeats the header; remove it, or import it as JSON if it is a row");
+        buf_printf(error, "it repeats the header; remove it, import it as JSON if it is a row, or "
+                          "give this line as --from-line if all above is a title");
         return STATUS_INVALID;
     }
     return csv_columns_take_row(&table->columns, record, row, error);
@@ -200,7 +240,7 @@ enum status csv_table_take(struct csv_table *table, struct slice line, struct js
         if (is_title) table->title_lines--;
         if (is_blank(line)) return STATUS_NOT_FOUND;
         if (is_title && !declared_delimiter(line)) {
-            table->stage = CSV_BELOW_TITLE;
+            skip_title_line(table);
             return STATUS_NOT_FOUND;
         }
         enum status status = take_layout(table, line, line.len < marked_len, error);

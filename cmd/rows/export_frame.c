@@ -33,13 +33,22 @@ void export_frame_append_header(struct buf *out) {
     buf_append(out, SLICE_LITERAL(EXPORT_FRAME_HEADER));
 }
 
-void export_frame_append_end(struct buf *out, struct export_tally tally, uint64_t as_of) {
+static void append_end_members(struct buf *out, struct export_tally tally, uint64_t as_of) {
     buf_printf(out,
                "{\"" END_NAME "\":%d,\"rows\":%" PRIu64 ",\"checksum\":\"%016" PRIx64
                "\",\"as_of\":\"%" PRIu64 "\"",
                FORMAT_VERSION, tally.rows, tally.checksum, as_of);
     if (tally.versions != 0) buf_printf(out, ",\"versions\":\"%016" PRIx64 "\"", tally.versions);
+}
+
+void export_frame_append_end(struct buf *out, struct export_tally tally, uint64_t as_of) {
+    append_end_members(out, tally, as_of);
     buf_printf(out, "}\n");
+}
+
+void export_frame_append_cut_end(struct buf *out, struct export_tally tally, uint64_t as_of) {
+    append_end_members(out, tally, as_of);
+    buf_printf(out, ",\"cuts_ledger\":true}\n");
 }
 
 static bool read_checksum(const cJSON *member, uint64_t *ret_checksum) {
@@ -79,6 +88,7 @@ static enum status read_frame(const cJSON *object, struct slice rest, struct buf
         buf_printf(error, "the %s of the export is damaged", end ? "end" : "header");
         return STATUS_INVALID;
     }
+    frame.cuts_ledger = cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(object, "cuts_ledger"));
     *ret_frame = frame;
     return STATUS_OK;
 }

@@ -6,7 +6,8 @@
  * The 1 is the version of this format. Other members are ignored. The checksum begins as 0; each
  * key and then its value replace it by their XXH3-64, seeded with it. So it covers the rows' bytes
  * and order, and not how the lines spell them. If rows state versions, the member "versions" is
- * such a checksum of those, each as 8 bytes in little-endian order. */
+ * such a checksum of those, each as 8 bytes in little-endian order. The member "cuts_ledger"
+ * is true if the span begins or ends inside a ledger. */
 #ifndef FLOTILLA_CMD_ROWS_EXPORT_FRAME_H
 #define FLOTILLA_CMD_ROWS_EXPORT_FRAME_H
 
@@ -22,7 +23,8 @@ struct export_tally {
 
 struct export_frame {
     bool is_end;               /* else it is the header */
-    struct export_tally tally; /* of an end */
+    struct export_tally tally; /* of an end, like the next */
+    bool cuts_ledger;
 };
 
 void export_tally_add(struct export_tally *tally, struct slice key, struct slice value);
@@ -31,6 +33,7 @@ void export_tally_add_row(struct export_tally *tally, const struct json_row *row
 /* Each with the line's end. */
 void export_frame_append_header(struct buf *out);
 void export_frame_append_end(struct buf *out, struct export_tally tally, uint64_t as_of);
+void export_frame_append_cut_end(struct buf *out, struct export_tally tally, uint64_t as_of);
 /* NOT_FOUND: the line is neither of the two. INVALID with a sentence. */
 enum status export_frame_parse(struct slice line, struct buf *error,
                                struct export_frame *ret_frame) MUST_CHECK;

@@ -26,7 +26,9 @@ static enum status refuse(struct buf *error, const char *sentence) {
 
 /* ---- exports ---- */
 
-static enum status take_end(struct row_reader *reader, struct export_tally end, struct buf *error) {
+static enum status take_end(struct row_reader *reader, const struct export_frame *frame,
+                            struct buf *error) {
+    const struct export_tally end = frame->tally;
     if (reader->state != ROW_IN_EXPORT)
         return refuse(error,
                       "this is the trailer of an export whose header is missing, and perhaps rows "
@@ -41,6 +43,9 @@ static enum status take_end(struct row_reader *reader, struct export_tally end, 
     if (end.checksum != reader->tally.checksum || end.versions != reader->tally.versions)
         return refuse(error, "the rows do not match the export's checksum; if you have edited "
                              "them, remove the first and the last line");
+    if (frame->cuts_ledger)
+        return refuse(error, "the export begins or ends inside a ledger, and a part of one would "
+                             "book transfers twice; export all of it, with --prefix @ledger:NAME/");
     reader->state = ROW_BEHIND_EXPORT;
     return STATUS_NOT_FOUND;
 }
@@ -90,7 +95,7 @@ static enum status take_json(struct row_reader *reader, struct slice line, struc
     if (reader->state == ROW_IN_JSON && is_skipped(reader)) return STATUS_NOT_FOUND;
     enum status status = export_frame_parse(line, error, &frame);
     if (status == STATUS_OK)
-        return frame.is_end ? take_end(reader, frame.tally, error) : take_header(reader, error);
+        return frame.is_end ? take_end(reader, &frame, error) : take_header(reader, error);
     if (status != STATUS_NOT_FOUND) return status;
     if (reader->state == ROW_UNDECIDED) {
         reader->state = begins_documents(reader, line) ? ROW_IN_DOCUMENTS : ROW_IN_JSON;
@@ -119,7 +124,9 @@ static enum status take_table(struct row_reader *reader, struct buf *error) {
 static uint32_t count_title(const struct row_reader *reader) {
     const struct slice line = reader->lines.raw;
     const size_t len = line.len + line_reader_ahead(&reader->lines).len;
-    return csv_table_count_title(reader->options.csv, slice_make(line.data, len));
+    const uint64_t from = reader->options.from_line, here = reader->lines.number;
+    return csv_table_count_title(reader->options.csv, slice_make(line.data, len),
+                                 from > here ? from - here : 0);
 }
 
 /* `text` is the first line, without blanks around it. */

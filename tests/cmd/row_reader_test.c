@@ -79,10 +79,18 @@ Test(row_reader, reads_tables_as_spreadsheets_save_them) {
     reads(&table, "a\t250000\nb\tx\n", "a=250000|b=x|");
 }
 
-Test(row_reader, skips_any_lines_above_a_header) {
-    reads(&table, "Account;4711\r\nFrom;1.3.2024, Berlin\r\n\r\nkey;value\r\na;1\r\n", "a=1|");
-    reads(&any, MARK "Limits\nexported,today\nkey,value\na,1\n", "a=1|");
-    reads(&any, "sep=|\nbank|7\nkey|value\na|1\n", "a=1|");
+Test(row_reader, skips_lines_above_a_header_unless_they_could_be_rows) {
+    const struct row_reader_options from_header = {.from_line = 4};
+    const struct row_reader_options named = {.csv.names = {"name", "limit"}};
+    reads(&from_header, "Account;4711\r\nFrom;1.3.2024, Berlin\r\n\r\nkey;value\r\na;1\r\n",
+          "a=1|");
+    reads(&named, "Account;4711\nname;note;limit\na;;1\n", "a=1|");
+    reads(&any, MARK "Limits\nexported,today,by ada\nkey,value\na,1\n", "a=1|");
+    reads(&any, "sep=|\nbank|Berlin|7\nkey|value\na|1\n", "a=1|");
+    refuses(&table, "a,1\nb,2\nkey,value\nc,3\n", "a=1|b=2|line 3:", "--from-line");
+    refuses(&table, "a,x\nkey,value\nc,3\n", "line 1:", "--from-line");
+    refuses(&table, "a,250,000\nkey,value\nc,3\n", "line 1:", "3 fields");
+    refuses(&named, "a,1\nname,limit\nc,3\n", "line 1:", "");
     reads(&table, "a,1\n" MARK "key,value\nb,2\n", "a=1|b=2|");
     reads(&table, "a,1\nb,\"\nkey,value\n\"\n", "a=1|b=\nkey,value\n|");
 }
