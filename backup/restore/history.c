@@ -2,22 +2,49 @@
 
 #include <inttypes.h>
 
+#include "base/memory.h"
 #include "base/numbers.h"
 
 #define WRITE_MARKERS_MAX 1000U
+#define SCANS_MAX 64U
 #define WAITING "the backup has history that is ahead of the cluster's clock"
 
-/* Empty: the key lies in no ledger, or the restore has only a part of that. */
-static struct slice marker_key_of(const struct backup_history *history, struct slice new_key) {
+/* Empty: the key lies in no ledger. */
+static struct slice ledger_prefix_of(struct slice key) {
     struct slice name;
-    if (!ledger_of_key(new_key, &name)) return SLICE_EMPTY;
-    const size_t len = (size_t)(name.data - new_key.data) + name.len + 1;
-    return len >= history->sender->state->config.into.len ? slice_make(new_key.data, len)
-                                                          : SLICE_EMPTY;
+    if (!ledger_of_key(key, &name)) return SLICE_EMPTY;
+    return slice_make(key.data, (size_t)(name.data - key.data) + name.len + 1);
+}
+
+static bool is_restored_whole(const struct backup_history *history,
+                              const struct backup_ledger *ledger) {
+    return ledger->prefix.len >= history->sender->state->config.into.len;
+}
+
+/* Rows without a marker are a ledger in use, which the restore repairs and must not close. */
+static bool gets_marker(const struct backup_history *history, const struct backup_ledger *ledger) {
+    return is_restored_whole(history, ledger) && ledger->first_key != BACKUP_KEY_BEHIND_START;
+}
+
+static void note_ledger(struct backup_history *history, struct slice prefix) {
+    const size_t count = history->ledger_count;
+    if (count > 0 && slice_equal(prefix, slice_from_buf(&history->ledgers[count - 1].prefix)))
+        return;
+    MEMORY_RESERVE(history->ledgers, history->ledger_cap, count + 1);
+    history->ledgers[history->ledger_count++] = (struct backup_ledger){buf_from_slice(prefix)};
+}
+
+/* In the second reading, which has the rows of the first. */
+static bool is_copied_in(struct backup_history *history, struct slice prefix) {
+    while (history->current < history->ledger_count &&
+           !slice_equal(prefix, slice_from_buf(&history->ledgers[history->current].prefix)))
+        history->current++;
+    ASSERT(history->current < history->ledger_count);
+    return gets_marker(history, &history->ledgers[history->current]);
 }
 
 static void rehearse(struct backup_history *history, const struct ledger_copy_row *row,
-                     struct slice marker) {
+                     struct slice ledger) {
     struct backup_restoring *state = history->sender->state;
     const enum ledger_copy_kind kind = ledger_copy_kind_of(row);
     const bool takes_moved = router_has(state->config.router, FEATURE_MOVED_ENTRIES);
@@ -33,11 +60,7 @@ static void rehearse(struct backup_history *history, const struct ledger_copy_ro
                               "the prefix has a ledger, or imported or opening entries, which need "
                               "cluster version %u; finish the upgrade first",
                               feature_version(FEATURE_MOVED_ENTRIES));
-    if (marker.len == 0 || slice_equal(marker, slice_from_buf(&history->marker))) return;
-    buf_assign(&history->marker, marker);
-    const struct range_export_row put = {
-        .kind = RANGE_EXPORT_PUT, .key = marker, .ts = 1, .value = SLICE_LITERAL("restore")};
-    range_export_row_encode(&history->markers, &put);
+    if (ledger.len > 0) note_ledger(history, ledger);
 }
 
 void backup_history_take(struct backup_history *history, struct range_export_row *row,
@@ -45,10 +68,11 @@ void backup_history_take(struct backup_history *history, struct range_export_row
     const struct backup_restoring *state = history->sender->state;
     if (row->kind != RANGE_EXPORT_PUT) return;
     struct ledger_copy_row copied = {row->key, row->value, row->ts};
-    const struct slice marker = marker_key_of(history, new_key);
-    const uint64_t copy = marker.len > 0 ? state->config.entropy[1] >> 1 | 1U : 0;
+    const struct slice ledger = ledger_prefix_of(new_key);
+    const bool has_marker = state->report.begun && ledger.len > 0 && is_copied_in(history, ledger);
+    const uint64_t copy = has_marker ? state->config.entropy[1] >> 1 | 1U : 0;
     copied.version = ledger_copy_source_take(&history->source, &copied);
-    if (!state->report.begun) rehearse(history, &copied, marker);
+    if (!state->report.begun) rehearse(history, &copied, ledger);
     arena_reset(&history->arena);
     if (router_has(state->config.router, FEATURE_MOVED_ENTRIES))
         row->value = ledger_copy_value(&history->arena, &copied, copy);
@@ -104,11 +128,49 @@ static void await_clock(struct backup_history *history) {
         backup_restoring_wait(state, history->ask_us, SLICE_LITERAL(WAITING));
 }
 
+static void look_for_ledgers(struct backup_history *history) {
+    struct buf end = {0};
+    for (uint32_t i = 0; i < SCANS_MAX && history->asked_count < history->ledger_count; i++) {
+        struct backup_ledger *ledger = &history->ledgers[history->asked_count++];
+        struct backup_send scan = {.op = ROUTER_SCAN,
+                                   .start = slice_from_buf(&ledger->prefix),
+                                   .first_key = &ledger->first_key};
+        if (buf_assign_prefix_end(&end, scan.start)) scan.end = slice_from_buf(&end);
+        backup_sender_add(history->sender, &scan);
+    }
+    buf_done(&end);
+}
+
+/* False: the restore has failed. */
+static bool choose_markers(struct backup_history *history) {
+    for (size_t i = 0; i < history->ledger_count; i++) {
+        const struct backup_ledger *ledger = &history->ledgers[i];
+        if (!is_restored_whole(history, ledger) && ledger->first_key == BACKUP_NO_KEY) {
+            backup_restoring_fail(history->sender->state, STATUS_INVALID,
+                                  "the prefix is only a part of a ledger that the cluster lacks, "
+                                  "and would book transfers twice; restore all of it, with "
+                                  "--prefix @ledger:NAME/");
+            return false;
+        }
+        const struct range_export_row put = {.kind = RANGE_EXPORT_PUT,
+                                             .key = slice_from_buf(&ledger->prefix),
+                                             .ts = 1,
+                                             .value = SLICE_LITERAL("restore")};
+        if (gets_marker(history, ledger)) range_export_row_encode(&history->markers, &put);
+    }
+    return true;
+}
+
 bool backup_history_begin(struct backup_history *history) {
     if (history->newest_moment > history->sender->state->cluster_ts) {
         await_clock(history);
         return false;
     }
+    if (history->asked_count < history->ledger_count) {
+        look_for_ledgers(history);
+        return false;
+    }
+    if (!choose_markers(history)) return false;
     ledger_copy_source_done(&history->source);
     send_markers(history, false);
     return true;
@@ -129,5 +191,7 @@ void backup_history_done(struct backup_history *history) {
     ledger_copy_source_done(&history->source);
     arena_done(&history->arena);
     buf_done(&history->markers);
-    buf_done(&history->marker);
+    for (size_t i = 0; i < history->ledger_count; i++)
+        buf_done(&history->ledgers[i].prefix);
+    memory_free(history->ledgers);
 }

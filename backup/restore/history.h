@@ -7,6 +7,12 @@
 #include "ledger/copy.h"
 #include "range/protocol/export_message.h"
 
+/* A ledger that the restore writes into. */
+struct backup_ledger {
+    struct buf prefix;               /* in the cluster */
+    enum backup_first_key first_key; /* what the cluster has there; the first can be a marker */
+};
+
 /* Zeroed, but for the sender. */
 struct backup_history {
     struct backup_sender *sender;
@@ -14,9 +20,12 @@ struct backup_history {
     struct arena arena;     /* of the last row's value */
     uint64_t newest_moment; /* of the rows */
     bool has_asked_time;
-    uint64_t ask_us;    /* when the time is asked again */
-    struct buf markers; /* of the ledgers that are restored whole, as rows */
-    struct buf marker;  /* the key of the last one */
+    uint64_t ask_us;               /* when the time is asked again */
+    struct backup_ledger *ledgers; /* in the order of their keys */
+    size_t ledger_count, ledger_cap;
+    size_t asked_count; /* so many have been looked for in the cluster */
+    size_t current;     /* the ledger of the last row that was written */
+    struct buf markers; /* of the ledgers that are copied in, as rows */
     uint64_t marking;   /* the number of the last call that puts them */
 };
 

@@ -20,6 +20,8 @@ struct call {
     bool has_answer; /* an enum range_import_answer */
     uint64_t to_node;
     struct backup_answers *answers;
+    enum backup_first_key *first_key;
+    bool has_gone_on; /* `start` has moved */
 };
 
 static void call_free(struct call *call) {
@@ -61,7 +63,8 @@ void backup_sender_add(struct backup_sender *sender, const struct backup_send *s
                           .has_answer = sender->state->claimant || sender->state->is_increment ||
                                         send->table.number,
                           .to_node = send->to_node,
-                          .answers = send->answers};
+                          .answers = send->answers,
+                          .first_key = send->first_key};
     const struct range_import head = {.begun_ts = sender->state->begun_ts,
                                       .seals = send->seals,
                                       .claimant = sender->state->claimant,
@@ -139,6 +142,21 @@ static void write_missing(struct call *call, const struct router_reply *reply) {
         call_free(call);
 }
 
+static void take_first_key(struct call *call, const struct router_reply *reply) {
+    if (reply->row_count == 0 && reply->more) {
+        call->has_gone_on |= !slice_equal(reply->resume, slice_from_buf(&call->start));
+        go_on_at(call, reply->resume);
+        return;
+    }
+    if (reply->row_count == 0)
+        *call->first_key = BACKUP_NO_KEY;
+    else if (!call->has_gone_on && slice_equal(reply->rows[0].key, slice_from_buf(&call->start)))
+        *call->first_key = BACKUP_KEY_AT_START;
+    else
+        *call->first_key = BACKUP_KEY_BEHIND_START;
+    call_free(call);
+}
+
 static void on_served(struct call *call, const struct router_reply *reply) {
     struct backup_sender *sender = call->sender;
     if (call->op == ROUTER_SCAN && call->is_unconditional) {
@@ -196,6 +214,8 @@ static void answered(void *ctx, const struct router_reply *reply) {
         on_failure(call, reply);
     else if (call->op == ROUTER_GET)
         write_missing(call, reply);
+    else if (call->first_key)
+        take_first_key(call, reply);
     else
         on_served(call, reply);
 }

@@ -119,8 +119,17 @@ class Copies(unittest.TestCase):
         self.assertIn("leave out", command(self.target, "import", file, "--from-line", 9, code=1))
         command(self.target, "import", file)
         self.expect_same_books(self.db.ledger("shop"), self.copy.ledger("shop"))
-        self.assertIn("has rows here already", command(self.target, "import", file, code=1))
+        self.assertIn("there is nothing to do", command(self.target, "import", file, code=1))
         prove(self.target, "shop")
+
+    def test_a_part_of_a_ledger_is_not_imported(self) -> None:
+        fill(self.db.ledger("cut"))
+        file = self.source.path("part.jsonl")
+        for span in (["@ledger:cut/", "@ledger:cut/t"], ["@ledger:cut/d", "@ledger:cut0"],
+                     ["--prefix", "@ledger:cut/a:"]):
+            command(self.source, "export", *span, "--to", file)
+            self.assertIn("inside a ledger", command(self.target, "import", file, code=1))
+        self.assertEqual(list(self.copy.scan(prefix_of("cut"))), [])
 
     def marker_while_copied(self, ledger: str) -> bytes:
         """It must have lain there when each row arrived."""
@@ -171,6 +180,36 @@ class Copies(unittest.TestCase):
         self.expect_same_books(self.db.ledger("saved"), self.copy.ledger("restored"))
         self.assertEqual(content(entries(self.copy, "restored/a")),
                          content(entries(self.db, "saved/a")))
+
+    def restorer(self, ledger: str) -> Callable[..., Any]:
+        fill(self.db.ledger(ledger))
+        backup = self.source.path(ledger)
+        saved = cluster.run(["backup", "run", "--to", backup,
+                             "--placement", self.source.placement_address])
+        self.assertEqual(saved[0], 0, saved)
+        return lambda *words: cluster.run(["restore", "--from", backup, *words,
+                                           "--placement", self.target.placement_address])
+
+    def test_a_part_of_a_ledger_is_restored_only_as_a_repair(self) -> None:
+        restore, prefix = self.restorer("part"), prefix_of("part")
+        self.assertIn("only a part of a ledger", restore("--prefix", "@ledger:part/a:")[2])
+        self.assertEqual(list(self.copy.scan(prefix)), [])
+        self.assertEqual(restore("--prefix", prefix.decode())[0], 0)
+        self.copy.delete_span(prefix + b"a:")
+        self.assertEqual(restore("--prefix", "@ledger:part/a:")[0], 0)
+        prove(self.target, "part")
+
+    def test_a_repair_never_closes_a_ledger_in_use(self) -> None:
+        restore, prefix = self.restorer("live"), prefix_of("live")
+        self.assertEqual(restore("--prefix", prefix.decode())[0], 0)
+        for span, mode in ("@ledger:live/", "--missing-only"), ("@ledger:li", "--overwrite"):
+            self.copy.delete_span(prefix + b"d:")
+            self.assertEqual(restore("--prefix", span, mode)[0], 0)
+            row = next(iter(self.copy.scan(prefix + b"d:")))
+            self.assertIsNone(self.copy.get(prefix, at=row.version))
+        self.copy.put(prefix, "restore")  # as a copy leaves it that was stopped
+        self.assertEqual(restore("--prefix", prefix.decode(), "--missing-only")[0], 0)
+        self.expect_same_books(self.db.ledger("live"), self.copy.ledger("live"))
 
 
 if __name__ == "__main__":
