@@ -5,7 +5,7 @@ from types import EllipsisType
 from typing import Any
 
 from . import _ledger_calls as calls
-from ._errors import Invalid
+from ._errors import Invalid, Unknown
 from ._journals import to_moment_or_zero
 from ._ledger_lists import AsyncAccountStatement, AsyncListing
 from ._ledger_messages import (account_of, batch_requests, change_of, check, error_of, fill,
@@ -37,7 +37,8 @@ class AsyncLedger:
 
     def _write(self, method: str, request: Any, timeout: float | None) -> Awaitable[bytes]:
         request.ledger = self.name
-        return calls.write(self._session, method, request.SerializeToString(), timeout)
+        return calls.write(self._session, method, request.SerializeToString(),
+                           self._session.writing(timeout))
 
     # ---- accounts ----
 
@@ -185,17 +186,23 @@ class AsyncLedger:
         """Books past transfers under their `time`, oldest first, into importing accounts. It takes
         up to 800 with 1,600 legs in all. If one is refused, it raises that one's error and writes
         none. A `dry_run` writes nothing, and returns every outcome in place of raising."""
-        request = pb.ImportTransfersRequest(dry_run=to_flag(dry_run))
+        request = pb.ImportTransfersRequest(ledger=self.name, dry_run=to_flag(dry_run))
         for transfer in transfers:
             fill(request.transfers.add(), transfer)
-        send = self._read if request.dry_run else self._write
+        session = self._session
+        send = calls.call if request.dry_run else calls.write
+        attempts = session.reading(timeout) if request.dry_run else session.writing(timeout)
         answer = pb.TransferBatchResponse.FromString(
-            await send("ImportTransfers", request, timeout))
+            await send(session, "ImportTransfers", request.SerializeToString(), attempts))
+        outcomes = outcomes_of([asked.id for asked in request.transfers], answer, attempts.in_doubt)
+        for outcome in outcomes:
+            if outcome.result == "unknown":
+                raise Unknown(outcome.text)
         if not request.dry_run:
             for result, asked in zip(answer.results, request.transfers):
                 if result.decline.cause != pb.Decline.WITHHELD:
                     check(result, asked)
-        return outcomes_of([asked.id for asked in request.transfers], answer)
+        return outcomes
 
     async def look_up(self, id: str, *, timeout: float | None = None) -> Transfer | None:
         """The transfer with its present state and its reversals, also if it was declined. None: the

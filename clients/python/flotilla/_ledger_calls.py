@@ -3,7 +3,7 @@
 import asyncio
 
 from ._errors import Damaged, Error, NotDone, Standby, Unknown
-from ._ledger_messages import outcomes_of
+from ._ledger_messages import UNKNOWN, outcomes_of
 from ._ledger_values import TransferOutcome
 from ._link import Code, Failure, Link
 from ._server import Server
@@ -47,12 +47,11 @@ def why(error: Error) -> object:
     return error.__context__ if isinstance(error, Unknown) else error
 
 
-async def write(session: Session, method: str, request: bytes, timeout: float | None) -> bytes:
+async def write(session: Session, method: str, request: bytes, attempts: Attempts) -> bytes:
     try:
-        return await call(session, method, request, session.writing(timeout))
+        return await call(session, method, request, attempts)
     except Unknown as error:
-        raise Unknown(
-            f"the outcome is unknown; repeat the call with the same id: {why(error)}") from None
+        raise Unknown(f"{UNKNOWN}{why(error)}") from None
 
 
 async def batch(session: Session, requests: list[tuple[bytes, list[str]]],
@@ -65,8 +64,10 @@ async def batch(session: Session, requests: list[tuple[bytes, list[str]]],
     async def send() -> None:
         for index, (request, ids) in waiting:
             try:
-                answer = await call(session, "TransferBatch", request, session.writing(timeout))
-                answered[index] = outcomes_of(ids, pb.TransferBatchResponse.FromString(answer))
+                attempts = session.writing(timeout)
+                answer = await call(session, "TransferBatch", request, attempts)
+                answered[index] = outcomes_of(ids, pb.TransferBatchResponse.FromString(answer),
+                                              attempts.in_doubt)
             except Error as error:
                 errors.append(error)
             if errors:

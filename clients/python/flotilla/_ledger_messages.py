@@ -18,6 +18,7 @@ BATCH_TRANSFERS_MAX = 1000
 # the legs and steps of one request, each of which takes at least 7 bytes.
 BATCH_BYTES = 128 << 10
 NO_BOUND = "none"
+UNKNOWN = "the outcome is unknown; repeat the call with the same id: "
 TIMEOUT_MS_MAX = 2**63  # the server refuses far less, and names its limit
 ERRORS: dict[int, type[Error]] = {
     pb.LEDGER_RESULT_MISMATCH: Mismatch, pb.LEDGER_RESULT_NOT_FOUND: NotFound,
@@ -192,7 +193,10 @@ def transfer_of(record: pb.TransferRecord, replayed: bool = False) -> Transfer:
         reversals=tuple(record.reversals), more_reversals=record.more_reversals)
 
 
-def outcome_of(transfer_id: str, answer: pb.TransferResponse) -> TransferOutcome:
+def outcome_of(transfer_id: str, answer: pb.TransferResponse, in_doubt: bool) -> TransferOutcome:
+    # These speak only for their own attempt, and another one may have been done.
+    if in_doubt and answer.result in (pb.LEDGER_RESULT_DENIED, pb.LEDGER_RESULT_DAMAGED):
+        return TransferOutcome(transfer_id, "unknown", 0, False, text=UNKNOWN + answer.text)
     if answer.result == pb.LEDGER_RESULT_DONE:
         return TransferOutcome(transfer_id, "done", answer.version, answer.replayed)
     decline = answer.decline
@@ -201,8 +205,10 @@ def outcome_of(transfer_id: str, answer: pb.TransferResponse) -> TransferOutcome
                            decline.account or None, answer.text)
 
 
-def outcomes_of(ids: list[str], answer: pb.TransferBatchResponse) -> list[TransferOutcome]:
-    return [outcome_of(*pair) for pair in zip(ids, answer.results, strict=True)]
+def outcomes_of(ids: list[str], answer: pb.TransferBatchResponse,
+                in_doubt: bool) -> list[TransferOutcome]:
+    return [outcome_of(id, result, in_doubt)
+            for id, result in zip(ids, answer.results, strict=True)]
 
 
 def entry_of(entry: pb.AccountEntry) -> AccountEntry:

@@ -15,7 +15,7 @@ AccountState = Literal["open", "frozen", "closed", "importing"]
 TransferKind = Literal["transfer", "pending", "posting", "reversal"]
 EntryKind = Literal[TransferKind, "void", "expiry", "opening"]
 TransferState = Literal["posted", "declined", "pending", "voided", "expired"]
-TransferResult = Literal["done", "declined", "mismatch", "invalid", "denied", "damaged"]
+TransferResult = Literal["done", "declined", "mismatch", "invalid", "denied", "damaged", "unknown"]
 
 
 @dataclasses.dataclass(frozen=True, slots=True)
@@ -81,7 +81,8 @@ class NewTransfer(NamedTuple):
 class TransferOutcome(NamedTuple):
     """What became of one transfer of a batch or an import. Unless it is `done`, `text` says why for
     people. "declined" has a `cause` and perhaps an `account`, as in Declined. After "invalid",
-    "denied" and "damaged", the id is still unused. With `replayed`, an earlier call had decided."""
+    "denied" and "damaged", the id is still unused. After "unknown", repeat it with the same id.
+    With `replayed`, an earlier call had decided."""
 
     id: str
     result: TransferResult

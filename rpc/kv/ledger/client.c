@@ -127,9 +127,13 @@ static void answer(struct call *call) {
     done(ctx, &client->reply);
 }
 
+static bool is_in_doubt(const struct call *call) {
+    return call->in_doubt || (call->changes && call->open > 0);
+}
+
 static void give_up(struct call *call, enum ledger_result result) {
     struct ledger_client *client = call->client;
-    const bool in_doubt = call->in_doubt || (call->changes && call->open > 0);
+    const bool in_doubt = is_in_doubt(call);
     arena_reset(&client->reply_arena);
     client->reply =
         (struct ledger_reply){.result = in_doubt ? LEDGER_FAILED : result,
@@ -137,6 +141,19 @@ static void give_up(struct call *call, enum ledger_result result) {
                               .failure = {.code = in_doubt ? ROUTER_UNKNOWN : ROUTER_UNAVAILABLE,
                                           .reason = call->reason}};
     answer(call);
+}
+
+/* A denial or damage speaks only for its own attempt, and another one may have been done. */
+static void doubt_outcomes(struct ledger_client *client, uint32_t count) {
+    struct ledger_reply *outcomes =
+        ARENA_NEW_ARRAY(&client->reply_arena, struct ledger_reply, count + 1);
+    for (uint32_t i = 0; i < count; i++) {
+        outcomes[i] = client->reply.outcomes[i];
+        if (outcomes[i].result != LEDGER_DENIED && outcomes[i].result != LEDGER_DAMAGED) continue;
+        outcomes[i].result = LEDGER_FAILED;
+        outcomes[i].failure = (struct router_reply){.code = ROUTER_UNKNOWN};
+    }
+    client->reply.outcomes = outcomes;
 }
 
 static void take_response(struct call *call, struct slice bytes) {
@@ -147,6 +164,8 @@ static void take_response(struct call *call, struct slice bytes) {
     if (rpc_message_unpack_response(arena, call->method->response, arena_copy(arena, bytes),
                                     &call->text, &message) == STATUS_OK &&
         ledger_reply_from_proto(arena, message, call->transfer_count, &client->reply)) {
+        if (client->reply.outcomes && is_in_doubt(call))
+            doubt_outcomes(client, call->transfer_count);
         answer(call);
         return;
     }

@@ -6,9 +6,11 @@
 import asyncio
 import concurrent.futures
 import datetime
+import pathlib
 import pickle
 import socket
 import sys
+import tempfile
 import unittest
 from collections.abc import Callable
 from typing import Any
@@ -327,6 +329,48 @@ class Unserved(Case):
         shop = self.ledger_at(mock_address(self, TransferBatch=fail))
         while failures:
             self.error(flotilla.Unknown, shop.batch, [NewTransfer("one", CENT)])
+
+    def test_a_denial_does_not_speak_for_an_earlier_attempt(self) -> None:
+        """Also in the C client, which the shell uses."""
+        failures: list[grpc.StatusCode] = []
+
+        def answer(result: Any) -> bytes:
+            outcome = pb.TransferResponse(result=result, text="revoked")
+            return pb.TransferBatchResponse(results=[outcome]).SerializeToString()
+
+        def deny(_: bytes, call: Any) -> bytes:
+            if failures:
+                call.abort(failures.pop(), "lost")
+            return answer(pb.LEDGER_RESULT_DENIED)
+
+        def deny_writes(request: bytes, call: Any) -> bytes:
+            is_trial = pb.ImportTransfersRequest.FromString(request).dry_run
+            return answer(pb.LEDGER_RESULT_DONE) if is_trial else deny(request, call)
+
+        def find(*_: Any) -> bytes:
+            account = pb.Account(
+                id="ada", currency="EUR", decimals=2, state=pb.ACCOUNT_STATE_IMPORTING,
+                floor="none", ceiling="none",
+                balances=pb.Balances(posted="0", held="0", available="0"))
+            return pb.AccountResponse(result=pb.LEDGER_RESULT_DONE,
+                                      account=account).SerializeToString()
+
+        address = mock_address(self, TransferBatch=deny, ImportTransfers=deny_writes,
+                               GetAccount=find)
+        shop, one = self.ledger_at(address), [NewTransfer("one", CENT)]
+        file = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "past.csv")
+        file.write_text("date,from,to,amount\n2024-01-01,ada,seller,1.00\n")
+        for lost, result, error, code in [([], "denied", flotilla.Denied, 1),
+                                          ([grpc.StatusCode.UNAVAILABLE], "unknown",
+                                           flotilla.Unknown, 4)]:
+            failures += lost
+            self.assertEqual(shop.batch(one)[0].result, result)
+            failures += lost
+            self.error(error, shop.import_transfers, one)
+            failures += lost
+            done = cluster.run(["ledger", "import", "shop", file, "--router", address,
+                                "--timeout-ms", PATIENCE_S * 1000])
+            self.assertEqual(done[0], code, done)
 
 
 if __name__ == "__main__":
