@@ -7,8 +7,8 @@ import tempfile
 import unittest
 
 CHECK = pathlib.Path(__file__).resolve().parents[1] / "layering.sh"
-TOP = ("base raft storage txn range router leases placement rpc backup etcd clients bench "
-       "console server cmd tests").split()
+TOP = ("base raft storage txn range router leases ledger placement rpc backup etcd clients "
+       "bench console server cmd tests").split()
 
 
 def check(files):
