@@ -57,13 +57,23 @@ describe("connections", { concurrency: true, timeout: 60_000 }, () => {
     while (server.pipes.size > 1) await sleep(10);
   });
 
-  test("failures do not cost one each, and overload costs none", async (t) => {
-    await Promise.all([["UNAVAILABLE", 2], ["RESOURCE_EXHAUSTED", 1]].map(async ([name, most]) => {
-      const server = await standIn(t, () => ({ code: grpc.status[name] }));
-      const db = clientOf(t, [server], { timeoutMs: 2000 });
-      await Promise.all([...Array(10)].map(() => assert.rejects(db.put("k", ""))));
-      assert.ok(server.peers.length <= most, `${name}: ${server.peers.length}`);
-    }));
+  test("failures do not cost one each", async (t) => {
+    const server = await standIn(t, () => ({ code: grpc.status.UNAVAILABLE }));
+    const db = clientOf(t, [server], { timeoutMs: 2000 });
+    await Promise.all([...Array(10)].map(() => assert.rejects(db.put("k", ""))));
+    assert.ok(server.peers.length <= 2, `${server.peers.length}`);
+  });
+
+  // The calls outlast the overload, because an attempt that runs out of time does cost one.
+  test("overload costs none", async (t) => {
+    let busyUntil;
+    const server = await standIn(t, () => {
+      busyUntil ??= performance.now() + 2000;
+      return performance.now() < busyUntil ? { code: grpc.status.RESOURCE_EXHAUSTED } : DONE;
+    });
+    const db = clientOf(t, [server], { timeoutMs: 30_000 });
+    await Promise.all([...Array(10)].map(() => db.put("k", "")));
+    assert.equal(server.peers.length, 1);
   });
 
   for (const [how, sendAway] of Object.entries({
