@@ -39,7 +39,8 @@ class Wallet(unittest.TestCase):
         def shell(script):
             return subprocess.run(["sh", "-ec", script], cwd=EXAMPLE, capture_output=True,
                                   text=True, timeout=120,
-                                  env={**os.environ, "FLOTILLA_ROUTER": servers.router_address,
+                                  env={**cluster.environment(),
+                                       "FLOTILLA_ROUTER": servers.router_address,
                                        "PATH": f"{programs}:{os.environ['PATH']}",
                                        "PYTHONPATH": f"{cluster.ROOT}/clients/python"})
         programs = self.enterContext(tempfile.TemporaryDirectory())
