@@ -4,7 +4,9 @@ import { writeFileSync } from "node:fs";
 import protobuf from "protobufjs";
 
 const root = new protobuf.Root();
-root.resolvePath = (_, name) => `../../rpc/proto/${name}`; // as protoc resolves imports
+/** @type {(origin: string, name: string) => string} */
+const asProtocDoes = (_, name) => `../../rpc/proto/${name}`;
+root.resolvePath = asProtocDoes;
 root.loadSync(["kv", "auth", "ledger"].map((name) => `flotilla/v1/${name}.proto`));
 writeFileSync(
   "src/generated/schema.ts", `export const SCHEMA: object = ${JSON.stringify(root.toJSON())};\n`);

@@ -176,7 +176,8 @@ withBooks("an import is written wholly or not at all", async ({ books }) => {
   assert.deepEqual(await errors([good], { dryRun: true }), [undefined]);
   assert.deepEqual(await errors([good, bad], { dryRun: true }), [undefined, "Declined"]);
   const refused = await books.importTransfers([good, good, bad]);
-  assert.deepEqual(refused.map(({ error }) => error.cause), ["withheld", "withheld", "not_importing"]);
+  assert.deepEqual(refused.map(({ error }) => error.cause),
+    ["withheld", "withheld", "not_importing"]);
   assert.equal(await books.lookUp("good"), undefined);
   assert.deepEqual(await errors([good]), [undefined]);
   assert.deepEqual(await errors([good, bad]), [undefined, "Declined"]);

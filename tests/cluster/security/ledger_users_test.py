@@ -158,7 +158,8 @@ class Users(unittest.TestCase):
                          [("p", "pending", None, None, ""), ("q", "posting", "p", None, "é"),
                           ("r", "transfer", None, "insufficient_funds", "")])
         self.assertEqual(of_type("entry", "account", "transfer", "amount", "held_amount"),
-                         [("a/b", "q", "5", "0"), ("bank", "p", "0", "7"), ("bank", "q", "-5", "-7")])
+                         [("a/b", "q", "5", "0"), ("bank", "p", "0", "7"),
+                          ("bank", "q", "-5", "-7")])
         self.assertIn(("q", str(version)), of_type("entry", "transfer", "at"))
         self.assertEqual(of_type(None, "value"), [("x",)])
 

@@ -273,8 +273,8 @@ export class Ledger {
 
   /**
    * Books up to 800 past transfers into importing accounts, the oldest first. If one is refused,
-   * none is written, and the other new ones are declined as "withheld". A `dryRun` writes nothing, and
-   * gives only the refused ones an error.
+   * none is written, and the other new ones are declined as "withheld". A `dryRun` writes nothing,
+   * and gives only the refused ones an error.
    */
   async importTransfers(
     transfers: readonly PastTransfer[], options: CallOptions & { dryRun?: boolean } = {},
