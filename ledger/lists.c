@@ -12,8 +12,6 @@ struct run {
     struct slice *ids; /* of transfers */
 };
 
-static const char hex_digits[] = "0123456789abcdef";
-
 /* ---- the index ---- */
 
 static void tell_cursor(struct ledger_call *call, const struct router_reply *page) {
@@ -27,13 +25,18 @@ static void tell_cursor(struct ledger_call *call, const struct router_reply *pag
     buf_done(&text);
 }
 
+/* Negative if it is none. */
+static int hex_digit(uint8_t c) {
+    if (c >= '0' && c <= '9') return c - '0';
+    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
+}
+
 static bool append_cursor(struct buf *key, struct slice cursor) {
     if (cursor.data[0] != 'c' || cursor.len % 2 == 0 || cursor.len > CURSOR_BYTES_MAX) return false;
     for (size_t i = 1; i < cursor.len; i += 2) {
-        const char *high = memchr(hex_digits, cursor.data[i], 16);
-        const char *low = memchr(hex_digits, cursor.data[i + 1], 16);
-        if (!high || !low) return false;
-        buf_append_byte(key, (uint8_t)((high - hex_digits) << 4 | (low - hex_digits)));
+        int high = hex_digit(cursor.data[i]), low = hex_digit(cursor.data[i + 1]);
+        if (high < 0 || low < 0) return false;
+        buf_append_byte(key, (uint8_t)(high << 4 | low));
     }
     return true;
 }

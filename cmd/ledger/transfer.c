@@ -202,7 +202,7 @@ static bool looks_like_leg(struct slice id) {
     if (!equals || equals == id.data) return false;
     bool has_digit = false;
     for (const uint8_t *at = equals + 1; at < id.data + id.len; at++) {
-        if (!memchr("0123456789+-.,", *at, 14)) return false;
+        if (*at == 0 || !strchr("0123456789+-.,", *at)) return false;
         has_digit |= *at >= '0';
     }
     return has_digit;
