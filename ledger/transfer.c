@@ -259,6 +259,12 @@ static bool take_terms(struct ledger_call *call, const struct range_row *rows) {
     return true;
 }
 
+/* This answer takes no write, and a standby may lack the id's record. */
+static void refuse_unbalanced(struct ledger_call *call, struct buf *error) {
+    call->read_again = read_facts;
+    ledger_call_refuse(call, LEDGER_INVALID, "%s", buf_text(error));
+}
+
 static void judge_terms(struct ledger_call *call, const struct range_row *rows) {
     struct run *run = call->state;
     const struct ledger_record *record = &run->record;
@@ -267,7 +273,7 @@ static void judge_terms(struct ledger_call *call, const struct range_row *rows) 
     if (!take_terms(call, rows)) return;
     const struct ledger_decline decline = ledger_judge_states(record, run->terms);
     if (!ledger_validate_balance(record->legs, run->terms, record->leg_count, &error))
-        ledger_call_refuse(call, LEDGER_INVALID, "%s", buf_text(&error));
+        refuse_unbalanced(call, &error);
     else if (decline.cause != LEDGER_CAUSE_NONE)
         record_decline(call, decline);
     else if (!refusal_stands(run, rows))
