@@ -5,6 +5,7 @@
 #include "tests/sim/rules/rules.h"
 
 #define AIM_US 20000U
+#define CALM_DEFEATS_MAX 8U
 
 static void begin_silence(struct switches *all, uint64_t after_ts, const char *rule) {
     ASSERT_CMP(all->silence_count, <, SWITCHES_SILENCES_MAX);
@@ -61,6 +62,16 @@ static void take_replacement(struct switches *all) {
                       "a primary that has learned of its successor commits nothing");
 }
 
+/* Where each takes longer than the other pauses, the two would interrupt each other for good. */
+static void take_defeat(struct switches_runner *runner) {
+    struct switches *all = runner->all;
+    if (runner != &all->canceller || all->is_forcing || all->site->sim->hurting ||
+        ++all->calm_defeats < CALM_DEFEATS_MAX)
+        return;
+    all->cancels_left = 0;
+    runner->job.retired = true;
+}
+
 static uint64_t tick_runner(struct site_job *job, uint64_t host_us) {
     struct switches_runner *runner = CONTAINER_OF(job, struct switches_runner, job);
     const uint64_t due_us = backup_standby_tick(runner->switching, host_us);
@@ -77,8 +88,9 @@ static uint64_t tick_runner(struct site_job *job, uint64_t host_us) {
         take_replacement(runner->all);
     else if (status == STATUS_COMPACTED && report.stranded_feeds && !report.is_demoted)
         runner->all->has_met_late_feed = true;
-    else if (status != STATUS_MISMATCH && !site_target_may_cause(status) &&
-             (status != STATUS_NOT_FOUND || report.is_demoted))
+    else if (status == STATUS_MISMATCH)
+        take_defeat(runner);
+    else if (!site_target_may_cause(status) && (status != STATUS_NOT_FOUND || report.is_demoted))
         sim_broken(job->site->sim, "only a rival, the target or a silent standby ends a switch",
                    "%s", report.own.error);
     return due_us;

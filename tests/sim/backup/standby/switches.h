@@ -25,6 +25,7 @@ struct switches {
     struct site *site;
     struct switches_runner switcher, canceller;
     uint32_t cancels_left;
+    uint32_t calm_defeats;  /* of the canceller by the switcher, without faults */
     bool is_contested;      /* a cancellation has run beside this run of the switch */
     bool is_standing;       /* the last silence has no end yet */
     bool is_forcing;        /* the cancellation does not ask the backup */
