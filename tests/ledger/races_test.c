@@ -106,6 +106,17 @@ Test(ledger_races, a_standby_decides_no_call_that_is_meant_to_write) {
         LEDGER_DONE);
 }
 
+/* The primary may have a record under the id. */
+Test(ledger_races, a_standby_calls_no_transfer_unbalanced) {
+    const struct ledger_leg legs[] = {{TEXT("ada"), -1}, {TEXT("bob"), 1}};
+    const struct ledger_transfer mixed = {TEXT("t"), .leg_count = 2, .legs = legs};
+    open_account(TEXT("ada"), TEXT("EUR 2 open 0 none"));
+    open_account(TEXT("bob"), TEXT("USD 2 open 0 none"));
+    expect_only_from_a_primary(
+        (struct ledger_request){LEDGER_MAKE_TRANSFER, .transfer_count = 1, .transfers = &mixed},
+        LEDGER_INVALID);
+}
+
 /* ---- reversals ---- */
 
 static void refuse_sellers_debit(const struct txn_command *command, struct txn_outcome *outcome) {
