@@ -43,6 +43,7 @@ struct ledger_expirer {
     uint64_t look_us;     /* when it next asks whether a pass is due */
     uint64_t due_us;      /* when a pass is due although no range has changed */
     uint64_t newest_ts;   /* of any write in those ranges */
+    bool is_behind;       /* that write is later than the time it reckons: the oracle has leapt */
     uint64_t horizon_ms; /* the deadlines from this one on are left out of this pass; 0: none are */
     /* A page that fails ends its ledger's turn, so that it delays no other ledger for long. */
     bool has_failed;
@@ -130,9 +131,10 @@ static void begin_pass_if_due(struct ledger_expirer *expirer, struct range_store
         return;
     }
     const bool has_changed = expirer->next_hash != expirer->ranges_hash;
+    const uint64_t newest_ms = expirer->newest_ts >> MVCC_TS_COUNTER_BITS;
     expirer->ranges_hash = expirer->next_hash;
-    expirer->horizon_ms =
-        has_changed ? (expirer->newest_ts >> MVCC_TS_COUNTER_BITS) + HORIZON_MS : 0;
+    expirer->is_behind = ledger_memory_now_ms(expirer->env.memory, now_us(expirer)) < newest_ms;
+    expirer->horizon_ms = has_changed ? newest_ms + HORIZON_MS : 0;
     expirer->due_us = has_changed ? 0 : UINT64_MAX;
 }
 
@@ -177,6 +179,7 @@ static void on_first_key(void *ctx, const struct router_reply *page) {
 
 static void on_time(void *ctx, const struct router_reply *reply) {
     struct ledger_expirer *expirer = ctx;
+    expirer->is_behind = false;
     if (is_usable(expirer, reply))
         ledger_memory_note_time(expirer->env.memory, reply->as_of, now_us(expirer));
     end_wait(expirer);
@@ -214,7 +217,8 @@ static void ask(struct ledger_expirer *expirer, struct router_request request,
 
 static void take_deadlines(struct ledger_expirer *expirer, const struct router_reply *page) {
     const uint64_t now_ms = ledger_memory_now_ms(expirer->env.memory, now_us(expirer));
-    if (page->row_count > 0 && now_ms == 0) { /* the page is then read again */
+    if (page->row_count > 0 &&
+        (now_ms == 0 || expirer->is_behind)) { /* the page is then read again */
         const struct router_request request = {.op = ROUTER_GET,
                                                .read_mode = RANGE_READ_AT,
                                                .at = RANGE_AT_NOW,
