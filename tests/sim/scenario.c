@@ -479,8 +479,11 @@ static void choose_breaks(struct sim *sim) {
 
 /* The judge reads every version, and nothing lies among the keys of programs. */
 static void choose_ledger(struct sim *sim) {
-    sim->config.retention_ms = 0;
-    sim->config.ranges = 1;
+    struct sim_config *config = &sim->config;
+    config->retention_ms = 0;
+    config->ranges = 1;
+    /* A list reads its accounts' ranges at once, and a node must let all of them go to its disk. */
+    if (config->pending_max > 0) config->pending_max += 7;
 }
 
 static void choose_etcd(struct sim *sim) {
