@@ -11,6 +11,7 @@
 #define AIM_US 8000U /* about as long as an increment takes */
 #define ECHO_US 400000U
 #define TAKEOVER_US_MAX 1500000U
+#define CALM_DEFEATS_MAX 16U
 
 /* ---- one process ---- */
 
@@ -73,12 +74,20 @@ static void judge_follower(struct follower *process, const struct backup_standby
         sim_broken(sim, "only damage or a gap stops a standby", "%s", report->own.error);
 }
 
-static void judge_failed_promotion(const struct follower *process,
+/* Two promotions that take longer than they pause would overtake each other for good. */
+static void take_defeat(struct follower *process) {
+    if (process != process->all->promoting && !process->job.site->sim->hurting &&
+        ++process->calm_defeats == CALM_DEFEATS_MAX)
+        process->job.retired = true;
+}
+
+static void judge_failed_promotion(struct follower *process,
                                    const struct backup_standby_report *report) {
     struct followers *all = process->all;
     const enum status status = report->own.status;
     const bool is_early = process->needs_switch && status == STATUS_NOT_FOUND;
     const bool cannot_switch = is_early && all->has_stopped;
+    if (status == STATUS_LOCKED) take_defeat(process);
     if (cannot_switch || (has_excuse(all, status) && (!is_early || !all->site->sim->hurting)))
         all->promotion = PROMOTION_FORCED;
     else if (!is_early && status != STATUS_LOCKED && !site_target_may_cause(status))

@@ -20,6 +20,7 @@ struct follower {
     struct backup_standby *standby;
     bool promotes, needs_switch;
     uint64_t rows, progress; /* when faults were last aimed at it */
+    uint32_t calm_defeats;   /* by a rival, without faults */
 };
 
 struct followers {
