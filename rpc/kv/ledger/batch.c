@@ -7,12 +7,16 @@
 
 #define WINDOW 256U
 #define FIRST_WINDOW 16U /* until one transfer has shown whether the batch is a repeat */
+/* Legs, guards and operations. A window's transfers share commits, and a range applies a commit in
+ * one turn, during which its node sends no heartbeats. */
+#define WINDOW_STEPS 2048U
 
 struct batch {
     struct ledger_serving *serving;
     const Flotilla__V1__TransferBatchRequest *asked;
     Flotilla__V1__TransferBatchResponse response;
     uint32_t begun, open;
+    size_t open_steps;
     bool is_beginning;           /* inside `begin_more`, which a transfer may answer at once */
     bool is_admitted;            /* a transfer has been decided */
     bool has_replayed;           /* so it is probably a repeat */
@@ -28,6 +32,11 @@ struct item {
 };
 
 static void begin_more(struct batch *batch);
+
+static size_t steps_of(const struct batch *batch, uint32_t index) {
+    const Flotilla__V1__NewTransfer *transfer = batch->asked->transfers[index];
+    return transfer->n_legs + transfer->n_guards + transfer->n_operations;
+}
 
 static void note_failure(struct batch *batch, const struct ledger_reply *reply) {
     if (batch->failure.result != 0) return;
@@ -49,6 +58,7 @@ static void on_transfer(void *ctx, const struct ledger_reply *reply) {
     batch->has_replayed |= reply->replayed;
     batch->has_written |= (is_decided && !reply->replayed) || reply->failure.code == ROUTER_UNKNOWN;
     batch->open--;
+    batch->open_steps -= steps_of(batch, item->index);
     if (!batch->is_beginning) begin_more(batch);
 }
 
@@ -62,6 +72,7 @@ static void begin_next(struct batch *batch) {
     item->request.is_admitted = batch->is_admitted;
     item->request.may_be_repeat = batch->has_replayed;
     batch->open++;
+    batch->open_steps += steps_of(batch, item->index);
     if (ledger_transfer_from_proto(&serving->arena, batch->asked->transfers[item->index],
                                    &item->transfer, &error))
         ledger_submit(&serving->env, &item->request, on_transfer, item);
@@ -78,7 +89,8 @@ static void begin_more(struct batch *batch) {
                                             .failure.code = ROUTER_UNAVAILABLE});
     const uint32_t window = batch->is_admitted || count <= WINDOW ? WINDOW : FIRST_WINDOW;
     batch->is_beginning = true;
-    while (batch->failure.result == 0 && batch->begun < count && batch->open < window)
+    while (batch->failure.result == 0 && batch->begun < count && batch->open < window &&
+           batch->open_steps < WINDOW_STEPS)
         begin_next(batch);
     batch->is_beginning = false;
     if (batch->open > 0) return;
