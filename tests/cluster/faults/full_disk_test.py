@@ -127,11 +127,15 @@ class FullDisk(unittest.TestCase):
         wait_until("it leads again", leads_again, 30)
         for key in keys:
             self.assertTrue(self.get(key) == VALUE, key)
+
+    def test_the_log_warns_of_little_room(self):
+        """The node is idle: a compaction could take the rest of the room between two looks."""
+        c = self.start(1, [], FOLLOWER_DISK_BYTES)
+        [mount] = self.mounts
         for free, words in (0.07, "below_percent=10"), (0.03, "below_percent=5"):
-            def warned(free=free, words=words):  # a compaction may make room meanwhile
-                resize(mount, int(shutil.disk_usage(mount).used / (1 - free)))
-                return words in node.log()
-            wait_until("the log warns", warned, 10, poll_s=0.3)
+            self.assertNotIn(words, c.nodes[0].log())
+            resize(mount, int(shutil.disk_usage(mount).used / (1 - free)))
+            wait_until("the log warns", lambda words=words: words in c.nodes[0].log(), 30, poll_s=0.1)
 
     def write_until_refused(self):
         """(the keys that were written, the refusal)."""
