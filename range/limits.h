@@ -189,6 +189,9 @@ static inline uint32_t range_limit(uint32_t configured, uint32_t limit) {
 #define RANGE_APPLY_ROUND_STEPS 16384u
 /* The same in keys that are looked up in the engine: each takes as long as dozens of steps. */
 #define RANGE_APPLY_ROUND_SEEKS 1024u
+/* The same in locks that come or go: each changes the worker's table of them, and most write rows.
+ */
+#define RANGE_APPLY_ROUND_LOCKS 1024u
 
 /* ---- apply states (positions.c) ---- */
 #define RANGE_POSITION_SLOTS 64u /* rows that hold the states of a round each, per worker */

@@ -45,6 +45,10 @@ uint32_t txn_apply_round_seeks(const struct txn_apply *apply) {
     return apply->overlay.round_seeks;
 }
 
+uint32_t txn_apply_round_locks(const struct txn_apply *apply) {
+    return apply->round_locks;
+}
+
 uint64_t txn_apply_deletions(const struct txn_apply *apply) {
     return apply->overlay.deletions;
 }
@@ -74,6 +78,7 @@ void txn_apply_begin(struct txn_apply *apply, struct storage_batch *batch) {
     ASSERT(batch);
     apply->batch = batch;
     apply->round_steps = 0;
+    apply->round_locks = 0;
     apply->overlay.round_seeks = 0;
 }
 

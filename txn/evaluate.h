@@ -30,6 +30,8 @@ void txn_apply_set_steps_max(struct txn_apply *apply, uint64_t steps_max);
 uint64_t txn_apply_round_steps(const struct txn_apply *apply);
 /* Likewise, the keys that they had to look up in the engine, because no cache had them. */
 uint32_t txn_apply_round_seeks(const struct txn_apply *apply);
+/* Likewise, the locks that they have put or removed. */
+uint32_t txn_apply_round_locks(const struct txn_apply *apply);
 /* Deletions written since it was made. */
 uint64_t txn_apply_deletions(const struct txn_apply *apply);
 

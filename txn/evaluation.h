@@ -17,6 +17,7 @@ struct txn_apply {
     struct storage_batch *batch; /* of the round; NULL between rounds */
     uint64_t steps_max;          /* of one command */
     uint64_t round_steps;
+    uint32_t round_locks;
     struct buf record_key, record_value, note;
     struct buf part_key, part_value;                    /* transaction.c */
     struct buf lock_key, lock_row, part_row, whole_key; /* lock_rows.c */

@@ -97,11 +97,6 @@ class LiveLedger(CheckedLedger):
         if set(results) != {messages.LEDGER_RESULT_DONE}:
             raise measure.Failed(f"the ledger {name} could not be filled: results {set(results)}")
 
-    def spread_leaders(self) -> None:
-        """Filling a listed ledger can leave a node unfit to lead, and a list needs no balance."""
-        if not self.listed:
-            super().spread_leaders()
-
     def list_accounts(self, entries: int) -> Figures:
         """By a plain stub, since a library's conversions would hide the servers' time."""
         name = f"listed-{entries}"

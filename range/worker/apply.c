@@ -154,6 +154,7 @@ static bool round_is_full(const struct range_worker *worker) {
     return worker->applying->round_commands >= commands_max ||
            worker->applying->round_bytes >= RANGE_APPLY_ROUND_BYTES ||
            txn_apply_round_seeks(worker->apply.txn) >= RANGE_APPLY_ROUND_SEEKS ||
+           txn_apply_round_locks(worker->apply.txn) >= RANGE_APPLY_ROUND_LOCKS ||
            txn_apply_round_steps(worker->apply.txn) >= RANGE_APPLY_ROUND_STEPS;
 }
 

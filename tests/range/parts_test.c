@@ -142,6 +142,49 @@ Test(range_parts, commands_that_look_at_much_share_no_turn) {
     cluster_free(cluster);
 }
 
+/* A lock counts as one step, and takes as long as dozens. */
+Test(range_parts, commands_with_many_locks_share_no_turn) {
+    enum { COMMANDS = 40, KEYS = 100 };
+    struct cluster_config config = cluster_config_default(1);
+    struct cluster *cluster = begin(&config);
+    struct buf prewrites[COMMANDS];
+    struct range_request requests[COMMANDS];
+    for (uint32_t i = 0; i < COMMANDS; i++) {
+        struct buf keys[KEYS] = {0};
+        struct txn_op ops[KEYS];
+        for (uint32_t k = 0; k < KEYS; k++) {
+            buf_append(&keys[k], cluster_key(1, "wide"));
+            buf_printf(&keys[k], "%02u/%02u", i, k);
+            ops[k] = (struct txn_op){.kind = TXN_OP_PUT, .key = slice_from_buf(&keys[k])};
+        }
+        struct txn_part part = {.phase = TXN_PREWRITE,
+                                .id.bytes = {1 + i},
+                                .anchor = SLICE_LITERAL("anchor"),
+                                .key = ops[0].key};
+        prewrites[i] =
+            cluster_command(&(struct txn_command){.op_count = KEYS, .ops = ops, .part = &part});
+        requests[i] = write_of(&prewrites[i]);
+        for (uint32_t k = 0; k < KEYS; k++)
+            buf_done(&keys[k]);
+    }
+    struct cluster_call *calls[COMMANDS];
+    uint64_t done[4];
+    note_done(cluster, done);
+    const uint64_t before = done[1];
+    cluster_send_many(cluster, cluster_leader(cluster, 1), requests, COMMANDS, calls);
+    const uint64_t most = most_in_a_turn(cluster, done, calls, COMMANDS);
+    cr_assert(cluster_converge(cluster, SECOND));
+    note_done(cluster, done);
+    const uint64_t weight = (done[1] - before) / COMMANDS;
+    cr_expect_leq(most / weight, 1 + RANGE_APPLY_ROUND_LOCKS / KEYS);
+    for (uint32_t i = 0; i < COMMANDS; i++) {
+        cr_expect_eq(calls[i]->reply.outcome.result, TXN_DONE);
+        buf_done(&prewrites[i]);
+    }
+    free_calls(cluster, calls, COMMANDS);
+    cluster_free(cluster);
+}
+
 /* A retry looks at the row of its first attempt, however large that has become. */
 Test(range_parts, retries_of_inserts_that_became_large_share_no_turn) {
     enum { COMMANDS = 40 };

@@ -136,6 +136,7 @@ static void put_own_row(struct txn_apply *apply, const struct txn_lock *lock) {
 void txn_lock_put(struct txn_apply *apply, const struct txn_lock *lock) {
     ASSERT(txn_overlay_reaches(&apply->overlay, lock->key));
     tell_observer(&apply->overlay, lock);
+    apply->round_locks++;
     if (apply->packing) {
         txn_open_part_add(apply->all_locks, apply->packing, lock);
         return;
@@ -149,6 +150,7 @@ void txn_lock_delete(struct txn_apply *apply, const struct txn_lock *lock) {
     tell_observer(&apply->overlay, lock);
     struct txn_open_part *part = txn_locks_remove(apply->all_locks, lock);
     apply->round_steps++;
+    apply->round_locks++;
     if (part) {
         note_change(apply, part);
         return;

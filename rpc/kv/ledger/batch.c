@@ -7,8 +7,8 @@
 
 #define WINDOW 256U
 #define FIRST_WINDOW 16U /* until one transfer has shown whether the batch is a repeat */
-/* Legs, guards and operations. A window's transfers share commits, and a range applies a commit in
- * one turn, during which its node sends no heartbeats. */
+/* Legs, guards and operations. Wide transfers commit alone, and too many of them at once wait for
+ * each other's locks until they have to begin again. */
 #define WINDOW_STEPS 2048U
 
 struct batch {
