@@ -82,6 +82,8 @@
     X(PLAINTEXT_REPORTS, 8, "reports of servers that accept plaintext")               \
     X(ACCOUNTS, 8, "ledgers with accounts and transfers")                             \
     X(MOVED_ENTRIES, 8, "entries that are imported, or stand for archived ones")      \
+    X(ACTIVITY, 8, "lists of what clients have open, and the bound on idle locks")    \
+    X(ERASURES, 8, "erasures")                                                        \
     X(CLOSED_SITES, 8, "successors, and clusters that are closed before their first copy")
 
 #define FEATURE_ENUMERATOR(name, version, what) FEATURE_##name,
