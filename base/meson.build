@@ -20,6 +20,7 @@ base_sources = files(
   'access/access_limits.c',
   'access/access_parts.c',
   'access/audit.c',
+  'access/caller.c',
   'access/file_advice.c',
   'access/secret.c',
   'control/control.c',

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdatomic.h>
 
+#include "base/access/caller.h"
 #include "base/containers/hashmap.h"
 #include "base/containers/list.h"
 #include "base/memory.h"
@@ -46,6 +47,7 @@ struct account {
     enum account_place place;   /* ACCOUNT_PLACES: none */
     struct tenant *tenant;      /* NULL: it was not identified */
     struct account_party party;
+    struct caller caller;
     _Atomic uint64_t bytes[ACCOUNT_POOLS];
 };
 
@@ -190,6 +192,15 @@ void account_identify(struct account *account, struct slice tenant, struct accou
     ASSERT(!account->tenant);
     account->tenant = tenant_join(account->share->tenants, tenant);
     account->party = party;
+}
+
+void account_set_caller(struct account *account, const struct caller *caller) {
+    account->caller = *caller;
+}
+
+const struct caller *account_caller(const struct account *account) {
+    static const struct caller nobody;
+    return account ? &account->caller : &nobody;
 }
 
 struct tenant *account_tenant(const struct account *account) {

@@ -48,6 +48,22 @@ void rpc_server_set_token_verifier(struct rpc_server *server,
 
 /* ---- at arrival ---- */
 
+struct slice rpc_server_metadata(const struct rpc_accept *accept, const char *key) {
+    const grpc_metadata_array *metadata = &accept->metadata;
+    for (size_t i = 0; i < metadata->count; i++)
+        if (slice_equal(rpc_slice_view(&metadata->metadata[i].key), slice_from_text(key)))
+            return rpc_slice_view(&metadata->metadata[i].value);
+    return SLICE_EMPTY;
+}
+
+/* The metadata may be gone by the time that the request of a unary call has come. */
+static void keep_client_name(struct rpc_accept *accept) {
+    struct slice name = rpc_server_metadata(accept, CALLER_NAME_KEY);
+    if (name.len > CALLER_NAME_BYTES_MAX) name.len = CALLER_NAME_BYTES_MAX;
+    if (name.len > 0) memcpy(accept->client_name, name.data, name.len);
+    accept->client_name[name.len] = 0;
+}
+
 static enum rpc_code verify_token(const struct rpc_server *server, struct rpc_accept *accept,
                                   struct slice value, struct buf *error) {
     struct buf header = {0};
@@ -180,6 +196,7 @@ static bool conclude(struct rpc_server *server, struct rpc_accept *accept, enum 
 
 bool rpc_server_admit(struct rpc_server *server, struct rpc_accept *accept) {
     struct buf error = {0};
+    keep_client_name(accept);
     enum rpc_code code = check_caller(server, accept, &error);
     if (code == RPC_OK) code = check_handshake(server, accept, &error);
     if (code == RPC_OK) code = check_room(server, accept, &error);

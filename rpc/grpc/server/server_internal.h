@@ -4,6 +4,7 @@
 #ifndef FLOTILLA_RPC_SERVER_INTERNAL_H
 #define FLOTILLA_RPC_SERVER_INTERNAL_H
 
+#include "base/access/caller.h"
 #include "base/containers/arena.h"
 #include "base/containers/hashmap.h"
 #include "rpc/grpc/core.h"
@@ -53,6 +54,7 @@ struct rpc_accept {
     bool has_token;                     /* valid or not */
     struct rpc_credentials credentials; /* from rpc_server_admit on */
     struct rpc_handshake handshake;     /* likewise */
+    char client_name[CALLER_NAME_BYTES_MAX + 1]; /* likewise; as it was sent, but cut */
 };
 
 /* A unary answer to a client, until the core has sent it. */
@@ -137,6 +139,8 @@ void rpc_server_audit(struct rpc_authorizer *authorizer, struct rpc_carrier call
                       const struct rpc_credentials *credentials, const char *path,
                       const struct audit_event *event);
 
+/* The first value of that key; empty: there is none. Only while the call arrives. */
+struct slice rpc_server_metadata(const struct rpc_accept *accept, const char *key);
 /* Never NULL: unknown methods have one that stands for them all. */
 const struct rpc_method *rpc_server_method_of(const struct rpc_accept *accept);
 bool rpc_server_is_anonymous(const struct rpc_accept *accept);

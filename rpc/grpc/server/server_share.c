@@ -2,6 +2,7 @@
 #include <grpc/support/alloc.h>
 #include <stdio.h>
 
+#include "base/access/caller.h"
 #include "base/codec.h"
 #include "base/resources/tenants.h"
 #include "rpc/grpc/server/server_internal.h"
@@ -44,41 +45,63 @@ enum rpc_code rpc_server_busy_code(const struct rpc_server *server,
     return logs_in ? RPC_UNAVAILABLE : RPC_RESOURCE_EXHAUSTED;
 }
 
-/* Of a peer like "ipv4:127.0.0.1:41234". */
-static struct slice host_of(const char *peer) {
-    const char *host =
-        strncmp(peer, "ipv", 3) == 0 && strchr(peer, ':') ? strchr(peer, ':') + 1 : peer;
-    const char *port = strrchr(host, ':');
-    return slice_make(host, port ? (size_t)(port - host) : strlen(host));
+/* "127.0.0.1:41234" or "[::1]:41234", of what the core calls "ipv4:127.0.0.1:41234" or
+ * "ipv6:%5B::1%5D:41234". */
+static struct slice address_of(const char *peer, char text[CALLER_ADDRESS_BYTES_MAX]) {
+    if (strncmp(peer, "ipv", 3) == 0 && strchr(peer, ':')) peer = strchr(peer, ':') + 1;
+    size_t len = 0;
+    while (*peer && len < CALLER_ADDRESS_BYTES_MAX) {
+        if (strncmp(peer, "%5B", 3) == 0 || strncmp(peer, "%5D", 3) == 0) {
+            text[len++] = peer[2] == 'B' ? '[' : ']';
+            peer += 3;
+        } else {
+            text[len++] = *peer++;
+        }
+    }
+    return slice_make(text, len);
+}
+
+static struct caller caller_of(const struct rpc_accept *accept) {
+    const struct principal *principal = rpc_credentials_principal(&accept->credentials);
+    char *peer = rpc_carrier_get_peer(accept->call), address[CALLER_ADDRESS_BYTES_MAX];
+    const struct caller caller =
+        caller_make(slice_from_text(principal->kind == PRINCIPAL_USER ? principal->name : ""),
+                    address_of(peer, address), slice_from_text(accept->client_name));
+    gpr_free(peer);
+    return caller;
+}
+
+static struct slice host_of(const char *address) {
+    const char *port = strrchr(address, ':');
+    return slice_make(address, port ? (size_t)(port - address) : strlen(address));
 }
 
 static bool is_loopback(struct slice host) {
     return slice_has_prefix(host, SLICE_LITERAL("127.")) ||
-           slice_equal(host, SLICE_LITERAL("[::1]")) ||
-           slice_equal(host, SLICE_LITERAL("%5B::1%5D"));
+           slice_equal(host, SLICE_LITERAL("[::1]"));
 }
 
 /* Many programs may call as root, or without a name, so their hosts are the parties. Loopback tells
  * no programs apart; there the connections are, unless they name their program. The space keeps a
  * host's name from any user's. */
 static void identify(struct account *account, const struct rpc_accept *accept) {
-    const struct principal *principal = rpc_credentials_principal(&accept->credentials);
-    struct slice user = slice_from_text(principal->kind == PRINCIPAL_USER ? principal->name : "");
+    const struct caller *caller = account_caller(account);
+    struct slice user = slice_from_text(caller->user);
     if (user.len > 0 && !slice_equal(user, SLICE_LITERAL(ACCESS_ROOT))) {
         account_identify(account, user, (struct account_party){.hash = (uint32_t)checksum64(user)});
         return;
     }
-    char *peer = rpc_carrier_get_peer(accept->call), name[TENANT_NAME_BYTES_MAX + 1];
-    struct slice host = host_of(peer);
+    char name[TENANT_NAME_BYTES_MAX + 1];
+    struct slice host = host_of(caller->address);
     struct account_party party = {.is_connection = is_loopback(host)};
-    party.hash = (uint32_t)checksum64(party.is_connection ? slice_from_text(peer) : host);
+    party.hash =
+        (uint32_t)checksum64(party.is_connection ? slice_from_text(caller->address) : host);
     const uint64_t *program = &accept->handshake.program;
     if (party.is_connection && *program != 0)
         party.hash = (uint32_t)checksum64(slice_make(program, sizeof(*program)));
     (void)snprintf(name, sizeof(name), "host %.*s", (int)host.len,
                    (const char *)host.data); /* or cut */
     account_identify(account, slice_from_text(name), party);
-    gpr_free(peer);
 }
 
 /* What a node sends to routers is their clients' answers. */
@@ -91,6 +114,10 @@ struct account *rpc_server_open_account(const struct rpc_server *server,
     bool limited = principal->kind == PRINCIPAL_USER && strcmp(principal->name, ACCESS_ROOT) != 0;
     struct account *account = account_open(
         server->config.share, limited ? slice_from_text(principal->name) : SLICE_EMPTY);
+    if (rpc_server_is_client(accept)) {
+        const struct caller caller = caller_of(accept);
+        account_set_caller(account, &caller);
+    }
     if (role == RPC_ROLE_USER) identify(account, accept);
     return account;
 }

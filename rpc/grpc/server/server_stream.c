@@ -9,14 +9,6 @@
 #include "rpc/metrics.h"
 #include "rpc/security/tls/tls.h"
 
-/* Empty: there is no such key. */
-static struct slice metadata_value(const grpc_metadata_array *metadata, const char *key) {
-    for (size_t i = 0; i < metadata->count; i++)
-        if (slice_equal(rpc_slice_view(&metadata->metadata[i].key), slice_from_text(key)))
-            return rpc_slice_view(&metadata->metadata[i].value);
-    return SLICE_EMPTY;
-}
-
 bool rpc_stream_needs_leader(const struct rpc_stream *stream) {
     return stream->needs_leader;
 }
@@ -119,8 +111,8 @@ void rpc_server_take_stream(struct rpc_server *server, struct rpc_accept *accept
     if (account) stream->peer = rpc_carrier_get_peer(stream->call);
     stream->handshake = accept->handshake;
     stream->needs_leader =
-        slice_equal(metadata_value(&accept->metadata, "hasleader"), SLICE_LITERAL("true"));
-    stream->logs_in_again = metadata_value(&accept->metadata, "client-api-version").len > 0;
+        slice_equal(rpc_server_metadata(accept, "hasleader"), SLICE_LITERAL("true"));
+    stream->logs_in_again = rpc_server_metadata(accept, "client-api-version").len > 0;
     stream->credentials = accept->credentials;
     stream->path = rpc_method_path(method);
     stream->role = method->role;
