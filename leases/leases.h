@@ -37,7 +37,7 @@ enum lease_op {
     LEASE_HOLD_RESERVE,
     LEASE_HOLD_CONFIRM, /* id, keep, step_amounts; `command`, if any, joins the transaction */
     LEASE_HOLD_RELEASE, /* id: gives back now. Also tries a refused give-back again. */
-    LEASE_HOLD_LIST,    /* like LEASE_LIST */
+    LEASE_HOLD_LIST,    /* like LEASE_LIST; key */
     /* Since cluster version 6: */
     LEASE_HOLD_GET,    /* id; NOT_FOUND only if the state is UNKNOWN */
     LEASE_HOLD_EXTEND, /* id, ttl_ms: it lasts at least so long from now */
@@ -105,6 +105,9 @@ struct lease_request {
      * of one amount, up or down, and `keep_amount` lies between 0 and that. */
     bool keeps_amount;
     txn_amount keep_amount;
+    /* HOLD_LIST: only the holds that give back to this key or have a step on it; empty: all. Such a
+     * page ends after one scan, so it may be empty and say `more`. */
+    struct slice key;
 };
 
 enum lease_result {
@@ -140,6 +143,8 @@ struct lease_reply {
     const struct slice *keys;
     const struct lease_info *list;
     bool more;                         /* a limit has cut `keys` or `list` */
+    int64_t resume_id;                 /* of a list with `more`: the next page's `id` */
+    bool others_left_out;              /* HOLD_LIST: this page lacks holds of other users */
     const struct txn_outcome *outcome; /* of a hold's write, if DONE or REFUSED */
     /* Of the hold after the call. UNTOLD after a reservation that was not DONE, and if the state
      * could not be read once the result was known. */

@@ -116,6 +116,9 @@ struct router_once {
      * Under another scope `key` is new. It excludes `result`, attempts, and the fields below. Since
      * cluster version 8. */
     struct slice scope;
+    /* Of a look-up: the user whose key it is, which may be ACCESS_ROOT. Empty: the request's. The
+     * caller has checked that the request's user may ask. */
+    struct slice owner;
     /* ---- for the cluster's own code, which adds steps to a user's ---- */
     uint8_t kind;   /* 0: a write or transaction. A repeat of another kind is REQUEST_ID_REUSED. */
     uint64_t steps; /* a checksum of what the user has asked for; 0: that of the command */

@@ -37,7 +37,7 @@ struct router_statement_entry {
 
 struct router_balance {
     txn_amount sum;
-    bool gap, exact;
+    bool gap, exact, missing;
     bool archived; /* not in kv.proto: the moment lies before the opening entry */
     uint64_t at;
 };

@@ -170,6 +170,7 @@ struct control_reply {
          * the facts. */
         uint64_t origin_id;
         uint64_t successor; /* ROLE: the cluster that has replaced this one; 0: none is known */
+        uint64_t others_left_out; /* LIST: 1 if a tenant's list lacks the holds of others */
     };
     struct slice backup; /* BACKUP; empty: the digest is the same */
     bool has_role;

@@ -24,7 +24,8 @@ struct kv_lease_answer {
     size_t key_count, list_count;
     struct slice *keys;
     struct kv_lease *list;
-    bool more;
+    bool more, others_left_out;
+    int64_t resume_id; /* of a list with `more`: the next page's `id` */
     enum lease_hold_state state;
     bool steps_skipped;
     struct slice refused_key;

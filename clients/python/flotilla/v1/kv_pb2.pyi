@@ -85,16 +85,18 @@ class BalanceRequest(_message.Message):
     def __init__(self, key: _Optional[bytes] = ..., at: _Optional[int] = ...) -> None: ...
 
 class BalanceResponse(_message.Message):
-    __slots__ = ["at", "exact", "gap", "sum"]
+    __slots__ = ["at", "exact", "gap", "missing", "sum"]
     AT_FIELD_NUMBER: _ClassVar[int]
     EXACT_FIELD_NUMBER: _ClassVar[int]
     GAP_FIELD_NUMBER: _ClassVar[int]
+    MISSING_FIELD_NUMBER: _ClassVar[int]
     SUM_FIELD_NUMBER: _ClassVar[int]
     at: int
     exact: bool
     gap: bool
+    missing: bool
     sum: str
-    def __init__(self, sum: _Optional[str] = ..., gap: bool = ..., exact: bool = ..., at: _Optional[int] = ...) -> None: ...
+    def __init__(self, sum: _Optional[str] = ..., gap: bool = ..., exact: bool = ..., at: _Optional[int] = ..., missing: bool = ...) -> None: ...
 
 class BatchGetRequest(_message.Message):
     __slots__ = ["at", "claim", "keys", "max_age_ms", "mode", "per_range"]
@@ -370,11 +372,12 @@ class Lease(_message.Message):
     def __init__(self, id: _Optional[int] = ..., ttl_ms: _Optional[int] = ..., left_ms: _Optional[int] = ..., give_back: _Optional[_Iterable[_Union[GiveBack, _Mapping]]] = ..., refusal: _Optional[str] = ..., on_confirm: _Optional[_Iterable[_Union[Operation, _Mapping]]] = ..., on_release: _Optional[_Iterable[_Union[Operation, _Mapping]]] = ..., on_lapse: _Optional[_Iterable[_Union[Operation, _Mapping]]] = ..., refused_key: _Optional[bytes] = ...) -> None: ...
 
 class LeaseRequest(_message.Message):
-    __slots__ = ["give_back_ignores_bounds", "id", "keep", "keep_amount", "on_confirm", "on_lapse", "on_release", "step_amounts", "ttl_ms", "with_keys", "write"]
+    __slots__ = ["give_back_ignores_bounds", "id", "keep", "keep_amount", "key", "on_confirm", "on_lapse", "on_release", "step_amounts", "ttl_ms", "with_keys", "write"]
     GIVE_BACK_IGNORES_BOUNDS_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     KEEP_AMOUNT_FIELD_NUMBER: _ClassVar[int]
     KEEP_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
     ON_CONFIRM_FIELD_NUMBER: _ClassVar[int]
     ON_LAPSE_FIELD_NUMBER: _ClassVar[int]
     ON_RELEASE_FIELD_NUMBER: _ClassVar[int]
@@ -386,6 +389,7 @@ class LeaseRequest(_message.Message):
     id: int
     keep: _containers.RepeatedCompositeFieldContainer[Amount]
     keep_amount: str
+    key: bytes
     on_confirm: _containers.RepeatedCompositeFieldContainer[Operation]
     on_lapse: _containers.RepeatedCompositeFieldContainer[Operation]
     on_release: _containers.RepeatedCompositeFieldContainer[Operation]
@@ -393,10 +397,10 @@ class LeaseRequest(_message.Message):
     ttl_ms: int
     with_keys: bool
     write: WriteRequest
-    def __init__(self, id: _Optional[int] = ..., ttl_ms: _Optional[int] = ..., with_keys: bool = ..., write: _Optional[_Union[WriteRequest, _Mapping]] = ..., on_confirm: _Optional[_Iterable[_Union[Operation, _Mapping]]] = ..., keep: _Optional[_Iterable[_Union[Amount, _Mapping]]] = ..., step_amounts: _Optional[_Iterable[_Union[Amount, _Mapping]]] = ..., on_release: _Optional[_Iterable[_Union[Operation, _Mapping]]] = ..., on_lapse: _Optional[_Iterable[_Union[Operation, _Mapping]]] = ..., give_back_ignores_bounds: bool = ..., keep_amount: _Optional[str] = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., ttl_ms: _Optional[int] = ..., with_keys: bool = ..., write: _Optional[_Union[WriteRequest, _Mapping]] = ..., on_confirm: _Optional[_Iterable[_Union[Operation, _Mapping]]] = ..., keep: _Optional[_Iterable[_Union[Amount, _Mapping]]] = ..., step_amounts: _Optional[_Iterable[_Union[Amount, _Mapping]]] = ..., on_release: _Optional[_Iterable[_Union[Operation, _Mapping]]] = ..., on_lapse: _Optional[_Iterable[_Union[Operation, _Mapping]]] = ..., give_back_ignores_bounds: bool = ..., keep_amount: _Optional[str] = ..., key: _Optional[bytes] = ...) -> None: ...
 
 class LeaseResponse(_message.Message):
-    __slots__ = ["keys", "lease", "list", "more", "refused_key", "result", "state", "steps_skipped", "write"]
+    __slots__ = ["keys", "lease", "list", "more", "others_left_out", "refused_key", "result", "resume_id", "state", "steps_skipped", "write"]
     class Result(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = []
     DONE: LeaseResponse.Result
@@ -406,9 +410,11 @@ class LeaseResponse(_message.Message):
     LIST_FIELD_NUMBER: _ClassVar[int]
     MORE_FIELD_NUMBER: _ClassVar[int]
     NOT_FOUND: LeaseResponse.Result
+    OTHERS_LEFT_OUT_FIELD_NUMBER: _ClassVar[int]
     REFUSED: LeaseResponse.Result
     REFUSED_KEY_FIELD_NUMBER: _ClassVar[int]
     RESULT_FIELD_NUMBER: _ClassVar[int]
+    RESUME_ID_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
     STEPS_SKIPPED_FIELD_NUMBER: _ClassVar[int]
     WRITE_FIELD_NUMBER: _ClassVar[int]
@@ -416,12 +422,14 @@ class LeaseResponse(_message.Message):
     lease: Lease
     list: _containers.RepeatedCompositeFieldContainer[Lease]
     more: bool
+    others_left_out: bool
     refused_key: bytes
     result: LeaseResponse.Result
+    resume_id: int
     state: HoldState
     steps_skipped: bool
     write: WriteResponse
-    def __init__(self, result: _Optional[_Union[LeaseResponse.Result, str]] = ..., lease: _Optional[_Union[Lease, _Mapping]] = ..., write: _Optional[_Union[WriteResponse, _Mapping]] = ..., keys: _Optional[_Iterable[bytes]] = ..., list: _Optional[_Iterable[_Union[Lease, _Mapping]]] = ..., more: bool = ..., state: _Optional[_Union[HoldState, str]] = ..., refused_key: _Optional[bytes] = ..., steps_skipped: bool = ...) -> None: ...
+    def __init__(self, result: _Optional[_Union[LeaseResponse.Result, str]] = ..., lease: _Optional[_Union[Lease, _Mapping]] = ..., write: _Optional[_Union[WriteResponse, _Mapping]] = ..., keys: _Optional[_Iterable[bytes]] = ..., list: _Optional[_Iterable[_Union[Lease, _Mapping]]] = ..., more: bool = ..., state: _Optional[_Union[HoldState, str]] = ..., refused_key: _Optional[bytes] = ..., steps_skipped: bool = ..., others_left_out: bool = ..., resume_id: _Optional[int] = ...) -> None: ...
 
 class LockRequest(_message.Message):
     __slots__ = ["keep_place", "key", "lease", "value", "wait_ms", "waiter"]
@@ -440,12 +448,14 @@ class LockRequest(_message.Message):
     def __init__(self, lease: _Optional[int] = ..., key: _Optional[bytes] = ..., value: _Optional[bytes] = ..., waiter: _Optional[bytes] = ..., wait_ms: _Optional[int] = ..., keep_place: bool = ...) -> None: ...
 
 class LookUpRequest(_message.Message):
-    __slots__ = ["idempotency_key", "scope"]
+    __slots__ = ["idempotency_key", "owner", "scope"]
     IDEMPOTENCY_KEY_FIELD_NUMBER: _ClassVar[int]
+    OWNER_FIELD_NUMBER: _ClassVar[int]
     SCOPE_FIELD_NUMBER: _ClassVar[int]
     idempotency_key: bytes
+    owner: str
     scope: bytes
-    def __init__(self, idempotency_key: _Optional[bytes] = ..., scope: _Optional[bytes] = ...) -> None: ...
+    def __init__(self, idempotency_key: _Optional[bytes] = ..., scope: _Optional[bytes] = ..., owner: _Optional[str] = ...) -> None: ...
 
 class LookUpResponse(_message.Message):
     __slots__ = ["found", "outcome"]
