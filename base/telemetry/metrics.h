@@ -10,6 +10,7 @@
 #define FLOTILLA_BASE_METRICS_H
 
 #include <stdatomic.h>
+#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/slice.h"
@@ -25,6 +26,8 @@ struct metric {
     enum metric_kind kind;
     const char *label;            /* of a family's member, "node"; NULL: alone under its name */
     _Atomic uint64_t label_value; /* 0: not yet given out, and not shown */
+    const char *labels;           /* instead of those two, static: kind="read"; or NULL */
+    _Atomic bool hidden;          /* not shown for now */
     _Atomic int64_t value;        /* counter, gauge; for a histogram the sum */
     _Atomic uint64_t buckets[METRIC_HISTOGRAM_BUCKETS];
     struct metric *next; /* registry chain */

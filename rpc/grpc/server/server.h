@@ -11,6 +11,7 @@
 
 #include "base/access/audit.h"
 #include "rpc/grpc/loop.h"
+#include "rpc/grpc/server/call_kind.h"
 #include "rpc/grpc/stream.h"
 #include "rpc/link/handshake.h"
 #include "rpc/security/role.h"
@@ -33,6 +34,7 @@ struct rpc_method {
     bool during_drain;   /* it is served while the server drains; unary methods only */
     struct rpc_stream_options stream; /* of streaming methods */
     uint32_t bytes_max;               /* of a request; 0: RPC_MESSAGE_BYTES_MAX (unary methods) */
+    enum rpc_call_kind kind;          /* of a unary method for clients; the server times it */
 };
 
 /* Begins a row of a table: {RPC_METHOD("/flotilla.v1.Node/Raft", RPC_ROLE_NODE), .open = ...}.
