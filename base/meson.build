@@ -46,6 +46,7 @@ base_sources = files(
   'resources/reached.c',
   'resources/tenants.c',
   'resources/whole_file.c',
+  'telemetry/busiest.c',
   'telemetry/histogram.c',
   'telemetry/key_counts.c',
   'telemetry/log_output.c',

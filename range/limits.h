@@ -219,8 +219,7 @@ static inline uint32_t range_limit(uint32_t configured, uint32_t limit) {
 /* ---- figures ---- */
 /* Lines about single slow writes that a worker logs. */
 #define RANGE_TRACES_PER_S 10u
-/* Ranges and nodes that have figures of their own; those beyond count in the sums only. */
-#define RANGE_LABELLED_RANGES_MAX 64u
+/* Nodes that have figures of their own; those beyond count in the sums only. */
 #define RANGE_LABELLED_NODES_MAX 32u
 
 /* ---- log compaction ---- */

@@ -2,6 +2,7 @@
 #ifndef FLOTILLA_RANGE_METRICS_H
 #define FLOTILLA_RANGE_METRICS_H
 
+#include "base/telemetry/busiest.h"
 #include "base/telemetry/metrics.h"
 #include "range/limits.h"
 
@@ -139,8 +140,8 @@
     X(range_follower_append_us, HISTOGRAM, "us",                                                 \
       "time from sending an append until the follower has it on disk, by follower node", "node", \
       RANGE_LABELLED_NODES_MAX)                                                                  \
-    X(range_write_us, HISTOGRAM, "us", "total time of a write at its leader, by range", "range", \
-      RANGE_LABELLED_RANGES_MAX)
+    X(range_write_us, HISTOGRAM, "us",                                                           \
+      "total time of a write at its leader, for the 64 busiest ranges", "range", BUSIEST_MEMBERS)
 
 METRICS_DECLARE(RANGE_METRICS)
 METRIC_FAMILIES_DECLARE(RANGE_FAMILIES)

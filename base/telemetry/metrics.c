@@ -13,7 +13,8 @@ void metrics_register(struct metric *metric) {
     for (const struct metric *other = registry_first; other; other = other->next) {
         if (other == metric) return;
         /* A family's members come one after the other and share their name. */
-        ASSERT(strcmp(other->name, metric->name) != 0 || (other->label && metric->label));
+        ASSERT(strcmp(other->name, metric->name) != 0 || (other->label && metric->label) ||
+               (other->labels && metric->labels));
     }
     metric->next = NULL;
     *registry_last = metric;
@@ -87,20 +88,25 @@ struct metric *metric_family_member(struct metric_family *family, uint64_t value
 
 /* ---- shown ---- */
 
-/* {node="3",le="7"}, whichever of the two there are. */
-static void render_labels(const struct metric *metric, const char *le, struct buf *out) {
-    uint64_t value = atomic_load_explicit(&metric->label_value, memory_order_relaxed);
-    if (!metric->label && !le) return;
+bool metric_is_shown(const struct metric *metric) {
+    return !atomic_load(&metric->hidden) && (!metric->label || atomic_load(&metric->label_value));
+}
+
+void metric_append_labels(const struct metric *metric, const char *le, struct buf *out) {
+    bool has_own = metric->label || metric->labels;
+    if (!has_own && !le) return;
     buf_append_byte(out, '{');
-    if (metric->label) buf_printf(out, "%s=\"%" PRIu64 "\"", metric->label, value);
-    if (le) buf_printf(out, "%sle=\"%s\"", metric->label ? "," : "", le);
+    if (metric->labels) buf_append(out, slice_from_text(metric->labels));
+    if (metric->label)
+        buf_printf(out, "%s=\"%" PRIu64 "\"", metric->label, atomic_load(&metric->label_value));
+    if (le) buf_printf(out, "%sle=\"%s\"", has_own ? "," : "", le);
     buf_append_byte(out, '}');
 }
 
 static void render_value(const struct metric *metric, const char *suffix, const char *le,
                          int64_t value, struct buf *out) {
     buf_printf(out, "%s%s", metric->name, suffix);
-    render_labels(metric, le, out);
+    metric_append_labels(metric, le, out);
     buf_printf(out, " %" PRId64 "\n", value);
 }
 
@@ -135,8 +141,7 @@ void metrics_render(struct buf *out) {
     };
     const char *described = "";
     for (const struct metric *metric = registry_first; metric; metric = metric->next) {
-        if (metric->label && atomic_load_explicit(&metric->label_value, memory_order_relaxed) == 0)
-            continue;
+        if (!metric_is_shown(metric)) continue;
         if (strcmp(described, metric->name) != 0) {
             buf_printf(out, "# HELP %s %s (%s)\n", metric->name, metric->help, metric->unit);
             buf_printf(out, "# TYPE %s %s\n", metric->name, kind_names[metric->kind]);

@@ -1,6 +1,7 @@
 #include "base/telemetry/prometheus.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 #include "base/telemetry/metrics_registry.h"
 
@@ -48,16 +49,10 @@ static void append_number(struct buf *out, int64_t value, double per_base_unit) 
         buf_printf(out, "%.15g", (double)value / per_base_unit);
 }
 
-static uint64_t label_value_of(const struct metric *metric) {
-    return atomic_load_explicit(&metric->label_value, memory_order_relaxed);
-}
-
 static void render_sample(const struct exposed *exposed, const char *suffix, int64_t value,
                           double per_base_unit, struct buf *out) {
-    const struct metric *metric = exposed->metric;
     buf_printf(out, "%s%s", (const char *)exposed->name.data, suffix);
-    if (metric->label)
-        buf_printf(out, "{%s=\"%" PRIu64 "\"}", metric->label, label_value_of(metric));
+    metric_append_labels(exposed->metric, NULL, out);
     buf_append_byte(out, ' ');
     append_number(out, value, per_base_unit);
     buf_append_byte(out, '\n');
@@ -66,13 +61,12 @@ static void render_sample(const struct exposed *exposed, const char *suffix, int
 /* `bound` 0: the last bucket. */
 static void render_bucket(const struct exposed *exposed, uint64_t bound, uint64_t count,
                           struct buf *out) {
-    const struct metric *metric = exposed->metric;
-    buf_printf(out, "%s_bucket{", (const char *)exposed->name.data);
-    if (metric->label)
-        buf_printf(out, "%s=\"%" PRIu64 "\",", metric->label, label_value_of(metric));
-    buf_printf(out, "le=\"%s", bound ? "" : "+Inf");
-    if (bound) append_number(out, (int64_t)bound, exposed->per_base_unit);
-    buf_printf(out, "\"} %" PRIu64 "\n", count);
+    char le[32] = "+Inf";
+    if (bound) /* It fits. */
+        (void)snprintf(le, sizeof(le), "%.15g", (double)bound / exposed->per_base_unit);
+    buf_printf(out, "%s_bucket", (const char *)exposed->name.data);
+    metric_append_labels(exposed->metric, le, out);
+    buf_printf(out, " %" PRIu64 "\n", count);
 }
 
 /* Times are recorded in whole units, rounded down: what counts as 63 us was below 64. Returns the
@@ -109,7 +103,7 @@ void prometheus_render_registry(struct buf *out) {
         [METRIC_COUNTER] = "counter", [METRIC_GAUGE] = "gauge", [METRIC_HISTOGRAM] = "histogram"};
     const char *described = ""; /* the members of a family follow each other */
     for (const struct metric *metric = metrics_registry_first(); metric; metric = metric->next) {
-        if (metric->label && label_value_of(metric) == 0) continue;
+        if (!metric_is_shown(metric)) continue;
         struct exposed exposed = expose(metric);
         if (strcmp(described, metric->name) != 0)
             prometheus_describe(out, (const char *)exposed.name.data, types[metric->kind],

@@ -2,6 +2,7 @@
 #ifndef FLOTILLA_RANGE_STATS_INTERNAL_H
 #define FLOTILLA_RANGE_STATS_INTERNAL_H
 
+#include "base/telemetry/busiest.h"
 #include "range/stats/stats.h"
 
 /* ---- activity.c ---- */
@@ -122,7 +123,7 @@ struct range_stage_run {
     uint64_t range_id, index, call_id; /* of the log entry; of the first command */
     uint64_t arrived_us, admitted_us, asked_us, proposed_us, turn;
     uint64_t committed_us, applied_us; /* of the apply round; set when it is over */
-    struct metric *by_range;           /* NULL: too many ranges for figures of their own */
+    struct metric *by_range;           /* NULL: its range is not among the busiest */
     char *key; /* of the first command, as log_key shows it; owned. NULL: it was not slow by then */
     uint32_t count;
 };
@@ -147,7 +148,7 @@ struct range_append_probe {
 /* Of a replica that leads. */
 struct range_replica_stages {
     struct range_append_probe *probes; /* by place in the descriptor; NULL: it does not lead */
-    struct metric *write_latency;      /* of this range; NULL: none of its own */
+    struct busiest_subject series;     /* of range_write_us; its events are writes */
 };
 
 /* ---- stalls.c ---- */

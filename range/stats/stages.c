@@ -19,7 +19,8 @@
  *
  * Cost. The clock is read a few times per turn, never per command. Commands of one frame that share
  * a log entry went the same way and are counted together, as a run. Appends are timed one at a
- * time per range and follower. Nothing is allocated or locked for a request that is not slow. */
+ * time per range and follower. Nothing is allocated or locked for a request that is not slow,
+ * but a range that is written asks for a series about once a second. */
 #include "range/stats/internal.h"
 
 #include <inttypes.h>
@@ -32,6 +33,10 @@
 #include "range/requests/requests.h"
 
 #define STAMPS (sizeof(((struct range_stages *)0)->stamps) / sizeof(struct range_turn_stamp))
+
+/* Part of the process's metrics, like its family. */
+static struct busiest busiest_ranges = {.family = &family_range_write_us,
+                                        .lock = PTHREAD_MUTEX_INITIALIZER};
 
 /* How long a run was in each stage. */
 struct stage_times {
@@ -87,8 +92,14 @@ static bool continues(const struct range_stage_run *run, const struct range_pend
            run->asked_us == pending->asked_us;
 }
 
+static struct metric *series_of(const struct range_replica *replica) {
+    return busiest_member(&busiest_ranges, range_replica_id(replica), &replica->stages->series,
+                          replica->worker->now_us);
+}
+
 void range_stages_answered(const struct range_pending *pending) {
     struct range_stages *stages = pending->replica->worker->stages;
+    pending->replica->stages->series.score.events++;
     if (stages->run_count > stages->applied_count &&
         continues(&stages->runs[stages->run_count - 1], pending)) {
         stages->runs[stages->run_count - 1].count++;
@@ -104,7 +115,7 @@ void range_stages_answered(const struct range_pending *pending) {
                                  .asked_us = pending->asked_us,
                                  .proposed_us = pending->since_us,
                                  .turn = pending->turn,
-                                 .by_range = pending->replica->stages->write_latency,
+                                 .by_range = series_of(pending->replica),
                                  .key = key_if_slow(pending),
                                  .count = 1};
 }
@@ -294,8 +305,6 @@ void range_stages_flush(struct range_worker *worker) {
 void range_stages_lead(struct range_replica *replica) {
     ASSERT(!replica->stages->probes);
     replica->stages->probes = memory_zalloc(RANGE_REPLICAS_MAX * sizeof(*replica->stages->probes));
-    replica->stages->write_latency =
-        metric_family_member(&family_range_write_us, range_replica_id(replica));
 }
 
 void range_stages_follow(struct range_replica *replica) {
