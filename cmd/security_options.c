@@ -2,10 +2,12 @@
 
 #include <stdio.h>
 
+#include "base/access/caller.h"
 #include "base/assert.h"
 #include "clients/c/flotilla.h"
 #include "cmd/cli/output.h"
 #include "cmd/cli/password.h"
+#include "rpc/grpc/client_name.h"
 #include "rpc/security/login/login.h"
 #include "rpc/security/tls/loopback.h"
 #include "server/cluster_age.h"
@@ -23,6 +25,7 @@ static struct {
     struct rpc_login *login; /* of --user; else NULL */
     struct buf user;
     struct secret password;
+    char client_name[CALLER_NAME_BYTES_MAX + 1]; /* "flotilla export"; empty at a server */
 } applied;
 
 /* No directory: plaintext. */
@@ -147,6 +150,8 @@ enum status security_apply_client(const struct security_options *options,
         buf_printf(error, "--password-file is for logging in: give --user NAME with it");
         return STATUS_INVALID;
     }
+    (void)snprintf(applied.client_name, sizeof(applied.client_name), "flotilla %s",
+                   table->command); /* it fits */
     applied.insecure = options->insecure;
     enum status status = security_use_directory(options->certs_dir, error);
     if (status == STATUS_OK && options->user[0]) return log_in(options, table, values, error);
@@ -211,6 +216,7 @@ bool security_accepts_plaintext(void) {
 struct rpc_loop *security_loop_new(void) {
     struct rpc_loop *loop = rpc_loop_new();
     rpc_loop_take_tls(loop, rpc_tls_copy(applied.tls));
+    rpc_loop_set_client_name(loop, applied.client_name);
     return loop;
 }
 
@@ -220,7 +226,8 @@ struct flotilla *security_connect(const char *addresses, struct buf *error) {
                                            .certs_dir = (const char *)applied.certs_dir.data,
                                            .insecure = applied.insecure,
                                            .user = (const char *)applied.user.data,
-                                           .password = (const char *)applied.password.data};
+                                           .password = (const char *)applied.password.data,
+                                           .client_name = applied.client_name};
     char text[FLOTILLA_ERROR_BYTES];
     struct flotilla *db = flotilla_connect(&config, text);
     if (!db) buf_printf(error, "%s", text);

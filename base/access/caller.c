@@ -6,8 +6,12 @@ static bool is_safe(uint8_t byte) {
 
 /* `out` is zeroed. */
 static void copy_safely(char *out, size_t out_bytes, struct slice text) {
-    for (size_t i = 0; i < text.len && i + 1 < out_bytes; i++)
-        out[i] = (char)(is_safe(text.data[i]) ? text.data[i] : '?');
+    for (size_t i = 0; i < text.len && i + 1 < out_bytes; i++) {
+        const bool is_at_an_end = i == 0 || i + 1 == text.len || i + 2 == out_bytes;
+        const uint8_t byte = text.data[i];
+        /* HTTP/2 forbids a space at either end of a header's value. */
+        out[i] = (char)(is_safe(byte) && !(is_at_an_end && byte == ' ') ? byte : '?');
+    }
 }
 
 struct caller caller_make(struct slice user, struct slice address, struct slice name) {

@@ -63,12 +63,20 @@ static cJSON *add_span(const struct span_writer *writer, const struct trace_stag
     return span;
 }
 
+static void add_caller(cJSON *attributes, const struct caller *caller) {
+    const struct trace_attribute all[] = {
+        {"user", caller->user}, {"address", caller->address}, {"client", caller->name}};
+    for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
+        if (all[i].text[0]) add_attribute(attributes, &all[i]);
+}
+
 static void add_root(const struct span_writer *writer, const struct trace *trace) {
     const struct trace_stage whole = {.name = trace->name, .duration_us = trace->duration_us};
     cJSON *span = add_span(writer, &whole, writer->root_id);
     cJSON *attributes = json_add_array(span, "attributes");
     for (const struct trace_attribute *each = trace->attributes; each->name; each++)
         add_attribute(attributes, each);
+    add_caller(attributes, &trace->caller);
     if (trace->failed) json_add_u64(json_add_object(span, "status"), "code", STATUS_CODE_ERROR);
 }
 

@@ -9,6 +9,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/access/caller.h"
 #include "base/containers/list.h"
 
 #define TRACE_ATTRIBUTES_MAX 8u
@@ -27,12 +28,14 @@ struct trace_stage {
     uint64_t duration_us;
 };
 
-/* A plain value: all texts are static. Both arrays end at the first entry without a name. */
+/* A plain value: all texts but the caller's are static. Both arrays end at the first entry without
+ * a name. */
 struct trace {
     const char *name; /* the event of its log line: "slow_write" */
     bool failed;
     uint64_t duration_us;
     uint64_t end_unix_us; /* set by trace_emit */
+    struct caller caller; /* zeroed: none is known */
     struct trace_attribute attributes[TRACE_ATTRIBUTES_MAX + 1];
     struct trace_stage stages[TRACE_STAGES_MAX + 1];
 };

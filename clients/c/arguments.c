@@ -10,7 +10,7 @@
 #define ENDS_WITH(type, member)                                                          \
     _Static_assert(offsetof(type, member) + sizeof(((type *)0)->member) == sizeof(type), \
                    #type " has no padding at its end")
-ENDS_WITH(struct flotilla_config, standby);
+ENDS_WITH(struct flotilla_config, client_name);
 ENDS_WITH(struct flotilla_read_options, after);
 ENDS_WITH(struct flotilla_write_options, scope);
 ENDS_WITH(struct flotilla_watch_options, ordered);

@@ -1,4 +1,5 @@
 /* A connection's beginning and end: its configuration, TLS, the login, and its client. */
+#include <errno.h>
 #include <signal.h>
 #include <stdio.h>
 
@@ -8,6 +9,7 @@
 #include "base/memory.h"
 #include "clients/c/internal.h"
 #include "clients/c/renewer.h"
+#include "rpc/grpc/client_name.h"
 #include "rpc/kv/client/standby.h"
 #include "rpc/kv/ledger/client.h"
 #include "rpc/kv/watch_client.h"
@@ -155,6 +157,8 @@ static enum status open_with(struct flotilla *db, const struct flotilla_config *
                                               .insecure = config->insecure};
     db->reports.last.text = "";
     db->loop = loop_new_without_signals();
+    rpc_loop_set_client_name(db->loop, is_set(config->client_name) ? config->client_name
+                                                                   : program_invocation_short_name);
     enum status status = secure(db, config, error);
     if (status == STATUS_OK && is_set(config->standby)) follow_switches(db, config);
     if (status == STATUS_OK && is_set(config->user)) status = log_in(db, config, error);
@@ -162,7 +166,7 @@ static enum status open_with(struct flotilla *db, const struct flotilla_config *
     if (status != STATUS_OK) return status;
     db->leases = (struct library_lease_caller){db->client, db->loop, db->route.addresses};
     db->ledgers = ledger_client_new(db->loop, db->route.addresses);
-    db->renewer = library_renewer_new(&db->route, rpc_loop_tls(db->loop));
+    db->renewer = library_renewer_new(&db->route, db->loop);
     return db->route.own_router ? await_map(db, error) : STATUS_OK;
 }
 

@@ -102,6 +102,9 @@ struct flotilla_config {
     /* With `addresses`: those of the standby cluster, or NULL. The connection moves there after a
      * planned switch, and back after the next. flotilla_connect asks both, for 1.5 s at most. */
     const char *standby;
+    /* What operators are shown of this program, beside its user and address: up to 64 bytes of
+     * printable ASCII. NULL or "": the name of the program's file. */
+    const char *client_name;
 };
 
 #define FLOTILLA_ERROR_BYTES 512

@@ -5,10 +5,12 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/mutex.h"
+#include "rpc/grpc/client_name.h"
+#include "rpc/security/tls/tls.h"
 
 struct library_renewer {
     const struct library_route_config *config; /* of the library's connection */
-    const struct rpc_tls *tls;                 /* likewise */
+    const struct rpc_loop *owner;              /* likewise */
     struct rpc_loop *loop;                     /* NULL: the thread has not begun */
     struct library_route *route;
     struct rpc_timer timer;
@@ -35,7 +37,8 @@ static void on_timer(struct rpc_timer *timer) {
 static void start(struct library_renewer *renewer) {
     struct buf error = {0};
     renewer->loop = rpc_loop_new();
-    rpc_loop_take_tls(renewer->loop, rpc_tls_copy(renewer->tls));
+    rpc_loop_take_tls(renewer->loop, rpc_tls_copy(rpc_loop_tls(renewer->owner)));
+    rpc_loop_set_client_name(renewer->loop, rpc_loop_client_name(renewer->owner));
     /* The connection has taken the same configuration. */
     ASSERT(library_route_new(renewer->loop, renewer->config, &error, &renewer->route) == STATUS_OK);
     rpc_timer_start(renewer->loop, &renewer->timer,
@@ -51,10 +54,10 @@ static void stop(struct library_renewer *renewer) {
 }
 
 struct library_renewer *library_renewer_new(const struct library_route_config *route,
-                                            const struct rpc_tls *tls) {
+                                            const struct rpc_loop *owner) {
     struct library_renewer *renewer = MEMORY_NEW(struct library_renewer);
     renewer->config = route;
-    renewer->tls = tls;
+    renewer->owner = owner;
     renewer->timer.fire = on_timer;
     list_init(&renewer->renewals);
     ASSERT(pthread_mutex_init(&renewer->mutex, NULL) == 0);

@@ -6,7 +6,6 @@
 
 #include "base/containers/list.h"
 #include "clients/c/route.h"
-#include "rpc/security/tls/tls.h"
 
 struct library_renewer;
 
@@ -19,9 +18,9 @@ struct library_renewal {
     bool seen; /* by an earlier round */
 };
 
-/* Borrows both; `tls` NULL: plaintext. The thread begins with the first lock. */
+/* Borrows both. It takes TLS and the name from `owner`. The thread begins with the first lock. */
 struct library_renewer *library_renewer_new(const struct library_route_config *route,
-                                            const struct rpc_tls *tls);
+                                            const struct rpc_loop *owner);
 void library_renewer_free(struct library_renewer *renewer); /* NULL is fine */
 void library_renewer_move(struct library_renewer *renewer); /* `route` has other addresses now */
 /* From now on renews what the transaction holds now. NULL: nothing; say so before it is freed. */

@@ -27,7 +27,13 @@ import (
 
 const firstRound = 1500 * time.Millisecond
 
-var scheme = regexp.MustCompile(`^(dns:(///)?|ipv4:|ipv6:)`) // of gRPC's names
+const clientNameBytesMax = 64
+
+var (
+	scheme = regexp.MustCompile(`^(dns:(///)?|ipv4:|ipv6:)`) // of gRPC's names
+	// A header takes only printable ASCII, with no space at its ends. Servers show no quotes.
+	unfitForName = regexp.MustCompile(`[^ -~]|["\\]|^ | $`)
+)
 
 // Config says how to reach a cluster. Its zero value reaches `flotilla dev-cluster`.
 type Config struct {
@@ -43,6 +49,7 @@ type Config struct {
 	Spread            bool          // begins at a random address
 	IgnoreEnvironment bool          // turns off the two variables above
 	Timeout           time.Duration // of a request without a deadline; the default is 15 seconds
+	ClientName        string        // what operators see this program as; the default is its file's name
 }
 
 // A Client talks to one cluster. Share one in the whole program: its calls travel in batches.
@@ -126,6 +133,14 @@ func (config *Config) setDefaults() {
 	if config.Timeout == 0 {
 		config.Timeout = 15 * time.Second
 	}
+	name := config.ClientName
+	if name == "" && len(os.Args) > 0 {
+		name = filepath.Base(os.Args[0])
+	}
+	if len(name) > clientNameBytesMax {
+		name = name[:clientNameBytesMax]
+	}
+	config.ClientName = unfitForName.ReplaceAllString(name, "?")
 }
 
 // completeCertsDir checks that the files of TLS can be read. It accepts any contents, since the

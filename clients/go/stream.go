@@ -128,6 +128,7 @@ type stream struct {
 // user of the link.
 func (l *link) open(ctx context.Context, method string, kind *grpc.StreamDesc,
 	headers ...string) (*stream, *failure) {
+	headers = append(headers, "flotilla-client-name", l.cluster.config.ClientName)
 	if l.token != "" {
 		headers = append(headers, "authorization", "Bearer "+l.token)
 	}

@@ -20,6 +20,7 @@ import io.grpc.ManagedChannelBuilder;
 import io.grpc.Metadata;
 import io.grpc.Status.Code;
 import io.grpc.StatusRuntimeException;
+import io.grpc.stub.MetadataUtils;
 import java.util.Set;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.function.Function;
@@ -132,7 +133,7 @@ public final class Books {
         if (args.length < 2) {
             System.exit(report(2, USAGE));
         }
-        ManagedChannel channel = ManagedChannelBuilder.forTarget(args[0]).usePlaintext().build();
+        ManagedChannel channel = connect(args[0]);
         int exitCode;
         try {
             exitCode = new Books(channel).run(args);
@@ -142,5 +143,14 @@ public final class Books {
             channel.shutdownNow();
         }
         System.exit(exitCode);
+    }
+
+    /** Operators see this program's calls under the name in the header. */
+    private static ManagedChannel connect(String address) {
+        var key = Metadata.Key.of("flotilla-client-name", Metadata.ASCII_STRING_MARSHALLER);
+        var headers = new Metadata();
+        headers.put(key, "Books");
+        return ManagedChannelBuilder.forTarget(address).usePlaintext()
+                .intercept(MetadataUtils.newAttachHeadersInterceptor(headers)).build();
     }
 }

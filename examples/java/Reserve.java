@@ -13,6 +13,7 @@ import io.grpc.ManagedChannelBuilder;
 import io.grpc.Metadata;
 import io.grpc.Status.Code;
 import io.grpc.StatusRuntimeException;
+import io.grpc.stub.MetadataUtils;
 import java.util.HashSet;
 import java.util.Set;
 import java.util.concurrent.BlockingQueue;
@@ -126,7 +127,7 @@ public final class Reserve {
                     + "AMOUNT and SECONDS are whole numbers above 0.");
         }
         Kv.WriteRequest request = reservation(args[1], args[2], Long.parseLong(args[3]));
-        ManagedChannel channel = ManagedChannelBuilder.forTarget(args[0]).usePlaintext().build();
+        ManagedChannel channel = connect(args[0]);
         try {
             Kv.WriteResponse answer =
                     write(KeyValueGrpc.newFutureStub(channel), request, Long.parseLong(seconds));
@@ -154,5 +155,14 @@ public final class Reserve {
 
     public static void main(String[] args) throws InterruptedException {
         System.exit(run(args));
+    }
+
+    /** Operators see this program's calls under the name in the header. */
+    private static ManagedChannel connect(String address) {
+        var key = Metadata.Key.of("flotilla-client-name", Metadata.ASCII_STRING_MARSHALLER);
+        var headers = new Metadata();
+        headers.put(key, "Reserve");
+        return ManagedChannelBuilder.forTarget(address).usePlaintext()
+                .intercept(MetadataUtils.newAttachHeadersInterceptor(headers)).build();
     }
 }

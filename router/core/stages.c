@@ -85,14 +85,18 @@ static void trace(const struct router_call *call, enum router_code code) {
     uint64_t queue_us = sent ? call->first_sent_us - call->begun_us : total_us;
     uint64_t retry_us = sent ? call->last_sent_us - call->first_sent_us : 0;
     uint64_t node_us = sent ? router->now_us - call->last_sent_us : 0;
+    const struct caller *caller = account_caller(call->admittance.account);
     log_warn("slow_call",
              "op=%s code=%d range=%" PRIu64 " node=%" PRIu64 " call=%" PRIu64 " attempts=%" PRIu32
-             " total_us=%" PRIu64 " queue_us=%" PRIu64 " retry_us=%" PRIu64 " node_us=%" PRIu64,
+             " total_us=%" PRIu64 " queue_us=%" PRIu64 " retry_us=%" PRIu64 " node_us=%" PRIu64
+             " user=\"%s\" address=\"%s\" client=\"%s\"",
              ops[call->op], (int)code, call->last_range_id, call->last_node_id,
-             call->last_attempt_id, call->attempts, total_us, queue_us, retry_us, node_us);
+             call->last_attempt_id, call->attempts, total_us, queue_us, retry_us, node_us,
+             caller->user, caller->address, caller->name);
     struct trace slow = {.name = "slow_call",
                          .failed = code != ROUTER_OK,
                          .duration_us = total_us,
+                         .caller = *caller,
                          .attributes = {{"op", ops[call->op]},
                                         {"code", .number = code},
                                         {"range", .number = call->last_range_id},

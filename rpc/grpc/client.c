@@ -3,9 +3,11 @@
 
 #include <stdlib.h>
 
+#include "base/access/caller.h"
 #include "base/address.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "rpc/grpc/client_name.h"
 #include "rpc/grpc/trailers.h"
 #include "rpc/grpc/unreachable.h"
 #include "rpc/metrics.h"
@@ -130,6 +132,16 @@ void rpc_client_hurry(struct rpc_client *client) {
     if (client->channel) grpc_channel_reset_connect_backoff(client->channel->core);
 }
 
+void rpc_client_write_name(const struct rpc_client *client,
+                           struct rpc_handshake_metadata *metadata) {
+    const char *name = rpc_loop_client_name(client->loop);
+    if (!name[0]) return;
+    ASSERT_CMP(metadata->count, <, RPC_HANDSHAKE_KEYS);
+    metadata->items[metadata->count++] =
+        (grpc_metadata){.key = grpc_slice_from_static_string(CALLER_NAME_KEY),
+                        .value = grpc_slice_from_copied_string(name)};
+}
+
 /* ---- unary calls ---- */
 
 static void free_call(struct client_call *call) {
@@ -182,7 +194,9 @@ static void start_attempt(struct client_call *call) {
     struct rpc_handshake_metadata metadata;
     metadata.count = 0;
     if (call->options.tells_release)
-        rpc_handshake_write_release(&metadata, !rpc_tls_accepts_plaintext(rpc_loop_tls(call->loop)));
+        rpc_handshake_write_release(&metadata,
+                                    !rpc_tls_accepts_plaintext(rpc_loop_tls(call->loop)));
+    rpc_client_write_name(call->client, &metadata);
     rpc_login_write(rpc_loop_login(call->loop), &metadata);
     ops[0].data.send_initial_metadata.count = metadata.count;
     ops[0].data.send_initial_metadata.metadata = metadata.items;

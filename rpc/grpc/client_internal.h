@@ -26,6 +26,10 @@ struct rpc_client {
 
 /* A reference to the channel for a new call of `method`. */
 struct rpc_channel *rpc_client_channel(struct rpc_client *client, const char *method);
+/* Appends the name of client_name.h, if there is one. Not after an identity, which leaves no room.
+ */
+void rpc_client_write_name(const struct rpc_client *client,
+                           struct rpc_handshake_metadata *metadata);
 /* Tries to connect now, whatever the channel's own back-off says. */
 void rpc_client_hurry(struct rpc_client *client);
 /* If it is still connecting, its calls and streams end as if their time were over: true. Their

@@ -82,8 +82,12 @@ static void open_done(struct rpc_tag *tag, bool ok) {
 
 static void start(struct rpc_stream *stream, const struct rpc_open_options *options) {
     struct rpc_handshake_metadata metadata = {0};
-    if (options->identity) rpc_handshake_write(&metadata, options->identity, &options->to_node);
-    if (!options->identity) rpc_handshake_write_hints(&metadata, options->hints);
+    if (options->identity) {
+        rpc_handshake_write(&metadata, options->identity, &options->to_node);
+    } else {
+        rpc_handshake_write_hints(&metadata, options->hints);
+        rpc_client_write_name(stream->owner, &metadata);
+    }
     rpc_handshake_write_renewal(&metadata, stream->channel->tls && stream->events->on_outdated,
                                 options->successor);
     rpc_login_write(rpc_loop_login(stream->loop), &metadata);

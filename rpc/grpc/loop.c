@@ -16,11 +16,13 @@
 #include <semaphore.h>
 #include <signal.h>
 
+#include "base/access/caller.h"
 #include "base/assert.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/telemetry/process.h"
+#include "rpc/grpc/client_name.h"
 #include "rpc/grpc/core.h"
 #include "rpc/grpc/server/first_loop.h"
 #include "rpc/limits.h"
@@ -52,6 +54,7 @@ struct rpc_loop {
     bool in_turn;
     struct rpc_tls *tls; /* owned; NULL: plaintext */
     struct rpc_other_protocols other_protocols;
+    struct caller self; /* only its name is set */
 };
 
 /* Its address is different in every thread. */
@@ -141,6 +144,14 @@ void rpc_loop_take_tls(struct rpc_loop *loop, struct rpc_tls *tls) {
 
 struct rpc_tls *rpc_loop_tls(const struct rpc_loop *loop) {
     return loop->tls;
+}
+
+void rpc_loop_set_client_name(struct rpc_loop *loop, const char *name) {
+    loop->self = caller_make(SLICE_EMPTY, SLICE_EMPTY, slice_from_text(name));
+}
+
+const char *rpc_loop_client_name(const struct rpc_loop *loop) {
+    return loop->self.name;
 }
 
 struct rpc_other_protocols *rpc_loop_other_protocols(struct rpc_loop *loop) {

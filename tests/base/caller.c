@@ -25,6 +25,7 @@ Test(caller, is_described_by_what_is_known) {
 /* A name cannot end its quotes in a log line, begin another line, or steer a terminal. */
 Test(caller, makes_any_name_harmless) {
     expect_description("", "", "a\"b\\c\n\x1b[2J\xc3\xa9", "a?b?c??[2J??");
+    expect_description("", "", " a b ", "?a b?");
     struct prng prng;
     prng_init(&prng, 1);
     for (int round = 0; round < 1000; round++) {

@@ -1,5 +1,6 @@
 // The calls of a client.
 import { randomInt } from "node:crypto";
+import { basename } from "node:path";
 
 import { withReason } from "./abort";
 import { deleteSpan, type DeleteSpanOptions } from "./deletion";
@@ -56,6 +57,8 @@ export interface ClientOptions {
   insecure?: boolean;
   /** The addresses of the standby cluster. The client follows planned switches there and back. */
   standby?: string | readonly string[];
+  /** What operators see this program as; by default the name of its script's file. */
+  clientName?: string;
 }
 
 export interface ReadOptions extends CallOptions {
@@ -94,16 +97,23 @@ function toMode(mode: ReadMode): (typeof MODES)[ReadMode] {
   throw new Invalid(`the mode ${mode} is not one of ${Object.keys(MODES).join(", ")}`);
 }
 
+/** As a server shows it. A header takes only printable ASCII, with no space at its ends. */
+function toClientName(name?: string): string {
+  const given = name || basename(process.argv.at(1) ?? "node");
+  return given.slice(0, 64).replace(/[^ -~]|["\\]|^ | $/g, "?");
+}
+
 function identityOf(options: ClientOptions): Identity {
   const { user, password, certsDir = process.env.FLOTILLA_CERTS_DIR } = options;
-  for (const [name, text] of Object.entries({ user, certsDir })) {
+  for (const [name, text] of Object.entries({ user, certsDir, clientName: options.clientName })) {
     if (text && typeof text !== "string") throw new TypeError(`${name} must be a string`);
   }
-  if (user === undefined && password === undefined) return { certsDir, token: "" };
+  const clientName = toClientName(options.clientName);
+  if (user === undefined && password === undefined) return { clientName, certsDir, token: "" };
   if (!user || !password || !certsDir) {
     throw new Invalid("a login needs user, password, and certsDir with ca.crt");
   }
-  return { certsDir, login: { user, password: toBytes(password) }, token: "" };
+  return { clientName, certsDir, login: { user, password: toBytes(password) }, token: "" };
 }
 
 function toAddresses(addresses: string, spread?: boolean): string[] {
@@ -122,7 +132,8 @@ export class Client {
    */
   constructor(addresses?: string | readonly string[], options: ClientOptions = {}) {
     checkOptions(
-      options, "certsDir", "user", "password", "insecure", "spread", "standby", "timeoutMs");
+      options, "certsDir", "user", "password", "insecure", "spread", "standby", "timeoutMs",
+      "clientName");
     if (typeof addresses === "object" && !Array.isArray(addresses)) {
       throw new TypeError("the addresses come first: new Client(addresses or undefined, options)");
     }

@@ -153,7 +153,10 @@ export class Link {
   readonly #connections: Connection[];
   readonly #calls = new Set<grpc.Call>(); // closing the channel would leave them open
 
-  constructor(readonly address: string, tls: SecureContext | undefined, token: string) {
+  constructor(
+    readonly address: string, tls: SecureContext | undefined, token: string,
+    private readonly clientName: string,
+  ) {
     this.#token = token;
     this.#tls = tls;
     this.#client = connect(address, tls);
@@ -242,6 +245,7 @@ export class Link {
   private metadata(headers: Record<string, string> = {}): grpc.Metadata {
     const metadata = new grpc.Metadata();
     for (const [key, value] of Object.entries(headers)) metadata.set(key, value);
+    metadata.set("flotilla-client-name", this.clientName);
     if (this.#token) metadata.set("authorization", `Bearer ${this.#token}`);
     return metadata;
   }

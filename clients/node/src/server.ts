@@ -16,6 +16,7 @@ const AGE_MS_MAX = 8000;
 const LOOPBACK = /^(localhost|127(\.\d+){3}|\[::1\])$/;
 
 export interface Identity {
+  clientName: string;
   certsDir?: string;
   login?: { user: string; password: Buffer };
   /** All servers of a cluster accept it. */
@@ -155,7 +156,8 @@ export class Server {
   private async connect(): Promise<Link> {
     this.retire();
     try {
-      const link = new Link(this.address, readTls(this.#identity), this.#identity.token);
+      const { token, clientName } = this.#identity;
+      const link = new Link(this.address, readTls(this.#identity), token, clientName);
       this.current = link;
       await authenticate(link, this.#identity);
       link.rejected = false;

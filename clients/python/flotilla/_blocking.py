@@ -306,9 +306,11 @@ class Client:
     def __init__(self, addresses: str | Iterable[str] | None = None, *,
                  certs_dir: str | os.PathLike[str] | None = None, user: str | None = None,
                  password: Data | None = None, insecure: bool = False, timeout: float = 15,
-                 spread: bool = False, standby: str | Iterable[str] | None = None) -> None:
+                 spread: bool = False, standby: str | Iterable[str] | None = None,
+                 client_name: str | None = None) -> None:
         self._twin = AsyncClient(addresses, certs_dir=certs_dir, user=user, password=password,
-                                 insecure=insecure, timeout=timeout, spread=spread, standby=standby)
+                                 insecure=insecure, timeout=timeout, spread=spread, standby=standby,
+                                 client_name=client_name)
 
     def __enter__(self) -> "Client":
         return self

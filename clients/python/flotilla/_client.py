@@ -4,6 +4,8 @@ import dataclasses
 import os
 import pathlib
 import random
+import re
+import sys
 from collections.abc import Awaitable, Callable, Iterable
 
 from . import _errands as errands
@@ -32,6 +34,22 @@ def to_addresses(addresses: str | Iterable[str]) -> list[str]:
     return [address.strip() for address in listed.split(",")]
 
 
+def program_name() -> str:
+    """The script's file name, or that of the module after `python -m`."""
+    spec = getattr(sys.modules.get("__main__"), "__spec__", None)
+    if spec and (module := str(spec.name).removesuffix(".__main__")) != "__main__":
+        return module
+    script = os.path.basename(sys.argv[0]) if sys.argv else ""
+    return script if script not in ("", "-", "-c") else "python"
+
+
+def to_client_name(name: str | None) -> str:
+    """As a server shows it. A header takes only printable ASCII, with no space at its ends."""
+    if not isinstance(name, (str, type(None))):
+        raise TypeError(f"expected the client's name as str, not {type(name).__name__}")
+    return re.sub(r'[^ -~]|["\\]|^ | \Z', "?", (name or program_name())[:64])
+
+
 class AsyncClient:
     """A client for asyncio, which all tasks can share. It connects when needed, anew in each event
     loop and in each forked process.
@@ -40,12 +58,14 @@ class AsyncClient:
     127.0.0.1:7000. Reads and writes go straight to their leaders among these and the advertised
     nodes. `certs_dir` or $FLOTILLA_CERTS_DIR turns on TLS, and `user` logs in by password.
     `insecure` allows plaintext beyond loopback. A call retries for `timeout` seconds. With
-    `spread`, it begins at a random address. It follows planned switches to `standby` and back."""
+    `spread`, it begins at a random address. It follows planned switches to `standby` and back.
+    Operators see its calls under `client_name`; the default is the program's file name."""
 
     def __init__(self, addresses: str | Iterable[str] | None = None, *,
                  certs_dir: str | os.PathLike[str] | None = None, user: str | None = None,
                  password: Data | None = None, insecure: bool = False, timeout: float = 15,
-                 spread: bool = False, standby: str | Iterable[str] | None = None) -> None:
+                 spread: bool = False, standby: str | Iterable[str] | None = None,
+                 client_name: str | None = None) -> None:
         insecure, spread = to_flag(insecure), to_flag(spread)
         if not isinstance(user, (str, bytes, type(None))):
             raise TypeError(f"expected the user's name as str, not {type(user).__name__}")
@@ -56,7 +76,7 @@ class AsyncClient:
         if (user is not None or password is not None) and not (user and password and certs_dir):
             raise Invalid("a login needs user, password, and certs_dir with ca.crt")
         directory = pathlib.Path(certs_dir).expanduser().absolute() if certs_dir else None
-        identity = Identity(directory, user, to_bytes(password or b""))
+        identity = Identity(directory, user, to_bytes(password or b""), to_client_name(client_name))
         identity.check_files()
         clusters = [to_addresses(each) for each in (addresses, standby or None) if each is not None]
         identities = identity, dataclasses.replace(identity)  # each cluster has its own tokens

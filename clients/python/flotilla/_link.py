@@ -69,8 +69,9 @@ class Link:
     """It opens spare connections while all streams of the first one are taken. Once it is retired,
     it takes no new calls, and closes when the last one has ended."""
 
-    def __init__(self, address: str, token: str, on_leaving: Callable[[], None]) -> None:
-        self.address, self.token = address, token
+    def __init__(self, address: str, token: str, on_leaving: Callable[[], None],
+                 client_name: str = "") -> None:
+        self.address, self.token, self._client_name = address, token, client_name
         self.rejected = False
         self.cluster_version = 0  # its server has answered a write that needs this one
         self.opened_at = time.monotonic()
@@ -87,7 +88,7 @@ class Link:
         self._head = (
             (":method", "POST"), (":scheme", "https" if tls else "http"),
             (":authority", authority), ("te", "trailers"), ("content-type", "application/grpc"),
-            ("user-agent", "flotilla-python"))
+            ("user-agent", "flotilla-python"), ("flotilla-client-name", self._client_name))
         self._dial = functools.partial(dial, ip, host, port, tls)
         await dial(ip, host, port, tls, self.connection)
 

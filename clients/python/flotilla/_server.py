@@ -26,6 +26,7 @@ class Identity:
     certs_dir: pathlib.Path | None
     user: str | None
     password: bytes
+    client_name: str
     token: str = ""  # all servers of a cluster accept it
     logs_in: bool = True  # False: it only asks for the cluster's role
 
@@ -158,7 +159,8 @@ class Server:
         for left in reversed(range(len(ips))):
             ip, self._turn = ips[self._turn % len(ips)], self._turn + 1
             self._link = link = Link(self.address, self._identity.token,
-                                     lambda: self.on_leaving(self.address))
+                                     lambda: self.on_leaving(self.address),
+                                     self._identity.client_name)
             try:
                 async with Timeout(CONNECT_S):
                     await link.open(ip, self._host, self._port, tls)
