@@ -14,6 +14,8 @@ static const char *const names[] = {
     [REASON_NO_PLACEMENT] = "NO_PLACEMENT",
     [REASON_WRONG_LOGIN] = "WRONG_LOGIN",
     [REASON_STANDBY] = "STANDBY",
+    [REASON_ENDED] = "ENDED",
+    [REASON_IDLE] = "IDLE",
 };
 
 #define NAME_COUNT (sizeof(names) / sizeof(names[0]))

@@ -17,6 +17,8 @@ enum reason {
     REASON_NO_PLACEMENT = 6, /* the refusal ends by itself once placement answers */
     REASON_WRONG_LOGIN = 7,  /* the name or the password is wrong */
     REASON_STANDBY = 8,      /* the cluster is a standby, and this attempt changed nothing */
+    REASON_ENDED = 9,        /* an operator has ended it, and this attempt changed nothing */
+    REASON_IDLE = 10,        /* likewise: the transaction was idle with locks for too long */
 };
 
 const char *reason_name(enum reason reason); /* "NOT_WRITTEN"; "OTHER" for NONE too */

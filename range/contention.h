@@ -2,7 +2,7 @@
 #ifndef FLOTILLA_RANGE_CONTENTION_H
 #define FLOTILLA_RANGE_CONTENTION_H
 
-#include "base/slice.h"
+#include "base/access/caller.h"
 
 struct range_store;
 
@@ -13,6 +13,10 @@ struct range_contention {
     struct slice waiter; /* id of its transaction; empty: a read, or a write of one range */
     struct slice key;
     struct slice holder, anchor; /* id and anchor of the transaction that has the lock */
+    struct caller waiter_client, holder_client; /* zeroed: not known */
+    bool for_update;                            /* the lock is a client's lock for update */
+    uint64_t held_us;                           /* of such a lock */
+    uint32_t key_waiters; /* requests that wait for this holder at this key, this one included */
 };
 
 /* The requests that waited at the last tick, RANGE_CONTENTION_WAITS_MAX of each worker at most.

@@ -9,6 +9,8 @@
     "balancing sends a node at most one replica per this interval; 0s: no limit"
 #define HELP_follow_writers_after_ms \
     "placement's lead moves to a member that was nearer to the writers this long; 0s: never"
+#define HELP_idle_lock_timeout_ms \
+    "end a transaction that holds locks for update and takes no step for this long; 0s: never"
 #define HELP_keep_lead \
     "the member that keeps placement's lead, as `members transfer-leader` sets it; 0: none"
 #define HELP_large_policy \

@@ -26,31 +26,33 @@
 #define SETTING_REQUEST_WINDOW_MS_MAX 86400000U
 
 /* The field and its kind, and then the members of a struct setting_row. Ascending by name. */
-#define SETTINGS(X)                                                                             \
-    X(balance_interval_ms, DURATION, "balance-interval", "4s", 0, SETTING_YEAR_MS)              \
-    X(follow_writers_after_ms, DURATION, "follow-writers-after", "30s", 0, SETTING_YEAR_MS)     \
-    X(keep_lead, COUNT, SETTING_KEEP_LEAD, "0", 0, UINT32_MAX)                                  \
-    X(large_policy, SWITCH, SETTING_LARGE_POLICY, "off", 0, 1, .feature = FEATURE_POLICY_PARTS) \
-    X(leaders_after_ms, DURATION, "leaders-after", "30s", 0, SETTING_YEAR_MS)                   \
-    X(levels, LEVELS, "levels", "region,zone,rack,host", 0, SETTING_LEVELS_MAX)                 \
-    X(merge_after_ms, DURATION, "merge-after", "10m", 1000, SETTING_YEAR_MS)                    \
-    X(merge_bytes, BYTES, "merge-below", "20MiB", 0, UINT64_C(1) << 40)                         \
-    X(moves_max, COUNT, "moves", "64", 1, 4096)                                                 \
-    X(node_moves_max, COUNT, "node-moves", "4", 1, 1024)                                        \
-    X(operator_ms, DURATION, "operator-timeout", "10m", 1000, SETTING_YEAR_MS)                  \
-    X(paused, SCHEDULERS, "paused", "none", .flag = "paused")                                   \
-    X(range_bytes, BYTES, SETTING_RANGE_SIZE, "128MiB", 65536, UINT64_C(1) << 40,               \
-      .for_nodes = true, .feature = FEATURE_NODE_SETTINGS)                                      \
-    X(replace_after_ms, DURATION, "replace-after", SETTING_REPLACE_AFTER_DEFAULT, 1000,         \
-      SETTING_YEAR_MS, .flag = "replace-after")                                                 \
-    X(request_window_ms, DURATION, "request-window", SETTING_REQUEST_WINDOW_S_DEFAULT "s",      \
-      SETTING_REQUEST_WINDOW_MS_MIN, SETTING_REQUEST_WINDOW_MS_MAX, .flag = "request-window-s", \
-      .for_nodes = true, .feature = FEATURE_NODE_SETTINGS)                                      \
-    X(retention_ms, LIFETIME, "retention", SETTING_RETENTION_S_DEFAULT "s",                     \
-      SETTING_RETENTION_MS_MIN, SETTING_RETENTION_MS_MAX, .flag = "retention-s",                \
-      .for_nodes = true, .feature = FEATURE_NODE_SETTINGS)                                      \
-    X(spread_leases, SWITCH, SETTING_SPREAD_LEASES, "off", 0, 1, .for_nodes = true,             \
-      .feature = FEATURE_SPREAD_LEASES)                                                         \
+#define SETTINGS(X)                                                                               \
+    X(balance_interval_ms, DURATION, "balance-interval", "4s", 0, SETTING_YEAR_MS)                \
+    X(follow_writers_after_ms, DURATION, "follow-writers-after", "30s", 0, SETTING_YEAR_MS)       \
+    X(idle_lock_timeout_ms, LIFETIME, "idle-lock-timeout", "0s", 1000, 300000, .for_nodes = true, \
+      .feature = FEATURE_ACTIVITY)                                                                \
+    X(keep_lead, COUNT, SETTING_KEEP_LEAD, "0", 0, UINT32_MAX)                                    \
+    X(large_policy, SWITCH, SETTING_LARGE_POLICY, "off", 0, 1, .feature = FEATURE_POLICY_PARTS)   \
+    X(leaders_after_ms, DURATION, "leaders-after", "30s", 0, SETTING_YEAR_MS)                     \
+    X(levels, LEVELS, "levels", "region,zone,rack,host", 0, SETTING_LEVELS_MAX)                   \
+    X(merge_after_ms, DURATION, "merge-after", "10m", 1000, SETTING_YEAR_MS)                      \
+    X(merge_bytes, BYTES, "merge-below", "20MiB", 0, UINT64_C(1) << 40)                           \
+    X(moves_max, COUNT, "moves", "64", 1, 4096)                                                   \
+    X(node_moves_max, COUNT, "node-moves", "4", 1, 1024)                                          \
+    X(operator_ms, DURATION, "operator-timeout", "10m", 1000, SETTING_YEAR_MS)                    \
+    X(paused, SCHEDULERS, "paused", "none", .flag = "paused")                                     \
+    X(range_bytes, BYTES, SETTING_RANGE_SIZE, "128MiB", 65536, UINT64_C(1) << 40,                 \
+      .for_nodes = true, .feature = FEATURE_NODE_SETTINGS)                                        \
+    X(replace_after_ms, DURATION, "replace-after", SETTING_REPLACE_AFTER_DEFAULT, 1000,           \
+      SETTING_YEAR_MS, .flag = "replace-after")                                                   \
+    X(request_window_ms, DURATION, "request-window", SETTING_REQUEST_WINDOW_S_DEFAULT "s",        \
+      SETTING_REQUEST_WINDOW_MS_MIN, SETTING_REQUEST_WINDOW_MS_MAX, .flag = "request-window-s",   \
+      .for_nodes = true, .feature = FEATURE_NODE_SETTINGS)                                        \
+    X(retention_ms, LIFETIME, "retention", SETTING_RETENTION_S_DEFAULT "s",                       \
+      SETTING_RETENTION_MS_MIN, SETTING_RETENTION_MS_MAX, .flag = "retention-s",                  \
+      .for_nodes = true, .feature = FEATURE_NODE_SETTINGS)                                        \
+    X(spread_leases, SWITCH, SETTING_SPREAD_LEASES, "off", 0, 1, .for_nodes = true,               \
+      .feature = FEATURE_SPREAD_LEASES)                                                           \
     X(transfers_max, COUNT, "transfers", "64", 1, 4096)
 
 /* Each kind with the type of its field. */

@@ -33,6 +33,7 @@ struct range_claim {
     int32_t priority;  /* the higher one goes first */
     uint64_t age;      /* the smaller one is older; with the id it names an attempt */
     struct slice request_id;
+    struct slice client; /* for_write, in its router alone: as in range_request */
 };
 
 static inline bool range_claim_is_sound(const struct range_claim *claim) {

@@ -4,7 +4,8 @@
  *   frame    version u8 ‖ (length u32 little-endian ‖ call)*
  *   request  call_id varint ‖ kind u8 ‖ range id varint ‖ epoch: conf_version varint, span_version
  *            varint ‖ timeout_us varint ‖ user (varint length, bytes), only with bit 7 of kind ‖
- *            options u8, only with bit 6 of kind ‖ body
+ *            options u8, only with bit 6 of kind ‖ client (varint length, bytes), only with bit 6
+ *            of the options ‖ body
  *   reply    call_id varint ‖ code u8 ‖ body
  *
  * A node that knows no users or no options refuses a request with them, as of an unknown kind.
@@ -88,6 +89,9 @@ struct range_request {
     struct range_epoch epoch; /* as the router believes */
     uint64_t timeout_us;      /* left when sent; the receiver adds its own clock */
     struct slice user;        /* for whom a router asks; empty: for itself */
+    /* Of a claim, and of a request that has met a lock: who calls (client_name.h), for operators.
+     * Empty: it is not said. Since cluster version 8. */
+    struct slice client;
     enum range_read_mode read_mode;
     bool follower; /* READ_LINEARIZABLE, READ_AT: a replica that does not lead may serve it */
     /* The body is folded, and the router takes folded replies. Since cluster version 6. */

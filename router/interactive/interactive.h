@@ -68,8 +68,9 @@ struct router_txn_outcome {
     /* Under an idempotency key, as in router_once_reply: */
     struct slice result;
     bool steps_differed;
-    bool lease_ended; /* ABORTED: a write named a lease that has ended, or never existed */
-    bool met_standby; /* INVALID: for REASON_STANDBY */
+    bool lease_ended;  /* ABORTED: a write named a lease that has ended, or never existed */
+    bool met_standby;  /* INVALID: for REASON_STANDBY */
+    enum reason ended; /* INVALID: REASON_ENDED or REASON_IDLE, if a server has ended it */
 };
 /* The outcome is valid during the call, and no longer than its transaction. */
 typedef void router_txn_done_fn(void *ctx, const struct router_txn_outcome *outcome);

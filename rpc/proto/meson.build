@@ -1,6 +1,6 @@
 # The protos: C messages by protobuf-c for Flotilla's own, and the descriptors of all of them for
 # reflection. A new service adds its name here, nothing else.
-flotilla_protos = ['auth', 'kv', 'ledger', 'member', 'metrics', 'node', 'placement']
+flotilla_protos = ['activity', 'auth', 'kv', 'ledger', 'member', 'metrics', 'node', 'placement']
 standard_protos = ['grpc/health/v1/health.proto', 'grpc/reflection/v1/reflection.proto',
                    'grpc/reflection/v1alpha/reflection.proto']
 

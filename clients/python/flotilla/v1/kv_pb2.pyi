@@ -21,7 +21,9 @@ READ_MODE_READ_INDEX: ReadMode
 READ_MODE_SNAPSHOT: ReadMode
 READ_MODE_STALE: ReadMode
 REASON_COMPACTED: Reason
+REASON_ENDED: Reason
 REASON_FUTURE: Reason
+REASON_IDLE: Reason
 REASON_NONE: Reason
 REASON_NOT_WRITTEN: Reason
 REASON_NO_PLACEMENT: Reason
@@ -484,7 +486,7 @@ class Operation(_message.Message):
     def __init__(self, key: _Optional[bytes] = ..., put: _Optional[bytes] = ..., insert: _Optional[bytes] = ..., remove: _Optional[_Union[Remove, _Mapping]] = ..., add: _Optional[_Union[Add, _Mapping]] = ..., max: _Optional[int] = ..., min: _Optional[int] = ...) -> None: ...
 
 class Outcome(_message.Message):
-    __slots__ = ["key", "lease_ended", "refusal", "replayed", "result", "standby", "state", "steps_differed", "text", "version"]
+    __slots__ = ["ended", "key", "lease_ended", "refusal", "replayed", "result", "standby", "state", "steps_differed", "text", "version"]
     class State(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = []
     ABORTED: Outcome.State
@@ -492,6 +494,7 @@ class Outcome(_message.Message):
     CONFLICT: Outcome.State
     DEADLINE: Outcome.State
     DENIED: Outcome.State
+    ENDED_FIELD_NUMBER: _ClassVar[int]
     INVALID: Outcome.State
     KEY_FIELD_NUMBER: _ClassVar[int]
     LEASE_ENDED_FIELD_NUMBER: _ClassVar[int]
@@ -508,6 +511,7 @@ class Outcome(_message.Message):
     UNAVAILABLE: Outcome.State
     UNKNOWN: Outcome.State
     VERSION_FIELD_NUMBER: _ClassVar[int]
+    ended: Reason
     key: bytes
     lease_ended: bool
     refusal: Refusal
@@ -518,7 +522,7 @@ class Outcome(_message.Message):
     steps_differed: bool
     text: str
     version: int
-    def __init__(self, state: _Optional[_Union[Outcome.State, str]] = ..., version: _Optional[int] = ..., refusal: _Optional[_Union[Refusal, str]] = ..., key: _Optional[bytes] = ..., text: _Optional[str] = ..., replayed: bool = ..., result: _Optional[bytes] = ..., steps_differed: bool = ..., lease_ended: bool = ..., standby: bool = ...) -> None: ...
+    def __init__(self, state: _Optional[_Union[Outcome.State, str]] = ..., version: _Optional[int] = ..., refusal: _Optional[_Union[Refusal, str]] = ..., key: _Optional[bytes] = ..., text: _Optional[str] = ..., replayed: bool = ..., result: _Optional[bytes] = ..., steps_differed: bool = ..., lease_ended: bool = ..., standby: bool = ..., ended: _Optional[_Union[Reason, str]] = ...) -> None: ...
 
 class OutcomeRequest(_message.Message):
     __slots__ = ["anchor", "request_id"]
