@@ -27,6 +27,10 @@ const struct principal *http_request_principal(const struct http_request *reques
     return &request->principal;
 }
 
+void http_request_address(const struct http_request *request, struct buf *out) {
+    buf_printf(out, "%s:%u", request->peer.host, request->peer.port);
+}
+
 const char *http_request_parameter(const struct http_request *request, const char *name) {
     for (size_t at = 0; at < request->parameters.len;) {
         const char *key = (const char *)request->parameters.data + at;

@@ -38,6 +38,8 @@ void http_server_free(struct http_server *server);
 
 const char *http_request_path(const struct http_request *request);
 const struct principal *http_request_principal(const struct http_request *request);
+/* Appends where it came from, as rpc_call_address does. */
+void http_request_address(const struct http_request *request, struct buf *out);
 /* A parameter of the query, decoded. NULL: there is none. */
 const char *http_request_parameter(const struct http_request *request, const char *name);
 

@@ -7,6 +7,7 @@
 #include "rpc/security/viewer.h"
 
 #define NODE_METHOD "/flotilla.v1.NodeConsole/Forward"
+#define DATA_METHOD "/flotilla.v1.NodeConsole/Read"
 
 /* ---- answering ---- */
 
@@ -22,7 +23,8 @@ static void reply(void *ctx, const struct rpc_status *status, struct slice json)
 }
 
 static struct rpc_console_query query_from_proto(const Flotilla__V1__ConsoleRequest *request) {
-    struct rpc_console_query query = {.view = request->view, .user = request->user};
+    struct rpc_console_query query = {
+        .view = request->view, .user = request->user, .address = request->address};
     ASSERT_CMP(request->n_parameters, <=, RPC_CONSOLE_PARAMETERS_MAX); /* message_limits.c */
     for (size_t i = 0; i < request->n_parameters; i++)
         query.parameters[query.count++] = (struct rpc_console_parameter){
@@ -38,9 +40,17 @@ static void serve(const struct rpc_console_service *service, struct rpc_call *ca
         rpc_call_unpack(call, &arena, &flotilla__v1__console_request__descriptor, bytes);
     if (request) {
         struct rpc_console_query query = query_from_proto(request);
+        struct buf address = {0};
         query.forwarded = forwarded;
-        if (!forwarded) query.user = rpc_viewer_user(rpc_call_principal(call));
+        query.in_plaintext = rpc_call_principal(call)->kind == PRINCIPAL_INSECURE;
+        query.call = call;
+        if (!forwarded) {
+            rpc_call_address(call, &address);
+            query.user = rpc_viewer_user(rpc_call_principal(call));
+            query.address = buf_text(&address);
+        }
         service->ask(service->ctx, &query, reply, call);
+        buf_done(&address);
     }
     arena_done(&arena);
 }
@@ -65,6 +75,13 @@ void rpc_console_serve(struct rpc_server *server, struct rpc_console_service *se
 
 void rpc_console_serve_node(struct rpc_server *server, struct rpc_console_service *service) {
     static const struct rpc_method method = {RPC_METHOD(NODE_METHOD, RPC_ROLE_PLACEMENT),
+                                             .unary = serve_member,
+                                             .bytes_max = RPC_SMALL_REQUEST_BYTES_MAX};
+    rpc_server_add(server, &method, 1, service);
+}
+
+void rpc_console_serve_data(struct rpc_server *server, struct rpc_console_service *service) {
+    static const struct rpc_method method = {RPC_METHOD(DATA_METHOD, RPC_ROLE_PLACEMENT),
                                              .unary = serve_member,
                                              .bytes_max = RPC_SMALL_REQUEST_BYTES_MAX};
     rpc_server_add(server, &method, 1, service);
@@ -104,6 +121,7 @@ static void ask(struct rpc_client *client, const char *method,
     }
     request.view = (char *)query->view;
     if (query->forwarded) request.user = (char *)query->user;
+    if (query->forwarded && query->address) request.address = (char *)query->address;
     request.n_parameters = query->count;
     request.parameters = pointers;
     struct question *question = MEMORY_NEW(struct question);
@@ -123,4 +141,10 @@ void rpc_console_ask_node(struct rpc_client *client, const struct rpc_console_qu
                           uint64_t timeout_us, rpc_console_answer_fn *done, void *ctx) {
     ASSERT(query->forwarded);
     ask(client, NODE_METHOD, query, timeout_us, done, ctx);
+}
+
+void rpc_console_ask_data(struct rpc_client *client, const struct rpc_console_query *query,
+                          uint64_t timeout_us, rpc_console_answer_fn *done, void *ctx) {
+    ASSERT(query->forwarded && query->address);
+    ask(client, DATA_METHOD, query, timeout_us, done, ctx);
 }

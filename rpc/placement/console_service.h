@@ -18,6 +18,11 @@ struct rpc_console_query {
     } parameters[RPC_CONSOLE_PARAMETERS_MAX];
     bool forwarded;   /* by a member, which has checked the caller: it goes no further */
     const char *user; /* who asks (rpc/security/viewer.h); a client leaves it NULL */
+    /* Where the user is, for the audit log: "ipv4:127.0.0.1:41234". NULL: it is not sent on, since
+     * older members refuse it. */
+    const char *address;
+    bool in_plaintext;           /* it has come to this server without TLS */
+    const struct rpc_call *call; /* that it has come with, until the answer; NULL: by HTTP */
 };
 
 /* `json` is empty unless the code is OK. Both are valid during the callback. */
@@ -34,6 +39,8 @@ struct rpc_console_service {
 void rpc_console_serve(struct rpc_server *server, struct rpc_console_service *service);
 /* Likewise for a node, which answers the views that placement's leader forwards to it. */
 void rpc_console_serve_node(struct rpc_server *server, struct rpc_console_service *service);
+/* Likewise for the views of data. */
+void rpc_console_serve_data(struct rpc_server *server, struct rpc_console_service *service);
 
 /* The callback comes exactly once, never before this returns; before rpc_client_free returns at
  * the latest. UNIMPLEMENTED: an older member. */
@@ -41,6 +48,8 @@ void rpc_console_ask(struct rpc_client *client, const struct rpc_console_query *
                      uint64_t timeout_us, rpc_console_answer_fn *done, void *ctx);
 /* Likewise, for a forwarded query to a node. */
 void rpc_console_ask_node(struct rpc_client *client, const struct rpc_console_query *query,
+                          uint64_t timeout_us, rpc_console_answer_fn *done, void *ctx);
+void rpc_console_ask_data(struct rpc_client *client, const struct rpc_console_query *query,
                           uint64_t timeout_us, rpc_console_answer_fn *done, void *ctx);
 
 #endif
