@@ -8,6 +8,7 @@
 #include "cmd/ledger/group.h"
 #include "cmd/setup/setup.h"
 #include "cmd/signals.h"
+#include "cmd/stop_deadline.h"
 
 static int run_version(const struct command_args *args);
 static int run_help(const struct command_args *args);
@@ -207,6 +208,17 @@ static enum status check_environment(const struct command *command) {
     return status;
 }
 
+/* Servers drain for as long as that takes, and so do the commands that run them. `bench limits`
+ * begins its deadline after it has forked. */
+static bool has_stop_deadline(const struct command *command) {
+    static const struct command *const others[] = {&command_placement,   &command_node,
+                                                   &command_router,      &command_demo,
+                                                   &command_dev_cluster, &command_bench_limits};
+    for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++)
+        if (command == others[i]) return false;
+    return true;
+}
+
 static int run(const struct named *named) {
     const struct command *command = named->command;
     if (command->parts || asks_for_help(&named->rest)) return explain(named);
@@ -227,6 +239,9 @@ int commands_run(int argument_count, char **arguments) {
     size_t used;
     if (command_tree_find(args.root, arguments, 1, &used)->interruptible) signals_unblock();
     struct named named = find_named(&args);
+    const struct config_table *table = named.command->table;
+    if (has_stop_deadline(named.command))
+        stop_deadline_start(table ? table->command : named.command->name);
     int exit_code = run(&named);
     buf_done(&named.path);
     return exit_code;

@@ -6,6 +6,7 @@ cmd_sources = files(
   'moment.c',
   'security_options.c',
   'signals.c',
+  'stop_deadline.c',
   'admin/admin.c',
   'admin/admin_ask.c',
   'admin/admin_check.c',

@@ -9,6 +9,7 @@
 #include "base/containers/list.h"
 #include "base/memory.h"
 #include "base/telemetry/process.h"
+#include "cmd/stop_deadline.h"
 
 /* Ends the waiting thread; never sent from outside. */
 #define SIGNAL_END SIGUSR1
@@ -87,6 +88,7 @@ static void *wait_for_signals(void *ctx) {
             tell_of_hangup();
             continue;
         }
+        if (number == SIGTERM) stop_deadline_note_signal();
         if (atomic_fetch_add(&signals->count, 1) + 1 >= SIGNALS_TO_INSIST) _exit(128 + number);
         rpc_loop_post(signals->loop, &signals->task);
     }

@@ -11,6 +11,7 @@
 
 #include "base/assert.h"
 #include "base/prng.h"
+#include "cmd/stop_deadline.h"
 #include "console/console.h"
 #include "placement/arrival.h"
 #include "placement/metrics.h"
@@ -443,6 +444,7 @@ static enum status restore(struct placement_process *process, struct buf *error)
 }
 
 static enum status back_up(const struct placement_options *options, struct buf *error) {
+    stop_deadline_start("placement");
     enum status status =
         security_apply_client(&options->common.security, &placement_table, options, error);
     if (status) return status;

@@ -47,7 +47,7 @@ declare -A orders=([router]="claims admission core coordinator once watching . i
     [backup]=". archive agent restore standby feed io"
     [placement]="plan state oracle view service . report driver")
 # The servers are commands of the program, so they share what all commands do.
-command_frame='^cmd/(commands|common|security_options|signals|cli/confirm)\.h$'
+command_frame='^cmd/(commands|common|security_options|signals|stop_deadline|cli/confirm)\.h$'
 SOURCES_PER_FOLDER_MAX=32
 
 # Libraries that belong to one folder: a pattern of the header and who may include it.

@@ -97,6 +97,13 @@ void roof_meter_begin(struct roof_meter *meter, const struct roof_peer *peer, do
     meter->until_us = meter->start_us + (uint64_t)(seconds * 1e6);
 }
 
+bool roof_meter_goes_on(const struct roof_meter *meter, uint64_t now_us) {
+    sigset_t pending;
+    ASSERT(sigpending(&pending) == 0);
+    return now_us < meter->until_us && sigismember(&pending, SIGTERM) == 0 &&
+           sigismember(&pending, SIGINT) == 0;
+}
+
 void roof_meter_end(const struct roof_meter *meter, const struct roof_figure *name,
                     struct roof_list *list) {
     double elapsed_us = (double)(roof_now_us() - meter->start_us);

@@ -63,6 +63,8 @@ struct roof_meter {
 };
 
 void roof_meter_begin(struct roof_meter *meter, const struct roof_peer *peer, double seconds);
+/* False: its time is over, or SIGTERM or SIGINT is pending. It costs a system call. */
+bool roof_meter_goes_on(const struct roof_meter *meter, uint64_t now_us);
 /* Appends the figure whose key, text and unit are given. */
 void roof_meter_end(const struct roof_meter *meter, const struct roof_figure *name,
                     struct roof_list *list);

@@ -32,7 +32,7 @@ static enum status measure_block(int fd, const uint8_t *block, size_t len, doubl
     struct roof_meter meter;
     off_t at = 0;
     roof_meter_begin(&meter, NULL, seconds);
-    for (uint64_t now_us = meter.start_us; now_us < meter.until_us;) {
+    for (uint64_t now_us = meter.start_us; roof_meter_goes_on(&meter, now_us);) {
         enum status status = write_block(fd, block, len, at);
         if (status != STATUS_OK) return status;
         if (fdatasync(fd) != 0) return STATUS_IO;

@@ -29,7 +29,7 @@ static enum status measure_batches(struct writer *writer, uint32_t items, double
                                    const struct roof_figure *name, struct roof_list *list) {
     struct roof_meter meter;
     roof_meter_begin(&meter, NULL, seconds);
-    for (uint64_t now_us = meter.start_us; now_us < meter.until_us;) {
+    for (uint64_t now_us = meter.start_us; roof_meter_goes_on(&meter, now_us);) {
         storage_batch_clear(writer->batch);
         add_items(writer, items);
         enum status status = storage_write(writer->engine, writer->batch, STORAGE_SYNCED);

@@ -19,7 +19,6 @@
 #define COMMAND "feed run"
 #define BATCH_BYTES (4u << 20)
 #define RETRY_US 250000u
-#define STOP_US 20000000u
 #define QUIET_STOP_US 1000000U
 #define STREAM_INTERVAL_MS 1000u
 #define FILES_INTERVAL_MS 10000u
@@ -221,13 +220,9 @@ static struct slice name_sink(const struct backup_url *url, struct buf *name) {
 static bool gives_up(struct run *run, uint64_t now_us) {
     if (run->signalled_us == 0 || now_us < run->signalled_us + QUIET_STOP_US) return false;
     if (job_target_is_failing(run->job)) return true;
-    if (!run->told_of_wait)
-        common_complain_text(
-            COMMAND,
-            "waiting up to %u s to deliver the last changes; a second signal stops at once",
-            STOP_US / 1000000);
+    if (!run->told_of_wait) job_tell_of_wait(run->job, "to deliver the last changes");
     run->told_of_wait = true;
-    return now_us >= run->signalled_us + STOP_US;
+    return now_us >= run->signalled_us + job_stop_patience_us();
 }
 
 static uint64_t tick(void *ctx, uint64_t now_us) {
@@ -249,7 +244,7 @@ static uint64_t tick(void *ctx, uint64_t now_us) {
     if (report.scanning) progress_show(&run->progress);
     if (report.ended || run->job->signals > 1 || gives_up(run, now_us)) return JOB_DONE;
     job_warn_of_retry(run->job, report.text);
-    return due_us;
+    return run->signalled_us ? min_u64(due_us, run->signalled_us + job_stop_patience_us()) : due_us;
 }
 
 static int conclude(const struct run *run) {

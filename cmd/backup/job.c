@@ -21,7 +21,9 @@
 #include "cmd/cli/output.h"
 #include "cmd/dial.h"
 #include "cmd/signals.h"
+#include "cmd/stop_deadline.h"
 
+#define STOP_US 20000000U /* after SIGINT */
 #define PATIENCE_US 30000000u
 #define WARN_EVERY_US 30000000u
 #define RECOVERED_US 3000000u /* without a retry */
@@ -109,6 +111,16 @@ static void caught(void *ctx, uint32_t number) {
     common_complain_text(running->job.command, "interrupted");
     log_output_flush();
     _exit(CMD_FAILED);
+}
+
+uint64_t job_stop_patience_us(void) {
+    return stop_deadline_is_running() ? STOP_DEADLINE_PATIENCE_US : STOP_US;
+}
+
+void job_tell_of_wait(const struct job *job, const char *purpose) {
+    if (!stop_deadline_is_running())
+        common_complain_text(job->command, "waiting up to %u s %s; a second signal stops at once",
+                             STOP_US / 1000000, purpose);
 }
 
 static void tell_of_hangup(void) {

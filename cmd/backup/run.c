@@ -10,8 +10,6 @@
 #include "cmd/cli/progress.h"
 #include "cmd/moment.h"
 
-#define STOP_US 20000000u
-
 struct run_options {
     struct job_options job;
     bool continuous, full, share, keep_history, json;
@@ -154,12 +152,9 @@ static bool gives_up(struct run *run, const struct backup_agent_report *report, 
 static uint64_t tick(void *ctx, uint64_t now_us) {
     struct run *run = ctx;
     if (run->job->signals > 0 && !run->stop_by_us) {
-        run->stop_by_us = now_us + STOP_US;
+        run->stop_by_us = now_us + job_stop_patience_us();
         backup_agent_stop(run->agent);
-        if (job_target_is_failing(run->job))
-            common_complain_text(run_table.command,
-                                 "waiting up to %u s for the target; a second signal stops at once",
-                                 STOP_US / 1000000);
+        if (job_target_is_failing(run->job)) job_tell_of_wait(run->job, "for the target");
     }
     uint64_t due_us = backup_agent_tick(run->agent, now_us);
     struct backup_agent_report report = backup_agent_report(run->agent);

@@ -9,6 +9,7 @@
 #include "cmd/bench/bench.h"
 #include "cmd/commands.h"
 #include "cmd/signals.h"
+#include "cmd/stop_deadline.h"
 
 struct limits_options {
     struct common_options common;
@@ -65,6 +66,7 @@ static void remove_directory(struct limits *limits) {
     const char *path = (const char *)limits->directory.data;
     if (nftw(path, remove_one, 8, FTW_DEPTH | FTW_PHYS) != 0)
         common_complain_text("bench limits", "could not remove %s: %s", path, strerror(errno));
+    buf_clear(&limits->directory);
 }
 
 static void tell(const char *what) {
@@ -77,6 +79,7 @@ static enum status measure(struct limits *limits) {
     enum status status = roof_peer_start(&limits->rpc_peer, roof_serve_rpc, &limits->error);
     if (status == STATUS_OK)
         status = roof_peer_start(&limits->socket_peer, roof_serve_socket, &limits->error);
+    stop_deadline_start("bench limits");
     if (status == STATUS_OK) status = make_directory(limits);
     if (status != STATUS_OK) return status;
     const char *directory = (const char *)limits->directory.data;
@@ -85,6 +88,7 @@ static enum status measure(struct limits *limits) {
     if (status != STATUS_OK || signals_pending()) return status;
     tell("the engine");
     status = roof_measure_engine(directory, seconds, &limits->list, &limits->error);
+    remove_directory(limits);
     if (status != STATUS_OK || signals_pending()) return status;
     tell("bare sockets");
     status = roof_measure_socket(&limits->socket_peer, seconds, &limits->list, &limits->error);

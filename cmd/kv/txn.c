@@ -14,6 +14,7 @@
 #include "cmd/kv/write_parts.h"
 #include "cmd/rows/line_reader.h"
 #include "cmd/signals.h"
+#include "cmd/stop_deadline.h"
 
 #define GO_ON (-1) /* instead of an exit code */
 #define SAVEPOINTS_MAX 100u
@@ -263,6 +264,19 @@ static int refuse_word(struct shell *shell, const char *word) {
     return refuse(shell, "' is not a statement; the statements are " STATEMENTS);
 }
 
+static void interrupt(void *db) {
+    flotilla_interrupt(db);
+}
+
+/* A signal must not keep the outcome from being told, even if that is only "unknown". */
+static int commit(struct shell *shell) {
+    signals_block();
+    stop_deadline_on_patience_over(interrupt, shell->db);
+    const enum flotilla_code code = flotilla_commit(shell->txn);
+    stop_deadline_on_patience_over(NULL, NULL);
+    return say_outcome(shell, code);
+}
+
 static int control(struct shell *shell, const char *word, const char *rest) {
     if (!is(word, "rollback") && !is(word, "commit") && !is(word, "savepoint") && !is(word, "undo"))
         return refuse_word(shell, word);
@@ -270,8 +284,7 @@ static int control(struct shell *shell, const char *word, const char *rest) {
     if (is(word, "rollback")) return CMD_OK;
     if (is(word, "commit")) {
         shell->where[0] = 0;
-        signals_block();
-        return say_outcome(shell, flotilla_commit(shell->txn));
+        return commit(shell);
     }
     if (is(word, "savepoint")) {
         if (shell->savepoint_count == SAVEPOINTS_MAX)

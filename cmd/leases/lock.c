@@ -12,6 +12,7 @@
 #include "base/printable.h"
 #include "cmd/leases/holder.h"
 #include "cmd/signals.h"
+#include "cmd/stop_deadline.h"
 
 #define EXIT_NOT_RUN 127
 #define GRACE_US 1000000U
@@ -141,7 +142,10 @@ static int run(struct kv_session *session, void *target) {
                                    .key = slice_from_text(options->kv.operands.items[0].text),
                                    .value = slice_from_text(options->value)}};
     int exit_code = holder_acquire(&lock.holder, options->ttl, options->wait);
+    /* The command decides how long it takes to stop, and needs the lock until then. */
+    stop_deadline_suspend(exit_code == CMD_OK);
     if (exit_code == CMD_OK) exit_code = start_child(&lock) ? supervise(&lock) : EXIT_NOT_RUN;
+    stop_deadline_suspend(false);
     holder_end(&lock.holder);
     return exit_code;
 }

@@ -4,6 +4,7 @@
 import json
 import os
 import pathlib
+import signal
 import unittest
 
 import cluster
@@ -106,7 +107,7 @@ class Agent(unittest.TestCase):
         self.assertIn("another", first.log())
         self.backup.wait_restorable(second, self.put())
         version = self.put()
-        second.child.terminate()
+        second.child.send_signal(signal.SIGINT)
         self.assertGreaterEqual(int(self.result(second)["version"]), version)
         self.assertEqual(len(self.backup.command("backup", "list")["windows"]), 1)
 

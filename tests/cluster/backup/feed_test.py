@@ -10,6 +10,7 @@ import json
 import os
 import pathlib
 import shutil
+import signal
 import socket
 import subprocess
 import unittest
@@ -172,7 +173,7 @@ class Feeds(unittest.TestCase):
         away.rename(self.path)
         cluster.wait_until("all is delivered",
                            lambda: self.consume(in_files(self.path), True) == self.written)
-        successor.terminate()
+        successor.send_signal(signal.SIGINT)
         self.expect_end(successor, 0)
         self.assertEqual(self.listed()["resolved"], in_files(self.path)[-1]["resolved"])
 
@@ -212,7 +213,7 @@ class Feeds(unittest.TestCase):
         self.path.mkdir()
         self.write(a="1")
         self.assertIn("trying again", feed.stderr.readline())
-        feed.terminate()
+        feed.send_signal(signal.SIGINT)
         self.assertIn("interrupted", feed.stderr.readline())  # and not that it waits
         self.expect_end(feed, 1)
         away.rename(self.path)

@@ -8,6 +8,7 @@ import os
 import pathlib
 import re
 import shlex
+import signal
 import unittest
 
 import standbys
@@ -64,7 +65,7 @@ class ReplacedPrimary(Pair):
                     *self.access(servers), *options], PATIENCE_S)
 
     def lose_a_write(self):
-        self.agent.stop()
+        self.agent.stop(number=signal.SIGINT)
         self.transfer(self.primary, "lost")
         self.standby.promote(*self.access(self.second))
         self.successor = self.second.status()["cluster_id"]

@@ -8,6 +8,7 @@ import json
 import os
 import pathlib
 import shutil
+import signal
 import threading
 import unittest
 
@@ -96,7 +97,7 @@ class Refusals(Sites):
         mount.symlink_to(self.backup.url)
         wait_until("the other waits", lambda: "another follower" in cut_off.log(), PATIENCE_S)
         self.catch_up()
-        self.assertEqual(cut_off.stop(), 0)
+        self.assertEqual(cut_off.stop(number=signal.SIGINT), 0)
 
     def test_followers_without_the_target_end_at_a_forced_promotion(self):
         followers = self.follower, self.start(self.standby.follower(name="spare"))
@@ -142,13 +143,13 @@ class Refusals(Sites):
     def test_a_full_copy_a_prune_and_an_absent_target_are_survived(self):
         self.follower.kill()
         self.transfer(self.primary, "T-1")
-        self.agent.stop()
+        self.agent.stop(number=signal.SIGINT)
         self.backup.agent(self.primary, "--full", "--keep-history").launch().wait(PATIENCE_S)
         self.agent.launch()
         self.assertIsNotNone(self.backup.command("backup", "prune", "--keep", "0s")["standby"])
         self.follower.launch()
         self.catch_up()
-        self.agent.stop()
+        self.agent.stop(number=signal.SIGINT)
         os.rename(self.backup.url, self.backup.url + ".away")
         wait_until("it misses it", lambda: "trying again" in self.follower.log(), PATIENCE_S)
         os.rename(self.backup.url + ".away", self.backup.url)
@@ -159,7 +160,7 @@ class Refusals(Sites):
     def test_a_prune_past_its_bound_stops_it(self):
         self.follower.kill()
         self.transfer(self.primary, "T-1")
-        self.agent.stop()
+        self.agent.stop(number=signal.SIGINT)
         self.backup.agent(self.primary, "--full").launch().wait(PATIENCE_S)
         self.backup.command("backup", "prune", "--keep", "0s", "--keep-for-standby", "0s")
         self.assertEqual(self.follower.launch().wait(PATIENCE_S), 1)

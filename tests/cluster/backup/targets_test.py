@@ -9,6 +9,7 @@ import http.server
 import json
 import os
 import pathlib
+import signal
 import ssl
 import subprocess
 import threading
@@ -109,7 +110,7 @@ class Targets(unittest.TestCase):
         cluster.wait_until("it complains", lambda: "trying again" in feed.log())
         s3.start()
         cluster.wait_until("it reports the recovery", lambda: "working again" in feed.log(), 60)
-        self.assertEqual(feed.stop(60), 0, feed.log())
+        self.assertEqual(feed.stop(60, signal.SIGINT), 0, feed.log())
         self.assertEqual(cluster.run([*words, "--once"])[0], 0)
         count = len(os.listdir(s3.directory / "data" / minio.BUCKET / "f/changes"))
         text = subprocess.check_output([

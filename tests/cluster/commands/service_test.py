@@ -72,7 +72,7 @@ class Services(unittest.TestCase):
             self.assertEqual(code, 0, err)
             wait_for_line(feed, "after-the-signals")
             for process in services:
-                self.assertEqual(process.stop(PATIENCE_S), 0, process.tail())
+                self.assertEqual(process.stop(PATIENCE_S, signal.SIGINT), 0, process.tail())
 
     def test_a_server_ends_with_its_terminal(self) -> None:
         with contextlib.closing(Cluster(nodes=1, ranges=1)) as c:

@@ -5,6 +5,7 @@
 
 import json
 import pathlib
+import signal
 import subprocess
 import time
 import unittest
@@ -105,7 +106,7 @@ class Leases(unittest.TestCase):
         self.assertIn("is held", self.shell("lock", "lock", "--no-wait", "true", code=1))
         fenced = "write", "--guard", f"version lock {token}", "--put", "work done"
         self.shell(*fenced)
-        first.terminate()
+        first.send_signal(signal.SIGINT)
         self.assertEqual(first.wait(60), 143)
         self.assertGreater(int(second.stdout.readline()), token)
         self.shell(*fenced, code=1)
@@ -152,7 +153,7 @@ class Leases(unittest.TestCase):
         reign = first.stdout.readline()
         self.assertEqual(observer.stdout.readline(), reign)
         second = self.background(cluster.BIN, "elect", "boss", "b", "--ttl", "10m", *self.where())
-        first.terminate()
+        first.send_signal(signal.SIGINT)
         self.assertEqual(first.wait(60), 0)
         token, value = second.stdout.readline().split()
         self.assertEqual((int(token) > int(reign.split()[0]), value), (True, "b"))

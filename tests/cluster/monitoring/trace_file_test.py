@@ -4,6 +4,7 @@
 import json
 import pathlib
 import re
+import shlex
 import time
 import unittest
 
@@ -40,7 +41,7 @@ class TraceFile(unittest.TestCase):
     def check_against_the_log(self, process, spans, root_name):
         attributes = attributes_of(spans[root_name])
         line = re.search(f"{root_name} .* call={attributes['call']} .*", process.log()).group()
-        logged = dict(re.findall(r"(\w+)=(\w+)", line))
+        logged = dict(word.split("=", 1) for word in shlex.split(line)[1:])
         self.assertLessEqual(attributes.items(), logged.items())
         for name, span in spans.items():
             duration_ns = int(span["endTimeUnixNano"]) - int(span["startTimeUnixNano"])
@@ -64,6 +65,11 @@ class TraceFile(unittest.TestCase):
                 self.assertIn(stage, spans)
                 self.check_shape(spans, root_name, began_s)
                 self.check_against_the_log(process, spans, root_name)
+                if process is c.router:
+                    caller = attributes_of(spans[root_name])
+                    self.assertEqual(caller["client"], "flotilla put")
+                    self.assertEqual(caller.get("user"), "root" if c.secure else None)
+                    self.assertRegex(caller["address"], r"^127\.0\.0\.1:\d+$")
                 self.assertNotIn("secret", pathlib.Path(c.path(f"traces/{process.name}")).read_text())
             self.assertEqual([process.stop() for process in (c.router, c.nodes[0])], [0, 0])
 
