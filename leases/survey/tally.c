@@ -68,7 +68,7 @@ bool lease_tally_timer(struct lease_tally *tally, const struct range_row *row, u
     item->id = name.id;
     keep_timer(item, &timer, left);
     item->hold.add_count = timer.add_count;
-    item->hold.step_count = timer.step_count + timer.on_release.count + timer.on_lapse.count;
+    item->hold.step_count = timer.step_count;
     for (uint32_t i = 0; i < timer.add_count && i < LEASE_SURVEY_AMOUNTS_MAX; i++) {
         keep_text(&item->hold.amounts[i].key, timer.adds[i].key);
         item->hold.amounts[i].give_back = timer.adds[i].delta;

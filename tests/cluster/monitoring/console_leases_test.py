@@ -79,7 +79,8 @@ class Survey(unittest.TestCase):
         self.start(1)
         self.do("put", "stock", "5")
         for ttl in "1h", "4s":
-            hold = self.do("hold", "reserve", ttl, "--add", "stock -1")
+            hold = self.do("hold", "reserve", ttl, "--add", "stock -1", "--on-confirm", "put a 1",
+                           "--on-release", "put b 1", "--on-lapse", "put c 1")
             lease = self.do("lease", "grant", ttl)
         self.wait_survey(lambda survey: survey["holds"]["listed"][0]["left_ms"] < 3000)
         self.c.nodes[0].kill()
@@ -87,6 +88,7 @@ class Survey(unittest.TestCase):
         survey = self.wait_survey(lambda survey: survey["holds"]["overdue"] == 1)["survey"]
         first = survey["holds"]["listed"][0]
         self.assertEqual((first["id"], first["left_ms"]), (hold, 0))
+        self.assertEqual(first["steps"], 1, "only the steps of its confirmation count")
         self.assertGreater(first["overdue_ms"], 0)
         self.assertEqual(survey["leases"]["listed"][0]["id"], lease)
         self.wait_survey(lambda survey: survey["holds"]["total"] == survey["leases"]["total"] == 1)
