@@ -135,6 +135,8 @@ static struct router_balance balance_between(const struct router_statement *stat
     bool held_since = next.version > 0 ? next.version <= at : at == statement->as_of;
     if (newer && newer->origin == TXN_JOURNAL_OPENING)
         return (struct router_balance){.archived = true, .at = at};
+    if (!older && !newer && statement->counter.version == 0)
+        return (struct router_balance){.exact = true, .missing = true, .at = at};
     if (!has_gap(older, next))
         return (struct router_balance){.sum = next.number, .exact = true, .at = at};
     if (held_since && next.is_number)

@@ -60,6 +60,9 @@ static void listed(void *ctx, const struct control_reply *reply) {
     const struct placement_holds holds = {reply->holds, reply->hold_count, reply->facts.now_ts};
     asker->json = json_object();
     placement_holds_add_json(&holds, asker->json);
+    if (reply->others_left_out)
+        common_complain_text(asker->command, "other users' history holds are left out; listing "
+                                             "them needs `monitor` on the whole cluster");
     placement_holds_print_table(&holds, &asker->text);
 }
 

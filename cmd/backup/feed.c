@@ -125,7 +125,14 @@ static void on_reply(void *ctx, const struct control_reply *reply) {
         question->status = find_generation(reply, question->sought);
     const bool prints = question->request.op == CONTROL_LIST && !question->sought;
     buf_clear(&question->job->error);
-    if (question->status == STATUS_NOT_FOUND)
+    const bool is_partial = question->request.op == CONTROL_LIST && reply->others_left_out;
+    if (prints && is_partial)
+        common_complain_text(question->job->command, "other users' feeds are left out; listing "
+                                                     "them needs `monitor` on the whole cluster");
+    if (question->status == STATUS_NOT_FOUND && is_partial)
+        buf_printf(&question->job->error, "you have no such feed, and may not see those of other "
+                                          "users; see `flotilla feed list`");
+    else if (question->status == STATUS_NOT_FOUND)
         buf_printf(&question->job->error, "there is no such feed; see `flotilla feed list`");
     else if (question->status == STATUS_MISMATCH)
         buf_printf(&question->job->error, "a process has just taken the feed over; try again");

@@ -3,14 +3,18 @@
 
 #include "cmd/commands.h"
 #include "cmd/kv/kv.h"
+#include "rpc/security/tls/tls.h"
 
 struct look_up_options {
     struct kv_options kv;
+    char *owner;
 };
 
 static const struct config_option look_up_option_table[] = {
     KV_ENTRY(struct look_up_options, "scope", CONFIG_TEXT, scope, "", "", 0, 0,
              "the scope that the write had"),
+    OPTION_OF(struct look_up_options, "owner", CONFIG_TEXT, owner, "", "", 0, 0,
+              "the user who made the write; another user's name needs `admin` on the cluster"),
     KV_ENTRY(struct look_up_options, "hex", CONFIG_BOOL, hex, "false", "", 0, 0,
              "read the scope in hexadecimal"),
     KV_ENTRY(struct look_up_options, "json", CONFIG_BOOL, json, "false", "", 0, 0,
@@ -22,11 +26,13 @@ static const struct config_table look_up_table = {
     .command = "ledger look-up",
     .synopsis =
         "Prints the outcome under an idempotency key, without using the key up: done, "
-        "refused, or none. A write with a scope is found only under that --scope. After none, a "
+        "refused, or none. A write with a scope is found only under that --scope, and that of "
+        "another user only under that --owner. After none, a "
         "run that is under way may still be done. Exit "
         "codes: 0 done, 1 refused or none, 2 usage error, 3 timed out, 5 permission denied.",
     .examples = "  flotilla ledger look-up pay-17\n"
-                "  flotilla ledger look-up pay-18 --scope account/ada\n",
+                "  flotilla ledger look-up pay-18 --scope account/ada\n"
+                "  flotilla ledger look-up pay-19 --owner shop\n",
     TABLE_OPTIONS(look_up_option_table),
     .operands = "IDEMPOTENCY_KEY",
     .operands_offset = offsetof(struct look_up_options, kv.operands),
@@ -36,8 +42,14 @@ static const struct config_table look_up_table = {
 
 struct look_up {
     struct kv_session *session;
+    bool has_users, names_owner;
     bool done;
 };
+
+/* An answer of none must not pass for that of all users. */
+static bool leaves_out_others(const struct look_up *look_up, const struct router_reply *reply) {
+    return !reply->outcome && look_up->has_users && !look_up->names_owner;
+}
 
 static void print_json(const struct look_up *look_up, const struct router_reply *reply) {
     cJSON *object = json_object();
@@ -51,6 +63,7 @@ static void print_json(const struct look_up *look_up, const struct router_reply 
         json_add_text(object, "text", txn_result_text(reply->outcome->result));
     } else {
         json_add_text(object, "outcome", "none");
+        if (leaves_out_others(look_up, reply)) json_add_bool(object, "others_left_out", true);
     }
     kv_print_json_take(look_up->session, object);
 }
@@ -71,13 +84,21 @@ static void on_answer(void *ctx, const struct router_reply *reply) {
     else
         buf_printf(&out, "none\n");
     (void)kv_print_take(look_up->session, &out); /* kv_main tells */
+    if (leaves_out_others(look_up, reply))
+        common_complain_text(look_up_table.command,
+                             "this covers only your own idempotency keys; an administrator can "
+                             "look up those of another user with --owner USER");
 }
 
 static int run(struct kv_session *session, void *target) {
-    struct look_up look_up = {.session = session};
+    const struct look_up_options *options = target;
+    struct look_up look_up = {.session = session,
+                              .has_users = rpc_loop_tls(kv_loop(session)) != NULL,
+                              .names_owner = options->owner[0] != 0};
     const struct router_once once = {
         .key = slice_from_text(kv_session_options(session)->operands.items[0].text),
-        .scope = kv_session_scope(session)};
+        .scope = kv_session_scope(session),
+        .owner = slice_from_text(options->owner)};
     struct router_request request = {.op = ROUTER_GET, .once = &once};
     int exit_code = kv_read(session, &request, on_answer, &look_up);
     return exit_code == CMD_OK && !look_up.done ? CMD_FAILED : exit_code;

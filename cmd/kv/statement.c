@@ -45,7 +45,8 @@ static const struct config_table statement_table = {
         "one that stands for those that are archived. The closing balance follows on standard "
         "error, and so does "
         "a cursor if entries are left; with --json they are a last object. A warning says if the "
-        "cluster has not reached --until. Exit codes: 0 done, 2 usage error, 3 timed out, 5 "
+        "counter does not exist, or the cluster has not reached --until. Exit codes: 0 done, 2 "
+        "usage error, 3 timed out, 5 "
         "permission denied.",
     .examples = "  flotilla ledger statement acct/ada --newest-first --limit 10\n"
                 "  flotilla ledger statement acct/ada --after '2026-11-01 00:00' --until -1d\n",
@@ -64,7 +65,8 @@ static const struct config_table balance_table = {
     .synopsis =
         "Prints what a counter held at any past moment, by its journal; for an account, use "
         "`flotilla ledger account`. If the counter was "
-        "changed without an entry around then, a warning follows on standard error. Exit "
+        "changed without an entry around then, or does not exist, a warning follows on standard "
+        "error. Exit "
         "codes: 0 exact, 1 the journal cannot tell and the sum is that of the entry before, the "
         "entries of that time are archived, or "
         "the cluster has not reached the moment after up to 5 seconds, 2 usage error, 3 timed "
@@ -155,6 +157,7 @@ static cJSON *add_balance(cJSON *object, const struct router_balance *balance) {
     json_add_bool(object, "gap", balance->gap);
     json_add_bool(object, "exact", balance->exact);
     json_add_u64(object, "at", balance->at);
+    if (balance->missing) json_add_bool(object, "missing", true);
     return object;
 }
 
@@ -163,6 +166,16 @@ static void warn_of_gap(const struct reading *reading) {
     common_complain_text(reading->command, "gap: the counter was changed without an entry, %s",
                          reading->closing.exact ? "but the balance is exact"
                                                 : "so it may have held another sum then");
+}
+
+static void warn_of_missing(const struct reading *reading) {
+    if (!reading->closing.missing) return;
+    struct buf text = {0};
+    buf_printf(&text, "there is no counter ");
+    kv_append_word(&text, slice_from_buf(&reading->key), kv_session_options(reading->session)->hex);
+    buf_printf(&text, ": it never existed, or was deleted with its journal; check the key");
+    common_complain(reading->command, &text);
+    buf_done(&text);
 }
 
 static void warn_of_archive(const struct reading *reading) {
@@ -198,6 +211,7 @@ static void print_end(struct reading *reading) {
         common_complain(reading->command, &text);
         buf_done(&text);
         warn_of_gap(reading);
+        warn_of_missing(reading);
     }
     if (more)
         common_complain_text(reading->command, "there are more entries; go on with --cursor %s",
@@ -237,6 +251,7 @@ static int print_balance(struct reading *reading) {
         buf_append_byte(&out, '\n');
         (void)kv_print_take(reading->session, &out); /* kv_main tells */
         warn_of_gap(reading);
+        warn_of_missing(reading);
     }
     warn_of_archive(reading);
     warn_of_early_end(reading);

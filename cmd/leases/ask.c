@@ -87,7 +87,8 @@ int lease_ask(struct lease_asker *asker, struct lease_question question) {
                     .on_lapse = question.on_lapse,
                     .give_back_ignores_bounds = question.give_back_ignores_bounds,
                     .keeps_amount = question.keeps_amount,
-                    .keep_amount = question.keep_amount},
+                    .keep_amount = question.keep_amount,
+                    .key = question.key},
         .timeout_us = question.timeout_us,
         .despite_interruption = question.despite_signal};
     if (call.timeout_us == 0)

@@ -18,6 +18,7 @@ struct lease_question {
     struct lease_steps on_release, on_lapse;
     bool give_back_ignores_bounds, keeps_amount;
     txn_amount keep_amount;
+    struct slice key;    /* of a list of holds, as in lease_request */
     bool despite_signal; /* a clean-up */
     uint64_t timeout_us; /* 0: --timeout-ms */
 };
@@ -42,7 +43,7 @@ int lease_demand(struct lease_asker *asker, const char *noun, struct lease_quest
 /* Prints the answer to a write: JSON, or the id alone, or the version. */
 int lease_print_write(struct lease_asker *asker, bool id_alone);
 /* Prints every page of the leases or the holds. */
-int lease_print_list(struct lease_asker *asker, enum lease_op op);
+int lease_print_list(struct lease_asker *asker, struct lease_question question);
 /* Prints the answer about one hold: its state, and what is known of an open one. */
 int lease_print_hold(struct lease_asker *asker);
 void lease_print(struct lease_asker *asker, const struct kv_lease *lease);

@@ -205,7 +205,20 @@ static int show(struct lease_asker *asker, struct lease_question question,
 
 static int list(struct lease_asker *asker, struct lease_question question,
                 const struct lease_options *options) {
-    return lease_print_list(asker, LEASE_HOLD_LIST);
+    const struct config_list *keys = &options->parts;
+    if (keys->count > 1 || (keys->count == 1 && keys->items[0].text[0] == 0)) {
+        common_complain_text(asker->name, "give --key once and with a key, or leave it out");
+        return CMD_USAGE;
+    }
+    struct buf key = {0};
+    int exit_code = CMD_USAGE;
+    if (keys->count == 0 || kv_bytes(asker->session, "--key", keys->items[0].text, &key)) {
+        question.op = LEASE_HOLD_LIST;
+        question.key = slice_from_buf(&key);
+        exit_code = lease_print_list(asker, question);
+    }
+    buf_done(&key);
+    return exit_code;
 }
 
 #define PART(name, help) \
@@ -215,6 +228,9 @@ static int list(struct lease_asker *asker, struct lease_question question,
     PART("guard", "a condition that must hold, as for `flotilla write`"), WRITE_PARTS_FLAGS(PART)
 
 static const struct config_option plain[] = {KV_OPTIONS(struct lease_options)};
+static const struct config_option listing[] = {
+    PART("key", "only the holds that give back to this key, or have a step on it"),
+    KV_OPTIONS(struct lease_options)};
 static const struct config_option reserving[] = {
     WRITE_PARTS,
     PART("on-confirm", "'add|put|insert|delete KEY ...': a step that only the confirmation does"),
@@ -272,10 +288,13 @@ LEASE_SUBCOMMAND(
                 "with 1 if it never existed or its end is not on record.",
     .examples = "  flotilla hold show 1f6a03c2d94b7e85\n", TABLE_OPTIONS(plain),
     LEASE_OPERAND("ID"));
-LEASE_SUBCOMMAND(
-    list, "hold", "list", "list open holds and refused give-backs",
-    .synopsis = "Prints each hold with its remaining time, its give-back, and any refusal.",
-    .examples = "  flotilla hold list\n", TABLE_OPTIONS(plain));
+LEASE_SUBCOMMAND(list, "hold", "list", "list open holds and refused give-backs",
+                 .synopsis = "Prints each hold with its remaining time, its give-back, and any "
+                             "refusal. Without `admin` on the cluster you see only your own holds, "
+                             "and a note on standard error says if there are others.",
+                 .examples = "  flotilla hold list\n"
+                             "  flotilla hold list --key acct/ada\n",
+                 TABLE_OPTIONS(listing));
 
 static const struct command *const hold_parts[] = {&reserve_command,
                                                    &confirm_command,

@@ -57,7 +57,7 @@ static int show(struct lease_asker *asker, struct lease_question question,
 
 static int list(struct lease_asker *asker, struct lease_question question,
                 const struct lease_options *options) {
-    return lease_print_list(asker, LEASE_LIST);
+    return lease_print_list(asker, (struct lease_question){.op = LEASE_LIST});
 }
 
 /* A repeated put must be the same write, so the lease's id follows from the request. */

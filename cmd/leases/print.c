@@ -182,15 +182,20 @@ int lease_print_hold(struct lease_asker *asker) {
     return CMD_OK;
 }
 
-int lease_print_list(struct lease_asker *asker, enum lease_op op) {
-    struct lease_question question = {.op = op};
+int lease_print_list(struct lease_asker *asker, struct lease_question question) {
+    bool others_left_out = false;
     do {
         int exit_code = lease_ask(asker, question);
         if (exit_code != CMD_OK) return exit_code;
-        for (size_t i = 0; i < asker->answer->list_count; i++) {
+        for (size_t i = 0; i < asker->answer->list_count; i++)
             lease_print(asker, &asker->answer->list[i]);
-            question.id = asker->answer->list[i].id;
-        }
-    } while (asker->answer->more && asker->answer->list_count > 0);
+        others_left_out |= asker->answer->others_left_out;
+        question.id = asker->answer->resume_id;
+    } while (asker->answer->more && question.id != 0);
+    if (others_left_out)
+        common_complain_text(asker->name,
+                             "other users have holds%s, which are left out; listing them needs "
+                             "`admin` on the whole cluster",
+                             question.key.len > 0 ? " on this key" : "");
     return CMD_OK;
 }

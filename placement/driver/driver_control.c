@@ -107,6 +107,7 @@ static void list_holds(struct control_call *call) {
         if (slice_equal(history->holds[i].tenant, tenant)) call->own[count++] = history->holds[i];
     call->reply.holds = tenant.len > 0 ? call->own : history->holds;
     call->reply.hold_count = tenant.len > 0 ? count : history->hold_count;
+    call->reply.others_left_out = call->reply.hold_count < history->hold_count;
 }
 
 static void name_continuous_backup(struct control_call *call) {

@@ -36,15 +36,14 @@ static void describe_aborted(const struct inquiry *inquiry, struct buf *text) {
         buf_printf(text,
                    "no request with this id and the anchor %s was committed in the last 24 hours "
                    "(the request-window), and the id is used up there. This says nothing about a "
-                   "request with another "
-                   "anchor",
+                   "request with another anchor, or of another user",
                    log_bytes(slice_from_buf(&inquiry->anchor)));
     else
         buf_printf(
             text,
             "no transaction with this id was committed in the last 24 hours (the request-window), "
             "and the id is used up for transactions. This says nothing about a Put, Delete "
-            "or Write: ask with its anchor");
+            "or Write: ask with its anchor. Nor does it cover the ids of other users");
 }
 
 static void on_probed(void *ctx, const struct router_reply *reply) {

@@ -1,5 +1,6 @@
 /* What has become of an idempotency key. One read finds the row that a repeat would find (once.c).
  * It leaves no fence, and does not ask for the sums, because a status probe is a write. */
+#include "base/access/access.h"
 #include "router/coordinator/coordinator.h"
 #include "router/once/once.h"
 #include "router/once/record.h"
@@ -9,6 +10,20 @@ struct look_up {
     void *ctx;
     uint32_t row_count; /* the nameless row, and behind it that of a user */
 };
+
+struct slice router_once_owner(const struct router_request *request) {
+    const struct slice owner = request->once->owner;
+    if (owner.len == 0) return request->user;
+    ASSERT_CMP(request->op, ==, ROUTER_GET); /* nobody writes under another user's key */
+    return slice_equal(owner, SLICE_LITERAL(ACCESS_ROOT)) ? SLICE_EMPTY : owner;
+}
+
+bool router_once_check_owner(const struct router_once *once, struct buf *error) {
+    if (once->owner.len == 0 || access_name_valid(once->owner)) return true;
+    buf_printf(error, "the owner is a user's name: up to %d letters, digits and . - _ @",
+               ACCESS_NAME_BYTES_MAX);
+    return false;
+}
 
 static void answer(const struct look_up *look_up, const struct range_row *rows) {
     for (uint32_t i = 0; i < look_up->row_count; i++) {
@@ -41,8 +56,10 @@ static void on_rows(void *ctx, const struct router_reply *reply) {
     memory_free(look_up);
 }
 
-static enum router_code admit(const struct router *router, struct slice key, struct buf *error) {
-    if (key.len > 0 && key.len <= ROUTER_ONCE_KEY_BYTES_MAX)
+static enum router_code admit(const struct router *router, const struct router_once *once,
+                              struct buf *error) {
+    if (!router_once_check_owner(once, error)) return ROUTER_INVALID;
+    if (once->key.len > 0 && once->key.len <= ROUTER_ONCE_KEY_BYTES_MAX)
         return router_check_feature(router, FEATURE_IDEMPOTENCY_KEYS, error);
     buf_printf(error, "an idempotency key has 1 to %u bytes", ROUTER_ONCE_KEY_BYTES_MAX);
     return ROUTER_INVALID;
@@ -51,21 +68,22 @@ static enum router_code admit(const struct router *router, struct slice key, str
 void router_once_look_up(struct router *router, const struct router_request *request,
                          router_done_fn *done, void *ctx) {
     struct buf error = {0};
-    enum router_code code = admit(router, request->once->key, &error);
+    enum router_code code = admit(router, request->once, &error);
     if (code != ROUTER_OK) {
         done(ctx, &(struct router_reply){.code = code, .text = slice_from_buf(&error)});
         buf_done(&error);
         return;
     }
     struct arena scratch = {0};
+    const struct slice owner = router_once_owner(request);
     const struct slice keys[] = {router_once_row_key(&scratch, SLICE_EMPTY, request->once->key),
-                                 router_once_row_key(&scratch, request->user, request->once->key)};
+                                 router_once_row_key(&scratch, owner, request->once->key)};
     const struct router_request read = {.op = ROUTER_GET,
                                         .user = request->user,
                                         .deadline_us = request->deadline_us,
                                         .account = request->account,
                                         .is_admitted = request->is_admitted,
-                                        .key_count = request->user.len > 0 ? 2 : 1,
+                                        .key_count = owner.len > 0 ? 2 : 1,
                                         .keys = keys};
     struct look_up *look_up = MEMORY_NEW(struct look_up);
     *look_up = (struct look_up){.done = done, .ctx = ctx, .row_count = read.key_count};

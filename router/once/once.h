@@ -5,6 +5,11 @@
 
 #include "router/router.h"
 
+/* Whose idempotency key the request names. As with `user`, that of root is empty. */
+struct slice router_once_owner(const struct router_request *request);
+/* False, with a sentence in `error`: the `owner` of a look-up cannot be a user's name. */
+bool router_once_check_owner(const struct router_once *once, struct buf *error);
+
 /* As router_coordinator_submit, for a WRITE that has `once`. */
 void router_once_submit(struct router *router, const struct router_request *request,
                         router_done_fn *done, void *ctx);

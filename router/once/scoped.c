@@ -336,7 +336,7 @@ static struct run *run_new(struct router *router, const struct router_request *r
                         .is_admitted = request->is_admitted,
                         .narrowed = request->narrowed,
                         .is_look_up = request->op == ROUTER_GET,
-                        .own_id = id_of(user, request->once->key)};
+                        .own_id = id_of(router_once_owner(request), request->once->key)};
     if (user.len > 0) memcpy(run->bytes, user.data, user.len);
     memcpy(run->bytes + user.len, scope.data, scope.len);
     if (!run->is_look_up) run->fingerprint = fingerprint_of(router, request);
@@ -358,7 +358,7 @@ static bool is_sound(const struct router_request *request, struct buf *error) {
         buf_printf(error, "a scope is a key, and has 1 to %u bytes", TXN_KEY_BYTES_MAX);
         return false;
     }
-    return true;
+    return router_once_check_owner(once, error);
 }
 
 /* Before that version the scope must not be ignored: a repeat after the upgrade would be new. */
@@ -386,7 +386,7 @@ void router_scoped_submit(struct router *router, const struct router_request *re
     struct run *run = run_new(router, request);
     run->done = done;
     run->ctx = ctx;
-    if (run->user.len > 0 && router_may_have_plaintext_runs(router))
+    if (router_once_owner(request).len > 0 && router_may_have_plaintext_runs(router))
         look_among_plaintext(run, request);
     else if (run->is_look_up)
         read_record(run, &run->own_id, on_looked_up);

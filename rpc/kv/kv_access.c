@@ -113,6 +113,13 @@ enum router_code kv_access_check_permissions(const struct kv_caller *caller,
     return deny(caller, &check, error);
 }
 
+enum router_code kv_access_check_read(const struct kv_caller *caller, struct slice key,
+                                      struct buf *error) {
+    struct range_permission_check check = check_of(caller);
+    if (caller->user.len == 0 || range_permits_key(&check, ACCESS_READ, key)) return ROUTER_OK;
+    return deny(caller, &check, error);
+}
+
 enum router_code kv_access_check_span(const struct kv_caller *caller,
                                       enum access_permission permission, struct slice start,
                                       struct slice end, struct buf *error) {

@@ -99,11 +99,14 @@ static void look_up(struct kv_client *client, const struct router_once *once, ui
                     router_done_fn *done, void *ctx) {
     Flotilla__V1__LookUpRequest message = FLOTILLA__V1__LOOK_UP_REQUEST__INIT;
     struct pending *pending = kv_pending_new(client);
+    struct buf owner = buf_from_slice(once->owner);
     message.idempotency_key = rpc_bytes_from_slice(once->key);
     message.scope = rpc_bytes_from_slice(once->scope);
+    message.owner = buf_text(&owner);
     pending->done = done;
     pending->ctx = ctx;
     call_unary(pending, KV_METHOD("LookUp"), &message.base, timeout_us, on_looked_up);
+    buf_done(&owner);
 }
 
 /* ---- the public face ---- */

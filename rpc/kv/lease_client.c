@@ -58,6 +58,7 @@ Flotilla__V1__LeaseRequest *kv_lease_to_proto(struct arena *arena,
     message->id = request->id;
     message->ttl_ms = request->ttl_ms;
     message->with_keys = request->with_keys;
+    message->key = rpc_bytes_from_slice(request->key);
     if (request->command) {
         const struct router_request write = {
             .op = ROUTER_WRITE, .command = request->command, .once = request->once};
@@ -136,6 +137,8 @@ kv_lease_from_proto(struct arena *arena, const Flotilla__V1__LeaseResponse *in, 
                                        .key_count = in->n_keys,
                                        .list_count = in->n_list,
                                        .more = in->more,
+                                       .others_left_out = in->others_left_out,
+                                       .resume_id = in->resume_id,
                                        .steps_skipped = in->steps_skipped,
                                        .refused_key = rpc_slice_from_bytes(in->refused_key)};
     if ((unsigned)in->state <= LEASE_HOLD_UNKNOWN) answer->state = (enum lease_hold_state)in->state;
@@ -146,6 +149,8 @@ kv_lease_from_proto(struct arena *arena, const Flotilla__V1__LeaseResponse *in, 
     answer->list = ARENA_NEW_ARRAY(arena, struct kv_lease, in->n_list);
     for (size_t i = 0; i < in->n_list; i++)
         if (!read_lease(arena, in->list[i], &answer->list[i], error)) return NULL;
+    if (in->resume_id == 0 && in->n_list > 0) /* a server of release 0.4.0 does not tell it */
+        answer->resume_id = in->list[in->n_list - 1]->id;
     if (!in->write) return answer;
     Flotilla__V1__PipeReply written = FLOTILLA__V1__PIPE_REPLY__INIT;
     written.response_case = FLOTILLA__V1__PIPE_REPLY__RESPONSE_WRITE;

@@ -88,6 +88,8 @@ static Flotilla__V1__LeaseResponse *response_of(struct arena *arena,
     out->lease = lease_to_proto(arena, &reply->lease);
     out->write = write;
     out->more = reply->more;
+    out->resume_id = reply->resume_id;
+    out->others_left_out = reply->others_left_out;
     out->state = (Flotilla__V1__HoldState)reply->state;
     out->steps_skipped = reply->steps_skipped;
     out->refused_key = rpc_bytes_from_slice(reply->refused_key);
@@ -251,6 +253,15 @@ static enum router_code read_hold(const struct kv_caller *caller,
     return read_steps(caller, from->on_lapse, from->n_on_lapse, arena, error, &request->on_lapse);
 }
 
+/* The answer tells whether other users have holds on the key, which is like reading it. */
+static enum router_code check_listed_key(const struct kv_caller *caller, struct slice key,
+                                         struct buf *error) {
+    if (key.len == 0) return ROUTER_OK;
+    if (key.len <= TXN_KEY_BYTES_MAX) return kv_access_check_read(caller, key, error);
+    buf_printf(error, "the key has %zu bytes; the limit is %u", key.len, TXN_KEY_BYTES_MAX);
+    return ROUTER_INVALID;
+}
+
 /* NULL: the method takes all that the message has. */
 static const char *stray_field(enum lease_op op, const Flotilla__V1__LeaseRequest *message) {
     bool takes_ttl = op == LEASE_GRANT || op == LEASE_HOLD_RESERVE || op == LEASE_HOLD_EXTEND;
@@ -265,6 +276,7 @@ static const char *stray_field(enum lease_op op, const Flotilla__V1__LeaseReques
         return "give_back_ignores_bounds";
     if (message->write && message->write->n_hold_ends > 0) return "hold_ends";
     if (message->keep_amount[0] != 0 && op != LEASE_HOLD_CONFIRM) return "keep_amount";
+    if (message->key.len > 0 && op != LEASE_HOLD_LIST) return "key";
     if (message->n_keep > 0 && op != LEASE_HOLD_CONFIRM) return "keep";
     return message->n_step_amounts > 0 && op != LEASE_HOLD_CONFIRM ? "step_amounts" : NULL;
 }
@@ -307,9 +319,11 @@ static enum router_code begin(const struct question *question, struct arena *are
         .id = message->id,
         .ttl_ms = message->ttl_ms,
         .with_keys = message->with_keys,
+        .key = rpc_slice_from_bytes(message->key),
         .command = &command,
         .once = message->write ? kv_once_from_proto(arena, message->write) : NULL};
     code = read_hold(&caller, message, arena, error, &request);
+    if (code == ROUTER_OK) code = check_listed_key(&caller, request.key, error);
     if (code != ROUTER_OK) return code;
     if (op == LEASE_WRITE) return attach(&caller, request, arena, error);
     command.request_id = kv_request_ids_scope(&caller, command.request_id, arena);

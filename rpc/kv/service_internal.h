@@ -87,6 +87,8 @@ enum router_code kv_access_check_watch(const struct kv_caller *caller,
 /* Permissions alone, for a write that the audit rules have seen or will see. */
 enum router_code kv_access_check_permissions(const struct kv_caller *caller,
                                              const struct txn_command *command, struct buf *error);
+enum router_code kv_access_check_read(const struct kv_caller *caller, struct slice key,
+                                      struct buf *error);
 enum router_code kv_access_check_span(const struct kv_caller *caller,
                                       enum access_permission permission, struct slice start,
                                       struct slice end, struct buf *error);

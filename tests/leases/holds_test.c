@@ -139,7 +139,30 @@ Test(holds, belong_to_their_user) {
     cr_assert_eq(ASK(HOLD_RELEASE, .id = 7, .user = S("bob"))->reply.code, ROUTER_DENIED);
     cr_assert_eq(ASK(HOLD_LIST, .user = S("bob"))->reply.count, 0);
     cr_assert_eq(ASK(HOLD_LIST, .user = S("ann"))->reply.count, 1);
+    cr_assert(ASK(HOLD_LIST, .user = S("bob"))->reply.others_left_out);
+    cr_assert(ASK(HOLD_LIST, .user = S("bob"), .key = S("free"))->reply.others_left_out);
+    cr_assert_not(ASK(HOLD_LIST, .user = S("bob"), .key = S("sold"))->reply.others_left_out);
+    cr_assert_not(ASK(HOLD_LIST, .user = S("ann"))->reply.others_left_out);
+    cr_assert_not(ASK(HOLD_LIST, .user = S("bob"), .admin = true)->reply.others_left_out);
     EXPECT(DONE, HOLD_CONFIRM, .id = 7, .user = S("ann"));
+}
+
+Test(holds, are_listed_by_each_key_that_they_touch) {
+    const char *const keys[] = {"confirmed", "released", "lapsed", "free"};
+    struct txn_op steps[3];
+    for (size_t i = 0; i < 3; i++)
+        steps[i] = (struct txn_op){.kind = TXN_OP_DELETE, .key = S(keys[i])};
+    EXPECT(DONE, HOLD_RESERVE, .id = 6, .ttl_ms = 60000, .command = add("other", 1, ""));
+    EXPECT(DONE, HOLD_RESERVE, .id = 7, .ttl_ms = 60000, .command = add("free", -3, ""),
+           .step_count = 1, .steps = steps, .on_release = {1, &steps[1]},
+           .on_lapse = {1, &steps[2]});
+    for (size_t i = 0; i < 4; i++) {
+        const struct answer *listed = ASK(HOLD_LIST, .key = S(keys[i]));
+        cr_assert(listed->reply.count == 1 && listed->first.id == 7 && !listed->reply.more, "%s",
+                  keys[i]);
+    }
+    cr_assert_eq(ASK(HOLD_LIST, .key = S("fre"))->reply.count, 0);
+    cr_assert_eq(ASK(HOLD_LIST, .id = 7, .key = S("free"))->reply.count, 0);
 }
 
 Test(holds, bad_reservations_change_nothing) {

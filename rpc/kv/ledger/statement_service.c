@@ -56,6 +56,7 @@ static Flotilla__V1__BalanceResponse *write_balance(struct arena *arena,
     balance->sum = kv_amount_text(arena, from->sum);
     balance->gap = from->gap;
     balance->exact = from->exact;
+    balance->missing = from->missing;
     balance->at = from->at;
     return balance;
 }
