@@ -184,6 +184,9 @@ struct flotilla_report {
     size_t wide_number_count;
     bool standby; /* INVALID: the cluster is a standby, which takes no writes */
     const struct flotilla_decline *decline; /* with the refusal DECLINED; otherwise NULL */
+    /* After a balance, or a page with `closing`: the counter never existed, or was deleted with its
+     * journal. */
+    bool counter_missing;
 };
 
 const struct flotilla_report *flotilla_last(const struct flotilla *db);
@@ -272,6 +275,12 @@ enum flotilla_code flotilla_look_up_in_scope(struct flotilla *db,
                                              struct flotilla_bytes idempotency_key,
                                              struct flotilla_bytes scope, uint32_t timeout_ms,
                                              enum flotilla_outcome *ret_outcome);
+/* The same for a write of the user `owner`, since each user has idempotency keys of its own. NULL:
+ * the caller. Another user's name needs the permission admin on the cluster. */
+enum flotilla_code flotilla_look_up_of(struct flotilla *db, const char *owner,
+                                       struct flotilla_bytes idempotency_key,
+                                       struct flotilla_bytes scope, uint32_t timeout_ms,
+                                       enum flotilla_outcome *ret_outcome);
 
 struct flotilla_span_options {
     size_t size;

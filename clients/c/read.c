@@ -160,8 +160,18 @@ enum flotilla_code flotilla_look_up_in_scope(struct flotilla *db,
                                              struct flotilla_bytes idempotency_key,
                                              struct flotilla_bytes scope, uint32_t timeout_ms,
                                              enum flotilla_outcome *ret_outcome) {
+    return flotilla_look_up_of(db, NULL, idempotency_key, scope, timeout_ms, ret_outcome);
+}
+
+enum flotilla_code flotilla_look_up_of(struct flotilla *db, const char *owner,
+                                       struct flotilla_bytes idempotency_key,
+                                       struct flotilla_bytes scope, uint32_t timeout_ms,
+                                       enum flotilla_outcome *ret_outcome) {
+    if (owner && owner[0] == 0)
+        return library_report_invalid(db, "the owner is empty; give a user's name, or NULL");
     const struct router_once once = {.key = library_slice(idempotency_key),
-                                     .scope = library_slice(scope)};
+                                     .scope = library_slice(scope),
+                                     .owner = owner ? slice_from_text(owner) : SLICE_EMPTY};
     const struct router_request request = {.op = ROUTER_GET, .once = &once};
     library_read(db->client, &request, library_timeout_us(timeout_ms), on_looked_up,
                  &(struct look_up){db, ret_outcome});

@@ -52,7 +52,10 @@ static bool read_page(struct flotilla *db, const struct router_statement_request
     if (router_statement_init(&statement, request, &error) == STATUS_OK)
         code = library_statement(db->client, &statement, library_timeout_us(timeout_ms), &error);
     library_report_text(db, library_code(code), slice_from_buf(&error));
-    if (code == ROUTER_OK) *ret_page = copy_page(library_report_arena(db), &statement);
+    if (code == ROUTER_OK) {
+        *ret_page = copy_page(library_report_arena(db), &statement);
+        db->reports.last.counter_missing = statement.closing.missing;
+    }
     router_statement_done(&statement);
     buf_done(&error);
     return code == ROUTER_OK;

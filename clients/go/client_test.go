@@ -169,6 +169,14 @@ func TestAKeyWithAScopeIsFoundOnlyThere(t *testing.T) {
 	equal(t, []any{again.Replayed, again.StepsDiffered, again.Numbers}, "[true true [5]]")
 	equal(t, must(db.LookUpInScope(ctx, "scoped", "scoped")).Version, first.Version)
 	equal(t, must(db.LookUp(ctx, "scoped")) == nil, true)
+	equal(t, must(db.LookUpOf(ctx, "root", "scoped", "scoped")).Version, first.Version)
+	fails(t, errorOf(db.LookUpOf(ctx, "no name", "scoped", "scoped")), flotilla.ErrInvalid)
+}
+
+func TestAMissingCounterIsNotAnEmptyOne(t *testing.T) {
+	must(db.Write(ctx, steps{flotilla.Add("empty", 0)}))
+	equal(t, must(db.Balance(ctx, "empty", 0)).Missing, false)
+	equal(t, must(db.Balance(ctx, "emtpy", 0)).Missing, true)
 }
 
 func TestBadCallsChangeNothing(t *testing.T) {
@@ -326,6 +334,8 @@ func TestHolds(t *testing.T) {
 	equal(t, must(flotilla.ParseHoldID(hold.ID.String())), hold.ID)
 	equal(t, must(db.Extend(ctx, hold.ID, 3*time.Hour)) > 2*time.Hour, true)
 	equal(t, must(db.Holds(ctx))[0].GiveBack, "[{held 10}]")
+	equal(t, must(db.ListHolds(ctx, flotilla.HoldQuery{Key: "voided"})).Holds[0].ID, hold.ID)
+	equal(t, must(db.ListHolds(ctx, flotilla.HoldQuery{Key: "untouched"})), "{[] false}")
 	if status, err := db.Release(ctx, hold.ID); !errors.Is(err, flotilla.ErrUnknown) { // a stall
 		equal(t, must(status, err).State, flotilla.HoldReleased)
 	}

@@ -147,24 +147,45 @@ func (c *Client) HoldStatus(ctx context.Context, id HoldID) (HoldStatus, error) 
 }
 
 // Holds lists the holds whose amounts are neither kept nor back. It reads them in pages, each at
-// its own moment.
-func (c *Client) Holds(ctx context.Context) (holds []HoldStatus, _ error) {
-	request := &kv.LeaseRequest{}
+// its own moment. It leaves out those of other users; ListHolds tells whether there are any.
+func (c *Client) Holds(ctx context.Context) ([]HoldStatus, error) {
+	list, err := c.ListHolds(ctx, HoldQuery{})
+	return list.Holds, err
+}
+
+// A HoldQuery chooses holds. Its zero value asks for all.
+type HoldQuery struct {
+	Key string // only those that give back to this key or have a step on it; it must be readable
+}
+
+// A HoldList has the caller's holds, or for an administrator those of all users.
+type HoldList struct {
+	Holds         []HoldStatus
+	OthersLeftOut bool // other users have such holds too
+}
+
+// ListHolds is Holds with a query.
+func (c *Client) ListHolds(ctx context.Context, query HoldQuery) (list HoldList, _ error) {
+	request := &kv.LeaseRequest{Key: []byte(query.Key)}
 	for {
 		page, err := callLease(c.reading(ctx), "ListHolds", request)
 		if err != nil {
-			return holds, err
+			return list, err
 		}
 		for _, hold := range page.List {
 			state := HoldOpen
 			if hold.Refusal != "" {
 				state = HoldGiveBackRefused
 			}
-			holds = append(holds, statusOf(hold, state, false))
+			list.Holds = append(list.Holds, statusOf(hold, state, false))
 			request.Id = hold.Id // the next page begins behind it
 		}
+		list.OthersLeftOut = list.OthersLeftOut || page.OthersLeftOut
 		if !page.More {
-			return holds, nil
+			return list, nil
+		}
+		if page.ResumeId != 0 {
+			request.Id = page.ResumeId
 		}
 	}
 }

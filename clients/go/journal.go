@@ -35,6 +35,7 @@ type Balance struct {
 	// Gap says that the journal misses a change near that moment, so the sum may only be that of
 	// the entry before, or 0. Exact says that the counter held it at the moment that was asked for.
 	Gap, Exact bool
+	Missing    bool // the counter never existed, or was deleted with its journal
 }
 
 // A StatementQuery chooses a page of a journal. Its zero value asks for the oldest 100 entries.
@@ -91,5 +92,5 @@ func balanceOf(b *kv.BalanceResponse) *Balance {
 	if b.GetSum() == "" {
 		return nil
 	}
-	return &Balance{decode(b.Sum, 0), Version(b.At), b.Gap, b.Exact}
+	return &Balance{decode(b.Sum, 0), Version(b.At), b.Gap, b.Exact, b.Missing}
 }

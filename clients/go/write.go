@@ -135,6 +135,17 @@ func (c *Client) LookUpInScope(ctx context.Context,
 	return c.lookUp(ctx, request)
 }
 
+// LookUpOf is LookUp for a write of the user owner, since each user has idempotency keys of its
+// own. Another user's name needs the permission admin. The scope is empty if the write had none.
+func (c *Client) LookUpOf(ctx context.Context,
+	owner, idempotencyKey, scope string) (*Written, error) {
+	if owner == "" {
+		return nil, invalid("the owner is empty; give a user's name, or call LookUp")
+	}
+	return c.lookUp(ctx, &kv.LookUpRequest{
+		IdempotencyKey: []byte(idempotencyKey), Scope: []byte(scope), Owner: owner})
+}
+
 func (c *Client) lookUp(ctx context.Context, request *kv.LookUpRequest) (*Written, error) {
 	answer, err := unary[kv.LookUpResponse](c.reading(ctx), "LookUp", request)
 	if err != nil {

@@ -23,7 +23,7 @@ import { Session } from "./session";
 import type { Transaction } from "./transaction";
 import {
   checkOptions, toBytes, toIdempotencyKey, toMoment, toMs, toScope, toWaitMs, type Abortable,
-  type CallOptions, type Data, type Hold, type HoldStatus, type Moment, type OpenHold, type Row,
+  type CallOptions, type Data, type Hold, type HoldStatus, type Moment, type Row,
   type Span, type Written,
 } from "./values";
 import { Watch, type WatchOptions } from "./watch";
@@ -291,14 +291,15 @@ export class Client {
 
   /**
    * What became of an idempotency key, which it does not use up. Undefined: no run is decided so
-   * far, but one that is under way may still be done. Give the `scope` that the write had.
+   * far, but one that is under way may still be done. Give the `scope` that the write had. Each
+   * user has keys of its own; with the permission `admin`, `owner` names another user.
    */
   async lookUp(
-    idempotencyKey: Data, options: CallOptions & ScopeOptions = {},
+    idempotencyKey: Data, options: CallOptions & ScopeOptions & { owner?: string } = {},
   ): Promise<KeyOutcome | undefined> {
-    checkOptions(options, "scope", ...CALL_OPTIONS);
+    checkOptions(options, "scope", "owner", ...CALL_OPTIONS);
     const key = toIdempotencyKey(idempotencyKey);
-    const where = toScope(options.scope, key);
+    const where = { ...toScope(options.scope, key), owner: options.owner };
     const answer = await lookUp(this.session, key, this.session.reading(options), where);
     return answer && keyOutcomeOf(answer);
   }
@@ -385,8 +386,8 @@ export class Client {
   }
 
   /** The open holds, and those whose give-back was refused. `timeoutMs` applies to each page. */
-  holds(options: CallOptions = {}): AsyncIterable<OpenHold> {
-    checkOptions(options, ...CALL_OPTIONS);
+  holds(options: holds.HoldsOptions = {}): holds.OpenHolds {
+    checkOptions(options, "key", ...CALL_OPTIONS);
     return holds.list(this.session, options);
   }
 }

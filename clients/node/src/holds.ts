@@ -44,6 +44,16 @@ export interface HoldEnd extends Pick<Part, "keepAmount"> {
   release?: boolean;
 }
 
+export interface HoldsOptions extends CallOptions {
+  /** Only the holds that give back to this key, or have a step on it. It must be readable. */
+  key?: Data;
+}
+
+export interface OpenHolds extends AsyncIterable<OpenHold> {
+  /** Read it after the loop: other users have such holds too, which the caller may not see. */
+  readonly othersLeftOut: boolean;
+}
+
 type HoldMethod = `${"Reserve" | "Confirm" | "Release" | "Extend" | "Get"}Hold` | "ListHolds";
 
 const ENDS: Partial<Record<HoldState, string>> = {
@@ -203,14 +213,22 @@ export async function status(
   });
 }
 
-export async function* list(session: Session, options: CallOptions): AsyncIterable<OpenHold> {
-  for (let id = 0n, more = true; more;) {
-    const page = await call(session, "ListHolds", { id: String(id) }, session.reading(options));
-    for (const hold of page.list) {
-      id = BigInt(hold.id);
-      const refusal = hold.refusal || undefined;
-      yield withJson({ id, name: nameOf(id), ...remainsOf(hold), refusal });
+export function list(session: Session, options: HoldsOptions): OpenHolds {
+  const key = options.key === undefined ? undefined : toBytes(options.key);
+  if (key?.length === 0) throw new Invalid("the key is empty; give a key, or leave it out");
+  async function* read(): AsyncIterable<OpenHold> {
+    for (let id = "0", more = true; more;) {
+      const page = await call(session, "ListHolds", { id, key }, session.reading(options));
+      found.othersLeftOut ||= page.othersLeftOut;
+      for (const hold of page.list) {
+        id = hold.id;
+        const refusal = hold.refusal || undefined;
+        yield withJson({ id: BigInt(id), name: nameOf(BigInt(id)), ...remainsOf(hold), refusal });
+      }
+      if (page.resumeId !== "0") id = page.resumeId;
+      more = page.more;
     }
-    more = page.more;
   }
+  const found = Object.assign(read(), { othersLeftOut: false as boolean });
+  return found;
 }

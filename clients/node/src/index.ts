@@ -10,7 +10,7 @@ export {
   Standby, Unavailable, Unknown,
 } from "./errors";
 export type { HoldState, Reason } from "./errors";
-export type { Amounts, HoldEnd } from "./holds";
+export type { Amounts, HoldEnd, HoldsOptions, OpenHolds } from "./holds";
 export type { Balance, Entry, Statement, StatementOptions } from "./journals";
 export type { Lease, Lock } from "./leases";
 export { Damaged, Declined, Mismatch, NotFound } from "./ledger/answers";

@@ -50,6 +50,11 @@ export interface Balance {
   exact: boolean;
   /** That moment, or an earlier one if the cluster has not reached it. */
   at: bigint;
+  /**
+   * Only if the counter never existed, or was deleted with its journal. It is not enumerable, so
+   * that the balance still equals and prints as an object of the other four.
+   */
+  missing?: true;
 }
 
 /** A page of a counter's journal. */
@@ -72,8 +77,9 @@ function entryOf(told: JournalEntry): Entry {
   return withJson(entry);
 }
 
-function balanceOf({ sum, gap, exact, at }: BalanceResponse): Balance {
-  return withJson({ sum: BigInt(sum), gap, exact, at: BigInt(at) });
+function balanceOf({ sum, gap, exact, at, missing }: BalanceResponse): Balance {
+  const told = withJson({ sum: BigInt(sum), gap, exact, at: BigInt(at) });
+  return missing ? Object.defineProperty(told, "missing", { value: true }) : told;
 }
 
 export async function statement(

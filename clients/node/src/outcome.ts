@@ -39,8 +39,13 @@ export function toQuestion(request: Data | Unknown, key: Data | undefined): Ques
 }
 
 export async function lookUp(
-  session: Session, idempotencyKey: Buffer, attempts: Attempts, where: { scope?: Buffer } = {},
+  session: Session, idempotencyKey: Buffer, attempts: Attempts,
+  where: { scope?: Buffer; owner?: string } = {},
 ): Promise<WriteResponse | undefined> {
+  if (where.owner !== undefined && typeof where.owner !== "string") {
+    throw new TypeError("owner is a user's name, as a string");
+  }
+  if (where.owner === "") throw new Invalid("the owner is empty; give a name, or leave it out");
   const request = { idempotencyKey, ...where };
   const { found, outcome } = await session.unary(KEY_VALUE.LookUp, request, attempts);
   return found ? promised(outcome) : undefined;

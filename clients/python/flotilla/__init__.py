@@ -9,6 +9,7 @@ from ._client import AsyncClient
 from ._errors import (Cause, Compacted, Conflict, Damaged, Declined, Denied, Error, HistoryBroken,
                       HoldState, Invalid, Mismatch, NotDone, NotFound, Refused, Standby,
                       Unavailable, Unknown)
+from ._holds import OpenHolds
 from ._journals import Balance, Entry, Statement
 from ._leases import AsyncLease, AsyncLock
 from ._ledger import AsyncLedger
@@ -35,8 +36,8 @@ __all__ = [
     "Compacted", "Conflict", "Damaged", "Data", "Declined", "Denied", "Entry", "Error", "Event",
     "HistoryBroken", "Hold", "HoldState", "HoldStatus", "Invalid", "KeyOutcome", "Lease", "Ledger",
     "Legs", "Listing", "Lock", "Mismatch", "Moment", "NewTransfer", "NotDone", "NotFound",
-    "OpenHold", "Outcome", "Refused", "Row", "Scan", "Standby", "Statement", "Step", "Transaction",
-    "Transfer", "TransferOutcome", "Unavailable", "Unknown", "Watch", "Written", "add", "confirm",
-    "delete", "if_absent", "if_equals", "if_exists", "if_unchanged", "if_version", "insert", "put",
-    "release", "tuples",
+    "OpenHold", "OpenHolds", "Outcome", "Refused", "Row", "Scan", "Standby", "Statement", "Step",
+    "Transaction", "Transfer", "TransferOutcome", "Unavailable", "Unknown", "Watch", "Written",
+    "add", "confirm", "delete", "if_absent", "if_equals", "if_exists", "if_unchanged", "if_version",
+    "insert", "put", "release", "tuples",
 ]

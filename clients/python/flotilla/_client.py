@@ -15,6 +15,7 @@ from . import _leases as leases
 from . import _turns as turns
 from . import _writes as writes
 from ._errors import Invalid, Unknown
+from ._holds import OpenHolds
 from ._leaders import Leaders
 from ._ledger import AsyncLedger
 from ._reads import AsyncScan, Mode, get_all, row_of, to_mode
@@ -22,8 +23,8 @@ from ._runs import Runs, check_function, finished, runs_of
 from ._server import Identity, Server
 from ._session import Local, Session
 from ._transaction import AsyncTransaction
-from ._values import (Committed, Data, Hold, HoldStatus, KeyOutcome, Moment, OpenHold, Outcome, Row,
-                      T, Written, to_bytes, to_flag, to_int64, to_moment, to_span, to_version)
+from ._values import (Committed, Data, Hold, HoldStatus, KeyOutcome, Moment, Outcome, Row, T,
+                      Written, to_bytes, to_flag, to_int64, to_moment, to_span, to_version)
 from ._watch import AsyncWatch
 from .v1 import kv_pb2 as kv
 
@@ -238,10 +239,12 @@ class AsyncClient:
         return await errands.outcome(self._session, errands.question_of(request_id, key), timeout)
 
     async def look_up(self, idempotency_key: Data, *, scope: Data | None = None,
-                      timeout: float | None = None) -> KeyOutcome | None:
+                      owner: str | None = None, timeout: float | None = None) -> KeyOutcome | None:
         """The outcome of the key's first run. It does not use the key up, so after None a run that
-        is under way may still be done. Give the `scope` that the write had."""
-        return await errands.look_up(self._session, idempotency_key, timeout, scope)
+        is under way may still be done. Give the `scope` that the write had.
+
+        Each user has keys of its own. With the permission `admin`, `owner` names another user."""
+        return await errands.look_up(self._session, idempotency_key, timeout, scope, owner)
 
     async def transact(self, function: Callable[[AsyncTransaction], Awaitable[T]], *,
                        request_id: Data | None = None, idempotency_key: Data | None = None,
@@ -333,7 +336,8 @@ class AsyncClient:
         """What became of the hold. Its end is kept for as long as a request id."""
         return await holds.status(self._session, hold, timeout)
 
-    async def holds(self, *, timeout: float | None = None) -> list[OpenHold]:
+    async def holds(self, *, key: Data | None = None,
+                    timeout: float | None = None) -> OpenHolds:
         """The holds that have not ended. It reads them in pages, each at its own moment and with
-        its own `timeout`."""
-        return await holds.list_open(self._session, timeout)
+        its own `timeout`. With `key`, only those that give back to it or have a step on it."""
+        return await holds.list_open(self._session, timeout, key)

@@ -95,9 +95,11 @@ async def outcome(session: Session, request: kv.OutcomeRequest, timeout: float |
 
 
 async def look_up(session: Session, key: Data, timeout: float | None,
-                  scope: Data | None = None) -> KeyOutcome | None:
+                  scope: Data | None = None, owner: str | None = None) -> KeyOutcome | None:
+    if owner == "":
+        raise Invalid("the owner is empty; give a user's name, or None for your own keys")
     request = kv.LookUpRequest(idempotency_key=to_idempotency_key(key, None),
-                               scope=to_scope(scope, key))
+                               scope=to_scope(scope, key), owner=owner)
     answer = kv.LookUpResponse.FromString(await session.unary(
         "LookUp", request.SerializeToString(), session.reading(timeout), False))
     if not answer.found:

@@ -115,12 +115,21 @@ async def status(session: Session, hold: int | str, timeout: float | None) -> Ho
     return status_of(answer, "unknown")
 
 
-async def list_open(session: Session, timeout: float | None) -> list[OpenHold]:
-    found: list[OpenHold] = []
+class OpenHolds(list[OpenHold]):
+    """With `others_left_out`, other users have such holds too, which the caller may not see."""
+
+    others_left_out = False
+
+
+async def list_open(session: Session, timeout: float | None, key: Data | None = None) -> OpenHolds:
+    found, request = OpenHolds(), kv.LeaseRequest(key=None if key is None else to_bytes(key))
+    if key is not None and not request.key:  # the server would list all
+        raise Invalid("the key is empty; give a key, or None for all holds")
     while True:
-        request = kv.LeaseRequest(id=found[-1].id if found else 0)
         page = await call(session, "ListHolds", request, session.reading(timeout))
         found += (OpenHold(hold.id, hold.left_ms / 1000, give_back_of(hold), hold.refusal or None)
                   for hold in page.list)
+        found.others_left_out |= page.others_left_out
         if not page.more:
             return found
+        request.id = page.resume_id or found[-1].id

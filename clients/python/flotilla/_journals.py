@@ -54,8 +54,20 @@ ENTRY_CLASSES: dict[int, type[Entry]] = {kv.JournalEntry.IMPORTED: ImportedEntry
                                          kv.JournalEntry.OPENING: OpeningEntry}
 
 
+class MayBeMissing:
+    """A released dataclass never gains a field, and its results must compare as they did."""
+
+    __slots__ = ("_missing",)
+
+    @property
+    def missing(self) -> bool:
+        """The counter never existed, or was deleted with its journal. This is no field, so a copy
+        of the balance does not have it."""
+        return getattr(self, "_missing", False)
+
+
 @dataclasses.dataclass(frozen=True, slots=True)
-class Balance:
+class Balance(MayBeMissing):
     """What a counter held at the version `at`. With `gap`, the journal misses a change near that
     moment, and `sum` may only be that of the entry before, or 0.
 
@@ -90,7 +102,9 @@ def entry_of(told: kv.JournalEntry) -> Entry:
 
 
 def balance_of(answer: kv.BalanceResponse) -> Balance:
-    return Balance(int(answer.sum), answer.gap, answer.exact, answer.at)
+    told = Balance(int(answer.sum), answer.gap, answer.exact, answer.at)
+    object.__setattr__(told, "_missing", answer.missing)
+    return told
 
 
 def statement_request(key: Data, after: Moment | None, until: Moment | None, newest_first: bool,

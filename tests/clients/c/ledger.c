@@ -121,6 +121,9 @@ Test(ledger, a_statement_has_pages_gaps_and_past_balances) {
     cr_assert_str_eq(balance.sum, "5");
     OK(flotilla_balance(db, T("book"), flotilla_version_of_time(0), 0, &balance));
     cr_assert_str_eq(balance.sum, "0");
+    cr_assert_not(flotilla_last(db)->counter_missing);
+    OK(flotilla_balance(db, T("boook"), 0, 0, &balance));
+    cr_assert(flotilla_last(db)->counter_missing && balance.exact);
     options.cursor = "nonsense";
     EXPECT(flotilla_statement(db, T("book"), &options, &page), FLOTILLA_INVALID);
 }
@@ -155,6 +158,9 @@ Test(ledger, a_key_with_a_scope_is_found_only_there) {
     cr_assert(flotilla_last(db)->replayed && flotilla_last(db)->steps_differed);
     OK(flotilla_look_up_in_scope(db, T("fee"), T("fees"), 0, &outcome));
     cr_assert_eq(outcome, FLOTILLA_OUTCOME_DONE);
+    OK(flotilla_look_up_of(db, "root", T("fee"), T("fees"), 0, &outcome));
+    cr_assert_eq(outcome, FLOTILLA_OUTCOME_DONE);
+    EXPECT(flotilla_look_up_of(db, "no name", T("fee"), T("fees"), 0, &outcome), FLOTILLA_INVALID);
     OK(flotilla_look_up(db, T("fee"), 0, &outcome));
     cr_assert_eq(outcome, FLOTILLA_OUTCOME_NONE);
     options.idempotency_key = T("");

@@ -128,6 +128,24 @@ withKeys("a key with a scope is found only there", async ({ db, key, payee, numb
   assert.deepEqual(await numbers(), [-5n, 5n]);
 });
 
+withKeys("nothing passes for empty that is only out of sight", async ({ db, key, payee }) => {
+  const missing = await db.balance(`${key}/never`);
+  assert.deepEqual(missing, { sum: 0n, gap: false, exact: true, at: missing.at });
+  assert.equal(missing.missing, true);
+  const { id } = await db.hold(
+    [add(key, 0)], { ttlMs, onConfirm: [add(payee, 1)], idempotencyKey: key });
+  assert.equal((await db.balance(key)).missing, undefined);
+  assert.equal((await db.lookUp(key, { owner: "root" }))?.done, true);
+  await assert.rejects(db.lookUp(key, { owner: "no name" }), Invalid);
+  for (const [touched, ids] of [[payee, [id]], [`${key}/never`, []]]) {
+    const holds = db.holds({ key: touched });
+    const found = [];
+    for await (const hold of holds) found.push(hold.id);
+    assert.deepEqual([found, holds.othersLeftOut], [ids, false]);
+  }
+  assert.throws(() => db.holds({ key: "" }), Invalid);
+});
+
 withKeys("giving up is reported as done only for a true repeat", async ({ db, key, payee }) => {
   const printed = { idempotencyKey: key, fingerprint: "50" };
   const stepped = { idempotencyKey: payee, sameSteps: true };
