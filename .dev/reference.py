@@ -20,7 +20,8 @@ SERVERS = ("placement", "node", "router")
 # A metric with one of these labels appears at its first use.
 LATE_METRICS = ("flotilla_range_write_seconds", "flotilla_range_follower_append_seconds",
                 "flotilla_cluster_node_up")
-TOPICS = {"cluster": "The whole cluster", "placement": "Placement", "range": "Ranges",
+TOPICS = {"client": "Clients' calls", "cluster": "The whole cluster",
+          "placement": "Placement", "range": "Ranges",
           "router": "Routing and transactions", "storage": "Storage", "rpc": "Network and security",
           "http": "HTTP", "": "The process"}
 

@@ -1,6 +1,7 @@
 #include "console/cluster.h"
 
 #include "base/assert.h"
+#include "base/numbers.h"
 #include "base/telemetry/process.h"
 #include "cmd/common.h"
 #include "placement/report/status_print.h"
@@ -13,6 +14,7 @@
 /* After a longer pause nobody knows whether a finding has held all the time. */
 #define WATCH_PAUSE_US_MAX 10000000u
 /* Rounds of the largest cluster take less. */
+#define CLIENT_LATENCY_MS 9000U /* before the newest round */
 #define LOAD_AGE_MS_MAX 20000u
 
 void console_status_done(struct console_status *status) {
@@ -36,6 +38,10 @@ void console_add_load(const struct console_column *column, cJSON *object) {
     add_rate(object, "reads_per_s", column, RANGE_READS);
     json_add_known(object, "write_p50_us", console_latency_quantile(column->write_latency, 0.5));
     json_add_known(object, "write_p99_us", console_latency_quantile(column->write_latency, 0.99));
+    json_add_known(object, "client_write_p50_us",
+                   console_latency_quantile(column->client_write_latency, 0.5));
+    json_add_known(object, "client_write_p99_us",
+                   console_latency_quantile(column->client_write_latency, 0.99));
     json_add_u64(object, "nodes_missing", column->nodes_missing);
 }
 
@@ -124,12 +130,28 @@ static void add_members(struct placement_driver *driver, uint64_t now_us,
     placement_report_count_members(&status->report, &list, status->json);
 }
 
+/* While a lock holds up the clients, few of their writes end, and most rounds have none. */
+static void widen_client_latency(const struct console_history *history,
+                                 struct console_column *newest) {
+    uint64_t end_ms = newest->begin_ms;
+    const struct console_period before = {end_ms - min_u64(end_ms, CLIENT_LATENCY_MS), end_ms};
+    struct console_selection selection;
+    console_history_select(history, before, &selection);
+    for (uint32_t i = 0; i < selection.count; i++)
+        for (uint32_t bucket = 0; bucket < METRIC_HISTOGRAM_BUCKETS; bucket++)
+            newest->client_write_latency[bucket] +=
+                selection.columns[i]->client_write_latency[bucket];
+}
+
 static void add_newest_load(const struct console_history *history, uint64_t now_us, cJSON *status) {
     const struct console_column *column = console_history_newest(history);
-    if (column && column->end_ms + LOAD_AGE_MS_MAX > now_us / 1000)
-        console_add_load(column, json_add_object(status, "load"));
-    else
+    if (!column || column->end_ms + LOAD_AGE_MS_MAX <= now_us / 1000) {
         json_add_null(status, "load");
+        return;
+    }
+    struct console_column shown = *column; /* borrows what that owns */
+    widen_client_latency(history, &shown);
+    console_add_load(&shown, json_add_object(status, "load"));
 }
 
 /* Replaces the JSON and the report by placement's status, as `flotilla admin status` gets it. */

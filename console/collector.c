@@ -1,5 +1,7 @@
 #include "console/collector.h"
 
+#include <stdio.h>
+
 #include "base/memory.h"
 #include "rpc/node/node_status.h"
 
@@ -73,6 +75,31 @@ static void renew_waits(struct console_node *node, const struct rpc_node_activit
     node->waits.total = activity->waits.total;
 }
 
+static void add_slow(struct console_collector *collector, const struct console_slow_write *slow) {
+    collector->slow[collector->slow_count++ % CONSOLE_SLOW_WRITES_MAX] = *slow;
+}
+
+/* `origin` names the server. */
+static void add_client_writes(struct console_collector *collector,
+                              const struct rpc_client_writes *writes,
+                              struct console_slow_write origin) {
+    for (uint32_t i = 0; i < METRIC_HISTOGRAM_BUCKETS; i++)
+        collector->column.client_write_latency[i] += writes->latency[i];
+    origin.is_call = true;
+    for (uint32_t i = 0; i < writes->slow_count; i++) {
+        origin.call = writes->slow[i];
+        add_slow(collector, &origin);
+    }
+}
+
+void console_collector_hear_router(struct console_collector *collector,
+                                   const struct rpc_router_report *report) {
+    if (collector->begun_us == 0) return; /* No round would end. */
+    struct console_slow_write origin = {0};
+    (void)snprintf(origin.router, sizeof(origin.router), "%s", report->address); /* or cut */
+    add_client_writes(collector, &report->client_writes, origin);
+}
+
 static void take(struct console_node *node, const struct rpc_node_activity *activity) {
     struct console_collector *collector = node->collector;
     node->hearing = CONSOLE_TOLD;
@@ -82,8 +109,10 @@ static void take(struct console_node *node, const struct rpc_node_activity *acti
     add_to_column(&collector->column, activity);
     add_sample(&collector->column, node);
     for (uint32_t i = 0; i < activity->store.slow_count; i++)
-        collector->slow[collector->slow_count++ % CONSOLE_SLOW_WRITES_MAX] =
-            (struct console_slow_write){node->by_id.id, activity->store.slow[i]};
+        add_slow(collector, &(struct console_slow_write){.node_id = node->by_id.id,
+                                                         .write = activity->store.slow[i]});
+    add_client_writes(collector, &activity->client_writes,
+                      (struct console_slow_write){.node_id = node->by_id.id});
 }
 
 static void end_round(struct console_collector *collector) {

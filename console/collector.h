@@ -5,10 +5,12 @@
 #ifndef FLOTILLA_CONSOLE_COLLECTOR_H
 #define FLOTILLA_CONSOLE_COLLECTOR_H
 
+#include "base/address.h"
 #include "base/containers/hashmap.h"
 #include "console/history.h"
 #include "placement/placement.h"
 #include "rpc/node/node_activity.h"
+#include "rpc/placement/router_report.h"
 
 #define CONSOLE_SLOW_WRITES_MAX 256u
 
@@ -42,8 +44,13 @@ struct console_node {
 };
 
 struct console_slow_write {
-    uint64_t node_id;
-    struct range_slow_write write;
+    uint64_t node_id;                   /* 0: a router has told of it */
+    char router[ADDRESS_BYTES_MAX + 1]; /* where that one listens */
+    bool is_call;                       /* a client's whole call, not one command at a leader */
+    union {
+        struct rpc_slow_write call;
+        struct range_slow_write write;
+    };
 };
 
 struct console_collector {
@@ -69,6 +76,9 @@ struct console_collector {
 void console_collector_start(struct console_collector *collector, struct rpc_loop *loop,
                              struct placement_driver *driver);
 void console_collector_done(struct console_collector *collector);
+/* Adds the writes of a router's clients to the round that is next to end. */
+void console_collector_hear_router(struct console_collector *collector,
+                                   const struct rpc_router_report *report);
 /* NULL: it is not known. */
 const struct console_node *console_collector_node(const struct console_collector *collector,
                                                   uint64_t node_id);

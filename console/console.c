@@ -239,8 +239,10 @@ static void ask(void *ctx, const struct rpc_console_query *query, rpc_console_an
 
 /* ---- life ---- */
 
-static void hear_router(void *routers, const struct rpc_router_report *report) {
-    console_routers_hear(routers, report, clock_monotonic_us(clock_system()));
+static void hear_router(void *ctx, const struct rpc_router_report *report) {
+    struct console *console = ctx;
+    console_routers_hear(&console->routers, report, clock_monotonic_us(clock_system()));
+    console_collector_hear_router(&console->collector, report);
 }
 
 struct console *console_new(struct rpc_loop *loop, struct rpc_server *server,
@@ -251,7 +253,7 @@ struct console *console_new(struct rpc_loop *loop, struct rpc_server *server,
     console->driver = driver;
     console->service = (struct rpc_console_service){.ask = ask, .ctx = console};
     rpc_console_serve(server, &console->service);
-    console->router_listener = (struct rpc_router_listener){hear_router, &console->routers};
+    console->router_listener = (struct rpc_router_listener){hear_router, console};
     rpc_router_reports_serve(server, &console->router_listener);
     console_collector_start(&console->collector, loop, driver);
     return console;

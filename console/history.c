@@ -37,8 +37,10 @@ static void absorb(struct console_column *wide, const struct console_column *col
         wide->operations[kind] += column->operations[kind];
         key_counts_add_all(&wide->keys[kind], &column->keys[kind], 1);
     }
-    for (uint32_t i = 0; i < METRIC_HISTOGRAM_BUCKETS; i++)
+    for (uint32_t i = 0; i < METRIC_HISTOGRAM_BUCKETS; i++) {
         wide->write_latency[i] += column->write_latency[i];
+        wide->client_write_latency[i] += column->client_write_latency[i];
+    }
     for (uint32_t i = 0; i < column->nodes.count; i++)
         console_node_samples_add(&wide->nodes, &column->nodes.items[i]);
 }

@@ -32,7 +32,8 @@ struct console_column {
     uint64_t told_ms;       /* of its time, that of which any node has told */
     double operations[RANGE_OPERATIONS];
     struct key_counts keys[RANGE_OPERATIONS]; /* owned; sorted once the column is in a history */
-    uint64_t write_latency[METRIC_HISTOGRAM_BUCKETS];
+    uint64_t write_latency[METRIC_HISTOGRAM_BUCKETS];        /* at the leaders */
+    uint64_t client_write_latency[METRIC_HISTOGRAM_BUCKETS]; /* rpc/grpc/server/timing.h */
     struct console_node_samples nodes; /* owned; joined once the column is in a history */
 };
 

@@ -13,7 +13,7 @@ struct console_router {
     uint64_t heard_us;
     bool serves, insecure;
     uint64_t uptime_ms, streams;
-    uint64_t memory_bytes, write_p99_us; /* UINT64_MAX: not known */
+    uint64_t memory_bytes, write_p99_us, client_write_p99_us; /* UINT64_MAX: not known */
     double processors, calls_per_s, writes_per_s;
 };
 
@@ -36,6 +36,7 @@ static struct console_router router_of(const struct rpc_router_report *report, u
         .streams = report->streams,
         .memory_bytes = report->memory_bytes ? report->memory_bytes : UINT64_MAX,
         .write_p99_us = console_latency_quantile(counts->write_latency, 0.99),
+        .client_write_p99_us = console_latency_quantile(report->client_writes.latency, 0.99),
         .processors = per_s((double)counts->processor_us / 1e6, counts),
         .calls_per_s = per_s((double)counts->calls, counts),
         .writes_per_s = per_s(writes, counts),
@@ -107,6 +108,7 @@ static void add_activity(const struct console_router *router, cJSON *object) {
     json_add_decimal(object, "calls_per_s", router->calls_per_s, 1);
     json_add_decimal(object, "writes_per_s", router->writes_per_s, 1);
     json_add_known(object, "write_p99_us", router->write_p99_us);
+    json_add_known(object, "client_write_p99_us", router->client_write_p99_us);
 }
 
 static void add_router(const struct console_router *router, uint64_t silent_us, cJSON *object) {

@@ -172,9 +172,29 @@ static const char *redact_logged(const struct rpc_viewer *viewer, const char *lo
     return seen ? logged : RPC_REDACTED_KEY;
 }
 
+static void add_client_call(const struct console_slow_write *slow, cJSON *object) {
+    const struct rpc_slow_write *write = &slow->call;
+    json_add_escaped(object, "method", slice_from_text(write->method));
+    json_add_escaped(object, "kind", slice_from_text(write->kind));
+    json_add_escaped(object, "outcome", slice_from_text(write->outcome));
+    json_add_escaped_or_null(object, "router", slice_from_text(slow->router));
+    json_add_escaped_or_null(object, "user", slice_from_text(write->caller.user));
+    json_add_escaped_or_null(object, "address", slice_from_text(write->caller.address));
+    json_add_escaped_or_null(object, "client_name", slice_from_text(write->caller.name));
+}
+
+/* A client's call has the same fields as a command, with all of its time in one stage. */
 static void add_slow_write(const struct console_call *call, const struct console_slow_write *slow,
                            cJSON *object) {
-    const struct range_slow_write *write = &slow->write;
+    struct range_slow_write whole = {.commands = 1};
+    const struct range_slow_write *write = slow->is_call ? &whole : &slow->write;
+    if (slow->is_call) {
+        whole.at_us = slow->call.at_us;
+        whole.total_us = slow->call.total_us;
+        add_client_call(slow, json_add_object(object, "call"));
+    } else {
+        json_add_null(object, "call");
+    }
     json_add_u64(object, "at_ms", call->wall_offset_ms + write->at_us / 1000);
     json_add_u64(object, "node", slow->node_id);
     json_add_u64(object, "range", write->range_id);
@@ -190,6 +210,7 @@ static void add_slow_write(const struct console_call *call, const struct console
     cJSON *stages = json_add_object(object, "stages_us");
     for (uint32_t i = 0; i < RANGE_SLOW_STAGES; i++)
         json_add_u64(stages, range_slow_stage_names[i], write->stage_us[i]);
+    json_add_u64(stages, "call", whole.total_us);
 }
 
 static void answer_slow_writes(struct console_call *call) {

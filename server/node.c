@@ -26,6 +26,7 @@
 #include "range/metrics.h"
 #include "router/interactive/interactive.h"
 #include "router/metrics.h"
+#include "rpc/grpc/server/timing.h"
 #include "rpc/kv/kv_service.h"
 #include "rpc/node/node_activity.h"
 #include "rpc/node/node_lag.h"
@@ -577,6 +578,7 @@ static enum status prepare(void *ctx, struct buf *error) {
     range_metrics_register();
     range_families_register();
     router_metrics_register();
+    rpc_timing_register(process->options.slow_ms * 1000);
     lease_metrics_register();
     name_in_log(process);
     choose_budget(process);

@@ -3,6 +3,7 @@
 
 #include "base/prng.h"
 #include "router/metrics.h"
+#include "rpc/grpc/server/timing.h"
 #include "rpc/kv/kv_service.h"
 #include "rpc/placement/router_report.h"
 #include "rpc/router/node_client.h"
@@ -105,6 +106,7 @@ static enum status keep_members(struct router_process *process, struct buf *erro
 static enum status prepare(void *ctx, struct buf *error) {
     struct router_process *process = ctx;
     router_metrics_register();
+    rpc_timing_register(process->options.slow_ms * 1000);
     daemon_divide_budget(&process->daemon, BUDGET_ROUTER);
     if (process->options.loop_threads)
         process->daemon.budget.loop_threads = (uint32_t)process->options.loop_threads;
@@ -184,6 +186,7 @@ static enum status begin(void *ctx, struct buf *error) {
     process->reporter = (struct rpc_router_reporter){
         .loop = process->daemon.loop,
         .placement = router_runtime_placement(process->runtime),
+        .router = process->daemon.router,
         .address = (const char *)process->daemon.address.data,
         .version = common_version(),
         .serves = serves,

@@ -32,6 +32,8 @@ static const struct placement_field load_fields[] = {
     {PLACEMENT_VALUE(struct top_load, reads_per_s)},
     {PLACEMENT_VALUE(struct top_load, write_p50_us)},
     {PLACEMENT_VALUE(struct top_load, write_p99_us)},
+    {PLACEMENT_VALUE(struct top_load, client_write_p50_us)},
+    {PLACEMENT_VALUE(struct top_load, client_write_p99_us)},
     {PLACEMENT_VALUE(struct top_load, nodes_missing)},
 };
 static const struct placement_shape load_shape = PLACEMENT_SHAPE(struct top_load, load_fields);

@@ -33,6 +33,7 @@ struct top_availability {
 struct top_load {
     bool known;
     struct placement_decimal writes_per_s, reads_per_s, write_p50_us, write_p99_us;
+    struct placement_decimal client_write_p50_us, client_write_p99_us;
     uint64_t nodes_missing;
 };
 

@@ -181,10 +181,17 @@ static void print_overview(const struct frame *frame, const struct top_overview 
                count(overview->nodes_alive).text, count(overview->node_count).text,
                count(overview->range_count).text, flushed(overview->data_bytes).text,
                count(overview->operators).text);
-    buf_printf(frame->out, "writes/s %s   reads/s %s   write p50 %s   p99 %s%s\n",
-               count(load->writes_per_s).text, count(load->reads_per_s).text,
-               time_us(load->write_p50_us).text, time_us(load->write_p99_us).text,
-               load->nodes_missing ? "   (some nodes are missing)" : "");
+    buf_printf(frame->out, "writes/s %s   reads/s %s   ", count(load->writes_per_s).text,
+               count(load->reads_per_s).text);
+    /* Older servers do not time their clients, and a client with its own router is not timed. */
+    if (load->client_write_p99_us.known)
+        buf_printf(frame->out, "clients' write p50 %s   p99 %s",
+                   time_us(load->client_write_p50_us).text,
+                   time_us(load->client_write_p99_us).text);
+    else
+        buf_printf(frame->out, "write p50 %s   p99 %s", time_us(load->write_p50_us).text,
+                   time_us(load->write_p99_us).text);
+    buf_printf(frame->out, "%s\n", load->nodes_missing ? "   (some nodes are missing)" : "");
 }
 
 static void print_state(const struct frame *frame, const struct top_node *node) {

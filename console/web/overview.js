@@ -14,10 +14,12 @@ const ICONS = {
   bad: "M12 6v7.5M12 17.5v.5",
   warn: "M6 11h12v9H6zM9 11V7a3 3 0 0 1 5.8-1",
 };
+const SLOW_US = 1e6;
 const LATENCIES = [
   { field: "write_p99_us", label: "p99", colour: "var(--series-3)" },
   { field: "write_p50_us", label: "p50", colour: "var(--series-4)" },
 ];
+const CLIENT_LATENCIES = LATENCIES.map((line) => ({ ...line, field: `client_${line.field}` }));
 
 const verdict = (tone, title, ...content) =>
   h("section.verdict", { class: tone }, h("span.sign", icon(ICONS[tone])),
@@ -57,6 +59,17 @@ function rangesNote({ ranges_without_leader: unled, ranges_under_replicated: und
   return [`replication factor ${cluster.replication_factor}`];
 }
 
+// Older servers do not time their clients, and a client with its own router is not timed.
+function writeLatency(load) {
+  if (load?.client_write_p99_us == null) {
+    return [format.micros(load?.write_p99_us),
+      `p50 ${format.micros(load?.write_p50_us)}, at leaders`];
+  }
+  return [format.micros(load.client_write_p99_us),
+    `p50 ${format.micros(load.client_write_p50_us)}, for clients`,
+    load.client_write_p99_us > SLOW_US ? "warn" : undefined];
+}
+
 function tiles(cluster) {
   const { load, node_count: nodes, nodes_alive: alive } = cluster;
   const loadNote = load?.nodes_missing
@@ -70,14 +83,15 @@ function tiles(cluster) {
     tile(linkTo("heat-map"), "Writes", format.rate(load?.writes_per_s), ...loadNote),
     tile(linkTo("heat-map", { kind: "reads" }), "Reads", format.rate(load?.reads_per_s),
       ...loadNote),
-    tile(linkTo("slow-writes"), "Write p99", format.micros(load?.write_p99_us),
-      `p50 ${format.micros(load?.write_p50_us)}`));
+    tile(linkTo("slow-writes"), "Write p99", ...writeLatency(load)));
 }
 
 const charts = (load) => [
   h("div.toolbar", h("h2", "Load"), periods()),
-  h("div.halves",
+  h("div.thirds",
     card("Operations per second", legend(RATES), lineChart(load, RATES, format.rate)),
+    card("Time of a client's write", legend(CLIENT_LATENCIES),
+      lineChart(load, CLIENT_LATENCIES, format.micros)),
     card("Time of a write at its leader", legend(LATENCIES),
       lineChart(load, LATENCIES, format.micros))),
   load.columns.some((column) => column.nodes_missing > 0) &&

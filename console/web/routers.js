@@ -9,7 +9,7 @@ import { badge, card, empty, PAGE, pager, table } from "./widgets.js";
 /**
  * @typedef {{serves: boolean, insecure: boolean, uptime_ms: number, streams: number,
  *   memory_bytes: number | null, processors: number, calls_per_s: number, writes_per_s: number,
- *   write_p99_us: number | null}} Activity
+ *   write_p99_us: number | null, client_write_p99_us: number | null}} Activity
  * @typedef {{host: string, address: string, version: string, seen_ms_ago: number,
  *   activity: Activity | null}} Router
  */
@@ -33,7 +33,11 @@ const COLUMNS = [
   { title: "Router", cell: identity },
   { title: "State", cell: state },
   { title: "Writes/s", numeric: true, cell: (r) => format.rate(r.activity?.writes_per_s) },
-  { title: "Write p99", numeric: true, cell: (r) => format.micros(r.activity?.write_p99_us) },
+  {
+    title: "Write p99",
+    numeric: true,
+    cell: (r) => format.micros(r.activity?.client_write_p99_us ?? r.activity?.write_p99_us),
+  },
   { title: "Unary calls/s", numeric: true, cell: (r) => format.rate(r.activity?.calls_per_s) },
   { title: "Streams", numeric: true, cell: (r) => format.count(r.activity?.streams) },
   { title: "CPU", numeric: true, cell: (r) => format.percent(r.activity?.processors) },

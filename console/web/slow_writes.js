@@ -1,9 +1,11 @@
-// Writes that took long at their leader, each divided into its stages.
+// Clients' writes that took long, and commands that took long at their leader, by stage.
 
 import { get } from "./api.js";
 import { legend } from "./chart.js";
 import { h } from "./dom.js";
 import * as format from "./format.js";
+import { linkTo } from "./route.js";
+import { readable } from "./text.js";
 import {
   badge, card, empty, key, moment, nodeLink, PAGE, pager, rangeLink, table,
 } from "./widgets.js";
@@ -34,21 +36,46 @@ function stages(write) {
   ];
 }
 
+const OUTCOMES = {
+  refused: ["plain", "Refused"], busy: ["warn", "Busy"], timeout: ["bad", "Timed out"],
+  failed: ["bad", "Failed"],
+};
+
+function client({ client_name: name, user, address }) {
+  const [first, ...others] = [name, user && `user ${user}`, address].filter(Boolean).map(readable);
+  return [h("strong", first ?? "An unknown client"), h("small", others.join(" · "))];
+}
+
+const wholeCall = ({ method, kind }) => [
+  h("code", readable(method)), ` (${readable(kind).replace("_", " ")})`,
+  h("small", "from its arrival to its answer, with any ",
+    h("a", { href: linkTo("contention") }, "waits for locks")),
+];
+
+function place({ node, range, call }) {
+  if (call?.router) return ["router", h("small", readable(call.router))];
+  return [nodeLink(node), !call && h("small", rangeLink(range))];
+}
+
+function outcome({ expired, call }) {
+  const shown = expired ? ["bad", "Expired"] : OUTCOMES[call?.outcome];
+  return shown && h("small", badge(...shown));
+}
+
 const columns = (nowMs) => [
   { title: "When", cell: (w) => moment(w.at_ms, nowMs) },
-  { title: "Where", cell: (w) => [nodeLink(w.node), h("small", rangeLink(w.range))] },
+  { title: "Where", cell: place },
   {
-    title: "Key",
-    cell: (w) => [key(w.key, "not known"),
-      w.commands > 1 && h("small", `and ${w.commands - 1} more`)],
+    title: "Client or key",
+    cell: (w) => (w.call ? client(w.call) : [key(w.key, "not known"),
+      w.commands > 1 && h("small", `and ${w.commands - 1} more`)]),
   },
   {
     title: "Time",
     numeric: true,
-    cell: (w) => [h("strong", format.micros(w.total_us)),
-      w.expired && h("small", badge("bad", "Expired"))],
+    cell: (w) => [h("strong", format.micros(w.total_us)), outcome(w)],
   },
-  { title: "Stages", cell: stages },
+  { title: "Call, or stages at the leader", cell: (w) => (w.call ? wholeCall(w.call) : stages(w)) },
 ];
 
 export default {
@@ -58,10 +85,11 @@ export default {
   load: ({ offset }) => get("slow-writes", { offset, limit: PAGE }),
   render: ({ slow_writes: writes, total, now_ms: nowMs }) => [
     card("The newest slow writes", legend(STAGES),
-      total > 0 ? table("Slow writes", columns(nowMs), writes) : empty("No write has been slow",
-        "A write is slow when it takes its node's `--slow-ms` or longer: a second by default."),
+      total > 0 ? table("Slow writes", columns(nowMs), writes) : empty("No slow write is known",
+        "A write is slow when it takes its server's `--slow-ms` or longer: a second by default."),
       pager(writes.length, total)),
-    h("p.footnote", "A node redacts keys here as in its log, unless it runs with ",
+    h("p.footnote", "A client's write is listed once more if it was slow at a leader too. ",
+      "A node redacts keys here as in its log, unless it runs with ",
       h("code", "--log-user-keys"), ". Even then you see only keys that you may read."),
   ],
 };

@@ -8,6 +8,7 @@
 #include "etcd/revision.h"
 #include "leases/renew.h"
 #include "rpc/grpc/server/stream_token.h"
+#include "rpc/grpc/server/timing.h"
 
 #define RENEWALS_MAX                                                            \
     512U /* that one stream has asked for and not heard of; then it is not read \
@@ -26,12 +27,18 @@ struct gateway_keepers {
     uint64_t next_us;         /* nothing is sent before, unless a stream is held */
 };
 
+struct arrival {
+    int64_t lease_id;
+    uint64_t at_us;
+};
+
 /* Lives until the stream has closed and every renewal has ended. */
 struct keeper {
     struct gateway_keepers *all;
     struct list_node in_waiting;
     struct rpc_stream *stream; /* NULL: closed */
     struct buf unsent;         /* struct lease_renewal */
+    struct buf unanswered;     /* struct arrival, the oldest first */
     uint32_t renewals;         /* unsent or under way */
     uint64_t served_us;        /* when one last succeeded, or it had none */
     bool half_closed;
@@ -40,6 +47,34 @@ struct keeper {
 
 static struct rpc_loop *loop_of(const struct gateway_keepers *all) {
     return all->gateway->backend.loop;
+}
+
+/* ---- timing ---- */
+
+static void end_timing(const struct keeper *keeper, const struct arrival *arrival,
+                       enum rpc_outcome outcome) {
+    struct rpc_timing timing = {RPC_KIND_LEASE, "LeaseKeepAlive", arrival->at_us};
+    rpc_timing_end(&timing, outcome, NULL, rpc_loop_now_us(loop_of(keeper->all)));
+}
+
+/* Renewals of different leases may be answered out of order. */
+static void time_oldest_of(struct keeper *keeper, int64_t lease_id, enum rpc_outcome outcome) {
+    struct arrival *arrivals = (void *)keeper->unanswered.data;
+    size_t count = keeper->unanswered.len / sizeof(*arrivals);
+    for (size_t i = 0; i < count; i++) {
+        if (arrivals[i].lease_id != lease_id) continue;
+        end_timing(keeper, &arrivals[i], outcome);
+        memmove(&arrivals[i], &arrivals[i + 1], (count - i - 1) * sizeof(*arrivals));
+        keeper->unanswered.len -= sizeof(*arrivals);
+        return;
+    }
+}
+
+static void time_the_rest(struct keeper *keeper) {
+    const struct arrival *arrivals = (void *)keeper->unanswered.data;
+    for (size_t i = 0; i < keeper->unanswered.len / sizeof(*arrivals); i++)
+        end_timing(keeper, &arrivals[i], keeper->denied ? RPC_OUTCOME_REFUSED : RPC_OUTCOME_FAILED);
+    buf_done(&keeper->unanswered);
 }
 
 /* ---- answers ---- */
@@ -80,6 +115,8 @@ static void send_answer(struct keeper *keeper, const struct lease_reply *reply) 
     response.id = reply->lease.id;
     if (reply->result == LEASE_DONE) response.ttl = (int64_t)(reply->lease.ttl_ms / 1000);
     keeper->served_us = rpc_loop_now_us(loop_of(keeper->all));
+    time_oldest_of(keeper, reply->lease.id,
+                   reply->result == LEASE_DONE ? RPC_OUTCOME_OK : RPC_OUTCOME_REFUSED);
     if (rpc_stream_send_message(keeper->stream, &response.base) != STATUS_OK)
         rpc_stream_close(keeper->stream, RPC_UNAVAILABLE, "the client does not read its answers");
 }
@@ -175,8 +212,11 @@ static void on_message(void *ctx, struct rpc_stream *stream, struct slice bytes)
     ProtobufCMessage *message = NULL;
     if (rpc_message_unpack_response(&arena, &etcdserverpb__lease_keep_alive_request__descriptor,
                                     bytes, &error, &message) == STATUS_OK) {
-        if (keeper->renewals++ == 0) keeper->served_us = rpc_loop_now_us(loop);
-        enqueue(keeper, ((const Etcdserverpb__LeaseKeepAliveRequest *)(const void *)message)->id);
+        const Etcdserverpb__LeaseKeepAliveRequest *request = (const void *)message;
+        const struct arrival arrival = {request->id, rpc_loop_now_us(loop)};
+        buf_append(&keeper->unanswered, slice_make(&arrival, sizeof(arrival)));
+        if (keeper->renewals++ == 0) keeper->served_us = arrival.at_us;
+        enqueue(keeper, request->id);
         if (keeper->renewals >= RENEWALS_MAX) rpc_stream_hold(stream, true);
         if (keeper->unsent.len >= RENEWALS_MAX * sizeof(struct lease_renewal))
             rpc_timer_start(loop, &keeper->all->timer, 0);
@@ -197,6 +237,7 @@ static void on_close(void *ctx, struct rpc_stream *stream, const struct rpc_stat
     struct keeper *keeper = ctx;
     struct gateway_keepers *all = keeper->all;
     keeper->stream = NULL;
+    time_the_rest(keeper);
     keeper->renewals -= (uint32_t)(keeper->unsent.len / sizeof(struct lease_renewal));
     buf_done(&keeper->unsent);
     list_remove(&keeper->in_waiting);

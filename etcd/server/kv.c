@@ -1,6 +1,7 @@
 /* The service KV, over etcd/kv/. */
 #include "etcd/server/answers.h"
 #include "etcd/server/watch.h"
+#include "rpc/grpc/server/timing.h"
 
 static uint64_t now_us(void *ctx) {
     const struct gateway_call *call = ctx;
@@ -50,12 +51,18 @@ static bool admit_compaction(struct gateway_call *call) {
     return code == ROUTER_OK;
 }
 
+static bool is_scan(const ProtobufCMessage *request) {
+    return request->descriptor == &etcdserverpb__range_request__descriptor &&
+           ((const Etcdserverpb__RangeRequest *)(const void *)request)->range_end.len > 0;
+}
+
 static void serve(struct gateway *gateway, struct rpc_call *rpc,
                   const ProtobufCMessageDescriptor *type, struct slice bytes) {
     static const struct etcd_io io = {now_us,      submit,     reply,     end,
                                       fail_router, check_read, note_read, NULL};
     struct gateway_call *call = gateway_call_new(gateway, rpc, type, bytes);
     if (!call) return;
+    if (is_scan(call->request)) rpc_call_set_kind(rpc, RPC_KIND_SCAN);
     const struct etcd_kv_limits limits = {.txn_ops_max = gateway->config.txn_ops_max,
                                           .deletes_in_portions =
                                               gateway->config.deletes_in_portions};
@@ -81,11 +88,11 @@ SERVE(compaction)
 
 void gateway_serve_kv(struct gateway *gateway) {
     static const struct rpc_method methods[] = {
-        {GATEWAY_METHOD("KV/Range"), .unary = serve_range},
-        {GATEWAY_METHOD("KV/Put"), .unary = serve_put},
-        {GATEWAY_METHOD("KV/DeleteRange"), .unary = serve_delete_range},
-        {GATEWAY_METHOD("KV/Txn"), .unary = serve_txn},
-        {GATEWAY_METHOD("KV/Compact"), .unary = serve_compaction},
+        {GATEWAY_METHOD("KV/Range"), .unary = serve_range, .kind = RPC_KIND_READ},
+        {GATEWAY_METHOD("KV/Put"), .unary = serve_put, .kind = RPC_KIND_WRITE},
+        {GATEWAY_METHOD("KV/DeleteRange"), .unary = serve_delete_range, .kind = RPC_KIND_WRITE},
+        {GATEWAY_METHOD("KV/Txn"), .unary = serve_txn, .kind = RPC_KIND_WRITE},
+        {GATEWAY_METHOD("KV/Compact"), .unary = serve_compaction, .kind = RPC_KIND_BULK},
     };
     rpc_server_add(gateway->backend.server, methods, sizeof(methods) / sizeof(methods[0]), gateway);
 }

@@ -158,10 +158,11 @@ static void serve_list(void *ctx, struct rpc_call *rpc, struct slice bytes) {
 
 void gateway_serve_lease(struct gateway *gateway) {
     static const struct rpc_method methods[] = {
-        {GATEWAY_METHOD("Lease/LeaseGrant"), .unary = serve_grant},
-        {GATEWAY_METHOD("Lease/LeaseRevoke"), .unary = serve_revoke},
-        {GATEWAY_METHOD("Lease/LeaseTimeToLive"), .unary = serve_time_to_live},
-        {GATEWAY_METHOD("Lease/LeaseLeases"), .unary = serve_list},
+        {GATEWAY_METHOD("Lease/LeaseGrant"), .unary = serve_grant, .kind = RPC_KIND_LEASE},
+        {GATEWAY_METHOD("Lease/LeaseRevoke"), .unary = serve_revoke, .kind = RPC_KIND_LEASE},
+        {GATEWAY_METHOD("Lease/LeaseTimeToLive"), .unary = serve_time_to_live,
+         .kind = RPC_KIND_READ},
+        {GATEWAY_METHOD("Lease/LeaseLeases"), .unary = serve_list, .kind = RPC_KIND_SCAN},
     };
     rpc_server_add(gateway->backend.server, methods, sizeof(methods) / sizeof(methods[0]), gateway);
 }

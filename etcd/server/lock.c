@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "etcd/server/call.h"
 #include "rpc/grpc/server/stream_token.h"
+#include "rpc/grpc/server/timing.h"
 
 #define RECHECK_US 1000000U /* of the permissions of a call that waits */
 
@@ -15,11 +16,18 @@ struct client {
     struct arena arena;          /* holds the request */
     struct etcd_lock_call *call; /* NULL until the request has come */
     struct rpc_timer timer, recheck_timer;
+    struct rpc_timing timing; /* from its request on */
 };
 
 static uint64_t now_us(void *ctx) {
     const struct client *client = ctx;
     return rpc_loop_now_us(client->gateway->backend.loop);
+}
+
+static void close_with(struct client *client, enum rpc_code code, const char *text) {
+    rpc_timing_end(&client->timing, rpc_outcome_from_code(code), rpc_stream_account(client->stream),
+                   now_us(client));
+    rpc_stream_close(client->stream, code, "%s", text);
 }
 
 static void submit(void *ctx, const struct router_request *request, router_done_fn *done,
@@ -36,14 +44,13 @@ static void reply(void *ctx, const ProtobufCMessage *response) {
 }
 
 static void end(void *ctx, enum etcd_code code, const char *text) {
-    const struct client *client = ctx;
-    rpc_stream_close(client->stream, (enum rpc_code)code, "%s", text);
+    close_with(ctx, (enum rpc_code)code, text);
 }
 
 static void fail_router(void *ctx, enum router_code code, struct slice text) {
     struct client *client = ctx;
     const struct gateway_error error = gateway_error_from_router(&client->arena, code, text);
-    rpc_stream_close(client->stream, error.code, "%s", error.text);
+    close_with(client, error.code, error.text);
 }
 
 static void wake_at(void *ctx, uint64_t at_us) {
@@ -83,6 +90,15 @@ static void recheck(struct rpc_timer *timer) {
         recheck_later(client);
 }
 
+/* The other methods wait by design. */
+static struct rpc_timing timing_of(enum etcd_lock_method method, uint64_t arrived_us) {
+    if (method == ETCD_UNLOCK) return (struct rpc_timing){RPC_KIND_WRITE, "Unlock", arrived_us};
+    if (method == ETCD_PROCLAIM) return (struct rpc_timing){RPC_KIND_WRITE, "Proclaim", arrived_us};
+    if (method == ETCD_RESIGN) return (struct rpc_timing){RPC_KIND_WRITE, "Resign", arrived_us};
+    if (method == ETCD_LEADER) return (struct rpc_timing){RPC_KIND_READ, "Leader", arrived_us};
+    return (struct rpc_timing){RPC_KIND_UNTIMED};
+}
+
 /* Not before the request has come, or a client could keep a stream to write with later. */
 static void begin(struct client *client, const struct etcd_caller *caller,
                   const ProtobufCMessage *request) {
@@ -98,6 +114,7 @@ static void on_message(void *ctx, struct rpc_stream *stream, struct slice bytes)
     const struct etcd_caller caller = gateway_caller(client->gateway, &io, client);
     struct buf error = {0};
     ProtobufCMessage *request = NULL;
+    if (!client->call) client->timing = timing_of(client->method, now_us(client));
     if (client->call)
         end(client, ETCD_INVALID_ARGUMENT, "this method takes only one message");
     else if (rpc_message_unpack_response(&client->arena, etcd_lock_request_type(client->method),
@@ -115,6 +132,7 @@ static void on_half_close(void *ctx, struct rpc_stream *stream) {
 
 static void on_close(void *ctx, struct rpc_stream *stream, const struct rpc_status *status) {
     struct client *client = ctx;
+    rpc_timing_end(&client->timing, RPC_OUTCOME_FAILED, rpc_stream_account(stream), now_us(client));
     etcd_lock_close(client->call);
     rpc_timer_stop(client->gateway->backend.loop, &client->timer);
     rpc_timer_stop(client->gateway->backend.loop, &client->recheck_timer);

@@ -16,6 +16,7 @@
 #include "range/limits.h"
 #include "router/statement.h"
 #include "router/watch.h"
+#include "rpc/grpc/server/timing.h"
 #include "rpc/grpc/wire.h"
 #include "rpc/limits.h"
 #include "rpc/node/lock_waits.h"
@@ -51,9 +52,11 @@
 #define ANSWER_FIELDS                                                                \
     (PLACEMENT_NODES_MAX * 3 + PLACEMENT_CREATES_MAX * (3 + DESCRIPTOR_FIELDS_MAX) + \
      PLACEMENT_WANTED_MAX + PLACEMENT_ORDERS_MAX * ORDER_FIELDS + SLACK)
+#define CLIENT_WRITES_ELEMENTS (METRIC_HISTOGRAM_BUCKETS + RPC_SLOW_WRITES_MAX + SLACK)
 #define ACTIVITY_ELEMENTS                                                    \
     (RANGE_OPERATIONS * RANGE_ACTIVITY_KEYS_MAX + METRIC_HISTOGRAM_BUCKETS + \
-     RANGE_SLOW_WRITES_MAX * (1 + RANGE_SLOW_STAGES) + RPC_LOCK_WAITS_MAX + SLACK)
+     RANGE_SLOW_WRITES_MAX * (1 + RANGE_SLOW_STAGES) + RPC_LOCK_WAITS_MAX +  \
+     CLIENT_WRITES_ELEMENTS)
 /* Transfers with their legs, guards and operations; or a page of records or entries. */
 #define LEDGER_ELEMENTS (LEDGER_BATCH_MAX * 32u + WRITE_ELEMENTS)
 #define LEDGER_FIELDS (LEDGER_ELEMENTS * PART_FIELDS)
@@ -153,6 +156,7 @@
     X(console_response, RPC_MESSAGE_BYTES_MAX, 0, SLACK)                                           \
     X(report_router_request, SMALL_BYTES, METRIC_HISTOGRAM_BUCKETS,                                \
       METRIC_HISTOGRAM_BUCKETS + SLACK)                                                            \
+    X(client_writes, SMALL_BYTES, CLIENT_WRITES_ELEMENTS, 8 * CLIENT_WRITES_ELEMENTS)              \
     X(etcd_gateway, SMALL_BYTES, 0, SLACK)                                                         \
     X(report_gateway_response, 2 * SMALL_BYTES, PLACEMENT_GATEWAYS_MAX + SLACK,                    \
       4 * PLACEMENT_GATEWAYS_MAX)                                                                  \

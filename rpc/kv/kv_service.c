@@ -9,6 +9,7 @@
 #include "base/codec.h"
 #include "base/memory.h"
 #include "leases/recent_holds.h"
+#include "rpc/grpc/server/timing.h"
 #include "rpc/kv/hinter.h"
 #include "rpc/kv/intake.h"
 #include "rpc/kv/kv_messages.h"
@@ -31,6 +32,7 @@ struct kv_pipe {
     struct kv_service *service;
     struct rpc_stream *stream; /* NULL once closed */
     struct kv_caller caller;
+    struct account *account;  /* counted: it names the client also when the stream is gone */
     struct kv_hinter *hinter; /* NULL: it gets no hints */
     uint32_t outstanding;     /* requests that the router has, and one for all that are parked */
     struct kv_parked parked;
@@ -47,6 +49,7 @@ struct pending {
     struct rpc_call *call; /* unary; else: */
     struct kv_pipe *pipe;
     uint64_t id;
+    struct rpc_timing timing; /* the server times a unary call */
     kv_request_case request_case;
     bool expects_hint;
     struct buf hint_key; /* if so */
@@ -69,9 +72,10 @@ struct chain_method {
 
 static const struct {
     const char *path;
+    enum rpc_call_kind kind;
     chain_fn *serve;
-} chain_methods[] = {{KV_METHOD("DeleteSpan"), kv_delete_span},
-                     {KV_METHOD("LookUp"), kv_serve_look_up}};
+} chain_methods[] = {{KV_METHOD("DeleteSpan"), RPC_KIND_BULK, kv_delete_span},
+                     {KV_METHOD("LookUp"), RPC_KIND_READ, kv_serve_look_up}};
 #define CHAIN_METHOD_COUNT (sizeof(chain_methods) / sizeof(*chain_methods))
 
 struct kv_service {
@@ -101,6 +105,54 @@ struct kv_service {
     struct pending *spare;
     uint32_t spare_count, pending_count;
 };
+
+/* ---- timing ---- */
+
+#define REQUEST(name) FLOTILLA__V1__PIPE_CALL__REQUEST_##name
+
+static const struct rpc_timing timings[] = {
+    [FLOTILLA__V1__PIPE_CALL__REQUEST__NOT_SET] = {RPC_KIND_UNTIMED},
+    [REQUEST(GET)] = {RPC_KIND_READ, "Get"},
+    [REQUEST(BATCH_GET)] = {RPC_KIND_READ, "BatchGet"},
+    [REQUEST(SCAN)] = {RPC_KIND_SCAN, "Scan"},
+    [REQUEST(PUT)] = {RPC_KIND_WRITE, "Put"},
+    [REQUEST(DELETE)] = {RPC_KIND_WRITE, "Delete"},
+    [REQUEST(WRITE)] = {RPC_KIND_WRITE, "Write"},
+    [REQUEST(RESERVE_HOLD)] = {RPC_KIND_HOLD, "ReserveHold"},
+    [REQUEST(CONFIRM_HOLD)] = {RPC_KIND_HOLD, "ConfirmHold"},
+};
+
+static struct rpc_timing timing_of(kv_request_case request_case, uint64_t arrived_us) {
+    ASSERT_CMP((size_t)request_case, <, sizeof(timings) / sizeof(*timings));
+    struct rpc_timing timing = timings[request_case];
+    timing.arrived_us = arrived_us;
+    return timing;
+}
+
+/* A client that runs its own transactions takes, renews and releases their locks with gets. */
+static enum rpc_call_kind kind_of_claim(const struct range_claim *claim) {
+    return claim->action == RANGE_CLAIM_ACQUIRE ? RPC_KIND_LOCKING_READ : RPC_KIND_STEP;
+}
+
+static bool is_claim(const struct router_request *request) {
+    return request->op == ROUTER_GET && request->claim;
+}
+
+/* Whether a reply with the code OK says that its change was not made. */
+static bool is_refusal(const Flotilla__V1__PipeReply *reply) {
+    if (reply->response_case == FLOTILLA__V1__PIPE_REPLY__RESPONSE_HOLD)
+        return reply->hold->result != FLOTILLA__V1__LEASE_RESPONSE__RESULT__DONE;
+    return reply->response_case == FLOTILLA__V1__PIPE_REPLY__RESPONSE_WRITE &&
+           reply->write->refusal != FLOTILLA__V1__REFUSAL__REFUSAL_NONE;
+}
+
+static void end_timing(const struct kv_pipe *pipe, struct rpc_timing *timing,
+                       const Flotilla__V1__PipeReply *reply) {
+    enum rpc_outcome outcome = rpc_outcome_from_code((enum rpc_code)reply->code);
+    if (outcome == RPC_OUTCOME_OK && is_refusal(reply)) outcome = RPC_OUTCOME_REFUSED;
+    if (!pipe->stream) outcome = RPC_OUTCOME_FAILED;
+    rpc_timing_end(timing, outcome, pipe->account, rpc_loop_now_us(pipe->service->backend.loop));
+}
 
 /* ---- pending requests ---- */
 
@@ -132,6 +184,7 @@ static void pending_free(struct pending *pending) {
 
 static void answer_unary(struct rpc_call *call, const Flotilla__V1__PipeReply *reply) {
     if (reply->code == RPC_OK) {
+        if (is_refusal(reply)) rpc_call_mark_refused(call);
         rpc_call_reply_message(call, kv_reply_message(reply));
     } else {
         kv_call_fail(call, reply);
@@ -145,6 +198,7 @@ static void pipe_release(struct kv_pipe *pipe) {
     list_remove(&pipe->in_service);
     list_remove(&pipe->in_dirty);
     buf_done(&pipe->out);
+    account_unref(pipe->account);
     memory_free(pipe->hinter);
     memory_free(pipe);
 }
@@ -166,7 +220,9 @@ static void pipe_flush(struct kv_pipe *pipe) {
         rpc_stream_end_for_stop(NULL, pipe->stream);
 }
 
-static void pipe_append(struct kv_pipe *pipe, const Flotilla__V1__PipeReply *reply) {
+static void pipe_append(struct kv_pipe *pipe, struct rpc_timing *timing,
+                        const Flotilla__V1__PipeReply *reply) {
+    end_timing(pipe, timing, reply);
     if (!pipe->stream) return;
     size_t len = protobuf_c_message_get_packed_size(&reply->base);
     if (pipe->out.len > 0 && pipe->out.len + len > PIPE_FLUSH_BYTES) pipe_flush(pipe);
@@ -245,8 +301,11 @@ static void on_done(void *ctx, const struct router_reply *reply) {
         if (pending->call) {
             answer_unary(pending->call, &message);
         } else {
-            pipe_append(pipe, &message);
+            pipe_append(pipe, &pending->timing, &message);
         }
+    } else {
+        rpc_timing_end(&pending->timing, RPC_OUTCOME_FAILED, pipe->account,
+                       rpc_loop_now_us(service->backend.loop));
     }
     pending_free(pending);
     if (!pipe) return;
@@ -256,8 +315,7 @@ static void on_done(void *ctx, const struct router_reply *reply) {
 
 /* Requests without a deadline get the router's default. */
 static void submit(const struct kv_caller *caller, struct router_request *request,
-                   uint64_t timeout_us, struct pending *pending) {
-    uint64_t now_us = rpc_loop_now_us(caller->backend->loop);
+                   uint64_t timeout_us, struct pending *pending, uint64_t now_us) {
     if (timeout_us > KV_TIMEOUT_US_MAX) timeout_us = KV_TIMEOUT_US_MAX;
     if (timeout_us > 0) request->deadline_us = now_us + timeout_us;
     kv_access_submit(caller, request, on_done, pending);
@@ -287,7 +345,9 @@ static void on_unary(void *ctx, struct rpc_call *call, struct slice request_byte
         pending->call = call;
         pending->request_case = unary->method->request_case;
         const struct kv_caller caller = kv_caller_of_call(&service->backend, call);
-        submit(&caller, &request, kv_call_timeout_us(call), pending);
+        if (is_claim(&request)) rpc_call_set_kind(call, kind_of_claim(request.claim));
+        submit(&caller, &request, kv_call_timeout_us(call), pending,
+               rpc_loop_now_us(service->backend.loop));
     } else {
         rpc_call_fail(call, RPC_INVALID_ARGUMENT, "%s", buf_text(&error));
     }
@@ -304,15 +364,15 @@ static void on_chain(void *ctx, struct rpc_call *call, struct slice request_byte
 
 /* ---- a pipe's requests ---- */
 
-static void pipe_refuse(struct kv_pipe *pipe, uint64_t id, enum router_code code,
+static void pipe_refuse(struct kv_pipe *pipe, uint64_t id, struct rpc_timing timing,
                         struct slice text) {
-    struct router_reply reply = {.code = code, .text = text};
+    struct router_reply reply = {.code = ROUTER_INVALID, .text = text};
     Flotilla__V1__PipeReply message;
     arena_reset(&pipe->service->reply_arena);
     kv_reply_to_proto(&pipe->service->reply_arena, FLOTILLA__V1__PIPE_CALL__REQUEST__NOT_SET,
                       &reply, &message);
     message.id = id;
-    pipe_append(pipe, &message);
+    pipe_append(pipe, &timing, &message);
 }
 
 /* The hint is made with the answer, when the router has found the leader. */
@@ -334,15 +394,16 @@ static void on_hold_done(void *ctx, Flotilla__V1__PipeReply *reply) {
     struct kv_pipe *pipe = pending->pipe;
     pending->service->has_written |= reply->code == RPC_OK && reply->hold->write;
     reply->id = pending->id;
-    pipe_append(pipe, reply);
+    pipe_append(pipe, &pending->timing, reply);
     pending_free(pending);
     pipe->outstanding--;
     pipe_release(pipe);
 }
 
 static void pipe_hold(struct kv_pipe *pipe, const Flotilla__V1__PipeCall *call,
-                      uint64_t timeout_us) {
+                      struct rpc_timing timing, uint64_t timeout_us) {
     struct pending *pending = pending_new(pipe->service);
+    pending->timing = timing;
     pending->pipe = pipe;
     pending->id = call->id;
     pipe->outstanding++;
@@ -351,23 +412,27 @@ static void pipe_hold(struct kv_pipe *pipe, const Flotilla__V1__PipeCall *call,
 }
 
 static void pipe_request(struct kv_pipe *pipe, const Flotilla__V1__PipeCall *call,
-                         uint64_t waited_us) {
+                         uint64_t waited_us, uint64_t now_us) {
     struct kv_service *service = pipe->service;
+    struct rpc_timing timing = timing_of(call->request_case, now_us - waited_us);
+    uint64_t timeout_us = time_left_us(call->timeout_us, waited_us);
     struct router_request request;
     struct buf error = {0};
     if (kv_request_is_of_hold(call->request_case)) {
-        pipe_hold(pipe, call, time_left_us(call->timeout_us, waited_us));
+        pipe_hold(pipe, call, timing, timeout_us);
     } else if (kv_request_from_proto(&service->request_arena, call, &request, &error) ==
                STATUS_OK) {
         struct pending *pending = pending_new(service);
         pending->pipe = pipe;
         pending->id = call->id;
         pending->request_case = call->request_case;
+        pending->timing = timing;
+        if (is_claim(&request)) pending->timing.kind = kind_of_claim(request.claim);
         if (pipe->hinter) expect_hint(pending, &request);
         pipe->outstanding++;
-        submit(&pipe->caller, &request, time_left_us(call->timeout_us, waited_us), pending);
+        submit(&pipe->caller, &request, timeout_us, pending, now_us);
     } else {
-        pipe_refuse(pipe, call->id, ROUTER_INVALID, slice_from_buf(&error));
+        pipe_refuse(pipe, call->id, timing, slice_from_buf(&error));
     }
     buf_done(&error);
 }
@@ -386,8 +451,9 @@ static void take_calls(struct kv_parked *parked, struct slice bytes, uint64_t wa
         return;
     }
     const Flotilla__V1__PipeRequest *request = (const Flotilla__V1__PipeRequest *)(void *)message;
+    uint64_t now_us = rpc_loop_now_us(service->backend.loop);
     for (size_t i = 0; i < request->n_calls; i++)
-        pipe_request(pipe, request->calls[i], waited_us);
+        pipe_request(pipe, request->calls[i], waited_us, now_us);
 }
 
 static void hold_pipe(struct kv_parked *parked, bool held) {
@@ -463,6 +529,7 @@ static void on_pipe_open(void *ctx, struct rpc_stream *stream) {
     pipe->service = service;
     pipe->stream = stream;
     pipe->caller = kv_caller_of_stream(&service->backend, stream);
+    pipe->account = account_ref(rpc_stream_account(stream));
     pipe->hinter = kv_hinter_new(&pipe->caller, service->nodes);
     pipe->leave_timer.fire = stop_reading;
     list_init(&pipe->in_dirty);
@@ -486,7 +553,8 @@ struct kv_service *kv_service_new(struct rpc_loop *loop, struct rpc_server *serv
     for (size_t i = 0; i < KV_METHOD_COUNT; i++) {
         service->unary[i] = (struct unary_method){.service = service, .method = &kv_methods[i]};
         service->methods[i] =
-            (struct rpc_method){RPC_METHOD(kv_methods[i].path, RPC_ROLE_USER), .unary = on_unary};
+            (struct rpc_method){RPC_METHOD(kv_methods[i].path, RPC_ROLE_USER), .unary = on_unary,
+                                .kind = timings[kv_methods[i].request_case].kind};
         rpc_server_add(server, &service->methods[i], 1, &service->unary[i]);
     }
     service->pipe_method =
@@ -495,10 +563,10 @@ struct kv_service *kv_service_new(struct rpc_loop *loop, struct rpc_server *serv
     rpc_server_add(server, &service->pipe_method, 1, service);
     for (size_t i = 0; i < CHAIN_METHOD_COUNT; i++) {
         struct chain_method *chain = &service->chains[i];
-        *chain = (struct chain_method){
-            .method = {RPC_METHOD(chain_methods[i].path, RPC_ROLE_USER), .unary = on_chain},
-            .service = service,
-            .serve = chain_methods[i].serve};
+        *chain = (struct chain_method){.method = {RPC_METHOD(chain_methods[i].path, RPC_ROLE_USER),
+                                                  .unary = on_chain, .kind = chain_methods[i].kind},
+                                       .service = service,
+                                       .serve = chain_methods[i].serve};
         rpc_server_add(server, &chain->method, 1, chain);
     }
     service->transactions = txn_service_new(loop, server, router);

@@ -2,6 +2,7 @@
 #include "base/memory.h"
 #include "base/prng.h"
 #include "leases/leases.h"
+#include "rpc/grpc/server/timing.h"
 #include "rpc/kv/kv_messages.h"
 #include "rpc/kv/kv_service.h"
 #include "rpc/kv/lease_client.h"
@@ -123,6 +124,7 @@ static void on_done(void *ctx, const struct lease_reply *reply) {
     struct arena arena = {0};
     Flotilla__V1__PipeReply message;
     reply_to_proto(&arena, reply, &message);
+    if (reply->result != LEASE_DONE) rpc_call_mark_refused(ctx);
     if (message.code == RPC_OK)
         rpc_call_reply_message(ctx, &message.hold->base);
     else
@@ -394,16 +396,23 @@ void kv_serve_piped_hold(const struct kv_caller *caller, const Flotilla__V1__Pip
 
 /* ---- the service ---- */
 
+static enum rpc_call_kind kind_of(enum lease_op op) {
+    if (op == LEASE_GRANT || op == LEASE_KEEP_ALIVE || op == LEASE_REVOKE) return RPC_KIND_LEASE;
+    if (op == LEASE_TIME_TO_LIVE || op == LEASE_HOLD_GET) return RPC_KIND_READ;
+    if (op == LEASE_LIST || op == LEASE_HOLD_LIST) return RPC_KIND_SCAN;
+    return op == LEASE_WRITE ? RPC_KIND_WRITE : RPC_KIND_HOLD;
+}
+
 struct lease_service *lease_service_new(const struct kv_backend *backend, const bool *ready) {
     struct lease_service *service = MEMORY_NEW(struct lease_service);
     service->backend = backend;
     service->ready = ready;
     for (size_t i = 0; i < KIND_COUNT; i++) {
         struct method *method = &service->methods[i];
-        *method = (struct method){
-            service,
-            (enum lease_op)i,
-            {RPC_METHOD(kv_lease_method((enum lease_op)i), RPC_ROLE_USER), .unary = on_call}};
+        *method = (struct method){service,
+                                  (enum lease_op)i,
+                                  {RPC_METHOD(kv_lease_method((enum lease_op)i), RPC_ROLE_USER),
+                                   .unary = on_call, .kind = kind_of((enum lease_op)i)}};
         rpc_server_add(backend->server, &method->row, 1, method);
     }
     return service;

@@ -18,6 +18,7 @@
 #include "leases/write.h"
 #include "router/interactive/interactive.h"
 #include "rpc/grpc/server/silence.h"
+#include "rpc/grpc/server/timing.h"
 #include "rpc/kv/kv_messages.h"
 #include "rpc/kv/service_internal.h"
 #include "rpc/limits.h"
@@ -60,6 +61,7 @@ struct session {
     bool released;     /* its locks, because the client is silent */
     uint64_t heard_us; /* the client's last message */
     struct rpc_silence silence;
+    struct rpc_timing timing; /* of the step that awaits its answer; else UNTIMED */
     kv_request_case read_case;
     size_t bytes; /* charged to ACCOUNT_STATE */
 };
@@ -94,6 +96,18 @@ static void wait_for_client(struct session *session) {
                                  : rpc_loop_now_us(loop) + PATIENCE_US);
 }
 
+static enum rpc_outcome outcome_of_state(enum router_txn_state state) {
+    if (state == ROUTER_TXN_OPEN || state == ROUTER_TXN_COMMITTED) return RPC_OUTCOME_OK;
+    if (state == ROUTER_TXN_DEADLINE) return RPC_OUTCOME_TIMEOUT;
+    if (state == ROUTER_TXN_UNKNOWN || state == ROUTER_TXN_UNAVAILABLE) return RPC_OUTCOME_FAILED;
+    return RPC_OUTCOME_REFUSED;
+}
+
+static void end_timing(struct session *session, enum rpc_outcome outcome) {
+    rpc_timing_end(&session->timing, outcome, rpc_stream_account(session->stream),
+                   rpc_loop_now_us(session->service->backend.loop));
+}
+
 /* `outcome` NULL: the transaction's own. `read` NULL: the step was none. */
 static void answer(struct session *session, const struct router_txn_outcome *outcome,
                    const struct router_reply *read) {
@@ -113,6 +127,10 @@ static void answer(struct session *session, const struct router_txn_outcome *out
         kv_reply_to_proto(arena, session->read_case, read, &reply);
         response.read = &reply;
     }
+    if (read && outcome->state == ROUTER_TXN_OPEN)
+        end_timing(session, rpc_outcome_from_code((enum rpc_code)reply.code));
+    else
+        end_timing(session, outcome_of_state(outcome->state));
     bool sent = rpc_stream_send_message(session->stream, &response.base) == STATUS_OK;
     if (!sent) /* or the stream is over already */
         rpc_stream_close(session->stream, RPC_CANCELLED, "the client does not read its answers");
@@ -295,9 +313,17 @@ static void read_or_write(struct session *session, const Flotilla__V1__TransactR
     }
 }
 
+static enum rpc_call_kind kind_of(const Flotilla__V1__TransactRequest *step) {
+    if (step->step_case == STEP(GET) || step->step_case == STEP(BATCH_GET))
+        return step->for_update ? RPC_KIND_LOCKING_READ : RPC_KIND_READ;
+    if (step->step_case == STEP(SCAN)) return RPC_KIND_SCAN;
+    return step->step_case == STEP(COMMIT) ? RPC_KIND_COMMIT : RPC_KIND_STEP;
+}
+
 /* It is answered, now or later, unless `error` is written to. */
 static void take_step(struct session *session, const Flotilla__V1__TransactRequest *step,
                       size_t step_bytes, struct buf *error) {
+    session->timing.kind = kind_of(step);
     if ((session->state == NEW) != (step->step_case == STEP(BEGIN))) {
         buf_printf(error, "begin must be the first step of a transaction, and only the first");
     } else if (step->lease != 0 && step->step_case != STEP(WRITE)) {
@@ -334,6 +360,7 @@ static void on_message(void *ctx, struct rpc_stream *stream, struct slice bytes)
     ASSERT(session->state != BUSY);
     if (session->state == OVER) return;
     session->heard_us = rpc_loop_now_us(session->service->backend.loop);
+    session->timing = (struct rpc_timing){RPC_KIND_STEP, "Transact", session->heard_us};
     arena_reset(arena);
     if (rpc_message_unpack_request(arena, &flotilla__v1__transact_request__descriptor, bytes,
                                    &error, &message) == STATUS_OK)
@@ -369,6 +396,7 @@ static void on_timer(struct rpc_timer *timer) {
 
 static void on_close(void *ctx, struct rpc_stream *stream, const struct rpc_status *status) {
     struct session *session = ctx;
+    end_timing(session, RPC_OUTCOME_FAILED);
     rpc_timer_stop(session->service->backend.loop, &session->timer);
     rpc_timer_stop(session->service->backend.loop, &session->renewal);
     router_txn_free(session->txn);
@@ -454,7 +482,8 @@ struct txn_service *txn_service_new(struct rpc_loop *loop, struct rpc_server *se
                      .stream = {.place = ACCOUNT_TRANSACTION,
                                 .hold_back = true,
                                 .queue_bytes_max = QUEUE_BYTES_MAX}},
-                    {RPC_METHOD(KV_METHOD("Status"), RPC_ROLE_USER), .unary = on_status}}};
+                    {RPC_METHOD(KV_METHOD("Status"), RPC_ROLE_USER), .unary = on_status,
+                     .kind = RPC_KIND_READ}}};
     service->server = server;
     rpc_server_add(server, service->methods, 2, service);
     return service;

@@ -7,6 +7,7 @@
 #include "rpc/grpc/message.h"
 #include "rpc/limits.h"
 #include "rpc/metrics.h"
+#include "rpc/node/client_writes.h"
 #include "rpc/node/lock_wait_messages.h"
 #include "rpc/node/node_internal.h"
 
@@ -93,6 +94,7 @@ static void reply(struct rpc_node *node, struct rpc_call *call, struct arena *ar
     response.n_slow_writes = activity.slow_count;
     response.slow_writes = slow;
     response.lock_waits = rpc_lock_waits_to_proto(arena, store);
+    response.client_writes = rpc_client_writes_take(arena, now_us());
     rpc_call_reply_message(call, &response.base);
     range_activity_done(&activity);
 }
@@ -178,6 +180,8 @@ static void activity_from_proto(const Flotilla__V1__TakeActivityResponse *from,
     load_from_proto(from->reads, RANGE_READS, &into->store);
     for (size_t i = 0; i < from->n_slow_writes && i < RANGE_SLOW_WRITES_MAX; i++)
         into->store.slow[into->store.slow_count++] = slow_from_proto(from->slow_writes[i]);
+    if (from->client_writes)
+        rpc_client_writes_from_proto(from->client_writes, now_us(), &into->client_writes);
     into->tells_waits = from->lock_waits != NULL;
     if (from->lock_waits) rpc_lock_waits_from_proto(from->lock_waits, &into->waits);
 }

@@ -7,6 +7,7 @@
 
 #include "base/telemetry/metrics.h"
 #include "range/activity.h"
+#include "rpc/grpc/server/timing.h"
 #include "rpc/node/lock_waits.h"
 #include "rpc/node/node_service.h"
 
@@ -21,6 +22,7 @@ struct rpc_node_activity {
     struct range_activity store;                 /* its times are on the asker's clock */
     bool tells_waits;                            /* an older node does not */
     struct rpc_lock_waits waits;                 /* at this moment; not redacted */
+    struct rpc_client_writes client_writes;      /* none, of an older node */
 };
 
 /* Before the server starts. */

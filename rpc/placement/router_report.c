@@ -4,8 +4,10 @@
 
 #include "base/telemetry/process.h"
 #include "router/metrics.h"
+#include "router/router.h"
 #include "rpc/limits.h"
 #include "rpc/metrics.h"
+#include "rpc/node/client_writes.h"
 #include "rpc/placement/placement_client_internal.h"
 
 #define METHOD PLACEMENT_METHOD("ReportRouter")
@@ -40,6 +42,17 @@ static void describe(const struct rpc_router_reporter *reporter,
     request->streams = (uint64_t)atomic_load(&metric_rpc_server_streams_open.value);
 }
 
+/* Empty while a member may refuse the field. Such writes are dropped, like a report that is lost.
+ */
+static ProtobufCBinaryData take_client_writes(const struct rpc_router_reporter *reporter,
+                                              struct arena *arena) {
+    const Flotilla__V1__ClientWrites *writes =
+        rpc_client_writes_take(arena, rpc_loop_now_us(reporter->loop));
+    if (!router_has(reporter->router, FEATURE_ACTIVITY)) return (ProtobufCBinaryData){0};
+    uint8_t *packed = arena_alloc(arena, protobuf_c_message_get_packed_size(&writes->base));
+    return (ProtobufCBinaryData){protobuf_c_message_pack(&writes->base, packed), packed};
+}
+
 /* Straight to the member that the router has found, so that a report never changes that choice. */
 static void send_report(struct rpc_router_reporter *reporter) {
     Flotilla__V1__ReportRouterRequest request = FLOTILLA__V1__REPORT_ROUTER_REQUEST__INIT;
@@ -47,6 +60,7 @@ static void send_report(struct rpc_router_reporter *reporter) {
     const struct rpc_router_counts totals = totals_now(usage);
     uint64_t write_latency[METRIC_HISTOGRAM_BUCKETS];
     struct utsname machine;
+    struct arena arena = {0};
     describe(reporter, &request);
     if (uname(&machine) == 0) request.host = machine.nodename;
     request.uptime_ms = (totals.elapsed_us - reporter->started_us) / 1000;
@@ -58,10 +72,12 @@ static void send_report(struct rpc_router_reporter *reporter) {
         write_latency[i] = totals.write_latency[i] - reporter->told.write_latency[i];
     request.n_write_latency = METRIC_HISTOGRAM_BUCKETS;
     request.write_latency = write_latency;
+    request.client_writes = take_client_writes(reporter, &arena);
     reporter->told = totals;
     rpc_client_call_message(reporter->placement->members[reporter->placement->cursor.at], METHOD,
                             &request.base, &(struct rpc_call_options){.timeout_us = PAUSE_US},
                             answered, reporter);
+    arena_done(&arena);
 }
 
 static void fire(struct rpc_timer *timer) {
@@ -105,15 +121,33 @@ static struct rpc_router_report report_from_proto(const Flotilla__V1__ReportRout
     return report;
 }
 
+/* False: the call has been refused. Fields that a newer router adds are skipped. */
+static bool read_client_writes(struct rpc_call *call, struct arena *arena, struct slice packed,
+                               struct rpc_client_writes *ret_writes) {
+    struct buf error = {0};
+    ProtobufCMessage *writes = NULL;
+    enum status status = rpc_message_unpack_response(
+        arena, &flotilla__v1__client_writes__descriptor, packed, &error, &writes);
+    if (status == STATUS_OK)
+        rpc_client_writes_from_proto((const void *)writes, clock_monotonic_us(clock_system()),
+                                     ret_writes);
+    else
+        rpc_call_fail(call, RPC_INVALID_ARGUMENT, "client_writes: %s", buf_text(&error));
+    buf_done(&error);
+    return status == STATUS_OK;
+}
+
 static void serve(void *ctx, struct rpc_call *call, struct slice bytes) {
     const struct rpc_router_listener *listener = ctx;
     struct arena arena;
     arena_init(&arena, 4096);
     const Flotilla__V1__ReportRouterRequest *request =
         rpc_call_unpack(call, &arena, &flotilla__v1__report_router_request__descriptor, bytes);
-    if (request) {
+    struct rpc_router_report report = {0};
+    if (request) report = report_from_proto(request);
+    if (request && read_client_writes(call, &arena, rpc_slice_from_bytes(request->client_writes),
+                                      &report.client_writes)) {
         Flotilla__V1__ReportRouterResponse response = FLOTILLA__V1__REPORT_ROUTER_RESPONSE__INIT;
-        const struct rpc_router_report report = report_from_proto(request);
         listener->hear(listener->ctx, &report);
         rpc_call_reply_message(call, &response.base);
     }

@@ -6,8 +6,10 @@
 
 #include "base/telemetry/metrics.h"
 #include "rpc/grpc/server/server.h"
+#include "rpc/grpc/server/timing.h"
 
 struct placement_client;
+struct router;
 
 struct rpc_router_counts {
     uint64_t elapsed_us, processor_us;
@@ -21,6 +23,7 @@ struct rpc_router_counts {
 struct rpc_router_reporter {
     struct rpc_loop *loop;
     struct placement_client *placement; /* the router's own, which follows the leader */
+    const struct router *router;        /* of this loop; it knows the cluster version */
     const char *address, *version;
     bool (*serves)(void *ctx);
     void *ctx;
@@ -42,8 +45,9 @@ struct rpc_router_report {
     const char *host, *address, *version; /* any bytes; valid during the callback */
     bool serves, insecure;
     uint64_t uptime_ms, streams;
-    uint64_t memory_bytes;           /* resident; 0: not known */
-    struct rpc_router_counts counts; /* since the report before; some time has elapsed */
+    uint64_t memory_bytes;                  /* resident; 0: not known */
+    struct rpc_router_counts counts;        /* since the report before; some time has elapsed */
+    struct rpc_client_writes client_writes; /* likewise; none before cluster version 8 */
 };
 
 struct rpc_router_listener {

@@ -9,6 +9,7 @@
 #include "rpc/grpc/message.h"
 #include "rpc/grpc/server/parts.h"
 #include "rpc/grpc/server/server_internal.h"
+#include "rpc/grpc/server/timing.h"
 #include "rpc/grpc/trailers.h"
 #include "rpc/metrics.h"
 
@@ -30,6 +31,8 @@ struct rpc_call {
     bool released;      /* rpc_call_is_released */
     bool is_brief;      /* rpc_call_is_brief */
     bool is_tls_only;   /* as the caller has said of its own ports */
+    bool refused;       /* rpc_call_mark_refused */
+    struct rpc_timing timing;
     size_t request_bytes;
     struct account *account; /* counted, or NULL */
     grpc_byte_buffer *response;
@@ -87,6 +90,9 @@ void rpc_server_take_unary(struct rpc_server *server, struct rpc_accept *accept)
     call->is_tls_only = accept->handshake.is_tls_only;
     call->path = rpc_method_path(accept->method->method);
     call->role = accept->method->method->role;
+    call->timing = (struct rpc_timing){accept->method->method->kind, call->path};
+    if (call->timing.kind != RPC_KIND_UNTIMED)
+        call->timing.arrived_us = rpc_loop_now_us(call->loop);
     call->request_bytes = bytes;
     call->account = rpc_server_open_account(server, accept);
     accept->call = (struct rpc_carrier){0};
@@ -166,7 +172,7 @@ static void answered(struct rpc_tag *tag, bool ok) {
     memory_free(call);
 }
 
-static void list_unread(struct rpc_call *call, grpc_byte_buffer *response) {
+static void list_unread(struct rpc_call *call, grpc_byte_buffer *response, uint64_t now_us) {
     list_init(&call->unread.node);
     if (!call->account) return;
     size_t bytes = response ? grpc_byte_buffer_length(response) : 0;
@@ -176,8 +182,13 @@ static void list_unread(struct rpc_call *call, grpc_byte_buffer *response) {
     if (bytes > ACCOUNT_SMALL_BYTES) call->unread.peer = rpc_carrier_get_peer(call->call);
     call->unread.call = call->call;
     call->unread.account = call->account;
-    call->unread.since_us = rpc_loop_now_us(call->loop);
+    call->unread.since_us = now_us;
     list_push_back(&call->server->unread, &call->unread.node);
+}
+
+static enum rpc_outcome outcome_of(const struct rpc_call *call, enum rpc_code code) {
+    if (rpc_call_is_cut_off(call)) return RPC_OUTCOME_FAILED;
+    return code == RPC_OK && call->refused ? RPC_OUTCOME_REFUSED : rpc_outcome_from_code(code);
 }
 
 static void answer(struct rpc_call *call, grpc_byte_buffer *response,
@@ -191,7 +202,9 @@ static void answer(struct rpc_call *call, grpc_byte_buffer *response,
         return;
     }
     struct rpc_server *server = call->server;
-    list_unread(call, response);
+    uint64_t now_us = rpc_loop_now_us(call->loop);
+    rpc_timing_end(&call->timing, outcome_of(call, status->code), call->account, now_us);
+    list_unread(call, response, now_us);
     unlink_call(call);
     list_push_back(&server->answered, &call->node);
     call->response = response;
@@ -284,6 +297,15 @@ void rpc_call_fail_status(struct rpc_call *call, const struct rpc_status *status
 
 uint64_t rpc_call_timeout_us(const struct rpc_call *call) {
     return rpc_timeout_from_deadline(call->deadline);
+}
+
+void rpc_call_set_kind(struct rpc_call *call, enum rpc_call_kind kind) {
+    ASSERT(call->timing.kind != RPC_KIND_UNTIMED); /* or its arrival is not known */
+    call->timing.kind = kind;
+}
+
+void rpc_call_mark_refused(struct rpc_call *call) {
+    call->refused = call->timing.kind != RPC_KIND_READ && call->timing.kind != RPC_KIND_SCAN;
 }
 
 /* ---- who calls ---- */

@@ -5,6 +5,7 @@
 #include "rpc/grpc/server/needs_leader.h"
 #include "rpc/grpc/server/server_internal.h"
 #include "rpc/grpc/server/stream_token.h"
+#include "rpc/grpc/server/timing.h"
 #include "rpc/grpc/trailers.h"
 #include "rpc/metrics.h"
 #include "rpc/security/tls/tls.h"
@@ -58,6 +59,9 @@ void rpc_server_refuse(struct rpc_server *server, struct rpc_accept *accept, enu
 
 void rpc_server_refuse_status(struct rpc_server *server, struct rpc_accept *accept,
                               const struct rpc_status *status) {
+    const struct rpc_method *method = rpc_server_method_of(accept);
+    struct rpc_timing at_once = {.kind = method->kind, .method = rpc_method_path(method)};
+    rpc_timing_end(&at_once, rpc_outcome_from_code(status->code), NULL, at_once.arrived_us);
     refuse_call(server->loop, accept->call, *status);
     accept->call = (struct rpc_carrier){0};
 }

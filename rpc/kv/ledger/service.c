@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "base/prng.h"
 #include "base/resources/account.h"
+#include "rpc/grpc/server/timing.h"
 #include "rpc/kv/kv_messages.h"
 #include "rpc/kv/kv_service.h"
 #include "rpc/kv/ledger/serving.h"
@@ -93,6 +94,7 @@ void ledger_serving_fail(struct ledger_serving *serving, const struct ledger_rep
 
 static void on_reply(void *ctx, const struct ledger_reply *reply) {
     struct ledger_serving *serving = ctx;
+    if (reply->result != LEDGER_DONE) rpc_call_mark_refused(serving->caller.call);
     if (reply->result >= LEDGER_INVALID)
         ledger_serving_fail(serving, reply);
     else
@@ -221,6 +223,13 @@ static void on_call(void *ctx, struct rpc_call *call, struct slice bytes) {
     buf_done(&error);
 }
 
+static enum rpc_call_kind kind_of(enum ledger_op op) {
+    if (op == LEDGER_GET_ACCOUNT || op == LEDGER_GET_TRANSFER) return RPC_KIND_READ;
+    if (op == LEDGER_LIST_ACCOUNTS || op == LEDGER_LIST_PENDING || op == LEDGER_STATEMENT)
+        return RPC_KIND_SCAN;
+    return op == LEDGER_IMPORT || op == LEDGER_ARCHIVE ? RPC_KIND_BULK : RPC_KIND_LEDGER;
+}
+
 struct ledger_service *ledger_service_new(const struct kv_backend *backend, const bool *ready) {
     struct ledger_service *service = MEMORY_NEW(struct ledger_service);
     service->backend = backend;
@@ -229,8 +238,10 @@ struct ledger_service *ledger_service_new(const struct kv_backend *backend, cons
     list_init(&service->paused);
     for (size_t i = 0; i < METHOD_COUNT; i++) {
         struct route *route = &service->routes[i];
-        *route = (struct route){
-            {RPC_METHOD(methods[i].path, RPC_ROLE_USER), .unary = on_call}, &methods[i], service};
+        *route = (struct route){{RPC_METHOD(methods[i].path, RPC_ROLE_USER), .unary = on_call,
+                                 .kind = kind_of(methods[i].op)},
+                                &methods[i],
+                                service};
         rpc_server_add(backend->server, &route->rpc, 1, route);
     }
     return service;

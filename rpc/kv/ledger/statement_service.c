@@ -213,9 +213,10 @@ static void serve_balance(void *service, struct rpc_call *call, struct slice byt
 
 struct statement_service *statement_service_new(const struct kv_backend *backend,
                                                 const bool *ready) {
-    static const struct rpc_method methods[] = {
-        {RPC_METHOD(KV_METHOD("Statement"), RPC_ROLE_USER), .unary = serve_statement},
-        {RPC_METHOD(KV_METHOD("Balance"), RPC_ROLE_USER), .unary = serve_balance}};
+    static const struct rpc_method methods[] = {{RPC_METHOD(KV_METHOD("Statement"), RPC_ROLE_USER),
+                                                 .unary = serve_statement, .kind = RPC_KIND_SCAN},
+                                                {RPC_METHOD(KV_METHOD("Balance"), RPC_ROLE_USER),
+                                                 .unary = serve_balance, .kind = RPC_KIND_READ}};
     struct statement_service *service = MEMORY_NEW(struct statement_service);
     *service = (struct statement_service){.backend = backend, .ready = ready};
     list_init(&service->paused);

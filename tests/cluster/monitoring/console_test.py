@@ -56,7 +56,8 @@ def documented():
 
 
 DOCUMENTED = documented()
-SEEN_ELSEWHERE = {"survey.failure"}  # by console_leases_test.py
+SEEN_ELSEWHERE = {"survey.failure",  # by console_leases_test.py
+                  "slow_writes[].call.client_name"}  # by client_calls_test.py
 seen = collections.defaultdict(set)  # fields that have had a value, by view
 
 
