@@ -130,13 +130,17 @@ groups:
 
       - alert: FlotillaWritesSlow
         expr: |
-          histogram_quantile(0.99,
-            sum by (job, le) (rate(flotilla_router_stage_total_seconds_bucket[5m]))) > 1
+          histogram_quantile(0.99, sum by (job, kind, le) (rate(
+            flotilla_client_call_seconds_bucket{kind=~"write|locking_read|commit|hold|ledger"}[5m]))) > 1
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.job }}: one write in 100 takes over {{ $value | humanizeDuration }}."
-          description: "`flotilla bench stages` says where the time goes."
+          summary: >-
+            {{ $labels.job }}: one {{ $labels.kind }} call in 100 takes over
+            {{ $value | humanizeDuration }}.
+          description: >-
+            `flotilla admin contention` shows waits for locks, and `flotilla bench stages` where
+            the rest of the time goes.
 
       - alert: FlotillaTimestampsRunShort
         expr: sum by (job) (rate(flotilla_placement_timestamp_throttled_seconds_total[5m])) > 0.01

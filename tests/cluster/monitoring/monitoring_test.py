@@ -73,10 +73,10 @@ def lasting(before, during):
 
 
 def slow_writes(before, during):
-    """How many writes the routers have counted meanwhile in their buckets above one second."""
+    """How many calls the servers have counted meanwhile in their buckets above one second."""
     gains = {}
     for series, count in during.items():
-        if name_of(series) == "flotilla_router_stage_total_seconds_bucket":
+        if name_of(series) == "flotilla_client_call_seconds_bucket":
             bound_s = float(re.search(r'le="(.*?)"', series)[1])
             gains[bound_s] = gains.get(bound_s, 0) + count - before.get(series, 0)
     return gains[max(gains)] - gains[max(bound_s for bound_s in gains if bound_s <= 1)]
@@ -193,6 +193,13 @@ class Incidents(unittest.TestCase):
         c.placement.resume()
         self.assertEqual(writer.wait(40), 0)
         self.expect("WritesSlow")
+
+    def test_1_reads_and_bulk_work_are_no_slow_writes(self):
+        def gains(series, kind):
+            return f'kind="{kind}"' in series and float(re.search(r'le="(.*?)"', series)[1]) > 4
+        for kind, alerts in [("ledger", ["FlotillaWritesSlow"]), ("scan", []), ("bulk", [])]:
+            later = {series: now + gains(series, kind) for series, now in self.before.items()}
+            expect_firing(self.before, later, alerts, "FlotillaWritesSlow")
 
     def test_2_a_certificate_for_a_week(self):
         c.issue("router", "router", "--lifetime-s", 7 * 86400)
