@@ -187,6 +187,10 @@ struct flotilla_report {
     /* After a balance, or a page with `closing`: the counter never existed, or was deleted with its
      * journal. */
     bool counter_missing;
+    /* INVALID: an operator has ended the transaction, the wait for a lock, the watch or the scan.
+     * With `idle`, the cluster has ended a transaction that kept its locks while idle for too long.
+     * The library begins none of them again. */
+    bool ended, idle;
 };
 
 const struct flotilla_report *flotilla_last(const struct flotilla *db);

@@ -65,6 +65,8 @@ enum flotilla_code library_report_invalid(struct flotilla *db, const char *text)
 /* No further attempt follows one that has failed with `code` and has changed nothing. Where an
  * interruption is the reason, the last report says so, and the code is INTERRUPTED. */
 enum flotilla_code library_report_given_up(struct flotilla *db, enum flotilla_code code);
+/* Adds to the last report whether a server has ended the call, if that is INVALID for `reason`. */
+void library_report_ending(struct flotilla *db, enum reason reason);
 /* What the code of a plain request means. */
 enum flotilla_code library_code(enum router_code code);
 enum flotilla_refusal library_refusal(enum txn_result result);

@@ -66,6 +66,7 @@ static void on_answer(void *ctx, const struct rpc_status *status, struct slice b
     attempt->retry_after_us = status->retry_after_us;
     buf_assign(&caller->text, status->text);
     caller->met_standby = status->reason == REASON_STANDBY;
+    caller->was_ended = status->reason == REASON_ENDED;
     caller->is_too_old = status->code == RPC_UNIMPLEMENTED && status->reason != REASON_WRONG_PORT;
     if (caller->is_too_old) buf_printf(&caller->text, "; upgrade the cluster to use this call");
     if (status->code == RPC_OK) {
@@ -271,7 +272,7 @@ static const struct attempt *try_once(struct library_lease_caller *caller, struc
                                 .began_us = now_us(caller->client),
                                 .code = ROUTER_UNAVAILABLE};
     arena_reset(&caller->arena);
-    caller->is_too_old = caller->met_standby = false;
+    caller->is_too_old = caller->met_standby = caller->was_ended = false;
     if (has_own_router && call->lock)
         lock_itself(attempt, call->lock);
     else if (has_own_router)

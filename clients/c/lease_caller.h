@@ -21,6 +21,7 @@ struct library_lease_caller {
     bool in_doubt;                        /* an attempt without an answer may have been done */
     bool is_too_old;                      /* INVALID: the server or the cluster lacks the call */
     bool met_standby;                     /* INVALID: for REASON_STANDBY */
+    bool was_ended;                       /* INVALID: for REASON_ENDED */
     /* ---- its own ---- */
     struct arena arena;
     struct rpc_client *connection;

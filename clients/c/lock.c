@@ -82,8 +82,11 @@ static enum flotilla_code stand_in_line(struct flotilla *db, struct wait *wait,
         enum router_code round =
             library_lock_round(&db->leases, &wait->lock, wait_us, library_timeout_us(0));
         if (wait->lock.lacks_line) return race(db, wait);
-        if (round != ROUTER_OK)
-            return library_report_text(db, library_code(round), slice_from_buf(&db->leases.text));
+        if (round != ROUTER_OK) {
+            code = library_report_text(db, library_code(round), slice_from_buf(&db->leases.text));
+            library_report_ending(db, db->leases.was_ended ? REASON_ENDED : REASON_NONE);
+            return code;
+        }
         code = library_report_lease(db, &(struct lease_request){LEASE_WRITE, .command = command},
                                     round);
         if (!is_held(db) || wait_us == 0) return code;
@@ -114,6 +117,7 @@ enum flotilla_code flotilla_lock(struct flotilla *db, int64_t lease, struct flot
         library_check_command(db, &command) ? stand_in_line(db, &wait, &command) : db->reports.code;
     arena_done(&arena);
     bool is_final = code == FLOTILLA_OK || code == FLOTILLA_INTERRUPTED ||
+                    (db->reports.last.ended && !wait.lock.in_doubt) ||
                     db->reports.last.refusal == FLOTILLA_REFUSAL_ENDED;
     return !is_final && (wait.lock.is_in_line || wait.lock.in_doubt) ? report_doubt(db) : code;
 }

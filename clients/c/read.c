@@ -66,6 +66,7 @@ struct scan {
     void *ctx;
     uint64_t as_of; /* the oldest of the pages' */
     enum router_code code;
+    enum reason reason;
     struct buf text;
 };
 
@@ -84,6 +85,7 @@ static bool on_page(void *ctx, const struct router_reply *reply) {
     struct scan *scan = ctx;
     scan->code = reply->code;
     if (reply->code != ROUTER_OK) {
+        scan->reason = reply->reason;
         buf_assign(&scan->text, reply->text);
         return false;
     }
@@ -118,6 +120,7 @@ enum flotilla_code flotilla_scan(struct flotilla *db, const struct flotilla_inte
     buf_done(&resumed);
     if (library_report_text(db, library_code(scan.code), slice_from_buf(&scan.text)) == FLOTILLA_OK)
         db->reports.last.version = scan.as_of;
+    library_report_ending(db, scan.reason);
     buf_done(&scan.text);
     buf_done(&end);
     return db->reports.code;

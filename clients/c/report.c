@@ -68,6 +68,12 @@ enum flotilla_code library_code(enum router_code code) {
     return code == ROUTER_UNKNOWN ? FLOTILLA_UNKNOWN : codes[router_txn_state_of_failure(code)];
 }
 
+void library_report_ending(struct flotilla *db, enum reason reason) {
+    if (db->reports.code != FLOTILLA_INVALID) return;
+    db->reports.last.ended = reason == REASON_ENDED || reason == REASON_IDLE;
+    db->reports.last.idle = reason == REASON_IDLE;
+}
+
 static enum flotilla_code report(struct flotilla *db, enum flotilla_code code,
                                  struct router_txn_view view) {
     struct library_reports *reports = &db->reports;
@@ -91,6 +97,7 @@ static enum flotilla_code report(struct flotilla *db, enum flotilla_code code,
         .steps_differed = view.outcome.steps_differed,
         .standby = code == FLOTILLA_INVALID && view.outcome.met_standby};
     reports->code = code;
+    library_report_ending(db, view.outcome.ended);
     return code;
 }
 

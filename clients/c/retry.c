@@ -96,11 +96,13 @@ static void advance(struct pages *pages, const struct router_reply *reply) {
     next->at = reply->as_of;
 }
 
-/* A slow reader may have used up its time, so after a failure the page is asked for as usual. */
+/* A slow reader may have used up its time, so after a failure the page is asked for as usual,
+ * unless an operator has ended the scan. */
 static void on_page_ahead(void *ctx, const struct router_reply *reply) {
     struct pages *pages = ctx;
     pages->settled = true;
-    if (pages->more && reply->code == ROUTER_OK) on_page(pages, reply);
+    if (pages->more && (reply->code == ROUTER_OK || reply->reason == REASON_ENDED))
+        on_page(pages, reply);
 }
 
 /* The servers read the next page while the reader takes this one. Only in a snapshot, whose rows do

@@ -12,6 +12,7 @@ struct watch {
     uint64_t progress; /* all events up to this version were told */
     bool begun;        /* a router has taken it */
     bool over, history_broken, met_standby;
+    enum reason ended;
     enum flotilla_code code; /* why it is over */
     struct buf text;
     struct buf lost; /* why no router has it at present; empty: one has, or it is not known */
@@ -69,6 +70,12 @@ static void on_met_standby(void *ctx, struct slice why) {
     end(watch, FLOTILLA_INVALID, why);
 }
 
+static void on_ended(void *ctx, struct slice why) {
+    struct watch *watch = ctx;
+    if (!watch->over) watch->ended = REASON_ENDED;
+    end(watch, FLOTILLA_INVALID, why);
+}
+
 static void on_denied(void *ctx, struct slice why) {
     end(ctx, FLOTILLA_DENIED, why);
 }
@@ -106,6 +113,7 @@ static void watch_at_router(struct watch *watch) {
         .over = on_over,
         .broken = on_broken,
         .met_standby = on_met_standby,
+        .ended = on_ended,
         .denied = on_denied,
         .lost = on_lost};
     watch->db->watch =
@@ -193,6 +201,7 @@ enum flotilla_code flotilla_watch(struct flotilla *db, const struct flotilla_int
     db->reports.last.version = watch.progress;
     db->reports.last.history_broken = watch.history_broken;
     db->reports.last.standby = watch.met_standby;
+    library_report_ending(db, watch.ended);
     buf_done(&watch.text);
     buf_done(&watch.lost);
     buf_done(&end_key);

@@ -29,7 +29,18 @@ var (
 	ErrDamaged       = fmt.Errorf("%w: damaged", ErrNotDone)     // run `flotilla ledger check`
 	ErrCompacted     = fmt.Errorf("%w: compacted", ErrNotDone)   // a watch's history is gone
 	ErrHistoryBroken = fmt.Errorf("%w: history broken", ErrCompacted)
+	// An operator has ended the transaction, the wait for a lock, the watch or the scan.
+	ErrEnded = fmt.Errorf("%w: ended", ErrInvalid)
+	// The cluster has ended a transaction that kept its locks while idle for too long.
+	ErrIdle = fmt.Errorf("%w: idle", ErrEnded)
 )
+
+// kindsByReason has the reasons of a server that say more than their code.
+var kindsByReason = map[kv.Reason]error{
+	kv.Reason_REASON_STANDBY: ErrStandby,
+	kv.Reason_REASON_ENDED:   ErrEnded,
+	kv.Reason_REASON_IDLE:    ErrIdle,
+}
 
 // A Reason says why a write was refused. Later servers may have more.
 type Reason string

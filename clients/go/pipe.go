@@ -173,8 +173,8 @@ func failureIn(reply *kv.PipeReply) *failure {
 		text:  reply.Text,
 		pause: time.Duration(reply.RetryAfterUs) * time.Microsecond,
 	}
-	if reply.Reason == kv.Reason_REASON_STANDBY {
-		f.kind = ErrStandby
+	if kind := kindsByReason[reply.Reason]; kind != nil {
+		f.kind = kind
 	}
 	switch code {
 	case codes.ResourceExhausted, codes.Unavailable, codes.DeadlineExceeded:

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	kv "example.org/flotilla/flotillav1"
 	"github.com/golang/protobuf/proto"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -223,9 +224,10 @@ func (s *stream) failureAtEnd(end *status.Status, reason string) *failure {
 		return f
 	}
 	f := s.link.failed(end.Code(), end.Message())
+	kind := kindsByReason[kv.Reason(kv.Reason_value["REASON_"+reason])]
 	switch {
-	case reason == "STANDBY":
-		f.kind = ErrStandby
+	case kind != nil:
+		f.kind = kind
 		f.inDoubt = false
 	case reason == "NOT_WRITTEN", reason == "" && notWritten.MatchString(f.text):
 		f.inDoubt = false

@@ -280,6 +280,9 @@ func failureOf(outcome *kv.Outcome) *failure {
 	if outcome.GetStandby() {
 		return &failure{kind: ErrStandby, text: text}
 	}
+	if kind := kindsByReason[outcome.GetEnded()]; kind != nil {
+		return &failure{kind: kind, text: text}
+	}
 	if kind, ok := notDoneKinds[state]; ok {
 		return &failure{kind: kind, text: text}
 	}

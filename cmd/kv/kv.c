@@ -326,7 +326,7 @@ static bool is_answer(struct read_ctx *read, const struct router_reply *reply) {
     if (reply->code == ROUTER_OK) return true;
     bool interrupted = library_client_interrupted(read->session->client);
     complain(read->session, interrupted ? SLICE_LITERAL("interrupted") : reply->text);
-    read->exit_code = kv_exit_code(reply->code);
+    read->exit_code = reply->reason == REASON_ENDED ? CMD_FAILED : kv_exit_code(reply->code);
     return false;
 }
 

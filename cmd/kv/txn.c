@@ -122,6 +122,7 @@ static int check(const struct shell *shell, enum flotilla_code code) {
                          shell->txn ? "this attempt is not committed: " : "",
                          flotilla_last(shell->db)->text);
     if (code == FLOTILLA_DENIED) return CMD_DENIED;
+    if (flotilla_last(shell->db)->ended) return CMD_FAILED;
     if (code == FLOTILLA_INVALID || code == FLOTILLA_TOO_LARGE) return CMD_USAGE;
     return code == FLOTILLA_UNAVAILABLE || code == FLOTILLA_DEADLINE ? CMD_UNAVAILABLE : CMD_FAILED;
 }

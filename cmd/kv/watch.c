@@ -137,6 +137,12 @@ static void on_broken(void *ctx, uint64_t compacted, struct slice why) {
     watch->exit_code = (int)watch->options->broken_exit_code;
 }
 
+static void on_ended(void *ctx, struct slice why) {
+    struct watch *watch = ctx;
+    on_over(watch, 0, why);
+    watch->exit_code = CMD_FAILED;
+}
+
 static void on_denied(void *ctx, struct slice why) {
     struct watch *watch = ctx;
     common_complain_text("watch", "%.*s", (int)why.len, (const char *)why.data);
@@ -184,6 +190,7 @@ static int follow(struct watch *watch) {
                                                .progress = on_progress,
                                                .over = on_over,
                                                .broken = on_broken,
+                                               .ended = on_ended,
                                                .denied = on_denied,
                                                .lost = on_lost};
     const struct watch_options *options = watch->options;

@@ -28,7 +28,8 @@ static int observe(struct lease_asker *asker, struct slice key) {
             !print_leader(asker->session, sighting.token, slice_from_buf(&sighting.value)))
             break;
         shown = sighting.token;
-        holder_await_change(asker, key, &sighting, LIBRARY_FOR_EVER_US);
+        exit_code = holder_await_change(asker, key, &sighting, LIBRARY_FOR_EVER_US);
+        if (exit_code != CMD_OK) break;
     }
     buf_done(&sighting.value);
     return exit_code;
@@ -40,9 +41,10 @@ static int lead(struct holder *holder) {
     while (!kv_signalled(session)) {
         lease_pause(&holder->asker, HOLDER_LOOK_US);
         if (holder_keep(holder) == CMD_OK) continue;
-        common_complain_text("elect", "%s; stop acting as the leader",
-                             holder->gone ? "the key was deleted or replaced"
-                                          : "the lease could not be renewed");
+        const char *why =
+            holder->gone ? "the key was deleted or replaced" : "the lease could not be renewed";
+        if (holder->was_ended) why = "an operator has ended the key's watch";
+        common_complain_text("elect", "%s; stop acting as the leader", why);
         return HOLDER_EXIT_LOST;
     }
     return CMD_OK;

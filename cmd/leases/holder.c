@@ -24,7 +24,8 @@ int holder_look(struct lease_asker *asker, struct slice key, struct holder_sight
 }
 
 struct waiting {
-    bool over, refused;
+    struct lease_asker *asker;
+    bool over, refused, ended;
 };
 
 static void on_changed(void *ctx, const struct range_event *event) {
@@ -37,7 +38,14 @@ static void on_progress(void *ctx, uint64_t version) {
 
 /* The next look meets the same refusal, if it lasts, and reports it. */
 static void on_denied(void *ctx, struct slice why) {
-    *(struct waiting *)ctx = (struct waiting){.over = true, .refused = true};
+    struct waiting *waiting = ctx;
+    waiting->over = waiting->refused = true;
+}
+
+static void on_wait_ended(void *ctx, struct slice why) {
+    struct waiting *waiting = ctx;
+    common_complain_text(waiting->asker->name, "%.*s", (int)why.len, (const char *)why.data);
+    waiting->over = waiting->ended = true;
 }
 
 static void on_over(void *ctx, uint64_t compacted, struct slice why) {
@@ -56,15 +64,19 @@ static struct watch_client *watch_key(struct lease_asker *asker, struct slice ke
     return watch;
 }
 
-void holder_await_change(struct lease_asker *asker, struct slice key,
-                         const struct holder_sighting *sighting, uint64_t timeout_us) {
-    static const struct watch_client_events events = {
-        .changed = on_changed, .progress = on_progress, .over = on_over, .denied = on_denied};
-    struct waiting waiting = {0};
+int holder_await_change(struct lease_asker *asker, struct slice key,
+                        const struct holder_sighting *sighting, uint64_t timeout_us) {
+    static const struct watch_client_events events = {.changed = on_changed,
+                                                      .progress = on_progress,
+                                                      .over = on_over,
+                                                      .ended = on_wait_ended,
+                                                      .denied = on_denied};
+    struct waiting waiting = {.asker = asker};
     struct watch_client *watch = watch_key(asker, key, sighting->as_of, &events, &waiting);
     (void)library_client_wait(kv_library(asker->session), &waiting.over, timeout_us); /* or not */
     watch_client_free(watch);
     if (waiting.refused) lease_pause(asker, WATCH_REFUSED_PAUSE_US);
+    return waiting.ended ? CMD_FAILED : CMD_OK;
 }
 
 /* ---- holding it ---- */
@@ -78,6 +90,12 @@ static void on_blinded(void *ctx, struct slice why) {
     ((struct holder *)ctx)->gone = true;
 }
 
+static void on_watch_ended(void *ctx, struct slice why) {
+    struct holder *holder = ctx;
+    holder->was_ended = !holder->gone;
+    on_blinded(holder, why);
+}
+
 static void on_watch_over(void *ctx, uint64_t compacted, struct slice why) {
     on_blinded(ctx, why);
 }
@@ -86,6 +104,7 @@ static void watch_own_key(struct holder *holder) {
     static const struct watch_client_events events = {.changed = on_taken_away,
                                                       .progress = on_progress,
                                                       .over = on_watch_over,
+                                                      .ended = on_watch_ended,
                                                       .denied = on_blinded};
     holder->watch = watch_key(&holder->asker, holder->key, holder->token, &events, holder);
 }
@@ -142,7 +161,7 @@ static int stand_in_line(struct holder *holder, struct library_lock *lock, bool 
     if (lock->lacks_line || kv_signalled(asker->session)) return CMD_OK;
     if (code != ROUTER_OK) {
         common_complain_text(asker->name, "%s", buf_text(&asker->caller.text));
-        return kv_exit_code(code);
+        return asker->caller.was_ended ? CMD_FAILED : kv_exit_code(code);
     }
     const struct kv_lease_answer *answer = asker->caller.answer;
     if (answer->result == LEASE_DONE && answer->outcome) holder->token = answer->outcome->commit_ts;
@@ -157,7 +176,7 @@ static int contend(struct holder *holder, bool waits) {
     if (exit_code == CMD_OK && sighting.token == 0) {
         exit_code = try_to_take(holder);
     } else if (exit_code == CMD_OK && waits) {
-        holder_await_change(&holder->asker, holder->key, &sighting, holder->ttl_us / 4);
+        exit_code = holder_await_change(&holder->asker, holder->key, &sighting, holder->ttl_us / 4);
     } else if (exit_code == CMD_OK) {
         exit_code = say_held(holder);
     }

@@ -20,6 +20,7 @@ struct holder {
     uint64_t token; /* the key's version; 0: not held yet */
     bool acts;      /* somebody relies on the key being held */
     bool gone;      /* the key is known to be lost, so another may hold it already */
+    bool was_ended; /* `gone` only because an operator has ended the watch */
     struct watch_client *watch;
 };
 
@@ -37,8 +38,9 @@ int holder_keep(struct holder *holder);
 void holder_end(struct holder *holder);
 
 int holder_look(struct lease_asker *asker, struct slice key, struct holder_sighting *sighting);
-/* Until the key changes after that sighting, a signal comes, or the time is over. */
-void holder_await_change(struct lease_asker *asker, struct slice key,
-                         const struct holder_sighting *sighting, uint64_t timeout_us);
+/* Until the key changes after that sighting, a signal comes, or the time is over. It fails if
+ * an operator ends the watch. */
+int holder_await_change(struct lease_asker *asker, struct slice key,
+                        const struct holder_sighting *sighting, uint64_t timeout_us);
 
 #endif

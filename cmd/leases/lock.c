@@ -105,8 +105,9 @@ static void stop_child(struct lock *lock) {
         lease_pause(&holder->asker, HOLDER_LOOK_US);
     }
     signal_child(lock, SIGKILL);
-    common_complain_text("lock", "the lock %s, so the command was stopped",
-                         holder->gone ? "was deleted or replaced" : "could not be renewed");
+    const char *why = holder->gone ? "was deleted or replaced" : "could not be renewed";
+    if (holder->was_ended) why = "has lost its watch, which an operator has ended";
+    common_complain_text("lock", "the lock %s, so the command was stopped", why);
 }
 
 /* While a renewal waited in vain, but before the lease could expire. */

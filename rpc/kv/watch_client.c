@@ -139,6 +139,9 @@ static void on_close(void *ctx, struct rpc_stream *stream, const struct rpc_stat
     if (status->reason == REASON_STANDBY && client->events->met_standby) {
         client->over = true;
         client->events->met_standby(client->ctx, status->text);
+    } else if (status->reason == REASON_ENDED && client->events->ended) {
+        client->over = true;
+        client->events->ended(client->ctx, status->text);
     } else if (status->code == RPC_INVALID_ARGUMENT || (!offered && verdict != RPC_FAILOVER_NEXT)) {
         client->over = true;
         client->events->over(client->ctx, 0, status->text);

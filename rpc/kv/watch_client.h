@@ -22,6 +22,8 @@ struct watch_client_events {
     void (*broken)(void *ctx, uint64_t compacted, struct slice why);
     /* As router_watch_events.met_standby. May be NULL. */
     void (*met_standby)(void *ctx, struct slice why);
+    /* An operator has ended it, and nothing more comes. NULL: `over` tells that. */
+    void (*ended)(void *ctx, struct slice why);
     /* A permission is missing, or the credentials hold no more. Nothing more comes either. */
     void (*denied)(void *ctx, struct slice why);
     /* No server has it at present, and it dials again. May be NULL. */

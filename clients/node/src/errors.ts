@@ -88,6 +88,16 @@ export class Standby extends Invalid {
   declare private readonly standby: never;
 }
 
+/**
+ * An operator has ended the transaction, the wait for a lock, the watch or the scan. With `idle`,
+ * the cluster has ended a transaction that kept its locks while idle for too long.
+ */
+export class Ended extends Invalid {
+  constructor(text: string, readonly idle = false) {
+    super(text);
+  }
+}
+
 /** The history that a watch needs is gone. Scan the keys, and watch after the scan's version. */
 export class Compacted extends NotDone {
   declare private readonly compacted: never;
@@ -109,7 +119,7 @@ export class Aborted extends NotDone {
 // Spelt out, since a bundler may rename the classes.
 for (const [value, kind] of Object.entries({
   FlotillaError, Refused, Unknown, NotDone, Unavailable, Conflict, Denied, Invalid, Compacted,
-  Aborted,
+  Aborted, Ended,
 })) {
   Object.defineProperty(kind.prototype, "name", { value, writable: true, configurable: true });
 }

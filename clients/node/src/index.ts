@@ -6,8 +6,8 @@ export type {
 } from "./client";
 export type { DeleteSpanOptions } from "./deletion";
 export {
-  Aborted, Compacted, Conflict, Denied, FlotillaError, HistoryBroken, Invalid, NotDone, Refused,
-  Standby, Unavailable, Unknown,
+  Aborted, Compacted, Conflict, Denied, Ended, FlotillaError, HistoryBroken, Invalid, NotDone,
+  Refused, Standby, Unavailable, Unknown,
 } from "./errors";
 export type { HoldState, Reason } from "./errors";
 export type { Amounts, HoldEnd, HoldsOptions, OpenHolds } from "./holds";

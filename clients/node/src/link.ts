@@ -4,7 +4,7 @@ import { checkServerIdentity, type SecureContext } from "node:tls";
 
 import * as grpc from "@grpc/grpc-js";
 
-import { Denied, Invalid, Standby, Unavailable, type NotDone } from "./errors";
+import { Denied, Ended, Invalid, Standby, Unavailable, type NotDone } from "./errors";
 import { timerMs } from "./values";
 import { promised, type Method } from "./wire";
 
@@ -41,7 +41,7 @@ export class Failure extends Error {
 
   constructor(
     readonly code: Code, text: string, inDoubt = false, readonly pauseMs = 0,
-    private readonly standby = false,
+    private readonly reason = "", // the server's, as its trailers name it
   ) {
     super(text);
     this.isFinal = FINAL.has(code);
@@ -54,7 +54,9 @@ export class Failure extends Error {
   }
 
   notDone(): NotDone {
-    return new (this.standby ? Standby : FINAL.get(this.code) ?? Unavailable)(this.message);
+    const { reason, message } = this;
+    if (reason === "ENDED" || reason === "IDLE") return new Ended(message, reason === "IDLE");
+    return new (reason === "STANDBY" ? Standby : FINAL.get(this.code) ?? Unavailable)(message);
   }
 }
 
@@ -186,11 +188,10 @@ export class Link {
       text = "the stream was reset, as a proxy does at its limits; see docs/proxies.md";
     }
     this.rejected ||= code === Code.UNAUTHENTICATED;
-    const reason = stated ?? reasonOfReleasedText(text);
+    const reason = String(stated ?? reasonOfReleasedText(text));
     const pauseUs = String(trailers?.get("flotilla-retry-after-us")[0]);
     const pauseMs = /^\d+$/.test(pauseUs) ? Number(pauseUs) / 1000 : 0;
-    return new Failure(
-      code, `${this.address}: ${text}`, reason !== "NOT_WRITTEN", pauseMs, reason === "STANDBY");
+    return new Failure(code, `${this.address}: ${text}`, reason !== "NOT_WRITTEN", pauseMs, reason);
   }
 
   call<Request, Answer>(

@@ -24,7 +24,7 @@ interface Waiter {
 export function failureOf({ code, text, reason, retryAfterUs }: PipeReply): Failure {
   const unchanged = reason === "REASON_NOT_WRITTEN" || CHANGED_NOTHING.includes(code);
   return new Failure(
-    code, text, !unchanged, Number(retryAfterUs) / 1000, reason === "REASON_STANDBY");
+    code, text, !unchanged, Number(retryAfterUs) / 1000, String(reason).replace("REASON_", ""));
 }
 
 function encodeCall(call: PipeCall): Buffer {

@@ -3,7 +3,7 @@
 import { aborted, onAbort } from "./abort";
 import { Draft, sendEntries, type Entry } from "./drafts";
 import {
-  Conflict, Denied, Invalid, Refused, Standby, Unavailable, unknown, type NotDone, type Once,
+  Conflict, Denied, Ended, Invalid, Refused, Standby, Unavailable, unknown, type NotDone, type Once,
   type Unknown,
 } from "./errors";
 import { toHoldEnd, type HoldEnd } from "./holds";
@@ -214,6 +214,9 @@ export class Attempt {
     if (outcome.state === "UNAVAILABLE" || outcome.state === "UNKNOWN") {
       attempts.lengthen();
       session.passOver(address, this.stream.link);
+    }
+    if (outcome.ended === "REASON_ENDED" || outcome.ended === "REASON_IDLE") {
+      throw new Ended(outcome.text, outcome.ended === "REASON_IDLE");
     }
     if (outcome.state === "INVALID" && step.lease) {
       throw new Invalid(`${outcome.text}; a server of release 0.2.0 takes no lease in a `

@@ -6,10 +6,9 @@ from . import tuples
 from ._blocking import (AccountStatement, Client, Lease, Ledger, Listing, Lock, Scan, Transaction,
                         Watch)
 from ._client import AsyncClient
-from ._errors import (Cause, Compacted, Conflict, Damaged, Declined, Denied, Error, HistoryBroken,
-                      HoldState, Invalid, Mismatch, NotDone, NotFound, Refused, Standby,
-                      Unavailable, Unknown)
-from ._holds import OpenHolds
+from ._errors import (Cause, Compacted, Conflict, Damaged, Declined, Denied, Ended, Error,
+                      HistoryBroken, HoldState, Invalid, Mismatch, NotDone, NotFound, Refused,
+                      Standby, Unavailable, Unknown)
 from ._journals import Balance, Entry, Statement
 from ._leases import AsyncLease, AsyncLock
 from ._ledger import AsyncLedger
@@ -33,9 +32,9 @@ __all__ = [
     "Account", "AccountChange", "AccountEntry", "AccountStatement", "AsyncAccountStatement",
     "AsyncClient", "AsyncLease", "AsyncLedger", "AsyncListing", "AsyncLock", "AsyncScan",
     "AsyncTransaction", "AsyncWatch", "Balance", "Balances", "Cause", "Client", "Committed",
-    "Compacted", "Conflict", "Damaged", "Data", "Declined", "Denied", "Entry", "Error", "Event",
-    "HistoryBroken", "Hold", "HoldState", "HoldStatus", "Invalid", "KeyOutcome", "Lease", "Ledger",
-    "Legs", "Listing", "Lock", "Mismatch", "Moment", "NewTransfer", "NotDone", "NotFound",
+    "Compacted", "Conflict", "Damaged", "Data", "Declined", "Denied", "Ended", "Entry", "Error",
+    "Event", "HistoryBroken", "Hold", "HoldState", "HoldStatus", "Invalid", "KeyOutcome", "Lease",
+    "Ledger", "Legs", "Listing", "Lock", "Mismatch", "Moment", "NewTransfer", "NotDone", "NotFound",
     "OpenHold", "OpenHolds", "Outcome", "Refused", "Row", "Scan", "Standby", "Statement", "Step",
     "Transaction", "Transfer", "TransferOutcome", "Unavailable", "Unknown", "Watch", "Written",
     "add", "confirm", "delete", "if_absent", "if_equals", "if_exists", "if_unchanged", "if_version",

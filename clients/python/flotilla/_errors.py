@@ -88,6 +88,15 @@ class Standby(Invalid):
     """The cluster is a standby, which takes no writes."""
 
 
+class Ended(Invalid):
+    """An operator has ended the transaction, the wait for a lock, the watch or the scan. With
+    `idle`, the cluster has ended a transaction that kept its locks while idle for too long."""
+
+    def __init__(self, text: str, idle: bool = False) -> None:
+        super().__init__(text)
+        self.idle = idle
+
+
 class NotFound(NotDone):
     """The ledger has no such account or transfer."""
 

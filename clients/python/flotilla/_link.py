@@ -10,7 +10,7 @@ import time
 import urllib.parse
 from collections.abc import Awaitable, Callable
 
-from ._errors import Denied, Invalid, NotDone, Standby, Unavailable
+from ._errors import Denied, Ended, Invalid, NotDone, Standby, Unavailable
 from ._http2 import Connection, Headers
 from ._timeout import Timeout
 
@@ -34,14 +34,17 @@ class Failure(Exception):
     """One attempt has failed. With `in_doubt`, it may have written all the same."""
 
     def __init__(self, code: Code, text: str, in_doubt: bool = False, pause_s: float = 0,
-                 standby: bool = False) -> None:
+                 reason: str = "") -> None:
         super().__init__(text)
-        self.code, self.pause_s, self._standby = code, pause_s, standby
+        self.code, self.pause_s, self._reason = code, pause_s, reason
         self.is_final = code in FINAL
         self.in_doubt = in_doubt and not self.is_final
 
     def not_done(self) -> NotDone:
-        return Standby(str(self)) if self._standby else FINAL.get(self.code, Unavailable)(str(self))
+        if self._reason in ("ENDED", "IDLE"):
+            return Ended(str(self), self._reason == "IDLE")
+        kind = Standby if self._reason == "STANDBY" else FINAL.get(self.code, Unavailable)
+        return kind(str(self))
 
 
 def check_size(message: bytes) -> bytes:
@@ -249,4 +252,4 @@ class Stream:
         reason = trailers.get("flotilla-reason") or reason_of_released_text(text)
         pause_us = trailers.get("flotilla-retry-after-us", "")
         return Failure(code, f"{link.address}: {text}", reason != "NOT_WRITTEN",
-                       float(pause_us) / 1e6 if pause_us.isdecimal() else 0, reason == "STANDBY")
+                       float(pause_us) / 1e6 if pause_us.isdecimal() else 0, reason)

@@ -16,6 +16,7 @@ BATCH_BYTES = 128 << 10
 PARTS_MAX = 10_000  # keys or steps of one call
 GRACE_S = 0.5  # for the server's own answer at the deadline, which says more than silence
 CHANGED_NOTHING = (Code.RESOURCE_EXHAUSTED, Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED)
+REASONS = {number: name.removeprefix("REASON_") for name, number in kv.Reason.items()}
 
 
 def check_reply(reply: kv.PipeReply) -> kv.PipeReply:
@@ -24,7 +25,7 @@ def check_reply(reply: kv.PipeReply) -> kv.PipeReply:
     code = CODES.get(reply.code, Code.UNKNOWN)
     unchanged = reply.reason == kv.REASON_NOT_WRITTEN or code in CHANGED_NOTHING
     raise Failure(code, reply.text, not unchanged, reply.retry_after_us / 1e6,
-                  reply.reason == kv.REASON_STANDBY)
+                  REASONS.get(reply.reason, ""))
 
 
 def encode_call(call: kv.PipeCall) -> bytes:

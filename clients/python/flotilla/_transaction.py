@@ -8,8 +8,8 @@ from collections.abc import Coroutine, Iterable
 from typing import Any
 
 from . import _writes as writes
-from ._errors import (Conflict, Denied, Error, Invalid, NotDone, Refused, Standby, Unavailable,
-                      quoted, unknown)
+from ._errors import (Conflict, Denied, Ended, Error, Invalid, NotDone, Refused, Standby,
+                      Unavailable, quoted, unknown)
 from ._link import KEY_VALUE, Failure, Stream, check_size
 from ._pipe import GRACE_S, check_reply
 from ._reads import AsyncScan, get_all
@@ -142,7 +142,7 @@ class Attempt:
             try:
                 answer = await self._exchange(kv.TransactRequest(write=write, lease=lease))
             except Invalid as error:
-                if not lease:
+                if not lease or isinstance(error, Ended):
                     raise
                 raise Invalid(f"{error}. A lease inside a transaction needs servers after release "
                               "0.2.0; with older ones, use write(lease=...)") from None
@@ -195,6 +195,8 @@ class Attempt:
             return Refused("the lease has ended, or never existed", "ended")
         if outcome.state == kv.Outcome.REFUSED:
             return writes.refused(outcome, outcome.key)
+        if outcome.ended:
+            return Ended(outcome.text, outcome.ended == kv.REASON_IDLE)
         if outcome.standby:
             return Standby(outcome.text)
         if outcome.state in NOT_DONE:

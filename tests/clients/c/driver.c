@@ -145,6 +145,16 @@ static enum flotilla_code put_next(struct flotilla_txn *txn, void *ctx) {
     return flotilla_txn_put(txn, row.key, flotilla_text(next));
 }
 
+static enum flotilla_code put_line(struct flotilla_txn *txn, void *ctx) {
+    struct flotilla_row row = {.key = word(0)};
+    char line[LINE_BYTES];
+    enum flotilla_code code = flotilla_txn_get_for_update(txn, &row, 1);
+    if (code != FLOTILLA_OK) return code;
+    printf("locked\n");
+    if (!fgets(line, sizeof(line), stdin)) return GAVE_UP;
+    return flotilla_txn_put(txn, word(0), (struct flotilla_bytes){line, strcspn(line, "\n")});
+}
+
 static enum flotilla_code max_then_min(struct flotilla_txn *txn, void *ctx) {
     enum flotilla_code code = flotilla_txn_max(txn, word(0), number(1));
     return code == FLOTILLA_OK ? flotilla_txn_min(txn, word(0), number(2)) : code;
@@ -164,6 +174,10 @@ static enum flotilla_code book(struct flotilla_command *command) {
 
 static enum flotilla_code increment(struct flotilla_command *command) {
     return run(put_next, "-");
+}
+
+static enum flotilla_code keep(struct flotilla_command *command) {
+    return run(put_line, "-");
 }
 
 /* ---- leases, locks and holds ---- */
@@ -332,7 +346,8 @@ static const struct {
                 {"clamp", clamp},     {"clamp_in_txn", clamp_in_txn},
                 {"pay", pay},         {"pay_in_txn", pay_in_txn},
                 {"look_up", look_up}, {"statement", statement},
-                {"balance", balance}, {"tuple", tuple}};
+                {"balance", balance}, {"tuple", tuple},
+                {"keep", keep}};
 
 static void print_outcome(enum flotilla_code code) {
     static const char *const reasons[] = {"none",
@@ -356,6 +371,8 @@ static void print_outcome(enum flotilla_code code) {
         printf("history-broken\n");
     else if (code == FLOTILLA_INVALID && report->standby)
         printf("standby\n");
+    else if (report->ended)
+        printf("%s\n", report->idle ? "idle" : "ended");
     else if (code == GAVE_UP)
         printf("gave-up\n");
     else if (code == FLOTILLA_REFUSED)
@@ -395,6 +412,7 @@ int main(int argument_count, char **arguments) {
         config.password = arguments[5];
     }
     config.standby = getenv("DRIVER_STANDBY");
+    config.client_name = getenv("DRIVER_NAME");
     timeout_ms = (uint32_t)strtoul(arguments[2], NULL, 10);
     db = flotilla_connect(&config, error);
     if (!db) printf("not-done %s\n", error);

@@ -2,12 +2,13 @@
 import { createInterface } from "node:readline";
 
 import {
-  add, Client, Denied, HistoryBroken, max, min, NotDone, Refused, Standby, tuples, Unknown,
+  add, Client, Denied, Ended, HistoryBroken, max, min, NotDone, Refused, Standby, tuples, Unknown,
 } from "../../../clients/node/dist/index.js";
 
 const [addresses, timeoutMs, certsDir, user, password] = process.argv.slice(2);
 const db = new Client(addresses, {
   timeoutMs: Number(timeoutMs), certsDir, user, password, standby: process.env.DRIVER_STANDBY,
+  clientName: process.env.DRIVER_NAME,
 });
 const lines = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
 const own = (id) => ({ requestId: id === "-" ? undefined : id });
@@ -55,6 +56,13 @@ const commands = {
     await db.transact(async (txn) => {
       const row = await txn.get(counter, { forUpdate: true });
       txn.put(counter, String((row?.number ?? 0n) + 1n));
+    });
+  },
+  async keep(key) {
+    await db.transact(async (txn) => {
+      await txn.get(key, { forUpdate: true });
+      console.log("locked");
+      txn.put(key, (await lines.next()).value);
     });
   },
   async delete_span(prefix) {
@@ -132,6 +140,7 @@ function describe(error) {
   if (error instanceof GaveUp) return "gave-up";
   if (error instanceof HistoryBroken) return "history-broken";
   if (error instanceof Standby) return "standby";
+  if (error instanceof Ended) return error.idle ? "idle" : "ended";
   if (error instanceof Refused) return `refused ${error.reason}`;
   if (error instanceof Denied) return `denied ${error.message}`;
   if (error instanceof NotDone) return `not-done ${error.message}`;

@@ -24,7 +24,8 @@ def legs(payer, payee, amount, key):
 class Commands:
     def __init__(self, addresses, timeout_ms, certs_dir=None, user=None, password=None):
         self.db = flotilla.Client(addresses, timeout=int(timeout_ms) / 1000, certs_dir=certs_dir,
-                                  user=user, password=password, standby=os.getenv("DRIVER_STANDBY"))
+                                  user=user, password=password, standby=os.getenv("DRIVER_STANDBY"),
+                                  client_name=os.getenv("DRIVER_NAME"))
 
     def put(self, key, value, lease=None):
         return self.db.put(key, value, lease=lease and int(lease)).version
@@ -62,6 +63,13 @@ class Commands:
         def step(txn):
             row = txn.get(counter, for_update=True)
             txn.put(counter, str(row.number + 1 if row else 1))
+        self.db.transact(step)
+
+    def keep(self, key):
+        def step(txn):
+            txn.get(key, for_update=True)
+            print("locked")
+            txn.put(key, input())
         self.db.transact(step)
 
     def delete_span(self, prefix):
@@ -147,6 +155,8 @@ def main():
                 print("history-broken")
             except flotilla.Standby:
                 print("standby")
+            except flotilla.Ended as error:
+                print("idle" if error.idle else "ended")
             except flotilla.Refused as error:
                 print("refused", error.reason)
             except flotilla.Denied as error:

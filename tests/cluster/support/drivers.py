@@ -20,13 +20,13 @@ DRIVERS = {
 
 
 class Driver:
-    def __init__(self, language, addresses, timeout_ms=30000, login=(), standby=""):
+    def __init__(self, language, addresses, timeout_ms=30000, login=(), standby="", name=""):
         self.language = language
         self.child = subprocess.Popen(
             ["setpriv", "--pdeathsig", "KILL", *DRIVERS[language], addresses, str(timeout_ms),
              *login], stdin=subprocess.PIPE, stdout=subprocess.PIPE, encoding="utf-8",
             env={**cluster.environment(), "PYTHONPATH": str(ROOT / "clients/python"),
-                 "DRIVER_STANDBY": standby})
+                 "DRIVER_STANDBY": standby, "DRIVER_NAME": name})
         self.lines = queue.SimpleQueue()
         threading.Thread(target=self._listen, daemon=True).start()
 

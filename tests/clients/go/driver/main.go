@@ -71,6 +71,17 @@ var commands = map[string]func(w []string) (any, error){
 			return err
 		}))
 	},
+	"keep": func(w []string) (any, error) {
+		return nothing(db.Transact(ctx, func(txn *flotilla.Txn) error {
+			if _, err := txn.ForUpdate().Get(ctx, w[0]); err != nil {
+				return err
+			}
+			fmt.Println("locked")
+			input.Scan()
+			txn.Put(w[0], []byte(input.Text()))
+			return nil
+		}))
+	},
 	"delete_span": func(w []string) (any, error) {
 		return nothing(db.DeleteSpan(ctx, flotilla.Prefix(w[0])))
 	},
@@ -242,6 +253,10 @@ func report(value any, err error) {
 		fmt.Println("history-broken")
 	case errors.Is(err, flotilla.ErrStandby):
 		fmt.Println("standby")
+	case errors.Is(err, flotilla.ErrIdle):
+		fmt.Println("idle")
+	case errors.Is(err, flotilla.ErrEnded):
+		fmt.Println("ended")
 	case errors.Is(err, flotilla.ErrRefused):
 		fmt.Println("refused", flotilla.ReasonOf(err))
 	case errors.Is(err, flotilla.ErrDenied):
@@ -263,6 +278,7 @@ func main() {
 	if standby := os.Getenv("DRIVER_STANDBY"); standby != "" {
 		config.Standby = []string{standby}
 	}
+	config.ClientName = os.Getenv("DRIVER_NAME")
 	db = must(flotilla.New(config))
 	defer db.Close()
 	input.Buffer(nil, 16<<20)
