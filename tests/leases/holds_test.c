@@ -147,22 +147,36 @@ Test(holds, belong_to_their_user) {
     EXPECT(DONE, HOLD_CONFIRM, .id = 7, .user = S("ann"));
 }
 
+/* Of all pages, which may be empty. 0: there is none. */
+static int64_t only_hold_on(const char *key) {
+    int64_t found = 0;
+    struct lease_reply page = {.more = true};
+    while (page.more) {
+        const struct answer *listed = ASK(HOLD_LIST, .id = page.resume_id, .key = S(key));
+        cr_assert(!listed->reply.more || listed->reply.resume_id > page.resume_id);
+        page = listed->reply;
+        cr_assert_eq(page.code, ROUTER_OK);
+        cr_assert_leq(page.count + (found != 0), 1);
+        if (page.count > 0) found = listed->first.id;
+    }
+    return found;
+}
+
 Test(holds, are_listed_by_each_key_that_they_touch) {
+    rig_done();
+    rig_start_at(1, 7); /* for steps on release and lapse */
     const char *const keys[] = {"confirmed", "released", "lapsed", "free"};
     struct txn_op steps[3];
     for (size_t i = 0; i < 3; i++)
         steps[i] = (struct txn_op){.kind = TXN_OP_DELETE, .key = S(keys[i])};
     EXPECT(DONE, HOLD_RESERVE, .id = 6, .ttl_ms = 60000, .command = add("other", 1, ""));
-    EXPECT(DONE, HOLD_RESERVE, .id = 7, .ttl_ms = 60000, .command = add("free", -3, ""),
+    EXPECT(DONE, HOLD_RESERVE, .id = 7, .ttl_ms = 60000, .command = add("free", 3, ""),
            .step_count = 1, .steps = steps, .on_release = {1, &steps[1]},
            .on_lapse = {1, &steps[2]});
-    for (size_t i = 0; i < 4; i++) {
-        const struct answer *listed = ASK(HOLD_LIST, .key = S(keys[i]));
-        cr_assert(listed->reply.count == 1 && listed->first.id == 7 && !listed->reply.more, "%s",
-                  keys[i]);
-    }
-    cr_assert_eq(ASK(HOLD_LIST, .key = S("fre"))->reply.count, 0);
-    cr_assert_eq(ASK(HOLD_LIST, .id = 7, .key = S("free"))->reply.count, 0);
+    for (size_t i = 0; i < 4; i++)
+        cr_assert_eq(only_hold_on(keys[i]), 7, "%s", keys[i]);
+    cr_assert_eq(only_hold_on("other"), 6);
+    cr_assert_eq(only_hold_on("fre"), 0);
 }
 
 Test(holds, bad_reservations_change_nothing) {
