@@ -21,6 +21,11 @@ static void take(struct rpc_server *server, struct rpc_accept *accept, struct sl
         rpc_server_await_request(server, accept);
 }
 
+void rpc_server_set_adds_local(struct rpc_server *server, bool local) {
+    ASSERT(!server->started);
+    server->adds_local = local;
+}
+
 struct account *rpc_server_take_local(struct rpc_server *server, struct rpc_local *local,
                                       const struct rpc_local_request *request) {
     ASSERT(server->started && !server->freed);
@@ -32,6 +37,7 @@ struct account *rpc_server_take_local(struct rpc_server *server, struct rpc_loca
                                 .deadline = gpr_inf_future(GPR_CLOCK_MONOTONIC),
                                 .metadata = {.count = request->token.len > 0, .metadata = &token},
                                 .credentials.certificate = *request->certificate};
+    if (request->timeout_us > 0) accept.deadline = rpc_deadline_from_timeout(request->timeout_us);
     if (!rpc_server_admit(server, &accept)) return NULL;
     struct account *account = rpc_server_open_account(server, &accept);
     if (request->message)

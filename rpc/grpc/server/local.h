@@ -23,6 +23,7 @@ struct rpc_local_request {
     const struct certificate *certificate; /* verified; zeroed: none; INSECURE: no TLS */
     struct slice token;                    /* empty: none */
     const struct slice *message;           /* the only one; NULL: just check the caller */
+    uint64_t timeout_us;                   /* 0: none */
 };
 
 /* `address` is the client's, "ipv4:127.0.0.1:41234", and is copied. */
@@ -35,5 +36,25 @@ struct account *rpc_server_take_local(struct rpc_server *server, struct rpc_loca
 void rpc_local_next(struct rpc_local *local);
 /* Cancels the call unless it is over. No event follows. NULL is fine. */
 void rpc_local_free(struct rpc_local *local);
+
+/* A call that a member of placement wants made for a user whom it has authenticated. */
+struct rpc_delegation {
+    const char *user, *address; /* as the member says */
+    const char *method;
+    struct slice message;
+    uint64_t timeout_us; /* 0: none */
+};
+
+/* Makes that call while the member's `call` is open and not cut off. The user is admitted as with
+ * a certificate of its own that is valid for as long as the member's. The caller frees the result.
+ *
+ * NULL: the member is not believed. Only placement's certificate can name a user. A caller in
+ * plaintext can name only root, and then gets what it could have had by calling directly. */
+struct rpc_local *rpc_call_delegate(const struct rpc_call *call,
+                                    const struct rpc_delegation *delegation,
+                                    const struct rpc_local_events *events, void *ctx);
+
+/* Before the start: the methods that are added while this is set take only local calls. */
+void rpc_server_set_adds_local(struct rpc_server *server, bool local);
 
 #endif

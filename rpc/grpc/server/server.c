@@ -164,6 +164,7 @@ void rpc_server_add(struct rpc_server *server, const struct rpc_method *methods,
         ASSERT_CMP(server->method_count, <, RPC_SERVER_METHODS_MAX);
         struct rpc_server_method *entry = &server->methods[server->method_count++];
         *entry = (struct rpc_server_method){.server = server, .method = method, .ctx = ctx};
+        if (server->adds_local) continue;
         entry->registered = register_method(server, method);
         ASSERT(entry->registered != NULL);
     }
@@ -280,8 +281,10 @@ static void accept_done(struct rpc_tag *tag, bool ok) {
 static void await_calls(struct rpc_server *server) {
     rpc_cork_init(&server->cork, server->loop, RPC_CORK_ACCEPTED, server->port);
     for (size_t i = 0; i < server->method_count; i++)
-        post_all(&server->methods[i], server->methods[i].method->unary ? RPC_SERVER_UNARY_ACCEPTS
-                                                                       : RPC_SERVER_STREAM_ACCEPTS);
+        if (server->methods[i].registered)
+            post_all(&server->methods[i], server->methods[i].method->unary
+                                              ? RPC_SERVER_UNARY_ACCEPTS
+                                              : RPC_SERVER_STREAM_ACCEPTS);
     post_all(&server->unknown, RPC_SERVER_STREAM_ACCEPTS);
 }
 
@@ -347,7 +350,7 @@ void rpc_server_each_service(const struct rpc_server *server,
     for (size_t i = 0; i < server->method_count; i++) {
         const char *path = rpc_method_path(server->methods[i].method) + 1;
         size_t len = strcspn(path, "/");
-        bool seen = false;
+        bool seen = !server->methods[i].registered; /* a local one is not listed */
         for (size_t j = 0; j < i && !seen; j++)
             seen = strncmp(rpc_method_path(server->methods[j].method) + 1, path, len + 1) == 0;
         if (!seen) each(ctx, slice_make(path, len));

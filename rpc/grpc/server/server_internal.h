@@ -39,7 +39,7 @@ struct rpc_server_method {
     struct rpc_server *server;
     const struct rpc_method *method; /* NULL: the catch-all for methods that nobody registered */
     void *ctx;
-    void *registered; /* the core's handle */
+    void *registered; /* the core's handle; NULL: it takes only local calls */
 };
 
 /* A posted request for the next arrival at one method. Reused for arrival after arrival. */
@@ -82,6 +82,7 @@ struct rpc_server {
     uint16_t port;
     struct rpc_cork cork; /* of the answers to unary calls */
     bool started;
+    bool adds_local;       /* rpc_server_set_adds_local */
     bool freed;            /* rpc_server_free was called: nothing is reported any more */
     bool shut_down;        /* the core has said so */
     bool *gone;            /* set when the struct is freed; NULL: nobody waits */
