@@ -3,12 +3,14 @@
 #include "base/memory.h"
 #include "base/telemetry/process.h"
 #include "console/budget.h"
+#include "console/data_relay.h"
 #include "console/http.h"
 #include "console/views.h"
 #include "placement/state/members.h"
 
 #define FORWARD_TIMEOUT_US 2000000u
 #define RELAY_TIMEOUT_US 1500000u /* within that of a member that has forwarded the question */
+#define FORWARD_DATA_TIMEOUT_US (CONSOLE_DATA_TIMEOUT_US + 500000u)
 #define FORWARDS_MAX 64u
 
 struct console {
@@ -26,6 +28,7 @@ struct console {
     uint32_t forward_count;    /* under way */
     struct console_relay relay;
     uint32_t relay_count; /* under way */
+    struct console_data_relay data;
     bool stopped;
 };
 
@@ -54,12 +57,15 @@ static void refuse_without_leader(const struct question *question) {
     buf_done(&text);
 }
 
-static void add_origin(struct console_call *call, bool leads) {
+/* What every answer begins with. */
+static cJSON *origin_of(const struct console *console, bool leads, uint64_t now_us) {
     struct placement_member_list members;
-    placement_driver_members(call->collector->driver, call->now_us, &members);
-    json_add_u64(call->json, "member", members.self);
-    json_add_bool(call->json, "member_leads", leads);
-    json_add_u64(call->json, "now_ms", call->wall_offset_ms + call->now_us / 1000);
+    cJSON *json = json_object();
+    placement_driver_members(console->driver, now_us, &members);
+    json_add_u64(json, "member", members.self);
+    json_add_bool(json, "member_leads", leads);
+    json_add_u64(json, "now_ms", clock_wall_ms(clock_system()));
+    return json;
 }
 
 static void answer(const struct question *question, bool leads, uint64_t now_us) {
@@ -74,8 +80,7 @@ static void answer(const struct question *question, bool leads, uint64_t now_us)
         .viewer = {rpc_server_policy(console->server), question->query.user},
         .now_us = now_us,
         .wall_offset_ms = clock_wall_ms(clock_system()) - now_us / 1000,
-        .json = json_object()};
-    add_origin(&call, leads);
+        .json = origin_of(console, leads, now_us)};
     question->view->answer(&call);
     json_print_take(&json, call.json);
     if (call.parameters.error.len > 0)
@@ -131,6 +136,12 @@ static void answer_here(const struct question *question, uint64_t now_us) {
     bool leads = placement_driver_is_current(console->driver, now_us);
     if (!leads && (question->query.forwarded || !question->view->without_leader)) {
         refuse_without_leader(question);
+    } else if (question->view->read && console->stopped) {
+        refuse(question, RPC_UNAVAILABLE, SLICE_LITERAL("this member is stopping; ask another"));
+    } else if (question->view->read) {
+        console_data_ask_take(&console->data, &console->collector, &question->query,
+                              origin_of(console, leads, now_us),
+                              (struct console_asker){question->done, question->ctx});
     } else if (!console_budget_allows(&console->budget, now_us)) {
         refuse(question, RPC_RESOURCE_EXHAUSTED,
                SLICE_LITERAL(
@@ -144,11 +155,18 @@ static void answer_here(const struct question *question, uint64_t now_us) {
 
 /* ---- forwarding ---- */
 
+/* Otherwise no leader has answered. */
+static bool is_answer(const struct console_view *view, enum rpc_code code) {
+    if (code == RPC_OK || code == RPC_INVALID_ARGUMENT || code == RPC_RESOURCE_EXHAUSTED)
+        return true;
+    return view->read && (code == RPC_PERMISSION_DENIED || code == RPC_FAILED_PRECONDITION ||
+                          code == RPC_ABORTED);
+}
+
 static void leader_answered(void *ctx, const struct rpc_status *status, struct slice json) {
     struct question *question = ctx;
     question->console->forward_count--;
-    if (status->code == RPC_OK || status->code == RPC_INVALID_ARGUMENT ||
-        status->code == RPC_RESOURCE_EXHAUSTED)
+    if (is_answer(question->view, status->code))
         question->done(question->ctx, status, json);
     else
         answer_here(question, clock_monotonic_us(clock_system()));
@@ -184,6 +202,8 @@ static void forward(const struct question *asked) {
     arena_init(&question->texts, 1024);
     question->query.view = console_view_name(asked->view);
     question->query.user = copy_text(&question->texts, asked->query.user);
+    if (asked->query.address)
+        question->query.address = copy_text(&question->texts, asked->query.address);
     for (uint32_t i = 0; i < question->query.count; i++) {
         struct rpc_console_parameter *parameter = &question->query.parameters[i];
         parameter->name = copy_text(&question->texts, parameter->name);
@@ -193,7 +213,9 @@ static void forward(const struct question *asked) {
     onward.forwarded = true;
     dial_leader(console);
     console->forward_count++;
-    rpc_console_ask(console->leader, &onward, FORWARD_TIMEOUT_US, leader_answered, question);
+    rpc_console_ask(console->leader, &onward,
+                    asked->view->read ? FORWARD_DATA_TIMEOUT_US : FORWARD_TIMEOUT_US,
+                    leader_answered, question);
 }
 
 static bool another_leads(struct console *console, uint64_t now_us) {
@@ -205,33 +227,37 @@ static bool another_leads(struct console *console, uint64_t now_us) {
 
 /* ---- asking ---- */
 
-static bool takes(const struct console_view *view, const char *name) {
-    for (const char *const *known = view->parameters; *known; known++)
-        if (strcmp(*known, name) == 0) return true;
-    return false;
-}
-
-/* NULL: there is none that takes all of the query's parameters. */
-static const struct console_view *view_of(const struct rpc_console_query *query) {
-    const struct console_view *view = NULL;
-    for (size_t i = 0; i < console_view_count; i++)
-        if (strcmp(console_view_name(&console_views[i]), query->view) == 0)
-            view = &console_views[i];
-    for (uint32_t i = 0; view && i < query->count; i++)
-        if (!takes(view, query->parameters[i].name)) return NULL;
-    return view;
+/* False: the question is refused. */
+static bool admit(struct question *question) {
+    struct console *console = question->console;
+    struct console_asker asker = {question->done, question->ctx};
+    if (!question->view) {
+        refuse(question, RPC_INVALID_ARGUMENT,
+               SLICE_LITERAL("unknown view or parameter; check that the versions match"));
+        return false;
+    }
+    if (!question->view->read) {
+        question->query.address = NULL;
+        return true;
+    }
+    if (!console_data_admit(&console->data, &console->collector, &question->query, &asker))
+        return false;
+    question->done = asker.done;
+    question->ctx = asker.ctx;
+    return true;
 }
 
 static void ask(void *ctx, const struct rpc_console_query *query, rpc_console_answer_fn *done,
                 void *done_ctx) {
     struct console *console = ctx;
     uint64_t now_us = clock_monotonic_us(clock_system());
-    const struct question question = {
-        .console = console, .view = view_of(query), .query = *query, .done = done, .ctx = done_ctx};
-    if (!question.view)
-        refuse(&question, RPC_INVALID_ARGUMENT,
-               SLICE_LITERAL("unknown view or parameter; check that the versions match"));
-    else if (!query->forwarded && !console->stopped && another_leads(console, now_us))
+    struct question question = {.console = console,
+                                .view = console_view_of(query),
+                                .query = *query,
+                                .done = done,
+                                .ctx = done_ctx};
+    if (!admit(&question)) return;
+    if (!query->forwarded && !console->stopped && another_leads(console, now_us))
         forward(&question);
     else
         answer_here(&question, now_us);
@@ -246,8 +272,9 @@ static void hear_router(void *ctx, const struct rpc_router_report *report) {
 }
 
 struct console *console_new(struct rpc_loop *loop, struct rpc_server *server,
-                            struct placement_driver *driver) {
+                            struct placement_driver *driver, bool data_in_plaintext) {
     struct console *console = MEMORY_NEW(struct console);
+    console->data.in_plaintext = data_in_plaintext;
     console->loop = loop;
     console->server = server;
     console->driver = driver;
@@ -269,6 +296,7 @@ void console_stop(struct console *console) {
     if (console->leader) rpc_client_free(console->leader);
     console->leader = NULL;
     console_relay_done(&console->relay);
+    console_relay_done(&console->data.relay);
 }
 
 void console_free(struct console *console) {

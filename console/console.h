@@ -15,8 +15,9 @@
 
 struct console;
 
+/* `data_in_plaintext`: a caller without TLS gets the views of data too. */
 struct console *console_new(struct rpc_loop *loop, struct rpc_server *server,
-                            struct placement_driver *driver);
+                            struct placement_driver *driver, bool data_in_plaintext);
 void console_serve_http(struct console *console, struct http_server *server);
 /* Answers what waits for the leader, and forwards no more. NULL is fine for both. */
 void console_stop(struct console *console);

@@ -16,6 +16,11 @@ static void serve_file(void *ctx, struct http_request *request) {
     http_answer(request, 200, file->content_type, slice_make(file->bytes, file->len));
 }
 
+static unsigned http_code_of(enum rpc_code failure) {
+    if (failure == RPC_INVALID_ARGUMENT) return 400;
+    return failure == RPC_PERMISSION_DENIED ? 403 : 503;
+}
+
 static void view_answered(void *ctx, const struct rpc_status *status, struct slice json) {
     struct http_request *request = ctx;
     if (status->code == RPC_OK) {
@@ -24,19 +29,25 @@ static void view_answered(void *ctx, const struct rpc_status *status, struct sli
     }
     cJSON *body = json_object();
     json_add_bytes(body, "error", status->text, false);
-    http_answer_json_take(request, status->code == RPC_INVALID_ARGUMENT ? 400 : 503, body);
+    http_answer_json_take(request, http_code_of(status->code), body);
 }
 
 static void serve_view(void *ctx, struct http_request *request) {
     const struct console_route *route = ctx;
     const struct rpc_console_service *service = route->http->service;
+    const struct principal *principal = http_request_principal(request);
+    struct buf address = {0};
+    http_request_address(request, &address);
     struct rpc_console_query query = {.view = console_view_name(route->view),
-                                      .user = rpc_viewer_user(http_request_principal(request))};
+                                      .user = rpc_viewer_user(principal),
+                                      .address = buf_text(&address),
+                                      .in_plaintext = principal->kind == PRINCIPAL_INSECURE};
     for (const char *const *name = route->view->parameters; *name; name++) {
         const char *value = http_request_parameter(request, *name);
         if (value) query.parameters[query.count++] = (struct rpc_console_parameter){*name, value};
     }
     service->ask(service->ctx, &query, view_answered, request);
+    buf_done(&address);
 }
 
 void console_http_init(struct console_http *http, struct http_server *server,

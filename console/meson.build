@@ -6,6 +6,8 @@ console_sources = files(
   'collector.c',
   'console.c',
   'contention.c',
+  'data.c',
+  'data_relay.c',
   'heat_map.c',
   'history.c',
   'http.c',

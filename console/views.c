@@ -10,6 +10,7 @@
 #define PERIOD_S_MAX 86400u
 
 #define PAGED "offset", "limit"
+#define CURSORED "cursor", "limit"
 #define TIMED "seconds", "to_ms"
 
 static bool is_sound(const struct console_call *call) {
@@ -244,5 +245,30 @@ const struct console_view console_views[] = {
     {CONSOLE_API "operators", answer_operators, {PAGED}},
     {CONSOLE_API "slow-writes", answer_slow_writes, {PAGED}},
     {CONSOLE_API "events", answer_events, {PAGED, "node"}, .without_leader = true},
+    {CONSOLE_API "keys", NULL, {CURSORED, "prefix"}, .read = kv_view_keys},
+    {CONSOLE_API "key", NULL, {CURSORED, "key"}, .read = kv_view_key},
+    {CONSOLE_API "ledgers", NULL, {CURSORED}, .read = kv_view_ledgers},
+    {CONSOLE_API "accounts", NULL, {CURSORED, "ledger", "id"}, .read = kv_view_accounts},
+    {CONSOLE_API "account", NULL, {"ledger", "id"}, .read = kv_view_account},
+    {CONSOLE_API "balances", NULL, {"ledger", "id", "seconds"}, .read = kv_view_balances},
+    {CONSOLE_API "entries", NULL, {CURSORED, "ledger", "id"}, .read = kv_view_entries},
+    {CONSOLE_API "pending", NULL, {CURSORED, "ledger", "id"}, .read = kv_view_pending},
+    {CONSOLE_API "transfer", NULL, {PAGED, "ledger", "id"}, .read = kv_view_transfer},
 };
 const size_t console_view_count = sizeof(console_views) / sizeof(console_views[0]);
+
+static bool takes(const struct console_view *view, const char *name) {
+    for (const char *const *known = view->parameters; *known; known++)
+        if (strcmp(*known, name) == 0) return true;
+    return false;
+}
+
+const struct console_view *console_view_of(const struct rpc_console_query *query) {
+    const struct console_view *view = NULL;
+    for (size_t i = 0; i < console_view_count; i++)
+        if (strcmp(console_view_name(&console_views[i]), query->view) == 0)
+            view = &console_views[i];
+    for (uint32_t i = 0; view && i < query->count; i++)
+        if (!takes(view, query->parameters[i].name)) return NULL;
+    return view;
+}

@@ -7,6 +7,7 @@
 #include "console/parameters.h"
 #include "console/relay.h"
 #include "console/routers.h"
+#include "rpc/kv/views/views.h"
 #include "rpc/security/viewer.h"
 
 #define CONSOLE_API "/api/v1/"
@@ -30,6 +31,7 @@ struct console_view {
     const char *parameters[RPC_CONSOLE_PARAMETERS_MAX]; /* NULL at the end */
     bool without_leader; /* what any member knows of it is worth telling */
     bool from_node;      /* the leader asks a node first; it has no parameters */
+    kv_view_fn *read;    /* in place of `answer`: a view of data, which a node reads (data.h) */
 };
 
 extern const struct console_view console_views[];
@@ -38,5 +40,8 @@ extern const size_t console_view_count;
 static inline const char *console_view_name(const struct console_view *view) {
     return view->path + strlen(CONSOLE_API);
 }
+
+/* NULL: there is none of that name that takes all of the query's parameters. */
+const struct console_view *console_view_of(const struct rpc_console_query *query);
 
 #endif

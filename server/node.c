@@ -18,6 +18,7 @@
 #include "base/prng.h"
 #include "base/telemetry/process.h"
 #include "cmd/signals.h"
+#include "console/data.h"
 #include "console/leases.h"
 #include "leases/reaper.h"
 #include "placement/forgotten.h"
@@ -26,6 +27,7 @@
 #include "range/metrics.h"
 #include "router/interactive/interactive.h"
 #include "router/metrics.h"
+#include "rpc/grpc/server/local.h"
 #include "rpc/grpc/server/timing.h"
 #include "rpc/kv/kv_service.h"
 #include "rpc/node/node_activity.h"
@@ -63,8 +65,9 @@ struct node_process {
     struct rpc_timer record_timer; /* until this process is on record for its successor */
     struct rpc_node *node;
     struct placement_client *placement;
-    struct router_runtime *router; /* for clients, and for orphan locks */
-    struct kv_service *service;    /* NULL: clients are not served */
+    struct router_runtime *router;    /* for clients, and for orphan locks */
+    struct kv_service *service;       /* NULL: clients are not served */
+    struct kv_service *local_service; /* in its place then, for the console alone */
     struct console_leases *console;
     struct client_loops loops;
     struct policy_feed *policy;
@@ -359,7 +362,7 @@ static void registered(void *ctx, enum status status, struct slice text,
     router_runtime_set_store(process->router, identity->node_id, process->store,
                              process->daemon.engine);
     console_leases_start(process->console, router_runtime_router(process->router));
-    if (process->service) kv_service_set_ready(process->service, true);
+    kv_service_set_ready(process->service ? process->service : process->local_service, true);
     client_loops_set_store(&process->loops, identity->node_id, process->store);
     tell_ready(process);
 out:
@@ -449,7 +452,14 @@ static enum status open_router(struct node_process *process, struct buf *error) 
         /* The port is open while placement is asked who this is; the router is not asked before
          * that is known, nor before the store is there. */
         kv_service_set_ready(process->service, false);
+    } else {
+        rpc_server_set_adds_local(process->daemon.server, true);
+        process->local_service = kv_service_new(process->daemon.loop, process->daemon.server,
+                                                router_runtime_router(process->router));
+        rpc_server_set_adds_local(process->daemon.server, false);
+        kv_service_set_ready(process->local_service, false);
     }
+    console_data_serve(process->daemon.server);
     bool routes = process->service || process->options.daemon.etcd_listen[0];
     const struct client_loops_first first = {.loop = process->daemon.loop,
                                              .server = process->daemon.server,
@@ -645,6 +655,7 @@ static void release(void *ctx) {
     console_leases_free(process->console);
     if (process->placement) placement_client_free(process->placement);
     if (process->service) kv_service_free(process->service);
+    kv_service_free(process->local_service);
     roster_file_done(&process->roster);
     if (process->store) range_store_free(process->store);
     client_loops_done(&process->loops);

@@ -43,7 +43,7 @@ struct placement_options {
     uint64_t replication_factor, birth_nodes, initial_ranges;
     uint64_t timestamp_window_ms, silence_ms, node_heartbeat_ms, min_free_bytes;
     uint64_t token_lifetime_s, election_timeout_ms;
-    bool trust_clock, standby, spread_leases;
+    bool trust_clock, standby, spread_leases, insecure_console_data;
     char *backup, *restore, *placement, *ca_dir;
     uint64_t restore_margin_ms;
     bool json;
@@ -66,6 +66,9 @@ static const struct config_option placement_option_table[] = {
                    "creating one, or find them after a move"),
     PLACEMENT_KIND("ca-dir", CONFIG_PATH, ca_dir, "",
                    "directory of the CA, to issue certificates to nodes that have a join token"),
+    PLACEMENT_KIND("insecure-console-data", CONFIG_BOOL, insecure_console_data, "false",
+                   "show keys, values and ledgers in the console even without TLS, to anyone who "
+                   "can reach it"),
     PLACEMENT_KIND("ready-file", CONFIG_PATH, daemon.ready_file, "",
                    "file to write the bound address to, once this member serves"),
     PLACEMENT_U64("replication-factor", replication_factor, "3", "replicas", 1,
@@ -356,7 +359,8 @@ static enum status open_member(void *ctx, struct buf *error) {
     process->policy =
         policy_source_new(process->daemon.loop, process->daemon.server, process->driver,
                           clock_system(), (uint32_t)process->options.token_lifetime_s);
-    process->console = console_new(process->daemon.loop, process->daemon.server, process->driver);
+    process->console = console_new(process->daemon.loop, process->daemon.server, process->driver,
+                                   process->options.insecure_console_data);
     status = join_service_add(&process->join, process->daemon.server, error);
     if (!status) status = daemon_listen(&process->daemon, error);
     if (status) return status;

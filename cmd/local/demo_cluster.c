@@ -161,6 +161,7 @@ static enum status start_placement(struct demo_cluster *cluster, const char *spl
     texts_make(&texts, cluster, &cluster->placement, "placement", cluster->placement_port);
     const char *factor = cluster->node_count >= 3 ? "3" : "1";
     const char *arguments[] = {"placement",
+                               "--insecure-console-data",
                                text_of(&texts.http),
                                text_of(&texts.security),
                                "--data-dir",

@@ -8,7 +8,8 @@ async function reasonOf(response) {
   return (isJson ? JSON.parse(text).error : text.trim()) || `HTTP ${response.status}`;
 }
 
-// Parameters without a value are left out. Throws an error whose message is for people.
+// Parameters without a value are left out. Throws an error whose message is for people. It is
+// `final` if asking again would not help, and also `denied` if a permission is missing.
 export async function get(view, parameters = {}) {
   const query = Object.entries(parameters)
     .filter(([, value]) => value != null && value !== "")
@@ -21,6 +22,9 @@ export async function get(view, parameters = {}) {
   } catch {
     throw new Error(`${location.host} does not answer; start it, or open another member's console`);
   }
-  if (!response.ok) throw new Error(await reasonOf(response));
+  if (!response.ok) {
+    throw Object.assign(new Error(await reasonOf(response)),
+      { denied: response.status === 403, final: response.status < 500 });
+  }
   return response.json();
 }

@@ -56,6 +56,8 @@ def documented():
 
 
 DOCUMENTED = documented()
+# console_data_test.py sees all of these.
+DATA_VIEWS = {"keys", "key", "ledgers", "accounts", "account", "balances", "entries", "pending", "transfer"}
 SEEN_ELSEWHERE = {"survey.failure",  # by console_leases_test.py
                   "slow_writes[].call.client_name"}  # by client_calls_test.py
 seen = collections.defaultdict(set)  # fields that have had a value, by view
@@ -383,8 +385,8 @@ class Console(unittest.TestCase):
         self.assertEqual((node["answers"], node["problem"], node["activity"]), (True, None, None))
 
     def test_8_every_documented_field_was_seen(self):
-        for view, fields in DOCUMENTED.items():
-            self.assertEqual(set(fields) - seen[view] - SEEN_ELSEWHERE, set(), view)
+        for view in DOCUMENTED.keys() - DATA_VIEWS:
+            self.assertEqual(set(DOCUMENTED[view]) - seen[view] - SEEN_ELSEWHERE, set(), view)
 
     def test_9_a_follower_forwards_and_without_a_leader_tells_what_it_knows(self):
         for number in (2, 3):

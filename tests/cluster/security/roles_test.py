@@ -55,6 +55,7 @@ ALLOWED = {
     "Node/Status": MONITORS,
     "Node/TakeActivity": {"placement"},
     "NodeConsole/Forward": {"placement"},
+    "NodeConsole/Read": {"placement"},
     "Placement/Admin": USERS,
     "Placement/Console": MONITORS,
     "Placement/Control": ROUTERS | MONITORS,

@@ -1,0 +1,124 @@
+// One transfer, with its legs and its reversals.
+
+import { get } from "./api.js";
+import data from "./data.js";
+import { change, decimal, facts, idLink, money, time, trail, utc, value } from "./data_widgets.js";
+import { h } from "./dom.js";
+import { sentence } from "./format.js";
+import { linkWith } from "./route.js";
+import { readable } from "./text.js";
+import { badge, card, empty, table } from "./widgets.js";
+
+/**
+ * @typedef {import("./data_widgets.js").Address} Address
+ * @typedef {import("./data_widgets.js").Currency & {account: string, amount: string,
+ *   reversed: string}} Leg
+ * @typedef {{found: boolean, id: string, kind: string, state: string, version: string,
+ *   imported: boolean, data: string, of: string | null, posting: string | null,
+ *   deadline_ms: number | null, ended_version: string | null,
+ *   decline: {cause: string, account: string | null} | null, legs: Leg[], reversals: string[],
+ *   reversal_count: number, more_reversals: boolean}} Transfer
+ */
+
+const REVERSALS_PAGE = 10;
+/** @type {Record<string, string>} */
+const TONES = {
+  posted: "good", pending: "info", declined: "bad", voided: "plain", expired: "warn",
+};
+
+/** @param {Transfer} transfer @param {string | undefined} ledger */
+function summary(transfer, ledger) {
+  const { decline, of, posting, deadline_ms: deadline, ended_version: ended } = transfer;
+  return card(h("span.id", readable(transfer.id)),
+    [transfer.imported && badge("plain", "Imported"),
+      badge(TONES[transfer.state], sentence(transfer.state))],
+    facts([
+      ["Kind", sentence(transfer.kind)],
+      ["Time (UTC)", time(transfer.version)],
+      ["Declined for", decline && [sentence(decline.cause.replaceAll("_", " ")),
+        decline.account && [": ", idLink("account", ledger, decline.account)]]],
+      [transfer.kind === "reversal" ? "Reverses" : "Posts", of && idLink("transfer", ledger, of)],
+      ["Deadline (UTC)", deadline && utc(Number(deadline))],
+      ["Ended (UTC)", ended && time(ended)],
+      ["Posted by", posting && idLink("transfer", ledger, posting)],
+      ["Data", transfer.data && value(transfer.data)],
+    ]));
+}
+
+/** What the legs mean, unless they are what has moved. @param {Transfer} transfer */
+function caveat({ kind, state }) {
+  if (state === "pending") return "The debits are set aside. Nothing has moved yet.";
+  if (state !== "posted") return "Nothing has moved.";
+  return kind === "pending" && "As authorized. The posting has what has moved.";
+}
+
+/** @param {Transfer} transfer @param {string | undefined} ledger */
+function legs(transfer, ledger) {
+  /** @type {{title: string, numeric?: boolean, cell: (leg: Leg) => unknown}[]} */
+  const columns = [
+    { title: "Account", cell: (leg) => idLink("account", ledger, leg.account) },
+    { title: "Amount", numeric: true, cell: (leg) => change(leg.amount, leg.decimals) },
+    { title: "Currency", cell: (leg) => leg.currency ?? h("span.faint", "no such account") },
+    {
+      title: "Reversed",
+      numeric: true,
+      cell: (leg) => leg.reversed !== "0" && decimal(leg.reversed, leg.decimals),
+    },
+  ];
+  return card("Legs", caveat(transfer),
+    transfer.legs.length > 0 ? table("Legs", columns, transfer.legs) : empty("It named no legs"));
+}
+
+/** @param {Transfer} transfer @param {Transfer[]} page @param {Address} address */
+function reversals({ reversal_count: count, more_reversals: more }, page, { ledger, offset: at }) {
+  const offset = Number(at ?? 0);
+  /** @type {{title: string, numeric?: boolean, cell: (reversal: Transfer) => unknown}[]} */
+  const columns = [
+    { title: "Reversal", cell: ({ id }) => idLink("transfer", ledger, id) },
+    {
+      title: "Moves",
+      cell: (reversal) => reversal.legs.map((leg) =>
+        h("div.whole", idLink("account", ledger, leg.account), ` ${money(leg.amount, leg)}`)),
+    },
+    { title: "Time (UTC)", numeric: true, cell: ({ version }) => time(version) },
+  ];
+  /** @param {string} label @param {number} to @param {boolean} exists */
+  const step = (label, to, exists) => h("a.button",
+    exists ? { href: linkWith({ offset: to || null }) } : { "aria-disabled": "true" }, label);
+  return card("Reversals",
+    more ? `More than ${count}. Only that many are listed; the entries have all.`
+      : String(count || "None"),
+    page.length > 0 && table("Reversals", columns, page),
+    count > page.length && h("footer.pager",
+      step("Previous", Math.max(offset - REVERSALS_PAGE, 0), offset > 0),
+      step("Next", offset + REVERSALS_PAGE, offset + REVERSALS_PAGE < count)));
+}
+
+export default {
+  path: "transfer",
+  title: "Transfer",
+  parent: data,
+  loadsOnce: true,
+  /** @param {Address} address */
+  async load({ ledger, id, offset }) {
+    const transfer = await get("transfer", { ledger, id, offset, limit: REVERSALS_PAGE });
+    /** @type {Transfer[]} */
+    const page = [];
+    for (const reversal of transfer.reversals ?? []) {
+      page.push(await get("transfer", { ledger, id: reversal }));
+    }
+    return [transfer, page.filter(({ found }) => found)];
+  },
+  /**
+   * @param {[Transfer, Transfer[]]} answers
+   * @param {import("./data_widgets.js").Context} context
+   */
+  render: ([transfer, page], { parameters }) => [
+    trail(parameters, "Transfer"),
+    transfer.found
+      ? [summary(transfer, parameters.ledger), legs(transfer, parameters.ledger),
+        (transfer.reversal_count > 0 || !caveat(transfer)) && reversals(transfer, page, parameters)]
+      : card(h("span.id", readable(parameters.id ?? "")), null,
+        empty("No such transfer", "That id has no outcome in this ledger so far.")),
+  ],
+};

@@ -1,0 +1,152 @@
+// Keys made of tuples, in FoundationDB's tuple encoding, as Flotilla's clients write them.
+
+import { readable } from "./text.js";
+
+// The first byte of each element. An integer of up to 8 bytes has ZERO plus or minus their number.
+const NULL = 0x00, BYTES = 0x01, TEXT = 0x02, NESTED = 0x05;
+const LONG_NEGATIVE = 0x0b, ZERO = 0x14, LONG_POSITIVE = 0x1d;
+const FLOAT = 0x20, DOUBLE = 0x21, FALSE = 0x26, TRUE = 0x27, UUID = 0x30;
+const DEPTH_MAX = 100;
+const TYPED_ELEMENT = /^\s*(?:"([^"]*)"|(-?\d{1,600}))\s*(?:,|$)/;
+
+class NotATuple extends Error {}
+
+/** @param {number[]} bytes */
+const hex = (bytes) => bytes.map((byte) => byte.toString(16).padStart(2, "0")).join("");
+/** @param {number[]} bytes */
+const inverted = (bytes) => bytes.map((byte) => byte ^ 0xff);
+/** @param {number[]} bytes */
+const unsigned = (bytes) => BigInt(`0x0${hex(bytes)}`);
+
+/** @param {number[]} bytes as the API writes a key */
+const escaped = (bytes) => bytes.map((byte) =>
+  (byte < 0x20 || byte > 0x7e || byte === 0x22 || byte === 0x5c
+    ? `\\x${hex([byte])}` : String.fromCharCode(byte))).join("");
+
+/** @param {string} text in which \xHH stands for a byte */
+const bytesOf = (text) => text.split(/\\x([\da-f]{2})/i).flatMap((part, i) =>
+  (i % 2 ? [parseInt(part, 16)] : [...new TextEncoder().encode(part)]));
+
+class Reader {
+  /** @param {number[]} bytes */
+  constructor(bytes) {
+    this.bytes = bytes;
+    this.at = 0;
+  }
+
+  /** @param {number} count */
+  take(count) {
+    if (this.at + count > this.bytes.length) throw new NotATuple();
+    this.at += count;
+    return this.bytes.slice(this.at - count, this.at);
+  }
+
+  /** @param {number[]} expected */
+  skip(...expected) {
+    const found = expected.every((byte, i) => this.bytes[this.at + i] === byte);
+    if (found) this.at += expected.length;
+    return found;
+  }
+
+  string() {
+    const bytes = [];
+    for (;;) {
+      if (this.skip(0, 0xff)) bytes.push(0);
+      else if (this.skip(0)) return escaped(bytes);
+      else bytes.push(...this.take(1));
+    }
+  }
+
+  /** @param {number} depth @returns {string} */
+  nested(depth) {
+    if (depth > DEPTH_MAX) throw new NotATuple();
+    const elements = [];
+    for (;;) {
+      if (this.skip(0, 0xff)) elements.push("null");
+      else if (this.skip(0)) return `(${elements.join(", ")})`;
+      else elements.push(this.element(depth));
+    }
+  }
+
+  /** @param {number} code */
+  integer(code) {
+    if (code >= ZERO) {
+      return unsigned(this.take(code === LONG_POSITIVE ? this.take(1)[0] : code - ZERO));
+    }
+    const size = code === LONG_NEGATIVE ? this.take(1)[0] ^ 0xff : ZERO - code;
+    return -unsigned(inverted(this.take(size)));
+  }
+
+  /** @param {4 | 8} size */
+  float(size) {
+    const [first, ...rest] = this.take(size);
+    const ieee = first & 0x80 ? [first ^ 0x80, ...rest] : inverted([first, ...rest]);
+    const view = new DataView(new Uint8Array(ieee).buffer);
+    const number = size === 4 ? view.getFloat32(0) : view.getFloat64(0);
+    return Object.is(number, -0) ? "-0.0" : String(number).replace(/^-?\d+$/, "$&.0");
+  }
+
+  /** @param {number} depth @returns {string} */
+  element(depth) {
+    const [code] = this.take(1);
+    if (code === NULL) return "null";
+    if (code === BYTES) return `b"${this.string()}"`;
+    if (code === TEXT) return `"${readable(this.string())}"`;
+    if (code === NESTED) return this.nested(depth + 1);
+    if (code >= LONG_NEGATIVE && code <= LONG_POSITIVE) return String(this.integer(code));
+    if (code === FLOAT || code === DOUBLE) return this.float(code === FLOAT ? 4 : 8);
+    if (code === FALSE || code === TRUE) return String(code === TRUE);
+    if (code !== UUID) throw new NotATuple();
+    return hex(this.take(16)).replace(/(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
+  }
+}
+
+/**
+ * Such as ("order", 17). Null if the key is no tuple. A few tuples are printable, such as "&" for
+ * (false), and those are taken for text.
+ * @param {string} key as the API writes it
+ */
+export function tupleText(key) {
+  const reader = new Reader(bytesOf(key));
+  const elements = [];
+  if (reader.bytes.every((byte) => byte >= 0x20 && byte <= 0x7e)) return null;
+  try {
+    while (reader.at < reader.bytes.length) elements.push(reader.element(0));
+  } catch (error) {
+    if (error instanceof NotATuple) return null;
+    throw error;
+  }
+  return `(${elements.join(", ")})`;
+}
+
+/** @param {bigint} number */
+function packInteger(number) {
+  const digits = [];
+  for (let rest = number < 0 ? -number : number; rest > 0; rest >>= 8n) {
+    digits.unshift(Number(rest & 0xffn));
+  }
+  const size = digits.length;
+  if (number >= 0) return [...(size <= 8 ? [ZERO + size] : [LONG_POSITIVE, size]), ...digits];
+  return [...(size <= 8 ? [ZERO - size] : [LONG_NEGATIVE, size ^ 0xff]), ...inverted(digits)];
+}
+
+/** @param {string} text */
+const packText = (text) =>
+  [TEXT, ...bytesOf(text).flatMap((byte) => (byte === 0 ? [0, 0xff] : [byte])), 0];
+
+/**
+ * The key of a typed tuple of texts and integers, as the API takes it. Null if it is no such tuple.
+ * @param {string} typed
+ */
+export function tupleKey(typed) {
+  let rest = typed.match(/^\((.+)\)$/s)?.[1].trim();
+  if (!rest) return null;
+  const bytes = [];
+  while (rest) {
+    const match = rest.match(TYPED_ELEMENT);
+    if (!match) return null;
+    bytes.push(...(match[2] ? packInteger(BigInt(match[2])) : packText(match[1])));
+    rest = rest.slice(match[0].length);
+  }
+  return escaped(bytes);
+}

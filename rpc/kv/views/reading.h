@@ -1,0 +1,52 @@
+/* One view on its way through a chain of calls. Each step ends with exactly one of
+ * kv_reading_call, kv_reading_finish and kv_reading_refuse, after which the reading may be gone. */
+#ifndef FLOTILLA_RPC_KV_VIEWS_READING_H
+#define FLOTILLA_RPC_KV_VIEWS_READING_H
+
+#include "base/json.h"
+#include "rpc/kv/kv_messages.h"
+#include "rpc/kv/ledger/messages.h"
+#include "rpc/kv/views/views.h"
+
+/* The response is valid until the step returns. */
+typedef void kv_reading_step_fn(struct kv_reading *reading, const void *response);
+
+struct kv_reading {
+    /* ---- for the views ---- */
+    struct kv_view_parameters parameters; /* in the arena, each with a NUL behind it */
+    struct arena arena;                   /* lasts as long as the reading */
+    cJSON *json;                          /* the answer so far */
+    void *state;                          /* the view's own, in the arena */
+    /* ---- reading.c ---- */
+    const struct rpc_call *call; /* placement's; it waits for `done` */
+    const char *user, *address;
+    rpc_console_answer_fn *done;
+    void *ctx;
+    struct rpc_local *local; /* NULL: no call is under way */
+    const ProtobufCMessageDescriptor *expected;
+    struct buf response;
+    kv_reading_step_fn *then;
+};
+
+/* If the call fails, so does the reading, and `then` is not called. */
+void kv_reading_call(struct kv_reading *reading, const char *method,
+                     const ProtobufCMessage *request, const ProtobufCMessageDescriptor *response,
+                     kv_reading_step_fn *then);
+void kv_reading_finish(struct kv_reading *reading);
+/* For a bad parameter. */
+void kv_reading_refuse(struct kv_reading *reading, const char *why);
+
+/* A parameter as a string of a request, which only reads it. */
+static inline char *kv_reading_text(struct slice parameter) {
+    return (char *)parameter.data;
+}
+
+/* Adds `found`. False: the ledger lacks what was asked for, and the reading is finished. */
+bool kv_reading_has_found(struct kv_reading *reading, Flotilla__V1__LedgerResult result);
+
+/* A string of a response, escaped like a key; null if it is empty. */
+static inline void kv_view_add_string(cJSON *object, const char *name, const char *text) {
+    json_add_escaped_or_null(object, name, slice_from_text(text));
+}
+
+#endif

@@ -1,0 +1,221 @@
+#!/usr/bin/python3
+"""The console's views of data: what they show, to whom, and what they leave in the audit log."""
+
+# Takes about 15 s.
+
+import concurrent.futures
+import json
+import pathlib
+import unittest
+import urllib.parse
+from typing import Any
+
+import cluster
+from cluster import Cluster, Process, wait_until
+from console_test import DATA_VIEWS, DOCUMENTED, hold, seen
+from http_port import LISTEN, connect, get
+from ledger_scene import HUGE, MARKUP, SALES, flotilla, ledger_scene
+
+ESCAPED = r"<img src=x onerror=alert(1)>/\xc3\xbc&%#\x5c"
+ADA = {"ledger": "shop", "id": "ada"}
+QUERIES = {"keys": {"prefix": "stock/"}, "key": {"key": "stock/tea"}, "ledgers": {},
+           "accounts": {"ledger": "shop"}, "account": ADA, "balances": ADA, "entries": ADA,
+           "pending": ADA, "transfer": {"ledger": "shop", "id": "order-17"}}
+
+
+def ask(member: Process, certs: str | None, view: str, **parameters: Any) -> tuple[int, Any]:
+    """The first answer that is final."""
+    path = f"/api/v1/{view}?{urllib.parse.urlencode(parameters)}"
+    answer = wait_until(f"{path} is answered",
+                        lambda: (one := get(member, path, certs)).status != 503 and one, 120, 0.2)
+    return answer.status, json.loads(answer.text)
+
+
+class WithTls(unittest.TestCase):
+    """A follower is asked, and the only node serves no clients. The last test stops that node."""
+
+    c: Cluster
+    follower: Process
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.c = c = Cluster(nodes=1, ranges=1, members=3, secure=True, placement_options=LISTEN)
+        c.nodes[0].arguments += ["--serve-clients=false", "--audit-log", c.path("audit")]
+        cls.enterClassContext(c)
+        for name in "monitor", "clerk", "app":
+            c.issue(name, f"user:{name}")
+        for command in ("audit add stock/", "role add shop", "role grant shop read @ledger:shop/",
+                        "user add app", "user grant app shop",
+                        "user add clerk", "user grant clerk monitor", "user grant clerk shop"):
+            c.admin(*command.split())
+        with flotilla.Client(c.router_address, certs_dir=c.certs("root"), timeout=120) as db:
+            ledger_scene(db)
+        leader = c.leading_member()
+        cls.follower = next(member for member in c.members if member is not leader)
+
+    def ask(self, view: str, user: str = "root", **parameters: Any) -> tuple[int, Any]:
+        return ask(self.follower, self.c.certs(user), view, **parameters)
+
+    def api(self, view: str, **parameters: Any) -> Any:
+        status, answer = self.ask(view, **parameters)
+        self.assertEqual(status, 200, answer)
+        hold(view, answer)
+        return answer
+
+    def pages(self, view: str, field: str, **parameters: Any) -> list[Any]:
+        answer = self.api(view, **parameters)
+        self.assertLessEqual(len(answer[field]), parameters["limit"])
+        parameters["cursor"] = answer["cursor"]
+        return [*answer[field], *(answer["cursor"] and self.pages(view, field, **parameters) or [])]
+
+    def audited(self, **fields: str) -> list[Any]:
+        lines = pathlib.Path(self.c.path("audit")).read_text().split("\n")[:-1]
+        return [record for record in map(json.loads, lines) if fields.items() <= record.items()]
+
+    def test_1_keys_are_paged_with_one_row_for_a_journal(self) -> None:
+        expected = [("stock/" + ESCAPED, False), ("stock/cups", False), ("stock/photo", False),
+                    ("stock/tea", False), ("stock/tea", True),
+                    ("stock/wide", False), ("stock/wide", True)]
+        for limit in 1, 2, 5, 100:
+            rows = self.pages("keys", "rows", prefix="stock/", limit=limit)
+            self.assertEqual([(row["key"], row["journal"]) for row in rows], expected)
+        self.assertEqual((rows[2]["value"], rows[2]["value_bytes"]), (r"\xff" * 256, 100000))
+        self.assertEqual(len(self.pages("keys", "rows", prefix=r"stock/tea\x00", limit=50)), 60)
+        self.assertEqual(self.pages("ledgers", "ledgers", limit=1), ["shop", "tokens"])
+
+    def test_1_a_missing_counter_is_told_from_an_empty_one(self) -> None:
+        entries = self.pages("key", "entries", key="stock/tea", limit=25)
+        self.assertEqual([entry["sum"] for entry in entries], [str(60 - i) for i in range(60)])
+        for key, expected in ("stock/cups", (True, "0", [])), ("stock/cup", (False, None, [])):
+            answer = self.api("key", key=key)
+            self.assertEqual((answer["exists"], answer["value"], answer["entries"]), expected)
+        self.assertEqual(self.api("key", key="stock/wide")["entries"][0]["delta"], str(HUGE))
+        self.assertFalse(self.api("key", key="k" * 4096)["exists"])
+
+    def test_1_an_account_has_its_balances_pending_transfers_and_entries(self) -> None:
+        account = self.api("account", **ADA)
+        self.assertEqual([account[name] for name in ("posted", "held", "floor", "ceiling", "data")],
+                         ["15500", "4000", "0", None, "Ada Lovelace"])
+        pending = self.api("pending", **ADA)["transfers"]
+        self.assertEqual([(one["id"], one["amount"]) for one in pending], [("hotel-2", "-4000")])
+        pending = self.pages("pending", "transfers", ledger="shop", id="seller", limit=1)
+        self.assertEqual({one["id"] for one in pending}, {"hotel-2", "tip-1"})
+        self.assertEqual(self.api("account", ledger="shop", id="fees")["ceiling"], "1000000")
+        entries = self.pages("entries", "entries", **ADA, limit=4)
+        self.assertEqual([one["transfer"] for one in entries],
+                         ["hotel-2", "refund-17", "fare-5", "ride-5", "order-17", "deposit-1"])
+        accounts = self.pages("accounts", "accounts", ledger="shop", limit=2)
+        self.assertEqual([one["id"] for one in accounts], ["ada", "bank", "fees", "kiosk", "seller"])
+        self.assertEqual(self.api("account", ledger="tokens", id=ESCAPED)["posted"], str(HUGE))
+        for view in "account", "balances", "entries", "pending", "transfer":
+            self.assertIs(self.ask(view, ledger="shop", id="nobody")[1]["found"], False)
+
+    def test_1_a_long_history_is_sampled(self) -> None:
+        short = self.api("balances", **ADA, seconds=86400)
+        self.assertEqual((short["sampled"], [int(point["posted"]) for point in short["points"]]),
+                         (False, [0, 25000, 15000, 15000, 13500, 15500, 15500, 15500]))
+        long = self.api("balances", ledger="shop", id="kiosk")
+        amounts = [int(point["posted"]) for point in long["points"]]
+        self.assertEqual((long["sampled"], long["exact"], amounts[0], amounts[-1]),
+                         (True, True, 1, SALES))
+        self.assertEqual(amounts, sorted(amounts))
+        self.assertLessEqual(len(amounts), 42)
+
+    def test_1_a_transfer_has_its_legs_and_what_became_of_it(self) -> None:
+        def transfer(name: str) -> Any:
+            return self.api("transfer", ledger="shop", id=name)
+        order = transfer("order-17")
+        self.assertEqual({leg["account"]: (leg["amount"], leg["reversed"], leg["decimals"])
+                          for leg in order["legs"]},
+                         {"ada": ("-10000", "2000", 2), "seller": ("9700", "2000", 2),
+                          "fees": ("300", "0", 2)})
+        self.assertEqual((order["reversals"], transfer("refund-17")["of"]),
+                         (["refund-17"], "order-17"))
+        self.assertEqual((transfer("ride-5")["posting"], transfer("hotel-2")["state"]),
+                         ("fare-5", "pending"))
+        self.assertEqual(transfer("order-18")["decline"],
+                         {"cause": "insufficient_funds", "account": "ada"})
+
+    def test_1_bad_parameters_are_refused(self) -> None:
+        for view, parameters in (
+                ("account", {"id": "ada"}), ("account", {**ADA, "id": r"ada\x00x"}), ("key", {}),
+                ("keys", {"limit": 101}), ("keys", {"prefix": "b", "cursor": "a"}),
+                ("keys", {"prefix": "\\"}), ("entries", {**ADA, "cursor": "x"}),
+                ("transfer", {"ledger": "a/b", "id": MARKUP})):
+            self.assertEqual(self.ask(view, **parameters)[0], 400, (view, parameters))
+
+    def test_2_every_documented_field_was_seen(self) -> None:
+        self.assertEqual(set(QUERIES), DATA_VIEWS)
+        for view in DATA_VIEWS:
+            self.assertEqual(set(DOCUMENTED[view]) - seen[view], set(), view)
+
+    def test_2_each_viewer_has_only_its_own_permissions(self) -> None:
+        wait_until("the clerk may read", lambda: self.ask("account", "clerk", **ADA)[0] == 200)
+        for view, parameters in QUERIES.items():
+            status, answer = self.ask(view, "monitor", **parameters)
+            self.assertEqual(status, 403, view)
+            self.assertRegex(answer["error"], "monitor.*read")
+            self.assertEqual(self.ask(view, "clerk", **parameters)[0],
+                             200 if "ledger" in parameters else 403, view)
+        self.assertEqual(self.ask("account", "clerk", ledger="tokens", id="nobody")[0], 403)
+        answer = get(self.follower, "/api/v1/account?ledger=shop&id=ada", self.c.certs("app"))
+        self.assertEqual(answer.status, 403, "the console itself needs monitor")
+        code, _, error = cluster.run(["get", "stock/tea", "--timeout-ms", 1000,
+                                      "--router", f"127.0.0.1:{self.c.nodes[0].port}"])
+        self.assertNotEqual(code, 0, f"the node serves a client: {error}")
+
+    def test_2_the_audit_log_names_the_viewer_and_the_browser(self) -> None:
+        for user, fields in ("root", {"action": "export"}), ("monitor", {"kind": "refusal"}):
+            def is_recorded() -> bool:
+                connection = connect(self.follower, self.c.certs(user))
+                self.addCleanup(connection.close)
+                connection.request("GET", "/api/v1/keys?prefix=stock/")
+                addresses.add(f"ipv4:127.0.0.1:{connection.sock.getsockname()[1]}")
+                connection.getresponse().read()
+                return any(record["address"] in addresses
+                           for record in self.audited(principal=f"user:{user}", **fields))
+            addresses: set[str] = set()
+            wait_until(f"the request of {user} is recorded", is_recorded, 60, 0.3)
+
+    def test_3_few_queries_wait_for_a_node_and_no_failure_looks_empty(self) -> None:
+        def keys(_: int) -> Any:
+            return get(self.follower, "/api/v1/keys", self.c.certs("root"))
+
+        def some_are_turned_away() -> bool:
+            self.assertEqual(self.ask("keys", limit=1)[0], 200)
+            self.c.nodes[0].pause()
+            answers = pool.map(keys, range(30))
+            turned_away = any("share of placement's time" in one.text for one in answers)
+            self.assertEqual(self.ask("nodes")[0], 200)
+            self.c.nodes[0].resume()
+            return turned_away
+        with concurrent.futures.ThreadPoolExecutor(30) as pool:
+            wait_until("some queries are turned away", some_are_turned_away, 240)
+        self.assertEqual(self.c.nodes[0].stop(), 0)
+        self.assertEqual(keys(0).status, 503)
+
+
+class WithoutTls(unittest.TestCase):
+    def test_plaintext_shows_data_only_if_the_operator_asks(self) -> None:
+        with Cluster(nodes=1, ranges=1, secure=False, placement_options=LISTEN) as c:
+            for view, parameters in QUERIES.items():
+                status, answer = ask(c.placement, None, view, **parameters)
+                self.assertEqual(status, 403)
+                self.assertIn("--insecure-console-data", answer["error"])
+            c.placement.kill()
+            c.placement.arguments.append("--insecure-console-data")
+            c.placement.start()
+            self.assertEqual(ask(c.placement, None, "keys")[1]["rows"], [])
+
+    def test_a_node_takes_no_user_on_trust_from_a_caller_in_plaintext(self) -> None:
+        allow = ["--insecure", "--tls-mode", "allow"]
+        with Cluster(nodes=1, ranges=1, secure=True, node_options=allow, router_options=allow,
+                     placement_options=[*LISTEN, *allow]) as c:
+            status, answer = ask(c.placement, c.issue("monitor", "user:monitor"), "keys")
+            self.assertEqual(status, 403)
+            self.assertIn("only if placement calls it with TLS", answer["error"])
+            self.assertEqual(ask(c.placement, c.certs("root"), "keys")[0], 200)
+
+
+if __name__ == "__main__":
+    unittest.main()
