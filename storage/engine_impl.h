@@ -45,6 +45,9 @@ struct storage_ingest {
     void *check_ctx;
 };
 
+struct storage_erasure;
+struct storage_erase_result;
+
 struct storage_ops {
     void (*close)(struct storage_engine *engine);
 
@@ -110,6 +113,11 @@ struct storage_ops {
     uint64_t (*approximate_bytes)(struct storage_engine *engine, const struct storage_span *span);
     uint64_t (*synced_sequence)(const struct storage_engine *engine);
     void (*allow_short_keys)(struct storage_engine *engine); /* NULL: it keeps the long form */
+    /* Of storage/erase.h; both NULL: it has no files. An unknown id leaves the result alone. */
+    enum status (*erase_begin)(struct storage_engine *engine,
+                               const struct storage_erasure *erasure);
+    void (*erase_result)(struct storage_engine *engine, uint64_t id,
+                         struct storage_erase_result *ret_result);
 };
 
 /* "raft", "data", "lock", "meta": also the names of the real engine's column families, so they are

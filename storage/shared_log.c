@@ -34,6 +34,7 @@ struct shared_log {
     size_t bytes_kept;
     struct list_node segments;     /* oldest first */
     uint64_t written, sealed, end; /* positions: in the engine, in the batch, in memory */
+    uint64_t retired_end;          /* no row before this position is to stay */
     struct buf key;
 };
 
@@ -220,6 +221,17 @@ static void retire(struct shared_log *shared, struct segment *segment) {
     segment_free(segment);
 }
 
+void shared_log_retire_all(struct shared_log *shared) {
+    shared->retired_end = shared->end;
+    if (segment_of(shared->segments.prev)->records.len == 0) return;
+    shared_log_seal(shared);
+    add_segment(shared, 0);
+}
+
+bool shared_log_is_retiring(const struct shared_log *shared) {
+    return segment_of(shared->segments.next)->position < shared->retired_end;
+}
+
 /* When a follower is down, all logs have to leave at about the same time. That work is spread over
  * many calls, but outpaces the appends, so memory grows by a third at most. */
 enum status shared_log_written(struct shared_log *shared) {
@@ -228,7 +240,9 @@ enum status shared_log_written(struct shared_log *shared) {
     shared->written = shared->end;
     for (size_t bytes = 0; bytes < bytes_max;) {
         struct segment *oldest = segment_of(shared->segments.next);
-        if (shared->end - segment_end(oldest) <= shared->bytes_kept) break;
+        if (shared->end - segment_end(oldest) <= shared->bytes_kept &&
+            !shared_log_is_retiring(shared))
+            break;
         if (list_empty(&oldest->logs))
             retire(shared, oldest);
         else

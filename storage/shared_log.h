@@ -49,6 +49,11 @@ enum status shared_log_leave(struct raft_log *log) MUST_CHECK;
 void shared_log_seal(struct shared_log *shared);
 enum status shared_log_written(struct shared_log *shared) MUST_CHECK;
 
+/* Every row so far is to be retired, however little is kept. That takes the next few calls of
+ * shared_log_written. */
+void shared_log_retire_all(struct shared_log *shared);
+bool shared_log_is_retiring(const struct shared_log *shared);
+
 /* Before any log is opened (S4). CORRUPTION, UNSUPPORTED, IO; then nothing has changed. */
 enum status shared_log_recover(struct storage_engine *engine) MUST_CHECK;
 

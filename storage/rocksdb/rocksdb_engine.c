@@ -183,6 +183,7 @@ static enum status verify(struct storage_rocksdb *engine,
 
 static void release(struct storage_rocksdb *engine) {
     storage_rocksdb_pace_stop(&engine->pace);
+    storage_rocksdb_erasing_done(engine);
     storage_rocksdb_reclaiming_done(engine);
     storage_rocksdb_absent_done(&engine->absent);
     for (unsigned family = 0; family < STORAGE_ROCKSDB_FAMILY_COUNT; family++)
@@ -230,6 +231,7 @@ enum status storage_rocksdb_open_hooked(const struct storage_rocksdb_config *con
     engine->synced_record.fd = -1;
     storage_forget_map_init(&engine->forget_map);
     storage_rocksdb_reclaiming_init(&engine->reclaiming);
+    storage_rocksdb_erasing_init(&engine->erasing);
     storage_rocksdb_pace_init(&engine->pace);
     storage_rocksdb_absent_init(&engine->absent, config->key_filter_bytes);
     if (hook) engine->ingest_hook = *hook;
@@ -315,4 +317,6 @@ const struct storage_ops storage_rocksdb_ops = {
     .approximate_bytes = storage_rocksdb_approximate_bytes,
     .synced_sequence = storage_rocksdb_synced_sequence,
     .allow_short_keys = storage_rocksdb_allow_short_keys,
+    .erase_begin = storage_rocksdb_erase_begin,
+    .erase_result = storage_rocksdb_erase_result,
 };

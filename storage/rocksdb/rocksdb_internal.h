@@ -7,6 +7,7 @@
 #include <stdatomic.h>
 
 #include "storage/engine_impl.h"
+#include "storage/erase.h"
 #include "storage/forget.h"
 #include "storage/rocksdb/key_filter.h"
 #include "storage/rocksdb/rocksdb_engine.h"
@@ -76,6 +77,26 @@ struct storage_rocksdb_reclaiming {
     struct storage_rocksdb_reclaim spans[STORAGE_ROCKSDB_RECLAIMS_MAX];
 };
 
+#define STORAGE_ROCKSDB_ERASE_RESULTS 16U
+/* RocksDB begins a new MANIFEST beyond this size. A purge has to fill it up (rocksdb_purge.c). */
+#define STORAGE_ROCKSDB_MANIFEST_BYTES_MAX (4U << 20)
+
+/* The thread that searches and purges, one erasure in its life (rocksdb_erase.c). */
+struct storage_rocksdb_erasing {
+    _Atomic bool stopping;
+    _Atomic bool waits;             /* as STORAGE_ERASE_WAITING says */
+    struct storage_erasure erasure; /* the thread's; it borrows the next two */
+    struct buf prefix, reserved_start;
+    pthread_mutex_t mutex; /* of all below */
+    pthread_t thread;      /* valid when `joinable` */
+    bool joinable;
+    uint32_t newest; /* of `results`, a ring */
+    struct {
+        uint64_t id;
+        struct storage_erase_result result;
+    } results[STORAGE_ROCKSDB_ERASE_RESULTS];
+};
+
 /* So much of a table goes to the disk at a time: somebody else's sync waits for it. */
 #define STORAGE_ROCKSDB_PIECE_BYTES (256u << 10)
 
@@ -137,6 +158,7 @@ struct storage_rocksdb {
     struct storage_rocksdb_synced synced_record;
     struct storage_forget_map forget_map; /* has a lock of its own; outlives the database */
     struct storage_rocksdb_reclaiming reclaiming;
+    struct storage_rocksdb_erasing erasing;
     struct storage_rocksdb_pace pace;
     struct storage_rocksdb_absent absent;
 
@@ -382,6 +404,19 @@ void storage_rocksdb_reclaim_deleted(struct storage_rocksdb *engine,
                                      const struct storage_span *span);
 /* What the thread does at intervals. */
 void storage_rocksdb_tidy(struct storage_rocksdb *engine);
+
+/* ---- rocksdb_erase.c, rocksdb_purge.c: see storage/erase.h ---- */
+
+void storage_rocksdb_erasing_init(struct storage_rocksdb_erasing *erasing);
+void storage_rocksdb_erasing_done(struct storage_rocksdb *engine); /* before it is closed */
+enum status storage_rocksdb_erase_begin(struct storage_engine *base,
+                                        const struct storage_erasure *erasure) MUST_CHECK;
+void storage_rocksdb_erase_result(struct storage_engine *base, uint64_t id,
+                                  struct storage_erase_result *ret_result);
+/* Takes as long as its compactions, and as the readers that it waits for. SHUTDOWN, or a failure of
+ * the disk. */
+enum status storage_rocksdb_purge(struct storage_rocksdb *engine,
+                                  const struct storage_erasure *erasure) MUST_CHECK;
 
 /* ---- rocksdb_write.c, rocksdb_read.c: see storage/engine.h ---- */
 

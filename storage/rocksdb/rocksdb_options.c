@@ -200,7 +200,7 @@ static void set_database_options(rocksdb_options_t *options, uint64_t buffer_byt
     rocksdb_options_set_bytes_per_sync(options, STORAGE_ROCKSDB_PIECE_BYTES);
     rocksdb_options_set_wal_bytes_per_sync(options, MIB / 2);
     rocksdb_options_set_skip_stats_update_on_db_open(options, 1);
-    rocksdb_options_set_max_manifest_file_size(options, 64 * MIB);
+    rocksdb_options_set_max_manifest_file_size(options, STORAGE_ROCKSDB_MANIFEST_BYTES_MAX);
     rocksdb_options_set_stats_dump_period_sec(options, 0);
     rocksdb_options_set_stats_persist_period_sec(options, 0);
     rocksdb_options_set_keep_log_file_num(options, 4);

@@ -127,6 +127,8 @@ static void step(struct member *member) {
         append(member, prng_between(&prng, member->cut + 1, member->now.last + 1), false);
     } else if (choice < 82) {
         cut(member, prng_between(&prng, member->cut, member->stable));
+    } else if (choice < 83) {
+        shared_log_retire_all(shared[member->worker]);
     } else if (choice < 95) {
         sync_worker(member->worker);
     } else if (choice < 99 && member->stable == member->now.last) {
@@ -183,6 +185,20 @@ Test(shared_log, only_entries_that_are_not_cut_in_time_get_rows) {
     close_all();
     open_all();
     cr_assert_eq(bytes_between("j", "k") + bytes_between("p", "q"), 0);
+    end();
+}
+
+/* An erasure leaves no row with entries that were cut, however little is written after it. */
+Test(shared_log, all_rows_can_be_retired) {
+    begin(1);
+    run_turns(3, false);
+    cr_assert_gt(bytes_between("j", "k"), 0);
+    shared_log_retire_all(shared[0]);
+    while (shared_log_is_retiring(shared[0]))
+        sync_worker(0);
+    cr_assert_eq(bytes_between("j", "k"), 0);
+    for (unsigned i = 0; i < LOGS; i++)
+        cr_assert(is_as_modelled(&members[i]));
     end();
 }
 

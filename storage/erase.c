@@ -1,0 +1,157 @@
+#include "storage/erase.h"
+
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/numbers.h"
+#include "storage/engine_impl.h"
+#include "storage/mvcc.h"
+
+#define KEY_END_BYTES 2U /* that close enc(user key) */
+
+struct search {
+    struct storage_engine *engine;
+    struct storage_forget_map *map;
+    const struct storage_erasure *erasure;
+    const _Atomic bool *stopping;
+    struct storage_erase_result *result;
+    struct buf escaped; /* the prefix as it stands in the keys of rows */
+    bool reserved;      /* the span that is being read is that of the reserved keys */
+    struct storage_forget_judge judge;
+    /* Of the user key whose versions are being read, newest first. */
+    struct buf key;
+    uint64_t newest_ts, previous_ts;
+    bool deleted;
+};
+
+typedef void row_fn(struct search *search, struct slice key, struct slice value);
+
+enum status storage_erase_begin(struct storage_engine *engine,
+                                const struct storage_erasure *erasure) {
+    ASSERT(erasure->id != 0 && erasure->prefix.len > 0);
+    if (!engine->ops->erase_begin) return STATUS_UNSUPPORTED;
+    return engine->ops->erase_begin(engine, erasure);
+}
+
+struct storage_erase_result storage_erase_result(struct storage_engine *engine, uint64_t id) {
+    struct storage_erase_result result = {.phase = STORAGE_ERASE_UNKNOWN};
+    if (engine->ops->erase_result) engine->ops->erase_result(engine, id, &result);
+    return result;
+}
+
+void storage_erase_bounds(enum storage_family family, struct slice prefix, struct buf *ret_begin,
+                          struct buf *ret_end) {
+    mvcc_span_bounds(family, prefix, SLICE_EMPTY, ret_begin, ret_end);
+    ret_begin->len -= KEY_END_BYTES;
+    if (!buf_assign_prefix_end(ret_end, slice_from_buf(ret_begin))) buf_clear(ret_end);
+}
+
+static bool contains(struct slice bytes, struct slice part) {
+    return bytes.len >= part.len && memmem(bytes.data, bytes.len, part.data, part.len) != NULL;
+}
+
+static bool has_prefix_anywhere(const struct search *search, struct slice key, struct slice value) {
+    return contains(key, slice_from_buf(&search->escaped)) ||
+           contains(value, search->erasure->prefix);
+}
+
+/* `ended_ts`: when the row was deleted or overwritten. */
+static enum storage_erase_count judge_history(struct search *search, uint64_t ended_ts) {
+    if (ended_ts > search->erasure->ts) return STORAGE_ERASE_LATER;
+    search->result->newest_ts = max_u64(search->result->newest_ts, ended_ts);
+    return STORAGE_ERASE_HISTORY;
+}
+
+static void count_version(struct search *search, struct slice key, struct slice value) {
+    if (key.len <= MVCC_VERSION_BYTES) return; /* damage is for readers to find */
+    const struct slice user_key = slice_make(key.data, key.len - MVCC_VERSION_BYTES);
+    const bool forgettable = storage_forget_judge_drops(&search->judge, key, value);
+    const bool newest = !slice_equal(user_key, slice_from_buf(&search->key));
+    const uint64_t replaced_ts = search->previous_ts;
+    search->previous_ts = mvcc_version_of(key);
+    if (newest) {
+        buf_assign(&search->key, user_key);
+        search->newest_ts = search->previous_ts;
+        search->deleted = mvcc_row_is_deletion(value);
+    }
+    if (search->reserved && !has_prefix_anywhere(search, key, value)) return;
+    enum storage_erase_count count;
+    if (forgettable)
+        count = STORAGE_ERASE_FORGETTABLE;
+    else if (search->deleted)
+        count = judge_history(search, search->newest_ts);
+    else if (newest)
+        count = search->reserved ? STORAGE_ERASE_RESERVED : STORAGE_ERASE_LIVE;
+    else if (replaced_ts <= search->judge.point.versions)
+        count = STORAGE_ERASE_NOTED;
+    else
+        count = judge_history(search, replaced_ts);
+    search->result->counts[count]++;
+}
+
+static void count_record(struct search *search, struct slice key, struct slice value) {
+    struct mvcc_record record;
+    if (search->reserved && !has_prefix_anywhere(search, key, value)) return;
+    enum storage_erase_count count = STORAGE_ERASE_RECORDS;
+    if (storage_forget_judge_drops(&search->judge, key, value))
+        count = STORAGE_ERASE_FORGETTABLE;
+    else if (mvcc_expiring_record(key, value, &record) && record.commit_ts > search->erasure->ts)
+        count = STORAGE_ERASE_LATER;
+    search->result->counts[count]++;
+}
+
+/* The row of a transaction's part also holds other keys than its own, and their values. */
+static void count_lock(struct search *search, struct slice key, struct slice value) {
+    if (has_prefix_anywhere(search, key, value)) search->result->counts[STORAGE_ERASE_LOCKS]++;
+}
+
+static enum status read_span(struct search *search, const struct storage_span *span, row_fn *row) {
+    struct storage_iterator *iterator = storage_iterator_new_uncached(search->engine, span);
+    storage_forget_judge_init(&search->judge, search->map, span->family);
+    buf_clear(&search->key);
+    storage_iterator_seek_first(iterator);
+    while (storage_iterator_valid(iterator) && !atomic_load(search->stopping)) {
+        row(search, storage_iterator_key(iterator), storage_iterator_value(iterator));
+        storage_iterator_next(iterator);
+    }
+    enum status status = storage_iterator_status(iterator);
+    storage_forget_judge_done(&search->judge);
+    storage_iterator_free(iterator);
+    return atomic_load(search->stopping) ? STATUS_SHUTDOWN : status;
+}
+
+static enum status read_family(struct search *search, enum storage_family family, row_fn *row) {
+    struct buf begin = {0}, end = {0};
+    storage_erase_bounds(family, search->erasure->prefix, &begin, &end);
+    search->reserved = false;
+    enum status status = read_span(
+        search, &(struct storage_span){family, slice_from_buf(&begin), slice_from_buf(&end)}, row);
+    mvcc_span_bounds(family, search->erasure->reserved_start, SLICE_EMPTY, &begin, &end);
+    search->reserved = true;
+    if (status == STATUS_OK)
+        status = read_span(
+            search, &(struct storage_span){family, slice_from_buf(&begin), slice_from_buf(&end)},
+            row);
+    buf_done(&begin);
+    buf_done(&end);
+    return status;
+}
+
+enum status storage_erase_search(struct storage_engine *engine, struct storage_forget_map *map,
+                                 const struct storage_erasure *erasure,
+                                 const _Atomic bool *stopping,
+                                 struct storage_erase_result *result) {
+    struct search search = {
+        .engine = engine, .map = map, .erasure = erasure, .stopping = stopping, .result = result};
+    *result = (struct storage_erase_result){.phase = result->phase};
+    mvcc_encode_key(&search.escaped, erasure->prefix);
+    search.escaped.len -= KEY_END_BYTES;
+    /* In the order in which data moves: from a lock to a version, and from its note to a record. */
+    enum status status =
+        read_span(&search, &(struct storage_span){.family = STORAGE_LOCK}, count_lock);
+    if (status == STATUS_OK) status = read_family(&search, STORAGE_DATA, count_version);
+    if (status == STATUS_OK) status = read_family(&search, STORAGE_META, count_record);
+    buf_done(&search.escaped);
+    buf_done(&search.key);
+    return status;
+}
