@@ -1,12 +1,14 @@
-/* What `flotilla admin check` and `unsafe-recover` ask of one node, leader or not. Every request
+/* What `flotilla admin check`, `erase` and `unsafe-recover` ask of one node, leader or not. Every request
  * may be repeated. Those that name a range are answered at once and may come to nothing: who asks
  * looks at what has happened, and asks again.
  *
  *   request   kind u8 ‖ range id, check id, node id, floor, span version varints ‖ thaw u8
  *             ‖ start, end: varint length ‖ bytes ‖ [deleted: count u8 ‖ replica id varint*]
+ *             ‖ of ERASE_*, in place of that: timestamp varint
  *   reply     CHECKSUM_RESULT: state u8 ‖ unless UNKNOWN: index, hash, rows varints ‖ descriptor
  *             REPLICAS: (replica id, term, last term, last index, last commit timestamp varints ‖
  *                       leads u8 ‖ descriptor)* ‖ tombstones: (0 ‖ range id, replica id varints)*
+ *             ERASE_LIST: replicas; ERASE_SEARCH, _PURGE and _RESULT: a result (erasure.h)
  *             others: empty */
 #ifndef FLOTILLA_RANGE_MAINTENANCE_H
 #define FLOTILLA_RANGE_MAINTENANCE_H
@@ -27,6 +29,12 @@ enum range_maintenance_kind {
     RANGE_MAINTAIN_RECOVER, /* range_id, floor and all behind it: one step (unsafe_recovery.c) */
     RANGE_MAINTAIN_CREATE,  /* start, end, floor: an empty range, unless this node has such keys */
     RANGE_MAINTAIN_DISCARD, /* range_id, span_version: deletes a replica that has no majority */
+    /* From cluster version 8 on. All have the prefix in `start`. */
+    RANGE_MAINTAIN_ERASE_LIST,
+    RANGE_MAINTAIN_ERASE_TIDY,   /* every worker does a part of gc/tidy.c */
+    RANGE_MAINTAIN_ERASE_SEARCH, /* check_id, erase_ts: begins one (storage/erase.h) */
+    RANGE_MAINTAIN_ERASE_PURGE,  /* likewise */
+    RANGE_MAINTAIN_ERASE_RESULT, /* check_id */
 };
 
 struct range_maintenance {
@@ -40,7 +48,12 @@ struct range_maintenance {
     /* Decoded: borrowed from the bytes. RECOVER: keys that newer ranges have; empty start: none. */
     struct slice start, end;
     struct raft_id_set deleted; /* RECOVER: replicas of which surviving nodes have tombstones */
+    uint64_t erase_ts;          /* what was deleted up to then is to go */
 };
+
+static inline bool range_maintenance_erases(enum range_maintenance_kind kind) {
+    return kind >= RANGE_MAINTAIN_ERASE_LIST;
+}
 
 enum range_checksum_state {
     RANGE_CHECKSUM_UNKNOWN, /* the entry was not applied here, or long ago */

@@ -129,6 +129,25 @@ void range_forgotten_decode(struct decoder *in, struct range_forgotten *ret_summ
     set_steps(ret_summary, steps);
 }
 
+bool range_forgotten_names(const struct range_forgotten *summary, struct slice prefix) {
+    struct reader reader;
+    prefix.len = min_u64(prefix.len, RANGE_FORGOTTEN_KEY_BYTES_MAX);
+    reader_init(&reader, steps_of(summary));
+    while (reader_next(&reader))
+        if (slice_has_prefix(reader.keys.start, prefix)) return true;
+    ASSERT(!reader.in.failed);
+    return false;
+}
+
+void range_forgotten_flatten(struct range_forgotten *summary) {
+    struct reader reader;
+    reader_init(&reader, steps_of(summary));
+    while (reader_next(&reader))
+        summary->floor = max_u64(summary->floor, reader.ts);
+    ASSERT(!reader.in.failed);
+    set_steps(summary, SLICE_EMPTY);
+}
+
 /* ---- making room ---- */
 
 static void follow_previous(struct range_forgotten_edit *edit, uint32_t at) {

@@ -47,6 +47,11 @@ void range_forgotten_keep(struct range_forgotten *summary, uint64_t floor);
 uint64_t range_forgotten_newest(const struct range_forgotten *summary,
                                 struct range_forgotten_keys keys);
 
+/* Whether a step begins at a key with the prefix, as far as the summary keeps keys. */
+bool range_forgotten_names(const struct range_forgotten *summary, struct slice prefix);
+/* Drops all steps, and so all keys. The floor rises to the highest of them (F1). */
+void range_forgotten_flatten(struct range_forgotten *summary);
+
 /* A change to a summary that is kept. `own`: the keys of the range; steps beyond them are dropped.
  * range_forgotten_edit_end writes the result, and frees the edit. */
 struct range_forgotten_edit *range_forgotten_edit_begin(struct range_forgotten *summary,

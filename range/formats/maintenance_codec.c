@@ -14,6 +14,7 @@ void range_maintenance_encode(struct buf *out, const struct range_maintenance *r
     encode_u8(out, request->thaw);
     encode_bytes(out, request->start);
     encode_bytes(out, request->end);
+    if (range_maintenance_erases(request->kind)) encode_varint(out, request->erase_ts);
     if (request->deleted.count > 0) encode_u8(out, (uint8_t)request->deleted.count);
     for (uint32_t i = 0; i < request->deleted.count; i++)
         encode_varint(out, request->deleted.ids[i]);
@@ -38,13 +39,19 @@ enum status range_maintenance_decode(struct slice bytes, struct range_maintenanc
     request.thaw = decode_u8(&in) != 0;
     request.start = decode_bytes(&in);
     request.end = decode_bytes(&in);
-    if (decoder_left(&in) > 0) decode_deleted(&in, &request.deleted);
+    if (range_maintenance_erases(request.kind)) {
+        request.erase_ts = decode_varint(&in);
+        if (request.start.len == 0 || request.check_id == 0 || !txn_key_fits(request.start, false))
+            return STATUS_CORRUPTION;
+    } else if (decoder_left(&in) > 0) {
+        decode_deleted(&in, &request.deleted);
+    }
     if (!txn_key_fits(request.start, true) || !txn_key_fits(request.end, true) ||
         (request.end.len > 0 && slice_compare(request.start, request.end) >= 0) ||
         (request.kind == RANGE_MAINTAIN_CREATE && request.floor == 0))
         return STATUS_CORRUPTION;
     if (!decoder_finished(&in) || request.kind < RANGE_MAINTAIN_CHECKSUM ||
-        request.kind > RANGE_MAINTAIN_DISCARD || request.floor > RANGE_FLOOR_MAX)
+        request.kind > RANGE_MAINTAIN_ERASE_RESULT || request.floor > RANGE_FLOOR_MAX)
         return STATUS_CORRUPTION;
     *ret_request = request;
     return STATUS_OK;

@@ -21,6 +21,13 @@ void range_forget_detach(struct range_replica *replica);
 void range_forget_synced(struct range_worker *worker);
 void range_forget_tick(struct range_worker *worker);
 
+/* ---- tidy.c ---- */
+
+/* One step of an erasure of the keys with this prefix. Not during an apply round. */
+void range_tidy(struct range_worker *worker, struct slice prefix);
+/* As in struct range_erasure_node. Any thread. */
+uint64_t range_tidied_us(const struct range_store *store);
+
 /* ---- expiry.c ---- */
 
 /* struct range_entry_type */

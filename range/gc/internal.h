@@ -32,6 +32,9 @@ struct range_worker_forgetting {
     uint64_t unsynced_since_us;
     uint64_t retention_ms;            /* the store's, as of the last tick; 0: nobody is ever due */
     uint64_t expiry_round, expiry_us; /* expiry.c: the next round, and when it is due */
+    uint64_t cut_next;                /* tidy.c: the position in worker->all at which it goes on */
+    uint64_t retiring_since_us;       /* when it last told the shared log to retire all rows */
+    _Atomic uint64_t tidied_us;       /* the last such time whose rows are gone; any thread reads */
 };
 
 /* ---- expiry.c ---- */
@@ -44,6 +47,7 @@ struct range_safe_point {
     uint64_t safe_point, swept; /* 0: as they are */
     struct slice first, last;
     bool summarizes; /* the range keeps a summary of what it removes, from this entry on */
+    bool flattens;   /* with `summarizes`: the summary gives up its keys */
     uint64_t floor;  /* replaces the summary's, if that is unknown; 0: none */
 };
 

@@ -4,6 +4,8 @@
  *   body := safe point u64 ‖ swept u64 ‖ first key ‖ last key (length-prefixed; both empty: none) ‖
  *           1 (u8), if it summarizes (from cluster version 6 on) ‖ [floor u64]
  *
+ * A 2 in place of that 1 (from cluster version 8 on) also flattens the summary, for an erasure.
+ *
  * Deleted keys from the first to the last one are removed (txn/sweep.h), as far as they are the
  * range's and its safe point allows. `swept`: the leader found no others up to there.
  *
@@ -23,6 +25,8 @@
 #include "storage/view.h"
 #include "txn/reserved.h"
 
+enum { SUMMARIZES = 1, FLATTENS = 2 };
+
 enum status range_safe_point_propose(struct range_replica *replica,
                                      const struct range_safe_point *change,
                                      struct raft_log_id *ret_id) {
@@ -31,7 +35,7 @@ enum status range_safe_point_propose(struct range_replica *replica,
     encode_u64(&body, change->swept);
     encode_bytes(&body, change->first);
     encode_bytes(&body, change->last);
-    if (change->summarizes) encode_u8(&body, 1);
+    if (change->summarizes) encode_u8(&body, change->flattens ? FLATTENS : SUMMARIZES);
     if (change->summarizes && change->floor > 0) encode_u64(&body, change->floor);
     enum status status =
         range_admin_propose(replica, RANGE_ENTRY_SAFE_POINT, slice_from_buf(&body), false, ret_id);
@@ -48,7 +52,9 @@ static enum status decode(struct slice body, struct range_safe_point *ret_change
     change.first = decode_bytes(&in);
     change.last = decode_bytes(&in);
     change.summarizes = decoder_left(&in) > 0;
-    if (change.summarizes && decode_u8(&in) != 1) return STATUS_CORRUPTION;
+    uint8_t mode = change.summarizes ? decode_u8(&in) : SUMMARIZES;
+    if (mode != SUMMARIZES && mode != FLATTENS) return STATUS_CORRUPTION;
+    change.flattens = mode == FLATTENS;
     if (decoder_left(&in) > 0) change.floor = decode_u64(&in);
     bool sound = decoder_finished(&in) && txn_key_fits(change.first, true) &&
                  txn_key_fits(change.last, true) &&
@@ -175,6 +181,11 @@ static void settle_floor(struct range_replica *replica, uint64_t floor) {
     replica->apply.record_changed = true;
 }
 
+static void flatten_summary(struct range_replica *replica) {
+    range_forgotten_flatten(&replica->range_state.forgotten);
+    replica->apply.record_changed = true;
+}
+
 /* BUSY: the disk pool fetches its rows. TOO_LARGE: so many keys have come between the first and the
  * last one that some are left. */
 static enum status sweep(struct range_replica *replica, const struct range_safe_point *change,
@@ -218,6 +229,7 @@ void range_safe_point_apply(struct range_replica *replica, const struct raft_ent
         range_apply_fail(replica, entry, "the storage engine: %s", status_text(status));
     begin_summary(replica, &change);
     settle_floor(replica, change.floor);
+    if (change.flattens) flatten_summary(replica);
     raise_safe_point(replica, change.safe_point);
     if (status == STATUS_OK)
         raise_swept(replica, change.swept);

@@ -369,6 +369,11 @@ void range_inbox_maintenance(struct range_store *store, uint64_t range_id, struc
     (void)push_to_range(store, range_id, item_new(RANGE_ITEM_MAINTAIN, request)); /* repeated */
 }
 
+void range_inbox_maintenance_for_all(struct range_store *store, struct slice request) {
+    for (uint32_t i = 0; i < store->worker_count; i++)
+        (void)push_item(store->workers[i], item_new(RANGE_ITEM_MAINTAIN, request)); /* repeated */
+}
+
 void range_inbox_job(struct range_worker *worker, struct range_job *job) {
     struct range_item *item = item_new(RANGE_ITEM_JOB, SLICE_EMPTY);
     item->job = job;

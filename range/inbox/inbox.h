@@ -56,6 +56,7 @@ void range_inbox_overlapped(struct range_store *store, uint64_t range_id,
                             const struct range_descriptor *by);
 /* Lost when too much waits. */
 void range_inbox_maintenance(struct range_store *store, uint64_t range_id, struct slice request);
+void range_inbox_maintenance_for_all(struct range_store *store, struct slice request); /* workers */
 
 void range_item_ref(struct range_item *item);
 void range_item_unref(struct range_item *item);

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "range/compare/compare.h"
+#include "range/gc/gc.h"
 #include "range/inbox/inbox.h"
 #include "range/maintenance.h"
 #include "range/node/node.h"
@@ -95,7 +96,9 @@ enum status range_store_maintain(struct range_store *store, struct slice bytes, 
         return STATUS_CORRUPTION;
     }
     if (request.kind != RANGE_MAINTAIN_REPLICAS) {
-        enum status status = feature_check(FEATURE_MAINTENANCE, range_store_version(store), reply);
+        enum feature feature =
+            range_maintenance_erases(request.kind) ? FEATURE_ERASURES : FEATURE_MAINTENANCE;
+        enum status status = feature_check(feature, range_store_version(store), reply);
         if (status != STATUS_OK) return status;
     }
     switch (request.kind) {
@@ -115,6 +118,17 @@ enum status range_store_maintain(struct range_store *store, struct slice bytes, 
         break;
     case RANGE_MAINTAIN_FENCE:
         return fence(store, request.node_id, reply);
+    case RANGE_MAINTAIN_ERASE_LIST:
+        return range_erase_list(store, request.start, reply);
+    case RANGE_MAINTAIN_ERASE_TIDY:
+        range_inbox_maintenance_for_all(store, bytes);
+        break;
+    case RANGE_MAINTAIN_ERASE_SEARCH:
+    case RANGE_MAINTAIN_ERASE_PURGE:
+        return range_erase_begin(store, &request, reply);
+    case RANGE_MAINTAIN_ERASE_RESULT:
+        range_erase_result(store, request.check_id, reply);
+        break;
     }
     return STATUS_OK;
 }
@@ -123,6 +137,10 @@ void range_maintenance_take(struct range_worker *worker, struct slice bytes) {
     struct range_maintenance request;
     enum status status = range_maintenance_decode(bytes, &request);
     ASSERT(status == STATUS_OK); /* checked on arrival */
+    if (request.kind == RANGE_MAINTAIN_ERASE_TIDY) {
+        range_tidy(worker, request.start);
+        return;
+    }
     struct range_replica *replica = range_worker_find(worker, request.range_id);
     if (!replica || replica->life != RANGE_ACTIVE) return;
     bool finalized = range_store_has(worker->store, FEATURE_COMPARISONS);

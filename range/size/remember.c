@@ -10,6 +10,7 @@
 #include "range/size/internal.h"
 
 #include "base/numbers.h"
+#include "range/erasure.h"
 #include "storage/engine_impl.h"
 
 static void encode_cut(struct buf *out, const struct range_cut *cut) {
@@ -65,6 +66,31 @@ void range_size_remember(struct range_replica *replica) {
     if (status != STATUS_OK)
         range_worker_fatal(worker, "write of its measure", range_replica_id(replica), status);
     storage_batch_free(batch);
+}
+
+static bool erase_cut(struct range_cut *cut, struct slice prefix) {
+    if (!slice_has_prefix(slice_from_buf(&cut->key), prefix)) return false;
+    buf_clear(&cut->key);
+    return true;
+}
+
+/* A survey that is under way may have met a key that is gone by now. The stored row may be older
+ * than the measure, so it is replaced in any case. */
+void range_size_erase(struct range_replica *replica, struct slice prefix,
+                      struct storage_batch *batch) {
+    struct range_replica_size *size = replica->size;
+    const struct range_worker_sizes *sizes = replica->worker->sizes;
+    bool stale = sizes->replica == replica && range_erasure_overlaps(&replica->descriptor, prefix);
+    stale |= erase_cut(&size->measure.between_groups, prefix);
+    stale |= erase_cut(&size->measure.between_keys, prefix);
+    if (stale) range_size_reset(replica, replica->figures.approximate_bytes);
+    if (sizes->replica != replica && !size->measure.unreadable) {
+        put(replica, replica->last_deletion_ts, batch);
+        return;
+    }
+    raft_log_put_state(&replica->host.log, batch, RAFT_LOG_MEASURE, SLICE_EMPTY);
+    size->row_hash = 0;
+    size->row_has_deletion = false;
 }
 
 void range_size_deleted(struct range_replica *replica) {

@@ -37,6 +37,9 @@ void range_size_received(struct range_replica *replica, uint64_t bytes);
 void range_size_merged(struct range_replica *replica, const struct range_replica *right);
 /* After its activation at a start: takes what it remembers. Errors are those of the engine. */
 enum status range_size_recall(struct range_replica *replica) MUST_CHECK;
+/* Its measure, in memory and on the disk, gives up the cuts at keys with this prefix. */
+void range_size_erase(struct range_replica *replica, struct slice prefix,
+                      struct storage_batch *batch);
 /* Its role may have changed. */
 void range_size_look(struct range_replica *replica);
 

@@ -21,6 +21,7 @@
 
 #include "base/assert.h"
 #include "base/numbers.h"
+#include "range/apply/apply.h"
 #include "range/metrics.h"
 #include "storage/engine_impl.h"
 #include "storage/shared_log.h"
@@ -106,16 +107,10 @@ static bool is_pressed(const struct range_replica *replica, uint64_t held) {
             replica->log_bytes >= LARGE_LOG_BYTES || shared_log_wants_cut(&replica->host.log));
 }
 
-void range_compact(struct range_replica *replica, struct storage_batch *batch) {
+/* Changes `apply.state`. */
+static void cut(struct range_replica *replica, struct storage_batch *batch, uint64_t target) {
     struct range_apply_state *state = &replica->apply.state;
     uint64_t held = state->applied.index - state->truncated.index;
-    bool pressed = is_pressed(replica, held);
-    if (!pressed && held < compact_step(replica) + range_compact_tail(replica)) return;
-    if (!has_advanced(replica)) return;
-    if (replica->life == RANGE_INSTALLING)
-        return; /* the log restarts behind the snapshot in a moment */
-    uint64_t target = compaction_target(replica, held, pressed);
-    if (target < state->truncated.index + (pressed ? 1 : compact_step(replica))) return;
     ASSERT_CMP(target, <=, state->applied.index);
     if (target > state->truncated.index + RANGE_COMPACT_TURN_MAX)
         target = state->truncated.index + RANGE_COMPACT_TURN_MAX;
@@ -126,4 +121,33 @@ void range_compact(struct range_replica *replica, struct storage_batch *batch) {
     uint64_t gone_bytes = replica->log_bytes / held * gone;
     replica->log_bytes -= gone_bytes;
     metric_add(&metric_range_log_entries_compacted_total, (int64_t)gone);
+}
+
+void range_compact(struct range_replica *replica, struct storage_batch *batch) {
+    struct range_apply_state *state = &replica->apply.state;
+    uint64_t held = state->applied.index - state->truncated.index;
+    bool pressed = is_pressed(replica, held);
+    if (!pressed && held < compact_step(replica) + range_compact_tail(replica)) return;
+    if (!has_advanced(replica)) return;
+    if (replica->life == RANGE_INSTALLING)
+        return; /* the log restarts behind the snapshot in a moment */
+    uint64_t target = compaction_target(replica, held, pressed);
+    if (target < state->truncated.index + (pressed ? 1 : compact_step(replica))) return;
+    cut(replica, batch, target);
+}
+
+/* Only from cluster version 8 on, since the state changes in its truncation alone. */
+uint64_t range_compact_applied(struct range_replica *replica, struct storage_batch *batch) {
+    const uint64_t truncated = replica->applied.truncated.index;
+    uint64_t target = replica->applied.applied.index;
+    if (replica->leads)
+        target = min_u64(target, min_u64(raft_min_match(replica->raft),
+                                         range_snapshot_lowest_index(replica)));
+    if (target <= truncated) return 0;
+    replica->apply.state = replica->applied;
+    cut(replica, batch, target);
+    replica->applied = replica->apply.state;
+    range_replica_put_apply_state(replica, batch, &replica->applied);
+    range_positions_forget(replica);
+    return replica->applied.truncated.index - truncated;
 }

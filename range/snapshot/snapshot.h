@@ -32,6 +32,10 @@ enum status range_snapshot_check_interrupted(struct storage_engine *engine,
 /* ---- compact.c ---- */
 
 void range_compact(struct range_replica *replica, struct storage_batch *batch);
+/* Between apply rounds: cuts the applied entries without leaving a tail, RANGE_COMPACT_TURN_MAX at
+ * most. A leader keeps what a follower lacks. Returns their number. The caller writes the batch at
+ * once. */
+uint64_t range_compact_applied(struct range_replica *replica, struct storage_batch *batch);
 
 /* ---- incoming.c ---- */
 

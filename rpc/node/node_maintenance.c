@@ -35,6 +35,9 @@ static void audit(const struct rpc_call *call, const Flotilla__V1__MaintainReque
         [RANGE_MAINTAIN_RECOVER] = "unsafe-recover recover",
         [RANGE_MAINTAIN_CREATE] = "unsafe-recover create",
         [RANGE_MAINTAIN_DISCARD] = "unsafe-recover discard",
+        [RANGE_MAINTAIN_ERASE_TIDY] = "erase logs",
+        [RANGE_MAINTAIN_ERASE_PURGE] = "erase files",
+        [RANGE_MAINTAIN_ERASE_RESULT] = NULL,
     };
     struct range_maintenance request;
     struct buf detail = {0};
@@ -91,6 +94,8 @@ static void answered(void *ctx, const struct rpc_status *status, struct slice by
     question->answered = true;
     if (status->code != RPC_OK) {
         buf_assign(question->reply, status->text);
+        if (status->code == RPC_PERMISSION_DENIED || status->code == RPC_UNAUTHENTICATED)
+            question->status = STATUS_INVALID;
     } else if (rpc_message_unpack_response(&arena, &flotilla__v1__maintain_response__descriptor,
                                            bytes, question->reply, &message) == STATUS_OK) {
         const Flotilla__V1__MaintainResponse *response = (const void *)message;

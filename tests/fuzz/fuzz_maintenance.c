@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "placement/state/backup.h"
+#include "range/erasure.h"
 #include "range/formats/verdict.h"
 #include "range/node/internal.h"
 #include "range/unsafe_plan.h"
@@ -32,6 +33,20 @@ static void read_comparison(struct slice bytes) {
     ASSERT(compared.damaged_ms != 0 || compared.unreadable_node == 0);
 }
 
+static void read_erasure(struct slice bytes) {
+    struct storage_erase_result result;
+    struct range_erasure_node node;
+    struct range_erasure_replicas replicas = {0};
+    struct buf again = {0};
+    if (!range_erasure_result_decode(bytes, &result)) {
+        range_erasure_result_encode(&again, &result);
+        ASSERT(slice_equal(slice_from_buf(&again), bytes));
+    }
+    if (!range_erasure_node_decode(bytes, 1, &replicas, &node)) ASSERT(replicas.count < bytes.len);
+    range_erasure_replicas_done(&replicas);
+    buf_done(&again);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     const struct slice bytes = slice_make(data, size);
     const struct range_unsafe_loss loss = {.node_ids = (uint64_t[]){2, 3}, .count = 2};
@@ -49,6 +64,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         memory_free(range_unsafe_plan(&survivors, &loss, &count));
     if (!placement_backup_decode(bytes, &backup, &error)) placement_state_check(&backup.state);
     read_comparison(bytes);
+    read_erasure(bytes);
     if (size > 0) read_fence(bytes, &error);
     placement_state_done(&backup.state);
     buf_done(&parts);

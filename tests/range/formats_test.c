@@ -321,6 +321,10 @@ Test(range_formats, maintenance) {
                                                                      .floor = RANGE_FLOOR_MAX + i});
         cr_assert_eq(reads_maintenance(solo_keep(&bytes)), i == 0);
     }
+    /* An erasure has an id, a prefix and a timestamp. */
+    expect_exactly(reads_maintenance, SLICE_LITERAL("\13\0\1\0\0\0\0\1a\0\7"));
+    cr_assert(!reads_maintenance(SLICE_LITERAL("\13\0\1\0\0\0\0\0\0\7")) &&
+              !reads_maintenance(SLICE_LITERAL("\13\0\0\0\0\0\0\1a\0\7")));
     expect_exactly(reads_checksum, SLICE_LITERAL("\0"));
     expect_exactly(reads_checksum, SLICE_LITERAL("\3\1\2\3D"));
     cr_assert(!reads_checksum(expand(SLICE_LITERAL("\4\1\2\3D"))) &&

@@ -33,6 +33,19 @@ static uint64_t newest_of(const struct range_forgotten *summary, struct slice ke
     return ts;
 }
 
+/* An erasure takes the keys out, and no watch can then pass over their deletions. */
+Test(range_forgotten, a_flattened_summary_has_no_keys_and_a_higher_floor) {
+    struct range_forgotten summary = {0};
+    range_forgotten_keep(&summary, 5);
+    note(&summary, S("customer/17/name"), 30);
+    note(&summary, S("other"), 20);
+    cr_assert(range_forgotten_names(&summary, S("customer/17/")));
+    cr_assert_not(range_forgotten_names(&summary, S("customer/18/")));
+    range_forgotten_flatten(&summary);
+    cr_assert_not(range_forgotten_names(&summary, S("customer/17/")));
+    cr_assert(summary.kept && summary.len == 0 && summary.floor == 30);
+}
+
 /* Some share a prefix around the length at which keys are cut. */
 static struct slice some_key(struct prng *prng) {
     static const uint8_t letters[] = {0, 1, 'a', 'b', 0xff};
