@@ -73,7 +73,7 @@ extern const struct command command_admin_transfer, command_admin_replicas,
 
 extern const struct command command_admin_user, command_admin_role, command_admin_upgrade;
 extern const struct command command_admin_audit;
-extern const struct command command_admin_holds;
+extern const struct command command_admin_holds, command_admin_erase;
 extern const struct command command_admin_hot, command_admin_rules_check, command_range_show,
     command_range_scatter, command_range_transfer_leader, command_admin_join_token,
     command_admin_metrics;

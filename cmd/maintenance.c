@@ -153,11 +153,13 @@ bool maintenance_ask_node(struct maintenance *session, uint64_t node_id,
     for (size_t i = 0; i < session->node_count; i++) {
         struct rpc_client *client = session->nodes[i].client;
         if (session->nodes[i].node_id != node_id) continue;
-        if (!rpc_node_maintain(session->loop, client, &whom, request, TIMEOUT_US, reply))
-            return true;
+        session->refusal =
+            rpc_node_maintain(session->loop, client, &whom, request, TIMEOUT_US, reply);
+        if (session->refusal == STATUS_OK) return true;
         return maintenance_fail(session, "node %" PRIu64 " at %s: %.*s", node_id,
                                 rpc_client_address(client), (int)reply->len,
                                 (const char *)reply->data);
     }
+    session->refusal = STATUS_NOT_FOUND;
     return maintenance_fail(session, "node %" PRIu64 " is not known to placement", node_id);
 }

@@ -1,6 +1,6 @@
-/* What `admin check`, `admin unsafe-recover` and `placement --backup` share: questions to placement
- * and to single nodes, one after the other. Each blocks until it is answered or has timed out.
- * False, or NULL: `error` says why. */
+/* What `admin check`, `admin erase`, `admin unsafe-recover` and `placement --backup` share:
+ * questions to placement and to single nodes, one after the other. Each blocks until it is answered
+ * or has timed out. False, or NULL: `error` says why. */
 #ifndef FLOTILLA_CMD_MAINTENANCE_H
 #define FLOTILLA_CMD_MAINTENANCE_H
 
@@ -17,7 +17,7 @@ struct maintenance {
     struct rpc_loop *loop;
     struct placement_client *placement;
     struct buf error;
-    enum status refusal; /* of the last maintenance_ask_placement */
+    enum status refusal; /* of the last maintenance_ask_placement or maintenance_ask_node */
     struct buf reply;    /* to the last question to a node, or for a control */
     /* As of the last maintenance_load_map. */
     uint64_t cluster_id;

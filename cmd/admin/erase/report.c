@@ -1,0 +1,233 @@
+/* What an erasure has found, and what it cannot know.
+ *
+ *   {prefix, as_of, outcome: "gone" or "incomplete", purged_nodes: [node],
+ *   remains: [{kind, nodes: [node], count, name (null: none), text}],
+ *   not_checked: [{kind, name (null: none), text}]}
+ *
+ * `count` is the highest of any one node. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/numbers.h"
+#include "cmd/admin/admin_ask.h"
+#include "cmd/admin/erase/erase.h"
+#include "cmd/common.h"
+
+struct place {
+    const char *kind, *text;
+};
+
+struct report {
+    const struct erase *erase;
+    cJSON *remains, *not_checked;
+    struct buf remains_lines, not_checked_lines;
+};
+
+/* Beside the counts of the engine. */
+enum {
+    COUNT_LOGS = STORAGE_ERASE_COUNTS,
+    COUNT_SUMMARIES,
+    COUNT_BOUNDS,
+    COUNT_REMOVED_BOUNDS,
+    COUNTS
+};
+
+static const struct place counted[COUNTS] = {
+    [STORAGE_ERASE_LIVE] = {"live_keys", "Keys under the prefix have values, and nothing live is "
+                                         "erased. Delete them, and erase again."},
+    [STORAGE_ERASE_RESERVED] = {"reserved_rows",
+                                "The prefix occurs in open holds, leases or records of "
+                                "idempotency keys. Erase again when they have ended."},
+    [STORAGE_ERASE_LATER] = {"later_writes", "Keys under the prefix were written or deleted after "
+                                             "the command began. Erase again."},
+    [STORAGE_ERASE_HISTORY] = {"history", "Deleted or overwritten values have not expired. A "
+                                          "history hold, a lock, a restore or a range without a "
+                                          "leader keeps them, and so does a retention of 0."},
+    [STORAGE_ERASE_NOTED] = {"first_values",
+                             "The first values of live keys stay for the request window, since "
+                             "their rows recognize retries. Erase with --wait-for-records."},
+    [STORAGE_ERASE_RECORDS] = {"request_records",
+                               "Records that recognize retries have keys and sums, but no values. "
+                               "They stay for the request window. Erase with --wait-for-records."},
+    [STORAGE_ERASE_LOCKS] = {"locks", "The prefix occurs in locks of open transactions. Erase "
+                                      "again when they have ended."},
+    [STORAGE_ERASE_FORGETTABLE] = {"expired_rows",
+                                   "Rows have expired, but are still in tables. Erase again."},
+    [COUNT_LOGS] = {"lagging_replicas",
+                    "Replicas lag, or keep their logs for one that does. See `flotilla admin "
+                    "status`, and erase again."},
+    [COUNT_SUMMARIES] = {"summaries", "Ranges still list deleted keys for their watches. See "
+                                      "`flotilla admin status`, and erase again."},
+    [COUNT_BOUNDS] = {"range_bounds",
+                      "Ranges begin or end at keys under the prefix. `flotilla admin ranges` shows "
+                      "them, and `flotilla admin range merge` removes a bound."},
+    [COUNT_REMOVED_BOUNDS] = {"former_bounds",
+                              "Records of moved or merged replicas have bounds under the prefix. "
+                              "They go after about three hours with all nodes up. Erase then."},
+};
+
+static const struct place unknown[] = {
+    {"backups", "Backups, exports and copies of data directories keep what they have."},
+    {"feeds", "Feeds and watchers have passed the data on."},
+    {"standby", "A standby has its own files: erase there too, once it has the deletion."},
+    {"ledgers", "Other keys may hold the same data, such as a ledger's transfers and the entries "
+                "of the other accounts."},
+    {"audit_logs", "Audit logs name keys, and this prefix. So do logs with --log-user-keys."},
+    {"placement", "Placement's files may keep keys at which ranges once began."},
+    {"disks", "File systems and SSDs may keep the blocks of deleted files. Nodes that were "
+              "forgotten keep their directories."},
+};
+
+bool erase_is_held_by(const struct erase *erase, const struct history_hold *hold) {
+    uint64_t needed_ts = 0;
+    for (size_t i = 0; i < erase->node_count; i++)
+        needed_ts = max_u64(needed_ts, erase->nodes[i].found.newest_ts);
+    return hold->state == HISTORY_HOLD_ACTIVE && hold->ts < needed_ts;
+}
+
+/* Leaves the line open. */
+static cJSON *add_place(cJSON *list, struct buf *lines, struct place place, struct slice name) {
+    cJSON *object = json_add_object(list, NULL);
+    json_add_text(object, "kind", place.kind);
+    json_add_escaped_or_null(object, "name", name);
+    json_add_escaped(object, "text", slice_from_text(place.text));
+    buf_printf(lines, "  %s", place.kind);
+    if (name.len > 0) buf_append_byte(lines, ' ');
+    json_append_escaped(lines, name);
+    return object;
+}
+
+/* Returns its list of nodes, which is empty. */
+static cJSON *add_remain(struct report *report, struct place place, struct slice name) {
+    cJSON *object = add_place(report->remains, &report->remains_lines, place, name);
+    buf_printf(&report->remains_lines, ": %s\n", place.text);
+    json_add_u64(object, "count", 1);
+    return json_add_array(object, "nodes");
+}
+
+static void add_not_checked(struct report *report, struct place place, struct slice name) {
+    add_place(report->not_checked, &report->not_checked_lines, place, name);
+    buf_printf(&report->not_checked_lines, ": %s\n", place.text);
+}
+
+static uint64_t count_of(const struct erase *erase, const struct erase_node *node, unsigned what) {
+    if (what == STORAGE_ERASE_FORGETTABLE && !node->purged) return 0; /* add_nodes tells */
+    if (what < STORAGE_ERASE_COUNTS) return node->found.counts[what];
+    if (what == COUNT_LOGS) return node->logs_left;
+    if (what == COUNT_SUMMARIES) return node->facts.summaries;
+    if (what == COUNT_REMOVED_BOUNDS) return node->facts.removed_bounds;
+    uint64_t bounds = 0;
+    for (size_t i = 0; i < erase->replicas.count; i++) {
+        const struct range_erasure_replica *replica = &erase->replicas.items[i];
+        bounds += replica->node_id == node->node_id &&
+                  range_erasure_in_bounds(&replica->descriptor, erase->prefix);
+    }
+    return bounds;
+}
+
+static void add_counted(struct report *report, unsigned what) {
+    const struct erase *erase = report->erase;
+    struct buf *lines = &report->remains_lines;
+    uint64_t most = 0;
+    for (size_t i = 0; i < erase->node_count; i++)
+        most = max_u64(most, count_of(erase, &erase->nodes[i], what));
+    if (most == 0) return;
+    cJSON *object = add_place(report->remains, lines, counted[what], SLICE_EMPTY);
+    json_add_u64(object, "count", most);
+    cJSON *nodes = json_add_array(object, "nodes");
+    for (size_t i = 0; i < erase->node_count; i++) {
+        const uint64_t count = count_of(erase, &erase->nodes[i], what);
+        if (count == 0) continue;
+        buf_printf(lines, "%s%" PRIu64 " on node %" PRIu64, nodes->child ? ", " : " (", count,
+                   erase->nodes[i].node_id);
+        json_add_u64(nodes, NULL, erase->nodes[i].node_id);
+    }
+    buf_printf(lines, "): %s\n", counted[what].text);
+}
+
+static void add_nodes(struct report *report) {
+    for (size_t i = 0; i < report->erase->node_count; i++) {
+        const struct erase_node *node = &report->erase->nodes[i];
+        struct buf text = {0};
+        if (node->purged && node->failure.len == 0) continue;
+        if (node->failure.len > 0)
+            buf_append(&text, slice_from_buf(&node->failure));
+        else
+            buf_printf(&text, "node %" PRIu64 ": its files were not rewritten", node->node_id);
+        buf_printf(&text, ". It may have all of the data. Erase again when every node serves.");
+        cJSON *nodes = add_remain(report, (struct place){"node", buf_text(&text)}, SLICE_EMPTY);
+        json_add_u64(nodes, NULL, node->node_id);
+        buf_done(&text);
+    }
+}
+
+static void add_holds(struct report *report) {
+    static const struct place held = {
+        "history_hold", "It keeps the deleted data. Let its backup, feed or scan go on, or remove "
+                        "it with `flotilla admin holds drop`. Then erase again."};
+    static const struct place backup = {"backup", "This backup has copied the cluster."};
+    static const struct place feed = {"feed", "This feed may have sent the data."};
+    struct history_hold holds[HISTORY_HOLDS_MAX];
+    const struct control_reply reply = erase_holds(report->erase, holds);
+    for (uint32_t i = 0; i < reply.hold_count; i++) {
+        const struct history_hold *hold = &holds[i];
+        if (erase_is_held_by(report->erase, hold)) add_remain(report, held, hold->name);
+        if (!history_hold_is_of_scan(hold))
+            add_not_checked(report, hold->kind == HISTORY_HOLD_FEED ? feed : backup, hold->name);
+    }
+}
+
+static void add_places(struct report *report) {
+    static const struct place logs = {
+        "raft_logs", "The Raft logs were not cut, since that needs every replica. Erase again."};
+    static const struct place moved = {
+        "moved_ranges", "Ranges of the prefix kept moving or splitting meanwhile. Erase again."};
+    add_nodes(report);
+    add_holds(report);
+    if (!report->erase->tidied) add_remain(report, logs, SLICE_EMPTY);
+    if (report->erase->moved) add_remain(report, moved, SLICE_EMPTY);
+    for (unsigned what = 0; what < COUNTS; what++)
+        add_counted(report, what);
+    for (size_t i = 0; i < sizeof(unknown) / sizeof(unknown[0]); i++)
+        add_not_checked(report, unknown[i], SLICE_EMPTY);
+}
+
+static void print_lines(const struct report *report, size_t purged) {
+    const bool gone = !report->remains->child;
+    struct buf lines = {0};
+    buf_printf(&lines, "%s: ", gone ? "gone" : "incomplete");
+    json_append_escaped(&lines, report->erase->prefix);
+    buf_printf(&lines, "\nRewrote the files of %zu of %zu nodes, for version %" PRIu64 ".\n", purged,
+               report->erase->node_count, report->erase->ts);
+    buf_printf(&lines, "%s\n",
+               gone ? "Their tables and logs hold no key or value under the prefix."
+                    : "Still there:");
+    buf_append(&lines, slice_from_buf(&report->remains_lines));
+    buf_printf(&lines, "Not checked:\n");
+    buf_append(&lines, slice_from_buf(&report->not_checked_lines));
+    admin_print_wrapped(&lines);
+    buf_done(&lines);
+}
+
+bool erase_report(const struct erase *erase, bool json, bool hex) {
+    cJSON *object = json_object();
+    json_add_bytes(object, "prefix", erase->prefix, hex);
+    json_add_u64(object, "as_of", erase->ts);
+    cJSON *purged = json_add_array(object, "purged_nodes");
+    for (size_t i = 0; i < erase->node_count; i++)
+        if (erase->nodes[i].purged) json_add_u64(purged, NULL, erase->nodes[i].node_id);
+    struct report report = {.erase = erase, .remains = json_add_array(object, "remains")};
+    report.not_checked = json_add_array(object, "not_checked");
+    add_places(&report);
+    const bool gone = !report.remains->child;
+    json_add_text(object, "outcome", gone ? "gone" : "incomplete");
+    if (json) {
+        common_print_json_take(object);
+    } else {
+        print_lines(&report, (size_t)cJSON_GetArraySize(purged));
+        cJSON_Delete(object);
+    }
+    buf_done(&report.remains_lines);
+    buf_done(&report.not_checked_lines);
+    return gone;
+}
