@@ -26,6 +26,7 @@ import { badge, card, choices, empty, PAGE, table } from "./widgets.js";
  */
 
 const PENDING_PAGE = 10;
+const LARGE_TYPE_MAX = 20; // characters of an amount
 const PERIODS = [["3600", "1 h"], ["86400", "24 h"], ["2592000", "30 d"], [undefined, "All"]];
 
 /** @param {Account} account @param {Address} address */
@@ -35,8 +36,9 @@ function summary(account, { ledger }) {
   const bound = (amount) => (amount === null ? h("span.faint", "none") : money(amount, account));
   return card(h("span.id", readable(account.id)),
     [accountState(account), !account.exact && badge("warn", "Not exact")],
-    h("div.amounts", /** @type {const} */ (["posted", "held", "available"]).map((field) =>
-      h("div", h("span.label", sentence(field)), h("strong", money(account[field], account))))),
+    h("div.amounts", { class: money(account.posted, account).length > LARGE_TYPE_MAX && "long" },
+      /** @type {const} */ (["posted", "held", "available"]).map((field) =>
+        h("div", h("span.label", sentence(field)), h("strong", money(account[field], account))))),
     facts([
       ["Floor", bound(account.floor)],
       ["Ceiling", bound(account.ceiling)],
@@ -94,7 +96,11 @@ function statement([{ decimals }, , , { entries, exact, cursor }], address) {
     },
     { title: "Posted after", numeric: true, cell: ({ posted }) => decimal(posted, decimals) },
     { title: "Available after", numeric: true, cell: (e) => decimal(e.available, decimals) },
-    { title: "Kind", cell: (e) => `${sentence(e.kind)}${e.imported ? ", imported" : ""}` },
+    {
+      title: "Kind",
+      numeric: true,
+      cell: ({ kind, imported }) => `${sentence(kind)}${imported ? ", imported" : ""}`,
+    },
     { title: "Time (UTC)", numeric: true, cell: ({ version }) => time(version) },
   ];
   return card("Entries", [!exact && badge("warn", "Not exact"), "Newest first"],

@@ -3,7 +3,8 @@
 // A view is {path, title, icon, load(parameters), render(data, context)}. `load` asks the API;
 // `render` makes elements of the answer and changes nothing. A view with a `parent` in place of an
 // icon has no entry of its own in the navigation. One that `loadsOnce` is not asked again until the
-// reader wants it, since each load of data may leave a record in the audit log.
+// reader wants it, since each load of data may leave a record in the audit log. If a part of it
+// has failed, its answer has `retry`.
 
 import account from "./account.js";
 import { get } from "./api.js";
@@ -122,7 +123,7 @@ async function refresh(keep = false) {
     failure = loaded.reason ?? null;
     if (!failure) shown = { view, parameters, data: loaded.value, atMs: Date.now() };
     else if (failure.denied) shown = null;
-    settled = !failure || Boolean(failure.final);
+    settled = Boolean(failure ? failure.final : !loaded.value?.retry);
   }
   timer = setTimeout(refreshIfWatched, REFRESH_MS);
   render();

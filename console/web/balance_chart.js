@@ -29,7 +29,7 @@ function roundOut(amount) {
 /** @param {bigint} amount @param {number} decimals */
 function axisLabel(amount, decimals) {
   const text = decimal(String(amount), decimals).replace(/\.0+$/, "");
-  return text.length <= 9 ? text : (Number(amount) / 10 ** decimals).toExponential(0);
+  return text.length <= 9 ? text : (Number(amount) / 10 ** decimals).toExponential(1);
 }
 
 /** @param {number} begin @param {number} span */

@@ -11,19 +11,22 @@ import { card, empty } from "./widgets.js";
 /**
  * @typedef {import("./data_widgets.js").Address} Address
  * @typedef {{path: "account" | "transfer", ledger: string}} Match
- * @typedef {{ledgers: string[], cursor: string | null, denial?: string}} Ledgers
+ * @typedef {Error & {denied?: boolean, final?: boolean}} Failure
+ * @typedef {{ledgers: string[], cursor: string | null, error?: Failure}} Ledgers
  */
 
 const LEDGERS_MAX = 20;
 
-/** A viewer may have permissions on single ledgers only. @param {string | undefined} cursor */
+/**
+ * The rest of the page works without this list, which a viewer may not be allowed to read.
+ * @param {string | undefined} cursor
+ * @returns {Promise<Ledgers>}
+ */
 async function listLedgers(cursor) {
   try {
-    return /** @type {Ledgers} */ (await get("ledgers", { cursor, limit: LEDGERS_MAX }));
+    return await get("ledgers", { cursor, limit: LEDGERS_MAX });
   } catch (error) {
-    const { denied, message } = /** @type {Error & {denied?: boolean}} */ (error);
-    if (!denied) throw error;
-    return { ledgers: [], cursor: null, denial: message };
+    return { ledgers: [], cursor: null, error: /** @type {Failure} */ (error) };
   }
 }
 
@@ -49,13 +52,13 @@ async function load({ ledger, id, cursor }) {
   if (matches.length === 1 && location.hash === asked) {
     location.replace(linkTo(matches[0].path, { ledger: matches[0].ledger, id }));
   }
-  return { listed, searched, matches };
+  return { listed, searched, matches, retry: listed?.error && !listed.error.final };
 }
 
 /** @param {Awaited<ReturnType<typeof load>>} answer @param {string} id */
 function results({ listed, searched, matches }, id) {
-  if (listed?.denial && searched.length === 0) {
-    return empty("Name the ledger", "You may not list the ledgers, so none was searched.");
+  if (listed?.error && searched.length === 0) {
+    return empty("Name the ledger", "The ledgers could not be listed, so none was searched.");
   }
   const isPartial = listed && (listed.cursor || current().parameters.cursor);
   return [
@@ -72,9 +75,10 @@ function results({ listed, searched, matches }, id) {
 
 /** @param {Ledgers} listed */
 function ledgers(listed) {
-  if (listed.denial) {
-    return empty("You may not list the ledgers",
-      `${sentence(listed.denial)}.`, "If you may read a single ledger, name it above.");
+  if (listed.error) {
+    const { denied, message } = listed.error;
+    return empty(denied ? "You may not list the ledgers" : "The ledgers cannot be listed now",
+      sentence(message));
   }
   return [
     listed.ledgers.length === 0 && !listed.cursor
@@ -100,7 +104,7 @@ export default {
       form("data", [
         { name: "id", label: "Id", value: id, hint: "An account's or a transfer's id" },
         { name: "ledger", label: "Ledger", value: ledger,
-          hint: answer.listed?.denial ? "Its name" : "Any" },
+          hint: answer.listed?.error ? "Its name" : "Any" },
       ], "Find"),
       id && results(answer, id),
       !id && ledger && h("ul.links", h("li", h("a", { href: linkTo("ledger", { ledger }) },

@@ -55,9 +55,9 @@ export const keyText = (key) => tupleText(key) ?? readable(key);
 export function value(escaped, bytes) {
   const shown = escaped.replace(/\\x../g, ".").length;
   if (shown === 0) return h("span.faint", "empty");
-  const text = readable(escaped).replaceAll("\\x22", '"');
+  const text = readable(escaped).replaceAll("\\x22", '"').replace(/\\x5c(?!x)/g, "\\");
   return [h("code.value", text), bytes !== undefined && bytes > shown
-    && h("small", `The first ${count(shown)} of ${count(bytes)} bytes`)];
+    && h("small", `The beginning of ${count(bytes)} bytes`)];
 }
 
 /** @param {"account" | "transfer"} path @param {string | undefined} ledger @param {string} id */

@@ -1,7 +1,8 @@
 #!/usr/bin/python3
 """The console's views of data: what they show, to whom, and what they leave in the audit log."""
 
-# Takes about 15 s.
+# Takes about 20 s.
+# Only in CI: it starts three clusters, and waits for a node that is stopped.
 
 import concurrent.futures
 import json
@@ -28,7 +29,8 @@ def ask(member: Process, certs: str | None, view: str, **parameters: Any) -> tup
     path = f"/api/v1/{view}?{urllib.parse.urlencode(parameters)}"
     answer = wait_until(f"{path} is answered",
                         lambda: (one := get(member, path, certs)).status != 503 and one, 120, 0.2)
-    return answer.status, json.loads(answer.text)
+    is_json = answer.headers["Content-Type"] == "application/json"
+    return answer.status, json.loads(answer.text) if is_json else {"error": answer.text}
 
 
 class WithTls(unittest.TestCase):

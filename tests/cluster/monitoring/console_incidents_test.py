@@ -4,7 +4,7 @@
 With --screenshots DIRECTORY, it writes a picture of each page, wide and narrow. docs/console.md
 shows a few of them."""
 
-# Takes about 20 s.
+# Takes about 30 s.
 # Only in CI: it needs Chromium.
 # Loads the machine: a browser takes a processor.
 
@@ -125,6 +125,7 @@ class Incidents(unittest.TestCase):
     def test_2_text_stays_text_and_amounts_keep_every_digit(self) -> None:
         amount = re.escape(f"{HUGE // 10**18:,}.{HUGE % 10**18:018}")
         show("data")
+        see("data", "tokens")
         self.click("input[name=id]")
         browser.press(MARKUP + ENTER)
         see("account", f"{re.escape(ESCAPED)}.*{amount} ETH")
@@ -133,7 +134,7 @@ class Incidents(unittest.TestCase):
         see("transfer", rf"{re.escape(ESCAPED)}t.*\+{amount}")
         self.look("wide-transfer")
         show("keys", prefix="stock/")
-        see("keys", "onerror.*stock/cups.*The first 256 of 100,000 bytes.*stock/tea")
+        see("keys", "onerror.*stock/cups.*The beginning of 100,000 bytes.*stock/tea")
         self.look("keys")
         self.click("a", "stock/wide")
         see("key", rf"onerror.*\+{HUGE:,}")
@@ -166,6 +167,7 @@ class Incidents(unittest.TestCase):
 
     def test_2_tuples_are_decoded_and_can_be_typed(self) -> None:
         show("data")
+        see("data", "tokens")
         self.click("input[name=prefix]")
         browser.press('("order", 17)' + ENTER)
         see("keys", r'^(?!.*Bern).*\("order", 17, "Zürich"\)\s+paid')

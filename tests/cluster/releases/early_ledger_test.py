@@ -1,5 +1,6 @@
 #!/usr/bin/python3
-"""A ledger needs cluster version 8, and says so until the upgrade is finalized."""
+"""A ledger needs cluster version 8, and says so until the upgrade is finalized. So do the console's
+views of data."""
 
 # Takes about 5 s.
 
@@ -7,6 +8,7 @@ import sys
 import unittest
 
 import cluster
+import http_port
 import zones
 from ledger_rows import prove
 
@@ -24,6 +26,7 @@ class EarlyLedger(unittest.TestCase):
     def test_it_waits_for_the_finalization(self) -> None:
         with stored.unpacked("72be4605") as (servers, _):
             servers.drop_security_options()
+            servers.placement.arguments += http_port.LISTEN
             servers.start().wait_led()
             db = self.enterContext(flotilla.Client(servers.router_address, timeout=60,
                                                    certs_dir=servers.certs("root")))
@@ -33,6 +36,10 @@ class EarlyLedger(unittest.TestCase):
                          lambda: shop.look_up("fund")):
                 self.assertRaisesRegex(flotilla.Invalid, "cluster version 8.*finalize", call)
             self.assertEqual(list(db.scan("@ledger:")), [])
+
+            def keys() -> http_port.Answer:
+                return http_port.get(servers.placement, "/api/v1/keys", servers.certs("root"))
+            self.assertRegex(keys().text, "cluster version 8.*finalize")
             finalize = ["admin", "upgrade", "finalize", "--placement", servers.placement_address]
             cluster.wait_until("it is finalized", lambda: cluster.run(finalize)[0] == 0, 60, 0.2)
 
@@ -44,6 +51,7 @@ class EarlyLedger(unittest.TestCase):
                 except flotilla.Invalid:  # a server has yet to hear of it
                     return False
             cluster.wait_until("the ledger is served", fund)
+            cluster.wait_until("the console shows data", lambda: keys().status == 200, 60, 0.2)
             prove(servers, "shop")
 
 
