@@ -312,6 +312,25 @@ static enum status replace_manifest(struct storage_rocksdb *engine) {
     return status;
 }
 
+/* RocksDB loses track of a log from which an open has recovered nothing. It finds that file only
+ * when it lists the directory: every six hours, or when deletions are enabled again. The function
+ * for that has a parameter more in 7.8 than in 9.10. */
+static enum status delete_forgotten_files(struct storage_rocksdb *engine) {
+    typedef void older_fn(rocksdb_t *, unsigned char, char **);
+    typedef void newer_fn(rocksdb_t *, char **);
+    older_fn *older = _Generic(&rocksdb_enable_file_deletions, older_fn *
+                               : &rocksdb_enable_file_deletions, newer_fn *
+                               : NULL);
+    newer_fn *newer = _Generic(&rocksdb_enable_file_deletions, newer_fn *
+                               : &rocksdb_enable_file_deletions, older_fn *
+                               : NULL);
+    char *error = NULL;
+    rocksdb_disable_file_deletions(engine->db, &error);
+    if (!error && older) older(engine->db, 0, &error);
+    if (!error && newer) newer(engine->db, &error);
+    return storage_rocksdb_take_error(engine, error);
+}
+
 enum status storage_rocksdb_purge(struct storage_rocksdb *engine,
                                   const struct storage_erasure *erasure) {
     struct files old = {0};
@@ -321,6 +340,7 @@ enum status storage_rocksdb_purge(struct storage_rocksdb *engine,
     if (status == STATUS_OK) status = flush_all(engine);
     if (status == STATUS_OK) status = rewrite_tables(engine, erasure);
     if (status == STATUS_OK) status = replace_manifest(engine);
+    if (status == STATUS_OK) status = delete_forgotten_files(engine);
     if (status == STATUS_OK) status = files_list(&old, engine->directory, ".sst");
     if (status == STATUS_OK) status = await_gone(engine, &old);
     if (status == STATUS_OK && storage_rocksdb_directory_sync(engine->directory) < 0)

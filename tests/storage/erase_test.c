@@ -47,13 +47,15 @@ static void remove_version(const char *key, uint64_t ts) {
 }
 
 static void flush(unsigned family) {
-    cr_assert_eq(storage_rocksdb_flush(storage_rocksdb_of(harness.engine), family, true), STATUS_OK);
+    cr_assert_eq(storage_rocksdb_flush(storage_rocksdb_of(harness.engine), family, true),
+                 STATUS_OK);
 }
 
 static bool file_has(const char *name, const char *text) {
     char path[512], block[4096];
     struct buf bytes = {0};
-    (void)snprintf(path, sizeof(path), "%s/%s", storage_rocksdb_of(harness.engine)->directory, name);
+    (void)snprintf(path, sizeof(path), "%s/%s", storage_rocksdb_of(harness.engine)->directory,
+                   name);
     FILE *file = fopen(path, "rb");
     if (!file) return false; /* it has just been deleted */
     for (size_t len = sizeof(block); len == sizeof(block);) {
@@ -124,8 +126,8 @@ Test(storage_erase, a_search_tells_rows_apart) {
                            (struct storage_safe_point){.versions = 50});
     const struct storage_erase_result result = run(1, false);
     const uint64_t expected[STORAGE_ERASE_COUNTS] = {
-        [STORAGE_ERASE_LIVE] = 2,    [STORAGE_ERASE_RESERVED] = 1, [STORAGE_ERASE_LATER] = 1,
-        [STORAGE_ERASE_HISTORY] = 2, [STORAGE_ERASE_NOTED] = 1,    [STORAGE_ERASE_LOCKS] = 1,
+        [STORAGE_ERASE_LIVE] = 2,       [STORAGE_ERASE_RESERVED] = 1, [STORAGE_ERASE_LATER] = 1,
+        [STORAGE_ERASE_HISTORY] = 2,    [STORAGE_ERASE_NOTED] = 1,    [STORAGE_ERASE_LOCKS] = 1,
         [STORAGE_ERASE_FORGETTABLE] = 1};
     for (unsigned i = 0; i < STORAGE_ERASE_COUNTS; i++)
         cr_assert_eq(result.counts[i], expected[i], "count %u", i);
@@ -181,9 +183,9 @@ Test(storage_erase, a_purge_waits_for_snapshots_and_iterators) {
         flush(STORAGE_DATA);
         struct storage_snapshot *snapshot = id == 1 ? storage_snapshot_new(harness.engine) : NULL;
         struct storage_iterator *iterator =
-            id == 2 ? storage_iterator_new(harness.engine, NULL, STORAGE_DATA, SLICE_EMPTY,
-                                           SLICE_EMPTY)
-                    : NULL;
+            id == 2
+                ? storage_iterator_new(harness.engine, NULL, STORAGE_DATA, SLICE_EMPTY, SLICE_EMPTY)
+                : NULL;
         if (iterator) storage_iterator_seek_first(iterator);
         remove_version(PREFIX "key", 10);
         cr_assert_eq(begin(id, true), STATUS_OK);
@@ -195,6 +197,16 @@ Test(storage_erase, a_purge_waits_for_snapshots_and_iterators) {
         await_phase(id, STORAGE_ERASE_DONE);
         assert_gone();
     }
+}
+
+/* Such an open leaves a log behind, which RocksDB would delete only hours later. */
+Test(storage_erase, a_purge_ends_after_an_open_that_recovered_nothing) {
+    put_version(PREFIX "key", 10, SECRET);
+    remove_version(PREFIX "key", 10);
+    harness_reopen(&harness);
+    harness_reopen(&harness);
+    run(1, true);
+    assert_gone();
 }
 
 /* A node may stop at any moment of a purge. */
