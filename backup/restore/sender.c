@@ -47,7 +47,7 @@ void backup_sender_done(struct backup_sender *sender) {
         call->sender = NULL;
         if (call->due_us != UINT64_MAX) call_free(call);
     }
-    sender->count = 0;
+    sender->count = sender->open_imports = 0;
 }
 
 void backup_sender_add(struct backup_sender *sender, const struct backup_send *send) {
@@ -82,6 +82,28 @@ void backup_sender_add(struct backup_sender *sender, const struct backup_send *s
 bool backup_sender_passed(const struct backup_sender *sender, uint64_t number) {
     return sender->count == 0 ||
            CONTAINER_OF(sender->calls.next, struct call, link)->number > number;
+}
+
+/* ---- the window ---- */
+
+/* A part of a table goes to one node, has its own deadline, and is not repeated after it. */
+static bool counts_in_window(const struct call *call) {
+    return call->op == ROUTER_IMPORT && !call->to_node;
+}
+
+static bool fits_in_window(const struct call *call) {
+    const struct backup_sender *sender = call->sender;
+    return !counts_in_window(call) || sender->import_window == 0 ||
+           sender->open_imports + 1 <= sender->import_window;
+}
+
+static void leave_window(struct backup_sender *sender, bool has_succeeded) {
+    ASSERT_CMP(sender->open_imports, >, 0);
+    if (!has_succeeded)
+        sender->import_window = (sender->open_imports + 1) / 2.0;
+    else if (sender->import_window > 0)
+        sender->import_window += 1 / sender->import_window;
+    sender->open_imports--;
 }
 
 /* ---- answers ---- */
@@ -210,6 +232,7 @@ static void answered(void *ctx, const struct router_reply *reply) {
     }
     /* An answer may come from inside the tick, which then has to run again. */
     call->sender->state->due_us = call->sender->state->now_us;
+    if (counts_in_window(call)) leave_window(call->sender, reply->code == ROUTER_OK);
     if (reply->code != ROUTER_OK)
         on_failure(call, reply);
     else if (call->op == ROUTER_GET)
@@ -290,6 +313,7 @@ static void submit(struct call *call) {
         .split_key = slice_from_buf(&call->start),
         .import = slice_from_buf(&call->bytes)};
     call->due_us = UINT64_MAX;
+    call->sender->open_imports += counts_in_window(call);
     if (call->op == ROUTER_WRITE)
         submit_write(call);
     else if (call->op == ROUTER_GET)
@@ -303,8 +327,9 @@ static void submit(struct call *call) {
 static struct call *first_due(const struct backup_sender *sender) {
     LIST_FOR_EACH (node, &sender->calls) {
         struct call *call = CONTAINER_OF(node, struct call, link);
-        if (call->due_us <= sender->state->now_us) return call;
-        backup_restoring_wait(sender->state, call->due_us, slice_from_buf(&call->why));
+        const uint64_t due_us = fits_in_window(call) ? call->due_us : UINT64_MAX;
+        if (due_us <= sender->state->now_us) return call;
+        backup_restoring_wait(sender->state, due_us, slice_from_buf(&call->why));
     }
     return NULL;
 }

@@ -12,6 +12,10 @@ struct backup_sender {
     struct list_node calls; /* oldest first */
     uint32_t count;
     uint64_t made; /* the number of the newest call */
+    /* A range may still work on an import that has timed out, and its repetition waits behind that.
+     * So failures halve the number of imports that the router has at once, as TCP does. */
+    uint32_t open_imports;
+    double import_window; /* 0: none has failed, and there is no bound */
 };
 
 /* What some imports have brought. It must outlive them, or their sender. */
