@@ -4,9 +4,11 @@
 #include "base/numbers.h"
 #include "base/telemetry/process.h"
 #include "cmd/common.h"
+#include "console/contention.h"
 #include "placement/report/status_print.h"
 #include "placement/state/members.h"
 #include "rpc/metrics.h"
+#include "rpc/security/viewer.h"
 
 /* A status serves for so many times as long as it took to make, and for half a second at least. */
 #define SERVES_TIMES 50u
@@ -165,6 +167,22 @@ static void take_status(struct placement_driver *driver, uint64_t now_us,
     json_add_u64(status->json, "range_count", told.range_count);
 }
 
+/* All viewers share the status, so it is made for one who sees no keys. */
+static void judge(const struct console_collector *collector, uint64_t now_us,
+                  struct console_status *status) {
+    struct rpc_blockers blockers = {0};
+    console_find_blockers(collector, &(struct rpc_viewer){.user = ""}, &blockers);
+    for (size_t i = 0; i < status->report.node_count; i++) {
+        struct placement_report_node *node = &status->report.nodes[i];
+        const char *advice =
+            node->stall_count > 0 ? rpc_blockers_advise(&blockers, node->id) : NULL;
+        if (advice)
+            node->probe.blocker = arena_copy_text(&status->report.arena, slice_from_text(advice));
+    }
+    rpc_blockers_done(&blockers);
+    placement_health_judge(&status->health, &status->report, now_us / 1000);
+}
+
 void console_status_renew(struct console_status *status, const struct console_collector *collector,
                           uint64_t now_us) {
     bool leads = placement_driver_is_current(collector->driver, now_us);
@@ -180,7 +198,7 @@ void console_status_renew(struct console_status *status, const struct console_co
     else
         json_add_null(status->json, "availability");
     add_newest_load(&collector->history, now_us, status->json);
-    placement_health_judge(&status->health, &status->report, now_us / 1000);
+    judge(collector, now_us, status);
     placement_health_add_json(&status->health, status->json);
     uint64_t serves_us = SERVES_TIMES * (process_thread_us() - before_us);
     status->made_leading = leads;

@@ -265,10 +265,11 @@ static void ask(void *ctx, const struct rpc_console_query *query, rpc_console_an
 
 /* ---- life ---- */
 
-static void hear_router(void *ctx, const struct rpc_router_report *report) {
+static uint64_t hear_router(void *ctx, const struct rpc_router_report *report) {
     struct console *console = ctx;
     console_routers_hear(&console->routers, report, clock_monotonic_us(clock_system()));
     console_collector_hear_router(&console->collector, report);
+    return placement_driver_settings(console->driver).idle_lock_timeout_ms;
 }
 
 struct console *console_new(struct rpc_loop *loop, struct rpc_server *server,

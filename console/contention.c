@@ -5,6 +5,8 @@
 #include "base/memory.h"
 #include "rpc/node/lock_wait_print.h"
 
+#define BLOCKERS_MAX 50U
+
 struct row {
     uint64_t node_id;
     const struct range_contention *wait;
@@ -31,6 +33,19 @@ static int longest_first(const void *left, const void *right) {
     return (a->wait->waited_us < b->wait->waited_us) - (a->wait->waited_us > b->wait->waited_us);
 }
 
+void console_find_blockers(const struct console_collector *collector,
+                           const struct rpc_viewer *viewer, struct rpc_blockers *blockers) {
+    for (struct idmap_node *at = NULL; (at = idmap_next(&collector->nodes, at)) != NULL;) {
+        const struct console_node *node = CONTAINER_OF(at, struct console_node, by_id);
+        for (uint32_t i = 0; i < node->waits.count; i++) {
+            const struct range_contention seen =
+                rpc_lock_wait_redact(viewer, &node->waits.items[i].wait);
+            rpc_blockers_add(blockers, at->id, &seen);
+        }
+    }
+    rpc_blockers_find(blockers);
+}
+
 void console_add_contention(const struct console_collector *collector,
                             const struct rpc_viewer *viewer, struct placement_page page,
                             cJSON *object) {
@@ -47,4 +62,8 @@ void console_add_contention(const struct console_collector *collector,
         rpc_lock_wait_add_json(rows.items[i].node_id, &seen, list);
     }
     memory_free(rows.items);
+    struct rpc_blockers blockers = {0};
+    console_find_blockers(collector, viewer, &blockers);
+    rpc_blockers_add_json(&blockers, BLOCKERS_MAX, object);
+    rpc_blockers_done(&blockers);
 }

@@ -10,6 +10,7 @@
 
 struct console_router {
     char host[NAME_BYTES_MAX + 1], address[ADDRESS_BYTES_MAX + 1], version[NAME_BYTES_MAX + 1];
+    char reached_at[ADDRESS_BYTES_MAX + 1];
     uint64_t heard_us;
     bool serves, insecure;
     uint64_t uptime_ms, streams;
@@ -21,6 +22,20 @@ struct console_router {
 
 static double per_s(double count, const struct rpc_router_counts *counts) {
     return count * 1e6 / (double)counts->elapsed_us;
+}
+
+/* A router that listens on a wildcard is reached on the host from which it reports. */
+static void find_way(const struct rpc_router_report *report, struct console_router *router) {
+    struct address told;
+    const bool is_wildcard =
+        !address_parse(slice_from_text(report->address), ADDRESS_TO_DIAL, &told) &&
+        (slice_equal(told.host, SLICE_LITERAL("0.0.0.0")) ||
+         slice_equal(told.host, SLICE_LITERAL("::")));
+    if (is_wildcard && report->peer_host && report->peer_host[0])
+        (void)snprintf(router->reached_at, sizeof(router->reached_at), "%s:%u", report->peer_host,
+                       told.port);
+    else
+        memcpy(router->reached_at, router->address, sizeof(router->address));
 }
 
 static struct console_router router_of(const struct rpc_router_report *report, uint64_t now_us) {
@@ -45,6 +60,7 @@ static struct console_router router_of(const struct rpc_router_report *report, u
     (void)snprintf(router.host, sizeof(router.host), "%s", report->host);
     (void)snprintf(router.address, sizeof(router.address), "%s", report->address);
     (void)snprintf(router.version, sizeof(router.version), "%s", report->version);
+    find_way(report, &router);
     return router;
 }
 
@@ -114,6 +130,7 @@ static void add_activity(const struct console_router *router, cJSON *object) {
 static void add_router(const struct console_router *router, uint64_t silent_us, cJSON *object) {
     json_add_escaped(object, "host", slice_from_text(router->host));
     json_add_escaped(object, "address", slice_from_text(router->address));
+    json_add_escaped(object, "reached_at", slice_from_text(router->reached_at));
     json_add_escaped(object, "version", slice_from_text(router->version));
     json_add_u64(object, "seen_ms_ago", silent_us / 1000);
     if (silent_us < CONSOLE_ROUTER_SILENT_US)

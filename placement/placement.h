@@ -140,6 +140,8 @@ struct access_policy *placement_driver_policy(const struct placement_driver *dri
 bool placement_driver_policy_is_in_parts(const struct placement_driver *driver);
 /* This member leads and holds its lease: it has applied every change that was acknowledged. */
 bool placement_driver_is_current(struct placement_driver *driver, uint64_t now_us);
+/* The cluster's settings, as far as this member has applied them. */
+struct cluster_settings placement_driver_settings(const struct placement_driver *driver);
 /* Any member answers for what it knows. Walks all ranges. */
 void placement_driver_status(struct placement_driver *driver, uint64_t now_us,
                              struct placement_status *ret_status);

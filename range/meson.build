@@ -73,6 +73,7 @@ range_sources = files(
   'peers/resting.c',
   'peers/transfer.c',
   'peers/unfit.c',
+  'protocol/client_name.c',
   'protocol/close_message.c',
   'protocol/descriptor.c',
   'protocol/export_message.c',

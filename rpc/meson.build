@@ -41,6 +41,11 @@ subdir('proto')
 
 rpc_sources = files(
   'metrics.c',
+  'activity/client.c',
+  'activity/names.c',
+  'activity/series.c',
+  'activity/service.c',
+  'activity/table.c',
   'grpc/channel.c',
   'grpc/client.c',
   'grpc/client_stream.c',
@@ -79,6 +84,7 @@ rpc_sources = files(
   'kv/client/pipe.c',
   'kv/client/standby.c',
   'kv/client/watchdog.c',
+  'kv/call_series.c',
   'kv/hint.c',
   'kv/hint_map.c',
   'kv/hinter.c',
@@ -125,6 +131,7 @@ rpc_sources = files(
   'link/other_protocol.c',
   'link/peers.c',
   'link/protocol_probe.c',
+  'node/blockers.c',
   'node/lock_wait_messages.c',
   'node/lock_wait_print.c',
   'node/lock_waits.c',

@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "base/prng.h"
 #include "etcd/server/gateway.h"
+#include "rpc/activity/service.h"
 #include "rpc/kv/kv_service.h"
 #include "rpc/security/login/login_service.h"
 #include "rpc/security/tls/tls.h"
@@ -48,6 +49,7 @@ static void open_loop(struct client_loop *client, const struct client_loops_firs
     if (tls) client->tokens = login_tokens_new(branch);
     if (first->node) rpc_node_serve_requests(first->node, client->loop, branch);
     if (!first->router) return;
+    rpc_activity_add_loop(first->loop, client->loop);
     client->runtime = new_router(client->loop, first->router);
     placement_client_bind(router_runtime_placement(client->runtime), first->cluster_id);
     if (first->only_etcd) return;

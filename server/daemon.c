@@ -14,6 +14,7 @@
 #include "cmd/signals.h"
 #include "etcd/json/api.h"
 #include "etcd/server/gateway.h"
+#include "rpc/activity/service.h"
 #include "rpc/grpc/resolver.h"
 #include "rpc/grpc/server/dismiss.h"
 #include "rpc/grpc/server/first_loop.h"
@@ -409,6 +410,8 @@ static enum status open_all(struct daemon *daemon, struct buf *error) {
     daemon->health = rpc_health_new(daemon->server);
     daemon->reflection = rpc_reflection_new(daemon->server);
     rpc_metrics_serve(daemon->server);
+    if (role->principal != PRINCIPAL_PLACEMENT)
+        daemon->activity = rpc_activity_service_new(daemon->loop, daemon->server);
     status = role->open(daemon, error);
     if (!status) status = serve_http(daemon, error);
     return status ? status : role->begin(daemon, error);
@@ -427,6 +430,7 @@ static void close_all(struct daemon *daemon) {
     rpc_server_free(daemon->server);
     daemon->role->release(daemon);
     gateway_free(daemon->gateway);
+    rpc_activity_service_free(daemon->activity);
     rpc_health_free(daemon->etcd_health);
     rpc_health_free(daemon->health);
     rpc_reflection_free(daemon->reflection);

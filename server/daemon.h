@@ -128,6 +128,7 @@ struct daemon {
     struct rpc_server *server;
     struct rpc_health *health;
     struct rpc_reflection *reflection;
+    struct rpc_activity_service *activity; /* of a node or a router */
     struct http_server *http;
     struct http_monitoring monitoring;
     struct router *router; /* for the gateway, as is `logins`; both are set by `open` */

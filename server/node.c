@@ -27,6 +27,7 @@
 #include "range/metrics.h"
 #include "router/interactive/interactive.h"
 #include "router/metrics.h"
+#include "rpc/activity/table.h"
 #include "rpc/grpc/server/local.h"
 #include "rpc/grpc/server/timing.h"
 #include "rpc/kv/kv_service.h"
@@ -196,6 +197,7 @@ static void settings_heard(void *ctx) {
     struct node_process *process = ctx;
     struct node_options *options = &process->options;
     const struct cluster_settings settings = range_store_settings(process->store);
+    rpc_activity_set_idle_timeout(process->daemon.loop, settings.idle_lock_timeout_ms);
     if (settings.retention_ms != options->retention_s * 1000)
         log_overridden(&options->retention_given, "retention");
     if (settings.request_window_ms != options->request_window_s * 1000)

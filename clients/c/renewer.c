@@ -1,6 +1,7 @@
 #include "clients/c/renewer.h"
 
 #include <pthread.h>
+#include <stdio.h>
 
 #include "base/assert.h"
 #include "base/memory.h"
@@ -18,16 +19,59 @@ struct library_renewer {
     struct list_node renewals;
 };
 
+/* A renewal that is under way. Its transaction may be gone when the answer comes. */
+struct asked {
+    struct library_renewer *renewer;
+    uint64_t age;
+    struct buf request_id;
+};
+
+static void note_ended(const struct asked *asked, const struct router_reply *reply) {
+    mutex_lock(&asked->renewer->mutex);
+    LIST_FOR_EACH (link, &asked->renewer->renewals) {
+        struct library_renewal *renewal = CONTAINER_OF(link, struct library_renewal, link);
+        if (renewal->claim.age != asked->age || atomic_load(&renewal->ended) != REASON_NONE ||
+            !slice_equal(renewal->claim.request_id, slice_from_buf(&asked->request_id)))
+            continue;
+        (void)snprintf(renewal->text, sizeof(renewal->text), "%.*s", (int)reply->text.len,
+                       (const char *)reply->text.data); /* or it is cut */
+        atomic_store(&renewal->ended, reply->reason);
+    }
+    mutex_unlock(&asked->renewer->mutex);
+}
+
+/* Only a server's answer has these reasons, so this never locks within `renew`. What else is lost
+ * is said again, or made up for by the time to live. */
+static void on_renewed(void *ctx, const struct router_reply *reply) {
+    struct asked *asked = ctx;
+    if (reply->reason == REASON_ENDED || reply->reason == REASON_IDLE) note_ended(asked, reply);
+    buf_done(&asked->request_id);
+    memory_free(asked);
+}
+
+static void renew(struct library_renewer *renewer, struct library_renewal *renewal,
+                  uint64_t now_us) {
+    const struct router_port port = library_route_port(renewer->route);
+    struct router_request request = renewal->request;
+    struct asked *asked = MEMORY_NEW(struct asked);
+    *asked = (struct asked){renewer, renewal->claim.age, buf_from_slice(renewal->claim.request_id)};
+    const bool is_in_step = atomic_load(&renewal->is_in_step);
+    const bool is_idle = !atomic_exchange(&renewal->has_stepped, false) && !is_in_step;
+    renewal->claim.holds_others = is_idle; /* see Claim in kv.proto */
+    request.deadline_us = now_us + RANGE_CLAIM_RENEW_US;
+    port.submit(port.ctx, &request, on_renewed, asked);
+}
+
 static void on_timer(struct rpc_timer *timer) {
     struct library_renewer *renewer = CONTAINER_OF(timer, struct library_renewer, timer);
-    const struct router_port port = library_route_port(renewer->route);
     uint64_t now_us = rpc_loop_now_us(renewer->loop);
     mutex_lock(&renewer->mutex);
     LIST_FOR_EACH (link, &renewer->renewals) {
         struct library_renewal *renewal = CONTAINER_OF(link, struct library_renewal, link);
         /* Not for young ones: a renewal that comes behind the release would lock again. */
-        if (renewal->seen && now_us < renewal->deadline_us)
-            router_txn_notify(&port, renewal->request);
+        if (renewal->seen && now_us < renewal->deadline_us &&
+            atomic_load(&renewal->ended) == REASON_NONE)
+            renew(renewer, renewal, now_us);
         renewal->seen = true;
     }
     mutex_unlock(&renewer->mutex);
@@ -77,9 +121,17 @@ void library_renewer_move(struct library_renewer *renewer) {
     start(renewer);
 }
 
+void library_renewer_begin_step(struct library_renewal *renewal, struct router_txn *txn) {
+    const enum reason ended = atomic_load(&renewal->ended);
+    atomic_store(&renewal->is_in_step, true);
+    if (ended != REASON_NONE) router_txn_note_ended(txn, ended, slice_from_text(renewal->text));
+}
+
 void library_renewer_set(struct library_renewer *renewer, struct library_renewal *renewal,
                          struct router_txn *txn) {
     struct router_request request = txn ? router_txn_renewal(txn) : (struct router_request){0};
+    atomic_store(&renewal->has_stepped, true);
+    atomic_store(&renewal->is_in_step, false);
     if (request.key_count == renewal->request.key_count) return;
     if (!renewer->loop) start(renewer);
     mutex_lock(&renewer->mutex);

@@ -16,6 +16,10 @@ struct library_renewal {
     struct range_claim claim;
     uint64_t deadline_us;
     bool seen; /* by an earlier round */
+    /* So that a server can tell whether the transaction is idle: */
+    _Atomic bool is_in_step, has_stepped;
+    _Atomic enum reason ended; /* why a server has refused it; then `text` is set */
+    char text[256];
 };
 
 /* Borrows both. It takes TLS and the name from `owner`. The thread begins with the first lock. */
@@ -23,7 +27,10 @@ struct library_renewer *library_renewer_new(const struct library_route_config *r
                                             const struct rpc_loop *owner);
 void library_renewer_free(struct library_renewer *renewer); /* NULL is fine */
 void library_renewer_move(struct library_renewer *renewer); /* `route` has other addresses now */
-/* From now on renews what the transaction holds now. NULL: nothing; say so before it is freed. */
+/* Before a step that asks a server. If one has ended the transaction, that is passed on to it. */
+void library_renewer_begin_step(struct library_renewal *renewal, struct router_txn *txn);
+/* After each step. From now on renews what the transaction holds now. NULL: nothing; say so before
+ * it is freed. */
 void library_renewer_set(struct library_renewer *renewer, struct library_renewal *renewal,
                          struct router_txn *txn);
 

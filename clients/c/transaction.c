@@ -175,6 +175,7 @@ enum flotilla_code flotilla_commit(struct flotilla_txn *txn) {
     uint64_t until_us = 0;
     if (txn->problem) return report_step(txn, NULL);
     for (uint32_t attempts = 0;; attempts++) {
+        library_renewer_begin_step(&txn->renewal, txn->txn);
         router_txn_commit(txn->txn, on_outcome, &ending);
         enum flotilla_code code = await(db, &ending.answered);
         tend_locks(txn);
@@ -298,6 +299,7 @@ static void on_read(void *ctx, const struct router_reply *reply) {
 
 static enum flotilla_code read_all(struct reading *reading, bool for_update) {
     struct flotilla *db = reading->txn->db;
+    library_renewer_begin_step(&reading->txn->renewal, reading->txn->txn);
     do {
         reading->request.row_limit =
             reading->rows_left < RANGE_SCAN_ROWS_MAX ? (uint32_t)reading->rows_left : 0;

@@ -28,12 +28,16 @@ enum status admin_router_new(struct rpc_loop *loop, const char *placement,
                              struct placement_client *client, uint64_t timeout_us,
                              struct buf *error, struct router_runtime **ret_runtime) MUST_CHECK;
 
-/* What one node knows (admin_status_node.c). `address`: where it was asked. */
-void admin_print_node(const struct rpc_node_status *node, const char *address, struct buf *out);
+/* What one node knows (admin_status_node.c). `address`: where it was asked. `object`: its JSON,
+ * with its limits. */
+void admin_print_node(const struct rpc_node_status *node, const char *address, const cJSON *object,
+                      struct buf *out);
 void admin_add_node(cJSON *object, const struct rpc_node_status *node);
-/* admin_status_limits.c. A line is printed for each limit that was reached `within_ms`. */
-void admin_print_limits(const struct rpc_node_status *node, uint64_t within_ms, struct buf *out);
+/* admin_status_limits.c. The first adds them to a node's JSON, on which the others work. */
 void admin_add_limits(cJSON *object, const struct rpc_node_status *node);
+void admin_blame_lock_for_limits(cJSON *object);
+/* A line is printed for each limit that was reached `within_ms`. */
+void admin_print_limits(const cJSON *object, uint64_t node_id, uint64_t within_ms, struct buf *out);
 /* admin_status_clients.c. Adds a node's busiest clients to its JSON. */
 void admin_add_clients(cJSON *object, const struct rpc_node_status *node);
 /* Sums those of all nodes into `status`, and appends the first few for people to `lines`. */

@@ -1,7 +1,8 @@
 /* `flotilla admin contention`: who waits for whose lock, on all nodes.
  *
  * JSON: waits: [{node, range, key, kind (read, write, transaction), waiter (null: no transaction),
- *                holder, anchor, waited_ms}] */
+ *                holder, anchor, waited_ms, waiter_client, holder_client}],
+ *       blockers (rpc/node/blockers.h) */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -10,6 +11,7 @@
 #include "cmd/admin/admin_ask.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
+#include "rpc/node/blockers.h"
 #include "rpc/node/lock_wait_print.h"
 #include "rpc/placement/placement_client.h"
 
@@ -32,9 +34,10 @@ static const struct config_option option_list[] = {
 
 static const struct config_table contention_table = {
     .command = "admin contention",
-    .synopsis = "Lists the requests that are waiting for a lock, each with the key and the "
-                "transaction that holds it. Keys that you may not read are redacted. Exits with 0 "
-                "only if every node answers.",
+    .synopsis = "Shows who is in the way: the transaction at the head of each chain of waits for "
+                "locks, its client, and the command that ends it. Then lists the requests that "
+                "are waiting. Keys that you may not read are redacted. Exits with 0 only if every "
+                "node answers.",
     .examples = "  flotilla admin contention\n"
                 "  flotilla admin contention --json\n",
     TABLE_OPTIONS(option_list),
@@ -55,6 +58,7 @@ struct contention {
     int exit_code;
     struct buf text;
     cJSON *waits;
+    struct rpc_blockers blockers;
 };
 
 static void node_answered(void *ctx, const struct rpc_status *status,
@@ -73,6 +77,7 @@ static void node_answered(void *ctx, const struct rpc_status *status,
     for (uint32_t i = 0; i < node->lock_wait_count; i++) {
         rpc_lock_wait_print(asked->node_id, &node->lock_waits[i], &command->text);
         rpc_lock_wait_add_json(asked->node_id, &node->lock_waits[i], command->waits);
+        rpc_blockers_add(&command->blockers, asked->node_id, &node->lock_waits[i]);
     }
 }
 
@@ -116,6 +121,14 @@ static void ask_all(struct contention *command) {
     admin_asker_done(asker);
 }
 
+static void print(const struct contention *command) {
+    struct buf heads = {0};
+    rpc_blockers_print(&command->blockers, &heads);
+    if (heads.len > 0) buf_append_byte(&heads, '\n');
+    printf("%s%.*s", buf_text(&heads), (int)command->text.len, (const char *)command->text.data);
+    buf_done(&heads);
+}
+
 static int run_contention(const struct command_args *args) {
     struct contention command = {0};
     int loaded = common_load(&contention_table, args, &command.options, &command.options.common);
@@ -123,15 +136,18 @@ static int run_contention(const struct command_args *args) {
     cJSON *json = json_object();
     command.waits = json_add_array(json, "waits");
     ask_all(&command);
+    rpc_blockers_find(&command.blockers);
     if (command.options.json) {
+        rpc_blockers_add_json(&command.blockers, SIZE_MAX, json);
         common_print_json_take(json);
     } else {
         cJSON_Delete(json);
         if (command.text.len > 0)
-            printf("%.*s", (int)command.text.len, (const char *)command.text.data);
+            print(&command);
         else if (command.exit_code == CMD_OK)
             printf("no request is waiting for a lock\n");
     }
+    rpc_blockers_done(&command.blockers);
     buf_done(&command.text);
     config_free_values(&contention_table, &command.options);
     return command.exit_code;
@@ -139,7 +155,7 @@ static int run_contention(const struct command_args *args) {
 
 const struct command command_admin_contention = {
     .name = "contention",
-    .help = "list the requests that are waiting for locks",
+    .help = "show who waits for locks, and who is in the way",
     .run = run_contention,
     .table = &contention_table,
 };

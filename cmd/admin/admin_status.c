@@ -26,12 +26,15 @@
 #include "range/replica_goal.h"
 #include "rpc/link/other_protocol.h"
 #include "rpc/link/protocol_probe.h"
+#include "rpc/node/blockers.h"
 #include "rpc/placement/placement_client.h"
 
 /* A node on the loop thread's way answers in milliseconds; a frozen one would take for ever. */
 #define ASK_TIMEOUT_US_MAX 1000000u
 /* The text on the whole cluster leaves out limits that were reached longer ago. */
 #define LIMITS_RECENT_MS 600000u
+/* A lock for update that is held so long explains a full queue. */
+#define LASTING_LOCK_US 1000000u
 /* Long enough for a new leader to hear from its followers. */
 #define SECOND_LOOK_US 200000u
 
@@ -91,6 +94,7 @@ struct status_command {
     struct buf text;
     cJSON *json;                    /* is printed */
     struct placement_report report; /* is judged */
+    struct rpc_blockers blockers;
     struct asked *nodes;
     uint32_t count, waiting;
     bool all_answered;
@@ -107,6 +111,7 @@ static void forget_answers(struct status_command *command) {
     memory_free(command->nodes);
     cJSON_Delete(command->json);
     placement_report_done(&command->report);
+    rpc_blockers_done(&command->blockers);
     buf_done(&command->text);
     *command = (struct status_command){.options = command->options, .loop = command->loop};
 }
@@ -154,11 +159,12 @@ static void node_answered(void *ctx, const struct rpc_status *status,
     admin_add_way_out(asked->json, node);
     if (asked->node) {
         asked->node->probe.disk_at_reserve = node->disk_at_reserve;
+        for (uint32_t i = 0; i < node->lock_wait_count; i++)
+            rpc_blockers_add(&asked->command->blockers, asked->node->id, &node->lock_waits[i]);
         admin_mark_followers(&asked->command->report, node);
-        admin_print_limits(node, LIMITS_RECENT_MS, &asked->text);
         return;
     }
-    admin_print_node(node, asked->address, &asked->text);
+    admin_print_node(node, asked->address, asked->json, &asked->text);
     admin_add_node(asked->json, node);
 }
 
@@ -337,6 +343,22 @@ static void print_json(struct status_command *command) {
     command->json = NULL;
 }
 
+/* A lock at one node fills the queues of all, so limits are put into words only now. */
+static void name_blockers(struct status_command *command) {
+    rpc_blockers_find(&command->blockers);
+    bool is_behind_lock = false;
+    for (size_t i = 0; i < command->blockers.count; i++) {
+        const struct rpc_blocker *blocker = &command->blockers.items[i];
+        is_behind_lock |= blocker->for_update && blocker->held_us >= LASTING_LOCK_US;
+    }
+    for (uint32_t i = 0; i < command->count; i++) {
+        struct asked *asked = &command->nodes[i];
+        asked->node->probe.blocker = rpc_blockers_advise(&command->blockers, asked->node->id);
+        if (is_behind_lock) admin_blame_lock_for_limits(asked->json);
+        admin_print_limits(asked->json, asked->node->id, LIMITS_RECENT_MS, &asked->text);
+    }
+}
+
 static void ask_cluster(struct status_command *command) {
     if (!ask_placement(command)) return;
     cJSON *object = admin_first(command->json, "nodes"); /* they are in the report's order */
@@ -347,6 +369,7 @@ static void ask_cluster(struct status_command *command) {
         object = object->next;
     }
     ask_nodes(command);
+    name_blockers(command);
 }
 
 static void run_cluster(struct status_command *command, struct placement_health *health) {

@@ -6,16 +6,31 @@
 #include <inttypes.h>
 
 #include "cmd/admin/admin.h"
+#include "cmd/admin/admin_ask.h"
 
-void admin_print_limits(const struct rpc_node_status *node, uint64_t within_ms, struct buf *out) {
-    for (uint32_t i = 0; i < node->limit_count; i++) {
-        const struct limit_report *limit = &node->limits[i];
-        if (limit->ago_ms > within_ms) continue;
+#define LIST "limits_reached"
+
+void admin_print_limits(const cJSON *object, uint64_t node_id, uint64_t within_ms,
+                        struct buf *out) {
+    for (const cJSON *limit = admin_first(object, LIST); limit; limit = limit->next) {
+        const uint64_t ago_ms = admin_number(limit, "last_ms_ago");
+        if (ago_ms > within_ms) continue;
         buf_printf(out,
                    "  LIMIT %s reached on node %" PRIu64 ", %" PRIu64 " times, last %" PRIu64
                    " s ago: %s; %s\n",
-                   limit->name, node->node_id, limit->count, limit->ago_ms / 1000, limit->what,
-                   limit->way_out);
+                   admin_text(limit, "limit"), node_id, admin_number(limit, "count"), ago_ms / 1000,
+                   admin_text(limit, "what"), admin_text(limit, "advice"));
+    }
+}
+
+/* Writes that wait for a lock keep their places, so their range seems busy however idle it is. */
+void admin_blame_lock_for_limits(cJSON *object) {
+    for (cJSON *limit = admin_first(object, LIST); limit; limit = limit->next) {
+        if (strcmp(admin_text(limit, "limit"), "range_requests") != 0) continue;
+        cJSON_DeleteItemFromObjectCaseSensitive(limit, "advice");
+        json_add_text(
+            limit, "advice",
+            "writes are waiting for a lock: `flotilla admin contention` names its holder");
     }
 }
 
@@ -24,7 +39,7 @@ void admin_add_limits(cJSON *object, const struct rpc_node_status *node) {
         json_add_u64(object, "client_used_bytes", node->client_used_bytes);
     else
         json_add_null(object, "client_used_bytes");
-    cJSON *list = json_add_array(object, "limits_reached");
+    cJSON *list = json_add_array(object, LIST);
     for (uint32_t i = 0; i < node->limit_count; i++) {
         const struct limit_report *limit = &node->limits[i];
         cJSON *item = json_add_object(list, NULL);

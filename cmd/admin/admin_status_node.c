@@ -45,7 +45,8 @@ static void print_budget(const struct budget *budget, struct buf *out) {
                budget->loop_threads);
 }
 
-void admin_print_node(const struct rpc_node_status *node, const char *address, struct buf *out) {
+void admin_print_node(const struct rpc_node_status *node, const char *address, const cJSON *object,
+                      struct buf *out) {
     uint32_t leads = 0;
     for (uint32_t i = 0; i < node->replica_count; i++)
         leads += node->replicas[i].leads;
@@ -69,7 +70,7 @@ void admin_print_node(const struct rpc_node_status *node, const char *address, s
     print_budget(&node->budget, out);
     if (node->budget.memory_bytes > 0)
         buf_printf(out, "  clients hold %" PRIu64 " MiB\n", node->client_used_bytes >> 20);
-    admin_print_limits(node, UINT64_MAX, out);
+    admin_print_limits(object, node->node_id, UINT64_MAX, out);
     for (uint32_t i = 0; i < node->peer_count; i++)
         buf_printf(out, "  node %" PRIu64 " at %.*s: %s\n", node->peers[i].node_id,
                    (int)node->peers[i].address.len, (const char *)node->peers[i].address.data,

@@ -6,10 +6,39 @@ import * as format from "./format.js";
 import { card, empty, key, nodeLink, PAGE, pager, rangeLink, table } from "./widgets.js";
 
 /**
+ * @typedef {{user: string | null, address: string | null, name: string | null}} Client
+ * @typedef {{id: string, client: Client | null, node: number, key: string, held_ms: number | null,
+ *   waiting: number, end_command: string | null}} Blocker
  * @typedef {{node: number, range: number, key: string, kind: string, waiter: string | null,
- *   holder: string, anchor: string, waited_ms: number}} Wait
- * @typedef {{waits: Wait[], total: number, waiting: number, nodes_missing: number}} Contention
+ *   holder: string, anchor: string, waited_ms: number, waiter_client: Client | null,
+ *   holder_client: Client | null}} Wait
+ * @typedef {{blockers: Blocker[], waits: Wait[], total: number, waiting: number,
+ *   nodes_missing: number}} Contention
  */
+
+/** @param {Client | null} who */
+function client(who) {
+  if (!who) return h("span.faint", "not known");
+  const [first, ...rest] = [who.name, who.user && `user ${who.user}`, who.address].filter(Boolean);
+  return [h("strong", first), rest.length > 0 && h("small", rest.join(", "))];
+}
+
+/** @type {{title: string, numeric?: boolean, cell: (blocker: Blocker) => unknown}[]} */
+const BLOCKER_COLUMNS = [
+  { title: "Client", cell: (b) => client(b.client) },
+  { title: "Key", cell: (b) => key(b.key, "first key") },
+  {
+    title: "Held for",
+    numeric: true,
+    cell: (b) => (b.held_ms === null ? format.UNKNOWN : format.micros(1000 * b.held_ms)),
+  },
+  { title: "Waiting behind it", numeric: true, cell: (b) => h("strong", format.count(b.waiting)) },
+  {
+    title: "To end it",
+    cell: (b) => (b.end_command ? h("code", b.end_command)
+      : h("span.faint", `Transaction ${b.id} ends by itself`)),
+  },
+];
 
 /** @type {{title: string, numeric?: boolean, cell: (wait: Wait) => unknown}[]} */
 const COLUMNS = [
@@ -19,6 +48,7 @@ const COLUMNS = [
     title: "Waiter",
     cell: (w) => [format.sentence(w.kind), w.waiter && h("small", h("code", w.waiter))],
   },
+  { title: "Waiter's client", cell: (w) => client(w.waiter_client) },
   { title: "Holder", cell: (w) => ["Transaction", h("small", h("code", w.holder))] },
   { title: "Holder's anchor", cell: (w) => key(w.anchor, "none") },
   { title: "Where", cell: (w) => [nodeLink(w.node), h("small", rangeLink(w.range))] },
@@ -31,7 +61,9 @@ export default {
   /** @param {Record<string, string>} parameters */
   load: ({ offset }) => get("contention", { offset, limit: PAGE }),
   /** @param {Contention} answer */
-  render: ({ waits, total, waiting, nodes_missing: missing }) => [
+  render: ({ blockers = [], waits, total, waiting, nodes_missing: missing }) => [
+    blockers.length > 0 && card("In the way", "The holder at the head of each chain of waits",
+      table("Holders that are in the way", BLOCKER_COLUMNS, blockers)),
     card(format.counted(waiting, "waiting request"),
       [waiting > total ? `Only the longest ${format.count(total)} are listed` : "The longest first",
         missing > 0 && h("span.note.warn", `without ${format.counted(missing, "node")}`)],

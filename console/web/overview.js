@@ -44,6 +44,23 @@ function health({ healthy, findings, problems, notes = [] }) {
     notes.map(finding)));
 }
 
+const LASTING_WAIT_MS = 1000;
+
+// A client that keeps others waiting is no fault of the cluster, but it is why calls are slow.
+function inTheWay(contention) {
+  const lasting = (contention?.blockers ?? [])
+    .filter((blocker) => blocker.end_command && blocker.longest_wait_ms >= LASTING_WAIT_MS);
+  if (lasting.length === 0) return null;
+  const [{ client, held_ms: heldMs, waiting }] = lasting;
+  const who = [client?.name, client?.user && `user ${client.user}`, client?.address]
+    .filter(Boolean).join(", ");
+  return verdict("warn", "A transaction keeps others waiting",
+    h("p", who ? ["Its client is ", h("strong", who), ". "] : "",
+      `It has held a lock for ${format.duration(heldMs)}, with `,
+      `${format.counted(waiting, "request")} behind it. `,
+      h("a", { href: linkTo("contention") }, "See who is in the way")));
+}
+
 const insecure = () => verdict("warn", "INSECURE: plaintext is accepted",
   h("p", prose("Anyone who can reach a port has full access. Give each process a `--certs-dir`.")));
 
@@ -135,11 +152,14 @@ export default {
   icon: "M4 4h7v9H4zM13 4h7v5h-7zM13 11h7v9h-7zM4 15h7v5H4z",
   async load({ seconds }, overview) {
     const cluster = await overview;
-    return { cluster, load: cluster.member_leads ? await get("load", { seconds }) : null };
+    const [load, contention] = cluster.member_leads
+      ? await Promise.all([get("load", { seconds }), get("contention", { limit: 1 })]) : [];
+    return { cluster, load, contention };
   },
-  render: ({ cluster, load }) => [
+  render: ({ cluster, load, contention }) => [
     unavailableData(cluster.availability),
-    h("div.verdicts", health(cluster), cluster.insecure && insecure()),
+    h("div.verdicts", health(cluster), inTheWay(contention),
+      cluster.insecure && insecure()),
     load && [tiles(cluster), charts(load)],
     cluster.holds?.length > 0 && holds(cluster),
     members(cluster),

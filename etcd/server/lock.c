@@ -4,6 +4,7 @@
 
 #include "base/memory.h"
 #include "etcd/server/call.h"
+#include "rpc/activity/table.h"
 #include "rpc/grpc/server/stream_token.h"
 #include "rpc/grpc/server/timing.h"
 
@@ -16,7 +17,8 @@ struct client {
     struct arena arena;          /* holds the request */
     struct etcd_lock_call *call; /* NULL until the request has come */
     struct rpc_timer timer, recheck_timer;
-    struct rpc_timing timing; /* from its request on */
+    struct rpc_activity activity; /* of a call that waits */
+    struct rpc_timing timing;     /* from its request on */
 };
 
 static uint64_t now_us(void *ctx) {
@@ -99,11 +101,35 @@ static struct rpc_timing timing_of(enum etcd_lock_method method, uint64_t arrive
     return (struct rpc_timing){RPC_KIND_UNTIMED};
 }
 
+static void look(const struct rpc_activity *activity, struct rpc_activity_view *view) {
+    const struct client *client = CONTAINER_OF(activity, struct client, activity);
+    const struct router_interval queue = etcd_lock_keys(client->call).queue;
+    view->state = client->method == ETCD_OBSERVE ? RPC_ACTIVITY_ACTIVE : RPC_ACTIVITY_WAITING;
+    if (queue.start.len > 0)
+        rpc_activity_view_add(view, (struct rpc_activity_key){queue.start, queue.end, true});
+}
+
+static void end_for_operator(struct rpc_activity *activity) {
+    rpc_activity_end_stream(activity, CONTAINER_OF(activity, struct client, activity)->stream);
+}
+
+static void list_if_it_waits(struct client *client) {
+    static const struct rpc_activity_type lock = {RPC_ACTIVITY_LOCK, .look = look,
+                                                  .end = end_for_operator};
+    static const struct rpc_activity_type watch = {RPC_ACTIVITY_WATCH, .look = look,
+                                                   .end = end_for_operator};
+    const enum etcd_lock_method method = client->method;
+    if (method == ETCD_LOCK || method == ETCD_CAMPAIGN || method == ETCD_OBSERVE)
+        rpc_activity_enter(&client->activity, method == ETCD_OBSERVE ? &watch : &lock, 0,
+                           client->gateway->backend.loop, client->stream);
+}
+
 /* Not before the request has come, or a client could keep a stream to write with later. */
 static void begin(struct client *client, const struct etcd_caller *caller,
                   const ProtobufCMessage *request) {
     rpc_stream_outlive_token(client->stream);
     client->call = etcd_lock_open(caller, &client->gateway->lines, client->method, request);
+    list_if_it_waits(client);
     client->recheck_timer.fire = recheck;
     recheck_later(client);
 }
@@ -133,6 +159,7 @@ static void on_half_close(void *ctx, struct rpc_stream *stream) {
 static void on_close(void *ctx, struct rpc_stream *stream, const struct rpc_status *status) {
     struct client *client = ctx;
     rpc_timing_end(&client->timing, RPC_OUTCOME_FAILED, rpc_stream_account(stream), now_us(client));
+    rpc_activity_leave(&client->activity);
     etcd_lock_close(client->call);
     rpc_timer_stop(client->gateway->backend.loop, &client->timer);
     rpc_timer_stop(client->gateway->backend.loop, &client->recheck_timer);

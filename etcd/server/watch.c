@@ -4,6 +4,7 @@
 #include "base/numbers.h"
 #include "etcd/revision.h"
 #include "etcd/watch/watch.h"
+#include "rpc/activity/table.h"
 #include "rpc/grpc/server/needs_leader.h"
 #include "rpc/grpc/server/stream_token.h"
 #include "rpc/kv/kv_messages.h"
@@ -34,6 +35,8 @@ struct client {
     bool leaving; /* the stream ends after its next progress, so that the client logs in again */
     struct watch_ticket ticket;
     size_t held_bytes, state_bytes; /* charged to the stream's account */
+    struct rpc_activity activity;
+    uint64_t told_us; /* when it began, or was last sent events */
 };
 
 static struct rpc_loop *loop_of(const struct client *client) {
@@ -108,6 +111,7 @@ static void on_send(void *ctx, const struct etcd_watch_response *response) {
         message.cancel_reason =
             (char *)kv_printable(&arena, slice_from_text(response->cancel_reason));
     message.n_events = response->event_count;
+    if (response->event_count > 0) client->told_us = rpc_loop_now_us(loop_of(client));
     message.events = ARENA_NEW_ARRAY(&arena, Etcdserverpb__Event *, response->event_count);
     for (uint32_t i = 0; i < response->event_count; i++)
         message.events[i] = write_event(&arena, &response->events[i], response->prev_kv);
@@ -239,6 +243,24 @@ static void on_message(void *ctx, struct rpc_stream *stream, struct slice bytes)
     arena_done(&arena);
 }
 
+/* ---- operators, for whom a stream with all its watchers is one watch ---- */
+
+static void look(const struct rpc_activity *activity, struct rpc_activity_view *view) {
+    const struct client *client = CONTAINER_OF(activity, struct client, activity);
+    struct router_interval intervals[RPC_ACTIVITY_KEYS_MAX];
+    view->idle_since_us = client->told_us;
+    view->key_count = etcd_watch_intervals(client->watches, RPC_ACTIVITY_KEYS_MAX, intervals);
+    for (uint32_t i = 0; i < min_u64(view->key_count, RPC_ACTIVITY_KEYS_MAX); i++)
+        view->keys[i] = (struct rpc_activity_key){intervals[i].start, intervals[i].end, true};
+}
+
+static void end_for_operator(struct rpc_activity *activity) {
+    rpc_activity_end_stream(activity, CONTAINER_OF(activity, struct client, activity)->stream);
+}
+
+static const struct rpc_activity_type activity_type = {RPC_ACTIVITY_WATCH, .look = look,
+                                                       .end = end_for_operator};
+
 /* ---- a stream's life ---- */
 
 static void on_wake_at(void *ctx, uint64_t at_us) {
@@ -256,6 +278,7 @@ static void on_half_close(void *ctx, struct rpc_stream *stream) {}
 
 static void on_close(void *ctx, struct rpc_stream *stream, const struct rpc_status *status) {
     struct client *client = ctx;
+    rpc_activity_leave(&client->activity);
     etcd_watch_stream_free(client->watches);
     rpc_timer_stop(loop_of(client), &client->timer);
     rpc_timer_stop(loop_of(client), &client->farewell_timer);
@@ -287,6 +310,8 @@ static void on_open(void *ctx, struct rpc_stream *stream) {
     client->watches = etcd_watch_stream_new(&service->hub, client->caller.user,
                                             rpc_stream_needs_leader(stream), &io, client);
     watch_ticket_init(&client->ticket, &service->line, stream, on_resume);
+    client->told_us = rpc_loop_now_us(loop_of(client));
+    rpc_activity_enter(&client->activity, &activity_type, 0, loop_of(client), stream);
     rpc_stream_outlive_token(stream);
     rpc_stream_accept(stream, &events, client);
 }

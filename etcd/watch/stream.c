@@ -285,3 +285,15 @@ void etcd_watch_stream_free(struct etcd_watch_stream *stream) {
     heap_done(&stream->timers);
     memory_free(stream);
 }
+
+uint32_t etcd_watch_intervals(const struct etcd_watch_stream *stream, uint32_t max,
+                              struct router_interval *ret_intervals) {
+    uint32_t count = 0;
+    LIST_FOR_EACH (link, &stream->running) {
+        if (count == max) return stream->watcher_count - stream->creating_count;
+        const struct etcd_watcher *watcher = CONTAINER_OF(link, struct etcd_watcher, link);
+        ret_intervals[count++] = (struct router_interval){slice_from_buf(&watcher->start),
+                                                          slice_from_buf(&watcher->end)};
+    }
+    return count;
+}

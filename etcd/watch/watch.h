@@ -83,6 +83,10 @@ void etcd_watch_create(struct etcd_watch_stream *stream, const struct etcd_watch
 void etcd_watch_cancel(struct etcd_watch_stream *stream, int64_t watch_id);
 void etcd_watch_request_progress(struct etcd_watch_stream *stream);
 
+/* Returns the number of running watchers, and the intervals of the first `max`, borrowed. */
+uint32_t etcd_watch_intervals(const struct etcd_watch_stream *stream, uint32_t max,
+                              struct router_interval *ret_intervals);
+
 /* There is room for events again. */
 void etcd_watch_resume(struct etcd_watch_stream *stream);
 void etcd_watch_turn(struct etcd_watch_stream *stream, uint64_t now_us);

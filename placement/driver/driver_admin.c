@@ -759,3 +759,9 @@ void placement_driver_fail_operators(struct placement_driver *driver, enum statu
         operator_wait_done(&wait);
     }
 }
+
+struct cluster_settings placement_driver_settings(const struct placement_driver *driver) {
+    struct placement_settings settings;
+    placement_settings_read(&driver->state.options, &driver->config.settings, &settings);
+    return settings.values;
+}

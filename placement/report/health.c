@@ -154,10 +154,29 @@ static void judge_node(struct verdict *verdict, const struct placement_report_no
              "free space, or add a node");
 }
 
+static bool is_of_update_lock(const struct placement_report_stall *stall) {
+    return strcmp(stall->cause, "update_lock") == 0;
+}
+
+static bool waits_for_update_lock(const struct placement_report_node *node) {
+    for (size_t i = 0; i < node->stall_count; i++)
+        if (is_of_update_lock(&node->stalls[i])) return true;
+    return false;
+}
+
+/* Writes that wait for a lock fill the queues, and further nodes would only wait with them. */
+static const char *advice_on(const struct placement_report_node *node,
+                             const struct placement_report_stall *stall) {
+    bool is_explained = is_of_update_lock(stall) ||
+                        (strcmp(stall->cause, "overload") == 0 && waits_for_update_lock(node));
+    return is_explained && node->probe.blocker ? node->probe.blocker : stall->advice;
+}
+
 static void judge_stalls(struct verdict *verdict, const struct placement_report_node *node) {
     for (size_t i = 0; i < node->stall_count; i++) {
         const struct placement_report_stall *stall = &node->stalls[i];
-        if (stall->unhealthy) find(verdict, node, stall->what, stall->since_ms_ago, stall->advice);
+        if (stall->unhealthy)
+            find(verdict, node, stall->what, stall->since_ms_ago, advice_on(node, stall));
     }
 }
 
@@ -335,7 +354,7 @@ static void judge_probes(struct verdict *verdict, const struct placement_report 
 static void note_stalls(struct verdict *verdict, const struct placement_report_node *node) {
     for (size_t i = 0; i < node->stall_count; i++) {
         const struct placement_report_stall *stall = &node->stalls[i];
-        if (!stall->unhealthy) note(verdict, node, stall->what, stall->advice);
+        if (!stall->unhealthy) note(verdict, node, stall->what, advice_on(node, stall));
     }
 }
 
@@ -389,9 +408,17 @@ static void note_full_policy(struct verdict *verdict, const struct placement_rep
     buf_done(&what);
 }
 
+/* Ranges are then busy with writes that are tried again and again. */
+static bool is_behind_update_lock(const struct placement_report *status) {
+    for (size_t i = 0; i < status->node_count; i++)
+        if (waits_for_update_lock(&status->nodes[i])) return true;
+    return false;
+}
+
 static void note_last_range(struct verdict *verdict, const struct placement_report *status) {
     const struct placement_report_last_range *range = &status->last_range;
-    if (status->spread_leases || !(range->large || range->busy)) return;
+    bool is_busy = range->busy && !is_behind_update_lock(status);
+    if (status->spread_leases || !(range->large || is_busy)) return;
     struct buf what = {0};
     struct buf advice = {0};
     buf_printf(&what,

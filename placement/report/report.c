@@ -10,6 +10,7 @@
 static const struct placement_field stall_fields[] = {
     {PLACEMENT_VALUE(struct placement_report_stall, unhealthy), .required = true},
     {PLACEMENT_VALUE(struct placement_report_stall, since_ms_ago)},
+    {PLACEMENT_VALUE(struct placement_report_stall, cause)},
     {PLACEMENT_VALUE(struct placement_report_stall, what)},
     {PLACEMENT_VALUE(struct placement_report_stall, advice)},
 };

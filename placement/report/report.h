@@ -14,7 +14,7 @@
 struct placement_report_stall {
     bool unhealthy;
     struct placement_figure since_ms_ago;
-    const char *what, *advice;
+    const char *cause, *what, *advice;
 };
 
 struct placement_report_problem {
@@ -28,6 +28,7 @@ struct placement_report_probe {
     bool has_problem; /* it was asked, and does not serve */
     bool disk_at_reserve;
     bool lagging, unconfirmed; /* as a follower, by the word of any leader (range/drain.h) */
+    const char *blocker; /* advice that names the holder of a lock for update there; or NULL */
 };
 
 struct placement_report_node {

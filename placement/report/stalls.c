@@ -40,8 +40,8 @@ static const struct {
                     "`flotilla admin contention` names it; it ends when all its ranges take "
                     "writes"},
     [STALL_UPDATE_LOCK] = {"update_lock", "keeps writes waiting for a lock for update",
-                           "`flotilla admin contention` names the key and its holder; end that "
-                           "client's transaction"},
+                           "`flotilla admin contention` names the key, its holder, and the command "
+                           "that ends it"},
     [STALL_EXPIRY] = {"expiry", "has leases or holds that are overdue",
                       "they end when their keys can be written: follow the other findings, and "
                       "see `flotilla admin contention`"},

@@ -1,49 +1,333 @@
-/* A worker publishes its waits as bytes, which never leave the process. */
+/* Who waits for whose lock, for operators.
+ *
+ * A request waits here only for a moment. It is then sent back, and its router asks again after a
+ * pause. A note bridges that pause, so a wait that lasts is always shown, with all of its time. A
+ * note goes when its holder does, or when its request is neither here nor expected back.
+ *
+ * A worker publishes its waits as bytes, which never leave the process. */
 #include "range/locks/internal.h"
 
 #include "base/assert.h"
+#include "base/memory.h"
 #include "base/mutex.h"
+#include "base/numbers.h"
 #include "range/contention.h"
 #include "range/inbox/inbox.h"
+#include "range/protocol/client_name.h"
 #include "range/requests/requests.h"
 
-static void encode_wait(struct buf *out, const struct range_pending *pending) {
-    struct range_worker *worker = pending->replica->worker;
-    bool reads = pending->state == RANGE_PENDING_LOCKED_READ;
-    struct txn_command command;
-    struct slice waiter = SLICE_EMPTY;
-    arena_reset(&worker->arena);
-    if (pending->state == RANGE_PENDING_CLAIM)
-        waiter = pending->bytes;
-    else if (!reads && txn_command_decode(pending->bytes, &worker->arena, &command) == STATUS_OK &&
-             command.part)
-        waiter = slice_make(command.part->id.bytes, sizeof(command.part->id.bytes));
-    encode_varint(out, range_replica_id(pending->replica));
-    encode_varint(out, worker->now_us - pending->since_us);
-    encode_u8(out, reads);
-    encode_bytes(out, waiter);
-    buf_append(out, range_item_bytes(pending->lock));
+/* Routers ask again much sooner. After so long the client has given up. */
+#define LAPSE_US 3000000U
+#define NOTES_MAX 4096U
+/* Of a command. They include its request id, which tells it from others. */
+#define IDENTIFYING_BYTES 256U
+
+struct note {
+    struct idmap_node by_id; /* see id_of */
+    uint64_t range_id;
+    uint64_t since_us, until_us;
+    bool reads, claims;
+    struct buf waiter, client;
+    struct range_item *lock; /* txn_lock_encode of the one that it met */
+};
+
+/* One wait at this tick. It borrows from its request or its note. */
+struct wait {
+    const struct range_replica *replica;
+    const struct range_pending *pending; /* either this */
+    const struct note *note;             /* or this */
+    struct txn_lock lock;
+    struct range_claim_holder holder; /* zeroed unless the lock is one for update */
+    struct line *line;
+    bool is_first; /* of its line */
+};
+
+/* The waits for one holder at one key. */
+struct line {
+    struct idmap_node by_id;
+    uint32_t count;
+};
+
+struct waits {
+    struct wait *items;
+    size_t count, cap;
+    struct idmap lines; /* in the worker's arena */
+};
+
+static struct slice bytes_of(const struct txn_id *id) {
+    return slice_make(id->bytes, sizeof(id->bytes));
 }
 
-static void encode_waits(struct buf *out, const struct list_node *all, uint32_t *count) {
+/* ---- what a request shows of itself ---- */
+
+static uint64_t id_of_bytes(const struct range_replica *replica, struct slice bytes) {
+    const struct slice head = slice_make(bytes.data, min_u64(bytes.len, IDENTIFYING_BYTES));
+    return checksum64_seeded(head, range_replica_id(replica)) + bytes.len;
+}
+
+/* The same for all attempts of a request. The reads of one key count as one. */
+static uint64_t id_of(const struct range_pending *pending) {
+    struct txn_part part;
+    if (pending->state == RANGE_PENDING_LOCKED_READ)
+        return id_of_bytes(pending->replica, range_pending_awaited(pending).key);
+    if (pending->state != RANGE_PENDING_CLAIM && txn_command_peek_part(pending->bytes, &part))
+        return id_of_bytes(pending->replica, slice_make(&part.age, sizeof(part.age)));
+    return id_of_bytes(pending->replica, pending->bytes);
+}
+
+/* In the worker's arena, or borrowed from the request. */
+static struct slice waiter_of(const struct range_pending *pending) {
+    struct txn_part part;
+    if (pending->state == RANGE_PENDING_CLAIM) return pending->bytes;
+    if (pending->state == RANGE_PENDING_LOCKED_READ ||
+        !txn_command_peek_part(pending->bytes, &part))
+        return SLICE_EMPTY;
+    return arena_copy(&pending->replica->worker->arena, bytes_of(&part.id));
+}
+
+/* Borrowed. That of a command is not kept with it: see range_contention_name. */
+static struct slice client_of(const struct range_pending *pending) {
+    if (pending->state == RANGE_PENDING_CLAIM)
+        return range_update_locks_client(pending->replica, range_pending_awaited(pending).key,
+                                         pending->bytes);
+    struct range_request request;
+    if (pending->state != RANGE_PENDING_LOCKED_READ ||
+        range_request_decode(pending->bytes, &pending->replica->worker->arena, &request) !=
+            STATUS_OK)
+        return SLICE_EMPTY;
+    return request.client;
+}
+
+/* ---- notes ---- */
+
+static struct note *note_of(struct idmap_node *node) {
+    return node ? CONTAINER_OF(node, struct note, by_id) : NULL;
+}
+
+static struct txn_lock lock_of(const struct note *note) {
+    struct txn_lock lock;
+    enum status status = txn_lock_decode(range_item_bytes(note->lock), &lock);
+    ASSERT(status == STATUS_OK); /* a request has waited for it */
+    return lock;
+}
+
+static void forget(struct idmap *notes, struct note *note) {
+    idmap_remove(notes, note->by_id.id);
+    buf_done(&note->waiter);
+    buf_done(&note->client);
+    range_item_unref(note->lock);
+    memory_free(note);
+}
+
+void range_contention_note(const struct range_pending *pending) {
+    struct range_worker *worker = pending->replica->worker;
+    struct idmap *notes = &worker->lock_waits->notes;
+    if (pending->has_claims) return;
+    const uint64_t id = id_of(pending);
+    struct note *note = note_of(idmap_get(notes, id));
+    if (pending->state != RANGE_PENDING_CLAIM && range_pending_near_deadline(pending)) {
+        if (note) forget(notes, note); /* it will not come again */
+        return;
+    }
+    if (!note && notes->count >= NOTES_MAX) return;
+    if (!note) {
+        note = MEMORY_NEW(struct note);
+        note->range_id = range_replica_id(pending->replica);
+        note->since_us = pending->since_us;
+        note->reads = pending->state == RANGE_PENDING_LOCKED_READ;
+        note->claims = pending->state == RANGE_PENDING_CLAIM;
+        idmap_put(notes, &note->by_id, id);
+    } else {
+        range_item_unref(note->lock);
+    }
+    note->lock = range_item_of_call(range_item_bytes(pending->lock));
+    note->until_us = worker->now_us + LAPSE_US;
+    buf_assign(&note->waiter, waiter_of(pending));
+    if (note->client.len == 0) buf_assign(&note->client, client_of(pending));
+}
+
+void range_contention_name(const struct range_pending *command, struct slice client) {
+    const struct idmap *notes = &command->replica->worker->lock_waits->notes;
+    struct note *note = note_of(idmap_get(notes, id_of(command)));
+    if (note) buf_assign(&note->client, client);
+}
+
+void range_contention_forget_claim(const struct range_replica *replica, struct slice key,
+                                   const struct txn_id *id) {
+    struct idmap *notes = &replica->worker->lock_waits->notes;
+    if (notes->count == 0) return;
+    struct note *note = note_of(idmap_get(notes, id_of_bytes(replica, bytes_of(id))));
+    if (note && slice_equal(lock_of(note).key, key)) forget(notes, note);
+}
+
+void range_contention_done(struct range_worker *worker) {
+    struct idmap *notes = &worker->lock_waits->notes;
+    for (struct idmap_node *node = idmap_next(notes, NULL); node;) {
+        struct note *note = note_of(node);
+        node = idmap_next(notes, node);
+        forget(notes, note);
+    }
+    idmap_done(notes);
+    buf_done(&worker->lock_waits->published);
+}
+
+/* ---- the waits at a tick ---- */
+
+/* A lock for update passes from claim to claim, so the one that was met may be out of date. False:
+ * nobody holds it. */
+static bool follow_claims(struct wait *wait) {
+    if (!range_update_locks_holder(wait->replica, wait->lock.key, &wait->holder)) return false;
+    wait->lock.id = wait->holder.id;
+    wait->lock.anchor = wait->holder.request_id;
+    return true;
+}
+
+/* A claim waits until it is its turn, and any other request for the holder that it met. */
+static bool still_waits(struct wait *wait) {
+    const struct range_replica *replica = wait->replica;
+    const struct txn_id met = wait->lock.id;
+    struct txn_lock any;
+    if (wait->lock.ts > 0)
+        return txn_locks_first_of(
+            replica->worker->locks, slice_from_buf(&replica->descriptor.start),
+            slice_from_buf(&replica->descriptor.end), &met, &replica->worker->arena, &any);
+    if (!follow_claims(wait)) return false;
+    if (!wait->note->claims) return txn_id_equal(&met, &wait->lock.id);
+    return !slice_equal(slice_from_buf(&wait->note->waiter), bytes_of(&wait->lock.id));
+}
+
+static void add(struct waits *waits, struct wait wait) {
+    const uint64_t id = checksum64_seeded(wait.lock.key, checksum64(bytes_of(&wait.lock.id)));
+    struct idmap_node *node = idmap_get(&waits->lines, id);
+    wait.is_first = node == NULL;
+    if (node) {
+        wait.line = CONTAINER_OF(node, struct line, by_id);
+    } else {
+        wait.line = arena_alloc(&wait.replica->worker->arena, sizeof(*wait.line));
+        wait.line->count = 0;
+        idmap_put(&waits->lines, &wait.line->by_id, id);
+    }
+    wait.line->count++;
+    MEMORY_RESERVE(waits->items, waits->cap, waits->count + 1);
+    waits->items[waits->count++] = wait;
+}
+
+static struct note *find_note(const struct range_pending *pending) {
+    const struct idmap *notes = &pending->replica->worker->lock_waits->notes;
+    return notes->count > 0 ? note_of(idmap_get(notes, id_of(pending))) : NULL;
+}
+
+/* A request that is back keeps its note for this tick, or until it is sent back again. */
+static void renew_notes(struct range_worker *worker, const struct list_node *all) {
     LIST_FOR_EACH (node, all) {
         LIST_FOR_EACH (link, &CONTAINER_OF(node, struct range_waiters, in_worker)->requests) {
-            if ((*count)++ >= RANGE_CONTENTION_WAITS_MAX) return;
-            encode_wait(out, range_pending_of(link));
+            struct note *note = find_note(range_pending_of(link));
+            if (note) note->until_us = worker->now_us;
+        }
+    }
+}
+
+static void add_notes(struct waits *waits, struct range_worker *worker) {
+    struct idmap *notes = &worker->lock_waits->notes;
+    if (notes->count == 0) return;
+    renew_notes(worker, &worker->lock_waits->behind_locks);
+    renew_notes(worker, &worker->lock_waits->behind_claims);
+    for (struct idmap_node *node = idmap_next(notes, NULL); node;) {
+        struct note *note = note_of(node);
+        struct wait wait = {.replica = range_worker_find(worker, note->range_id),
+                            .note = note,
+                            .lock = lock_of(note)};
+        node = idmap_next(notes, node);
+        if (wait.replica && wait.replica->leads && worker->now_us <= note->until_us &&
+            still_waits(&wait))
+            add(waits, wait);
+        else
+            forget(notes, note);
+    }
+}
+
+static void add_requests(struct waits *waits, const struct list_node *all, bool behind_claims) {
+    LIST_FOR_EACH (node, all) {
+        LIST_FOR_EACH (link, &CONTAINER_OF(node, struct range_waiters, in_worker)->requests) {
+            const struct range_pending *pending = range_pending_of(link);
+            if (pending->has_claims || find_note(pending)) continue;
+            struct wait wait = {.replica = pending->replica,
+                                .pending = pending,
+                                .lock = range_pending_awaited(pending)};
+            if (!behind_claims || follow_claims(&wait)) add(waits, wait);
+        }
+    }
+}
+
+/* ---- publishing ---- */
+
+static void encode_wait(struct buf *out, const struct wait *wait) {
+    const struct range_pending *pending = wait->pending;
+    const struct note *note = wait->note;
+    const uint64_t now_us = wait->replica->worker->now_us;
+    const uint64_t since_us = note ? note->since_us : pending->since_us;
+    encode_varint(out, range_replica_id(wait->replica));
+    encode_varint(out, now_us - min_u64(since_us, now_us));
+    encode_u8(out, note ? note->reads : pending->state == RANGE_PENDING_LOCKED_READ);
+    encode_bytes(out, note ? slice_from_buf(&note->waiter) : waiter_of(pending));
+    encode_bytes(out, note ? slice_from_buf(&note->client) : client_of(pending));
+    encode_bytes(out, wait->lock.key);
+    encode_bytes(out, bytes_of(&wait->lock.id));
+    encode_bytes(out, wait->lock.anchor);
+    encode_bytes(out, wait->holder.client);
+    encode_u8(out, wait->holder.is_transaction);
+    encode_u8(out, wait->holder.waits);
+    encode_varint(out, wait->holder.held_us);
+    encode_varint(out, wait->line->count);
+}
+
+static struct range_contention decode_wait(struct decoder *in) {
+    struct range_contention wait = {.range_id = decode_varint(in)};
+    wait.waited_us = decode_varint(in);
+    wait.reads = decode_u8(in);
+    wait.waiter = decode_bytes(in);
+    wait.waiter_client = range_client_name_decode(decode_bytes(in));
+    wait.key = decode_bytes(in);
+    wait.holder = decode_bytes(in);
+    wait.anchor = decode_bytes(in);
+    wait.holder_client = range_client_name_decode(decode_bytes(in));
+    wait.for_update = decode_u8(in);
+    wait.holder_waits = decode_u8(in);
+    wait.held_us = decode_varint(in);
+    wait.key_waiters = (uint32_t)decode_varint(in);
+    ASSERT(!in->failed); /* it was encoded here */
+    return wait;
+}
+
+/* One wait of each line comes first, so that a long line hides no other holder. */
+static void encode_waits(struct buf *out, const struct waits *waits) {
+    uint32_t count = 0;
+    for (int round = 0; round < 2; round++) {
+        for (size_t i = 0; i < waits->count && count < RANGE_CONTENTION_WAITS_MAX; i++) {
+            if (waits->items[i].is_first != (round == 0)) continue;
+            encode_wait(out, &waits->items[i]);
+            count++;
         }
     }
 }
 
 void range_contention_publish(struct range_worker *worker) {
-    struct buf waits = {0};
-    uint32_t count = 0;
-    if (range_pending_lock_wait_count(worker) == 0 && worker->lock_waits->published.len == 0)
+    struct range_worker_lock_waits *own = worker->lock_waits;
+    struct waits waits = {0};
+    struct buf encoded = {0};
+    if (range_pending_lock_wait_count(worker) == 0 && own->notes.count == 0 &&
+        own->published.len == 0)
         return;
-    encode_waits(&waits, &worker->lock_waits->behind_locks, &count);
-    encode_waits(&waits, &worker->lock_waits->behind_claims, &count);
+    arena_reset(&worker->arena);
+    add_notes(&waits, worker); /* first, since these are the waits that last */
+    add_requests(&waits, &own->behind_locks, false);
+    add_requests(&waits, &own->behind_claims, true);
+    encode_waits(&encoded, &waits);
+    idmap_done(&waits.lines);
+    memory_free(waits.items);
     mutex_lock(&worker->published_lock);
-    buf_done(&worker->lock_waits->published);
-    worker->lock_waits->published = waits;
+    buf_done(&own->published);
+    own->published = encoded;
     mutex_unlock(&worker->published_lock);
 }
 
@@ -57,16 +341,7 @@ void range_store_contention(struct range_store *store, range_contention_fn *each
     }
     struct decoder in = decoder_make(slice_from_buf(&waits));
     while (decoder_left(&in) > 0) {
-        struct range_contention wait = {.range_id = decode_varint(&in)};
-        struct txn_lock lock;
-        wait.waited_us = decode_varint(&in);
-        wait.reads = decode_u8(&in);
-        wait.waiter = decode_bytes(&in);
-        enum status status = txn_lock_decode_next(&in, &lock);
-        ASSERT(status == STATUS_OK); /* it was encoded here */
-        wait.key = lock.key;
-        wait.holder = slice_make(lock.id.bytes, sizeof(lock.id.bytes));
-        wait.anchor = lock.anchor;
+        const struct range_contention wait = decode_wait(&in);
         each(ctx, &wait);
     }
     buf_done(&waits);

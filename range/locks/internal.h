@@ -39,6 +39,7 @@ struct range_worker_lock_waits {
     struct range_announced announced[RANGE_ANNOUNCED_MAX]; /* a ring */
     uint32_t announced_total;
     struct list_node behind_locks, behind_claims; /* struct range_waiters */
+    struct idmap notes;   /* of requests that were sent back (contention.c) */
     struct buf published; /* for operators (contention.c); under worker->published_lock */
 };
 
@@ -46,6 +47,10 @@ struct range_worker_lock_waits {
 
 /* At each tick. */
 void range_contention_publish(struct range_worker *worker);
+/* A request that has waited is about to be sent back, and will come again. */
+void range_contention_note(const struct range_pending *pending);
+void range_contention_forget_claim(const struct range_replica *replica, struct slice key,
+                                   const struct txn_id *id);
 
 /* ---- orphans.c ---- */
 
@@ -65,6 +70,21 @@ bool range_locks_any_since(const struct range_store *store, struct slice start, 
 
 /* ---- update_locks.c ---- */
 
+/* The first claim of a key. Its slices are borrowed until the claims change. */
+struct range_claim_holder {
+    struct txn_id id;
+    struct slice request_id, client;
+    bool is_transaction; /* else it is a router's, for a write */
+    bool waits;          /* for another key */
+    uint64_t held_us;
+};
+
+/* False: the key has no claim. */
+bool range_update_locks_holder(const struct range_replica *replica, struct slice key,
+                               struct range_claim_holder *ret_holder);
+/* Of the claim with this id; likewise borrowed. Empty: not known. */
+struct slice range_update_locks_client(const struct range_replica *replica, struct slice key,
+                                       struct slice id);
 void range_update_locks_tick(struct range_worker *worker);
 /* Forgets all claims, and refuses who waits. */
 void range_update_locks_drop(struct range_replica *replica, enum range_reply_code code);

@@ -371,6 +371,7 @@ void range_lock_wait_tick(struct range_worker *worker) {
             if (worker->now_us < pending->since_us + RANGE_LOCK_PATIENCE_US &&
                 !is_out_of_time(pending))
                 continue;
+            range_contention_note(pending);
             range_lock_refuse(pending, range_item_bytes(pending->lock));
         }
         if (list_empty(&waiters->requests)) list_remove(&waiters->in_worker);

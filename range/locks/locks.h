@@ -18,6 +18,12 @@ void range_announced_note(struct range_replica *replica, const struct txn_part *
 const struct range_row **range_announced_read(const struct range_replica *replica,
                                               const struct range_request *request);
 
+/* ---- contention.c ---- */
+
+/* A command that has met a lock is back, and says whose it is (range/protocol/client_name.h). */
+void range_contention_name(const struct range_pending *command, struct slice client);
+void range_contention_done(struct range_worker *worker);
+
 /* ---- lock_room.c ---- */
 
 /* Whether the node has memory for the locks that the command may take. False: it is answered. */

@@ -20,6 +20,7 @@
 #include "base/memory.h"
 #include "range/inbox/inbox.h"
 #include "range/metrics.h"
+#include "range/protocol/claim_id.h"
 #include "range/requests/requests.h"
 #include "range/stats/stats.h"
 #include "txn/locks/fence.h"
@@ -33,18 +34,19 @@ struct claim {
     struct list_node in_expiring;
     struct txn_id id; /* of its attempt */
     uint64_t age, since_us, expires_us;
-    bool granted; /* it is the first, and its transaction was told */
+    uint64_t granted_us; /* if it is granted */
+    bool granted;        /* it is the first, and its transaction was told */
     bool blocked, for_write;
-    struct slice request_id; /* in `bytes` */
-    uint8_t bytes[TXN_REQUEST_ID_BYTES_MAX];
+    struct slice request_id, client; /* both in `bytes`; the client may be empty */
+    uint8_t bytes[];
 };
 
 /* ---- queues ---- */
 
 static struct txn_id id_of(const struct range_claim *asked) {
-    const uint64_t words[2] = {checksum64(asked->request_id), asked->age};
+    const struct range_claim_id own = range_claim_id_of(asked);
     struct txn_id id;
-    memcpy(id.bytes, words, sizeof(id.bytes));
+    memcpy(id.bytes, own.words, sizeof(id.bytes));
     return id;
 }
 
@@ -68,8 +70,9 @@ static struct claim *find_claim(const struct txn_wait_queue *queue, const struct
     return NULL;
 }
 
-static size_t claim_bytes(struct slice key) {
-    return sizeof(struct claim) + sizeof(struct txn_wait_queue) + key.len;
+static size_t claim_bytes(struct slice key, struct slice client) {
+    return sizeof(struct claim) + TXN_REQUEST_ID_BYTES_MAX + client.len +
+           sizeof(struct txn_wait_queue) + key.len;
 }
 
 /* Writes get half of it. One without a claim tries again, but a transaction would fail. */
@@ -85,29 +88,34 @@ static bool has_room_for(const struct range_store *store, const struct txn_wait_
 }
 
 static struct claim *add_claim(struct range_replica *replica, struct slice key,
-                               const struct range_claim *asked) {
+                               const struct range_request *request) {
+    const struct range_claim *asked = request->claim;
+    const struct slice client = request->client;
     struct range_replica_lock_waits *waits = replica->lock_waits;
     struct range_worker *worker = replica->worker;
-    struct claim *claim = MEMORY_NEW(struct claim);
+    struct claim *claim = memory_alloc(sizeof(*claim) + asked->request_id.len + client.len);
     *claim = (struct claim){.id = id_of(asked),
                             .age = asked->age,
                             .for_write = asked->for_write,
                             .since_us = worker->now_us,
-                            .request_id = {claim->bytes, asked->request_id.len}};
+                            .request_id = {claim->bytes, asked->request_id.len},
+                            .client = {claim->bytes + asked->request_id.len, client.len}};
     memcpy(claim->bytes, asked->request_id.data, asked->request_id.len);
+    if (client.len > 0) memcpy(claim->bytes + asked->request_id.len, client.data, client.len);
     list_init(&claim->in_expiring);
     txn_wait_join(&waits->claims, &claim->waiter, key,
                   (uint64_t)((int64_t)INT32_MAX - asked->priority));
     if (list_empty(&waits->behind_claims.in_worker))
         list_push_back(&worker->lock_waits->behind_claims, &waits->behind_claims.in_worker);
-    atomic_fetch_add(&worker->store->claim_bytes, claim_bytes(key));
+    atomic_fetch_add(&worker->store->claim_bytes, claim_bytes(key, client));
     metric_add(&metric_range_update_claims, 1);
     return claim;
 }
 
 static void remove_claim(struct range_replica *replica, struct claim *claim) {
     struct slice key = claim->waiter.queue->by_key.key;
-    atomic_fetch_sub(&replica->worker->store->claim_bytes, claim_bytes(key));
+    atomic_fetch_sub(&replica->worker->store->claim_bytes, claim_bytes(key, claim->client));
+    range_contention_forget_claim(replica, key, &claim->id);
     metric_add(&metric_range_update_claims, -1);
     /* wake() finds the next holder, after the writes that pass before it. */
     (void)txn_wait_leave(&replica->lock_waits->claims, &claim->waiter);
@@ -115,17 +123,23 @@ static void remove_claim(struct range_replica *replica, struct claim *claim) {
     memory_free(claim);
 }
 
+static void grant(const struct range_replica *replica, struct claim *claim) {
+    if (!claim->granted) claim->granted_us = replica->worker->now_us;
+    claim->granted = true;
+}
+
 /* Finds or makes the claim, and renews it. NULL: there is none, or no room for it. */
 static struct claim *touch(struct range_replica *replica, struct slice key,
-                           const struct range_claim *asked) {
+                           const struct range_request *request) {
+    const struct range_claim *asked = request->claim;
     const struct txn_id id = id_of(asked);
     const struct txn_wait_queue *queue = txn_wait_find(&replica->lock_waits->claims, key);
     struct claim *claim = find_claim(queue, &id);
     bool adds = asked->action == RANGE_CLAIM_ACQUIRE || asked->action == RANGE_CLAIM_RENEW;
     if (!claim && adds && has_room_for(replica->worker->store, queue, asked))
-        claim = add_claim(replica, key, asked);
+        claim = add_claim(replica, key, request);
     if (!claim) return NULL;
-    claim->granted = txn_waiter_holds(&claim->waiter);
+    if (txn_waiter_holds(&claim->waiter)) grant(replica, claim);
     claim->expires_us = replica->worker->now_us + RANGE_CLAIM_TTL_US;
     list_remove(&claim->in_expiring);
     list_push_back(&replica->lock_waits->expiring, &claim->in_expiring);
@@ -159,6 +173,7 @@ static void answer(struct range_pending *pending, enum range_claim_answer next) 
 
 static void send_back(struct range_pending *pending) {
     range_stalls_note_lock(pending->replica, range_item_bytes(pending->lock), STALL_UPDATE_LOCK);
+    range_contention_note(pending);
     if (pending->state == RANGE_PENDING_CLAIM) {
         answer(pending, RANGE_CLAIM_WAITING);
         return;
@@ -219,7 +234,7 @@ static void wake(struct range_replica *replica) {
             write_again(pending);
         } else if (claims && holder &&
                    slice_equal(pending->bytes, slice_make(&holder->id, sizeof(holder->id)))) {
-            holder->granted = true;
+            grant(replica, holder);
             answer(pending, RANGE_CLAIM_HELD);
         } else if (replica->worker->now_us >= pending->admitted_us + patience_us(pending) ||
                    (!claims && range_pending_near_deadline(pending))) {
@@ -257,7 +272,7 @@ static void wait_or_give_way(struct range_pending *pending, const struct claim *
 static void acquire(struct range_pending *pending, const struct range_request *request) {
     for (; pending->position < request->key_count; pending->position++) {
         const struct claim *claim =
-            touch(pending->replica, request->keys[pending->position], request->claim);
+            touch(pending->replica, request->keys[pending->position], request);
         if (claim && claim->granted) continue;
         if (claim)
             wait_or_give_way(pending, claim, request->claim->holds_others);
@@ -277,7 +292,7 @@ void range_update_locks_claim(struct range_pending *pending, const struct range_
         return;
     }
     for (uint32_t i = 0; i < request->key_count; i++) {
-        struct claim *claim = touch(replica, request->keys[i], request->claim);
+        struct claim *claim = touch(replica, request->keys[i], request);
         if (!claim || action == RANGE_CLAIM_RENEW) continue;
         claim->blocked = action == RANGE_CLAIM_BLOCKED;
         if (action == RANGE_CLAIM_RELEASE) remove_claim(replica, claim);
@@ -314,10 +329,39 @@ void range_update_locks_write(struct range_pending *pending, const struct txn_co
     const struct claim *holder = find_obstacle(pending->replica, command);
     pending->state = holder ? RANGE_PENDING_LOCKED_COMMAND : RANGE_PENDING_WAITING;
     pending->since_us = pending->replica->worker->now_us;
+    pending->has_claims = holder && (command->part || command->op_count > 1);
     if (!holder)
         range_propose_enqueue(pending);
     else
         wait(pending, holder, !command->part && !range_pending_near_deadline(pending));
+}
+
+/* ---- for operators ---- */
+
+bool range_update_locks_holder(const struct range_replica *replica, struct slice key,
+                               struct range_claim_holder *ret_holder) {
+    const struct txn_wait_queue *queue = txn_wait_find(&replica->lock_waits->claims, key);
+    if (!queue) return false;
+    const struct claim *claim = holder_of(queue);
+    const uint64_t now_us = replica->worker->now_us;
+    *ret_holder = (struct range_claim_holder){
+        .id = claim->id,
+        .request_id = claim->request_id,
+        .client = claim->client,
+        .is_transaction = !claim->for_write,
+        .waits = claim->blocked,
+        .held_us = claim->granted && claim->granted_us < now_us ? now_us - claim->granted_us : 0};
+    return true;
+}
+
+struct slice range_update_locks_client(const struct range_replica *replica, struct slice key,
+                                       struct slice id) {
+    struct txn_id wanted;
+    ASSERT_CMP(id.len, ==, sizeof(wanted.bytes));
+    memcpy(wanted.bytes, id.data, id.len);
+    const struct claim *claim =
+        find_claim(txn_wait_find(&replica->lock_waits->claims, key), &wanted);
+    return claim ? claim->client : SLICE_EMPTY;
 }
 
 /* ---- with time, and with the life of the replica ---- */

@@ -25,7 +25,8 @@
  *   SIGNAL    see congestion.h; the range id and the epoch are ignored
  *
  * Options: bit 0 with_meta, bit 1 count_only, bit 2 reserved. From cluster version 6, bit 7 says
- * that the body is folded (txn/reserved/short_form.h). Released routers never send that.
+ * that the body is folded (txn/reserved/short_form.h). Released routers never send that. From
+ * cluster version 8, bit 6 says that a client's name follows (client_name.h).
  *
  * The length before a call is a fixed u32, because it is filled in after the call was written in
  * place. */
@@ -34,10 +35,12 @@
 #include "base/access/access.h"
 #include "base/assert.h"
 #include "range/protocol/call.h"
+#include "range/protocol/client_name.h"
 #include "txn/reserved/short_form.h"
 
 #define KIND_HAS_USER 0x80u
 #define OPTION_SHORT_KEYS 0x80U
+#define OPTION_CLIENT 0x40U
 #define SCAN_REVERSE 1u
 #define SCAN_KEYS_ONLY 2u
 #define MODE_MAX_AGE 0x80u
@@ -101,7 +104,8 @@ static uint8_t options_of(const struct range_request *request) {
 }
 
 static void encode_head(struct buf *frame, const struct range_request *request) {
-    uint8_t options = options_of(request) | (request->short_keys ? OPTION_SHORT_KEYS : 0);
+    uint8_t options = options_of(request) | (request->short_keys ? OPTION_SHORT_KEYS : 0) |
+                      (request->client.len > 0 ? OPTION_CLIENT : 0);
     encode_varint(frame, request->call_id);
     encode_u8(frame, (uint8_t)(request->kind | (request->user.len > 0 ? KIND_HAS_USER : 0) |
                                (options ? KIND_HAS_OPTIONS : 0)));
@@ -111,6 +115,7 @@ static void encode_head(struct buf *frame, const struct range_request *request) 
     encode_varint(frame, request->timeout_us);
     if (request->user.len > 0) encode_bytes(frame, request->user);
     if (options) encode_u8(frame, options);
+    if (request->client.len > 0) encode_bytes(frame, request->client);
 }
 
 void range_request_encode(struct buf *frame, const struct range_request *request) {
@@ -304,11 +309,15 @@ static void decode_request_options(struct decoder *in, struct range_request *req
     request->kind &= ~KIND_HAS_OPTIONS;
     uint8_t allowed = options_allowed(request->kind);
     if (allowed == 0) return; /* an unknown kind */
-    uint8_t options = decode_options(in, allowed | OPTION_SHORT_KEYS);
+    uint8_t options = decode_options(in, allowed | OPTION_SHORT_KEYS | OPTION_CLIENT);
     request->short_keys = options & OPTION_SHORT_KEYS;
     request->with_meta = options & OPTION_META;
     request->count_only = options & OPTION_COUNT_ONLY;
     request->reserved = options & OPTION_RESERVED;
+    if (!(options & OPTION_CLIENT)) return;
+    request->client = decode_bytes(in);
+    if (request->client.len == 0 || request->client.len > RANGE_CLIENT_NAME_BYTES_MAX)
+        in->failed = true;
 }
 
 enum status range_request_decode(struct slice call, struct arena *arena,

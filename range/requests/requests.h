@@ -53,6 +53,7 @@ struct range_pending {
     bool quorum;           /* READ: a ReadIndex whatever the lease says */
     bool minds_read_locks; /* READ: it exports records, so locks for reading delay it too */
     bool holds_nothing;    /* CLAIM: of a transaction that has no lock for update yet */
+    bool has_claims; /* LOCKED_COMMAND: its router claims its keys, and those claims are shown */
     bool may_piggyback, piggybacks; /* WAITING: by its kind; by its time of arrival too */
     bool passes;       /* WAITING: a transaction's step, or it has waited for a key already */
     bool may_defer;    /* WAITING: nobody waits for it, so it needs no entry of its own */

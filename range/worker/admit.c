@@ -312,6 +312,7 @@ static void admit_write(struct admission *call) {
     pending->passes = is_step;
     pending->may_defer = may_defer(call->replica, command.part);
     range_lock_room_reserve(pending, &command);
+    if (call->request.client.len > 0) range_contention_name(pending, call->request.client);
     if (call->replica->lock_waits->claims.queues.count > 0)
         range_update_locks_write(pending, &command);
     else if (!command.part || !range_lock_wait_in_line(pending, &command))

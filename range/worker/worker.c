@@ -160,7 +160,7 @@ void range_worker_free(struct range_worker *worker) {
     memory_free(worker->applying->held_jobs);
     memory_free(worker->liveness->heard);
     memory_free(worker->liveness->targets.items);
-    buf_done(&worker->lock_waits->published);
+    range_contention_done(worker);
     range_positions_done(&worker->applying->positions);
     range_stages_done(worker->stages);
     range_stalls_done(worker);

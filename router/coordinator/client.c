@@ -49,7 +49,8 @@ void coordinator_client_claim_keys(struct coordinator_client *client) {
     const struct router_refused_write write = {.command = call->command,
                                                .age = call->age,
                                                .begun_us = call->begun_us,
-                                               .one_range = router_call_part(call)->fits};
+                                               .one_range = router_call_part(call)->fits,
+                                               .account = call->admittance.account};
     router_key_wait_claim(&client->coordinator->key_waits, &client->key_wait, &write);
 }
 

@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "range/protocol/client_name.h"
 
 #define ARENA_BLOCK_BYTES 1024u
 
@@ -120,6 +121,8 @@ static void begin_claims(struct router_key_waits *waits, struct router_key_wait 
         .age = wait->gave_way ? 0 : write->begun_us,
         .request_id = slice_make(claims->id, sizeof(claims->id))};
     arena_init(&claims->arena, ARENA_BLOCK_BYTES);
+    claims->set.claim.client =
+        range_client_name_encode(account_caller(write->account), &claims->arena);
     for (uint32_t i = 0; i < command->op_count; i++)
         if (!router_lock_set_want(&claims->set, &claims->arena, command->ops[i].key)) break;
     wait->claims = claims;

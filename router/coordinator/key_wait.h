@@ -51,6 +51,7 @@ struct router_refused_write {
     struct slice command; /* encoded */
     uint64_t age, begun_us;
     bool one_range;
+    const struct account *account; /* names its client; may be NULL */
 };
 
 /* A lock for update has refused the write. */

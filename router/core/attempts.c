@@ -1,5 +1,6 @@
 /* An attempt of a part: how it is encoded for a node, and how long its answer is waited for. */
 #include "base/numbers.h"
+#include "range/protocol/client_name.h"
 #include "router/core/operations.h"
 #include "txn/reserved.h"
 
@@ -81,11 +82,26 @@ static bool wants_short_keys(const struct router *router, const struct range_req
     return request->kind == RANGE_EXPORT;
 }
 
+/* Operators ask who holds a lock and who waits for it, so other requests are spared the bytes. */
+static struct slice client_of(const struct router_part *part) {
+    const struct router_call *call = part->call;
+    const struct range_claim *claim = call->op == ROUTER_GET ? call->claim : NULL;
+    bool may_lock =
+        claim && (claim->action == RANGE_CLAIM_ACQUIRE || claim->action == RANGE_CLAIM_RENEW);
+    if ((!may_lock && part->locks_met == 0) ||
+        !feature_is_on(FEATURE_ACTIVITY, call->router->cluster_version))
+        return SLICE_EMPTY;
+    if (claim && claim->for_write) return claim->client;
+    return range_client_name_encode(account_caller(call->admittance.account),
+                                    &call->router->scratch);
+}
+
 static void encode_attempt(struct router_part *part, const struct route *route, struct buf *frame) {
     const struct router_call *call = part->call;
     struct range_request request = {.call_id = part->attempt.id,
                                     .kind = router_request_kind(call->op),
                                     .user = call->user,
+                                    .client = client_of(part),
                                     .range_id = route->descriptor.range_id,
                                     .epoch = route->descriptor.epoch,
                                     .timeout_us = node_timeout_us(call),

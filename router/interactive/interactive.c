@@ -97,6 +97,18 @@ enum router_txn_state router_txn_state_of_failure(enum router_code code) {
     return code == ROUTER_DENIED ? ROUTER_TXN_DENIED : ROUTER_TXN_UNAVAILABLE;
 }
 
+static bool is_server_end(enum reason reason) {
+    return reason == REASON_ENDED || reason == REASON_IDLE;
+}
+
+void router_txn_note_ended(struct router_txn *txn, enum reason reason, struct slice text) {
+    ASSERT(is_server_end(reason));
+    ASSERT_CMP(txn->call, ==, CALL_NONE);
+    if (!is_open(txn)) return;
+    txn->outcome.ended = reason;
+    end(txn, ROUTER_TXN_INVALID, text);
+}
+
 /* Every step begins with this. */
 static bool goes_on(struct router_txn *txn) {
     ASSERT_CMP(txn->call, ==, CALL_NONE);
@@ -181,7 +193,9 @@ struct router_txn_view router_txn_view(const struct router_txn *txn) {
                                     .deadline_us = txn->deadline_us,
                                     .savepoint = txn->writes.serial,
                                     .memory_bytes = sizeof(*txn) + txn->arena.used_bytes +
-                                                    txn->call_arena.used_bytes};
+                                                    txn->call_arena.used_bytes,
+                                    .lock_keys = txn->locks.keys,
+                                    .lock_count = txn->locks.count};
 }
 
 /* The transaction may be gone when this returns. */
@@ -321,13 +335,15 @@ static struct router_reply reply_of_ended(const struct router_txn *txn) {
     bool late = txn->outcome.state == ROUTER_TXN_DEADLINE;
     struct slice text = txn->outcome.text;
     if (text.len == 0) text = SLICE_LITERAL("the transaction is over; begin another one");
-    return (struct router_reply){.code = late ? ROUTER_TIMEOUT : ROUTER_INVALID, .text = text};
+    return (struct router_reply){
+        .code = late ? ROUTER_TIMEOUT : ROUTER_INVALID, .reason = txn->outcome.ended, .text = text};
 }
 
 static void take_read(struct router_txn *txn, const struct router_reply *stored) {
     struct router_reply reply = *stored;
     struct arena arena = txn->call_arena; /* the callback may begin the next read */
     arena_init(&txn->call_arena, ARENA_BLOCK_BYTES);
+    if (is_server_end(stored->reason)) router_txn_note_ended(txn, stored->reason, stored->text);
     if (stored->code == ROUTER_OK) {
         if (txn->start_ts == 0 || (txn->under_lock && !txn->pinned)) txn->start_ts = stored->as_of;
         router_buffer_overlay(&txn->writes, &txn->read, &arena, &reply);
@@ -462,9 +478,10 @@ static void on_acquired(void *ctx, const struct router_reply *reply) {
         return;
     }
     uint64_t now_us = txn->port.now_us(txn->port.ctx);
+    if (is_server_end(reply->reason)) router_txn_note_ended(txn, reply->reason, reply->text);
     /* A router tells of a deadline a little before it. */
-    if (now_us >= txn->deadline_us ||
-        (reply->code == ROUTER_TIMEOUT && now_us + RANGE_CLAIM_RENEW_US >= txn->deadline_us))
+    else if (now_us >= txn->deadline_us ||
+             (reply->code == ROUTER_TIMEOUT && now_us + RANGE_CLAIM_RENEW_US >= txn->deadline_us))
         end_waiting(txn, ROUTER_TXN_DEADLINE, why_late(txn, reply));
     else if (reply->code != ROUTER_OK)
         end_waiting(txn, router_txn_state_of_failure(reply->code), reply->text);
@@ -709,7 +726,10 @@ static void on_commit(void *ctx, const struct router_reply *reply) {
     struct router_txn *txn = ctx;
     enum router_code code = reply->code;
     if (!take_answer(txn)) return;
-    if (code == ROUTER_INVALID && txn->has_shortcuts) { /* an older router may have taken over */
+    if (is_server_end(reply->reason)) {
+        router_txn_note_ended(txn, reply->reason, reply->text);
+    } else if (code == ROUTER_INVALID &&
+               txn->has_shortcuts) { /* an older router may have taken over */
         txn->has_shortcuts = false;
         send_commit(txn);
         return;

@@ -85,6 +85,9 @@ struct router_txn_view {
     uint64_t deadline_us;
     uint64_t savepoint; /* names the present for router_txn_roll_back_to */
     size_t memory_bytes;
+    /* The keys that it has locked for update, then those that it waits for; until its next step. */
+    const struct slice *lock_keys;
+    uint32_t lock_count;
 };
 
 /* The port is copied. With bad options the transaction is INVALID from the start. */
@@ -108,6 +111,8 @@ void router_txn_lock(struct router_txn *txn, const struct router_request *reques
  * RANGE_CLAIM_RENEW_US. No keys: it holds none. The keys stay as they are until it is freed, the
  * claim until the next call. */
 struct router_request router_txn_renewal(struct router_txn *txn);
+/* A server has refused its renewal for REASON_ENDED or REASON_IDLE, which ends it if it is open. */
+void router_txn_note_ended(struct router_txn *txn, enum reason reason, struct slice text);
 /* Buffers a copy. Inserts and bounds are judged at the commit. A write that cannot be taken ends
  * the transaction, so that no commit is without it. */
 void router_txn_write(struct router_txn *txn, const struct txn_op *op);

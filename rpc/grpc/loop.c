@@ -24,6 +24,7 @@
 #include "base/telemetry/process.h"
 #include "rpc/grpc/client_name.h"
 #include "rpc/grpc/core.h"
+#include "rpc/grpc/loop_activities.h"
 #include "rpc/grpc/server/first_loop.h"
 #include "rpc/limits.h"
 #include "rpc/link/other_protocol.h"
@@ -52,7 +53,8 @@ struct rpc_loop {
     struct list_node *next_hook; /* cursor of the running walk, so that a hook may remove others */
     size_t held;                 /* rpc_loop_hold minus rpc_loop_release */
     bool in_turn;
-    struct rpc_tls *tls; /* owned; NULL: plaintext */
+    struct rpc_tls *tls;                   /* owned; NULL: plaintext */
+    struct rpc_activity_table *activities; /* borrowed; NULL: none */
     struct rpc_other_protocols other_protocols;
     struct caller self; /* only its name is set */
 };
@@ -140,6 +142,14 @@ void rpc_loop_take_tls(struct rpc_loop *loop, struct rpc_tls *tls) {
     ASSERT(!loop->tls);
     loop->tls = tls;
     if (tls) rpc_tls_watch(tls, loop);
+}
+
+void rpc_loop_set_activities(struct rpc_loop *loop, struct rpc_activity_table *table) {
+    loop->activities = table;
+}
+
+struct rpc_activity_table *rpc_loop_activities(const struct rpc_loop *loop) {
+    return loop->activities;
 }
 
 struct rpc_tls *rpc_loop_tls(const struct rpc_loop *loop) {

@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/telemetry/metrics.h"
+#include "flotilla/v1/activity.pb-c.h"
 #include "flotilla/v1/auth.pb-c.h"
 #include "flotilla/v1/kv.pb-c.h"
 #include "flotilla/v1/ledger.pb-c.h"
@@ -16,6 +17,7 @@
 #include "range/limits.h"
 #include "router/statement.h"
 #include "router/watch.h"
+#include "rpc/activity/table.h"
 #include "rpc/grpc/server/timing.h"
 #include "rpc/grpc/wire.h"
 #include "rpc/limits.h"
@@ -57,6 +59,7 @@
     (RANGE_OPERATIONS * RANGE_ACTIVITY_KEYS_MAX + METRIC_HISTOGRAM_BUCKETS + \
      RANGE_SLOW_WRITES_MAX * (1 + RANGE_SLOW_STAGES) + RPC_LOCK_WAITS_MAX +  \
      CLIENT_WRITES_ELEMENTS)
+#define LISTED_ELEMENTS (RPC_ACTIVITY_PAGE_MAX * (2 + RPC_ACTIVITY_KEYS_MAX))
 /* Transfers with their legs, guards and operations; or a page of records or entries. */
 #define LEDGER_ELEMENTS (LEDGER_BATCH_MAX * 32u + WRITE_ELEMENTS)
 #define LEDGER_FIELDS (LEDGER_ELEMENTS * PART_FIELDS)
@@ -157,11 +160,16 @@
     X(report_router_request, SMALL_BYTES, METRIC_HISTOGRAM_BUCKETS,                                \
       METRIC_HISTOGRAM_BUCKETS + SLACK)                                                            \
     X(client_writes, SMALL_BYTES, CLIENT_WRITES_ELEMENTS, 8 * CLIENT_WRITES_ELEMENTS)              \
+    X(report_router_response, SMALL_BYTES, 0, SLACK)                                               \
     X(etcd_gateway, SMALL_BYTES, 0, SLACK)                                                         \
     X(report_gateway_response, 2 * SMALL_BYTES, PLACEMENT_GATEWAYS_MAX + SLACK,                    \
       4 * PLACEMENT_GATEWAYS_MAX)                                                                  \
     X(take_activity_request, SMALL_BYTES, 0, SLACK)                                                \
     X(take_activity_response, 4 * SMALL_BYTES, ACTIVITY_ELEMENTS, 8 * ACTIVITY_ELEMENTS)           \
+    X(list_activity_request, SMALL_BYTES, 0, SLACK)                                                \
+    X(list_activity_response, RPC_MESSAGE_BYTES_MAX, LISTED_ELEMENTS, 8 * LISTED_ELEMENTS)         \
+    X(end_activity_request, SMALL_BYTES, 2 * RPC_ACTIVITY_ENDS_MAX + SLACK, 4 * SLACK)             \
+    X(end_activity_response, SMALL_BYTES, RPC_ACTIVITY_ENDS_MAX + SLACK, 4 * SLACK)                \
     X(maintain_request, SMALL_BYTES, 0, SLACK)                                                     \
     X(maintain_response, RPC_MESSAGE_BYTES_MAX, 0, SLACK)                                          \
     X(status_request, SMALL_BYTES, 0, SLACK)                                                       \

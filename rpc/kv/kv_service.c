@@ -10,6 +10,7 @@
 #include "base/memory.h"
 #include "leases/recent_holds.h"
 #include "rpc/grpc/server/timing.h"
+#include "rpc/kv/call_series.h"
 #include "rpc/kv/hinter.h"
 #include "rpc/kv/intake.h"
 #include "rpc/kv/kv_messages.h"
@@ -318,7 +319,7 @@ static void submit(const struct kv_caller *caller, struct router_request *reques
                    uint64_t timeout_us, struct pending *pending, uint64_t now_us) {
     if (timeout_us > KV_TIMEOUT_US_MAX) timeout_us = KV_TIMEOUT_US_MAX;
     if (timeout_us > 0) request->deadline_us = now_us + timeout_us;
-    kv_access_submit(caller, request, on_done, pending);
+    kv_series_submit(caller, request, on_done, pending);
 }
 
 static void on_unary(void *ctx, struct rpc_call *call, struct slice request_bytes) {

@@ -8,17 +8,22 @@
  *
  * The session renews the locks for update while its client's connection shows life. A silent client
  * loses them, but may only be late: its transaction stays open, and the locks are claimed again
- * when it is heard. The commit's guards decide whether that was in time. */
+ * when it is heard. The commit's guards decide whether that was in time.
+ *
+ * An operator, or the bound on idle locks, may end any state but BUSY with the commit. */
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/numbers.h"
 #include "base/prng.h"
 #include "leases/write.h"
 #include "router/interactive/interactive.h"
+#include "rpc/activity/table.h"
 #include "rpc/grpc/server/silence.h"
 #include "rpc/grpc/server/timing.h"
+#include "rpc/kv/call_series.h"
 #include "rpc/kv/kv_messages.h"
 #include "rpc/kv/service_internal.h"
 #include "rpc/limits.h"
@@ -56,10 +61,12 @@ struct session {
     struct rpc_timer timer;
     struct rpc_timer renewal; /* runs from its first lock on, or with heartbeats from its begin */
     bool locks;
-    bool awaits_lock;  /* BUSY with a read for update */
-    bool commits;      /* BUSY with the commit */
-    bool released;     /* its locks, because the client is silent */
-    uint64_t heard_us; /* the client's last message */
+    bool awaits_lock;             /* BUSY with a read for update */
+    bool commits;                 /* BUSY with the commit */
+    bool released;                /* its locks, because the client is silent */
+    uint64_t heard_us;            /* the client's last message */
+    uint64_t answered_us;         /* its last step */
+    struct rpc_activity activity; /* IDLE, BUSY */
     struct rpc_silence silence;
     struct rpc_timing timing; /* of the step that awaits its answer; else UNTIMED */
     kv_request_case read_case;
@@ -86,6 +93,7 @@ static Flotilla__V1__Outcome *write_outcome(struct arena *arena,
     message->steps_differed = outcome->steps_differed;
     message->lease_ended = outcome->lease_ended;
     message->standby = outcome->met_standby;
+    message->ended = (Flotilla__V1__Reason)outcome->ended;
     return message;
 }
 
@@ -136,7 +144,9 @@ static void answer(struct session *session, const struct router_txn_outcome *out
         rpc_stream_close(session->stream, RPC_CANCELLED, "the client does not read its answers");
     session->awaits_lock = false;
     session->state = sent && outcome->state == ROUTER_TXN_OPEN ? IDLE : OVER;
+    session->answered_us = rpc_loop_now_us(session->service->backend.loop);
     if (session->state == OVER) {
+        rpc_activity_leave(&session->activity);
         router_txn_free(session->txn);
         session->txn = NULL;
     }
@@ -158,6 +168,45 @@ static void on_read(void *ctx, const struct router_reply *reply) {
 
 static void on_committed(void *ctx, const struct router_txn_outcome *outcome) {
     answer(ctx, outcome, NULL);
+}
+
+/* ---- operators ---- */
+
+static void look(const struct rpc_activity *activity, struct rpc_activity_view *view) {
+    const struct session *session = CONTAINER_OF(activity, struct session, activity);
+    const struct router_txn_view txn = router_txn_view(session->txn);
+    if (session->commits)
+        view->state = RPC_ACTIVITY_COMMITTING;
+    else if (session->state == BUSY)
+        view->state = session->awaits_lock ? RPC_ACTIVITY_WAITING : RPC_ACTIVITY_ACTIVE;
+    view->idle_since_us = session->answered_us;
+    for (uint32_t i = 0; i < min_u64(txn.lock_count, RPC_ACTIVITY_KEYS_MAX); i++)
+        view->keys[i].start = txn.lock_keys[i];
+    view->key_count = txn.lock_count;
+}
+
+static void end_for(struct session *session, enum reason reason) {
+    ASSERT(session->txn && !session->commits);
+    const struct router_txn_outcome outcome = {
+        .state = ROUTER_TXN_INVALID,
+        .text = slice_from_text(rpc_activity_end_text(RPC_ACTIVITY_TRANSACTION, reason)),
+        .ended = reason};
+    answer(session, &outcome, NULL);
+}
+
+static void end_for_operator(struct rpc_activity *activity) {
+    end_for(CONTAINER_OF(activity, struct session, activity), REASON_ENDED);
+}
+
+static const struct rpc_activity_type activity_type = {RPC_ACTIVITY_TRANSACTION, .look = look,
+                                                       .end = end_for_operator};
+
+static bool is_idle_for_too_long(const struct session *session) {
+    struct rpc_loop *loop = session->service->backend.loop;
+    const uint64_t timeout_us = rpc_activity_idle_timeout_us(loop);
+    return timeout_us > 0 && session->state == IDLE &&
+           router_txn_view(session->txn).lock_count > 0 &&
+           rpc_loop_now_us(loop) >= session->answered_us + timeout_us;
 }
 
 /* ---- steps ---- */
@@ -191,7 +240,11 @@ static void begin(struct session *session, const Flotilla__V1__Begin *message) {
         options.request_id = slice_from_text(fresh);
         options.fresh_id = true;
     }
+    options.age = session->heard_us;
     session->txn = router_txn_new(&session->port, &options);
+    rpc_activity_enter(&session->activity, &activity_type,
+                       kv_activity_id_of_attempt(&session->caller, options.request_id, options.age),
+                       session->service->backend.loop, session->stream);
     if (rpc_stream_peer(session->stream)->heartbeats == RPC_HEARTBEATS_ALWAYS) renew_later(session);
     answer(session, NULL, NULL);
 }
@@ -245,6 +298,9 @@ static void on_renewal(struct rpc_timer *timer) {
     renew_later(session);
     if (!session->locks) {
         send_heartbeat(session);
+    } else if (is_idle_for_too_long(session)) {
+        rpc_activity_log_end(&session->activity, REASON_IDLE);
+        end_for(session, REASON_IDLE);
     } else if (session->commits || !is_silent(session)) {
         session->released = false;
         send_heartbeat(session);
@@ -399,6 +455,7 @@ static void on_close(void *ctx, struct rpc_stream *stream, const struct rpc_stat
     end_timing(session, RPC_OUTCOME_FAILED);
     rpc_timer_stop(session->service->backend.loop, &session->timer);
     rpc_timer_stop(session->service->backend.loop, &session->renewal);
+    rpc_activity_leave(&session->activity);
     router_txn_free(session->txn);
     session->service->count--;
     account_release(rpc_stream_account(stream), ACCOUNT_STATE, session->bytes);

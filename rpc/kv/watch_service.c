@@ -2,6 +2,7 @@
 #include "base/memory.h"
 #include "base/numbers.h"
 #include "router/watch.h"
+#include "rpc/activity/table.h"
 #include "rpc/kv/kv_messages.h"
 #include "rpc/kv/kv_service.h"
 #include "rpc/kv/service_internal.h"
@@ -33,6 +34,8 @@ struct watcher {
     size_t held_back_bytes;     /* charged for the events that an ordered watch holds back */
     size_t state_bytes;         /* charged for its intervals and pieces */
     struct watch_ticket ticket;
+    struct rpc_activity activity;
+    uint64_t told_us; /* when it began, or was last sent events */
     /* ---- permissions ---- */
     struct kv_caller caller;
     struct arena arena; /* of the intervals */
@@ -70,6 +73,7 @@ static void send_events(struct watcher *watcher, const struct range_event *event
     arena_reset(arena);
     response.progress = progress;
     response.n_events = count;
+    if (count > 0) watcher->told_us = rpc_loop_now_us(watcher->service->backend.loop);
     response.events = ARENA_NEW_ARRAY(arena, Flotilla__V1__Event *, count);
     for (uint32_t i = 0; i < count; i++)
         response.events[i] = write_event(arena, &events[i]);
@@ -224,6 +228,29 @@ static void on_policy_timer(struct rpc_timer *timer) {
     (void)authorize(CONTAINER_OF(timer, struct watcher, policy_timer)); /* on_close follows */
 }
 
+/* ---- operators ---- */
+
+static void look(const struct rpc_activity *activity, struct rpc_activity_view *view) {
+    const struct watcher *watcher = CONTAINER_OF(activity, struct watcher, activity);
+    view->idle_since_us = watcher->told_us;
+    for (uint32_t i = 0; i < min_u64(watcher->interval_count, RPC_ACTIVITY_KEYS_MAX); i++)
+        view->keys[i] =
+            (struct rpc_activity_key){watcher->intervals[i].start, watcher->intervals[i].end, true};
+    view->key_count = watcher->interval_count;
+}
+
+/* Its work stops now, although a client that does not read keeps the stream open. */
+static void end_for_operator(struct rpc_activity *activity) {
+    struct watcher *watcher = CONTAINER_OF(activity, struct watcher, activity);
+    rpc_activity_end_stream(activity, watcher->stream);
+    rpc_timer_stop(watcher->service->backend.loop, &watcher->timer);
+    router_watch_free(watcher->watch);
+    watcher->watch = NULL;
+}
+
+static const struct rpc_activity_type activity_type = {RPC_ACTIVITY_WATCH, .look = look,
+                                                       .end = end_for_operator};
+
 /* ---- the stream ---- */
 
 static const char *check(const Flotilla__V1__WatchRequest *request) {
@@ -269,6 +296,9 @@ static void begin(struct watcher *watcher, const Flotilla__V1__WatchRequest *req
     }
     keep_intervals(watcher, request);
     if (!authorize(watcher)) return;
+    watcher->told_us = rpc_loop_now_us(service->backend.loop);
+    rpc_activity_enter(&watcher->activity, &activity_type, 0, service->backend.loop,
+                       watcher->stream);
     watcher->watch =
         router_watch_new(service->backend.router, watcher->intervals, watcher->interval_count,
                          request->after > 0 ? request->after : RANGE_WATCH_FROM_NOW,
@@ -309,6 +339,7 @@ static void on_close(void *ctx, struct rpc_stream *stream, const struct rpc_stat
     struct watcher *watcher = ctx;
     rpc_timer_stop(watcher->service->backend.loop, &watcher->timer);
     rpc_timer_stop(watcher->service->backend.loop, &watcher->policy_timer);
+    rpc_activity_leave(&watcher->activity);
     router_watch_free(watcher->watch);
     watch_ticket_done(&watcher->ticket);
     account_release(rpc_stream_account(stream), ACCOUNT_EVENTS, watcher->held_back_bytes);

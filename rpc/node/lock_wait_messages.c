@@ -1,5 +1,7 @@
 #include "rpc/node/lock_wait_messages.h"
 
+#include "rpc/activity/names.h"
+
 Flotilla__V1__LockWait *rpc_lock_wait_to_proto(struct arena *arena,
                                                const struct range_contention *from) {
     Flotilla__V1__LockWait *wait = arena_alloc(arena, sizeof(*wait));
@@ -11,6 +13,12 @@ Flotilla__V1__LockWait *rpc_lock_wait_to_proto(struct arena *arena,
     wait->key = rpc_bytes_from_slice(arena_copy(arena, from->key));
     wait->holder = rpc_bytes_from_slice(arena_copy(arena, from->holder));
     wait->anchor = rpc_bytes_from_slice(arena_copy(arena, from->anchor));
+    wait->waiter_client = rpc_caller_to_proto(arena, &from->waiter_client);
+    wait->holder_client = rpc_caller_to_proto(arena, &from->holder_client);
+    wait->for_update = from->for_update;
+    wait->holder_waits = from->holder_waits;
+    wait->held_us = from->held_us;
+    wait->key_waiters = from->key_waiters;
     return wait;
 }
 
@@ -21,7 +29,13 @@ struct range_contention rpc_lock_wait_from_proto(const Flotilla__V1__LockWait *f
                                      .waiter = rpc_slice_from_bytes(from->waiter),
                                      .key = rpc_slice_from_bytes(from->key),
                                      .holder = rpc_slice_from_bytes(from->holder),
-                                     .anchor = rpc_slice_from_bytes(from->anchor)};
+                                     .anchor = rpc_slice_from_bytes(from->anchor),
+                                     .waiter_client = rpc_caller_from_proto(from->waiter_client),
+                                     .holder_client = rpc_caller_from_proto(from->holder_client),
+                                     .for_update = from->for_update,
+                                     .holder_waits = from->holder_waits,
+                                     .held_us = from->held_us,
+                                     .key_waiters = from->key_waiters};
 }
 
 static void keep(void *ctx, const struct range_contention *wait) {

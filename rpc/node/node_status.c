@@ -174,6 +174,11 @@ static void answer_in_full(struct rpc_node *node, struct answer *answer,
     if (store) range_store_status(store, add_replica, answer);
     response->n_replicas = answer->count;
     response->replicas = answer->replicas;
+}
+
+static void add_waits(struct rpc_node *node, struct answer *answer,
+                      Flotilla__V1__StatusResponse *response) {
+    struct range_store *store = atomic_load(&node->store);
     if (store) range_store_contention(store, add_wait, answer);
     response->n_lock_waits = answer->wait_count;
     response->lock_waits = answer->waits;
@@ -199,6 +204,7 @@ void rpc_node_answer_status(void *ctx, struct rpc_call *call, struct slice reque
         add_limits(node, &answer.arena, &response);
         add_clients(node, &answer.arena, &response);
         rpc_node_add_lags(node, &answer.arena, &response);
+        add_waits(node, &answer, &response);
         add_other_protocol(node, &answer.arena, &response);
         if (!asked->brief) answer_in_full(node, &answer, &response, &text);
         rpc_call_reply_message(call, &response.base);

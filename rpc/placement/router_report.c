@@ -5,10 +5,12 @@
 #include "base/telemetry/process.h"
 #include "router/metrics.h"
 #include "router/router.h"
+#include "rpc/activity/table.h"
 #include "rpc/limits.h"
 #include "rpc/metrics.h"
 #include "rpc/node/client_writes.h"
 #include "rpc/placement/placement_client_internal.h"
+#include "rpc/security/tls/loopback.h"
 
 #define METHOD PLACEMENT_METHOD("ReportRouter")
 #define PAUSE_US 1000000u
@@ -31,6 +33,12 @@ static struct rpc_router_counts totals_now(struct process_usage usage) {
 static void answered(void *ctx, const struct rpc_status *status, struct slice response) {
     struct rpc_router_reporter *reporter = ctx;
     if (status->code == RPC_UNIMPLEMENTED) reporter->reports_to_skip = SKIPPED_FOR_OLDER_MEMBER;
+    struct rpc_status seen = *status;
+    struct arena arena = {0};
+    const Flotilla__V1__ReportRouterResponse *answer = rpc_response_unpack(
+        &seen, &arena, &flotilla__v1__report_router_response__descriptor, response);
+    if (answer) rpc_activity_set_idle_timeout(reporter->loop, answer->idle_lock_timeout_ms);
+    arena_done(&arena);
 }
 
 static void describe(const struct rpc_router_reporter *reporter,
@@ -137,6 +145,17 @@ static bool read_client_writes(struct rpc_call *call, struct arena *arena, struc
     return status == STATUS_OK;
 }
 
+static const char *peer_host_of(const struct rpc_call *call, struct arena *arena) {
+    struct buf peer = {0};
+    struct buf host = {0};
+    rpc_call_address(call, &peer);
+    rpc_peer_host(buf_text(&peer), &host);
+    const char *text = arena_copy_text(arena, slice_from_buf(&host));
+    buf_done(&peer);
+    buf_done(&host);
+    return text;
+}
+
 static void serve(void *ctx, struct rpc_call *call, struct slice bytes) {
     const struct rpc_router_listener *listener = ctx;
     struct arena arena;
@@ -148,7 +167,8 @@ static void serve(void *ctx, struct rpc_call *call, struct slice bytes) {
     if (request && read_client_writes(call, &arena, rpc_slice_from_bytes(request->client_writes),
                                       &report.client_writes)) {
         Flotilla__V1__ReportRouterResponse response = FLOTILLA__V1__REPORT_ROUTER_RESPONSE__INIT;
-        listener->hear(listener->ctx, &report);
+        report.peer_host = peer_host_of(call, &arena);
+        response.idle_lock_timeout_ms = listener->hear(listener->ctx, &report);
         rpc_call_reply_message(call, &response.base);
     }
     arena_done(&arena);

@@ -1,6 +1,7 @@
 /* flotilla.v1.Placement/ReportRouter: a router sends its figures for the console once a second.
  * Placement cannot ask for them, because routers do not register and need not be reachable from it.
- * A report that is lost is not repeated. Threads: the loop thread. */
+ * The answer brings the one setting that routers need. A report that is lost is not repeated.
+ * Threads: the loop thread. */
 #ifndef FLOTILLA_RPC_PLACEMENT_ROUTER_REPORT_H
 #define FLOTILLA_RPC_PLACEMENT_ROUTER_REPORT_H
 
@@ -43,6 +44,7 @@ void rpc_router_reporter_stop(struct rpc_router_reporter *reporter);
 
 struct rpc_router_report {
     const char *host, *address, *version; /* any bytes; valid during the callback */
+    const char *peer_host;                /* from which the report has come; empty: not known */
     bool serves, insecure;
     uint64_t uptime_ms, streams;
     uint64_t memory_bytes;                  /* resident; 0: not known */
@@ -51,7 +53,8 @@ struct rpc_router_report {
 };
 
 struct rpc_router_listener {
-    void (*hear)(void *ctx, const struct rpc_router_report *report);
+    /* Returns the setting idle-lock-timeout in ms, which the answer tells the router. */
+    uint64_t (*hear)(void *ctx, const struct rpc_router_report *report);
     void *ctx;
 };
 

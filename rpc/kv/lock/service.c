@@ -1,8 +1,10 @@
 /* KeyValue.Lock, over leases/lock/queue.h. Clients see a unary call. It is served as a
  * stream, because only a stream learns that its client has gone. */
+#include "base/codec.h"
 #include "base/memory.h"
 #include "base/prng.h"
 #include "leases/lock/queue.h"
+#include "rpc/activity/series.h"
 #include "rpc/kv/kv_messages.h"
 #include "rpc/kv/kv_service.h"
 #include "rpc/kv/service_internal.h"
@@ -26,6 +28,9 @@ struct lock_call {
     bool keeps_place;
     uint64_t wait_end_us;
     bool is_stopping; /* the server has ended it, so the client will ask another */
+    bool was_ended;   /* by an operator, so it leaves the line */
+    struct buf key;
+    struct rpc_activity activity;
 };
 
 /* ---- answers ---- */
@@ -56,6 +61,34 @@ static void on_done(void *ctx, const struct lease_reply *reply) {
     rpc_stream_close(call->stream, is_sent ? RPC_OK : RPC_UNAVAILABLE, "%s",
                      is_sent ? "" : "the answer could not be sent; repeat the call");
     arena_done(&arena);
+}
+
+/* ---- operators ---- */
+
+static void look(const struct rpc_activity *activity, struct rpc_activity_view *view) {
+    const struct lock_call *call = CONTAINER_OF(activity, struct lock_call, activity);
+    view->state = RPC_ACTIVITY_WAITING;
+    rpc_activity_view_add(view, (struct rpc_activity_key){slice_from_buf(&call->key)});
+}
+
+static void end_for_operator(struct rpc_activity *activity) {
+    struct lock_call *call = CONTAINER_OF(activity, struct lock_call, activity);
+    call->was_ended = true;
+    rpc_activity_end_stream(activity, call->stream);
+}
+
+static const struct rpc_activity_type activity_type = {RPC_ACTIVITY_LOCK, .roams = true,
+                                                       .look = look, .end = end_for_operator};
+
+/* A client waits in rounds, so all calls of a waiter have one id, and an end holds for the next. */
+static void enter(struct lock_call *call, const struct lease_lock_request *request) {
+    struct rpc_loop *loop = call->backend->loop;
+    const uint64_t id = checksum64_seeded(
+        request->key, checksum64_seeded(request->waiter, (uint64_t)request->lease));
+    buf_assign(&call->key, request->key);
+    rpc_activity_enter(&call->activity, &activity_type, id, loop, call->stream);
+    if (rpc_series_was_ended(loop, id, LEASE_LOCK_ROUND_MS * UINT64_C(1000)))
+        end_for_operator(&call->activity);
 }
 
 /* ---- the request ---- */
@@ -114,7 +147,8 @@ static enum router_code begin(struct lock_call *call, const Flotilla__V1__LockRe
     call->keeps_place = request.keeps_place;
     call->wait_end_us = rpc_loop_now_us(call->backend->loop) + request.wait_ms * UINT64_C(1000);
     call->lock = lease_lock_new(&env, &request, &events, call);
-    lease_lock_turn(call->lock);
+    enter(call, &request);
+    if (!call->was_ended) lease_lock_turn(call->lock);
     return ROUTER_OK;
 }
 
@@ -152,7 +186,10 @@ static void on_close(void *ctx, struct rpc_stream *stream, const struct rpc_stat
     /* A client also cancels an overdue call when another server has answered in its place. */
     bool is_late = rpc_stream_timeout_us(stream) < DEADLINE_MARGIN_US ||
                    rpc_loop_now_us(call->backend->loop) >= call->wait_end_us;
-    lease_lock_free(call->lock, !call->is_stopping && !(call->keeps_place && is_late));
+    rpc_activity_leave(&call->activity);
+    lease_lock_free(call->lock,
+                    call->was_ended || (!call->is_stopping && !(call->keeps_place && is_late)));
+    buf_done(&call->key);
     rpc_timer_stop(call->backend->loop, &call->timer);
     memory_free(call);
 }

@@ -35,6 +35,8 @@ EVERYONE = KNOWN | {"anonymous", "never-added"}
 
 # By method, or else by service. A method of the protos that is not found here fails the test.
 ALLOWED = {
+    "Activity/End": ADMINS,
+    "Activity/List": MONITORS,
     "Auth/Login": EVERYONE,
     "Health": KNOWN,
     "KeyValue": USERS,

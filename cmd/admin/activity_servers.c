@@ -1,0 +1,178 @@
+#include "cmd/admin/activity_servers.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/memory.h"
+#include "base/numbers.h"
+#include "cmd/common.h"
+#include "rpc/placement/console_service.h"
+
+#define ROUTERS_PER_PAGE 500U
+
+static void note_failure(struct activity_servers *servers, const char *label, const char *address,
+                         struct slice problem) {
+    common_complain_text(servers->placement->command, "%s at %s did not answer: %.*s", label,
+                         address, (int)problem.len, (const char *)problem.data);
+    cJSON *object = json_add_object(servers->unanswered, NULL);
+    json_add_text(object, "server", label);
+    json_add_escaped(object, "address", slice_from_text(address));
+    json_add_escaped(object, "problem", problem);
+}
+
+static struct activity_server *add(struct activity_servers *servers, const char *label,
+                                   struct slice address) {
+    MEMORY_RESERVE(servers->items, servers->cap, servers->count + 1);
+    struct activity_server *server = &servers->items[servers->count++];
+    *server = (struct activity_server){
+        .all = servers,
+        .label = arena_copy_text(&servers->arena, slice_from_text(label)),
+        .address = arena_copy_text(&servers->arena, address)};
+    return server;
+}
+
+/* ---- finding them ---- */
+
+struct search {
+    struct activity_servers *servers;
+    bool is_answered;
+    struct buf problem; /* empty: there is none */
+    uint64_t router_total;
+};
+
+static void map_came(void *ctx, enum status status, struct slice text,
+                     const struct placement_client_map *map) {
+    struct search *search = ctx;
+    search->is_answered = true;
+    if (status != STATUS_OK) {
+        buf_append(&search->problem, text);
+        buf_printf(&search->problem, "; --server asks nodes and routers directly");
+        return;
+    }
+    for (size_t i = 0; i < map->node_count; i++) {
+        char label[32];
+        (void)snprintf(label, sizeof(label), "node %" PRIu64, map->nodes[i].node_id); /* it fits */
+        add(search->servers, label, map->nodes[i].address);
+    }
+}
+
+static void routers_came(void *ctx, const struct rpc_status *status, struct slice bytes) {
+    struct search *search = ctx;
+    search->is_answered = true;
+    buf_clear(&search->problem);
+    cJSON *json = cJSON_ParseWithLength((const char *)bytes.data, bytes.len);
+    if (!json)
+        buf_printf(&search->problem, "it names no routers: %.*s; give them with --server",
+                   (int)status->text.len, (const char *)status->text.data);
+    search->router_total = admin_number(json, "total");
+    for (const cJSON *router = admin_first(json, "routers"); router; router = router->next) {
+        const char *address = admin_text(router, "reached_at");
+        if (!address[0]) address = admin_text(router, "address"); /* from an older member */
+        add(search->servers, "router", slice_from_text(address))->is_silent =
+            !cJSON_IsObject(admin_item(router, "activity"));
+    }
+    cJSON_Delete(json);
+}
+
+/* Any member forwards the question to the leading one. */
+static void ask_for_routers(struct search *search, const char *placement, uint64_t from) {
+    const struct admin_asker *asker = search->servers->placement;
+    char offset[24];
+    char limit[24];
+    (void)snprintf(offset, sizeof(offset), "%" PRIu64, from); /* both fit */
+    (void)snprintf(limit, sizeof(limit), "%u", ROUTERS_PER_PAGE);
+    const struct rpc_console_query query = {"routers", 2, {{"offset", offset}, {"limit", limit}}};
+    for (struct slice rest = slice_from_text(placement); rest.len > 0;) {
+        const char *member = arena_copy_text(&search->servers->arena, slice_next_item(&rest));
+        struct rpc_client *client = rpc_client_new_patient(asker->loop, member);
+        search->is_answered = false;
+        rpc_console_ask(client, &query, asker->timeout_us, routers_came, search);
+        rpc_loop_wait(asker->loop, &search->is_answered);
+        rpc_client_free(client);
+        if (search->problem.len == 0) return;
+    }
+}
+
+void activity_servers_find(struct activity_servers *servers, const char *placement) {
+    struct search search = {.servers = servers, .router_total = 1};
+    placement_client_all_ranges(servers->placement->client, map_came, &search);
+    rpc_loop_wait(servers->placement->loop, &search.is_answered);
+    for (uint64_t from = 0; search.problem.len == 0 && from < search.router_total;
+         from += ROUTERS_PER_PAGE)
+        ask_for_routers(&search, placement, from);
+    if (search.problem.len > 0)
+        note_failure(servers, "placement", placement, slice_from_buf(&search.problem));
+    buf_done(&search.problem);
+}
+
+void activity_servers_give(struct activity_servers *servers, const char *addresses) {
+    for (struct slice rest = slice_from_text(addresses); rest.len > 0;)
+        add(servers, "server", slice_next_item(&rest));
+}
+
+/* ---- asking them ---- */
+
+static void listed(void *ctx, const struct rpc_activity_listed *activity) {
+    const struct activity_server *server = ctx;
+    server->all->listed(server->all->ctx, server, activity);
+}
+
+static void ended(void *ctx, uint64_t id, bool commits) {
+    const struct activity_server *server = ctx;
+    server->all->ended(server->all->ctx, id, commits);
+}
+
+static void answered(void *ctx, const struct rpc_status *status) {
+    struct activity_server *server = ctx;
+    server->all->is_over = --server->all->waiting == 0;
+    if (status->code == RPC_OK) return;
+    struct buf problem = buf_from_slice(status->text);
+    if (status->code == RPC_UNIMPLEMENTED && status->reason != REASON_WRONG_PORT)
+        buf_assign(&problem, SLICE_LITERAL("its release cannot list activity; upgrade it"));
+    else if (server->is_silent)
+        buf_printf(&problem, "; it no longer reports to placement either, so it may have stopped");
+    server->has_failed = true;
+    note_failure(server->all, server->label, server->address, slice_from_buf(&problem));
+    buf_done(&problem);
+}
+
+static void wait_for_answers(struct activity_servers *servers) {
+    servers->is_over = servers->waiting == 0;
+    rpc_loop_wait(servers->placement->loop, &servers->is_over);
+}
+
+void activity_servers_list(struct activity_servers *servers) {
+    for (size_t i = 0; i < servers->count; i++) {
+        struct activity_server *server = &servers->items[i];
+        server->asker = (struct rpc_activity_asker){
+            .client = rpc_client_new(servers->placement->loop, server->address),
+            .timeout_us = servers->placement->timeout_us,
+            .ctx = server,
+            .listed = listed,
+            .ended = ended,
+            .done = answered};
+        servers->waiting++;
+        rpc_activity_list(&server->asker);
+    }
+    wait_for_answers(servers);
+}
+
+void activity_servers_end(struct activity_servers *servers,
+                          const struct rpc_activity_target *targets, size_t count) {
+    for (size_t at = 0; at < count; at += RPC_ACTIVITY_ENDS_MAX) {
+        for (size_t i = 0; i < servers->count; i++) {
+            if (servers->items[i].has_failed) continue;
+            servers->waiting++;
+            rpc_activity_ask_to_end(&servers->items[i].asker, targets + at,
+                                    min_u64(count - at, RPC_ACTIVITY_ENDS_MAX));
+        }
+        wait_for_answers(servers);
+    }
+}
+
+void activity_servers_done(struct activity_servers *servers) {
+    for (size_t i = 0; i < servers->count; i++)
+        if (servers->items[i].asker.client) rpc_client_free(servers->items[i].asker.client);
+    memory_free(servers->items);
+    arena_done(&servers->arena);
+}

@@ -1,0 +1,314 @@
+/* A series is in one of three stages, each with its own lifetime and bound:
+ *
+ *   LOCKING, SCANNING ──an operator, or the idle timeout──▶ ENDED
+ *
+ * Open ones are in the tree. An ended one stays for as long as a transaction can last, or until its
+ * client shows that it has heard. */
+#include "rpc/activity/series.h"
+
+#include <pthread.h>
+
+#include "base/assert.h"
+#include "base/containers/hashmap.h"
+#include "base/memory.h"
+#include "base/mutex.h"
+#include "base/numbers.h"
+#include "router/interactive/interactive.h"
+#include "rpc/activity/internal.h"
+#include "rpc/grpc/loop_activities.h"
+
+#define STAGE_MAX 16384U /* one more displaces the one that was heard of longest ago */
+#define LAPSES_PER_CALL_MAX 64U
+
+enum stage { LOCKING, SCANNING, ENDED, STAGES };
+
+static const uint64_t lifetimes_us[STAGES] = {
+    [LOCKING] = RANGE_CLAIM_TTL_US, [SCANNING] = 30000000, [ENDED] = ROUTER_TXN_TIMEOUT_US_MAX};
+
+struct series {
+    struct rpc_activity activity;
+    struct idmap_node by_id;
+    struct idmap_node by_request; /* if `has_request`, which only an ended one has */
+    struct list_node in_stage;
+    enum stage stage;
+    enum reason reason; /* ENDED */
+    bool has_request;
+    uint64_t request_id;
+    uint64_t heard_us, active_us;
+    uint32_t calls; /* unanswered */
+    struct caller client;
+    struct rpc_activity_view view; /* without idle_since_us; its keys are in `key_bytes` */
+    struct buf key_bytes;
+};
+
+struct rpc_series_table {
+    pthread_mutex_t mutex; /* of all below */
+    struct tree open;
+    struct idmap by_id, by_request;
+    struct list_node stages[STAGES]; /* each in the order of `heard_us` */
+    uint32_t counts[STAGES];
+    _Atomic uint32_t request_count; /* of by_request; read without the mutex */
+};
+
+static void look(const struct rpc_activity *activity, struct rpc_activity_view *view) {
+    const struct series *series = CONTAINER_OF(activity, struct series, activity);
+    *view = series->view;
+    view->idle_since_us = series->active_us;
+}
+
+static const struct rpc_activity_type types[] = {
+    [LOCKING] = {RPC_ACTIVITY_TRANSACTION, .roams = true, .look = look},
+    [SCANNING] = {RPC_ACTIVITY_SCAN, .roams = true, .look = look}};
+
+/* ---- the table; all under the mutex ---- */
+
+static struct series *find(const struct rpc_series_table *table, uint64_t id) {
+    struct idmap_node *node = idmap_get(&table->by_id, id);
+    return node ? CONTAINER_OF(node, struct series, by_id) : NULL;
+}
+
+static void forget(struct rpc_series_table *table, struct series *series) {
+    rpc_activity_leave(&series->activity);
+    idmap_remove(&table->by_id, series->by_id.id);
+    if (series->has_request) idmap_remove(&table->by_request, series->by_request.id);
+    atomic_store(&table->request_count, (uint32_t)table->by_request.count);
+    list_remove(&series->in_stage);
+    table->counts[series->stage]--;
+    buf_done(&series->key_bytes);
+    memory_free(series);
+}
+
+static struct series *oldest_of(const struct rpc_series_table *table, enum stage stage) {
+    return CONTAINER_OF(table->stages[stage].next, struct series, in_stage);
+}
+
+static bool has_lapsed(const struct series *series, uint64_t now_us) {
+    return now_us > series->heard_us + lifetimes_us[series->stage];
+}
+
+static void drop_lapsed(struct rpc_series_table *table, uint64_t now_us, uint32_t count_max) {
+    for (enum stage stage = LOCKING; stage < STAGES; stage++)
+        for (uint32_t i = 0; i < count_max && table->counts[stage] > 0 &&
+                             has_lapsed(oldest_of(table, stage), now_us);
+             i++)
+            forget(table, oldest_of(table, stage));
+}
+
+static void hear(struct rpc_series_table *table, struct series *series, uint64_t now_us) {
+    series->heard_us = now_us;
+    list_remove(&series->in_stage);
+    list_push_back(&table->stages[series->stage], &series->in_stage);
+}
+
+static void join(struct rpc_series_table *table, struct series *series, enum stage stage,
+                 uint64_t now_us) {
+    if (table->counts[stage] == STAGE_MAX) forget(table, oldest_of(table, stage));
+    table->counts[stage]++;
+    series->stage = stage;
+    hear(table, series, now_us);
+}
+
+static struct series *add(struct rpc_series_table *table, uint64_t id, enum stage stage,
+                          uint64_t now_us) {
+    struct series *series = MEMORY_NEW(struct series);
+    series->activity =
+        (struct rpc_activity){.id = id, .begun_us = now_us, .client = &series->client};
+    series->active_us = now_us;
+    list_init(&series->in_stage);
+    idmap_put(&table->by_id, &series->by_id, id);
+    join(table, series, stage, now_us);
+    if (stage == ENDED) return series;
+    series->activity.type = &types[stage];
+    rpc_activity_insert(&table->open, &series->activity);
+    return series;
+}
+
+/* So that a commit is refused even if it names only its request id. */
+static void bar_request(struct rpc_series_table *table, struct series *series,
+                        uint64_t request_id) {
+    if (series->has_request || request_id == 0 || idmap_get(&table->by_request, request_id)) return;
+    series->has_request = true;
+    idmap_put(&table->by_request, &series->by_request, request_id);
+    atomic_store(&table->request_count, (uint32_t)table->by_request.count);
+}
+
+static void end(struct rpc_series_table *table, struct series *series, enum reason reason,
+                uint64_t now_us) {
+    ASSERT(series->stage != ENDED && series->view.state != RPC_ACTIVITY_COMMITTING);
+    rpc_activity_log_end(&series->activity, reason);
+    rpc_activity_leave(&series->activity);
+    table->counts[series->stage]--;
+    join(table, series, ENDED, now_us);
+    series->reason = reason;
+    bar_request(table, series, series->request_id);
+}
+
+/* ---- calls ---- */
+
+static struct slice keep(struct buf *bytes, struct slice key) {
+    if (key.len == 0) return SLICE_EMPTY;
+    key.len = min_u64(key.len, RPC_ACTIVITY_KEY_BYTES_MAX);
+    const struct slice kept = slice_make(bytes->data + bytes->len, key.len);
+    buf_append(bytes, key);
+    return kept;
+}
+
+static void keep_keys(struct series *series, const struct rpc_activity_view *view) {
+    const uint32_t count = (uint32_t)min_u64(view->key_count, RPC_ACTIVITY_KEYS_MAX);
+    size_t bytes = 0;
+    for (uint32_t i = 0; i < count; i++)
+        bytes += min_u64(view->keys[i].start.len, RPC_ACTIVITY_KEY_BYTES_MAX) +
+                 min_u64(view->keys[i].end.len, RPC_ACTIVITY_KEY_BYTES_MAX);
+    buf_clear(&series->key_bytes);
+    buf_reserve(&series->key_bytes, bytes); /* so that it does not move */
+    series->view.key_count = view->key_count;
+    for (uint32_t i = 0; i < count; i++) {
+        series->view.keys[i].start = keep(&series->key_bytes, view->keys[i].start);
+        series->view.keys[i].end = keep(&series->key_bytes, view->keys[i].end);
+        series->view.keys[i].is_interval = view->keys[i].is_interval;
+    }
+}
+
+static void take_step(struct series *series, const struct rpc_series_call *call, uint64_t now_us) {
+    const bool asks_for_more = call->step == RPC_SERIES_ACQUIRE && series->view.key_count > 0;
+    if (call->view.key_count > 0 && !asks_for_more) keep_keys(series, &call->view);
+    if (call->step != RPC_SERIES_RENEW) series->active_us = now_us;
+    if (call->step == RPC_SERIES_RENEW || call->step == RPC_SERIES_RENEW_BUSY) return;
+    series->calls++;
+    if (call->step == RPC_SERIES_COMMIT)
+        series->view.state = RPC_ACTIVITY_COMMITTING;
+    else if (series->view.state != RPC_ACTIVITY_COMMITTING)
+        series->view.state =
+            call->step == RPC_SERIES_PAGE ? RPC_ACTIVITY_ACTIVE : RPC_ACTIVITY_WAITING;
+}
+
+/* A transaction's client shows by its release that it has heard. */
+static enum reason refuse(struct rpc_series_table *table, struct series *series,
+                          const struct rpc_series_call *call, uint64_t now_us) {
+    if (call->step == RPC_SERIES_PAGE) return series->reason;
+    hear(table, series, now_us);
+    bar_request(table, series, call->request_id);
+    return series->reason;
+}
+
+/* It is taken for the ended attempt while that one's client is alive and has not released it. */
+static enum reason admit_unnamed_commit(const struct rpc_series_table *table, uint64_t request_id,
+                                        uint64_t now_us) {
+    const struct idmap_node *node = idmap_get(&table->by_request, request_id);
+    if (!node) return REASON_NONE;
+    const struct series *series = CONTAINER_OF(node, struct series, by_request);
+    return now_us < series->heard_us + RANGE_CLAIM_TTL_US ? series->reason : REASON_NONE;
+}
+
+static bool is_overdue(const struct series *series, uint64_t timeout_us, uint64_t now_us) {
+    return timeout_us > 0 && series->view.state == RPC_ACTIVITY_IDLE &&
+           now_us >= series->active_us + timeout_us;
+}
+
+static enum reason admit(struct rpc_series_table *table, const struct rpc_series_call *call,
+                         uint64_t idle_timeout_us, uint64_t now_us) {
+    if (call->id == 0) return admit_unnamed_commit(table, call->request_id, now_us);
+    struct series *series = find(table, call->id);
+    if (call->step == RPC_SERIES_RELEASE) {
+        if (series) forget(table, series);
+        return REASON_NONE;
+    }
+    if (!series) {
+        series = add(table, call->id, call->step == RPC_SERIES_PAGE ? SCANNING : LOCKING, now_us);
+        series->client = *call->client;
+        series->request_id = call->request_id;
+    }
+    if (series->stage == LOCKING && call->step == RPC_SERIES_RENEW &&
+        is_overdue(series, idle_timeout_us, now_us))
+        end(table, series, REASON_IDLE, now_us);
+    if (series->stage == ENDED) return refuse(table, series, call, now_us);
+    hear(table, series, now_us);
+    take_step(series, call, now_us);
+    return REASON_NONE;
+}
+
+static struct rpc_series_table *table_of(const struct rpc_loop *loop) {
+    const struct rpc_activity_table *activities = rpc_loop_activities(loop);
+    return activities ? activities->service->series : NULL;
+}
+
+enum reason rpc_series_admit(struct rpc_loop *loop, const struct rpc_series_call *call) {
+    struct rpc_series_table *table = table_of(loop);
+    if (!table || (call->id == 0 && atomic_load(&table->request_count) == 0)) return REASON_NONE;
+    mutex_lock(&table->mutex);
+    const uint64_t now_us = rpc_loop_now_us(loop);
+    drop_lapsed(table, now_us, LAPSES_PER_CALL_MAX);
+    const enum reason reason = admit(table, call, rpc_activity_idle_timeout_us(loop), now_us);
+    mutex_unlock(&table->mutex);
+    return reason;
+}
+
+void rpc_series_answered(struct rpc_loop *loop, uint64_t id, bool is_last) {
+    struct rpc_series_table *table = table_of(loop);
+    if (!table) return;
+    mutex_lock(&table->mutex);
+    struct series *series = find(table, id);
+    if (series && series->stage != ENDED && is_last) {
+        forget(table, series);
+    } else if (series && series->stage != ENDED && series->calls > 0) {
+        series->active_us = rpc_loop_now_us(loop);
+        hear(table, series, series->active_us);
+        if (--series->calls == 0) series->view.state = RPC_ACTIVITY_IDLE;
+    }
+    mutex_unlock(&table->mutex);
+}
+
+bool rpc_series_was_ended(struct rpc_loop *loop, uint64_t id, uint64_t within_us) {
+    struct rpc_series_table *table = table_of(loop);
+    if (!table) return false;
+    mutex_lock(&table->mutex);
+    const struct series *series = find(table, id);
+    const bool was_ended =
+        series && series->stage == ENDED && rpc_loop_now_us(loop) < series->heard_us + within_us;
+    mutex_unlock(&table->mutex);
+    return was_ended;
+}
+
+/* ---- operators ---- */
+
+void rpc_series_visit(struct rpc_series_table *table, uint64_t now_us,
+                      void (*visit)(void *ctx, const struct tree *open), void *ctx) {
+    mutex_lock(&table->mutex);
+    drop_lapsed(table, now_us, STAGE_MAX);
+    visit(ctx, &table->open);
+    mutex_unlock(&table->mutex);
+}
+
+enum rpc_activity_end rpc_series_end(struct rpc_series_table *table, uint64_t id, uint64_t now_us) {
+    enum rpc_activity_end result = RPC_END_NOT_FOUND;
+    mutex_lock(&table->mutex);
+    struct series *series = find(table, id);
+    if (!series) {
+        add(table, id, ENDED, now_us)->reason = REASON_ENDED;
+    } else if (series->view.state == RPC_ACTIVITY_COMMITTING) {
+        result = RPC_END_COMMITTING;
+    } else if (series->stage != ENDED) {
+        end(table, series, REASON_ENDED, now_us);
+        result = RPC_END_ENDED;
+    }
+    mutex_unlock(&table->mutex);
+    return result;
+}
+
+struct rpc_series_table *rpc_series_table_new(void) {
+    struct rpc_series_table *table = MEMORY_NEW(struct rpc_series_table);
+    ASSERT(pthread_mutex_init(&table->mutex, NULL) == 0);
+    rpc_activity_tree_init(&table->open);
+    for (enum stage stage = LOCKING; stage < STAGES; stage++)
+        list_init(&table->stages[stage]);
+    return table;
+}
+
+void rpc_series_table_free(struct rpc_series_table *table) {
+    drop_lapsed(table, UINT64_MAX, STAGE_MAX);
+    ASSERT_CMP(table->by_id.count, ==, 0);
+    idmap_done(&table->by_id);
+    idmap_done(&table->by_request);
+    ASSERT(pthread_mutex_destroy(&table->mutex) == 0);
+    memory_free(table);
+}

@@ -1,0 +1,290 @@
+#!/usr/bin/python3
+"""An operator sees what clients have open and who is in the way, and can end it. `nightly` keeps
+locks, `shop` waits for them, and `watcher` may monitor but read only under pub/."""
+
+# Takes about 20 s.
+
+import contextlib
+import json
+import pathlib
+import queue
+import subprocess
+import sys
+import unittest
+from collections.abc import Iterator
+from concurrent.futures import Future, ThreadPoolExecutor
+from typing import Any
+
+import cluster
+import grpc
+from cluster import wait_until
+
+sys.path.insert(0, f"{cluster.ROOT}/clients/python")
+import flotilla  # noqa: E402
+from flotilla.v1 import kv_pb2 as kv  # noqa: E402
+
+PATIENCE_S = 120
+SERVICE = "/flotilla.v1.KeyValue/"
+GRANTS = {"watcher": [("monitor", ""), ("read", "pub/")], "nightly": [("read,write", "")],
+          "shop": [("read,write", "")]}
+
+
+class Transaction:
+    """Of a stock gRPC client, which retries nothing."""
+
+    def __init__(self, channel: grpc.Channel) -> None:
+        self.steps: queue.SimpleQueue[kv.TransactRequest | None] = queue.SimpleQueue()
+        method = channel.stream_stream(SERVICE + "Transact", kv.TransactRequest.SerializeToString,
+                                       kv.TransactResponse.FromString)
+        self.answers = method(iter(self.steps.get, None), timeout=2 * PATIENCE_S,
+                              metadata=[("flotilla-client-name", "close")])
+        self.step(begin=kv.Begin(step_timeout_us=PATIENCE_S * 10**6))
+
+    def step(self, **step: Any) -> kv.Outcome:
+        self.steps.put(kv.TransactRequest(**step))
+        return self.outcome()
+
+    def outcome(self) -> kv.Outcome:
+        outcome: kv.Outcome = next(self.answers).outcome
+        return outcome
+
+    def lock(self, key: str) -> kv.Outcome:
+        return self.step(get=kv.GetRequest(key=key.encode()), for_update=True)
+
+    def put(self, key: str) -> None:
+        self.step(write=kv.WriteRequest(operations=[kv.Operation(key=key.encode(), put=b"1")]))
+
+
+class Activity(unittest.TestCase):
+    c: Any
+    etcd: str
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        c = cluster.Cluster(nodes=1, split_keys="m", secure=True, loops=2)
+        cls.etcd = f"127.0.0.1:{cluster.free_port()}"
+        c.router.arguments += ["--audit-log", c.path("audit"), "--etcd-listen", cls.etcd]
+        cls.c = cls.enterClassContext(c)
+        for user, grants in GRANTS.items():
+            c.issue(user, f"user:{user}")
+            c.admin("role", "add", user)
+            for grant in grants:
+                c.admin("role", "grant", user, *grant)
+            c.admin("user", "add", user)
+            c.admin("user", "grant", user, user)
+        wait_until("the last grant has reached router and node", lambda: cluster.run(
+            ["put", "ready", "", "--router", c.router_address, "--certs-dir", c.certs("shop")]
+        )[0] == 0, PATIENCE_S)
+        wait_until("placement knows the router", cls.knows_router, PATIENCE_S)
+
+    @classmethod
+    def knows_router(cls) -> bool:
+        with flotilla.Client(cls.c.router_address, certs_dir=cls.c.certs("root")) as db:
+            with db.watch("probe/"):
+                return bool(cls.c.admin("activity")["activities"])
+
+    def setUp(self) -> None:
+        self.pool = self.enterContext(ThreadPoolExecutor(4))
+        self.node_address = f"127.0.0.1:{self.c.nodes[0].port}"
+        wait_until("nothing is open", lambda: not self.listed(), PATIENCE_S)
+
+    def admin(self, *words: str, user: str = "root") -> Any:
+        return cluster.run(["admin", *words, "--placement", self.c.placement_address,
+                            "--certs-dir", self.c.certs(user)], PATIENCE_S)
+
+    def listed(self, *words: str) -> Any:
+        return self.c.admin("activity", "--timeout-ms", "60000", *words)["activities"]
+
+    def wait_for(self, kind: str, state: str = "idle") -> Any:
+        return wait_until(f"a {kind} is {state}", lambda: [
+            each for each in self.listed("--kind", kind) if each["state"] == state], PATIENCE_S)[0]
+
+    def end(self, activity: Any) -> None:
+        self.assertEqual([each["outcome"] for each in self.listed("end", activity["id"])], ["ended"])
+
+    def channel(self, user: str, address: str | None = None) -> grpc.Channel:
+        return self.enterContext(cluster.grpc_channel(
+            address or self.c.router_address, [("grpc.use_local_subchannel_pool", 1)],
+            self.c.certs(user)))
+
+    def begin(self, user: str = "nightly", address: str | None = None) -> Transaction:
+        txn = Transaction(self.channel(user, address))
+        self.addCleanup(txn.steps.put, None)
+        return txn
+
+    def client(self, user: str) -> flotilla.Client:
+        return self.enterContext(flotilla.Client(self.c.router_address, client_name="pay",
+                                                 certs_dir=self.c.certs(user), timeout=PATIENCE_S))
+
+    @contextlib.contextmanager
+    def shell(self, key: str) -> Iterator[Any]:
+        """A transaction that runs in its client, and holds the key."""
+        with subprocess.Popen(
+                [cluster.BIN, "txn", "--router", self.c.router_address, "--timeout-ms", "240000",
+                 "--certs-dir", self.c.certs("nightly")], stdin=subprocess.PIPE, encoding="utf-8",
+                stdout=subprocess.PIPE, stderr=subprocess.STDOUT, env=cluster.environment()) as txn:
+            assert txn.stdout
+            print("lock", key, file=txn.stdin, flush=True)
+            self.assertEqual(txn.stdout.readline(), key + "\n")
+            yield txn
+
+    def assert_ended(self, outcome: kv.Outcome, reason: int = kv.REASON_ENDED) -> None:
+        self.assertEqual((outcome.state, outcome.ended), (kv.Outcome.INVALID, reason))
+
+    def assert_call_ended(self, error: Any) -> None:
+        self.assertEqual(error.code(), grpc.StatusCode.INVALID_ARGUMENT)
+        self.assertEqual(dict(error.trailing_metadata())["flotilla-reason"], "ENDED")
+
+    def test_contention_names_the_head_of_a_chain_and_its_command_ends_it(self) -> None:
+        head, middle = self.begin(), self.begin("shop", self.node_address)
+        shop = self.client("shop")
+        head.lock("fee")
+        middle.lock("other")
+        waits: list[Future[Any]] = [
+            self.pool.submit(middle.lock, "fee"), self.pool.submit(shop.put, "fee", "1"),
+            self.pool.submit(shop.write, flotilla.put("a", "1"), flotilla.put("other", "1"))]
+        self.addCleanup(head.steps.put, None)
+
+        def all_named() -> Any:
+            told = self.c.admin("contention")
+            users = [(wait["waiter_client"] or {}).get("user") for wait in told["waits"]]
+            return users == ["shop"] * 3 and told["blockers"]
+        blocker, = wait_until("three waits are shown", all_named, PATIENCE_S)
+        client = blocker["client"]
+        self.assertEqual((client["user"], client["name"], blocker["key"], blocker["waiting"]),
+                         ("nightly", "close", "fee", 3))
+        self.assertRegex(client["address"], r"^127\.0\.0\.1:\d+$")
+        self.assertIn(blocker["end_command"], self.admin("contention")[1])
+
+        code, out, _ = self.admin(*blocker["end_command"].split()[2:])
+        self.assertEqual(code, 0)
+        self.assertRegex(out, r"user nightly.* was ended")
+        self.assert_ended(head.outcome())
+        self.assertEqual(waits[0].result().state, kv.Outcome.OPEN)
+        middle.steps.put(None)
+        for wait in waits:
+            wait.result()
+
+    def test_ending_needs_admin_and_is_audited_and_keys_are_redacted(self) -> None:
+        txn = self.begin()
+        txn.lock("pub/a")
+        txn.lock("secret")
+        seen, = self.listed("--certs-dir", self.c.certs("watcher"))
+        self.assertEqual(seen["keys"], [{"key": "pub/a"}, {"key": "redacted"}])
+        self.assertEqual(self.admin("activity", user="shop")[0], 1)
+        code, _, error = self.admin("activity", "end", seen["id"], user="watcher")
+        self.assertEqual(code, 1)
+        self.assertIn("admin", error)
+        self.end(seen)
+        self.assert_ended(txn.outcome())
+        audit = pathlib.Path(self.c.path("audit"))
+        wait_until("it is audited", lambda: any(
+            "user:root" in line and "activity end" in line and f"{seen['id']}=ended" in line
+            for line in audit.read_text().splitlines()), PATIENCE_S)
+        self.assertEqual(self.admin("activity", "end", seen["id"])[0], 1)
+
+    def test_all_of_a_user_are_listed_and_ended_on_all_servers_loops_and_pages(self) -> None:
+        spared = self.begin("shop")
+        txns = []
+        for address in [self.node_address] + [self.c.router_address] * 3:
+            channel = self.channel("nightly", address)
+            txns += [Transaction(channel) for _ in range(140 if address == self.node_address else 5)]
+        for txn in txns:
+            self.addCleanup(txn.steps.put, None)
+        listed = self.listed("--of-user", "nightly")
+        self.assertEqual(len({each["id"] for each in listed}), len(txns))
+        self.assertEqual({each["server"] for each in listed}, {"node 1", "router"})
+        self.assertEqual(self.admin("activity", "end", "--of-user", "nightly")[0], 1)  # no --yes
+        self.assertEqual(self.admin("activity", "end", "--yes")[0], 2)
+        self.listed("end", "--of-user", "nightly", "--yes")
+        for txn in txns:
+            self.assert_ended(txn.outcome())
+        self.assertEqual(spared.step(commit=kv.Commit()).state, kv.Outcome.COMMITTED)
+
+    def test_a_commit_under_way_is_left_alone(self) -> None:
+        holder, txn = self.begin("shop"), self.begin()
+        holder.lock("contested")
+        txn.put("contested")
+        commit = self.pool.submit(txn.step, commit=kv.Commit())
+        committing = self.wait_for("transaction", "committing")
+        code, out, _ = self.admin("activity", "end", committing["id"], "--json")
+        self.assertEqual((code, json.loads(out)["activities"][0]["outcome"]), (1, "committing"))
+        holder.steps.put(None)
+        self.assertEqual(commit.result().state, kv.Outcome.COMMITTED)
+
+    def test_a_transaction_that_runs_in_its_client_is_ended_too(self) -> None:
+        with self.shell("held") as txn:
+            held = self.wait_for("transaction")
+            self.assertEqual((held["client"]["user"], held["keys"]), ("nightly", [{"key": "held"}]))
+            self.end(held)
+            out, _ = txn.communicate("put held 1\ncommit\n", PATIENCE_S)
+        self.assertIn("ended by an operator", out)
+        self.assertIsNone(self.client("shop").get("held"))
+
+    def test_watches_are_ended_also_those_of_etcd(self) -> None:
+        request = kv.WatchRequest(intervals=[kv.Interval(start=b"w/", end=b"w0")])
+        native = self.channel("shop").unary_stream(SERVICE + "Watch")
+        etcd = self.channel("shop", self.etcd).stream_stream("/etcdserverpb.Watch/Watch")
+        create = b"\x0a\x08\x0a\x02w/\x12\x02w0"
+        for begin in lambda: native(request.SerializeToString()), lambda: etcd(iter([create])):
+            answers = begin()
+            next(answers)
+            watch = self.wait_for("watch")
+            self.assertEqual(watch["keys"], [{"start": "w/", "end": "w0"}])
+            self.end(watch)
+            with self.assertRaises(grpc.RpcError) as raised:
+                list(answers)
+            self.assert_call_ended(raised.exception)
+
+    def test_an_ended_scan_is_refused_at_every_server(self) -> None:
+        self.client("shop").write(*(flotilla.put(f"s/{i}", "") for i in range(5)))
+        request = kv.ScanRequest(start=b"s/", end=b"s0", row_limit=1)
+
+        def turn_page(address: str) -> None:
+            scan = self.channel("shop", address).unary_unary(
+                SERVICE + "Scan", kv.ScanRequest.SerializeToString, kv.ScanResponse.FromString)
+            request.page_token = scan(request, timeout=PATIENCE_S).next_page_token
+        turn_page(self.c.router_address)
+        self.assertEqual(self.listed(), [])
+        turn_page(self.c.router_address)
+        self.end(self.wait_for("scan"))
+        for address in self.node_address, self.c.router_address:
+            with self.assertRaises(grpc.RpcError) as raised:
+                turn_page(address)
+            self.assert_call_ended(raised.exception)
+
+    def test_a_wait_for_a_lock_is_ended_and_leaves_the_line(self) -> None:
+        def take(db: flotilla.Client) -> None:
+            with db.lock("job", ttl=PATIENCE_S):
+                pass
+        with self.client("shop").lock("job", ttl=PATIENCE_S):
+            waiter = self.pool.submit(take, self.client("nightly"))
+            self.end(self.wait_for("lock", "waiting"))
+            self.assertIn("ended by an operator", str(waiter.exception(PATIENCE_S)))
+        take(self.client("shop"))
+
+    def test_z_idle_locks_are_bounded_only_by_the_setting(self) -> None:
+        """It runs last, because nothing shows when a server has heard that the bound is gone."""
+        plain = self.begin()
+        txns = [self.begin(), self.begin(address=self.node_address)]
+        for number, txn in enumerate(txns):
+            txn.lock(f"idle/{number}")
+        with self.shell("idle/shell") as shell:
+            wait_until("all have been idle for long",
+                       lambda: len(self.listed("--min-idle-ms", "1500")) == 4, PATIENCE_S)
+            self.c.admin("settings", "set", "idle-lock-timeout", "1s")
+            for txn in txns:
+                self.assert_ended(txn.outcome(), kv.REASON_IDLE)
+            self.client("shop").put("idle/shell", "free")
+            self.assertIn("idle-lock-timeout", shell.communicate("commit\n", PATIENCE_S)[0])
+        self.assertEqual(plain.step(commit=kv.Commit()).state, kv.Outcome.COMMITTED)
+
+    def test_a_server_that_does_not_answer_is_named(self) -> None:
+        nobody = f"127.0.0.1:{cluster.free_port()}"
+        code, out, error = self.admin("activity", "--server", f"{self.node_address},{nobody}")
+        self.assertEqual((code, out), (1, "nothing was found at the servers that answered\n"))
+        self.assertIn(f"{nobody} did not answer", error)
+
+
+if __name__ == "__main__":
+    unittest.main()
