@@ -107,7 +107,8 @@ class WithTls(unittest.TestCase):
         self.assertEqual([one["transfer"] for one in entries],
                          ["hotel-2", "refund-17", "fare-5", "ride-5", "order-17", "deposit-1"])
         accounts = self.pages("accounts", "accounts", ledger="shop", limit=2)
-        self.assertEqual([one["id"] for one in accounts], ["ada", "bank", "fees", "kiosk", "seller"])
+        self.assertEqual([one["id"] for one in accounts],
+                         ["ada", "bank", "fees", "kiosk", "seller"])
         self.assertEqual(self.api("account", ledger="tokens", id=ESCAPED)["posted"], str(HUGE))
         for view in "account", "balances", "entries", "pending", "transfer":
             self.assertIs(self.ask(view, ledger="shop", id="nobody")[1]["found"], False)
