@@ -79,11 +79,11 @@ function rangesNote({ ranges_without_leader: unled, ranges_under_replicated: und
 // Older servers do not time their clients, and a client with its own router is not timed.
 function writeLatency(load) {
   if (load?.client_write_p99_us == null) {
-    return [format.micros(load?.write_p99_us),
-      `p50 ${format.micros(load?.write_p50_us)}, at leaders`];
+    return ["Leaders' write p99", format.micros(load?.write_p99_us),
+      `p50 ${format.micros(load?.write_p50_us)}`];
   }
-  return [format.micros(load.client_write_p99_us),
-    `p50 ${format.micros(load.client_write_p50_us)}, for clients`,
+  return ["Clients' write p99", format.micros(load.client_write_p99_us),
+    `p50 ${format.micros(load.client_write_p50_us)}`,
     load.client_write_p99_us > SLOW_US ? "warn" : undefined];
 }
 
@@ -100,12 +100,12 @@ function tiles(cluster) {
     tile(linkTo("heat-map"), "Writes", format.rate(load?.writes_per_s), ...loadNote),
     tile(linkTo("heat-map", { kind: "reads" }), "Reads", format.rate(load?.reads_per_s),
       ...loadNote),
-    tile(linkTo("slow-writes"), "Write p99", ...writeLatency(load)));
+    tile(linkTo("slow-writes"), ...writeLatency(load)));
 }
 
 const charts = (load) => [
   h("div.toolbar", h("h2", "Load"), periods()),
-  h("div.thirds",
+  h("div.halves",
     card("Operations per second", legend(RATES), lineChart(load, RATES, format.rate)),
     card("Time of a client's write", legend(CLIENT_LATENCIES),
       lineChart(load, CLIENT_LATENCIES, format.micros)),
