@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """The console's views of data: what they show, to whom, and what they leave in the audit log."""
 
-# Takes about 20 s.
+# Takes about 30 s.
 # Only in CI: it starts three clusters, and waits for a node that is stopped.
 
 import concurrent.futures

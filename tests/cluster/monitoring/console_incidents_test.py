@@ -4,22 +4,25 @@
 With --screenshots DIRECTORY, it writes a picture of each page, wide and narrow. docs/console.md
 shows a few of them."""
 
-# Takes about 30 s.
+# Takes about 40 s.
 # Only in CI: it needs Chromium.
 # Loads the machine: a browser takes a processor.
 
 import argparse
+import concurrent.futures
+import contextlib
 import pathlib
 import random
 import re
 import sys
+import threading
 import unittest
 import urllib.parse
 import uuid
 from typing import Any
 
 from browser import ENTER, Browser, need_browser
-from cluster import Cluster, wait_until
+from cluster import Cluster, run, wait_until
 from http_port import LISTEN, port_of
 from ledger_scene import HUGE, MARKUP, flotilla, ledger_scene, tuples
 
@@ -71,17 +74,20 @@ class Incidents(unittest.TestCase):
                           if not re.search("status of [45]03", line)], [])
 
     def click(self, selector: str, text: str = "") -> None:
-        """With the mouse, on the first such element that has the text."""
-        def middle() -> Any:
-            return browser.run("""
-                const e = [...document.querySelectorAll(arguments[0])]
-                  .find((e) => e.innerText.includes(arguments[1]));
-                e?.scrollIntoView({ block: "center" });
-                const box = e?.getClientRects()[0];
-                return box && [box.x + box.width / 2, box.y + box.height / 2].map(Math.round);
-                """, selector, text)
-        point = wait_until(f"there is {selector} with '{text}'", middle, 60, 0.1)
-        browser.drag(point, point)
+        """On the first such element that has the text, if a mouse can reach it. One script finds
+        and clicks it, so that no update comes between."""
+        wait_until(f"there is {selector} with '{text}'", lambda: browser.run("""
+            const e = [...document.querySelectorAll(arguments[0])]
+              .find((e) => e.innerText.includes(arguments[1]));
+            e?.scrollIntoView({ block: "center" });
+            const box = e?.getClientRects()[0];
+            const hit = box && document.elementFromPoint(box.x + box.width / 2,
+                                                         box.y + box.height / 2);
+            if (!hit || !e.contains(hit)) return false;
+            e.focus();
+            e.click();
+            return true;
+            """, selector, text), 60, 0.1)
         self.clicks += 1
 
     def look(self, name: str) -> None:
@@ -94,7 +100,7 @@ class Incidents(unittest.TestCase):
                                         "return [e.scrollWidth, e.scrollHeight]")
             self.assertLessEqual(width, size[0])
             if screenshots:
-                browser.emulate(size[0], min(height, 1300), scheme)
+                browser.emulate(size[0], min(height, 1100), scheme)
                 (screenshots / f"{name}{suffix}.png").write_bytes(browser.screenshot())
         browser.emulate(*DESKTOP, "light")
 
@@ -121,6 +127,56 @@ class Incidents(unittest.TestCase):
         see("transfer", r"Reverses\s+order-17")
         self.click("[aria-label=Legs] a", "seller")
         see("account", r"seller.*92\.00 EUR")
+
+    def find_the_command(self, key: str) -> list[str]:
+        def command() -> Any:
+            return next((one for one in browser.texts("main code") if "activity end" in one), None)
+        self.clicks = 0
+        show("overview")
+        see("overview", "keeps others waiting.*nightly-close")
+        self.look("blocked")
+        self.click(".verdict a", "See who is in the way")
+        see("contention", f"In the way.*nightly-close.*{key}.*flotilla admin activity end")
+        self.assertLessEqual(self.clicks, 3)
+        self.look("contention")
+        return wait_until("the command is shown", command, 60, 0.1).split()[1:]
+
+    def end_a_blocker(self, key: str) -> bool:
+        """False: the machine has stood still until the lock lapsed, so nobody was in the way."""
+        locked, over = threading.Event(), threading.Event()
+
+        def close_the_day(txn: flotilla.Transaction) -> None:
+            txn.get(key, for_update=True)
+            locked.set()
+            over.wait()
+            txn.put(key, "0")
+
+        with contextlib.ExitStack() as stack:
+            job, checkout = (stack.enter_context(
+                flotilla.Client(c.router_address, timeout=500, client_name=name))
+                for name in ("nightly-close", "checkout"))
+            pool = stack.enter_context(concurrent.futures.ThreadPoolExecutor(2))
+            stack.callback(over.set)
+            closing = pool.submit(job.transact, close_the_day)
+            self.assertTrue(locked.wait(120))
+            payment = pool.submit(checkout.write, flotilla.add(key, 30))
+            try:
+                command = self.find_the_command(key)
+            except AssertionError:
+                if payment.done():
+                    return False
+                raise
+            code, _, error = run([*command, "--placement", c.placement_address])
+            self.assertEqual(code, 0, error)
+            payment.result(120)
+            over.set()
+            self.assertRaises(flotilla.Ended, closing.result, 120)
+        self.assertEqual(db.get(key).number, 30)
+        return True
+
+    def test_1_from_the_overview_to_the_blocking_client_and_the_command_that_ends_it(self) -> None:
+        self.assertTrue(any(map(self.end_a_blocker, ("account/fees", "account/a", "account/b"))))
+        see("contention", "No request is waiting")
 
     def test_2_text_stays_text_and_amounts_keep_every_digit(self) -> None:
         amount = re.escape(f"{HUGE // 10**18:,}.{HUGE % 10**18:018}")
