@@ -89,13 +89,18 @@ static void count_version(struct search *search, struct slice key, struct slice 
     search->result->counts[count]++;
 }
 
+/* A transaction writes its last records after its commit. So a later record tells of a later write
+ * only if some version does too. */
 static void count_record(struct search *search, struct slice key, struct slice value) {
+    const uint64_t *counts = search->result->counts;
+    const bool in_use = counts[STORAGE_ERASE_LIVE] + counts[STORAGE_ERASE_LATER] > 0;
     struct mvcc_record record;
     if (search->reserved && !has_prefix_anywhere(search, key, value)) return;
     enum storage_erase_count count = STORAGE_ERASE_RECORDS;
     if (storage_forget_judge_drops(&search->judge, key, value))
         count = STORAGE_ERASE_FORGETTABLE;
-    else if (mvcc_expiring_record(key, value, &record) && record.commit_ts > search->erasure->ts)
+    else if (in_use && mvcc_expiring_record(key, value, &record) &&
+             record.commit_ts > search->erasure->ts)
         count = STORAGE_ERASE_LATER;
     search->result->counts[count]++;
 }

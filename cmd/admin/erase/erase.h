@@ -16,6 +16,7 @@ struct erase_node {
     uint64_t logs_left;                /* replicas that lag, are missing, or have old entries */
     bool searched;                     /* its last search was finished */
     bool purged;
+    bool lagged; /* its search came before a deletion that it has applied since */
 };
 
 struct erase {
@@ -33,8 +34,8 @@ struct erase {
     struct erase_node *nodes;
     size_t node_count;
     struct range_erasure_replicas replicas; /* by range and node */
-    bool tidied; /* every node has given up its logs and summaries */
-    bool moved;  /* a range of the prefix has changed meanwhile */
+    bool tidied;                            /* every node has given up its logs and summaries */
+    bool moved;                             /* a range of the prefix has changed meanwhile */
 };
 
 /* ---- steps.c ---- */

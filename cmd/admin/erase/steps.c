@@ -3,9 +3,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/codec.h"
 #include "base/config/quantity.h"
 #include "base/control/features.h"
-#include "base/codec.h"
 #include "base/memory.h"
 #include "base/numbers.h"
 #include "cmd/admin/erase/erase.h"
@@ -115,13 +115,14 @@ static uint64_t search_nodes(struct erase *erase, uint64_t *ret_longest_ms) {
     return left;
 }
 
-static void await_history(struct erase *erase) {
+/* False: it has given up. */
+static bool await_history(struct erase *erase) {
     struct erase_wait wait = {0};
     uint64_t holds_before = 0;
     for (bool first = true;; first = false) {
         uint64_t longest_ms = 0;
         const uint64_t left = search_nodes(erase, &longest_ms);
-        if (left == 0 || erase->refused) return;
+        if (left == 0 || erase->refused) return left == 0;
         /* Only the report needs them, and the last list will do while placement elects. */
         (void)!erase_ask_holds(erase);
         if (first) tell_wait(erase, longest_ms);
@@ -130,7 +131,7 @@ static void await_history(struct erase *erase) {
             wait.progress_us = max_u64(wait.progress_us, rpc_loop_now_us(erase->session.loop));
         holds_before = holds;
         wait.progress_us = max_u64(wait.progress_us, erase->began_us + longest_ms * 1000);
-        if (!erase_wait_on(erase, &wait, left)) return;
+        if (!erase_wait_on(erase, &wait, left)) return false;
     }
 }
 
@@ -171,7 +172,8 @@ static void count_log_left(struct erase *erase, uint64_t node_id) {
 static uint64_t committed_index(const struct range_erasure_replicas *replicas, uint64_t range_id) {
     const struct range_erasure_replica *at = erase_find(replicas, range_id, 0);
     uint64_t index = 0;
-    for (; at && at < replicas->items + replicas->count && at->descriptor.range_id == range_id; at++)
+    for (; at && at < replicas->items + replicas->count && at->descriptor.range_id == range_id;
+         at++)
         index = max_u64(index, at->commit_index);
     return index;
 }
@@ -242,6 +244,9 @@ static uint64_t hash_ranges(const struct erase *erase) {
  * count. Records go without one. */
 static void take_purge(struct erase_node *node, const struct storage_erase_result *purge) {
     uint64_t *counts = node->found.counts;
+    node->lagged = purge->counts[STORAGE_ERASE_LIVE] < counts[STORAGE_ERASE_LIVE] ||
+                   purge->counts[STORAGE_ERASE_RESERVED] < counts[STORAGE_ERASE_RESERVED] ||
+                   purge->counts[STORAGE_ERASE_HISTORY] > counts[STORAGE_ERASE_HISTORY];
     counts[STORAGE_ERASE_FORGETTABLE] = counts[STORAGE_ERASE_RECORDS] = 0;
     for (unsigned i = 0; i < STORAGE_ERASE_COUNTS; i++)
         counts[i] = max_u64(counts[i], purge->counts[i]);
@@ -272,8 +277,8 @@ static bool needs_another_pass(const struct erase *erase) {
     bool missed = false;
     for (size_t i = 0; i < erase->node_count; i++) {
         const struct erase_node *node = &erase->nodes[i];
-        if (!node->purged || node->found.counts[STORAGE_ERASE_HISTORY] > 0) return false;
-        missed |= node->found.counts[STORAGE_ERASE_FORGETTABLE] > 0;
+        if (!node->purged) return false;
+        missed |= node->lagged || node->found.counts[STORAGE_ERASE_FORGETTABLE] > 0;
     }
     return erase->tidied && (erase->moved || missed);
 }
@@ -294,11 +299,11 @@ bool erase_run(struct erase *erase) {
     for (unsigned pass = 0; pass < PASSES_MAX; pass++) {
         if (!load_nodes(erase)) return false;
         erase->moved = false;
-        await_history(erase);
+        const bool expired = await_history(erase);
         erase->tidied = tidy(erase);
         purge(erase);
         if (erase->refused) return false;
-        if (!needs_another_pass(erase)) break;
+        if (!expired || !needs_another_pass(erase)) break;
     }
     return true;
 }

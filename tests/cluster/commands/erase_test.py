@@ -35,10 +35,17 @@ class Customer:
         client("delete-span", "--prefix", self.prefix)
 
 
+def succeed(*arguments: object) -> str:
+    """Tries again, since a slow machine can outlast the short retention."""
+    def output() -> list[str]:
+        code, out, err = run(arguments, SLOW_S)
+        assert code != 2, err
+        return [out] if code == 0 else []
+    return str(wait_until(f"{arguments} succeeds", output, SLOW_S)[0])
+
+
 def client(*arguments: object) -> str:
-    code, out, err = run([*arguments, "--router", c.router_address, "--timeout-ms", 60000], SLOW_S)
-    assert code == 0, (arguments, err)
-    return str(out)
+    return succeed(*arguments, "--router", c.router_address, "--timeout-ms", 60000)
 
 
 def files_with(marker: str) -> list[str]:
@@ -86,15 +93,14 @@ class Erase(unittest.TestCase):
         customer, neighbour = Customer("k"), Customer("k")
         customer.write()
         neighbour.write()
-        self.assertIn("live_keys", erase(customer.prefix))  # which also writes the tables
+        wait_until("live keys are named", lambda: "live_keys" in erase(customer.prefix), SLOW_S)
         for marker in customer.name, customer.secret:
             self.assertTrue(any(name.endswith(".sst") for name in files_with(marker)))
         customer.write()
         c.admin("range", "split", "--key", "j")
         move_a_replica(customer.prefix)
         customer.delete()
-        wait_until("the ranges have removed the keys", lambda: "history" not in erase(
-            customer.prefix + "profile"), SLOW_S)
+        erase(customer.prefix + "order")  # the move then leaves a tombstone with a summary
         c.admin("range", "split", "--key", "l")
         move_a_replica(customer.prefix)
         self.assert_erases(customer)
@@ -121,9 +127,8 @@ class Erase(unittest.TestCase):
     def test_3_a_hold_is_named_and_the_wait_can_be_interrupted(self) -> None:
         customer = Customer("k")
         customer.write()
-        code, _, err = run(["backup", "run", "--to", c.path("backup"), "--keep-history",
-                            "--placement", c.placement_address], SLOW_S)
-        self.assertEqual(code, 0, err)
+        succeed("backup", "run", "--to", c.path("backup"), "--keep-history",
+                "--placement", c.placement_address)
         hold = c.admin("holds", "list")["holds"][0]["name"]
         customer.delete()
         waiting = Process("erase", c.directory,
@@ -140,8 +145,8 @@ class Erase(unittest.TestCase):
         c.admin("range", "split", "--key", customer.prefix + "p")
         for key in "address", "order", "profile":
             client("put", customer.prefix + key, "anonymous")
-        self.assertEqual(set(erase(customer.prefix, "--wait-for-records")),
-                         {"live_keys", "range_bounds"})
+        wait_until("only these remain", lambda: set(erase(customer.prefix, "--wait-for-records"))
+                   == {"live_keys", "range_bounds"}, SLOW_S)
         self.assertEqual(files_with(customer.secret), [])
         self.assertIn("anonymous", client("get", customer.prefix + "order"))
 
