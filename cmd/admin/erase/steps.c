@@ -273,12 +273,19 @@ static void purge(struct erase *erase) {
     erase->moved = failures == 0 && hash_ranges(erase) != hash;
 }
 
+/* While records or later writes remain, more rows expire during every pass. */
+static bool has_missed_rows(const struct erase_node *node) {
+    const uint64_t *counts = node->found.counts;
+    return counts[STORAGE_ERASE_FORGETTABLE] > 0 &&
+           counts[STORAGE_ERASE_RECORDS] + counts[STORAGE_ERASE_LATER] == 0;
+}
+
 static bool needs_another_pass(const struct erase *erase) {
     bool missed = false;
     for (size_t i = 0; i < erase->node_count; i++) {
         const struct erase_node *node = &erase->nodes[i];
         if (!node->purged) return false;
-        missed |= node->lagged || node->found.counts[STORAGE_ERASE_FORGETTABLE] > 0;
+        missed |= node->lagged || has_missed_rows(node);
     }
     return erase->tidied && (erase->moved || missed);
 }

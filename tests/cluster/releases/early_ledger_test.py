@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 """A ledger needs cluster version 8, and says so until the upgrade is finalized. So do the console's
-views of data."""
+views of data, and erasures."""
 
 # Takes about 5 s.
 
@@ -40,6 +40,10 @@ class EarlyLedger(unittest.TestCase):
             def keys() -> http_port.Answer:
                 return http_port.get(servers.placement, "/api/v1/keys", servers.certs("root"))
             self.assertRegex(keys().text, "cluster version 8.*finalize")
+            code, _, err = cluster.run(["admin", "erase", "--prefix", "ada/",
+                                        "--placement", servers.placement_address])
+            self.assertEqual(code, 1)
+            self.assertRegex(err, "cluster version 8.*finalize")
             finalize = ["admin", "upgrade", "finalize", "--placement", servers.placement_address]
             cluster.wait_until("it is finalized", lambda: cluster.run(finalize)[0] == 0, 60, 0.2)
 
