@@ -72,7 +72,7 @@ static const struct place unknown[] = {
     {"standby", "A standby has its own files: erase there too, once it has the deletion."},
     {"ledgers", "Other keys may hold the same data, such as a ledger's transfers and the entries "
                 "of the other accounts."},
-    {"audit_logs", "Audit logs name keys, and this prefix. So do logs with --log-user-keys."},
+    {"audit_logs", "Audit logs may name keys, and this prefix. So may logs with --log-user-keys."},
     {"placement", "Placement's files may keep keys at which ranges once began."},
     {"disks", "File systems and SSDs may keep the blocks of deleted files. Nodes that were "
               "forgotten keep their directories."},
@@ -197,8 +197,8 @@ static void print_lines(const struct report *report, size_t purged) {
     struct buf lines = {0};
     buf_printf(&lines, "%s: ", gone ? "gone" : "incomplete");
     json_append_escaped(&lines, report->erase->prefix);
-    buf_printf(&lines, "\nRewrote the files of %zu of %zu nodes, for version %" PRIu64 ".\n", purged,
-               report->erase->node_count, report->erase->ts);
+    buf_printf(&lines, "\nRewrote the files of %zu of %zu nodes, for version %" PRIu64 ".\n",
+               purged, report->erase->node_count, report->erase->ts);
     buf_printf(&lines, "%s\n",
                gone ? "Their tables and logs hold no key or value under the prefix."
                     : "Still there:");

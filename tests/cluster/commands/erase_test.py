@@ -10,6 +10,7 @@ import unittest
 from typing import Any
 
 from cluster import Cluster, Process, run, wait_until
+from metrics import Growth
 
 SLOW_S = 300
 letters = random.Random(86)
@@ -99,8 +100,9 @@ class Erase(unittest.TestCase):
         customer.write()
         c.admin("range", "split", "--key", "j")
         move_a_replica(customer.prefix)
+        swept = Growth("range_keys_swept_total", *c.nodes)
         customer.delete()
-        erase(customer.prefix + "order")  # the move then leaves a tombstone with a summary
+        swept.wait(3)  # so the next move leaves a tombstone whose summary names the keys
         c.admin("range", "split", "--key", "l")
         move_a_replica(customer.prefix)
         self.assert_erases(customer)
