@@ -43,8 +43,9 @@ class Failure(Exception):
     def not_done(self) -> NotDone:
         if self._reason in ("ENDED", "IDLE"):
             return Ended(str(self), self._reason == "IDLE")
-        kind = Standby if self._reason == "STANDBY" else FINAL.get(self.code, Unavailable)
-        return kind(str(self))
+        if self._reason == "STANDBY":
+            return Standby(str(self))
+        return FINAL.get(self.code, Unavailable)(str(self))
 
 
 def check_size(message: bytes) -> bytes:

@@ -91,7 +91,8 @@ static enum flotilla_code clamp(struct flotilla_command *command) {
 
 static bool on_row(void *rows, const struct flotilla_row *row) {
     print_pair(row->key, row->value);
-    return ++*(int *)rows > 1 || await_line();
+    bool pauses = row->value.len == 5 && memcmp(row->value.data, "pause", 5) == 0;
+    return (++*(int *)rows > 1 && !pauses) || await_line();
 }
 
 static enum flotilla_code scan(struct flotilla_command *command) {

@@ -72,7 +72,7 @@ const commands = {
     let count = 0;
     for await (const row of db.scan(prefix)) {
       console.log(`${row.key} ${row.text}`);
-      if (count++ === 0) await lines.next();
+      if (count++ === 0 || row.text === "pause") await lines.next();
     }
   },
   async watch(prefix, after) {

@@ -78,7 +78,7 @@ class Commands:
     def scan(self, prefix):
         for number, row in enumerate(self.db.scan(prefix)):
             print(row.key.decode(), row.text)
-            if number == 0:
+            if number == 0 or row.text == "pause":
                 input()
 
     def watch(self, prefix, after):

@@ -110,7 +110,7 @@ class Sigterm(unittest.TestCase):
     def launch(cls, line: str, **streams: Any) -> subprocess.Popen[bytes]:
         process = cls.enterClassContext(subprocess.Popen(
             [cluster.BIN, *shlex.split(line.format(**cls.names))],
-            env={**cluster.environment(), "AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": "key"},
+            env={**cluster.environment(), "AWS_ACCESS_KEY_ID": "a", "AWS_SECRET_ACCESS_KEY": "b"},
             **{"stdin": subprocess.DEVNULL, "stdout": subprocess.DEVNULL, **streams}))
         cls.addClassCleanup(process.kill)
         return process
@@ -181,7 +181,8 @@ class Sigterm(unittest.TestCase):
         self.assertEqual(backup.agent(self.c).launch().wait(PATIENCE_S), 0)
 
     def test_a_lock_is_kept_until_its_command_has_stopped(self) -> None:
-        script = "trap 'echo stopping; read line; exit 7' TERM; echo ready; while sleep 0.1; do :; done"
+        script = ("trap 'echo stopping; read line; exit 7' TERM; echo ready; "
+                  "while :; do sleep 0.1; done")
         lock = self.launch(f'lock {ROUTER} slow -- sh -c "{script}"', stdin=subprocess.PIPE,
                            stdout=subprocess.PIPE)
         assert lock.stdin and lock.stdout and lock.stdout.readline() == b"ready\n"

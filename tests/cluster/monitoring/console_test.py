@@ -13,6 +13,7 @@ import pathlib
 import pty
 import re
 import select
+import signal
 import socket
 import struct
 import subprocess
@@ -315,7 +316,8 @@ class Console(unittest.TestCase):
             hold(name.replace("_", "-"), answer)
 
     def test_6_top_restores_the_terminal(self):
-        for end in (lambda child, ours: os.write(ours, b"q"), lambda child, ours: child.terminate()):
+        for end in (lambda child, ours: os.write(ours, b"q"),
+                    lambda child, ours: child.send_signal(signal.SIGINT)):
             with top_on_a_terminal() as (child, ours, its, wait_shown):
                 wait_shown(b"\033[7mNODE")
                 self.assertFalse(termios.tcgetattr(its)[3] & termios.ECHO)

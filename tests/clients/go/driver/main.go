@@ -89,7 +89,7 @@ var commands = map[string]func(w []string) (any, error){
 		rows := db.Scan(ctx, flotilla.Prefix(w[0]), nil)
 		for first := true; rows.Next(); first = false {
 			fmt.Println(rows.Row().Key, string(rows.Row().Value))
-			if first {
+			if first || string(rows.Row().Value) == "pause" {
 				input.Scan()
 			}
 		}
