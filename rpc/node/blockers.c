@@ -14,6 +14,8 @@
 #define END_COMMAND "flotilla admin activity end " RPC_ACTIVITY_ID_FORMAT
 /* A longer chain is taken for a cycle, which the nodes are about to break. */
 #define CHAIN_MAX 64U
+/* A commit holds its locks for a moment, and is in the way only if it does not end. */
+#define LASTING_WAIT_US 1000000U
 
 struct rpc_blocked {
     struct idmap_node by_waiter, by_line, by_head;
@@ -96,6 +98,14 @@ static int worst_first(const void *left, const void *right) {
     return (a->longest_wait_us < b->longest_wait_us) - (a->longest_wait_us > b->longest_wait_us);
 }
 
+static void drop_passing(struct rpc_blockers *blockers) {
+    size_t kept = 0;
+    for (size_t i = 0; i < blockers->count; i++)
+        if (blockers->items[i].for_update || blockers->items[i].longest_wait_us >= LASTING_WAIT_US)
+            blockers->items[kept++] = blockers->items[i];
+    blockers->count = kept;
+}
+
 void rpc_blockers_find(struct rpc_blockers *blockers) {
     struct idmap by_waiter = {0};
     struct idmap lines = {0};
@@ -121,6 +131,7 @@ void rpc_blockers_find(struct rpc_blockers *blockers) {
         blocker->node_id = head->node_id;
         blocker->key = head->key;
     }
+    drop_passing(blockers);
     qsort(blockers->items, blockers->count, sizeof(*blockers->items), worst_first);
     idmap_done(&by_waiter);
     idmap_done(&lines);

@@ -10,7 +10,7 @@ test_rpc = executable('test_rpc', test_sources, dependencies: [criterion_dep, rp
 test('rpc', test_rpc, depends: rpc_echo_child, kwargs: realtime)
 executable('rpc_speed', files('harness/certified.c', 'harness/echo_server.c', 'grpc/rpc_speed.c'), dependencies: [rpc_dep])
 # The transports of nodes and routers, over stand-ins that take the place of range/.
-test_rpc_node = executable('test_rpc_node', files('harness/echo.c', 'harness/certified.c', 'harness/echo_server.c', 'harness/fake_range.c', 'harness/fake_router.c', 'node/node_test.c', 'harness/nodes.c', 'router/relay_test.c', 'harness/slow_port.c'),
+test_rpc_node = executable('test_rpc_node', files('harness/echo.c', 'harness/certified.c', 'harness/echo_server.c', 'harness/fake_range.c', 'harness/fake_router.c', 'node/node_test.c', 'node/blockers_test.c', 'harness/nodes.c', 'router/relay_test.c', 'harness/slow_port.c'),
   dependencies: [criterion_dep, rpc_dep])
 # The router of production behind a relay, over the same stand-ins for stores.
 test_rpc_relay = executable('test_rpc_relay', files('harness/echo.c', 'harness/certified.c', 'harness/echo_server.c', 'harness/fake_range.c', 'harness/nodes.c', 'router/relay_router_test.c'),

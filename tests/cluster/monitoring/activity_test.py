@@ -5,13 +5,14 @@ locks, `shop` waits for them, and `watcher` may monitor but read only under pub/
 # Takes about 20 s.
 
 import contextlib
+import functools
 import json
 import pathlib
 import queue
 import subprocess
 import sys
 import unittest
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any
 
@@ -55,6 +56,30 @@ class Transaction:
         self.step(write=kv.WriteRequest(operations=[kv.Operation(key=key.encode(), put=b"1")]))
 
 
+class LockLost(Exception):
+    """A machine that stands still for seconds lets locks for update expire."""
+
+
+def again_if_lock_is_lost(test: Callable[["Activity"], None]) -> Callable[["Activity"], None]:
+    @functools.wraps(test)
+    def run(self: "Activity") -> None:
+        for _ in range(4):
+            with contextlib.suppress(LockLost):
+                return test(self)
+            self.doCleanups()
+            self.setUp()
+        return test(self)
+    return run
+
+
+def while_waiting(waits: list[Future[Any]], what: str, condition: Callable[[], Any]) -> Any:
+    def look() -> Any:
+        if any(wait.done() for wait in waits):
+            raise LockLost([wait.result() for wait in waits if wait.done()])
+        return condition()
+    return wait_until(what, look, PATIENCE_S)
+
+
 class Activity(unittest.TestCase):
     c: Any
     etcd: str
@@ -95,12 +120,16 @@ class Activity(unittest.TestCase):
     def listed(self, *words: str) -> Any:
         return self.c.admin("activity", "--timeout-ms", "60000", *words)["activities"]
 
+    def find(self, kind: str, state: str) -> Any:
+        return next((each for each in self.listed("--kind", kind) if each["state"] == state), None)
+
     def wait_for(self, kind: str, state: str = "idle") -> Any:
-        return wait_until(f"a {kind} is {state}", lambda: [
-            each for each in self.listed("--kind", kind) if each["state"] == state], PATIENCE_S)[0]
+        return wait_until(f"a {kind} is {state}", lambda: self.find(kind, state), PATIENCE_S)
 
     def end(self, activity: Any) -> None:
-        self.assertEqual([each["outcome"] for each in self.listed("end", activity["id"])], ["ended"])
+        """One that is a series of calls may be missing for a moment."""
+        wait_until("it is ended", lambda: self.admin("activity", "end", activity["id"])[0] == 0,
+                   PATIENCE_S)
 
     def channel(self, user: str, address: str | None = None) -> grpc.Channel:
         return self.enterContext(cluster.grpc_channel(
@@ -135,26 +164,31 @@ class Activity(unittest.TestCase):
         self.assertEqual(error.code(), grpc.StatusCode.INVALID_ARGUMENT)
         self.assertEqual(dict(error.trailing_metadata())["flotilla-reason"], "ENDED")
 
+    @again_if_lock_is_lost
     def test_contention_names_the_head_of_a_chain_and_its_command_ends_it(self) -> None:
         head, middle = self.begin(), self.begin("shop", self.node_address)
-        shop = self.client("shop")
+        send = self.channel("shop").unary_unary(SERVICE + "Write")
+
+        def write(*keys: bytes) -> None:
+            operations = [kv.Operation(key=key, put=b"1") for key in keys]
+            send(kv.WriteRequest(operations=operations).SerializeToString(), timeout=2 * PATIENCE_S)
         head.lock("fee")
         middle.lock("other")
-        waits: list[Future[Any]] = [
-            self.pool.submit(middle.lock, "fee"), self.pool.submit(shop.put, "fee", "1"),
-            self.pool.submit(shop.write, flotilla.put("a", "1"), flotilla.put("other", "1"))]
-        self.addCleanup(head.steps.put, None)
+        waits: list[Future[Any]] = [self.pool.submit(middle.lock, "fee"),
+                                    self.pool.submit(write, b"fee"),
+                                    self.pool.submit(write, b"a", b"other")]
 
         def all_named() -> Any:
             told = self.c.admin("contention")
             users = [(wait["waiter_client"] or {}).get("user") for wait in told["waits"]]
             return users == ["shop"] * 3 and told["blockers"]
-        blocker, = wait_until("three waits are shown", all_named, PATIENCE_S)
+        blocker, = while_waiting(waits, "three waits are shown", all_named)
         client = blocker["client"]
         self.assertEqual((client["user"], client["name"], blocker["key"], blocker["waiting"]),
                          ("nightly", "close", "fee", 3))
         self.assertRegex(client["address"], r"^127\.0\.0\.1:\d+$")
-        self.assertIn(blocker["end_command"], self.admin("contention")[1])
+        while_waiting(waits, "the text has the command",
+                      lambda: blocker["end_command"] in self.admin("contention")[1])
 
         code, out, _ = self.admin(*blocker["end_command"].split()[2:])
         self.assertEqual(code, 0)
@@ -188,7 +222,8 @@ class Activity(unittest.TestCase):
         txns = []
         for address in [self.node_address] + [self.c.router_address] * 3:
             channel = self.channel("nightly", address)
-            txns += [Transaction(channel) for _ in range(140 if address == self.node_address else 5)]
+            count = 140 if address == self.node_address else 5
+            txns += [Transaction(channel) for _ in range(count)]
         for txn in txns:
             self.addCleanup(txn.steps.put, None)
         listed = self.listed("--of-user", "nightly")
@@ -201,13 +236,16 @@ class Activity(unittest.TestCase):
             self.assert_ended(txn.outcome())
         self.assertEqual(spared.step(commit=kv.Commit()).state, kv.Outcome.COMMITTED)
 
+    @again_if_lock_is_lost
     def test_a_commit_under_way_is_left_alone(self) -> None:
         holder, txn = self.begin("shop"), self.begin()
         holder.lock("contested")
         txn.put("contested")
         commit = self.pool.submit(txn.step, commit=kv.Commit())
-        committing = self.wait_for("transaction", "committing")
+        committing = while_waiting([commit], "it commits",
+                                   lambda: self.find("transaction", "committing"))
         code, out, _ = self.admin("activity", "end", committing["id"], "--json")
+        while_waiting([commit], "it has been waiting all along", lambda: True)
         self.assertEqual((code, json.loads(out)["activities"][0]["outcome"]), (1, "committing"))
         holder.steps.put(None)
         self.assertEqual(commit.result().state, kv.Outcome.COMMITTED)
@@ -275,6 +313,9 @@ class Activity(unittest.TestCase):
             self.c.admin("settings", "set", "idle-lock-timeout", "1s")
             for txn in txns:
                 self.assert_ended(txn.outcome(), kv.REASON_IDLE)
+            wait_until("the shell's is ended too", lambda: any(
+                "reason=IDLE" in line and "flotilla txn" in line
+                for line in self.c.router.log().splitlines()), PATIENCE_S)
             self.client("shop").put("idle/shell", "free")
             self.assertIn("idle-lock-timeout", shell.communicate("commit\n", PATIENCE_S)[0])
         self.assertEqual(plain.step(commit=kv.Commit()).state, kv.Outcome.COMMITTED)

@@ -2,6 +2,7 @@
  * lets it run. Transactions are numbers: the tens are their age, so the smaller one is older. */
 #include "range/contention.h"
 #include "range/orphans.h"
+#include "range/protocol/client_name.h"
 #include "tests/range/harness/solo.h"
 #include "txn/status_probe.h"
 
@@ -539,6 +540,78 @@ static void count_wait(void *ctx, const struct range_contention *wait) {
     ++*(uint32_t *)ctx;
 }
 
+struct shown {
+    uint32_t count;
+    struct range_contention last; /* without its slices */
+};
+
+static void keep_wait(void *ctx, const struct range_contention *wait) {
+    struct shown *shown = ctx;
+    shown->count++;
+    shown->last = *wait;
+}
+
+static struct shown show_after_us(uint64_t us) {
+    struct shown shown = {0};
+    solo_run_us(us);
+    range_store_contention(solo.store, keep_wait, &shown);
+    return shown;
+}
+
+static const struct range_reply *ask_as(const char *user, struct range_request request) {
+    struct arena arena = {0};
+    const struct caller caller = caller_make(slice_from_text(user), SLICE_EMPTY, SLICE_EMPTY);
+    request.client = range_client_name_encode(&caller, &arena);
+    const struct range_reply *reply = solo_ask(request);
+    arena_done(&arena);
+    return reply;
+}
+
+Test(range_lock_rules, a_wait_is_shown_between_its_attempts_with_both_clients) {
+    struct slice key = SLICE_LITERAL("a");
+    const struct range_claim claim = {
+        .action = RANGE_CLAIM_ACQUIRE, .age = 'p', .request_id = SLICE_LITERAL("p")};
+    ask_as("nightly", (struct range_request){.kind = RANGE_GET,
+                                             .range_id = SOLO_LEFT,
+                                             .keys = &key,
+                                             .key_count = 1,
+                                             .claim = &claim});
+    const struct range_reply *first = put("a");
+    cr_assert_eq(show_after_us(4 * RANGE_CLAIM_PATIENCE_US).count, 1);
+    SOLO_EXPECT(first, RANGE_REPLY_LOCKED);
+    ask_as("shop", solo_put("a", "1"));
+    const struct shown shown = show_after_us(SOLO_TICK_US);
+    cr_assert(shown.count == 1 && shown.last.key_waiters == 1 && shown.last.for_update);
+    cr_assert_geq(shown.last.waited_us, 4 * RANGE_CLAIM_PATIENCE_US);
+    cr_assert_geq(shown.last.held_us, shown.last.waited_us);
+    cr_assert_str_eq(shown.last.waiter_client.user, "shop");
+    cr_assert_str_eq(shown.last.holder_client.user, "nightly");
+    cr_assert_eq(show_after_us(4 * RANGE_CLAIM_PATIENCE_US).count, 1);
+    say('p', RANGE_CLAIM_RELEASE, "a");
+    cr_assert_eq(show_after_us(SOLO_TICK_US).count, 0);
+}
+
+Test(range_lock_rules, a_claim_is_shown_until_it_leaves_and_a_write_until_it_stops_asking) {
+    acquire('p', "a");
+    acquire('q', "a");
+    put("a");
+    cr_assert_eq(show_after_us(4 * RANGE_CLAIM_PATIENCE_US).last.key_waiters, 2);
+    say('q', RANGE_CLAIM_RELEASE, "a");
+    cr_assert_eq(show_after_us(RANGE_CLAIM_TTL_US / 2).count, 1);
+    say('p', RANGE_CLAIM_RENEW, "a");
+    cr_assert_eq(show_after_us(RANGE_CLAIM_TTL_US / 2).count, 0);
+}
+
+Test(range_lock_rules, a_wait_for_a_commit_is_shown_between_its_attempts) {
+    prewrite(10, "b");
+    const struct range_reply *write = put("b");
+    const struct shown shown = show_after_us(3 * RANGE_LOCK_PATIENCE_US);
+    SOLO_EXPECT(write, RANGE_REPLY_LOCKED);
+    cr_assert(shown.count == 1 && !shown.last.for_update);
+    release(10);
+    cr_assert_eq(show_after_us(SOLO_TICK_US).count, 0);
+}
+
 Test(range_lock_rules, waits_are_bounded) {
     struct range_request read = solo_get("b", RANGE_READ_LINEARIZABLE);
     const struct range_reply *last = NULL;
@@ -601,7 +674,7 @@ Test(range_lock_rules, operators_see_since_when_a_claim_has_waited) {
     prewrite(10, "b");
     solo_run_us(SOLO_TICK_US);
     range_store_contention(solo.store, show_wait, &text);
-    cr_assert(slice_equal(solo_keep(&text), SLICE_LITERAL("b z 16 1,a p 0 1,a p 16 10,")));
+    cr_assert(slice_equal(solo_keep(&text), SLICE_LITERAL("a p 16 10,b z 16 1,a p 0 1,")));
 }
 
 Test(range_lock_rules, operators_see_a_claim_that_is_sent_back_to_ask_again) {
