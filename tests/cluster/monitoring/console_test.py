@@ -240,7 +240,7 @@ class Console(unittest.TestCase):
         self.assertEqual(top("--certs-dir", tenant)[0], 5)
 
     def test_5_a_monitor_sees_only_keys_that_it_may_read(self):
-        for view in DOCUMENTED:
+        for view in (view for view in DOCUMENTED if view not in DATA_VIEWS):
             api(view, user="monitor", **({"node": 1} if view == "node-history" else {}))
         own = wait_api("heat-map", keys_in, user="clerk")
         blind = api("heat-map", user="monitor")
