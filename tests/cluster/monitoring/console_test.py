@@ -60,7 +60,8 @@ DOCUMENTED = documented()
 # console_data_test.py sees all of these.
 DATA_VIEWS = {"keys", "key", "ledgers", "accounts", "account", "balances", "entries", "pending", "transfer"}
 SEEN_ELSEWHERE = {"survey.failure",  # by console_leases_test.py
-                  "slow_writes[].call.client_name"}  # by client_calls_test.py
+                  # by client_calls_test.py, which makes a call slow and compares each of them
+                  *(field for field in DOCUMENTED["slow-writes"] if field.startswith("slow_writes[].call"))}
 seen = collections.defaultdict(set)  # fields that have had a value, by view
 
 
