@@ -28,12 +28,11 @@ static const uint64_t lifetimes_us[STAGES] = {
 struct series {
     struct rpc_activity activity;
     struct idmap_node by_id;
-    struct idmap_node by_request; /* if `has_request`, which only an ended one has */
+    struct idmap_node by_request; /* if `has_request`; the latest attempt of a request has it */
     struct list_node in_stage;
     enum stage stage;
     enum reason reason; /* ENDED */
     bool has_request;
-    uint64_t request_id;
     uint64_t heard_us, active_us;
     uint32_t calls; /* unanswered */
     struct caller client;
@@ -67,11 +66,21 @@ static struct series *find(const struct rpc_series_table *table, uint64_t id) {
     return node ? CONTAINER_OF(node, struct series, by_id) : NULL;
 }
 
+static struct series *find_by_request(const struct rpc_series_table *table, uint64_t request_id) {
+    struct idmap_node *node = idmap_get(&table->by_request, request_id);
+    return node ? CONTAINER_OF(node, struct series, by_request) : NULL;
+}
+
+static void drop_request(struct rpc_series_table *table, struct series *series) {
+    if (series->has_request) idmap_remove(&table->by_request, series->by_request.id);
+    series->has_request = false;
+    atomic_store(&table->request_count, (uint32_t)table->by_request.count);
+}
+
 static void forget(struct rpc_series_table *table, struct series *series) {
     rpc_activity_leave(&series->activity);
     idmap_remove(&table->by_id, series->by_id.id);
-    if (series->has_request) idmap_remove(&table->by_request, series->by_request.id);
-    atomic_store(&table->request_count, (uint32_t)table->by_request.count);
+    drop_request(table, series);
     list_remove(&series->in_stage);
     table->counts[series->stage]--;
     buf_done(&series->key_bytes);
@@ -86,18 +95,24 @@ static bool has_lapsed(const struct series *series, uint64_t now_us) {
     return now_us > series->heard_us + lifetimes_us[series->stage];
 }
 
-static void drop_lapsed(struct rpc_series_table *table, uint64_t now_us, uint32_t count_max) {
-    for (enum stage stage = LOCKING; stage < STAGES; stage++)
-        for (uint32_t i = 0; i < count_max && table->counts[stage] > 0 &&
-                             has_lapsed(oldest_of(table, stage), now_us);
-             i++)
-            forget(table, oldest_of(table, stage));
-}
-
 static void hear(struct rpc_series_table *table, struct series *series, uint64_t now_us) {
     series->heard_us = now_us;
     list_remove(&series->in_stage);
     list_push_back(&table->stages[series->stage], &series->in_stage);
+}
+
+/* One with an unanswered call stays. That may be its commit, whose renewals go elsewhere. */
+static void drop_lapsed(struct rpc_series_table *table, uint64_t now_us, uint32_t count_max) {
+    for (enum stage stage = LOCKING; stage < STAGES; stage++) {
+        for (uint32_t i = 0; i < count_max && table->counts[stage] > 0; i++) {
+            struct series *oldest = oldest_of(table, stage);
+            if (!has_lapsed(oldest, now_us)) break;
+            if (stage != ENDED && oldest->calls > 0)
+                hear(table, oldest, now_us);
+            else
+                forget(table, oldest);
+        }
+    }
 }
 
 static void join(struct rpc_series_table *table, struct series *series, enum stage stage,
@@ -123,10 +138,10 @@ static struct series *add(struct rpc_series_table *table, uint64_t id, enum stag
     return series;
 }
 
-/* So that a commit is refused even if it names only its request id. */
-static void bar_request(struct rpc_series_table *table, struct series *series,
-                        uint64_t request_id) {
-    if (series->has_request || request_id == 0 || idmap_get(&table->by_request, request_id)) return;
+/* So that a commit finds its series even if it names only its request id. */
+static void keep_request(struct rpc_series_table *table, struct series *series,
+                         uint64_t request_id) {
+    if (series->has_request || request_id == 0 || find_by_request(table, request_id)) return;
     series->has_request = true;
     idmap_put(&table->by_request, &series->by_request, request_id);
     atomic_store(&table->request_count, (uint32_t)table->by_request.count);
@@ -140,7 +155,6 @@ static void end(struct rpc_series_table *table, struct series *series, enum reas
     table->counts[series->stage]--;
     join(table, series, ENDED, now_us);
     series->reason = reason;
-    bar_request(table, series, series->request_id);
 }
 
 /* ---- calls ---- */
@@ -185,19 +199,32 @@ static void take_step(struct series *series, const struct rpc_series_call *call,
 /* A transaction's client shows by its release that it has heard. */
 static enum reason refuse(struct rpc_series_table *table, struct series *series,
                           const struct rpc_series_call *call, uint64_t now_us) {
-    if (call->step == RPC_SERIES_PAGE) return series->reason;
+    if (call->step == RPC_SERIES_PAGE || call->step == RPC_SERIES_COMMIT) return series->reason;
     hear(table, series, now_us);
-    bar_request(table, series, call->request_id);
+    keep_request(table, series, call->request_id);
     return series->reason;
 }
 
-/* It is taken for the ended attempt while that one's client is alive and has not released it. */
-static enum reason admit_unnamed_commit(const struct rpc_series_table *table, uint64_t request_id,
-                                        uint64_t now_us) {
-    const struct idmap_node *node = idmap_get(&table->by_request, request_id);
-    if (!node) return REASON_NONE;
-    const struct series *series = CONTAINER_OF(node, struct series, by_request);
-    return now_us < series->heard_us + RANGE_CLAIM_TTL_US ? series->reason : REASON_NONE;
+/* The attempt that a commit without an id is taken for: the latest of its request. An ended one
+ * counts while its client is alive and has not released it. 0: there is none. */
+static uint64_t id_of_commit(const struct rpc_series_table *table, uint64_t request_id,
+                             uint64_t now_us) {
+    const struct series *series = find_by_request(table, request_id);
+    if (!series || (series->stage == ENDED && now_us >= series->heard_us + RANGE_CLAIM_TTL_US))
+        return 0;
+    return series->activity.id;
+}
+
+static struct series *begin(struct rpc_series_table *table, const struct rpc_series_call *call,
+                            uint64_t now_us) {
+    struct series *series =
+        add(table, call->id, call->step == RPC_SERIES_PAGE ? SCANNING : LOCKING, now_us);
+    struct series *earlier = find_by_request(table, call->request_id);
+    /* Only an acquisition begins an attempt. A renewal may be a late one of an older attempt. */
+    if (earlier && call->step == RPC_SERIES_ACQUIRE) drop_request(table, earlier);
+    keep_request(table, series, call->request_id);
+    series->client = *call->client;
+    return series;
 }
 
 static bool is_overdue(const struct series *series, uint64_t timeout_us, uint64_t now_us) {
@@ -205,19 +232,16 @@ static bool is_overdue(const struct series *series, uint64_t timeout_us, uint64_
            now_us >= series->active_us + timeout_us;
 }
 
-static enum reason admit(struct rpc_series_table *table, const struct rpc_series_call *call,
+static enum reason admit(struct rpc_series_table *table, struct rpc_series_call *call,
                          uint64_t idle_timeout_us, uint64_t now_us) {
-    if (call->id == 0) return admit_unnamed_commit(table, call->request_id, now_us);
+    if (call->id == 0) call->id = id_of_commit(table, call->request_id, now_us);
+    if (call->id == 0) return REASON_NONE;
     struct series *series = find(table, call->id);
     if (call->step == RPC_SERIES_RELEASE) {
         if (series) forget(table, series);
         return REASON_NONE;
     }
-    if (!series) {
-        series = add(table, call->id, call->step == RPC_SERIES_PAGE ? SCANNING : LOCKING, now_us);
-        series->client = *call->client;
-        series->request_id = call->request_id;
-    }
+    if (!series) series = begin(table, call, now_us);
     if (series->stage == LOCKING && call->step == RPC_SERIES_RENEW &&
         is_overdue(series, idle_timeout_us, now_us))
         end(table, series, REASON_IDLE, now_us);
@@ -232,13 +256,13 @@ static struct rpc_series_table *table_of(const struct rpc_loop *loop) {
     return activities ? activities->service->series : NULL;
 }
 
-enum reason rpc_series_admit(struct rpc_loop *loop, const struct rpc_series_call *call) {
+enum reason rpc_series_admit(struct rpc_loop *loop, struct rpc_series_call *call) {
     struct rpc_series_table *table = table_of(loop);
     if (!table || (call->id == 0 && atomic_load(&table->request_count) == 0)) return REASON_NONE;
     mutex_lock(&table->mutex);
     const uint64_t now_us = rpc_loop_now_us(loop);
-    drop_lapsed(table, now_us, LAPSES_PER_CALL_MAX);
     const enum reason reason = admit(table, call, rpc_activity_idle_timeout_us(loop), now_us);
+    drop_lapsed(table, now_us, LAPSES_PER_CALL_MAX); /* not before: a late call still counts */
     mutex_unlock(&table->mutex);
     return reason;
 }
@@ -305,7 +329,9 @@ struct rpc_series_table *rpc_series_table_new(void) {
 }
 
 void rpc_series_table_free(struct rpc_series_table *table) {
-    drop_lapsed(table, UINT64_MAX, STAGE_MAX);
+    for (enum stage stage = LOCKING; stage < STAGES; stage++)
+        while (table->counts[stage] > 0)
+            forget(table, oldest_of(table, stage));
     ASSERT_CMP(table->by_id.count, ==, 0);
     idmap_done(&table->by_id);
     idmap_done(&table->by_request);

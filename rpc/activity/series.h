@@ -3,7 +3,7 @@
  *
  * Such calls may come to any loop of any server. So the id follows from the calls alone, the table
  * is one for the process, and an operator's end is told to every server. It takes effect at the
- * next call. A series lapses when its calls stop.
+ * next call. A series lapses when its calls stop, and none is unanswered.
  *
  * Threads: any loop's. */
 #ifndef FLOTILLA_RPC_ACTIVITY_SERIES_H
@@ -30,8 +30,9 @@ struct rpc_series_call {
     struct rpc_activity_view view; /* only its keys; none: they are as before */
 };
 
-/* REASON_NONE: the call may go on. Otherwise its series has been ended, and it must be refused. */
-enum reason rpc_series_admit(struct rpc_loop *loop, const struct rpc_series_call *call);
+/* REASON_NONE: the call may go on. Otherwise its series has been ended, and it must be refused.
+ * A commit without an id gets that of the open series with its request id, if there is one. */
+enum reason rpc_series_admit(struct rpc_loop *loop, struct rpc_series_call *call);
 /* Of each PAGE, ACQUIRE and COMMIT with an id that was admitted. */
 void rpc_series_answered(struct rpc_loop *loop, uint64_t id, bool is_last);
 /* For an activity that is a series of streams, each of which is in its loop's table. */
