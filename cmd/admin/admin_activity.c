@@ -248,7 +248,10 @@ static void print_verdicts(const struct activity_command *command) {
         buf_printf(&line, "%s " RPC_ACTIVITY_ID_FORMAT, activity_kind_name(activity->kind),
                    activity->id);
         rpc_caller_append_of(&activity->client, &line);
-        printf("%s %s\n", buf_text(&line), verdict_on(command->rows[i]).sentence);
+        const bool may_go_on = command->rows[i]->outcome == OUTCOME_ENDED && activity->roams &&
+                               !have_all_answered(command);
+        printf("%s %s%s\n", buf_text(&line), verdict_on(command->rows[i]).sentence,
+               may_go_on ? " at the servers that answered; it may go on at another" : "");
         buf_done(&line);
     }
 }
