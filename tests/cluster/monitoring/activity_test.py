@@ -5,15 +5,15 @@ locks, `shop` waits for them, and `watcher` may monitor but read only under pub/
 # Takes about 20 s.
 
 import contextlib
-import functools
 import json
 import pathlib
 import queue
 import subprocess
 import sys
+import threading
 import unittest
-from collections.abc import Callable, Iterator
-from concurrent.futures import Future, ThreadPoolExecutor
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import cluster
@@ -25,6 +25,7 @@ import flotilla  # noqa: E402
 from flotilla.v1 import kv_pb2 as kv  # noqa: E402
 
 PATIENCE_S = 120
+PATIENTLY = ("--timeout-ms", "60000")
 SERVICE = "/flotilla.v1.KeyValue/"
 GRANTS = {"watcher": [("monitor", ""), ("read", "pub/")], "nightly": [("read,write", "")],
           "shop": [("read,write", "")]}
@@ -56,30 +57,6 @@ class Transaction:
         self.step(write=kv.WriteRequest(operations=[kv.Operation(key=key.encode(), put=b"1")]))
 
 
-class LockLost(Exception):
-    """A machine that stands still for seconds lets locks for update expire."""
-
-
-def again_if_lock_is_lost(test: Callable[["Activity"], None]) -> Callable[["Activity"], None]:
-    @functools.wraps(test)
-    def run(self: "Activity") -> None:
-        for _ in range(4):
-            with contextlib.suppress(LockLost):
-                return test(self)
-            self.doCleanups()
-            self.setUp()
-        return test(self)
-    return run
-
-
-def while_waiting(waits: list[Future[Any]], what: str, condition: Callable[[], Any]) -> Any:
-    def look() -> Any:
-        if any(wait.done() for wait in waits):
-            raise LockLost([wait.result() for wait in waits if wait.done()])
-        return condition()
-    return wait_until(what, look, PATIENCE_S)
-
-
 class Activity(unittest.TestCase):
     c: Any
     etcd: str
@@ -104,9 +81,10 @@ class Activity(unittest.TestCase):
 
     @classmethod
     def knows_router(cls) -> bool:
-        with flotilla.Client(cls.c.router_address, certs_dir=cls.c.certs("root")) as db:
+        with flotilla.Client(cls.c.router_address, certs_dir=cls.c.certs("root"),
+                             timeout=PATIENCE_S) as db:
             with db.watch("probe/"):
-                return bool(cls.c.admin("activity")["activities"])
+                return bool(cls.c.admin("activity", *PATIENTLY)["activities"])
 
     def setUp(self) -> None:
         self.pool = self.enterContext(ThreadPoolExecutor(4))
@@ -114,11 +92,11 @@ class Activity(unittest.TestCase):
         wait_until("nothing is open", lambda: not self.listed(), PATIENCE_S)
 
     def admin(self, *words: str, user: str = "root") -> Any:
-        return cluster.run(["admin", *words, "--placement", self.c.placement_address,
+        return cluster.run(["admin", *words, *PATIENTLY, "--placement", self.c.placement_address,
                             "--certs-dir", self.c.certs(user)], PATIENCE_S)
 
     def listed(self, *words: str) -> Any:
-        return self.c.admin("activity", "--timeout-ms", "60000", *words)["activities"]
+        return self.c.admin("activity", *PATIENTLY, *words)["activities"]
 
     def find(self, kind: str, state: str) -> Any:
         return next((each for each in self.listed("--kind", kind) if each["state"] == state), None)
@@ -146,15 +124,16 @@ class Activity(unittest.TestCase):
                                                  certs_dir=self.c.certs(user), timeout=PATIENCE_S))
 
     @contextlib.contextmanager
-    def shell(self, key: str) -> Iterator[Any]:
-        """A transaction that runs in its client, and holds the key."""
+    def shell(self, *keys: str) -> Iterator[Any]:
+        """A transaction that runs in its client, and holds the keys."""
         with subprocess.Popen(
                 [cluster.BIN, "txn", "--router", self.c.router_address, "--timeout-ms", "240000",
                  "--certs-dir", self.c.certs("nightly")], stdin=subprocess.PIPE, encoding="utf-8",
                 stdout=subprocess.PIPE, stderr=subprocess.STDOUT, env=cluster.environment()) as txn:
             assert txn.stdout
-            print("lock", key, file=txn.stdin, flush=True)
-            self.assertEqual(txn.stdout.readline(), key + "\n")
+            print("lock", *keys, file=txn.stdin, flush=True)
+            for key in keys:
+                self.assertEqual(txn.stdout.readline(), key + "\n")
             yield txn
 
     def assert_ended(self, outcome: kv.Outcome, reason: int = kv.REASON_ENDED) -> None:
@@ -164,40 +143,48 @@ class Activity(unittest.TestCase):
         self.assertEqual(error.code(), grpc.StatusCode.INVALID_ARGUMENT)
         self.assertEqual(dict(error.trailing_metadata())["flotilla-reason"], "ENDED")
 
-    @again_if_lock_is_lost
     def test_contention_names_the_head_of_a_chain_and_its_command_ends_it(self) -> None:
-        head, middle = self.begin(), self.begin("shop", self.node_address)
+        """The waiters keep coming, since a stall lets locks lapse until they are renewed."""
+        head, found = self.begin(), threading.Event()
+        to_node = self.channel("shop", self.node_address)
         send = self.channel("shop").unary_unary(SERVICE + "Write")
+        self.addCleanup(found.set)
+
+        def lock_both() -> None:
+            while not found.is_set():
+                middle = Transaction(to_node)
+                if middle.lock("other").state == kv.Outcome.OPEN:
+                    middle.lock("fee")
+                middle.steps.put(None)
+                list(middle.answers)
 
         def write(*keys: bytes) -> None:
-            operations = [kv.Operation(key=key, put=b"1") for key in keys]
-            send(kv.WriteRequest(operations=operations).SerializeToString(), timeout=2 * PATIENCE_S)
+            request = kv.WriteRequest(operations=[kv.Operation(key=key, put=b"1") for key in keys])
+            while not found.is_set():
+                send(request.SerializeToString(), timeout=2 * PATIENCE_S)
         head.lock("fee")
-        middle.lock("other")
-        waits: list[Future[Any]] = [self.pool.submit(middle.lock, "fee"),
-                                    self.pool.submit(write, b"fee"),
-                                    self.pool.submit(write, b"a", b"other")]
+        waits = [self.pool.submit(lock_both), self.pool.submit(write, b"fee"),
+                 self.pool.submit(write, b"a", b"other")]
 
-        def all_named() -> Any:
-            told = self.c.admin("contention")
+        def whole_chain() -> Any:
+            told = self.c.admin("contention", *PATIENTLY)
             users = [(wait["waiter_client"] or {}).get("user") for wait in told["waits"]]
-            return users == ["shop"] * 3 and told["blockers"]
-        blocker, = while_waiting(waits, "three waits are shown", all_named)
-        client = blocker["client"]
-        self.assertEqual((client["user"], client["name"], blocker["key"], blocker["waiting"]),
-                         ("nightly", "close", "fee", 3))
-        self.assertRegex(client["address"], r"^127\.0\.0\.1:\d+$")
-        while_waiting(waits, "the text has the command",
-                      lambda: blocker["end_command"] in self.admin("contention")[1])
+            heads = [((one["client"] or {}).get("user"), one["key"], one["waiting"])
+                     for one in told["blockers"]]
+            return (users, heads) == (["shop"] * 3, [("nightly", "fee", 3)]) and told["blockers"]
+        blocker, = wait_until("three wait behind nightly", whole_chain, PATIENCE_S)
+        self.assertEqual(blocker["client"]["name"], "close")
+        self.assertRegex(blocker["client"]["address"], r"^127\.0\.0\.1:\d+$")
+        wait_until("the text has the command",
+                   lambda: blocker["end_command"] in self.admin("contention")[1], PATIENCE_S)
 
+        found.set()
         code, out, _ = self.admin(*blocker["end_command"].split()[2:])
         self.assertEqual(code, 0)
         self.assertRegex(out, r"user nightly.* was ended")
         self.assert_ended(head.outcome())
-        self.assertEqual(waits[0].result().state, kv.Outcome.OPEN)
-        middle.steps.put(None)
         for wait in waits:
-            wait.result()
+            wait.result(PATIENCE_S)
 
     def test_ending_needs_admin_and_is_audited_and_keys_are_redacted(self) -> None:
         txn = self.begin()
@@ -236,25 +223,37 @@ class Activity(unittest.TestCase):
             self.assert_ended(txn.outcome())
         self.assertEqual(spared.step(commit=kv.Commit()).state, kv.Outcome.COMMITTED)
 
-    @again_if_lock_is_lost
     def test_a_commit_under_way_is_left_alone(self) -> None:
-        holder, txn = self.begin("shop"), self.begin()
-        holder.lock("contested")
-        txn.put("contested")
-        commit = self.pool.submit(txn.step, commit=kv.Commit())
-        committing = while_waiting([commit], "it commits",
-                                   lambda: self.find("transaction", "committing"))
-        code, out, _ = self.admin("activity", "end", committing["id"], "--json")
-        while_waiting([commit], "it has been waiting all along", lambda: True)
-        self.assertEqual((code, json.loads(out)["activities"][0]["outcome"]), (1, "committing"))
-        holder.steps.put(None)
+        """The node is stopped, so the commits stay under way. The shell's keys are too long to
+        be locked and read in one call, and its commit then names only its request id."""
+        def committing() -> Any:
+            listed = self.listed("--server", self.c.router_address)
+            return [each["state"] for each in listed] == ["committing"] * 2 and listed
+        txn = self.begin()
+        txn.put("streamed")
+        with self.shell("x" * 3000, "y" * 3000) as shell:
+            self.c.nodes[0].pause()
+            try:
+                commit = self.pool.submit(txn.step, commit=kv.Commit())
+                print("put", "x" * 3000, "1\ncommit", file=shell.stdin, flush=True)
+                ids = [each["id"] for each in wait_until("both commit", committing, PATIENCE_S)]
+                code, out, _ = self.admin("activity", "end", *ids, "--json",
+                                          "--server", self.c.router_address)
+            finally:
+                self.c.nodes[0].resume()
+            outcomes = [each["outcome"] for each in json.loads(out)["activities"]]
+            self.assertEqual((code, outcomes), (1, ["committing"] * 2))
+            out, _ = shell.communicate(timeout=PATIENCE_S)
+            self.assertEqual(shell.returncode, 0, out)
         self.assertEqual(commit.result().state, kv.Outcome.COMMITTED)
 
     def test_a_transaction_that_runs_in_its_client_is_ended_too(self) -> None:
         with self.shell("held") as txn:
             held = self.wait_for("transaction")
             self.assertEqual((held["client"]["user"], held["keys"]), ("nightly", [{"key": "held"}]))
-            self.end(held)
+            servers = f"{self.c.router_address},127.0.0.1:{cluster.free_port()}"
+            wait_until("it is ended where it runs", lambda: "may go on at another" in self.admin(
+                "activity", "end", held["id"], "--server", servers)[1], PATIENCE_S)
             out, _ = txn.communicate("put held 1\ncommit\n", PATIENCE_S)
         self.assertIn("ended by an operator", out)
         self.assertIsNone(self.client("shop").get("held"))

@@ -131,7 +131,6 @@ class Incidents(unittest.TestCase):
     def find_the_command(self, key: str) -> list[str]:
         def command() -> Any:
             return next((one for one in browser.texts("main code") if "activity end" in one), None)
-        self.clicks = 0
         show("overview")
         see("overview", "keeps others waiting.*nightly-close")
         self.look("blocked")
@@ -141,9 +140,9 @@ class Incidents(unittest.TestCase):
         self.look("contention")
         return wait_until("the command is shown", command, 60, 0.1).split()[1:]
 
-    def end_a_blocker(self, key: str) -> bool:
-        """False: the machine has stood still until the lock lapsed, so nobody was in the way."""
-        locked, over = threading.Event(), threading.Event()
+    def test_1_from_the_overview_to_the_blocking_client_and_the_command_that_ends_it(self) -> None:
+        key = "account/fees"
+        locked, found, over = threading.Event(), threading.Event(), threading.Event()
 
         def close_the_day(txn: flotilla.Transaction) -> None:
             txn.get(key, for_update=True)
@@ -151,31 +150,33 @@ class Incidents(unittest.TestCase):
             over.wait()
             txn.put(key, "0")
 
+        def pay(checkout: flotilla.Client) -> int:
+            """Payments keep coming: after a stall some may pass before the lock is renewed."""
+            total = 0
+            while not found.is_set():
+                checkout.write(flotilla.add(key, 30))
+                total += 30
+            return total
+
         with contextlib.ExitStack() as stack:
             job, checkout = (stack.enter_context(
                 flotilla.Client(c.router_address, timeout=500, client_name=name))
                 for name in ("nightly-close", "checkout"))
             pool = stack.enter_context(concurrent.futures.ThreadPoolExecutor(2))
             stack.callback(over.set)
+            stack.callback(found.set)
             closing = pool.submit(job.transact, close_the_day)
             self.assertTrue(locked.wait(120))
-            payment = pool.submit(checkout.write, flotilla.add(key, 30))
-            try:
-                command = self.find_the_command(key)
-            except AssertionError:
-                if payment.done():
-                    return False
-                raise
-            code, _, error = run([*command, "--placement", c.placement_address])
+            payments = pool.submit(pay, checkout)
+            command = self.find_the_command(key)
+            found.set()
+            code, _, error = run([*command, "--placement", c.placement_address,
+                                  "--timeout-ms", 60_000], 120)
             self.assertEqual(code, 0, error)
-            payment.result(120)
+            paid = payments.result(120)
             over.set()
             self.assertRaises(flotilla.Ended, closing.result, 120)
-        self.assertEqual(db.get(key).number, 30)
-        return True
-
-    def test_1_from_the_overview_to_the_blocking_client_and_the_command_that_ends_it(self) -> None:
-        self.assertTrue(any(map(self.end_a_blocker, ("account/fees", "account/a", "account/b"))))
+        self.assertEqual(db.get(key).number, paid)
         see("contention", "No request is waiting")
 
     def test_2_text_stays_text_and_amounts_keep_every_digit(self) -> None:
