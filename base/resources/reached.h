@@ -45,7 +45,7 @@
     X(SESSION_REPLIES, session_replies, "reads waited for a router to take its earlier replies", \
       "find the router or library that reads slowly, and ease its load or add routers")          \
     X(RANGE_REQUESTS, range_requests, "requests were refused because a range was busy",          \
-      LIMIT_MORE_NODES)                                                                          \
+      "unless they waited behind a lock, " LIMIT_MORE_NODES)                                     \
     X(DISK_READS, disk_reads, "reads were refused because too many waited for the disk",         \
       "raise --memory or --disk-threads, or add nodes")                                          \
     X(LOCK_MEMORY, lock_memory, "transactions waited for memory for their locks",                \
