@@ -78,8 +78,6 @@ struct storage_rocksdb_reclaiming {
 };
 
 #define STORAGE_ROCKSDB_ERASE_RESULTS 16U
-/* RocksDB begins a new MANIFEST beyond this size. A purge has to fill it up (rocksdb_purge.c). */
-#define STORAGE_ROCKSDB_MANIFEST_BYTES_MAX (4U << 20)
 
 /* The thread that searches and purges, one erasure in its life (rocksdb_erase.c). */
 struct storage_rocksdb_erasing {
@@ -159,6 +157,7 @@ struct storage_rocksdb {
     struct storage_forget_map forget_map; /* has a lock of its own; outlives the database */
     struct storage_rocksdb_reclaiming reclaiming;
     struct storage_rocksdb_erasing erasing;
+    uint64_t manifest_bytes_max; /* beyond this size, RocksDB begins a new MANIFEST */
     struct storage_rocksdb_pace pace;
     struct storage_rocksdb_absent absent;
 

@@ -2,6 +2,7 @@
 
 #include "base/numbers.h"
 #include "base/resources/descriptors.h"
+#include "storage/disk_space.h"
 #include "storage/mvcc.h"
 #include "storage/rocksdb/rocksdb_internal.h"
 
@@ -20,6 +21,10 @@
 #define BLOOM_BITS_PER_KEY 10.0
 #define DELETIONS_WINDOW 4096
 #define DELETIONS_IN_WINDOW 2048
+#define MANIFEST_BYTES_MIN (4 * MIB)
+#define MANIFEST_BYTES_MAX (64 * MIB)
+#define DISK_BYTES_PER_MANIFEST_BYTE (32U << 10) /* a table of 8 MiB takes about 250 bytes there \
+                                                  */
 
 /* A family fills several small memtables and flushes them as one table: searches in a small one
  * stay in the processor's cache, and the table is as large as before. As many again, and
@@ -188,6 +193,15 @@ static int open_tables_max(rocksdb_cache_t *cache) {
                         max_u64(in_memory, OPEN_TABLES_IN_ANY_CACHE));
 }
 
+/* A MANIFEST begins with a list of all tables. If that alone exceeds the limit, every flush writes
+ * it anew. But a purge has to fill the file up, so the limit grows with what the disk can hold. */
+static uint64_t manifest_bytes_max(const char *directory) {
+    struct disk_space space;
+    if (disk_space_read(directory, &space) != STATUS_OK) return MANIFEST_BYTES_MAX;
+    return min_u64(max_u64(space.total_bytes / DISK_BYTES_PER_MANIFEST_BYTE, MANIFEST_BYTES_MIN),
+                   MANIFEST_BYTES_MAX);
+}
+
 static void set_database_options(rocksdb_options_t *options, uint64_t buffer_bytes) {
     rocksdb_options_set_create_if_missing(options, 1);
     rocksdb_options_set_create_missing_column_families(options, 1);
@@ -200,7 +214,6 @@ static void set_database_options(rocksdb_options_t *options, uint64_t buffer_byt
     rocksdb_options_set_bytes_per_sync(options, STORAGE_ROCKSDB_PIECE_BYTES);
     rocksdb_options_set_wal_bytes_per_sync(options, MIB / 2);
     rocksdb_options_set_skip_stats_update_on_db_open(options, 1);
-    rocksdb_options_set_max_manifest_file_size(options, STORAGE_ROCKSDB_MANIFEST_BYTES_MAX);
     rocksdb_options_set_stats_dump_period_sec(options, 0);
     rocksdb_options_set_stats_persist_period_sec(options, 0);
     rocksdb_options_set_keep_log_file_num(options, 4);
@@ -221,6 +234,8 @@ void storage_rocksdb_make_options(struct storage_rocksdb *engine,
                                                                      : BLOCK_CACHE_BYTES_DEFAULT);
     engine->options = rocksdb_options_create();
     set_database_options(engine->options, buffer_bytes);
+    engine->manifest_bytes_max = manifest_bytes_max(config->directory);
+    rocksdb_options_set_max_manifest_file_size(engine->options, engine->manifest_bytes_max);
     rocksdb_options_set_max_open_files(engine->options, open_tables_max(engine->block_cache));
     engine->pace.buffer_bytes = buffer_bytes;
     rocksdb_options_set_max_background_compactions(

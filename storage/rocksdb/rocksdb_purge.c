@@ -11,6 +11,7 @@
  * RocksDB's C API reports no outcome of a compaction, so the directory is what counts. */
 #include <dirent.h>
 #include <errno.h>
+#include <fnmatch.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -26,8 +27,7 @@
 /* RocksDB's kForce. kForceOptimized would skip a table that a compaction from before the purge
  * finishes during it. */
 #define BOTTOMMOST_ALWAYS 2
-#define PADDING_KEY_BYTES (STORAGE_ROCKSDB_MANIFEST_BYTES_MAX / 8)
-#define PADDINGS_MAX 8U /* each adds its key twice */
+#define PADDING_KEY_BYTES (512U << 10)
 
 /* Paths of files that are to go. */
 struct files {
@@ -57,14 +57,15 @@ static void files_done(struct files *files) {
     *files = (struct files){0};
 }
 
-/* Adds the files whose names contain `part`. */
-static enum status files_list(struct files *files, const char *directory, const char *part) {
+/* Adds the files whose names match. An operator's own, such as "node.log", would never go. */
+static enum status files_list(struct files *files, const char *directory, const char *pattern) {
     struct dirent **entries = NULL;
     int count = scandir(directory, &entries, NULL, NULL);
     if (count < 0) return STATUS_IO;
     for (int i = 0; i < count; i++) {
         const char *name = entries[i]->d_name;
-        if (name[0] != '.' && strstr(name, part)) files_add(files, directory, name);
+        if (fnmatch(pattern, name, FNM_PERIOD | FNM_EXTMATCH) == 0)
+            files_add(files, directory, name);
         free(entries[i]);
     }
     free((void *)entries);
@@ -102,10 +103,10 @@ static enum status failure(struct storage_rocksdb *engine) {
     return storage_rocksdb_write_failure(engine);
 }
 
+/* `waits` stays set between the pauses of one wait, or the looks would pass for progress. */
 static enum status pause_briefly(struct storage_rocksdb *engine) {
     atomic_store(&engine->erasing.waits, true);
     (void)nanosleep(&(struct timespec){.tv_nsec = LOOK_NS}, NULL); /* a shorter pause will do */
-    atomic_store(&engine->erasing.waits, false);
     return failure(engine);
 }
 
@@ -122,6 +123,7 @@ static enum status await_gone(struct storage_rocksdb *engine, const struct files
         files_done(&live);
         live = live_tables(engine);
     }
+    atomic_store(&engine->erasing.waits, false);
     files_done(&live);
     return status;
 }
@@ -130,7 +132,7 @@ static enum status await_staged(struct storage_rocksdb *engine) {
     struct files staged = {0};
     struct buf directory = {0};
     buf_printf(&directory, "%s/" STORAGE_ROCKSDB_STAGING, engine->directory);
-    enum status status = files_list(&staged, buf_text(&directory), "");
+    enum status status = files_list(&staged, buf_text(&directory), "*");
     if (status == STATUS_OK) status = await_gone(engine, &staged);
     files_done(&staged);
     buf_done(&directory);
@@ -139,14 +141,18 @@ static enum status await_staged(struct storage_rocksdb *engine) {
 
 static enum status await_snapshots(struct storage_rocksdb *engine) {
     const uint64_t sequence = rocksdb_get_latest_sequence_number(engine->db);
-    for (;;) {
+    enum status status = STATUS_OK;
+    while (status == STATUS_OK) {
         uint64_t oldest = 0; /* there is none */
         if (rocksdb_property_int(engine->db, "rocksdb.oldest-snapshot-sequence", &oldest) != 0)
-            return STATUS_UNSUPPORTED;
-        if (oldest == 0 || oldest >= sequence) return STATUS_OK;
-        enum status status = pause_briefly(engine);
-        if (status != STATUS_OK) return status;
+            status = STATUS_UNSUPPORTED;
+        else if (oldest == 0 || oldest >= sequence)
+            break;
+        else
+            status = pause_briefly(engine);
     }
+    atomic_store(&engine->erasing.waits, false);
+    return status;
 }
 
 /* ---- tables ---- */
@@ -301,8 +307,9 @@ static bool any_exists(const struct files *files) {
  * tables with a long key fill it up. Their compaction also clears the marks of installations. */
 static enum status replace_manifest(struct storage_rocksdb *engine) {
     struct files old = {0};
-    enum status status = files_list(&old, engine->directory, "MANIFEST-");
-    for (unsigned i = 0; i < PADDINGS_MAX && status == STATUS_OK && any_exists(&old); i++)
+    enum status status = files_list(&old, engine->directory, "MANIFEST-+([0-9])");
+    const uint64_t paddings_max = engine->manifest_bytes_max / PADDING_KEY_BYTES; /* half will do */
+    for (uint64_t i = 0; i < paddings_max && status == STATUS_OK && any_exists(&old); i++)
         status = flush_padding(engine, PADDING_KEY_BYTES);
     if (status == STATUS_OK)
         status = rewrite(engine, &(struct storage_span){
@@ -336,12 +343,12 @@ enum status storage_rocksdb_purge(struct storage_rocksdb *engine,
     struct files old = {0};
     enum status status = await_staged(engine);
     if (status == STATUS_OK) status = await_snapshots(engine);
-    if (status == STATUS_OK) status = files_list(&old, engine->directory, ".log");
+    if (status == STATUS_OK) status = files_list(&old, engine->directory, "+([0-9]).log");
     if (status == STATUS_OK) status = flush_all(engine);
     if (status == STATUS_OK) status = rewrite_tables(engine, erasure);
     if (status == STATUS_OK) status = replace_manifest(engine);
     if (status == STATUS_OK) status = delete_forgotten_files(engine);
-    if (status == STATUS_OK) status = files_list(&old, engine->directory, ".sst");
+    if (status == STATUS_OK) status = files_list(&old, engine->directory, "+([0-9]).sst");
     if (status == STATUS_OK) status = await_gone(engine, &old);
     if (status == STATUS_OK && storage_rocksdb_directory_sync(engine->directory) < 0)
         status = STATUS_IO;

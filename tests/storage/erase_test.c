@@ -209,6 +209,20 @@ Test(storage_erase, a_purge_ends_after_an_open_that_recovered_nothing) {
     assert_gone();
 }
 
+/* Their names are much like those of the engine's, but they never go. */
+Test(storage_erase, a_purge_does_not_wait_for_an_operators_files) {
+    static const char *const names[] = {"node.log", "2027-01.log", "000009.sst.bak",
+                                        "MANIFEST-000005.bak"};
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+        char path[512];
+        (void)snprintf(path, sizeof(path), "%s/%s", storage_rocksdb_of(harness.engine)->directory,
+                       names[i]);
+        FILE *file = fopen(path, "w");
+        cr_assert(file && fclose(file) == 0);
+    }
+    run(1, true);
+}
+
 /* A node may stop at any moment of a purge. */
 Test(storage_erase, closing_ends_a_purge) {
     put_version(PREFIX "key", 10, SECRET);
