@@ -30,7 +30,9 @@ struct range_erasure_node {
     uint64_t removed_bounds; /* tombstones of replicas with a bound that has the prefix */
 };
 
-/* Whether a bound of the range is a key with the prefix. */
+/* Whether the key begins with the prefix, or is a reserved key whose name contains it. */
+bool range_erasure_in_key(struct slice key, struct slice prefix);
+/* Whether a bound of the range is such a key. */
 bool range_erasure_in_bounds(const struct range_descriptor *descriptor, struct slice prefix);
 /* Whether the range has keys with the prefix. */
 bool range_erasure_overlaps(const struct range_descriptor *descriptor, struct slice prefix);

@@ -1,10 +1,19 @@
 /* The bytes of erasure.h. */
+#include <string.h>
+
 #include "base/memory.h"
 #include "range/erasure.h"
+#include "txn/reserved.h"
+
+bool range_erasure_in_key(struct slice key, struct slice prefix) {
+    if (!txn_key_is_reserved(key)) return slice_has_prefix(key, prefix);
+    const struct slice name = txn_reserved_name(key);
+    return memmem(name.data, name.len, prefix.data, prefix.len) != NULL;
+}
 
 bool range_erasure_in_bounds(const struct range_descriptor *descriptor, struct slice prefix) {
-    return slice_has_prefix(slice_from_buf(&descriptor->start), prefix) ||
-           slice_has_prefix(slice_from_buf(&descriptor->end), prefix);
+    return range_erasure_in_key(slice_from_buf(&descriptor->start), prefix) ||
+           range_erasure_in_key(slice_from_buf(&descriptor->end), prefix);
 }
 
 bool range_erasure_overlaps(const struct range_descriptor *descriptor, struct slice prefix) {

@@ -15,20 +15,32 @@
 /* Entries that one request deletes, roughly. */
 #define CUT_ENTRIES_MAX (UINT64_C(8) * RANGE_COMPACT_TURN_MAX)
 
-/* A tombstone's summary is never read. If a split has given the range to another worker, the record
- * is a later replica's. */
-static void tidy_tombstone(struct range_replica *replica, struct storage_batch *batch) {
-    struct range_worker *worker = replica->worker;
-    range_forgotten_flatten(&replica->range_state.forgotten);
-    if (range_owners_get(worker->store->owners, range_replica_id(replica)) == worker->index)
-        range_replica_put_record(replica, batch);
+static void write_batch(struct range_worker *worker, struct storage_batch *batch) {
+    if (storage_batch_count(batch) == 0) return;
+    enum status status = storage_write(worker->store->engine, batch, STORAGE_BUFFERED);
+    if (status != STATUS_OK) range_worker_fatal(worker, "write for an erasure", 0, status);
 }
 
-static void tidy_summary(struct range_replica *replica, struct slice prefix,
-                         struct storage_batch *batch) {
+/* A tombstone's summary is never read. If a split has given the range to another worker, the record
+ * is a later replica's. So the table of owners is held until the record is written. */
+static void tidy_tombstone(struct range_replica *replica) {
+    struct range_worker *worker = replica->worker;
+    struct range_owners *owners = worker->store->owners;
+    struct storage_batch *batch = storage_batch_new(worker->store->engine);
+    range_owners_hold(owners);
+    if (range_owners_route(owners, range_replica_id(replica)) == worker->index) {
+        range_forgotten_flatten(&replica->range_state.forgotten);
+        range_replica_put_record(replica, batch);
+    }
+    write_batch(worker, batch);
+    range_owners_release(owners);
+    storage_batch_free(batch);
+}
+
+static void tidy_summary(struct range_replica *replica, struct slice prefix) {
     if (!range_forgotten_names(&replica->range_state.forgotten, prefix)) return;
     if (replica->life == RANGE_TOMBSTONE) {
-        tidy_tombstone(replica, batch);
+        tidy_tombstone(replica);
     } else if (replica->life == RANGE_ACTIVE && range_replica_may_propose(replica)) {
         const struct range_safe_point change = {.summarizes = true, .flattens = true};
         struct raft_log_id id;
@@ -68,14 +80,11 @@ void range_tidy(struct range_worker *worker, struct slice prefix) {
     struct storage_batch *batch = storage_batch_new(worker->store->engine);
     LIST_FOR_EACH (node, &worker->all) {
         struct range_replica *replica = CONTAINER_OF(node, struct range_replica, in_all);
-        tidy_summary(replica, prefix, batch);
+        tidy_summary(replica, prefix);
         if (replica->life == RANGE_ACTIVE) range_size_erase(replica, prefix, batch);
     }
     cut_logs(worker, batch);
-    enum status status = STATUS_OK;
-    if (storage_batch_count(batch) > 0)
-        status = storage_write(worker->store->engine, batch, STORAGE_BUFFERED);
-    if (status != STATUS_OK) range_worker_fatal(worker, "write for an erasure", 0, status);
+    write_batch(worker, batch);
     storage_batch_free(batch);
     retire_shared_rows(worker);
 }

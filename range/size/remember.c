@@ -69,7 +69,7 @@ void range_size_remember(struct range_replica *replica) {
 }
 
 static bool erase_cut(struct range_cut *cut, struct slice prefix) {
-    if (!slice_has_prefix(slice_from_buf(&cut->key), prefix)) return false;
+    if (!range_erasure_in_key(slice_from_buf(&cut->key), prefix)) return false;
     buf_clear(&cut->key);
     return true;
 }

@@ -1,9 +1,11 @@
 /* The bytes of requests, replies, frames and entries: what is read back, and what is refused. */
+#include "range/erasure.h"
 #include "range/formats/entry.h"
 #include "range/gc/internal.h"
 #include "range/maintenance.h"
 #include "range/worker/worker.h"
 #include "tests/range/harness/solo.h"
+#include "txn/reserved.h"
 
 #define BYTES(text) \
     { (const uint8_t *)(text), sizeof(text) - 1 }
@@ -329,6 +331,18 @@ Test(range_formats, maintenance) {
     expect_exactly(reads_checksum, SLICE_LITERAL("\3\1\2\3D"));
     cr_assert(!reads_checksum(expand(SLICE_LITERAL("\4\1\2\3D"))) &&
               !reads_checksum(SLICE_LITERAL("\3\1\2\3\77")));
+}
+
+/* The rows of leases have users' keys in their names, and a range may be cut at one. */
+Test(range_formats, an_erasure_finds_its_prefix_in_reserved_keys) {
+    const struct slice prefix = SLICE_LITERAL("customer/17/");
+    struct range_descriptor descriptor = {.end = buf_from_slice(txn_reserved_prefix())};
+    buf_append(&descriptor.end, SLICE_LITERAL("k12345678customer/17/name"));
+    cr_assert(range_erasure_in_bounds(&descriptor, prefix));
+    cr_assert_not(range_erasure_in_bounds(&descriptor, SLICE_LITERAL("customer/18/")));
+    cr_assert(range_erasure_in_key(SLICE_LITERAL("customer/17/name"), prefix));
+    cr_assert_not(range_erasure_in_key(SLICE_LITERAL("old/customer/17/name"), prefix));
+    range_descriptor_done(&descriptor);
 }
 
 static bool reads_envelope(struct slice bytes) {
