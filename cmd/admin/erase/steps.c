@@ -280,12 +280,13 @@ static bool has_missed_rows(const struct erase_node *node) {
            counts[STORAGE_ERASE_RECORDS] + counts[STORAGE_ERASE_LATER] == 0;
 }
 
+/* Records that only the purge has found belong to a replica that has caught up since the search. */
 static bool needs_another_pass(const struct erase *erase) {
     bool missed = false;
     for (size_t i = 0; i < erase->node_count; i++) {
         const struct erase_node *node = &erase->nodes[i];
         if (!node->purged) return false;
-        missed |= node->lagged || has_missed_rows(node);
+        missed |= node->lagged || has_missed_rows(node) || records_of(erase, node) > 0;
     }
     return erase->tidied && (erase->moved || missed);
 }
