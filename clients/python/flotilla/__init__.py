@@ -9,6 +9,7 @@ from ._client import AsyncClient
 from ._errors import (Cause, Compacted, Conflict, Damaged, Declined, Denied, Ended, Error,
                       HistoryBroken, HoldState, Invalid, Mismatch, NotDone, NotFound, Refused,
                       Standby, Unavailable, Unknown)
+from ._holds import OpenHolds
 from ._journals import Balance, Entry, Statement
 from ._leases import AsyncLease, AsyncLock
 from ._ledger import AsyncLedger
