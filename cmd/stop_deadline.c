@@ -64,8 +64,22 @@ static void await_deadline(void) {
     }
 }
 
+/* By the signal itself, so that no exit code claims an outcome. The first process of a container
+ * survives its own signals. */
+static _Noreturn void end_process(void) {
+    const sigset_t set = only_sigterm();
+    ASSERT(signal(SIGTERM, SIG_DFL) != SIG_ERR);
+    ASSERT(pthread_sigmask(SIG_UNBLOCK, &set, NULL) == 0 && raise(SIGTERM) == 0);
+    _exit(EXIT_CODE_OF_SIGNAL + SIGTERM);
+}
+
+static void on_alarm(int number) {
+    end_process();
+}
+
 /* Standard error may be the full pipe, and a blocked thread may hold the lock of stdio. If another
- * writer fills the pipe after the poll, SIGALRM ends the process. */
+ * writer fills the pipe after the poll, or the write is slow, the handler of SIGALRM ends the
+ * process. */
 static void say_why(void) {
     char line[MESSAGE_BYTES_MAX];
     const int len = snprintf(line, sizeof(line),
@@ -75,17 +89,10 @@ static void say_why(void) {
     ASSERT(len > 0 && (size_t)len < sizeof(line));
     struct pollfd error = {.fd = STDERR_FILENO, .events = POLLOUT};
     const struct itimerval soon = {.it_value.tv_usec = MESSAGE_US};
+    const struct sigaction action = {.sa_handler = on_alarm};
+    ASSERT(sigaction(SIGALRM, &action, NULL) == 0);
     if (poll(&error, 1, 0) != 1 || setitimer(ITIMER_REAL, &soon, NULL) != 0) return;
     if (write(STDERR_FILENO, line, (size_t)len) < 0) return; /* nobody is there to tell */
-}
-
-/* By the signal itself, so that no exit code claims an outcome. The first process of a container
- * survives its own signals. */
-static _Noreturn void end_process(void) {
-    const sigset_t set = only_sigterm();
-    ASSERT(signal(SIGTERM, SIG_DFL) != SIG_ERR);
-    ASSERT(pthread_sigmask(SIG_UNBLOCK, &set, NULL) == 0 && raise(SIGTERM) == 0);
-    _exit(EXIT_CODE_OF_SIGNAL + SIGTERM);
 }
 
 static void *keep_deadline(void *ctx) {
