@@ -51,8 +51,8 @@ static const struct config_table run_table = {
         "Backs up a running cluster: its keys, request records, users and settings. The first run "
         "copies everything. A later run to the same place adds only the changes, provided that the "
         "cluster still has their history. An interrupted run goes on where it stopped. With "
-        "--continuous, every moment after the first copy can be restored; SIGTERM or Ctrl-C stores "
-        "the last changes and ends the command.",
+        "--continuous, every moment after the first copy can be restored. Ctrl-C stores the last "
+        "changes and ends the command; SIGTERM leaves it only a second for that.",
     .examples =
         "  flotilla backup run --to /mnt/backups/ledger\n"
         "  flotilla backup run --to /mnt/backups/ledger --keep-history --rate-limit 20MiB\n"

@@ -97,7 +97,8 @@ services:
   backup:
     <<: *container
     restart: unless-stopped
-    stop_grace_period: 60s # SIGTERM stores the last changes
+    stop_signal: SIGINT # gives it 20 seconds to store the last changes; SIGTERM gives it one
+    stop_grace_period: 60s
     depends_on:
       placement-0: &healthy {condition: service_healthy}
       placement-1: *healthy

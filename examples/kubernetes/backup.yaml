@@ -27,7 +27,7 @@ spec:
         fsGroup: 10001
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
-      terminationGracePeriodSeconds: 60 # SIGTERM stores the last changes
+      terminationGracePeriodSeconds: 60
       containers:
         - name: backup
           image: flotilla:local
@@ -36,7 +36,10 @@ spec:
             - -uc
             - |
               while sleep 3600; do flotilla backup prune --from "$TARGET" --keep 7d; done &
-              exec flotilla backup run --to "$TARGET" --continuous
+              flotilla backup run --to "$TARGET" --continuous &
+              # SIGINT gives it 20 seconds to store the last changes; SIGTERM gives it one.
+              trap 'kill -INT $!; wait $!; exit $?' TERM
+              wait $!
           env:
             - {name: TARGET, value: /var/lib/flotilla/backup} # or s3://BUCKET/PATH
             - name: NAMESPACE

@@ -46,7 +46,9 @@ class Project:
 
     def stop(self, *names):
         for name in names:
-            self.running[name].stop(int(self.services[name]["stop_grace_period"].removesuffix("s")))
+            service = self.services[name]
+            self.running[name].stop(int(service["stop_grace_period"].removesuffix("s")),
+                                    service.get("stop_signal", "SIGTERM"))
             self.network.publish(self.running.pop(name), [])
 
     def cli(self, command):

@@ -147,8 +147,8 @@ class Container:
         output("ip", "link", "delete", self.address)
         return self.log.read_text()
 
-    def stop(self, grace_s):
-        os.kill(self.pid, signal.SIGTERM)
+    def stop(self, grace_s, signal_name="SIGTERM"):
+        os.kill(self.pid, signal.Signals[signal_name])
         return self.wait(grace_s)
 
 

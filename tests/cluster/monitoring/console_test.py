@@ -335,7 +335,7 @@ class Console(unittest.TestCase):
             members = f"127.0.0.1:{cluster.free_port()},127.0.0.1:{mute.getsockname()[1]}"
             with subprocess.Popen([cluster.BIN, "top", "--placement", members],
                                   env=cluster.environment()) as child, mute.accept()[0]:
-                child.terminate()
+                child.send_signal(signal.SIGINT)
                 self.assertEqual(child.wait(30), 1)
 
     def test_7_health_is_that_of_admin_status(self):
