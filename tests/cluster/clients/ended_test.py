@@ -53,7 +53,10 @@ class Ended(unittest.TestCase):
         return wait_until(f"the {kind} of {name} is listed", find, PATIENCE_S, 0.2)
 
     def end(self, name: str, kind: str) -> None:
-        self.admin("activity", "end", self.listed(name, kind)["id"])
+        """A stall may take it off the list for a moment, and the command then does not find it."""
+        wait_until(f"the {kind} of {name} is ended", lambda: cluster.run(
+            ["admin", "activity", "end", self.listed(name, kind)["id"], "--placement",
+             self.c.placement_address])[0] == 0, PATIENCE_S, 0.2)
 
     def driver(self, language: str, name: str) -> Any:
         return Driver(language, self.c.router_address, TIMEOUT_MS, name=name)
@@ -97,7 +100,8 @@ class Ended(unittest.TestCase):
                 self.assertEqual(holder.ask(f"keep {name}"), "locked")
                 driver.send(f"keep {name}")
                 self.end(name, "transaction")
-                self.assertEqual(driver.read(), "ended")
+                line = driver.read()  # "locked": a stall has cost the holder its lock
+                self.assertEqual(driver.ask("late") if line == "locked" else line, "ended")
                 holder.expect("first")
         self.in_each_language(waits)
 

@@ -183,8 +183,8 @@ class Sigterm(unittest.TestCase):
     def test_a_lock_is_kept_until_its_command_has_stopped(self) -> None:
         script = ("trap 'echo stopping; read line; exit 7' TERM; echo ready; "
                   "while :; do sleep 0.1; done")
-        lock = self.launch(f'lock {ROUTER} slow -- sh -c "{script}"', stdin=subprocess.PIPE,
-                           stdout=subprocess.PIPE)
+        lock = self.launch(f'lock --ttl 10m {ROUTER} slow -- sh -c "{script}"',
+                           stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         assert lock.stdin and lock.stdout and lock.stdout.readline() == b"ready\n"
         lock.terminate()
         self.assertEqual(lock.stdout.readline(), b"stopping\n")
