@@ -9,6 +9,7 @@ import { Pipe, type Hints } from "./pipe";
 import { AUTH, HEALTH } from "./wire";
 
 const CONNECT_MS = 3000;
+const LOGIN_MS = 10_000; // it may wait in line for the check of its password
 // A failure gives up a connection only at this age, which doubles while failures go on. So a range
 // without a leader does not cost a connection for each call.
 const AGE_MS_MIN = 1000;
@@ -49,7 +50,7 @@ async function greet(link: Link): Promise<void> {
 async function logIn(link: Link, login: NonNullable<Identity["login"]>): Promise<string> {
   link.token = "";
   try {
-    return (await link.call(AUTH.Login, login, CONNECT_MS)).token;
+    return (await link.call(AUTH.Login, login, LOGIN_MS)).token;
   } catch (error) {
     const { code, message } = asFailure(error);
     if (code === Code.UNAUTHENTICATED) throw new Failure(Code.PERMISSION_DENIED, message);

@@ -16,6 +16,7 @@ from ._threads import resolve
 from ._timeout import Timeout
 from .v1 import auth_pb2 as auth
 
+LOGIN_S = 10.0  # it may wait in line for the check of its password
 LINK_S_MIN = 2.0  # a younger link is not given up, so failing calls cause no storm of connections
 HOST_MISMATCH = 62, 64  # OpenSSL's codes for a name and an address that a certificate lacks
 SCHEME = re.compile("^(dns:(///)?|ipv4:|ipv6:)")  # of gRPC's names
@@ -196,7 +197,7 @@ class Server:
         link.token = ""
         try:
             answer = await link.call("/flotilla.v1.Auth/Login", request.SerializeToString(),
-                                     CONNECT_S)
+                                     LOGIN_S)
         except Failure as failure:
             if failure.code is Code.UNAUTHENTICATED:
                 raise Failure(Code.PERMISSION_DENIED, str(failure)) from None

@@ -14,9 +14,10 @@
 
 #define REQUEST_BYTES_MAX (2u * PASSWORD_BYTES_MAX)
 #define WAIT_US_MAX 15000000U
-/* A wait ends before the caller's deadline, in time for a check or for a refusal to be heard. */
-#define MARGIN_DIVISOR 4U
-#define MARGIN_US_MAX 1000000U
+/* A wait ends early enough for a slow check, which stands behind the others that have begun. Else a
+ * crowd would get only answers that come too late, and would keep asking. */
+#define MARGIN_DIVISOR 2U
+#define MARGIN_US_MAX 5000000U
 
 struct login_service {
     struct rpc_loop *loop;
