@@ -4,13 +4,21 @@ static bool is_safe(uint8_t byte) {
     return byte >= ' ' && byte <= '~' && byte != '"' && byte != '\\';
 }
 
+/* A byte that is not UTF-8 counts as a character. */
+static size_t character_len(struct slice text) {
+    uint32_t code_point;
+    const size_t len = text.data[0] < 0x80 ? 1 : slice_decode_utf8(text, &code_point);
+    return len > 0 ? len : 1;
+}
+
 /* `out` is zeroed. */
 static void copy_safely(char *out, size_t out_bytes, struct slice text) {
-    for (size_t i = 0; i < text.len && i + 1 < out_bytes; i++) {
-        const bool is_at_an_end = i == 0 || i + 1 == text.len || i + 2 == out_bytes;
-        const uint8_t byte = text.data[i];
+    for (size_t i = 0, at = 0; at < text.len && i + 1 < out_bytes; i++) {
+        const bool is_at_an_end = i == 0 || at + 1 == text.len || i + 2 == out_bytes;
+        const uint8_t byte = text.data[at];
         /* HTTP/2 forbids a space at either end of a header's value. */
         out[i] = (char)(is_safe(byte) && !(is_at_an_end && byte == ' ') ? byte : '?');
+        at += character_len(slice_make(text.data + at, text.len - at));
     }
 }
 

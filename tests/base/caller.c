@@ -24,7 +24,7 @@ Test(caller, is_described_by_what_is_known) {
 
 /* A name cannot end its quotes in a log line, begin another line, or steer a terminal. */
 Test(caller, makes_any_name_harmless) {
-    expect_description("", "", "a\"b\\c\n\x1b[2J\xc3\xa9", "a?b?c??[2J??");
+    expect_description("", "", "a\"b\\c\n\x1b[2J\xc3\xa9", "a?b?c??[2J?");
     expect_description("", "", " a b ", "?a b?");
     struct prng prng;
     prng_init(&prng, 1);
@@ -34,8 +34,13 @@ Test(caller, makes_any_name_harmless) {
         for (size_t i = 0; i < len; i++)
             bytes[i] = (uint8_t)prng_next(&prng);
         const struct caller caller = caller_make(SLICE_EMPTY, SLICE_EMPTY, slice_make(bytes, len));
-        cr_assert_eq(strlen(caller.name),
-                     len < CALLER_NAME_BYTES_MAX ? len : CALLER_NAME_BYTES_MAX);
+        size_t characters = 0;
+        for (size_t at = 0; at < len && characters < CALLER_NAME_BYTES_MAX; characters++) {
+            uint32_t code_point;
+            const size_t step = slice_decode_utf8(slice_make(bytes + at, len - at), &code_point);
+            at += step > 0 ? step : 1;
+        }
+        cr_assert_eq(strlen(caller.name), characters);
         for (const char *at = caller.name; *at; at++)
             cr_assert(*at >= ' ' && *at <= '~' && *at != '"' && *at != '\\');
     }
