@@ -10,24 +10,49 @@
 
 #define ROUTERS_PER_PAGE 500U
 
-static void note_failure(struct activity_servers *servers, const char *label, const char *address,
-                         struct slice problem) {
-    common_complain_text(servers->placement->command, "%s at %s did not answer: %.*s", label,
-                         address, (int)problem.len, (const char *)problem.data);
+static void add_unanswered(struct activity_servers *servers, const char *label, const char *address,
+                           struct slice problem) {
     cJSON *object = json_add_object(servers->unanswered, NULL);
     json_add_text(object, "server", label);
     json_add_escaped(object, "address", slice_from_text(address));
     json_add_escaped(object, "problem", problem);
 }
 
+static void note_failure(struct activity_servers *servers, const char *label, const char *address,
+                         struct slice problem) {
+    common_complain_text(servers->placement->command, "%s at %s did not answer: %.*s", label,
+                         address, (int)problem.len, (const char *)problem.data);
+    add_unanswered(servers, label, address, problem);
+}
+
+/* Every server would say the same. */
+static void note_denial(struct activity_servers *servers, const char *label, const char *address,
+                        struct slice problem) {
+    if (!servers->is_denied)
+        common_complain_text(servers->placement->command, "%.*s", (int)problem.len,
+                             (const char *)problem.data);
+    servers->is_denied = true;
+    add_unanswered(servers, label, address, problem);
+}
+
+static bool is_denial(const struct rpc_status *status) {
+    return status->code == RPC_PERMISSION_DENIED || status->code == RPC_UNAUTHENTICATED;
+}
+
+/* A problem may end with a question. */
+static void append_sentence(struct buf *problem, const char *sentence) {
+    const bool is_question = problem->len > 0 && problem->data[problem->len - 1] == '?';
+    buf_printf(problem, "%s %s", is_question ? "" : ".", sentence);
+}
+
 static struct activity_server *add(struct activity_servers *servers, const char *label,
                                    struct slice address) {
     MEMORY_RESERVE(servers->items, servers->cap, servers->count + 1);
     struct activity_server *server = &servers->items[servers->count++];
-    *server = (struct activity_server){
-        .all = servers,
-        .label = arena_copy_text(&servers->arena, slice_from_text(label)),
-        .address = arena_copy_text(&servers->arena, address)};
+    *server =
+        (struct activity_server){.all = servers,
+                                 .label = arena_copy_text(&servers->arena, slice_from_text(label)),
+                                 .address = arena_copy_text(&servers->arena, address)};
     return server;
 }
 
@@ -35,7 +60,7 @@ static struct activity_server *add(struct activity_servers *servers, const char 
 
 struct search {
     struct activity_servers *servers;
-    bool is_answered;
+    bool is_answered, is_denied;
     struct buf problem; /* empty: there is none */
     uint64_t router_total;
 };
@@ -46,7 +71,9 @@ static void map_came(void *ctx, enum status status, struct slice text,
     search->is_answered = true;
     if (status != STATUS_OK) {
         buf_append(&search->problem, text);
-        buf_printf(&search->problem, "; --server asks nodes and routers directly");
+        search->is_denied = status == STATUS_MISMATCH;
+        if (!search->is_denied)
+            append_sentence(&search->problem, "To ask nodes and routers directly, use --server");
         return;
     }
     for (size_t i = 0; i < map->node_count; i++) {
@@ -61,9 +88,14 @@ static void routers_came(void *ctx, const struct rpc_status *status, struct slic
     search->is_answered = true;
     buf_clear(&search->problem);
     cJSON *json = cJSON_ParseWithLength((const char *)bytes.data, bytes.len);
-    if (!json)
-        buf_printf(&search->problem, "it names no routers: %.*s; give them with --server",
-                   (int)status->text.len, (const char *)status->text.data);
+    search->is_denied = is_denial(status);
+    if (search->is_denied) {
+        buf_append(&search->problem, status->text);
+    } else if (!json) {
+        buf_printf(&search->problem, "it names no routers: %.*s", (int)status->text.len,
+                   (const char *)status->text.data);
+        append_sentence(&search->problem, "Give the routers with --server");
+    }
     search->router_total = admin_number(json, "total");
     for (const cJSON *router = admin_first(json, "routers"); router; router = router->next) {
         const char *address = admin_text(router, "reached_at");
@@ -100,7 +132,9 @@ void activity_servers_find(struct activity_servers *servers, const char *placeme
     for (uint64_t from = 0; search.problem.len == 0 && from < search.router_total;
          from += ROUTERS_PER_PAGE)
         ask_for_routers(&search, placement, from);
-    if (search.problem.len > 0)
+    if (search.is_denied)
+        note_denial(servers, "placement", placement, slice_from_buf(&search.problem));
+    else if (search.problem.len > 0)
         note_failure(servers, "placement", placement, slice_from_buf(&search.problem));
     buf_done(&search.problem);
 }
@@ -126,12 +160,16 @@ static void answered(void *ctx, const struct rpc_status *status) {
     struct activity_server *server = ctx;
     server->all->is_over = --server->all->waiting == 0;
     if (status->code == RPC_OK) return;
+    server->has_failed = true;
+    if (is_denial(status)) {
+        note_denial(server->all, server->label, server->address, status->text);
+        return;
+    }
     struct buf problem = buf_from_slice(status->text);
     if (status->code == RPC_UNIMPLEMENTED && status->reason != REASON_WRONG_PORT)
         buf_assign(&problem, SLICE_LITERAL("its release cannot list activity; upgrade it"));
     else if (server->is_silent)
-        buf_printf(&problem, "; it no longer reports to placement either, so it may have stopped");
-    server->has_failed = true;
+        append_sentence(&problem, "It no longer reports to placement, so it may have stopped");
     note_failure(server->all, server->label, server->address, slice_from_buf(&problem));
     buf_done(&problem);
 }

@@ -26,10 +26,11 @@ struct activity_servers {
     struct activity_server *items;
     size_t count, cap, waiting;
     bool is_over;
+    bool is_denied; /* a server has refused the caller */
     struct arena arena;
 };
 
-/* Each failure is said on standard error, and added to `unanswered`. */
+/* Each failure is added to `unanswered`, and said on standard error; a denial only once. */
 void activity_servers_find(struct activity_servers *servers, const char *placement);
 void activity_servers_give(struct activity_servers *servers, const char *addresses);
 void activity_servers_list(struct activity_servers *servers);

@@ -17,6 +17,8 @@
 
 #define COMMAND "admin activity"
 #define IDS_MAX 1000U
+/* A server cannot tell such a watch from any other. */
+#define LOCK_WARNING "program that holds a lock watches its key, and loses the lock with that watch"
 
 struct activity_options {
     struct common_options common;
@@ -79,6 +81,7 @@ struct row {
 struct activity_command {
     struct activity_options options;
     bool ends;
+    struct caller of; /* has --of-client, as a server would list it */
     uint64_t ids[IDS_MAX];
     size_t id_count;
     struct activity_servers servers;
@@ -103,6 +106,7 @@ static const char *read_operands(struct activity_command *command) {
     const struct config_list *operands = &options->operands;
     if (options->kind[0] && !is_kind(options->kind))
         return "--kind must be transaction, lock, watch or scan";
+    command->of = caller_make(SLICE_EMPTY, SLICE_EMPTY, slice_from_text(options->name));
     if (operands->count == 0) return NULL;
     if (strcmp(operands->items[0].text, "end") != 0)
         return "give no operand to list, or `end` and ids to end them";
@@ -122,7 +126,7 @@ static bool is_chosen(const struct activity_command *command,
     for (size_t i = 0; i < command->id_count; i++)
         has_id |= command->ids[i] == activity->id;
     return has_id && (!options->user[0] || strcmp(options->user, activity->client.user) == 0) &&
-           (!options->name[0] || strcmp(options->name, activity->client.name) == 0) &&
+           (!options->name[0] || strcmp(command->of.name, activity->client.name) == 0) &&
            (!options->kind[0] || strcmp(options->kind, activity_kind_name(activity->kind)) == 0) &&
            activity->age_us >= options->min_age_ms * 1000 &&
            activity->idle_us >= options->min_idle_ms * 1000;
@@ -167,12 +171,32 @@ static int oldest_first(const void *left, const void *right) {
     return (a < b) - (a > b);
 }
 
+/* Before the rows are filtered. */
+static void warn_of_unseen_names(const struct activity_command *command) {
+    const char *user = command->options.user, *name = command->of.name;
+    bool has_user = !user[0], has_name = !name[0];
+    for (size_t i = 0; i < command->count; i++) {
+        has_user |= strcmp(user, command->rows[i]->activity.client.user) == 0;
+        has_name |= strcmp(name, command->rows[i]->activity.client.name) == 0;
+    }
+    if (!has_user)
+        common_complain_text(
+            COMMAND,
+            "nothing is listed for a user %s; check the name with `flotilla admin user list`",
+            user);
+    if (!has_name)
+        common_complain_text(
+            COMMAND, "nothing is listed for a client %s; `flotilla admin activity` shows the names",
+            name);
+}
+
 static void list(struct activity_command *command) {
     if (command->options.server[0])
         activity_servers_give(&command->servers, command->options.server);
     else
         activity_servers_find(&command->servers, command->options.placement);
     activity_servers_list(&command->servers);
+    if (!command->servers.is_denied) warn_of_unseen_names(command);
     size_t kept = 0;
     for (size_t i = 0; i < command->count; i++)
         if (is_chosen(command, &command->rows[i]->activity))
@@ -208,13 +232,21 @@ static void ended(void *ctx, uint64_t id, bool commits) {
     if (row && outcome > row->outcome) row->outcome = outcome;
 }
 
+static bool has_watch(const struct activity_command *command, enum outcome outcome) {
+    for (size_t i = 0; i < command->count; i++)
+        if (command->rows[i]->activity.kind == RPC_ACTIVITY_WATCH &&
+            command->rows[i]->outcome == outcome)
+            return true;
+    return false;
+}
+
 /* False: nothing was ended, and the reason was said. */
 static bool end(struct activity_command *command) {
     if (command->count == 0) return true;
     if (command->id_count == 0 &&
         !confirm(COMMAND, command->options.yes,
-                 "%zu transactions, waits for locks, watches and scans will be ended",
-                 command->count))
+                 "%zu transactions, waits for locks, watches and scans will be ended%s",
+                 command->count, has_watch(command, OUTCOME_NONE) ? ". A " LOCK_WARNING : ""))
         return false;
     struct rpc_activity_target *targets =
         ARENA_NEW_ARRAY(&command->arena, struct rpc_activity_target, command->count);
@@ -223,6 +255,7 @@ static bool end(struct activity_command *command) {
         targets[i] = (struct rpc_activity_target){activity->id, activity->roams};
     }
     activity_servers_end(&command->servers, targets, command->count);
+    if (has_watch(command, OUTCOME_ENDED)) common_complain_text(COMMAND, "note: a " LOCK_WARNING);
     return true;
 }
 
@@ -237,7 +270,8 @@ static struct verdict verdict_on(const struct row *row) {
         return (struct verdict){
             "committing", "was not ended: its commit is under way, and ends by itself", false};
     if (row->server->has_failed)
-        return (struct verdict){"unknown", "may still be open: its server gave no answer", false};
+        return (struct verdict){"unknown", "may still be open: its server has not confirmed an end",
+                                false};
     return (struct verdict){"gone", "had ended by itself", true};
 }
 
@@ -285,9 +319,16 @@ static void print_json(struct activity_command *command) {
     command->json = NULL;
 }
 
+/* While a change of permissions spreads, some servers may still have obeyed. */
+static bool is_wholly_denied(const struct activity_command *command) {
+    for (size_t i = 0; i < command->count; i++)
+        if (!command->ends || command->rows[i]->outcome != OUTCOME_NONE) return false;
+    return command->servers.is_denied;
+}
+
 static int list_and_end(struct activity_command *command) {
     list(command);
-    if (command->ends && !end(command)) return CMD_FAILED;
+    if ((command->ends && !end(command)) || is_wholly_denied(command)) return CMD_FAILED;
     const bool is_done = (!command->ends || are_all_over(command)) && have_all_answered(command);
     if (command->options.json)
         print_json(command);

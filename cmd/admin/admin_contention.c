@@ -54,12 +54,28 @@ struct contention {
     struct admin_asker asker;
     struct asked *nodes;
     size_t count, answered;
-    bool over;
+    bool over, is_denied;
     int exit_code;
     struct buf text;
     cJSON *waits;
     struct rpc_blockers blockers;
 };
+
+/* A denial is said once, since every node would say the same. */
+static void note_failure(struct contention *command, uint64_t node_id,
+                         const struct rpc_status *status) {
+    const int len = (int)status->text.len;
+    const char *text = (const char *)status->text.data;
+    command->exit_code = CMD_FAILED;
+    if (status->code != RPC_PERMISSION_DENIED && status->code != RPC_UNAUTHENTICATED) {
+        common_complain_text(contention_table.command,
+                             "node %" PRIu64 " did not answer (see `flotilla admin status`): %.*s",
+                             node_id, len, text);
+    } else if (!command->is_denied) {
+        common_complain_text(contention_table.command, "%.*s", len, text);
+        command->is_denied = true;
+    }
+}
 
 static void node_answered(void *ctx, const struct rpc_status *status,
                           const struct rpc_node_status *node) {
@@ -67,11 +83,7 @@ static void node_answered(void *ctx, const struct rpc_status *status,
     struct contention *command = asked->command;
     command->over = ++command->answered == command->count;
     if (!node) {
-        common_complain_text(contention_table.command,
-                             "node %" PRIu64 " did not answer: %.*s; see `flotilla admin status`",
-                             asked->node_id, (int)status->text.len,
-                             (const char *)status->text.data);
-        command->exit_code = CMD_FAILED;
+        note_failure(command, asked->node_id, status);
         return;
     }
     for (uint32_t i = 0; i < node->lock_wait_count; i++) {

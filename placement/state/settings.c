@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "base/config/quantity.h"
+#include "base/numbers.h"
 
 static enum plan_scheduler scheduler_named(struct slice name) {
     for (int i = PLAN_BY_HAND + 1; i < PLAN_SCHEDULERS; i++) {
@@ -126,7 +127,10 @@ enum status placement_settings_check(struct slice key, struct slice value, struc
     if ((good && value.len <= PLACEMENT_SETTING_BYTES_MAX) || !value.len) return STATUS_OK;
     buf_printf(text, "%s must be ", setting->name);
     placement_settings_say(setting, text);
-    if (setting->kind == SETTING_DURATION || setting->kind == SETTING_LIFETIME)
-        buf_printf(text, ", with its unit, such as 1200s");
+    if (setting->kind == SETTING_DURATION || setting->kind == SETTING_LIFETIME) {
+        const uint64_t example_ms = 1200000;
+        buf_printf(text, ", with its unit, such as ");
+        say_time(min_u64(max_u64(example_ms, setting->minimum), setting->maximum), text);
+    }
     return STATUS_INVALID;
 }

@@ -192,10 +192,12 @@ class Activity(unittest.TestCase):
         txn.lock("secret")
         seen, = self.listed("--certs-dir", self.c.certs("watcher"))
         self.assertEqual(seen["keys"], [{"key": "pub/a"}, {"key": "redacted"}])
-        self.assertEqual(self.admin("activity", user="shop")[0], 1)
-        code, _, error = self.admin("activity", "end", seen["id"], user="watcher")
-        self.assertEqual(code, 1)
-        self.assertIn("admin", error)
+        both = f"{self.node_address},{self.c.router_address}"
+        for user, words in (("shop", ["activity"]), ("shop", ["activity", "--server", both]),
+                            ("shop", ["contention"]), ("watcher", ["activity", "end", seen["id"]])):
+            code, out, error = self.admin(*words, user=user)
+            self.assertEqual((code, out, error.count("\n")), (1, "", 1), error)
+            self.assertRegex(error, rf"{words[0]}: user:{user} may not")
         self.end(seen)
         self.assert_ended(txn.outcome())
         audit = pathlib.Path(self.c.path("audit"))
@@ -272,6 +274,20 @@ class Activity(unittest.TestCase):
             with self.assertRaises(grpc.RpcError) as raised:
                 list(answers)
             self.assert_call_ended(raised.exception)
+
+    def test_names_are_matched_as_listed_and_ending_a_watch_warns_of_locks(self) -> None:
+        with flotilla.Client(self.c.router_address, client_name="Zürich", timeout=PATIENCE_S,
+                             certs_dir=self.c.certs("shop")) as db, db.watch("z"):
+            self.assertEqual(self.wait_for("watch")["client"]["name"], "Z?rich")
+            for flag in "--of-user", "--of-client":
+                code, _, note = self.admin("activity", "end", flag, "shpo", "--yes")
+                self.assertEqual((code, "shpo" in note), (0, True))
+            for consent, expected in ((), 1), (("--yes",), 0):
+                code, _, note = self.admin("activity", "end", "--of-client", "Zürich", *consent)
+                self.assertEqual((code, "loses the lock" in note), (expected, True))
+
+    def test_the_example_of_a_bound_is_within_its_limits(self) -> None:
+        self.assertIn("such as 5m", self.admin("settings", "set", "idle-lock-timeout", "10m")[2])
 
     def test_an_ended_scan_is_refused_at_every_server(self) -> None:
         self.client("shop").write(*(flotilla.put(f"s/{i}", "") for i in range(5)))
