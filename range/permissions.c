@@ -133,6 +133,16 @@ void range_denial_describe(const struct range_permission_check *check, struct bu
                    (int)check->user.len, (const char *)check->user.data);
         return;
     }
+    /* The row of a lease or hold is no key that anybody could grant. */
+    if (check->missing == ACCESS_WRITE && !check->is_span && txn_key_is_reserved(check->key) &&
+        !range_permits_some_write(check)) {
+        buf_printf(out,
+                   "user %.*s lacks the permission write, which even a change to a "
+                   "lease or hold needs on some key; an administrator can grant it on any prefix "
+                   "with `flotilla admin role`",
+                   (int)check->user.len, (const char *)check->user.data);
+        return;
+    }
     buf_printf(out, "user %.*s lacks the permission %s on ", (int)check->user.len,
                (const char *)check->user.data, access_permission_name(check->missing));
     if (!check->is_span)
