@@ -85,9 +85,12 @@ static bool ask(struct admin_asker *asker, const struct control_request *request
 static bool drop(struct admin_asker *asker, const struct holds_options *options) {
     const char *name = options->operands.items[0].text;
     const struct control_request request = {.op = CONTROL_DROP, .hold.name = slice_from_text(name)};
-    return confirm(asker->command, options->yes,
-                   "The changes that %s has not copied yet may be discarded", name) &&
-           ask(asker, &request, answered);
+    if (!confirm(asker->command, options->yes,
+                 "The changes that %s has not copied yet may be discarded", name) ||
+        !ask(asker, &request, answered))
+        return false;
+    common_complain_text(asker->command, "dropped the history hold %s", name);
+    return true;
 }
 
 static int drop_and_list(struct admin_asker *asker, const struct holds_options *options) {

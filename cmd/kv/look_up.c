@@ -88,6 +88,9 @@ static void on_answer(void *ctx, const struct router_reply *reply) {
         common_complain_text(look_up_table.command,
                              "this covers only your own idempotency keys; an administrator can "
                              "look up those of another user with --owner USER");
+    if (!reply->outcome && kv_session_scope(look_up->session).len == 0)
+        common_complain_text(look_up_table.command,
+                             "if the write had a scope, it is found only with --scope KEY");
 }
 
 static int run(struct kv_session *session, void *target) {

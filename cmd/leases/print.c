@@ -183,12 +183,13 @@ int lease_print_hold(struct lease_asker *asker) {
 }
 
 int lease_print_list(struct lease_asker *asker, struct lease_question question) {
-    bool others_left_out = false;
+    bool others_left_out = false, is_empty = true;
     do {
         int exit_code = lease_ask(asker, question);
         if (exit_code != CMD_OK) return exit_code;
         for (size_t i = 0; i < asker->answer->list_count; i++)
             lease_print(asker, &asker->answer->list[i]);
+        is_empty &= asker->answer->list_count == 0;
         others_left_out |= asker->answer->others_left_out;
         question.id = asker->answer->resume_id;
     } while (asker->answer->more && question.id != 0);
@@ -197,5 +198,8 @@ int lease_print_list(struct lease_asker *asker, struct lease_question question) 
                              "other users have holds%s, which are left out; listing them needs "
                              "`admin` on the whole cluster",
                              question.key.len > 0 ? " on this key" : "");
+    else if (is_empty && question.key.len > 0)
+        common_complain_text(asker->name, "no hold gives back to this key or has a step on it; "
+                                          "--key takes a whole key, not a prefix");
     return CMD_OK;
 }

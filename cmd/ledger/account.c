@@ -105,6 +105,14 @@ static void add_row(struct ledger_listing *listing, const struct ledger_account 
     ledger_listing_add_text(listing, ledger_account_state_name(account->terms.state));
 }
 
+/* A ledger exists only through its accounts, so a mistyped name is no error. */
+static void warn_of_none(const struct ledger_session *session, struct slice prefix) {
+    common_complain_text(session->command, "the ledger %.*s has no account%s",
+                         (int)session->ledger.len, (const char *)session->ledger.data,
+                         prefix.len > 0 ? " with this prefix" : "; check its name");
+    ledger_warn_of_escapes(session);
+}
+
 static int print_accounts(struct ledger_session *session, void *target) {
     static const struct table_column columns[] = {{"account", TABLE_TEXT},
                                                   {"posted", TABLE_NUMBER},
@@ -129,6 +137,7 @@ static int print_accounts(struct ledger_session *session, void *target) {
         request.cursor = page->cursor;
     } while (page->cursor.len > 0 && ledger_listing_flush(&listing));
     ledger_listing_end(&listing, page->result == LEDGER_DONE);
+    if (page->result == LEDGER_DONE && listing.row_count == 0) warn_of_none(session, request.id);
     return ledger_complain(session, page);
 }
 

@@ -97,6 +97,17 @@ int ledger_exit_code(const struct ledger_reply *reply) {
     return reply->failure.code == ROUTER_UNKNOWN ? CMD_UNKNOWN : CMD_UNAVAILABLE;
 }
 
+void ledger_warn_of_escapes(const struct ledger_session *session) {
+    const struct config_list *operands = &session->options->operands;
+    bool has_escape = false;
+    for (size_t i = 0; i < operands->count; i++)
+        has_escape |= strstr(operands->items[i].text, "\\x") != NULL;
+    if (has_escape)
+        common_complain_text(session->command,
+                             "ids are printed with escapes, such as \\x5c for a backslash, but are "
+                             "read without them; in bash, paste a printed id between $' and '");
+}
+
 int ledger_complain(const struct ledger_session *session, const struct ledger_reply *reply) {
     const int exit_code = ledger_exit_code(reply);
     const int len = (int)reply->text.len;
@@ -108,5 +119,6 @@ int ledger_complain(const struct ledger_session *session, const struct ledger_re
                              len, text);
     else if (exit_code != CMD_OK)
         common_complain_text(session->command, "%.*s", len, text);
+    if (reply->result == LEDGER_NOT_FOUND) ledger_warn_of_escapes(session);
     return exit_code;
 }

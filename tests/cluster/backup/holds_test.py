@@ -80,7 +80,7 @@ class Holds(unittest.TestCase):
         request.page_token = store.Scan(request, timeout=30).next_page_token
         wait_until("the scan has a hold", lambda: store.Scan(request, timeout=30) and any(
             hold["kind"] == "scan" for hold in c.admin("holds", "list")["holds"]))
-        c.admin("holds", "drop", "bridge", "--yes")
+        self.assertIn("dropped the history hold", admin("holds", "drop", "bridge", "--yes")[2])
         for _ in range(59):  # for longer than the retention
             page = store.Scan(request, timeout=30)
             request.page_token = page.next_page_token

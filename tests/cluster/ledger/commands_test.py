@@ -88,6 +88,15 @@ class Commands(unittest.TestCase):
                          ("declined", True, {"cause": "insufficient_funds", "account": "ada"}))
         self.assertEqual(self.amounts("ada"), ("4000", "0", "4000"))
 
+    def test_finding_nothing_is_explained(self) -> None:
+        self.ledger("transfer", "a\\b", "ada=-1.00", "fees=1.00")
+        self.assertIn("a\\x5cb", self.ledger("entries", "fees"))
+        for command in "show", "account", "entries":
+            self.assertIn("between $' and '", self.ledger(command, "a\\x5cb", code=1))
+        self.ledger("show", "a\\b")
+        self.assertIn("has no account", self.flotilla("ledger", "accounts", "shpo")[1])
+        self.assertEqual(self.flotilla("ledger", "accounts", self.name)[1], "")
+
     def test_an_amount_is_never_guessed(self) -> None:
         for amount, why in (("10", "write -10.00"), ("10,00", "without commas"), ("", "no amount"),
                             ("1.000", "too many decimals"), ("9" * 40 + ".0", "too large")):

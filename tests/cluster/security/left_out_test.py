@@ -63,7 +63,23 @@ class LeftOut(unittest.TestCase):
             self.assertEqual(json.loads(self.look_up(user, "own", "--json")[1]),
                              {"outcome": "none", "others_left_out": True})
         self.assertEqual(self.look_up("shop", "own")[::2], (0, ""))
-        self.assertEqual(self.look_up("root", "unused", "--owner", "shop"), (1, "none\n", ""))
+        code, out, note = self.look_up("root", "unused", "--owner", "shop")
+        self.assertEqual((code, out, "--owner" in note, "--scope" in note),
+                         (1, "none\n", False, True))
+        self.assertEqual(self.look_up("root", "unused", "--owner", "shop", "--scope", "acct/a"),
+                         (1, "none\n", ""))
+
+    def test_an_administrator_ends_leases_and_holds_with_write_on_any_prefix(self) -> None:
+        lease = self.call("shop", "lease", "grant", "1h")[1].strip()
+        self.assertEqual(self.call("shop", "put", "acct/leased", "", "--lease", lease)[0], 0)
+        hold = self.shop.hold(add("acct/g", -1), ttl=3600)
+        code, _, error = self.call("boss", "lease", "revoke", lease)
+        self.assertEqual((code, "on any prefix" in error), (EXIT_DENIED, True), error)
+        self.c.admin("role", "grant", "boss", "write", "boss/")
+        self.addCleanup(self.c.admin, "role", "revoke", "boss", "write", "boss/")
+        for words in ("lease", "revoke", lease), ("hold", "release", hold.name):
+            cluster.wait_until(f"{words} succeeds", lambda: self.call("boss", *words)[0] == 0, 120)
+        self.assertIsNone(self.shop.get("acct/leased"))
 
     def test_only_an_administrator_looks_up_the_key_of_another_user(self) -> None:
         root = self.connect("root")
@@ -103,7 +119,8 @@ class LeftOut(unittest.TestCase):
                 code, out, note = self.call(user, "hold", "list", *narrowed)
                 self.assertEqual((code, hold.name in out, note), (0, True, ""))
         for user in "support", "root":
-            self.assertEqual(self.call(user, "hold", "list", "--key", "acct/f"), (0, "", ""))
+            code, out, note = self.call(user, "hold", "list", "--key", "acct/f")
+            self.assertEqual((code, out, "no hold" in note), (0, "", True))
         self.assertEqual(self.call("clerk", "hold", "list", "--key", "acct/d")[0], EXIT_DENIED)
         for key in "", "k" * 5000:
             self.assertEqual(self.call("root", "hold", "list", "--key", key)[:2], (EXIT_USAGE, ""))
