@@ -35,9 +35,12 @@ enum {
 static const struct place counted[COUNTS] = {
     [STORAGE_ERASE_LIVE] = {"live_keys", "Keys under the prefix have values, and nothing live is "
                                          "erased. Delete them, and erase again."},
-    [STORAGE_ERASE_RESERVED] = {"reserved_rows",
-                                "The prefix occurs in open holds, leases or records of "
-                                "idempotency keys. Erase again when they have ended."},
+    [STORAGE_ERASE_RESERVED] =
+        {"reserved_rows",
+         "The prefix occurs in holds, leases or records of idempotency keys. "
+         "Find its holds in `flotilla hold list`, and end each with `flotilla hold release`; if a "
+         "counter is gone, put 0 there first and delete it afterwards. `flotilla lease revoke` "
+         "ends a lease, and records go after the request window. Then erase again."},
     [STORAGE_ERASE_LATER] = {"later_writes", "Keys under the prefix were written or deleted after "
                                              "the command began. Erase again."},
     [STORAGE_ERASE_HISTORY] = {"history", "Deleted or overwritten values have not expired. A "
@@ -47,8 +50,9 @@ static const struct place counted[COUNTS] = {
                              "The first values of live keys stay for the request window, since "
                              "their rows recognize retries. Erase with --wait-for-records."},
     [STORAGE_ERASE_RECORDS] = {"request_records",
-                               "Records that recognize retries have keys and sums, but no values. "
-                               "They stay for the request window. Erase with --wait-for-records."},
+                               "Records that recognize retries have keys, sums, and any result "
+                               "that was stored with an idempotency key. They stay for the request "
+                               "window. Erase with --wait-for-records."},
     [STORAGE_ERASE_LOCKS] = {"locks", "The prefix occurs in locks of open transactions. Erase "
                                       "again when they have ended."},
     [STORAGE_ERASE_FORGETTABLE] = {"expired_rows",
@@ -154,7 +158,8 @@ static void add_nodes(struct report *report) {
             buf_append(&text, slice_from_buf(&node->failure));
         else
             buf_printf(&text, "node %" PRIu64 ": its files were not rewritten", node->node_id);
-        buf_printf(&text, ". It may have all of the data. Erase again when every node serves.");
+        buf_printf(&text, "%s It may have all of the data. Erase again when every node serves.",
+                   text.data[text.len - 1] == '?' ? "" : ".");
         cJSON *nodes = add_remain(report, (struct place){"node", buf_text(&text)}, SLICE_EMPTY);
         json_add_u64(nodes, NULL, node->node_id);
         buf_done(&text);

@@ -123,6 +123,7 @@ class Erase(unittest.TestCase):
         self.assertIn("node", remains)
         text = run(erase_words(customer.prefix, "--timeout-s", 1), SLOW_S)[1]
         self.assertIn(f"node {node_id} at", text)
+        self.assertNotIn("?.", text)
         c.nodes[index].start()
         self.assert_erases(customer)
 
@@ -139,6 +140,25 @@ class Erase(unittest.TestCase):
         self.assertEqual(waiting.stop(), -signal.SIGTERM)
         self.assertEqual(erase(customer.prefix, "--timeout-s", 1)["history_hold"]["name"], hold)
         c.admin("holds", "drop", hold, "--yes")
+        self.assert_erases(customer)
+
+    def test_3_the_advice_frees_a_hold_whose_counter_is_gone(self) -> None:
+        customer = Customer("k")
+        counter = customer.prefix + "balance"
+        client("hold", "reserve", "1h", "--add", f"{counter} -1")
+        customer.delete()
+        remains = wait_until("the hold is named",
+                             lambda: erase(customer.prefix).get("reserved_rows"), SLOW_S)
+        self.assertIn("flotilla hold release", remains["text"])
+        client("put", counter, 0)
+
+        def release_all() -> bool:
+            holds = client("hold", "list", "--key", counter).splitlines()
+            for hold in holds:
+                run(["hold", "release", hold[:16], "--router", c.router_address], SLOW_S)
+            return not holds
+        wait_until("no hold is left", release_all, SLOW_S)
+        customer.delete()
         self.assert_erases(customer)
 
     def test_4_live_keys_and_bounds_are_named_and_overwritten_values_go(self) -> None:
