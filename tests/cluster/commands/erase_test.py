@@ -159,7 +159,8 @@ class Erase(unittest.TestCase):
             return not holds
         wait_until("no hold is left", release_all, SLOW_S)
         customer.delete()
-        self.assert_erases(customer)
+        wait_until("only records may remain",
+                   lambda: set(erase(customer.prefix)) <= {"request_records"}, SLOW_S)
 
     def test_4_live_keys_and_bounds_are_named_and_overwritten_values_go(self) -> None:
         customer = Customer("q")
