@@ -159,8 +159,7 @@ class Erase(unittest.TestCase):
             return not holds
         wait_until("no hold is left", release_all, SLOW_S)
         customer.delete()
-        wait_until("only records may remain",
-                   lambda: set(erase(customer.prefix)) <= {"request_records"}, SLOW_S)
+        self.assert_erases(customer)
 
     def test_4_live_keys_and_bounds_are_named_and_overwritten_values_go(self) -> None:
         customer = Customer("q")
@@ -200,4 +199,6 @@ if __name__ == "__main__":
         "--retention-s", 1, "--request-window-s", 2, "--testing-short-retention"])
     c.nodes[0].arguments += ["--audit-log", c.path("node1.audit")]
     with c:
+        # A router's first transaction has no date, so its mark may stay for a day (txn/expiry.h).
+        client("write", "--put", "a/first 1", "--put", "k/first 1", "--put", "z/first 1")
         assert unittest.main(exit=False).result.wasSuccessful()
