@@ -1,6 +1,8 @@
 /* The arrival of a local call. */
 #include "rpc/grpc/server/local.h"
 
+#include <stdio.h>
+
 #include "base/assert.h"
 #include "rpc/grpc/server/server_internal.h"
 
@@ -45,4 +47,30 @@ struct account *rpc_server_take_local(struct rpc_server *server, struct rpc_loca
     else
         rpc_carrier_unref(accept.call);
     return account;
+}
+
+/* Turns the caller's certificate into that of the user whom it names, if it may name one. */
+static bool vouch(struct certificate *certificate, const char *user) {
+    struct principal *principal = &certificate->principal;
+    if (principal->kind == PRINCIPAL_INSECURE) return strcmp(user, ACCESS_ROOT) == 0;
+    if (principal->kind != PRINCIPAL_PLACEMENT || !access_name_valid(slice_from_text(user)))
+        return false;
+    *principal = (struct principal){.kind = PRINCIPAL_USER};
+    (void)snprintf(principal->name, sizeof(principal->name), "%s", user); /* A valid name fits. */
+    return true;
+}
+
+struct rpc_local *rpc_call_delegate(const struct rpc_call *call,
+                                    const struct rpc_delegation *delegation,
+                                    const struct rpc_local_events *events, void *ctx) {
+    struct certificate certificate = rpc_call_certificate_of_placement(call);
+    struct rpc_server *server = rpc_call_server(call);
+    if (!vouch(&certificate, delegation->user)) return NULL;
+    const struct rpc_local_request request = {.method = delegation->method,
+                                              .certificate = &certificate,
+                                              .message = &delegation->message,
+                                              .timeout_us = delegation->timeout_us};
+    struct rpc_local *local = rpc_local_new(server->loop, delegation->address, events, ctx);
+    account_unref(rpc_server_take_local(server, local, &request));
+    return local;
 }

@@ -48,14 +48,6 @@ void rpc_server_set_token_verifier(struct rpc_server *server,
 
 /* ---- at arrival ---- */
 
-struct slice rpc_server_metadata(const struct rpc_accept *accept, const char *key) {
-    const grpc_metadata_array *metadata = &accept->metadata;
-    for (size_t i = 0; i < metadata->count; i++)
-        if (slice_equal(rpc_slice_view(&metadata->metadata[i].key), slice_from_text(key)))
-            return rpc_slice_view(&metadata->metadata[i].value);
-    return SLICE_EMPTY;
-}
-
 /* The metadata may be gone by the time that the request of a unary call has come. */
 static void keep_client_name(struct rpc_accept *accept) {
     struct slice name = rpc_server_metadata(accept, CALLER_NAME_KEY);

@@ -7,7 +7,6 @@
 #include "base/memory.h"
 #include "base/resources/reached.h"
 #include "rpc/grpc/message.h"
-#include "rpc/grpc/server/local.h"
 #include "rpc/grpc/server/parts.h"
 #include "rpc/grpc/server/server_internal.h"
 #include "rpc/grpc/server/timing.h"
@@ -352,30 +351,13 @@ void rpc_call_audit(const struct rpc_call *call, const struct audit_event *event
                      &call->credentials, call->path, event);
 }
 
-/* Turns the caller's certificate into that of the user whom it names, if it may name one. */
-static bool vouch(struct certificate *certificate, const char *user) {
-    struct principal *principal = &certificate->principal;
-    if (principal->kind == PRINCIPAL_INSECURE) return strcmp(user, ACCESS_ROOT) == 0;
-    if (principal->kind != PRINCIPAL_PLACEMENT || !access_name_valid(slice_from_text(user)))
-        return false;
-    *principal = (struct principal){.kind = PRINCIPAL_USER};
-    (void)snprintf(principal->name, sizeof(principal->name), "%s", user); /* A valid name fits. */
-    return true;
+struct rpc_server *rpc_call_server(const struct rpc_call *call) {
+    return call->server;
 }
 
-struct rpc_local *rpc_call_delegate(const struct rpc_call *call,
-                                    const struct rpc_delegation *delegation,
-                                    const struct rpc_local_events *events, void *ctx) {
+struct certificate rpc_call_certificate_of_placement(const struct rpc_call *call) {
     ASSERT(!rpc_call_is_cut_off(call) && call->role == RPC_ROLE_PLACEMENT);
-    struct certificate certificate = call->credentials.certificate;
-    if (!vouch(&certificate, delegation->user)) return NULL;
-    const struct rpc_local_request request = {.method = delegation->method,
-                                              .certificate = &certificate,
-                                              .message = &delegation->message,
-                                              .timeout_us = delegation->timeout_us};
-    struct rpc_local *local = rpc_local_new(call->loop, delegation->address, events, ctx);
-    account_unref(rpc_server_take_local(call->server, local, &request));
-    return local;
+    return call->credentials.certificate;
 }
 
 void rpc_server_reauthorize_calls(struct rpc_server *server) {

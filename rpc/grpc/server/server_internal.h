@@ -140,6 +140,10 @@ void rpc_server_audit(struct rpc_authorizer *authorizer, struct rpc_carrier call
                       const struct rpc_credentials *credentials, const char *path,
                       const struct audit_event *event);
 
+/* Of an open call that is not cut off. The second is for methods with RPC_ROLE_PLACEMENT. */
+struct rpc_server *rpc_call_server(const struct rpc_call *call);
+struct certificate rpc_call_certificate_of_placement(const struct rpc_call *call);
+
 /* The first value of that key; empty: there is none. Only while the call arrives. */
 struct slice rpc_server_metadata(const struct rpc_accept *accept, const char *key);
 /* Never NULL: unknown methods have one that stands for them all. */

@@ -10,6 +10,14 @@
 #include "rpc/metrics.h"
 #include "rpc/security/tls/tls.h"
 
+struct slice rpc_server_metadata(const struct rpc_accept *accept, const char *key) {
+    const grpc_metadata_array *metadata = &accept->metadata;
+    for (size_t i = 0; i < metadata->count; i++)
+        if (slice_equal(rpc_slice_view(&metadata->metadata[i].key), slice_from_text(key)))
+            return rpc_slice_view(&metadata->metadata[i].value);
+    return SLICE_EMPTY;
+}
+
 bool rpc_stream_needs_leader(const struct rpc_stream *stream) {
     return stream->needs_leader;
 }
