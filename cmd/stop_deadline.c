@@ -111,7 +111,7 @@ static int move_up(int fd) {
 }
 
 void stop_deadline_start(const char *command) {
-    ASSERT(!deadline.command);
+    if (deadline.command) return;
     const sigset_t set = only_sigterm();
     deadline.command = command;
     deadline.pending_fd = move_up(signalfd(-1, &set, 0));

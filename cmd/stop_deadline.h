@@ -14,7 +14,8 @@
 /* After SIGTERM, a command should give up waiting by then, to have time for its last words. */
 #define STOP_DEADLINE_PATIENCE_US 1250000U
 
-/* Once, and after any fork that no exec follows. `command` is a static text: "ledger check". */
+/* After any fork that no exec follows. Only the first call counts. `command` is a static text, such
+ * as "ledger check". */
 void stop_deadline_start(const char *command);
 /* For a thread that has taken a SIGTERM. One that is still pending needs no call. */
 void stop_deadline_note_signal(void);
