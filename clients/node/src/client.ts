@@ -23,7 +23,7 @@ import { Session } from "./session";
 import type { Transaction } from "./transaction";
 import {
   checkOptions, toBytes, toIdempotencyKey, toMoment, toMs, toScope, toWaitMs, type Abortable,
-  type CallOptions, type Data, type Hold, type HoldStatus, type Moment, type Row,
+  type CallOptions, type Data, type Hold, type HoldStatus, type Moment, type OpenHold, type Row,
   type Span, type Written,
 } from "./values";
 import { Watch, type WatchOptions } from "./watch";
@@ -386,7 +386,13 @@ export class Client {
   }
 
   /** The open holds, and those whose give-back was refused. `timeoutMs` applies to each page. */
-  holds(options: holds.HoldsOptions = {}): holds.OpenHolds {
+  holds(options: CallOptions = {}): AsyncIterable<OpenHold> {
+    checkOptions(options, ...CALL_OPTIONS);
+    return holds.list(this.session, options);
+  }
+
+  /** As `holds`, but it takes a key, and tells whether it has left out other users' holds. */
+  findHolds(options: holds.HoldsOptions = {}): holds.OpenHolds {
     checkOptions(options, "key", ...CALL_OPTIONS);
     return holds.list(this.session, options);
   }

@@ -138,12 +138,12 @@ withKeys("nothing passes for empty that is only out of sight", async ({ db, key,
   assert.equal((await db.lookUp(key, { owner: "root" }))?.done, true);
   await assert.rejects(db.lookUp(key, { owner: "no name" }), Invalid);
   for (const [touched, ids] of [[payee, [id]], [`${key}/never`, []]]) {
-    const holds = db.holds({ key: touched });
+    const holds = db.findHolds({ key: touched });
     const found = [];
     for await (const hold of holds) found.push(hold.id);
     assert.deepEqual([found, holds.othersLeftOut], [ids, false]);
   }
-  assert.throws(() => db.holds({ key: "" }), Invalid);
+  assert.throws(() => db.findHolds({ key: "" }), Invalid);
 });
 
 withKeys("giving up is reported as done only for a true repeat", async ({ db, key, payee }) => {
