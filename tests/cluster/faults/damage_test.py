@@ -77,6 +77,8 @@ def test_a_flipped_bit_is_found_behind_the_cache():
         c.nodes[0].start()
         transfer(c, c.node_id(0))
         assert run(["scan", "--prefix", "key", *router])[0] == 0  # fills its cache
+        # A leader scans for expired rows by itself, and stops if that meets the damage first.
+        transfer(c, c.node_id(1))
         for table in tables:
             flip_bit(table, 0)
         status = wait_damaged(c)
