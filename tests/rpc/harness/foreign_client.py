@@ -57,15 +57,15 @@ def message(name):
 
 
 def load(response):
-    names = []
-    for proto in response.file_descriptor_response.file_descriptor_proto:
-        parsed = descriptor_pb2.FileDescriptorProto.FromString(proto)
-        names.append(parsed.name)
+    """The file comes first, and the files that it imports follow."""
+    files = [descriptor_pb2.FileDescriptorProto.FromString(proto)
+             for proto in response.file_descriptor_response.file_descriptor_proto]
+    for parsed in reversed(files):
         try:
             pool.FindFileByName(parsed.name)
         except KeyError:
             pool.Add(parsed)
-    return names
+    return [parsed.name for parsed in files]
 
 
 Request = message("grpc.reflection.v1alpha.ServerReflectionRequest")
@@ -93,7 +93,8 @@ for version in ("v1alpha", "v1"):
                         "grpc.reflection.v1alpha.ServerReflection"}, f"{version}: {services}")
     expect(answers[0].valid_host == "h", f"{version}: host")
     expect(load(answers[1]) == ["grpc/health/v1/health.proto"], f"{version}: health.proto")
-    expect(load(answers[2]) == ["flotilla/v1/node.proto"], f"{version}: node.proto")
+    expect(load(answers[2]) == ["flotilla/v1/node.proto", "flotilla/v1/activity.proto"],
+           f"{version}: node.proto")
     for i, code in ((3, 5), (4, 5), (5, 5), (6, 3)):
         expect(answers[i].error_response.error_code == code, f"{version}: answer {i}: {answers[i]}")
         expect(answers[i].error_response.error_message, f"{version}: answer {i} has no text")
