@@ -21,7 +21,7 @@ struct caller {
     char name[CALLER_NAME_BYTES_MAX + 1];
 };
 
-/* Takes any bytes. It cuts each text to its bound, and puts `?` for each byte that is not safe. */
+/* Takes any bytes. It cuts each text to its bound, and puts `?` for each unsafe character. */
 struct caller caller_make(struct slice user, struct slice address, struct slice name);
 /* Appends, for people: `nightly-close (user nightly, 10.0.0.7:41234)`. It leaves out what is empty,
  * and says "an unknown client" if all is. */
