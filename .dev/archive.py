@@ -1,11 +1,11 @@
 #!/usr/bin/python3
 """Packs the program with its libraries, for any Linux whose glibc is at least GLIBC_OLDEST.
 
-    archive.py PROGRAM ROCKSDB DIRECTORY
+    archive.py BUILD ROCKSDB DIRECTORY
 
 Writes the archive and its checksum into the directory, and prints the archive's path. The libraries
 are those of this Debian; ROCKSDB is the cache's entry of the RocksDB in the program. The same
-program, tree and libraries give the same bytes.
+program, tree and libraries give the same bytes. BUILD is meson's directory, with the program.
 
 The program finds lib/ by its DT_RPATH. That also holds for the libraries' own needs and for dlopen,
 comes before LD_LIBRARY_PATH, and is not inherited by other programs, as a wrapper's variable would
@@ -24,10 +24,12 @@ import tarfile
 import tempfile
 from typing import NoReturn
 
+import bom
 from elf import DT_NEEDED, DT_RPATH, DT_RUNPATH, Elf
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 LIBRARIES = pathlib.Path("/usr/lib", sysconfig.get_config_var("MULTIARCH"))
+TARGET = "cmd/flotilla"
 GLIBC_OLDEST = (2, 34)
 GLIBC_TEXT = ".".join(map(str, GLIBC_OLDEST))
 # glibc, and libgcc_s: glibc itself loads that, and Debian's would need glibc 2.35.
@@ -98,8 +100,7 @@ def add_program(program: pathlib.Path, tree: pathlib.Path) -> list[str]:
     elf = Elf(copy.read_bytes())
     if fit_to_oldest_glibc("the program", elf):
         put(copy, elf.data)
-    named = re.findall(rb"(?<=\0)lib[\w+.-]+\.so\.[\d.]+(?=\0)", elf.data)
-    return [*elf.dynamic(DT_NEEDED), *(name.decode() for name in named)]
+    return [*elf.dynamic(DT_NEEDED), *elf.opened()]
 
 
 def add_libraries(wanted: list[str], tree: pathlib.Path) -> tuple[list[str], list[str]]:
@@ -124,14 +125,6 @@ def add_libraries(wanted: list[str], tree: pathlib.Path) -> tuple[list[str], lis
     return sorted(added), sorted(changed)
 
 
-def packages_of(libraries: list[str]) -> dict[str, str]:
-    """dpkg knows some of the files under /lib, and others under /usr/lib."""
-    files = {(LIBRARIES / name).resolve().name: name for name in libraries}
-    owners = output_of("dpkg-query", "--search", *(f"*/lib/{LIBRARIES.name}/{f}" for f in files))
-    return {f"lib/{files[os.path.basename(line)]}": line.split(":")[0]
-            for line in owners.splitlines()}
-
-
 def add_rocksdb_licence(rocksdb: pathlib.Path, tree: pathlib.Path) -> tuple[str, str, str]:
     """Returns its row of the table."""
     texts = [(rocksdb / f"LICENSE.{name}").read_bytes() for name in ("Apache", "leveldb")]
@@ -144,7 +137,7 @@ def add_licences(libraries: list[str], changed: list[str], rocksdb: pathlib.Path
                  tree: pathlib.Path) -> None:
     (static,) = re.findall(r"^static = (.*)", (ROOT / "debian/rules").read_text(), re.MULTILINE)
     parts = [("bin/flotilla", package) for package in static.split()]
-    parts += sorted(packages_of(libraries).items())
+    parts += sorted((f"lib/{name}", owner.name) for name, owner in bom.owners(libraries).items())
     rows = [("FILE", "PACKAGE", "SOURCE VERSION"), add_rocksdb_licence(rocksdb, tree)]
     for file, package in parts:
         source = output_of("dpkg-query", "--show", "--showformat",
@@ -159,6 +152,13 @@ def add_licences(libraries: list[str], changed: list[str], rocksdb: pathlib.Path
         put(tree / "licenses/patches" / patch.name, patch.read_bytes())
     table = "".join(f"{file:28} {package:20} {source}\n" for file, package, source in rows)
     put(tree / "licenses/README.txt", (NOTICE.format(changed=", ".join(changed)) + table).encode())
+
+
+def add_bill(build: pathlib.Path, version: str, changed: list[str], tree: pathlib.Path) -> None:
+    program = tree / "bin/flotilla"
+    components = bom.static_libraries(build, TARGET)
+    components += bom.shared_libraries(program, files_in(tree / "lib"), changed)
+    bom.write(tree / "flotilla.cdx.json", bom.subject_of(program, version), components)
 
 
 def files_in(directory: pathlib.Path, pattern: str = "**/*") -> list[pathlib.Path]:
@@ -201,7 +201,8 @@ def pack(tree: pathlib.Path, archive: pathlib.Path) -> None:
 def main() -> None:
     if len(sys.argv) != 4:
         sys.exit(__doc__)
-    program, rocksdb, directory = map(pathlib.Path, sys.argv[1:])
+    build, rocksdb, directory = map(pathlib.Path, sys.argv[1:])
+    program = build / TARGET
     version = output_of(program.resolve(), "version").split()[1]
     name = f"flotilla-{version}-linux-{os.uname().machine}"
     archive = directory / f"{name}.tar.gz"
@@ -210,6 +211,7 @@ def main() -> None:
         tree = pathlib.Path(scratch, name)
         libraries, changed = add_libraries(add_program(program, tree), tree)
         add_licences(libraries, changed, rocksdb, tree)
+        add_bill(build, version, changed, tree)
         for pattern in DOCUMENTS:
             for file in files_in(ROOT, pattern):
                 put(tree / file.relative_to(ROOT), file.read_bytes())

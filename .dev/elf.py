@@ -6,7 +6,7 @@ import struct
 from collections.abc import Iterator
 
 SHT_DYNAMIC, SHT_DYNSYM, SHT_VERNEED, SHT_VERSYM = 6, 11, 0x6FFFFFFE, 0x6FFFFFFF
-DT_NEEDED, DT_RPATH, DT_RUNPATH = 1, 15, 29
+DT_NEEDED, DT_SONAME, DT_RPATH, DT_RUNPATH = 1, 14, 15, 29
 SYMBOL_BYTES = 24
 ANY_VERSION = 1  # in the table of the symbols' versions
 
@@ -53,6 +53,11 @@ class Elf:
         section = self.sections[SHT_DYNAMIC]
         entries = struct.iter_unpack("<QQ", self.data[section.offset:][:section.size])
         return [self.name(section, value) for tag, value in entries if tag in tags]
+
+    def opened(self) -> list[str]:
+        """The libraries that the file names for dlopen."""
+        named = re.findall(rb"lib(?<=\0lib)[\w+.-]+\.so\.[\d.]+(?=\0)", self.data)
+        return sorted({name.decode() for name in named} - set(self.dynamic(DT_NEEDED, DT_SONAME)))
 
     def needs(self) -> Iterator[Need]:
         section = self.sections.get(SHT_VERNEED)

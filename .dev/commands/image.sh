@@ -13,6 +13,7 @@ sources. Ends with one line of JSON. docs/containers.md tells how to use the ima
     --test           run examples/kubernetes and examples/compose from the image, in namespaces.
                      kube-apiserver and docker-compose also check the files; they come from
                      conda-forge, and are skipped without micromamba. Logs: build/logs/image/.
+                     Also checks the bill of materials against the image.
 TEXT
 }
 
@@ -41,6 +42,7 @@ build_layer() { # package, tar file
         --dpkgopt='path-exclude=/usr/share/'{doc,info,locale,man}'/*' \
         --dpkgopt='path-include=/usr/share/doc/*/copyright*' \
         --customize-hook="debian/image/customize.sh \"\$1\" $image_user_id" \
+        --customize-hook="/usr/bin/python3 -B .dev/bom.py image \"\$1\"" \
         "$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)" "$2" - <<<"$sources" ||
         die "image: installing Debian and the package failed; see above"
 }
@@ -72,6 +74,8 @@ test_image() {
     umoci unpack --image $image $image_directory/bundle
     PATH=$PATH:$cache/compose/bin tests/image/run.sh ||
         die "the test of the image failed; see above, and the logs in build/logs/image/"
+    tests/package/check_bom.py $image_directory/bundle/rootfs ||
+        die "the image's bill of materials is wrong, or the package is of another build; see above"
 }
 
 command_run() {
@@ -90,7 +94,7 @@ command_run() {
         shift
     done
     [[ $(id -u) -eq 0 ]] || die "image: installing Debian needs root; run it with sudo"
-    need "mmdebstrap skopeo umoci"
+    need "mmdebstrap python3 skopeo umoci"
     if [[ -z $package ]]; then
         ./dev package >&2
         package=$(echo build/package/flotilla_*.deb)

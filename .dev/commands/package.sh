@@ -20,7 +20,8 @@ lintian finds no error and the tests, if asked for, pass. docs/deploy.md tells h
                 Debian 12, which stays in build/package-root/. Runs the archive in a bare Debian 12
                 and 13, and with micromamba on glibc 2.34. Follows the steps of `flotilla setup` in
                 containers that boot systemd, and reboots them. These systems stay in
-                ~/.cache/flotilla/. Debian comes from this machine's apt sources.
+                ~/.cache/flotilla/. Debian comes from this machine's apt sources. Checks the bills
+                of materials against the binaries.
     --by-hand   boots no container: starts the packages' command lines without systemd, and leaves
                 out the steps of `flotilla setup`. Use it where systemd-nspawn cannot run.
 TEXT
@@ -63,11 +64,15 @@ build_packages() { # version
         die "the build of the packages failed; see above"
 }
 
-build_archive() { # program
+build_archive() { # build directory
     say "Packing the archive"
     rm -f build/package/*.tar.gz{,.sha256}
     /usr/bin/python3 -B .dev/archive.py "$1" "$(production_rocksdb_entry)" build/package ||
         die "packing the archive failed; see above"
+}
+
+test_bills() { # archives and packages...
+    tests/package/check_bom.py "$@" >&2 || die "a bill of materials is wrong; see above"
 }
 
 test_archive() { # archive
@@ -102,11 +107,11 @@ command_run() {
     if [[ -n $alone ]]; then
         need "$packages_build $packages_archive ${test:+$packages_package_test}"
         build_production cmd/flotilla
-        archive=$(build_archive build/production/cmd/flotilla) || exit
+        archive=$(build_archive build/production) || exit
     else
         need "$packages_build $packages_package $packages_archive ${test:+$packages_package_test}"
         build_packages "$version"
-        archive=$(build_archive build/package/tree/build/cmd/flotilla) || exit
+        archive=$(build_archive build/package/tree/build) || exit
         say "lintian"
         lintian --fail-on error build/package/*.changes >&2 ||
             die "lintian found errors; lintian-explain-tags TAG says how to fix each"
@@ -120,6 +125,8 @@ command_run() {
         else
             test_under_systemd "$archive"
         fi
+        test_bills "$archive"
+        [[ -n $alone ]] || test_bills build/package/{flotilla,libflotilla1}_*.deb
         tested=true
     fi
     echo "{\"version\":\"$version\",\"directory\":\"build/package\",\"archive\":\"$archive\",\"tested\":$tested}"

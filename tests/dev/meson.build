@@ -6,6 +6,8 @@ test('needs', find_program('needs_test.py'), suite: 'program')
 test('layering', find_program('layering_test.py'), suite: 'program')
 test('version', find_program('version_test.py'), suite: 'program')
 test('symbol_checks', find_program('symbol_checks_test.py'), suite: 'program')
+test('bill_of_materials', find_program('../package/bom_test.py'), suite: 'program',
+  args: [flotilla_exe, flotilla_so], timeout: 120)
 
 libraries = [base_lib, storage_lib, storage_rocksdb_lib, raft_host_lib, txn_lib, range_lib, router_lib, leases_lib, plan_lib,
              placement_lib, rpc_lib, rpc_etcd_lib, http_lib, library_lib, bench_lib, cmd_lib,
