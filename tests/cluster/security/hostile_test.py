@@ -28,6 +28,7 @@ NEWEST_FIELD = b"\xbe"
 SAME_HEADERS = POST_HTTPS + b"\xc0\xbf\xbe"  # as headers() has made them
 ANONYMOUS_CALLS = 100
 HEALTH = "/grpc.health.v1.Health/"
+GET = "/flotilla.v1.KeyValue/Get"
 METRICS = "/flotilla.v1.Metrics/Read"
 
 
@@ -60,6 +61,18 @@ def cancelled_calls(count):
     return b"".join(frame(HEADERS, END_HEADERS, stream, SAME_HEADERS) +
                     frame(RST_STREAM, 0, stream, b"\0\0\0\x08")
                     for stream in range(3, 2 * count + 3, 2))
+
+
+def open_reads(streams):
+    """They follow calls(GET, 1), and may take a minute."""
+    patient = SAME_HEADERS + b"\0" + string("grpc-timeout") + string("60S")
+    return b"".join(frame(HEADERS, END_HEADERS, stream, patient) +
+                    frame(DATA, 0, stream, b"\0\0\0\0\3" + b"\n\1k") for stream in streams)
+
+
+def provoke_resets(streams):
+    """The core takes no padding, so it resets these open calls itself (CVE-2025-8671)."""
+    return b"".join(frame(DATA, PADDED, stream, b"\0") for stream in streams)
 
 
 def answers(connection, sent, expected, times=1):
@@ -262,6 +275,33 @@ class Hostile(Connecting):
         user = self.connect(self.c.router, self.c.certs("root"))
         self.assertTrue(answers(user, calls("/none", 1), b"no method"))
         self.assertTrue(survives(user, frame(SETTINGS, ACK) + cancelled_calls(4096)))
+
+    def test_a_stranger_gains_no_calls_by_making_the_server_reset_them(self):
+        for count, allowed in ((ANONYMOUS_CALLS, True), (ANONYMOUS_CALLS + 1, False)):
+            stranger = self.connect(self.c.router)
+            self.assertTrue(answers(stranger, calls(GET, 1), b"grpc-status"))
+            reset = b"".join(open_reads([n]) + provoke_resets([n]) for n in range(3, 2 * count, 2))
+            self.assertEqual(survives(stranger, frame(SETTINGS, ACK) + reset), allowed)
+
+    def test_calls_that_the_server_resets_count_until_their_work_ends(self):
+        """The node is paused, so that each read outlasts its stream."""
+        router, node = self.c.router, self.c.nodes[0]
+        put = ["put", "k", "v", "--router", self.c.router_address]
+        self.assertEqual(run(put)[0], 0)
+        user, witness = (self.connect(router, self.c.certs("root")) for _ in range(2))
+        self.assertTrue(answers(user, frame(SETTINGS, ACK) + calls(GET, 1), b"grpc-status"))
+        node.pause()
+        self.addCleanup(node.resume)
+        protocol_error = frame(RST_STREAM, 0, 3, b"\0\0\0\1")
+        self.assertTrue(answers(user, open_reads([3]) + provoke_resets([3]) +
+                                frame(PING, payload=bytes(8)), protocol_error))
+        for first in range(5, 18000, 1000):  # 9,000 calls, of which the client has 500 open
+            streams = range(first, first + 1000, 2)
+            self.assertTrue(survives(user, open_reads(streams)))
+            self.assertTrue(survives(user, provoke_resets(streams)))
+        self.assertTrue(answers(witness, calls(METRICS, 1), b"are being served, at most 7168"))
+        node.resume()
+        wait_until("it serves again", lambda: run(put)[0] == 0)
 
     def test_a_host_displaces_only_its_own_connections(self):
         router = self.c.router
