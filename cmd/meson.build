@@ -131,8 +131,11 @@ endif
 # `./dev libraries` marks what it builds.
 library_args = []
 foreach name, library : {'ROCKSDB': rocksdb_dep, 'GRPC': grpc_core_dep}
-  library_args += '-DFLOTILLA_@0@="@1@, @2@"'.format(name, library.version(),
-    library.get_variable('flotilla_build', default_value: 'of the system'))
+  origin = library.get_variable('flotilla_build', default_value: 'of the system')
+  if name == 'ROCKSDB' and rocksdb_unsafe
+    origin += ', UNSAFE: it can lose rows'
+  endif
+  library_args += '-DFLOTILLA_@0@="@1@, @2@"'.format(name, library.version(), origin)
 endforeach
 cmd_deps = [base_dep, storage_dep, storage_rocksdb_dep, router_dep, placement_dep, rpc_dep, http_dep, bench_dep, library_dep]
 cmd_deps += [rpc_backup_dep, rpc_gateway_dep, etcd_json_dep, etcd_import_dep]

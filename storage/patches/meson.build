@@ -1,13 +1,14 @@
-# Refuses a RocksDB that is known to lose rows.
-loses_rows = 'RocksDB @0@ loses rows in silence '.format(rocksdb_dep.version())
-way_out = ('Install RocksDB 9.8 or later, or use a patched one: on Debian 12, ./dev does that by '
-  + 'itself, and for meson add -Dpkg_config_path="$(./dev libraries --path)". '
-  + 'storage/patches/README.md has the details.')
+# Refuses a RocksDB that can lose rows, unless the builder overrides that. Sets rocksdb_unsafe.
+rocksdb_faults = []
 
-# This fault is a race, which a quick trial cannot show.
-if (rocksdb_dep.version().version_compare('<9.8')
-    and rocksdb_dep.get_variable('flotilla_ingestion', default_value: '') != 'patched')
-  error(loses_rows + 'when a snapshot is installed during a flush. ' + way_out)
+# This fault is a race, which a quick trial cannot show, and no release mends it. So the build that
+# applies the patches says so in rocksdb.pc.
+if (rocksdb_dep.get_variable('flotilla_ingestion', default_value: '') != 'patched'
+    and rocksdb_dep.get_variable('flotilla_build', default_value: '') != 'for production')
+  rocksdb_faults += ('Unpatched, it loses rows in silence when a snapshot is installed just as a '
+    + 'flush or compaction ends.')
+elif not import('fs').is_file('rocksdb-@0@.patch'.format(rocksdb_dep.version()))
+  rocksdb_faults += 'It is marked as patched, but Flotilla has no patch for that version.'
 endif
 
 probe = meson.get_compiler('c').run(files('probe.c'), dependencies: rocksdb_dep,
@@ -15,7 +16,21 @@ probe = meson.get_compiler('c').run(files('probe.c'), dependencies: rocksdb_dep,
 if not probe.compiled()
   error('storage/patches/probe.c cannot be linked with RocksDB; see meson-logs/meson-log.txt')
 elif probe.returncode() == 1
-  error(loses_rows + 'when a read fails (@0@). '.format(probe.stdout().strip()) + way_out)
+  rocksdb_faults += 'It loses rows when a read fails (@0@).'.format(probe.stdout().strip())
 elif probe.returncode() != 0
   error('RocksDB could not be tried: ' + probe.stderr().strip())
+endif
+
+rocksdb_unsafe = rocksdb_faults.length() > 0
+if rocksdb_unsafe
+  verdict = 'RocksDB @0@ is UNSAFE. @1@'.format(rocksdb_dep.version(), ' '.join(rocksdb_faults))
+  if not get_option('unsafe_rocksdb')
+    error(verdict,
+      'On Debian 12 or 13, use ./dev, or add -Dpkg_config_path="$(./dev libraries --path)".',
+      'Elsewhere, build RocksDB 9.10.0 as storage/patches/README.md shows.',
+      'For data that you can afford to lose, -Dunsafe_rocksdb=true accepts this library.')
+  endif
+  warning(verdict, 'Only -Dunsafe_rocksdb=true lets it pass.')
+  # The warning scrolls away; the summary comes last.
+  summary('RocksDB', 'UNSAFE: use this build only for data that you can afford to lose')
 endif

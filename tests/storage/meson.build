@@ -31,3 +31,7 @@ if not sanitized and rocksdb_build != ''
   test('storage_late_flush', executable('test_storage_late_flush', 'late_flush_test.c', 'harness.c',
     include_directories: root_inc, dependencies: [criterion_dep, storage_rocksdb_dep]), timeout: 300)
 endif
+
+if not sanitized
+  test('rocksdb_check', find_program('rocksdb_check_test.py'), suite: 'program', timeout: 120)
+endif
