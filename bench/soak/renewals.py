@@ -76,6 +76,7 @@ class RenewedLeases:
     THREADS = 4
     TTL_S, RENEWAL_S = 10, 3
     RENEWED_PER_STEP, GRANTED_PER_STEP = 250, 20
+    GRANTING_S_MAX = 0.3  # of a step, or slow grants would delay the renewals beyond TTL_S
     LATE_S_MAX = 40
 
     def __init__(self, client: Client, renewer: Renewer) -> None:
@@ -92,8 +93,11 @@ class RenewedLeases:
             for _ in range(self.THREADS)]
 
     def step(self, own: collections.deque[int]) -> None:
+        deadline_s = time.monotonic() + self.GRANTING_S_MAX
         for _ in range(min(self.GRANTED_PER_STEP, self.share - len(own))):
             own.append(self.grant())
+            if time.monotonic() > deadline_s:
+                break
         due = [own.popleft() for _ in range(min(self.RENEWED_PER_STEP, len(own)))]
         own.extend(due)
         sent_s = time.monotonic()
@@ -101,7 +105,9 @@ class RenewedLeases:
         for lease in due:
             if lease not in alive:
                 self.note_end(lease)
-                raise RuntimeError(f"lease {lease} has ended")
+                left_s = self.safe_until_s[lease] - sent_s
+                raise RuntimeError(f"lease {lease} has ended; it had {left_s:.1f} s left when its "
+                                   "renewal was sent")
             self.safe_until_s[lease] = sent_s + self.TTL_S
 
     def grant(self) -> int:
