@@ -1,4 +1,4 @@
-"""The soak's loads. Each keeps a ledger, deletes its old rows, and checks them before it does.
+"""The soak's loads. Each keeps a record, deletes its old rows, and checks them before it does.
 
 A load offers tasks, each of which a thread of its own repeats at a steady pace. To add a feature
 to the soak, add a class with `tasks` and `verify` to LOADS.

@@ -10,9 +10,11 @@ import standbys
 from agents import rows_with_versions
 from backups import PATIENCE_S, Backup
 from client import CALL_S, Client, say
+from ledger_load import LedgerLoad
 
 AUDIT_EVERY_S = 2
 LAST_PAYMENTS = 10
+LAST_LEDGER_CALLS = 60
 
 
 class SecondSite:
@@ -62,3 +64,12 @@ class SecondSite:
         for _ in range(LAST_PAYMENTS):
             load.step()
         load.verify()
+
+    def continue_ledger(self, ledger: LedgerLoad) -> None:
+        """The promoted standby must recognize the primary's ids, and end its pending transfers."""
+        ledger.connect(self.servers)
+        for transfer in ledger.told[-LAST_LEDGER_CALLS:]:
+            ledger.send_again(transfer)
+        for _ in range(LAST_LEDGER_CALLS):
+            ledger.step()
+        ledger.verify()

@@ -2,7 +2,7 @@
 """Does anything drift under a long, mixed load with failures?
 
 Runs every feature at once on three nodes, while ranges split and merge and nodes are killed. A
-standby follows the continuous backup. At the end the data and the journals' statements are
+standby follows the continuous backup. At the end the data, the journals and the ledger are
 verified, the backup is restored, and the standby takes over and is verified too. Also fails if
 rate, cost or size drift by a fifth in the second half, or p99 does against that of a fresh cluster.
 That needs idle processors: on two cores, use --pace 0.25."""
@@ -24,6 +24,7 @@ sys.path.insert(0, str(ROOT / "bench" / "harness"))
 
 import cluster  # noqa: E402
 import gateway  # noqa: E402
+import ledger_load  # noqa: E402
 import trend  # noqa: E402
 from agents import ContinuousBackup, Feed  # noqa: E402
 from client import Client, say  # noqa: E402
@@ -100,6 +101,7 @@ class Soak:
         self.agents = [self.backup.process, self.feed.process.launch()]
         self.site = SecondSite(standby_servers, standby_client, self.backup.backup)
         self.payments = Payments(client, arguments.minutes)
+        self.ledger = ledger_load.LedgerLoad(client, servers, arguments.minutes)
         self.began = time.monotonic()
 
     def guarded(self, work: Callable[..., None], *arguments: Any) -> None:
@@ -207,7 +209,8 @@ class Soak:
         client, start = self.client, self.start
         loads: list[Load] = [
             RenewedLeases(client, renewer), HotHolds(client), self.payments,
-            *(make(client) for make in LOADS), gateway.Updates(etcd), gateway.Leases(etcd)]
+            *(make(client) for make in LOADS), gateway.Updates(etcd), gateway.Leases(etcd),
+            self.ledger]
         watchers = [Watcher(client, b"account/", start, ordered=True),
                     Watcher(client, b"issuer/MUNI-77/exposure", start, ordered=False), self.feed]
         stalled = StalledWatcher(client, b"log/")
@@ -220,7 +223,7 @@ class Soak:
         for thread in threads:
             thread.join()
         stalled.stop()
-        # A task that has failed leaves its ledger undecided.
+        # A task that has failed leaves its last call undecided.
         if not self.failures:
             self.guarded(self.verify_primary, loads, watchers)
         for watcher in watchers:
@@ -244,6 +247,7 @@ class Soak:
         self.backup.verify(end)
         self.site.wait_for(end)
         self.site.take_over(self.servers, self.payments, REQUEST_WINDOW_S)
+        self.site.continue_ledger(self.ledger)
 
     def report(self) -> bool:
         tally, out = self.client.tally, pathlib.Path(self.arguments.out)
@@ -271,7 +275,8 @@ def main() -> int:
     arguments = parse_arguments()
     etcd_port, etcd_json = cluster.free_port(), f"127.0.0.1:{cluster.free_port()}"
     router_options = ["--etcd-listen", f"127.0.0.1:{etcd_port}", "--etcd-http-listen", etcd_json]
-    with (cluster.Cluster(nodes=3, split_keys=f"{gateway.SPLIT_KEYS},{SPLIT_KEYS}", schedulers=True,
+    split_keys = f"{gateway.SPLIT_KEYS},{ledger_load.SPLIT_KEYS},{SPLIT_KEYS}"
+    with (cluster.Cluster(nodes=3, split_keys=split_keys, schedulers=True,
                           node_options=NODE_OPTIONS, router_options=router_options) as servers,
           cluster.Cluster(nodes=1, ranges=1, schedulers=True, node_options=NODE_OPTIONS) as second):
         for name, value in SETTINGS.items():
