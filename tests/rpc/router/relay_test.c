@@ -292,6 +292,7 @@ Test(rpc_relay, goes_when_the_direct_link_is_back) {
     cr_assert_geq(rpc_loop_now_us(loop) - back_us, 1000000);
     cr_assert_eq(router.node_downs[2], 0);
     cr_assert(sent_to_two(SLICE_LITERAL("direct")));
+    ECHO_WAIT(loop, late.others == 2); /* `late` does not outlive this function */
     late.session->release(late.session);
 }
 
