@@ -62,6 +62,9 @@
 /* Concurrent calls that one connection may have open beside as many streams as clients have places
  * for (HTTP/2 setting; clients queue beyond). */
 #define RPC_SERVER_CALLS_PER_CONNECTION 4096u
+/* Likewise for the calls of all connections that no loop has taken yet, if the core can bound them.
+ * It is above the server's own bounds, whose refusals say more. */
+#define RPC_SERVER_WAITING_CALLS_MAX (2u * RPC_SERVER_CALLS_DEFAULT)
 
 /* Of a server's calls, streams and request bytes, users leave this part to the cluster's own
  * processes. Anonymous callers leave as much again to users. */

@@ -1,45 +1,10 @@
-# Calls inside a static core are cheaper: 5 to 9% of a unary call's CPU (rpc_speed).
-# A program also starts in half the time, which cluster tests ask for.
-grpc_static = (get_option('buildtype') == 'release' or get_option('static_grpc')) and not sanitized
-grpc_core_dep = dependency('grpc', include_type: 'system')
-grpc_dep = [grpc_core_dep]
-# OpenSSL stays a shared library, so that the system's updates reach it. Debian's description of the
-# core would link it statically, so its parts are named one by one. That of ./dev libraries is right,
-# and has only archives.
-if grpc_static and grpc_core_dep.get_variable('flotilla_build', default_value: '') == ''
-  grpc_dep = [meson.get_compiler('c').find_library('grpc', static: true)]
-  foreach name : run_command('pkg-config', '--print-requires', 'grpc', check: true).stdout().split()
-    if name != 'openssl'
-      grpc_dep += dependency(name, include_type: 'system', static: true)
-    endif
-  endforeach
-  foreach name : ['address_sorting', 'upb', 'cares', 're2', 'z']
-    grpc_dep += meson.get_compiler('c').find_library(name)
-  endforeach
-endif
-if grpc_static
-  foreach name : ['stdc++', 'm']
-    grpc_dep += meson.get_compiler('c').find_library(name)
-  endforeach
-endif
+subdir('grpc/compat')
 protobuf_c_dep = dependency('libprotobuf-c', include_type: 'system')
-openssl_dep = dependency('openssl', version: '>=3.0', include_type: 'system')
-# The program replaces functions that these call (replaced_functions/README.md).
-# gRPC 1.51 has the core 29.
-foreach name, tried : {'gRPC core': [grpc_core_dep, ['29.0'], '1.51'],
-                       'OpenSSL': [openssl_dep, ['3.0', '3.5'], '3.0 or 3.5']}
-  parts = tried[0].version().split('.')
-  if parts[0] + '.' + parts[1] not in tried[1] and not get_option('untried_libraries')
-    error('@0@ @1@ was not tried with the functions that Flotilla replaces. Use @2@, '.format(name,
-        tried[0].version(), tried[2])
-      + 'or configure with -Duntried_libraries=true and run the tests with TLS.')
-  endif
-endforeach
 argon2_dep = dependency('libargon2', include_type: 'system')
 
 subdir('proto')
 
-rpc_sources = files(
+rpc_sources = grpc_compat_sources + files(
   'metrics.c',
   'activity/client.c',
   'activity/names.c',

@@ -9,19 +9,13 @@ library_lib = static_library('library', library_sources,
   dependencies: rpc_uses + rpc_private)
 library_dep = declare_dependency(link_with: library_lib, dependencies: rpc_dep)
 
-# The system's shared core, also where the program links another one statically.
-system_grpc = []
-foreach name : ['grpc', 'gpr']
-  system_grpc += meson.get_compiler('c').find_library(name, static: false)
-endforeach
-
 # Of the other archives the linker takes what a client calls; tests/clients/c/symbols.py checks that
 # no server comes along. `nodelete`: threads of the core may outlive dlclose.
 flotilla_so = shared_library('flotilla', 'shared.c',
   version: '1.0.0', soversion: '1', install: true,
   implicit_include_directories: false, include_directories: root_inc,
   link_whole: library_lib, link_with: [rpc_lib, rpc_proto_lib],
-  dependencies: rpc_uses + rpc_private + system_grpc,
+  dependencies: rpc_uses + rpc_private + grpc_shared_dep,
   link_args: ['-Wl,--version-script=' + meson.current_source_dir() / 'flotilla.map',
               '-Wl,-z,nodelete'],
   link_depends: 'flotilla.map')

@@ -2,13 +2,14 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "rpc/grpc/compat/compat.h"
 #include "rpc/grpc/unreachable.h"
 #include "rpc/limits.h"
 #include "rpc/security/tls/tls_client.h"
 
-#define CLIENT_ARGS_MAX 24
+#define CLIENT_ARGS_MAX (24 + RPC_CORE_ARGS_MAX)
 
-/* Why each: the minimal stack saves a tenth of a call, and would switch deadlines off; retries are
+/* Why each: the minimal stack saves a tenth of a call; retries are
  * made here, where it is known what may run twice; a pool of its own keeps each channel on its own
  * connection (snapshots must not share one with appends); pings notice a frozen or cut peer. */
 static grpc_channel *new_core(const char *target, grpc_channel_credentials *credentials,
@@ -16,7 +17,6 @@ static grpc_channel *new_core(const char *target, grpc_channel_credentials *cred
     grpc_arg args[CLIENT_ARGS_MAX];
     size_t count = 0;
     rpc_args_add_int(args, &count, GRPC_ARG_MINIMAL_STACK, 1);
-    rpc_args_add_int(args, &count, GRPC_ARG_ENABLE_DEADLINE_CHECKS, 1);
     rpc_args_add_int(args, &count, GRPC_ARG_ENABLE_RETRIES, 0);
     rpc_args_add_int(args, &count, GRPC_ARG_ENABLE_CHANNELZ, 0);
     rpc_args_add_int(args, &count, GRPC_ARG_HTTP2_BDP_PROBE, 0);
@@ -34,6 +34,7 @@ static grpc_channel *new_core(const char *target, grpc_channel_credentials *cred
     rpc_args_add_int(args, &count, GRPC_ARG_KEEPALIVE_TIMEOUT_MS, RPC_KEEPALIVE_TIMEOUT_MS);
     rpc_args_add_int(args, &count, GRPC_ARG_KEEPALIVE_PERMIT_WITHOUT_CALLS, 1);
     rpc_args_add_int(args, &count, GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);
+    rpc_core_add_channel_args(args, &count);
     ASSERT_CMP(count, <=, CLIENT_ARGS_MAX);
     grpc_channel_args channel_args = {.num_args = count, .args = args};
     return grpc_channel_create(target, credentials, &channel_args);

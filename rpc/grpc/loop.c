@@ -10,7 +10,6 @@
 #include "rpc/grpc/loop.h"
 
 #include <errno.h>
-#include <grpc/support/log.h>
 #include <grpc/support/time.h>
 #include <pthread.h>
 #include <semaphore.h>
@@ -19,10 +18,10 @@
 #include "base/access/caller.h"
 #include "base/assert.h"
 #include "base/clock.h"
-#include "base/log.h"
 #include "base/memory.h"
 #include "base/telemetry/process.h"
 #include "rpc/grpc/client_name.h"
+#include "rpc/grpc/compat/compat.h"
 #include "rpc/grpc/core.h"
 #include "rpc/grpc/loop_activities.h"
 #include "rpc/grpc/server/first_loop.h"
@@ -66,27 +65,6 @@ static void wake_done(struct rpc_tag *tag, bool ok) {
     /* The wake-up is the coming home itself. */
 }
 
-/* The core's complaints repeat what calls and the server report with more context. */
-static void log_from_core(gpr_log_func_args *args) {
-    tls_failures_note(args->message);
-    log_debug("grpc", "file=%s line=%d message=\"%s\"", args->file, args->line, args->message);
-}
-
-/* Debian builds Abseil, and with it the core, with a search for deadlocks at every lock: 6% of a
- * unary call. There is no C name for the switch; where the C++ one is missing, nothing is lost but
- * time. */
-enum { ABSL_ON_DEADLOCK_CYCLE_IGNORE = 0 };
-void absl_set_mutex_deadlock_detection_mode(int mode) __asm__(
-    "_ZN4absl7debian329SetMutexDeadlockDetectionModeENS0_15OnDeadlockCycleE") __attribute__((weak));
-
-static pthread_once_t core_once = PTHREAD_ONCE_INIT;
-
-static void core_set_up(void) {
-    gpr_set_log_function(log_from_core);
-    if (absl_set_mutex_deadlock_detection_mode)
-        absl_set_mutex_deadlock_detection_mode(ABSL_ON_DEADLOCK_CYCLE_IGNORE);
-}
-
 static void dispatch(const grpc_event *event) {
     struct rpc_tag *tag = event->tag;
     tag->done(tag, event->success != 0);
@@ -118,8 +96,7 @@ static void close_queue(struct rpc_loop *loop) {
 }
 
 struct rpc_loop *rpc_loop_new(void) {
-    (void)pthread_once(&core_once, core_set_up); /* Cannot fail with these arguments. */
-    grpc_init();
+    rpc_core_init();
     struct rpc_loop *loop = MEMORY_NEW(struct rpc_loop);
     loop->clock = clock_system();
     open_queue(loop, GRPC_CQ_DEFAULT_POLLING);

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "rpc/grpc/compat/compat.h"
 #include "rpc/grpc/core.h"
 #include "rpc/grpc/unreachable.h"
 
@@ -48,9 +49,17 @@ static bool has_reason(const grpc_metadata_array *trailers) {
     return false;
 }
 
+static void replace_text_take(grpc_slice *text, struct buf *replacement) {
+    grpc_slice_unref(*text);
+    *text = grpc_slice_from_copied_string(buf_text(replacement));
+    buf_done(replacement);
+}
+
 void rpc_trailers_settle(grpc_status_code *code, grpc_slice *text,
                          const grpc_metadata_array *trailers) {
     if (*code == GRPC_STATUS_OK || has_reason(trailers)) return;
+    struct buf reworded = {0};
+    if (rpc_core_reword(rpc_slice_view(text), &reworded)) replace_text_take(text, &reworded);
     const struct slice said = rpc_slice_view(text), words = SLICE_LITERAL(CORE_HTTP_STATUS);
     struct buf settled = {0};
     if (slice_has_prefix(said, words)) {
@@ -62,9 +71,7 @@ void rpc_trailers_settle(grpc_status_code *code, grpc_slice *text,
     } else {
         return;
     }
-    grpc_slice_unref(*text);
-    *text = grpc_slice_from_copied_string(buf_text(&settled));
-    buf_done(&settled);
+    replace_text_take(text, &settled);
 }
 
 struct rpc_status rpc_trailers_read(grpc_status_code code, const grpc_slice *text,

@@ -19,7 +19,8 @@ struct rpc_trailers {
 grpc_op rpc_trailers_init(struct rpc_trailers *trailers, const struct rpc_status *status);
 void rpc_trailers_done(struct rpc_trailers *trailers);
 /* An HTTP status without grpc-status is a proxy's word, and says nothing about the call. The core
- * guesses a code from it; this makes that UNAVAILABLE. It may replace `text`. */
+ * guesses a code from it; this makes that UNAVAILABLE. It may replace `text`, also to give it the
+ * same words with every version of the core. */
 void rpc_trailers_settle(grpc_status_code *code, grpc_slice *text,
                          const grpc_metadata_array *trailers);
 /* The status that a client has received. It borrows `text`. */

@@ -52,6 +52,10 @@ void rpc_pacing_enable(void) {
                  kernel.release);
 }
 
+bool rpc_pacing_is_enabled(void) {
+    return atomic_load(&enabled);
+}
+
 /* Only for a socket that is ready: another would not come back. */
 static bool must_wait(int fd) {
     mutex_lock(&current.mutex);

@@ -17,6 +17,7 @@
 #define RPC_PACING_SERVER_BYTES 131072u /* one connection carries Raft for all users */
 
 void rpc_pacing_enable(void); /* until a server listens for TLS, nothing is paced */
+bool rpc_pacing_is_enabled(void);
 
 /* Before each accept4, and each recvmsg of such a connection. True: answer EAGAIN;
  * epoll will report the socket again. */

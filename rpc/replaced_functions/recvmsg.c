@@ -19,12 +19,14 @@
 #include "base/mutex.h"
 #include "base/prng.h"
 #include "base/resources/descriptors.h"
+#include "rpc/grpc/compat/compat.h"
 #include "rpc/grpc/log_throttle.h"
 #include "rpc/limits.h"
 #include "rpc/metrics.h"
 #include "rpc/replaced_functions/pacing.h"
 
 #define HOST_BUCKETS 4096u
+#define TLS_HEADER_BYTES 5 /* type, version and length (RFC 8446, 5.1) */
 #define IPV6_NETWORK_BYTES 8u
 
 struct endpoint {
@@ -40,6 +42,7 @@ struct connection {
     uint32_t host_bucket;
     uint32_t calls;      /* begun so far */
     size_t budget_bytes; /* that may still be read */
+    size_t record_bytes; /* left of the TLS record at hand, where reads stop at records */
     bool exhausted;      /* at the last sweep: a large first call has had its time since */
 };
 
@@ -275,8 +278,25 @@ void rpc_unauthenticated_sweep(struct rpc_unauthenticated *set) {
 
 /* ---- reading ---- */
 
+/* Calls that a newer core reads together with the end of a handshake are decrypted on another
+ * thread, and would be counted for the wrong connection. So each read of that core ends with a TLS
+ * record. This notes the length of the next one, and answers as recvmsg does without data. */
+static ssize_t stop_before_record(struct connection *connection) {
+    uint8_t header[TLS_HEADER_BYTES];
+    ssize_t len = recv(connection->fd, header, sizeof(header), MSG_PEEK | MSG_DONTWAIT);
+    if (len <= 0) return len;
+    if (len == TLS_HEADER_BYTES) {
+        connection->record_bytes = TLS_HEADER_BYTES + (size_t)(header[3] << 8 | header[4]);
+        if (!wake_reader(connection->fd)) return -1;
+    }
+    errno = EAGAIN;
+    return -1;
+}
+
 static ssize_t receive_within_budget(struct connection *connection, struct msghdr *message,
                                      int flags) {
+    const bool by_records = rpc_core_moves_handshakes() && rpc_pacing_is_enabled();
+    if (by_records && connection->record_bytes == 0) return stop_before_record(connection);
     if (connection->budget_bytes == 0 || rpc_pacing_defers_read(connection->fd)) {
         errno = EAGAIN;
         return -1;
@@ -284,6 +304,8 @@ static ssize_t receive_within_budget(struct connection *connection, struct msghd
     const struct msghdr whole = *message;
     struct iovec first = whole.msg_iov[0];
     if (first.iov_len > connection->budget_bytes) first.iov_len = connection->budget_bytes;
+    if (by_records && first.iov_len > connection->record_bytes)
+        first.iov_len = connection->record_bytes;
     message->msg_iov = &first;
     message->msg_iovlen = 1;
     ssize_t len = rpc_pacing_receive(connection->fd, message, flags | MSG_DONTWAIT,
@@ -291,6 +313,7 @@ static ssize_t receive_within_budget(struct connection *connection, struct msghd
     message->msg_iov = whole.msg_iov;
     message->msg_iovlen = whole.msg_iovlen;
     if (len > 0) connection->budget_bytes -= (size_t)len;
+    if (len > 0 && by_records) connection->record_bytes -= (size_t)len;
     return len;
 }
 

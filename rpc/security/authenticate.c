@@ -1,11 +1,11 @@
 #include "rpc/security/authenticate.h"
 
-#include <grpc/grpc_security.h>
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "base/clock.h"
 #include "base/memory.h"
+#include "rpc/grpc/compat/compat.h"
 #include "rpc/metrics.h"
 #include "rpc/security/tls/tls.h"
 #include "rpc/security/tls/trust.h"

@@ -27,6 +27,8 @@ test_rpc_kv = executable('test_rpc_kv', ['harness/certified.c', 'kv/claim_messag
 test('rpc_pki', executable('test_rpc_pki', 'security/certificate_test.c', dependencies: [criterion_dep, rpc_dep]))
 # Telling gRPC from HTTP, without a network.
 test('rpc_first_bytes', executable('test_rpc_first_bytes', 'grpc/first_bytes_test.c', dependencies: [criterion_dep, rpc_dep]))
+# The words of the core's versions, without a network.
+test('rpc_core_words', executable('test_rpc_core_words', 'grpc/core_words_test.c', dependencies: [criterion_dep, rpc_dep]))
 # Passwords and tokens, without a network.
 test('rpc_login', executable('test_rpc_login', 'security/login_test.c', 'security/login_queue_test.c', dependencies: [criterion_dep, rpc_dep]), timeout: 300)
 # The suites that exchange messages, with TLS (certified.h).

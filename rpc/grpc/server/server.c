@@ -17,6 +17,7 @@
 #include "base/memory.h"
 #include "base/numbers.h"
 #include "base/resources/descriptors.h"
+#include "rpc/grpc/compat/compat.h"
 #include "rpc/grpc/wrong_port.h"
 #include "rpc/metrics.h"
 #include "rpc/replaced_functions/replaced.h"
@@ -35,7 +36,7 @@ static void set_quota(grpc_arg *args, size_t *count, grpc_resource_quota *quota)
     (*count)++;
 }
 
-#define SERVER_ARGS_MAX 24
+#define SERVER_ARGS_MAX (24 + RPC_CORE_ARGS_MAX)
 
 /* Why each: SO_REUSEPORT would let a second server take the same port without an error; pings keep
  * silent connections honest both ways and must not be punished; tracing for channelz costs and
@@ -69,6 +70,7 @@ static grpc_server *new_core(const struct rpc_tls *tls, const struct rpc_server_
                          1 << GRPC_COMPRESS_NONE);
         rpc_args_add_int(args, &count, GRPC_ARG_ENABLE_PER_MESSAGE_DECOMPRESSION, 0);
     }
+    rpc_core_add_server_args(args, &count, (uint32_t)clients.places + RPC_SERVER_WAITING_CALLS_MAX);
     grpc_resource_quota *quota = grpc_resource_quota_create("rpc_server");
     grpc_resource_quota_resize(quota, max_u64(clients.bytes, RPC_SERVER_CORE_BYTES_MIN));
     set_quota(args, &count, quota);

@@ -7,7 +7,6 @@
 
 #include <dirent.h>
 #include <grpc/grpc_posix.h>
-#include <grpc/grpc_security.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <pthread.h>
@@ -16,6 +15,7 @@
 
 #include "base/memory.h"
 #include "base/mutex.h"
+#include "rpc/grpc/compat/compat.h"
 #include "rpc/limits.h"
 #include "rpc/metrics.h"
 

@@ -1,10 +1,10 @@
 #include "rpc/security/tls/listener.h"
 
 #include <errno.h>
-#include <grpc/grpc_security.h>
 #include <unistd.h>
 
 #include "base/log.h"
+#include "rpc/grpc/compat/compat.h"
 #include "rpc/grpc/server/listen_addresses.h"
 #include "rpc/metrics.h"
 #include "rpc/replaced_functions/pacing.h"

@@ -89,13 +89,8 @@ static void set_certificates(grpc_tls_credentials_options *options, const struct
         pairs = grpc_tls_identity_pairs_create();
         grpc_tls_identity_pairs_add_pair(pairs, (const char *)files->key.data,
                                          (const char *)files->chain.data);
-        grpc_tls_credentials_options_watch_identity_key_cert_pairs(options);
     }
-    grpc_tls_certificate_provider *provider = /* takes the pairs */
-        grpc_tls_certificate_provider_static_data_create((const char *)files->ca.data, pairs);
-    grpc_tls_credentials_options_set_certificate_provider(options, provider);
-    grpc_tls_credentials_options_watch_root_certs(options);
-    grpc_tls_certificate_provider_release(provider);
+    rpc_core_set_certificates_take(options, (const char *)files->ca.data, pairs);
 }
 
 struct tls_client *tls_client_new(struct rpc_tls *tls, const char *method) {

@@ -4,8 +4,7 @@
 #ifndef FLOTILLA_RPC_SECURITY_TLS_CLIENT_H
 #define FLOTILLA_RPC_SECURITY_TLS_CLIENT_H
 
-#include <grpc/grpc_security.h>
-
+#include "rpc/grpc/compat/compat.h"
 #include "rpc/security/tls/tls.h"
 
 struct tls_client;

@@ -13,11 +13,10 @@ bool rpc_tls_uses(const struct rpc_tls *tls, const struct tls_files *files);
 uint32_t rpc_tls_connection_age_ms_max(const struct rpc_tls *tls);
 
 /* tls_failures.c: a server counts and logs the TLS handshakes that fail, accepted or dialled. The
- * gRPC core reports them only in its log, and without the peer's address.
+ * gRPC core does not tell the peer's address.
  *
  * Threads: any. */
 
-void tls_failures_enable(void);              /* a mere client learns of them from its calls */
-void tls_failures_note(const char *message); /* each line of the core's log */
+void tls_failures_enable(void); /* a mere client learns of them from its calls */
 
 #endif

@@ -51,7 +51,7 @@ class Symbols(unittest.TestCase):
         contained = defined(self.library)
         self.assertTrue(any(name.startswith("kv_client_") for name in contained), "it is stripped")
         self.assertEqual({name for name in contained if FOREIGN.search(name)}, set())
-        self.assertEqual(contained & OVERRIDES, set())
+        self.assertEqual(contained & {*OVERRIDES, "SSL_do_handshake"}, set())
 
     def test_the_program_keeps_its_overrides(self):
         """Exported: only so do the shared OpenSSL and a shared gRPC call them."""

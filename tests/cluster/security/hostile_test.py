@@ -10,6 +10,7 @@ import functools
 import json
 import os
 import pathlib
+import re
 import resource
 import socket
 import ssl
@@ -30,6 +31,16 @@ ANONYMOUS_CALLS = 100
 HEALTH = "/grpc.health.v1.Health/"
 GET = "/flotilla.v1.KeyValue/Get"
 METRICS = "/flotilla.v1.Metrics/Read"
+
+
+def core_threads_read():
+    """As in the second run of ./dev grpc-test."""
+    return os.environ.get("GRPC_EXPERIMENTS") == "" and "gRPC core 29." not in run(["version"])[1]
+
+
+def peak_mib(process):
+    status = pathlib.Path(f"/proc/{process.child.pid}/status").read_text()
+    return int(re.search(r"VmHWM:\s*(\d+)", status)[1]) // 1024
 
 
 def frame(kind, flags=0, stream=0, payload=b""):
@@ -172,6 +183,17 @@ class Hostile(Connecting):
             self.assertFalse(survives(self.connect(router), repeated(5)), name)
         self.assertIn("rpc_headers_refused", router.log())
 
+    def test_repeated_fields_take_no_memory(self):
+        """Each connection sends 24 KB that decode to 63 MB, and never ends the block."""
+        router = self.c.router
+        sent = (frame(HEADERS, 0, 1, headers() + field("n" * 3000, "v")) +
+                7 * frame(CONTINUATION, 0, 1, 3000 * NEWEST_FIELD))
+        self.assertTrue(survives(self.connect(router)))
+        before = peak_mib(router)
+        for _ in range(4):
+            self.assertFalse(survives(self.connect(router), sent))
+        self.assertLess(peak_mib(router) - before, 40)
+
     def test_headers_that_the_core_would_misread_are_refused(self):
         for sent in (frame(HEADERS, END_HEADERS, 2, field("a", "b")[:-1]),
                      frame(HEADERS, END_HEADERS | PADDED, 1, headers()),
@@ -219,6 +241,8 @@ class Hostile(Connecting):
         """Of 60 calls that wait on one connection, before one that waits on another. All are
         refused, so the audit log has their order. Strangers are paced behind all others, so the one
         is a stranger's only among strangers."""
+        if core_threads_read():
+            self.skipTest("several threads read the connections at once, so calls have no order")
         router, audit = self.c.router, pathlib.Path(self.c.path("audit.log"))
         router.stop()
         # Calls have an order only within one loop.
@@ -266,6 +290,19 @@ class Hostile(Connecting):
         stranger = self.connect(self.c.router)  # nor in two portions
         self.assertTrue(survives(stranger, calls("/none", 1)))
         self.assertFalse(survives(stranger, cancelled_calls(ANONYMOUS_CALLS)))
+
+    def test_calls_that_come_with_the_handshake_count_too(self):
+        """A newer core finishes the handshake on another thread than the one that has read it."""
+        def survives_early(count):
+            plain = socket.create_connection(("127.0.0.1", self.c.router.port), timeout=30)
+            plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 1)  # it joins the two in a packet
+            with tls_context(None, ssl.TLSVersion.TLSv1_3).wrap_socket(plain) as stranger:
+                early = b"".join(frame(HEADERS, END_HEADERS, n, SAME_HEADERS if n > 1 else headers())
+                                 for n in range(1, 2 * count, 2))
+                return survives(stranger, PREFACE + frame(SETTINGS) + early)
+        with concurrent.futures.ThreadPoolExecutor(8) as pool:
+            survived = pool.map(survives_early, 4 * [ANONYMOUS_CALLS, ANONYMOUS_CALLS + 1])
+            self.assertEqual(list(survived), 4 * [True, False])
 
     def test_a_user_cannot_ignore_the_bound_on_calls(self):
         for count, allowed in ((4096, True), (4097, False)):

@@ -1,0 +1,82 @@
+# Finds the gRPC core and OpenSSL, and tells this folder what that core has (README.md).
+compiler = meson.get_compiler('c')
+grpc_core_dep = dependency('grpc', include_type: 'system')
+openssl_dep = dependency('openssl', version: '>=3.0', include_type: 'system')
+
+# The core counts its own versions: gRPC 1.51 has the core 29, and 1.83 has 56.
+grpc_core = grpc_core_dep.version().split('.')[0].to_int()
+openssl_parts = openssl_dep.version().split('.')
+foreach library : [
+  {'found': 'gRPC core ' + grpc_core_dep.version(),
+   'tested': 'gRPC 1.51 (core 29) or 1.83 (core 56)',
+   'is_tested': grpc_core in [29, 56],
+   'is_accepted': grpc_core >= 29},
+  {'found': 'OpenSSL ' + openssl_dep.version(),
+   'tested': 'OpenSSL 3.0, 3.5 or 3.6',
+   'is_tested': openssl_parts[0] + '.' + openssl_parts[1] in ['3.0', '3.5', '3.6'],
+   'is_accepted': openssl_parts[0] == '3'},
+]
+  untested = 'Flotilla is not tested with @0@, and the guards of its ports rely on how that '.format(
+    library['found']) + 'library works. Use @0@, or '.format(library['tested'])
+  run_tests = 'run the tests that rpc/grpc/compat/README.md names.'
+  if not library['is_accepted'] and not get_option('untried_libraries')
+    error(untested + 'configure with -Duntried_libraries=true and ' + run_tests)
+  elif not library['is_tested']
+    warning(untested + run_tests)
+  endif
+endforeach
+
+features = configuration_data()
+features.set10('CORE_IS_AFTER_1_51', grpc_core > 29)
+grpc_has_log_function = grpc_core <= 40 # 1.63
+features.set10('CORE_HAS_LOG_FUNCTION', grpc_has_log_function)
+credentials = 'grpc/credentials.h'
+if not compiler.has_header(credentials, dependencies: grpc_core_dep)
+  credentials = 'grpc/grpc_security.h'
+endif
+foreach feature, function : {
+  'CORE_HAS_STATIC_PROVIDER': 'grpc_tls_certificate_provider_static_data_create',
+  'CORE_HAS_SEPARATE_PROVIDERS': 'grpc_tls_credentials_options_set_root_certificate_provider',
+}
+  features.set10(feature, compiler.has_header_symbol(credentials, function, dependencies: grpc_core_dep))
+endforeach
+configure_file(output: 'core_features.h', configuration: features)
+
+grpc_compat_sources = files('arguments.c', 'credentials.c', 'set_up.c', 'words.c')
+if not grpc_has_log_function
+  grpc_compat_sources += files('../../replaced_functions/ssl_do_handshake.c')
+endif
+
+# ---- linking ----
+
+# `grpc_dep` is for programs, and `grpc_shared_dep` for libflotilla.
+grpc_dep = [grpc_core_dep]
+grpc_shared_dep = [grpc_core_dep]
+cpp_runtime = [compiler.find_library('stdc++'), compiler.find_library('m')]
+wants_static = (get_option('buildtype') == 'release' or get_option('static_grpc')) and not sanitized
+if grpc_core_dep.get_variable('flotilla_build', default_value: '') == 'for production'
+  # ./dev libraries makes only archives, of the system's version.
+  grpc_dep += cpp_runtime
+  grpc_shared_dep = [compiler.find_library('grpc', static: false),
+                     compiler.find_library('gpr', static: false)]
+elif wants_static and grpc_core == 29
+  # Calls inside a static core are cheaper: 5 to 9% of a unary call's CPU (rpc_speed).
+  # A program also starts in half the time, which cluster tests ask for.
+  archive = compiler.find_library('grpc', static: true, required: get_option('static_grpc'))
+  if archive.found()
+    # OpenSSL stays a shared library, so that the system's updates reach it. Debian's description of
+    # the core would link it statically, so its parts are named one by one.
+    grpc_dep = [archive]
+    foreach name : run_command('pkg-config', '--print-requires', 'grpc', check: true).stdout().split()
+      if name != 'openssl'
+        grpc_dep += dependency(name, include_type: 'system', static: true)
+      endif
+    endforeach
+    foreach name : ['address_sorting', 'upb', 'cares', 're2', 'z']
+      grpc_dep += compiler.find_library(name)
+    endforeach
+    grpc_dep += cpp_runtime
+  endif
+elif wants_static and get_option('static_grpc')
+  warning('Only gRPC 1.51 is linked statically; this core is linked as a shared library.')
+endif
