@@ -179,6 +179,8 @@ want_kubernetes() {
 source .dev/sources.sh
 # shellcheck source=.dev/production.sh
 source .dev/production.sh
+# shellcheck source=.dev/conda_grpc.sh
+source .dev/conda_grpc.sh
 
 # Configures build/NAME on first use, and again when its options have changed. Returns its failure.
 configure() { # name, compiler, meson options...
@@ -186,6 +188,7 @@ configure() { # name, compiler, meson options...
     shift 2
     if [[ $* != *-Dpkg_config_path=* ]]; then
         mended=$(mended_rocksdb_path) || return
+        [[ -n $mended ]] || mended=$(tr : , <<<"${PKG_CONFIG_PATH:-}") # a RocksDB built by hand
         set -- "$@" "-Dpkg_config_path=$mended"
     fi
     wanted="$compiler $*"
@@ -232,12 +235,13 @@ build() { # build name, function that configures it, targets...
     fi
 }
 
+release_options=(--buildtype=release -Doptimization=2 -Ddebug=true -Dc_link_args=-fuse-ld=lld)
+
 # The one build of the demo, of ./dev serve and of the tests: optimized and hardened, with all
 # assertions, over the system's libraries. Without link-time optimization an edit costs seconds.
 configure_release() {
     use_compiler_cache
-    configure release gcc --buildtype=release -Doptimization=2 -Ddebug=true \
-        -Dc_link_args=-fuse-ld=lld || return
+    configure release gcc "${release_options[@]}" || return
     # The manual of earlier releases has both names.
     [[ -L build/debug ]] || { rm -rf build/debug && ln -s release build/debug; }
 }
@@ -296,6 +300,11 @@ build_simulator() {
 build_for_comparison() {
     if [[ ${DEV_LIBRARIES:-production} == system ]]; then
         build_release cmd/flotilla
+        return
+    fi
+    if [[ ${DEV_LIBRARIES:-} == conda ]]; then
+        build conda-production configure_conda_production cmd/flotilla
+        flotilla=build/conda-production/cmd/flotilla
         return
     fi
     say "Measuring the build that is shipped; DEV_LIBRARIES=system measures the demo's instead"

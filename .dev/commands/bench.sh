@@ -34,8 +34,9 @@ TEXT
     cat <<'TEXT'
 
 They measure the build that is shipped, whose libraries the first run compiles (./dev libraries).
-DEV_LIBRARIES=system measures the demo's build instead, and FLOTILLA_BIN any binary. Each ends with
-one line of JSON. The exit code is 1 when a floor is missed, and 1 or 2 when a measurement fails.
+DEV_LIBRARIES=system measures the demo's build instead, DEV_LIBRARIES=conda the shipped one with
+conda-forge's newest gRPC, and FLOTILLA_BIN any binary. Each ends with one line of JSON. The exit
+code is 1 when a floor is missed, and 1 or 2 when a measurement fails.
 
 Any other NAME is a command of the load generator, `flotilla bench`. Most of those, such as put and
 hot-issuer, need a running router. `limits` measures this machine, and `raft` the Raft core alone.

@@ -1,6 +1,8 @@
 # Chooses and runs the tests of real processes.
 # shellcheck shell=bash disable=SC2154 # ./dev and its command set the shared variables
 
+cluster_logs=build/logs/cluster
+
 # What --ci runs once more, or on other programs, as patterns of tests/cluster/PATTERN_test.py.
 also_with_tls=('*/'{admin,bindings,catch_up,drain,export,outage,relay,transactions,watch})
 also_with_asan=(clients/library)
@@ -59,6 +61,6 @@ run_cluster_tests() { # tests...
     [[ $serial == false ]] || jobs=1
     cluster_test_environment
     FLOTILLA_TEST_SECURE=$clusters_secure .dev/side_by_side.py --jobs "$jobs" \
-        --logs build/logs/cluster --times "$cache/test-times.json" "$@" >"$record.tsv" 2>&3 &&
+        --logs "$cluster_logs" --times "$cache/test-times.json" "$@" >"$record.tsv" 2>&3 &&
         ! grep -qvE '^(0|77)\s' "$record.tsv"
 }

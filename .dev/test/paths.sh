@@ -4,8 +4,8 @@
 # Sets $chosen_units and $usual_tests. Only meson knows the programs, so it must be up to date.
 choose_by_paths() { # paths...
     local chosen
-    build_release build.ninja
-    chosen=$(.dev/tests_of.py build/release "$@") || exit
+    build "$tested_build" "configure_$tested_build" build.ninja
+    chosen=$(.dev/tests_of.py "build/$tested_build" "$@") || exit
     mapfile -t chosen_units < <(sed -n 's/^unit\t//p' <<<"$chosen")
     mapfile -t usual_tests < <([[ $quick == true ]] || sed -n 's/^cluster\t//p' <<<"$chosen")
 }
@@ -14,7 +14,7 @@ build_chosen() {
     local targets=()
     mapfile -t targets < <(printf '%s\n' "${chosen_units[@]}" | cut -f 3 | tr ' ' '\n' | sort -u | grep .)
     [[ ${#usual_tests[@]} -eq 0 ]] || targets+=("${cluster_programs[@]}")
-    [[ ${#targets[@]} -eq 0 ]] || ninja -C build/release "${targets[@]}" | show_progress release
+    [[ ${#targets[@]} -eq 0 ]] || ninja -C "build/$tested_build" "${targets[@]}" | show_progress "$tested_build"
 }
 
 # Each program has a filter of its own, so those that have one run one after the other.
@@ -25,10 +25,10 @@ run_chosen_units() {
         if [[ $pattern == - ]]; then
             whole+=("$name")
         else
-            meson_test release --timeout-multiplier 3 "--test-args=--filter='$pattern'" "$name" || code=$?
+            meson_test "$tested_build" --timeout-multiplier 3 "--test-args=--filter='$pattern'" "$name" || code=$?
         fi
     done
-    [[ ${#whole[@]} -eq 0 ]] || meson_test release --timeout-multiplier 3 "${whole[@]}" || code=$?
+    [[ ${#whole[@]} -eq 0 ]] || meson_test "$tested_build" --timeout-multiplier 3 "${whole[@]}" || code=$?
     return "$code"
 }
 

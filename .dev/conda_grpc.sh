@@ -1,0 +1,59 @@
+# Builds over conda-forge's gRPC, in place of Debian's.
+# shellcheck shell=bash disable=SC2154 # ./dev, common.sh and fill_cache set the shared variables
+
+newest_conda_grpc() {
+    micromamba create --dry-run --json -y -p "$cache/grpc-conda-none" -c conda-forge "$1" </dev/null |
+        python3 -c 'import json, sys
+for package in json.load(sys.stdin).get("actions", {}).get("LINK", []):
+    if package["name"] == "libgrpc":
+        print(package["version"])' | grep .
+}
+
+# conda-forge's own descriptions would also replace Debian's other libraries, and Debian 12's
+# pkg-config needs many seconds for each walk through Abseil's.
+describe_conda_library() { # pkg-config name, libraries, compiler flags
+    cat >"$entry/lib/pkgconfig/$1.pc" <<PC
+flotilla_build=of conda-forge
+Name: $1
+Description: installed from conda-forge by ./dev
+$(grep '^Version:' "$entry/conda/lib/pkgconfig/$1.pc")
+Libs: -L$entry/conda/lib -Wl,-rpath,$entry/conda/lib $2
+Cflags: $3
+PC
+}
+
+install_conda_grpc() {
+    say "Installing gRPC $version from conda-forge, once; the log is $log"
+    micromamba create -q -y -p "$entry/conda" -c conda-forge "libgrpc=$version" </dev/null >>"$log" 2>&1 || return
+    # The core needs a newer C++ library than Debian's, which RocksDB would otherwise load first.
+    describe_conda_library grpc "-lgrpc -lgpr $entry/conda/lib/libstdc++.so.6" "-I$entry/conda/include" &&
+        describe_conda_library openssl "-lssl -lcrypto" "-I$entry/conda/include" &&
+        describe_conda_library libcrypto -lcrypto "" # so code below rpc/ is not compiled anew
+}
+
+# Prints the directory that pkg-config must search. DEV_GRPC chooses a version, such as 1.71.
+conda_grpc_path() {
+    local version entry wanted=libgrpc${DEV_GRPC:+=$DEV_GRPC}
+    command -v micromamba >/dev/null || die "conda-forge's gRPC is installed with micromamba; put that on the PATH"
+    version=$(newest_conda_grpc "$wanted") ||
+        die "conda-forge offers no $wanted, or cannot be reached; 'micromamba search -c conda-forge libgrpc' lists its versions"
+    entry=$(cache_entry "grpc-$version-conda" "$(declare -f describe_conda_library install_conda_grpc)")
+    fill_cache "$entry" install_conda_grpc || return
+    say "Using gRPC $version of conda-forge"
+    echo "$entry/lib/pkgconfig"
+}
+
+# As build/release.
+configure_conda() {
+    local grpc rocksdb
+    grpc=$(conda_grpc_path) && rocksdb=$(mended_rocksdb_path) || exit
+    use_compiler_cache
+    configure conda gcc "${release_options[@]}" "-Dpkg_config_path=$grpc,$rocksdb"
+}
+
+# As build/production, so that a benchmark compares the cores alone.
+configure_conda_production() {
+    local grpc libraries
+    grpc=$(conda_grpc_path) && libraries=$(production_path) || exit
+    configure conda-production gcc "${lto_options[@]}" -Dtests=disabled "-Dpkg_config_path=$grpc,$libraries"
+}
