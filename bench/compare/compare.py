@@ -72,6 +72,8 @@ def parse_arguments(words=None):
     parser.add_argument("--previous", type=os.path.abspath, metavar="BINARY",
                         help="the flotilla of the last release, built as the measured one is; it gets the rows "
                         f"of {rows.PREVIOUS_TABLES} too, and the exit code is 1 when one has lost more than a tenth")
+    parser.add_argument("--other-build", type=os.path.abspath, metavar="BINARY",
+                        help="as --previous, for this version with other libraries; it gets the rows of forms too")
     parser.add_argument("--publish", action="store_true",
                         help="write the tables that were measured whole into docs/performance.md, and the "
                         "headline into README.md too")
@@ -104,6 +106,9 @@ def parse_arguments(words=None):
                         help="of a measurement during which a virtual machine's host takes processors away; default 3")
     parser.add_argument("--keep-going", action="store_true", help="after a measurement that failed")
     arguments = parser.parse_args(words)
+    if arguments.other_build and (arguments.previous or payment_batches(arguments)):
+        parser.error("--other-build goes neither with --previous nor with the rows of payments")
+    arguments.previous = arguments.previous or arguments.other_build
     check_payment_options(parser, arguments)
     if arguments.publish:
         settings = settings_of(arguments)
@@ -171,7 +176,8 @@ def chosen_loads(arguments, groups):
             if "previous" in row.peers and not arguments.previous:
                 sys.exit(f"compare: {row.name} needs --previous with the flotilla of release 0.3.0, "
                          "such as the one in its archive")
-            compared = rows.ROWS[row.name] in rows.PREVIOUS_ROWS or "previous" in row.peers
+            runnable = rows.OTHER_BUILD_ROWS if arguments.other_build else rows.PREVIOUS_ROWS
+            compared = rows.ROWS[row.name] in runnable or "previous" in row.peers
             chosen |= {(system + row.disk, name) for system, names in row.loads.items() for name in names
                        if system != "previous" or (arguments.previous and compared)}
     return chosen
@@ -397,7 +403,7 @@ def write_results(out, pieces, settings):
 def publish(pieces, settings):
     """Returns whether any table was whole."""
     command = shlex.join(["./dev", "bench", "compare", *sys.argv[1:]])
-    command = re.sub(r" --publish| --(like-release|release|previous|work|out) \S+", "", command)
+    command = re.sub(r" --publish| --(like-release|release|previous|other-build|work|out) \S+", "", command)
     rounds, plain = pieces.rounds(), dataclasses.asdict(settings)
     sections = report.manual_tables(rounds, plain)
     if panels := headline.panels_of(rounds):

@@ -7,11 +7,11 @@ import background
 from floors import BOUNDS_HEADER, at_least, markdown_table as table, shown as number
 from manual import ROUNDS_MIN
 from measure import STOLEN_SHARE_MAX
-from rows import PREVIOUS_ROWS, PREVIOUS_SHARE_MIN, ROWS, SLOW, TABLES
+from rows import OTHER_BUILD_ROWS, PREVIOUS_SHARE_MIN, ROWS, SLOW, TABLES
 from systems import TLS_SUFFIX
 
 SYSTEM_NAMES = {"flotilla": "Flotilla", "postgresql": "PostgreSQL", "etcd": "etcd", "baseline": "Baseline",
-                "previous": "Last release"}
+                "previous": "Other binary"}
 UNITS = {"per_s": "/s", "p50_ms": "ms", "p99_ms": "ms", "gap_ms": "ms", "server_cpu_us": "µs",
          "leader_mib": "MiB", "ready_s": "s", "cpu_ms": "ms"}
 # Beside other load a row must keep this share of its quiet ratio (where less is better: not more than its inverse).
@@ -165,7 +165,7 @@ def share_kept(row, after, before=1):
 
 def against_previous(rounds):
     """[(row, its ratio to the last release, whether it has kept its speed)]"""
-    found = [(row, ratios(row, rounds, "previous")) for row in PREVIOUS_ROWS]
+    found = [(row, ratios(row, rounds, "previous")) for row in OTHER_BUILD_ROWS]
     return [(row, ratio, not at_least(PREVIOUS_SHARE_MIN).missed(share_kept(row, ratio.median)))
             for row, ratio in found if ratio]
 

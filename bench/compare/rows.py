@@ -151,6 +151,7 @@ TABLES["main-slow"] = [with_slow_syncs(row) for row in TABLES["main"]]
 DEFAULT_TABLES = "forms,wide,wide-slow,main,main-slow,ycsb,own,etcd"
 PREVIOUS_TABLES = "wide,main,ycsb,own,etcd"  # that the last release can run
 PREVIOUS_ROWS = [row for name in PREVIOUS_TABLES.split(",") for row in TABLES[name]]
+OTHER_BUILD_ROWS = TABLES["forms"] + PREVIOUS_ROWS
 ROWS = {row.name: row for table in TABLES.values() for row in table}
 # The rows of docs/performance.md, by their titles in its chart.
 HEADLINE = {title: dataclasses.replace(ROWS[name], text=text) for name, title, text in (
