@@ -7,7 +7,6 @@
 #include "cmd/commands.h"
 #include "cmd/security_options.h"
 #include "cmd/signals.h"
-#include "rpc/grpc/compat/program.h"
 
 /* Read by jemalloc at start. Huge pages: an insert into a large memtable touches some twenty pages,
  * and looking up small ones took a tenth of a put's processor time. MALLOC_CONF in the environment
@@ -37,7 +36,6 @@ int main(int argument_count, char **arguments) {
     signals_block();
     log_output_detect_journal();
     descriptors_raise();
-    rpc_core_prepare_program();
     int code = commands_run(argument_count - 1, arguments + 1);
     security_log_out();
     return leave(code);

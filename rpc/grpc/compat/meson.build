@@ -23,6 +23,7 @@ foreach library : [
     error(untested + 'configure with -Duntried_libraries=true and ' + run_tests)
   elif not library['is_tested']
     warning(untested + run_tests)
+    summary(library['found'], 'not tested; see rpc/grpc/compat/README.md')
   endif
 endforeach
 
@@ -30,19 +31,16 @@ features = configuration_data()
 features.set10('CORE_IS_AFTER_1_51', grpc_core > 29)
 grpc_has_log_function = grpc_core <= 40 # 1.63
 features.set10('CORE_HAS_LOG_FUNCTION', grpc_has_log_function)
-credentials = 'grpc/credentials.h'
-if not compiler.has_header(credentials, dependencies: grpc_core_dep)
-  credentials = 'grpc/grpc_security.h'
+grpc_has_memory_provider = compiler.has_header_symbol('grpc/credentials.h',
+  'grpc_tls_certificate_provider_in_memory_create', dependencies: grpc_core_dep)
+features.set10('CORE_HAS_MEMORY_PROVIDER', grpc_has_memory_provider)
+if grpc_core > 29 and not grpc_has_memory_provider
+  warning('With this gRPC, a server may crash if clients connect just as it reloads its',
+    'certificates. gRPC 1.80 and later avoid that.')
 endif
-foreach feature, function : {
-  'CORE_HAS_STATIC_PROVIDER': 'grpc_tls_certificate_provider_static_data_create',
-  'CORE_HAS_SEPARATE_PROVIDERS': 'grpc_tls_credentials_options_set_root_certificate_provider',
-}
-  features.set10(feature, compiler.has_header_symbol(credentials, function, dependencies: grpc_core_dep))
-endforeach
 configure_file(output: 'core_features.h', configuration: features)
 
-grpc_compat_sources = files('arguments.c', 'credentials.c', 'set_up.c', 'words.c')
+grpc_compat_sources = files('arguments.c', 'credentials.c', 'port_tls.c', 'set_up.c', 'words.c')
 if not grpc_has_log_function
   grpc_compat_sources += files('../../replaced_functions/ssl_do_handshake.c')
 endif
@@ -67,7 +65,9 @@ elif wants_static and grpc_core == 29
     # OpenSSL stays a shared library, so that the system's updates reach it. Debian's description of
     # the core would link it statically, so its parts are named one by one.
     grpc_dep = [archive]
-    foreach name : run_command('pkg-config', '--print-requires', 'grpc', check: true).stdout().split()
+    required = run_command('pkg-config', '--print-requires', 'grpc', check: true,
+      env: {'PKG_CONFIG_PATH': ':'.join(get_option('pkg_config_path'))})
+    foreach name : required.stdout().split()
       if name != 'openssl'
         grpc_dep += dependency(name, include_type: 'system', static: true)
       endif

@@ -4,7 +4,7 @@
 #include <unistd.h>
 
 #include "base/log.h"
-#include "rpc/grpc/compat/compat.h"
+#include "rpc/grpc/compat/port_tls.h"
 #include "rpc/grpc/server/listen_addresses.h"
 #include "rpc/metrics.h"
 #include "rpc/replaced_functions/pacing.h"
@@ -12,26 +12,11 @@
 #include "rpc/security/tls/dual_port.h"
 #include "rpc/security/tls/tls_internal.h"
 
-/* The core asks before every handshake, on any thread. */
-static grpc_ssl_certificate_config_reload_status
-fetch_certificates(void *ctx, grpc_ssl_server_certificate_config **ret_config) {
-    struct rpc_listener_address *bound = ctx;
-    struct tls_files *files = rpc_tls_files(bound->tls);
-    bool unchanged = files == bound->files;
-    tls_files_unref(bound->files);
-    bound->files = files;
-    if (unchanged) return GRPC_SSL_CERTIFICATE_CONFIG_RELOAD_UNCHANGED;
-    const grpc_ssl_pem_key_cert_pair pair = {.private_key = (const char *)files->key.data,
-                                             .cert_chain = (const char *)files->chain.data};
-    *ret_config = grpc_ssl_server_certificate_config_create((const char *)files->ca.data, &pair, 1);
-    return GRPC_SSL_CERTIFICATE_CONFIG_RELOAD_NEW;
-}
-
-static grpc_server_credentials *new_credentials(struct rpc_listener_address *bound) {
-    if (!bound->tls) return grpc_insecure_server_credentials_create();
-    return grpc_ssl_server_credentials_create_with_options(
-        grpc_ssl_server_credentials_create_options_using_config_fetcher(
-            GRPC_SSL_REQUEST_CLIENT_CERTIFICATE_AND_VERIFY, fetch_certificates, bound));
+static grpc_server_credentials *new_credentials(struct rpc_listener *listener, uint32_t idx) {
+    if (!listener->tls) return grpc_insecure_server_credentials_create();
+    grpc_server_credentials *credentials = NULL;
+    listener->certificates[idx] = rpc_port_tls_new(listener->tls, &credentials);
+    return credentials;
 }
 
 /* For either wildcard the core binds [::] with IPv4 included. It settles for 0.0.0.0 if that fails,
@@ -52,11 +37,10 @@ static int probe(const union rpc_socket_address *address) {
 }
 
 /* Returns the port; 0: it could not be bound. */
-static uint16_t add_port(struct rpc_listener_address *bound, grpc_server *core,
-                         const union rpc_socket_address *address) {
+static uint16_t add_port_take(grpc_server_credentials *credentials, grpc_server *core,
+                              const union rpc_socket_address *address) {
     struct buf text = {0};
     rpc_listen_format(address, &text);
-    grpc_server_credentials *credentials = new_credentials(bound);
     int port = grpc_server_add_http2_port(core, (const char *)text.data, credentials);
     grpc_server_credentials_release(credentials);
     if (port > 0 && rpc_listen_is_wildcard(address))
@@ -79,8 +63,7 @@ static enum status add_ports(struct rpc_listener *listener, grpc_server *core, c
     }
     uint16_t port = 0;
     for (uint32_t i = 0; i < addresses.count; i++) {
-        listener->addresses[i].tls = listener->tls;
-        port = add_port(&listener->addresses[i], core, &addresses.items[i]);
+        port = add_port_take(new_credentials(listener, i), core, &addresses.items[i]);
         if (port == 0) /* Another process has come since the probe. */
             return rpc_listen_explain(listen, &addresses.items[i], EADDRINUSE, error);
         rpc_listen_set_port(&addresses, port);
@@ -119,5 +102,5 @@ void rpc_listener_stop(struct rpc_listener *listener) {
 
 void rpc_listener_done(struct rpc_listener *listener) {
     for (uint32_t i = 0; i < RPC_LISTEN_ADDRESSES_MAX; i++)
-        tls_files_unref(listener->addresses[i].files);
+        rpc_port_tls_free(listener->certificates[i]);
 }

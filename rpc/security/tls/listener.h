@@ -9,16 +9,11 @@
 #include "rpc/grpc/server/listen_addresses.h"
 #include "rpc/security/tls/tls.h"
 
-/* The core keeps certificates for each address apart. */
-struct rpc_listener_address {
-    struct rpc_tls *tls;
-    struct tls_files *files; /* that the core has; counted, written under a lock of the core */
-};
-
 /* Zeroed is ready for use. */
 struct rpc_listener {
     struct rpc_tls *tls;
-    struct rpc_listener_address addresses[RPC_LISTEN_ADDRESSES_MAX];
+    /* The core keeps certificates for each address apart. NULL without TLS. */
+    struct rpc_port_tls *certificates[RPC_LISTEN_ADDRESSES_MAX];
     struct dual_port *dual_port; /* NULL unless it takes both */
 };
 

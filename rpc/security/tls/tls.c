@@ -25,6 +25,7 @@ struct rpc_tls {
     struct tls_files *files; /* counted */
     struct rpc_loop *loop;   /* NULL until one has taken it */
     struct rpc_login *login; /* borrowed; NULL: none */
+    struct list_node observers;
     struct list_node followers;
     struct list_node in_followers; /* of its leader; alone without one */
     struct rpc_timer timer;
@@ -38,6 +39,7 @@ static struct rpc_tls *new_take(const struct rpc_tls_config *config, struct tls_
     tls->config = *config;
     tls->config.directory = (const char *)tls->directory.data;
     tls->files = files;
+    list_init(&tls->observers);
     list_init(&tls->followers);
     list_init(&tls->in_followers);
     ASSERT(pthread_mutex_init(&tls->lock, NULL) == 0);
@@ -81,7 +83,7 @@ struct rpc_login *rpc_loop_login(const struct rpc_loop *loop) {
 
 void rpc_tls_free(struct rpc_tls *tls) {
     if (!tls) return;
-    ASSERT(list_empty(&tls->followers));
+    ASSERT(list_empty(&tls->followers) && list_empty(&tls->observers));
     list_remove(&tls->in_followers);
     if (tls->loop) rpc_timer_stop(tls->loop, &tls->timer);
     ASSERT(pthread_mutex_destroy(&tls->lock) == 0);
@@ -129,6 +131,11 @@ struct tls_files *rpc_tls_files(struct rpc_tls *tls) {
     return files;
 }
 
+void rpc_tls_observe(struct rpc_tls *tls, struct rpc_tls_observer *observer) {
+    list_push_back(&tls->observers, &observer->node);
+    observer->on_files(observer, tls->files);
+}
+
 /* ---- every second ---- */
 
 struct renewal {
@@ -144,6 +151,10 @@ static void renew(void *ctx) {
     tls->files = tls_files_ref(renewal->files);
     mutex_unlock(&tls->lock);
     tls_files_unref(before);
+    LIST_FOR_EACH (at, &tls->observers) {
+        struct rpc_tls_observer *observer = CONTAINER_OF(at, struct rpc_tls_observer, node);
+        observer->on_files(observer, tls->files);
+    }
 }
 
 /* Followers come first. A loop remembers its verdict on a connection's certificate, so it must

@@ -12,6 +12,14 @@ struct tls_files *rpc_tls_files(struct rpc_tls *tls);
 bool rpc_tls_uses(const struct rpc_tls *tls, const struct tls_files *files);
 uint32_t rpc_tls_connection_age_ms_max(const struct rpc_tls *tls);
 
+struct rpc_tls_observer {
+    struct list_node node; /* removing it ends the reports */
+    void (*on_files)(struct rpc_tls_observer *observer, const struct tls_files *files);
+};
+
+/* Reports the files in use at once, and again after each reload that changes them. */
+void rpc_tls_observe(struct rpc_tls *tls, struct rpc_tls_observer *observer);
+
 /* tls_failures.c: a server counts and logs the TLS handshakes that fail, accepted or dialled. The
  * gRPC core does not tell the peer's address.
  *
