@@ -9,6 +9,8 @@
 #include "cmd/setup/setup.h"
 #include "cmd/signals.h"
 #include "cmd/stop_deadline.h"
+#include "rpc/grpc/compat/program.h"
+#include "rpc/grpc/resolver.h"
 
 static int run_version(const struct command_args *args);
 static int run_help(const struct command_args *args);
@@ -205,15 +207,15 @@ static enum status check_environment(const struct command *command) {
     return status;
 }
 
+static bool is_server(const struct command *command) {
+    return command == &command_placement || command == &command_node || command == &command_router;
+}
+
 /* Servers drain for as long as that takes, and so do the commands that run them. `bench limits`
  * begins its deadline after it has forked. */
 static bool has_stop_deadline(const struct command *command) {
-    static const struct command *const others[] = {&command_placement,   &command_node,
-                                                   &command_router,      &command_demo,
-                                                   &command_dev_cluster, &command_bench_limits};
-    for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++)
-        if (command == others[i]) return false;
-    return true;
+    return !is_server(command) && command != &command_demo && command != &command_dev_cluster &&
+           command != &command_bench_limits;
 }
 
 static int run(const struct named *named) {
@@ -237,6 +239,8 @@ int commands_run(int argument_count, char **arguments) {
     if (command_tree_find(args.root, arguments, 1, &used)->interruptible) signals_unblock();
     struct named named = find_named(&args);
     const struct config_table *table = named.command->table;
+    if (is_server(named.command)) rpc_resolver_use_system();
+    rpc_core_prepare_program();
     if (has_stop_deadline(named.command))
         stop_deadline_start(table ? table->command : named.command->name);
     int exit_code = run(&named);

@@ -15,7 +15,6 @@
 #include "etcd/json/api.h"
 #include "etcd/server/gateway.h"
 #include "rpc/activity/service.h"
-#include "rpc/grpc/resolver.h"
 #include "rpc/grpc/server/dismiss.h"
 #include "rpc/grpc/server/first_loop.h"
 #include "rpc/http/metrics.h"
@@ -385,7 +384,6 @@ static void signal_caught(void *ctx, uint32_t number) {
 
 static enum status open_all(struct daemon *daemon, struct buf *error) {
     const struct daemon_role *role = daemon->role;
-    rpc_resolver_use_system();
     enum status status = log_output_start(error);
     if (!status) status = role->prepare(daemon, error);
     rpc_metrics_register();

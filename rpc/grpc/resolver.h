@@ -5,7 +5,7 @@
 /* Chooses the C library's, unless GRPC_DNS_RESOLVER is set. The core's driver for c-ares can use a
  * descriptor after its close, when another thread has the number (fixed in gRPC 1.58).
  *
- * It sets that variable: call it before the first loop, and before any thread is started. */
+ * It sets that variable: call it before rpc_core_prepare_program. */
 void rpc_resolver_use_system(void);
 
 #endif

@@ -6,7 +6,8 @@
  * sockets where the core still offers that (GRPC_EXPERIMENTS). A variable that the user has set
  * wins, even if it is empty.
  *
- * It changes the environment for a moment: call it before any loop or thread is started. */
+ * It changes the environment for a moment: call it before any loop or thread is started. A newer
+ * core ignores variables that are set after this call. */
 void rpc_core_prepare_program(void);
 
 #endif

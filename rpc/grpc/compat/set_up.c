@@ -26,9 +26,9 @@ static bool set_default(const char *name, const char *value) {
 }
 
 void rpc_core_prepare_program(void) {
-    if (CORE_HAS_LOG_FUNCTION) return;
+    if (!CORE_IS_AFTER_1_51) return;
     /* Even at the level ERROR, a stranger could fill the log, and block a loop in writing it. */
-    bool set_verbosity = set_default("GRPC_VERBOSITY", "NONE");
+    bool set_verbosity = !CORE_HAS_LOG_FUNCTION && set_default("GRPC_VERBOSITY", "NONE");
     /* A core that lacks these switches ignores them. */
     bool set_experiments =
         set_default("GRPC_EXPERIMENTS", "-event_engine_client,-event_engine_listener");
