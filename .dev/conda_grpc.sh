@@ -34,7 +34,7 @@ install_conda_grpc() {
 # Prints the directory that pkg-config must search. DEV_GRPC chooses a version, such as 1.71.
 conda_grpc_path() {
     local version entry wanted=libgrpc${DEV_GRPC:+=$DEV_GRPC}
-    command -v micromamba >/dev/null || die "conda-forge's gRPC is installed with micromamba; put that on the PATH"
+    command -v micromamba >/dev/null || die "conda-forge's gRPC needs micromamba, which Debian lacks; get it from the mamba project, and put it on the PATH"
     version=$(newest_conda_grpc "$wanted") ||
         die "conda-forge offers no $wanted, or cannot be reached; 'micromamba search -c conda-forge libgrpc' lists its versions"
     entry=$(cache_entry "grpc-$version-conda" "$(declare -f describe_conda_library install_conda_grpc)")

@@ -20,9 +20,9 @@ command_help() {
     cat <<'TEXT'
 ./dev grpc-test [--readers loops|core] [--quick] [--serial] [--secure] [PATH...]
 
-Installs conda-forge's newest gRPC with micromamba, and builds with it in build/conda/. Then runs
-the tests of rpc/ and the clients, and those of real clusters that depend on gRPC, the hostile ones
-included. DEV_GRPC=1.71 in the environment chooses another version.
+Installs conda-forge's newest gRPC, and builds with it in build/conda/. Then runs the tests of rpc/
+and the clients, and those of real clusters that depend on gRPC, the hostile ones included. It needs
+micromamba on the PATH. DEV_GRPC=1.71 in the environment chooses another version.
 
 The tests run twice: with Flotilla's loops reading the sockets, as the program prefers, and with
 the core's own threads reading them. rpc/grpc/compat/README.md explains both.
@@ -51,6 +51,7 @@ run_chosen_stages() {
         export GRPC_EXPERIMENTS=${experiments[$reader]}
         cluster_logs=build/logs/cluster-$reader
         [[ ${#chosen_units[@]} -eq 0 ]] || GRPC_VERBOSITY=ERROR stage "unit_$reader" run_chosen_units
+        [[ $reader == core ]] || unset GRPC_EXPERIMENTS # the program sets the switches itself
         [[ ${#usual_tests[@]} -eq 0 ]] || stage "clusters_$reader" run_clusters_over_conda
     done
 }

@@ -5,6 +5,7 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <pthread.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -283,8 +284,11 @@ void rpc_unauthenticated_sweep(struct rpc_unauthenticated *set) {
  * record. This notes the length of the next one, and answers as recvmsg does without data. */
 static ssize_t stop_before_record(struct connection *connection) {
     uint8_t header[TLS_HEADER_BYTES];
+    struct pollfd peer = {.fd = connection->fd, .events = POLLRDHUP};
+    bool has_ended = poll(&peer, 1, 0) > 0; /* before the peek, which then sees all that comes */
     ssize_t len = recv(connection->fd, header, sizeof(header), MSG_PEEK | MSG_DONTWAIT);
     if (len <= 0) return len;
+    if (len < TLS_HEADER_BYTES && has_ended) return 0;
     if (len == TLS_HEADER_BYTES) {
         connection->record_bytes = TLS_HEADER_BYTES + (size_t)(header[3] << 8 | header[4]);
         if (!wake_reader(connection->fd)) return -1;

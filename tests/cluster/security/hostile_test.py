@@ -264,6 +264,29 @@ class Hostile(Connecting):
         wait_until("the one is refused", lambda: mark in audit.read_text()[before:])
         return audit.read_text()[before:].partition(mark)[0].count("Metrics/Read")
 
+    def test_the_loops_read_the_sockets_unless_the_environment_says_otherwise(self):
+        def sleeps_of_core():
+            sleeps = 0
+            for status in pathlib.Path(f"/proc/{self.c.router.child.pid}/task").glob("*/status"):
+                with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # it has ended
+                    if "event_engine" in (text := status.read_text()):
+                        sleeps += int(re.search(r"\nvoluntary_ctxt_switches:\s*(\d+)", text)[1])
+            return sleeps
+        user = self.connect(self.c.router, self.c.certs("root"))
+        self.assertTrue(answers(user, calls("/none", 1), b"no method"))
+        before = sleeps_of_core()
+        self.assertTrue(all(survives(user) for _ in range(1000)))
+        self.assertEqual(sleeps_of_core() - before > 500, core_threads_read())
+
+    def test_a_connection_that_ends_within_a_record_is_closed(self):
+        for sent in (b"\x16\3", b"\x16\3\1\1\0"):
+            # After 10 s the server would close it anyway.
+            with socket.create_connection(("127.0.0.1", self.c.router.port), timeout=8) as plain:
+                plain.sendall(sent)
+                plain.shutdown(socket.SHUT_WR)
+                with contextlib.suppress(ConnectionResetError):
+                    self.assertEqual(plain.recv(1), b"")
+
     def test_a_stranger_is_read_in_small_bursts(self):
         self.assertLessEqual(self.served_in_a_row(None, 200), 2048 // 200)
 
