@@ -55,5 +55,7 @@ configure_conda() {
 configure_conda_production() {
     local grpc libraries
     grpc=$(conda_grpc_path) && libraries=$(production_path) || exit
-    configure conda-production gcc "${lto_options[@]}" -Dtests=disabled "-Dpkg_config_path=$grpc,$libraries"
+    # GNU ld would check the core against Debian's C++ library, although conda-forge's is loaded.
+    configure conda-production gcc "${lto_options[@]}" -Dtests=disabled \
+        "-Dpkg_config_path=$grpc,$libraries" -Dc_link_args=-Wl,--allow-shlib-undefined
 }
