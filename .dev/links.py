@@ -78,6 +78,8 @@ def broken_citations(file: pathlib.Path, text: str) -> Iterator[tuple[int, str, 
         line = text.count("\n", 0, match.start()) + 1
         found = [base / path for base in (ROOT, *file.resolve().parents) if (base / path).exists()
                  and ROOT in (base, *base.parents)]
+        if (ROOT / f"{path}.in").exists():  # meson makes the file from this template
+            continue
         if not found:
             yield line, path, "no such file; cite its present path, from the root of the tree"
         elif heading and path.startswith("docs/") and found[0].suffix == ".md" and (

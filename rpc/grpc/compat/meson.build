@@ -38,7 +38,7 @@ if grpc_core > 29 and not grpc_has_memory_provider
   warning('With this gRPC, a server may crash if clients connect just as it reloads its',
     'certificates. gRPC 1.80 and later avoid that.')
 endif
-configure_file(output: 'core_features.h', configuration: features)
+configure_file(input: 'core_features.h.in', output: 'core_features.h', configuration: features)
 
 grpc_compat_sources = files('arguments.c', 'credentials.c', 'port_tls.c', 'set_up.c', 'words.c')
 if not grpc_has_log_function
