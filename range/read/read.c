@@ -22,6 +22,7 @@
 
 #include <inttypes.h>
 
+#include "base/access/access.h"
 #include "base/assert.h"
 #include "base/numbers.h"
 #include "range/locks/locks.h"
@@ -348,12 +349,18 @@ bool range_read_is_fresh(const struct range_replica *replica, const struct range
     return now_ms <= max_age_ms || as_of_ms >= now_ms - max_age_ms;
 }
 
+void range_read_count_stale(const struct range_request *request) {
+    bool looks_for_expiries = request->kind == RANGE_SCAN && request->user.len == 0 &&
+                              slice_has_prefix(request->start, SLICE_LITERAL(ACCESS_LEDGER_PREFIX));
+    if (!request->reserved && !looks_for_expiries) metric_add(&metric_range_reads_stale_total, 1);
+}
+
 bool range_read_try_stale(struct range_replica *replica, struct range_client *client,
                           const struct range_request *request) {
     struct txn_lock lock;
     if (!may_serve_at_once(replica) || meets_lock(replica, request, &lock)) return false;
     serve(replica, client, request);
-    metric_add(&metric_range_reads_stale_total, !request->reserved);
+    range_read_count_stale(request);
     return true;
 }
 

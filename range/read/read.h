@@ -66,6 +66,8 @@ bool range_read_try_lease(struct range_replica *replica, struct range_client *cl
  * compares what it has applied with the clock of this node, so it errs by as much as that one and
  * placement's differ; and of a range that is not written to it knows nothing. */
 bool range_read_is_fresh(const struct range_replica *replica, const struct range_request *request);
+/* The metric leaves out the servers' own searches for leases and transfers that have run out. */
+void range_read_count_stale(const struct range_request *request);
 bool range_read_try_stale(struct range_replica *replica, struct range_client *client,
                           const struct range_request *request);
 /* The read names a timestamp; that one is served now, if that is possible without waiting. */

@@ -392,7 +392,7 @@ static void admit_stale_read(struct admission *call, bool is_behind) {
     if (!check_span(call) || !check_read(call)) return;
     if (!is_behind && range_read_try_stale(call->replica, call->client, &call->request)) return;
     if (!check_room(call)) return;
-    metric_add(&metric_range_reads_stale_total, !call->request.reserved);
+    range_read_count_stale(&call->request);
     range_read_enqueue_stale(make_pending_read(call));
 }
 

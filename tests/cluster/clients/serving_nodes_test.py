@@ -61,20 +61,16 @@ class ServingNodes(unittest.TestCase):
             stub(c.nodes[0]).Delete(kv.DeleteRequest(key=key), timeout=10)
 
     def test_answers_stale_reads_itself(self):
-        """Each node from its own replicas, whoever leads the ranges. A server that looks for leases
-        or transfers that have run out reads stale too, so a count that takes in such a read is repeated."""
-        def answers_all(node):
+        """Each node from its own replicas, whoever leads the ranges."""
+        for key in KEYS:
+            stub(c.nodes[0]).Put(kv.PutRequest(key=key, value=b"s"), timeout=10)
+        for node in c.nodes:
             reads = [Growth("range_reads_stale_total", other) for other in c.nodes]
             for key in KEYS:
                 answer = stub(node).Get(kv.GetRequest(key=key, mode=kv.READ_MODE_STALE), timeout=10)
                 self.assertLessEqual(answer.version, answer.as_of)
             more = [growth.so_far() for growth in reads]
-            return more == [len(KEYS) if other is node else 0 for other in c.nodes]
-
-        for key in KEYS:
-            stub(c.nodes[0]).Put(kv.PutRequest(key=key, value=b"s"), timeout=10)
-        for node in c.nodes:
-            wait_until("the node answers every read, and no other node any", lambda: answers_all(node), 10)
+            self.assertEqual(more, [len(KEYS) if other is node else 0 for other in c.nodes])
         for key in KEYS:
             stub(c.nodes[0]).Delete(kv.DeleteRequest(key=key), timeout=10)
 
