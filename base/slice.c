@@ -9,6 +9,9 @@
 #include "base/memory.h"
 
 #define BUF_FIRST_CAP 64u
+/* Small fields often follow the large one of a message, and must not make the buffer move again. */
+#define BUF_LARGE_FIELD_BYTES (1U << 20)
+#define BUF_TRAILER_BYTES 4096U
 
 /* Apart, so that short keys pay one comparison for it. */
 static __attribute__((noinline)) int compare_long(struct slice a, struct slice b, size_t len) {
@@ -72,6 +75,7 @@ void buf_grow(struct buf *buf, size_t extra) {
     ASSERT_CMP(buf->len, <=, buf->cap);
     ASSERT_CMP(extra, <=, SIZE_MAX / 2 - buf->len); /* doubling below cannot overflow */
     size_t needed = buf->len + extra;
+    if (buf->len > 0 && extra >= BUF_LARGE_FIELD_BYTES) needed += BUF_TRAILER_BYTES;
     size_t cap = buf->cap > 0 ? buf->cap * 2 : BUF_FIRST_CAP;
     if (cap < needed) cap = needed;
     buf->data = memory_realloc(buf->data, cap);

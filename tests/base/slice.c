@@ -56,6 +56,16 @@ Test(base_slice, buf_keeps_its_bytes_while_it_grows) {
     buf_done(&buf); /* a done buf is an empty one */
 }
 
+Test(base_slice, buf_has_room_for_what_follows_a_large_field) {
+    static uint8_t field[1U << 20];
+    struct buf buf = buf_from_slice(text("header"));
+    buf_append(&buf, slice_make(field, sizeof(field)));
+    size_t cap = buf.cap;
+    buf_append(&buf, text("trailer"));
+    cr_assert_eq(buf.cap, cap);
+    buf_done(&buf);
+}
+
 /* Protects re-use: clear keeps memory, assign replaces, printf appends. */
 Test(base_slice, buf_assigns_clears_and_prints) {
     struct buf buf = buf_from_slice(text("hello"));
