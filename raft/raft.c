@@ -453,6 +453,13 @@ void raft_miss_ticks(struct raft *raft, uint32_t ticks) {
     raft->heartbeat_elapsed += ticks;
 }
 
+bool raft_beat_if_overdue(struct raft *raft, uint64_t ticks) {
+    if (raft->quiet || raft->role != RAFT_LEADER) return false;
+    if (raft->heartbeat_elapsed + ticks < raft->config.heartbeat_ticks) return false;
+    raft_broadcast_heartbeat(raft);
+    return true;
+}
+
 enum status raft_forget_leader(struct raft *raft) {
     if (raft->config.read_mode == RAFT_READ_LEASE) return STATUS_UNSUPPORTED;
     if (raft->role != RAFT_FOLLOWER) return STATUS_OK;

@@ -237,6 +237,9 @@ bool raft_tick_if_uneventful(struct raft *raft);
  * followers heartbeats by all of them; nobody is doubted because of them. Call it before the tick
  * that is delivered next. */
 void raft_miss_ticks(struct raft *raft, uint32_t ticks);
+/* So many ticks have passed, and the owner cannot deliver them yet. A leader sends the heartbeats
+ * that they would make due; nothing is counted. True: it did. */
+bool raft_beat_if_overdue(struct raft *raft, uint64_t ticks);
 /* INVALID: a message that no correct peer sends (the core is unchanged). DROPPED: no leader is
  * known to send it on to. NOT_FOUND: a response from a replica that is not in the configuration.
  * BUSY: too many reads wait. None of them is a reason to stop. CORRUPTION is one (the core is

@@ -173,6 +173,7 @@ static inline uint32_t range_limit(uint32_t configured, uint32_t limit) {
 
 /* ---- turns ---- */
 #define RANGE_LATE_TICKS_MAX 3u   /* delivered after a pause, however long it was */
+#define RANGE_LONG_TURN_TICKS 3U  /* after so many, a turn sends heartbeats before its sync */
 #define RANGE_READY_ROUNDS_MAX 8u /* ready works taken of one range in one phase of a turn */
 /* Keys that a leader looks at in one tick for those that were deleted, and that are looked at when
  * what it found is removed: more, since some may have come between. The latter is part of what the

@@ -2,7 +2,7 @@
  * workers it has, beside the messages that go there anyhow. tests/models/beats.pml checks the
  * rules.
  *
- *  B1  A beat leaves only if every worker has ticked since the last one (range/node/beats.c).
+ *  B1  A beat leaves only if every worker has been active since the last one (range/node/beats.c).
  *  B2  A node beats to the nodes that the descriptors of its replicas list.
  *  B3  It answers the beats of other nodes, too. Their descriptors may be newer or older, and a
  *      leader would leave a new learner behind whose node is silent.
@@ -30,12 +30,24 @@ static void send_beats(struct range_worker *worker, const struct range_beat_targ
     }
 }
 
-void range_beating_tick(struct range_worker *worker) {
+static bool is_due(const struct range_worker *worker, uint64_t elapsed_ticks) {
     const struct range_store_config *config = &worker->store->config;
-    struct range_worker_liveness *liveness = worker->liveness;
-    if (config->quiesce_ticks == 0 || ++liveness->beat_elapsed < config->heartbeat_ticks) return;
-    liveness->beat_elapsed = 0;
-    list_targets(worker, &liveness->targets);
-    if (range_beats_join(worker, &liveness->targets)) send_beats(worker, &liveness->targets);
+    return config->quiesce_ticks > 0 && elapsed_ticks >= config->heartbeat_ticks;
+}
+
+static void join_beat(struct range_worker *worker) {
+    struct range_beat_targets *targets = &worker->liveness->targets;
+    list_targets(worker, targets);
+    if (range_beats_join(worker, targets)) send_beats(worker, targets);
+}
+
+void range_beating_tick(struct range_worker *worker) {
+    if (!is_due(worker, ++worker->liveness->beat_elapsed)) return;
+    worker->liveness->beat_elapsed = 0;
+    join_beat(worker);
     range_liveness_publish(worker);
+}
+
+void range_beating_if_overdue(struct range_worker *worker, uint64_t ticks) {
+    if (is_due(worker, worker->liveness->beat_elapsed + ticks)) join_beat(worker);
 }

@@ -12,6 +12,7 @@ struct range_removed_notice;
 /* ---- beating.c ---- */
 
 void range_beating_tick(struct range_worker *worker);
+void range_beating_if_overdue(struct range_worker *worker, uint64_t ticks); /* not yet delivered */
 
 /* ---- liveness.c ---- */
 

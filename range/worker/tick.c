@@ -105,6 +105,24 @@ static bool deliver_ticks(struct range_worker *worker) {
     return due > 0;
 }
 
+/* What took long to copy into frames and the batch also takes long to write. Without heartbeats
+ * between the two, one large entry can silence the worker for an election time-out. The ticks
+ * themselves wait for the next turn, which first reads what the others have sent. */
+void range_tick_send_overdue(struct range_worker *worker) {
+    uint64_t tick_us = worker->store->config.tick_us;
+    uint64_t now_us = clock_monotonic_us(worker->store->clock);
+    if (now_us < worker->now_us + RANGE_LONG_TURN_TICKS * tick_us) return;
+    uint64_t ticks = (now_us - worker->now_us) / tick_us;
+    range_beating_if_overdue(worker, ticks);
+    LIST_FOR_EACH (node, &worker->awake) {
+        struct range_replica *replica = CONTAINER_OF(node, struct range_replica, in_awake);
+        if (replica->leads && raft_beat_if_overdue(replica->raft, ticks))
+            range_replica_touch(replica);
+    }
+    range_ready_take(worker);
+    range_outbox_flush(worker);
+}
+
 void range_tick_interim(struct range_worker *worker) {
     if (!deliver_ticks(worker)) return;
     worker->long_sync->tick_owed = true;

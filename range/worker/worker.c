@@ -404,6 +404,7 @@ bool range_worker_turn(struct range_worker *worker, uint64_t now_us) {
         return false;
     }
     metric_add(&metric_range_synced_turns_total, 1);
+    range_tick_send_overdue(worker);
     answer_before_sync(worker);
     range_stages_sent(worker);
     shared_log_seal(worker->shared_log);

@@ -9,6 +9,7 @@
  *   propose.c   commands that have their timestamps become log entries
  *   read.c      reads get an index, or are served
  *   ready.c     ready work of every touched range: messages out, entries into the log batch
+ *   tick.c      in a long turn: the heartbeats that have become due
  *   apply.c     on a slow disk: commands that are committed already
  *   ---- the driver syncs the log batch; interim turns repeat the above (long_sync.c) ----
  *   ready.c     promises out, self-addressed messages stepped
@@ -182,6 +183,8 @@ void range_step_early(struct range_worker *worker, uint64_t range_id);
 
 /* Delivers the ticks that are due; once a turn. */
 void range_tick(struct range_worker *worker);
+/* Before a sync: the heartbeats and beats that have become due, if the turn is a long one. */
+void range_tick_send_overdue(struct range_worker *worker);
 /* In an interim turn: only to the Raft cores, the beats and the deadlines of requests. */
 void range_tick_interim(struct range_worker *worker);
 

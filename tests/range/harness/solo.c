@@ -115,6 +115,7 @@ static void take_raft(void *ctx, uint64_t node, struct slice frame) {
         struct raft_message message;
         ASSERT(raft_decode_message(&in, &solo.arena, &message) == STATUS_OK);
         peer->got[message.kind]++;
+        if (message.kind == RAFT_MSG_APPEND) solo.now_us += solo.append_us;
         peer->last = message;
         record((struct solo_sent){.node = node, .range_id = envelope.range_id, .message = message});
         agree(node, envelope.range_id, &message);

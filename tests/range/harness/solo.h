@@ -50,6 +50,7 @@ struct solo {
     struct range_session session;
     struct arena arena; /* lives as long as the test */
     uint64_t now_us;
+    uint64_t append_us;                     /* passes while an append is sent */
     uint64_t first_range_id;                /* of those that splits make */
     uint64_t conf_version;                  /* that peers put on their messages */
     struct solo_peer peers[SOLO_NODES + 1]; /* by node */

@@ -273,6 +273,24 @@ Test(range_worker, a_pause_counts_for_what_is_owed_and_not_for_what_is_awaited) 
               solo.peers[2].got[RAFT_MSG_PRE_VOTE] == 0);
 }
 
+Test(range_worker, a_long_turn_sends_what_it_owes_before_its_sync) {
+    solo.config.quiesce_ticks = 100;
+    solo_start();
+    solo_depose(SOLO_LEFT);
+    struct solo_peer *peer = &solo.peers[2];
+    memset(peer->got, 0, sizeof(peer->got));
+    solo.append_us = SOLO_SECOND_US;
+    solo_propose(SOLO_RIGHT, SLICE_EMPTY);
+    cr_assert(range_worker_turn(solo.worker, solo.now_us));
+    cr_expect_eq(peer->beats, 1);
+    cr_expect_eq(peer->got[RAFT_MSG_HEARTBEAT], 2);
+    cr_expect_eq(peer->got[RAFT_MSG_PRE_VOTE], 0);
+    cr_expect_eq(solo.worker->ticks, 0);
+    cr_assert_eq(storage_write(solo.engine, range_worker_batch(solo.worker), STORAGE_SYNCED),
+                 STATUS_OK);
+    range_worker_synced(solo.worker, solo.now_us);
+}
+
 Test(range_worker, the_time_of_a_worker_follows_the_disk_and_never_goes_back) {
     solo_start();
     solo_propose(SOLO_LEFT, SLICE_EMPTY);
