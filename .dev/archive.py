@@ -147,6 +147,8 @@ def add_licences(libraries: list[str], changed: list[str], rocksdb: pathlib.Path
             fail(f"{notices} is missing; let dpkg install such files, and reinstall {package}")
         put(tree / f"licenses/{package}.txt", notices.read_bytes())
         rows.append((file, package, source))
+    # Debian's notices for gRPC leave this part of it out.
+    put(tree / "licenses/utf8_range.txt", (ROOT / "debian/copyright.utf8_range").read_bytes())
     shutil.copytree("/usr/share/common-licenses", tree / "licenses/common-licenses")
     for patch in ROOT.glob("*/patches/*.patch"):
         put(tree / "licenses/patches" / patch.name, patch.read_bytes())
