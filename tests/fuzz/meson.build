@@ -40,6 +40,7 @@ fuzz_targets = [
   ['range_reply', [router_dep]],
   ['range_request', [range_dep]],
   ['row_reader', [cmd_dep]],
+  ['rpc_core_words', [rpc_dep]],
   ['rpc_first_bytes', [rpc_dep]],
   ['rpc_frame', [rpc_dep]],
   ['rpc_message', [rpc_dep]],

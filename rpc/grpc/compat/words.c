@@ -19,9 +19,9 @@ static const struct {
     {"Handshake timed out", "Connection timed out"},
 };
 
-/* Narrows `text` to what stands between `opening` and a last byte `closing`, if it has both. */
+/* Narrows `text` to what stands between `opening` and a last byte `closing`, if anything. */
 static bool unwrap(struct slice *text, struct slice opening, uint8_t closing) {
-    if (text->len <= opening.len || !slice_has_prefix(*text, opening)) return false;
+    if (text->len <= opening.len + 1 || !slice_has_prefix(*text, opening)) return false;
     if (text->data[text->len - 1] != closing) return false;
     *text = slice_make(text->data + opening.len, text->len - opening.len - 1);
     return true;
