@@ -164,7 +164,7 @@ def read_times(path):
 
 def run_all(options):
     options.logs.mkdir(parents=True, exist_ok=True)
-    wrapper = private_namespaces()
+    wrapper = private_namespaces() + options.wrapper
     times = read_times(options.times)
     waiting = [Test.read(name, times) for name in options.tests]
     runs = {}  # by process id
@@ -190,6 +190,8 @@ def main():
     parser.add_argument("--timeout-s", type=int, default=600, help="for each test")
     parser.add_argument("--times", type=pathlib.Path, metavar="FILE",
                         help="keeps the time of each test's last pass")
+    parser.add_argument("--wrapper", action="append", default=[], metavar="WORD",
+                        help="one more word before each test's command")
     parser.add_argument("tests", nargs="*")
     run_all(parser.parse_args())
 

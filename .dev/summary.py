@@ -21,6 +21,8 @@ import sys
 import cases
 from cases import Case
 
+ROUTINE = r"\[(RUN |PASS|SKIP|====)\]|stall: "  # lines that explain no failure
+
 
 @dataclasses.dataclass
 class Program:
@@ -89,7 +91,7 @@ def last_words(output: str) -> list[str]:
     if trace := re.search(r"^Traceback .*\n( .*\n)*(.+\n?){1,16}", output, re.MULTILINE):
         output = trace[0]
     return [line for line in output.splitlines()
-            if line.strip(" ^~") and not re.match(r"\[(RUN |PASS|SKIP|====)\]", line)][-25:]
+            if line.strip(" ^~") and not re.match(ROUTINE, line)][-25:]
 
 
 def name_skips_and_failures(programs: list[tuple[str, Program]]) -> None:

@@ -3,6 +3,7 @@
 
 source .dev/test/stages.sh
 source .dev/test/builds.sh
+source .dev/test/stalls.sh
 source .dev/test/unit.sh
 source .dev/test/clusters.sh
 source .dev/test/paths.sh
@@ -72,6 +73,13 @@ read_options() {
         --ci) ci=true ;;
         --production) tested_build=production ;;
         --secure) clusters_secure=1 ;;
+        --stalls) stall_seed=$((SRANDOM % 1000000)) ;;
+        --stalls=*) stall_seed=$(whole_number --stalls "${1#*=}") || exit ;;
+        --stall-gap-ms)
+            stall_gap_ms=$(whole_number "$1" "${2:-}") || exit
+            shift
+            ;;
+        --stall-gap-ms=*) stall_gap_ms=$(whole_number --stall-gap-ms "${1#*=}") || exit ;;
         --filter)
             [[ $# -ge 2 ]] || die "test: --filter needs a text"
             filter=$2
@@ -86,7 +94,8 @@ read_options() {
     [[ $tested_build == release || $sanitizers == false ]] ||
         die "test: the production build has no sanitizers; choose --production or --sanitizers"
     [[ ${#paths[@]} -eq 0 || $tested_build-$sanitizers-$ci-$filter == release-false-false- ]] ||
-        die "test: a path goes only with --quick, --serial and --secure; otherwise choose with --filter"
+        die "test: a path goes only with --quick, --serial, --secure and --stalls; otherwise choose with --filter"
+    check_stall_options
 }
 
 what_is_left_out() {
@@ -106,15 +115,17 @@ run_tests() {
     rm -rf "$stages"
     mkdir -p "$stages"
     sanitizer_environment
+    prepare_stalls
     interruptibly "$schedule"
-    .dev/summary.py "$stages" --wall-s "$(seconds_since "$start")" --remark "$(what_is_left_out)" \
-        "${strict[@]}"
+    .dev/summary.py "$stages" --wall-s "$(seconds_since "$start")" \
+        --remark "$(what_is_left_out && how_to_repeat_stalls)" "${strict[@]}"
 }
 
 command_help() {
     cat <<'TEXT'
 ./dev test [--quick] [--serial] [--sanitizers] [--ci] [--production] [--secure] [--filter TEXT]
-./dev test [--quick] [--serial] [--secure] PATH...
+           [--stalls[=SEED]]
+./dev test [--quick] [--serial] [--secure] [--stalls[=SEED]] PATH...
 
 Builds with gcc, and runs the unit tests, the simulations and the tests of real clusters side by
 side. Ends with the time of each stage, the cases that were skipped or failed, a line of JSON and a
@@ -130,7 +141,10 @@ With a PATH from the repository's root, it builds and runs only the tests of tha
 Without --ci, it leaves out the cluster tests that are marked `# Only in CI`, and says how many.
 
     --quick          no tests of real clusters
-    --serial         one stage and one cluster test at a time: for a busy machine
+    --serial         one stage and one cluster test at a time
+    --stalls[=SEED]  pauses each test's processes at seeded moments, for up to half a second, as a
+                     busy machine does; without SEED it takes a fresh one, and prints it
+    --stall-gap-ms N the mean time between two such stalls, 1500 by default
     --sanitizers     then the unit tests again, under clang's address and undefined-behaviour
                      sanitizers, and those with threads under its thread sanitizer
     --ci             that, more seeds, the long cluster tests, some with TLS or on sanitized servers,

@@ -60,7 +60,7 @@ run_cluster_tests() { # tests...
     local jobs=$(($(nproc) < 8 ? 2 * $(nproc) : 16)) # they mostly wait
     [[ $serial == false ]] || jobs=1
     cluster_test_environment
-    FLOTILLA_TEST_SECURE=$clusters_secure .dev/side_by_side.py --jobs "$jobs" \
+    FLOTILLA_TEST_SECURE=$clusters_secure .dev/side_by_side.py --jobs "$jobs" "${stalls[@]/#/--wrapper=}" \
         --logs "$cluster_logs" --times "$cache/test-times.json" "$@" >"$record.tsv" 2>&3 &&
         ! grep -qvE '^(0|77)\s' "$record.tsv"
 }

@@ -1,8 +1,12 @@
 # Runs the tests that meson knows: unit tests, simulations and scripts.
 # shellcheck shell=bash disable=SC2154 # ./dev and its command set the shared variables
 
+priority=() # words before each test's command
+
 # Adds meson's records to those of the stage.
 meson_test() { # build name, meson arguments...
+    local wrapper=("${priority[@]}" "${stalls[@]}")
+    [[ ${#wrapper[@]} -eq 0 ]] || set -- "$@" --wrapper "$(printf '%q ' "${wrapper[@]}")"
     local -x CRITERION_VERBOSITY_LEVEL=1 PYTHONPATH=$root/.dev/test/site # both list their cases
     local logs=build/$1/meson-logs/${record##*/} code=0
     rm -f "$logs"*
@@ -13,15 +17,15 @@ meson_test() { # build name, meson arguments...
 
 # Tests of real connections. They mostly wait, and fail if they get no processor for seconds.
 run_realtime_tests() { # build name
-    meson_test "$1" --suite realtime ${filter:+"--test-args=--filter=*$filter*"}
+    meson_test "$1" --suite realtime --timeout-multiplier 3 ${filter:+"--test-args=--filter=*$filter*"}
 }
 
 # All others, with the processor time that is left. A filter selects the tests of Criterion's
 # programs, and other programs by their names.
 run_unit_tests() { # build name
     local -x CRITERION_JOBS=1
-    local other code=0 options=(--num-processes "$(nproc)" --timeout-multiplier 3
-        --wrapper "'$root/.dev/with_low_priority.sh'")
+    local other code=0 options=(--num-processes "$(nproc)" --timeout-multiplier 3)
+    local priority=("$root/.dev/with_low_priority.sh")
     if [[ -z $filter ]]; then
         meson_test "$1" "${options[@]}" --no-suite realtime
         return

@@ -2,6 +2,7 @@
 test('dev', find_program('dev_test.py'), suite: 'program', args: meson.project_build_root(),
   timeout: 120)
 test('runner', find_program('runner_test.py'), suite: 'program', timeout: 120)
+test('stalls', find_program('stalls_test.py'), suite: 'program', timeout: 120)
 test('needs', find_program('needs_test.py'), suite: 'program')
 test('layering', find_program('layering_test.py'), suite: 'program')
 test('version', find_program('version_test.py'), suite: 'program')

@@ -31,8 +31,10 @@ def stopped_loop(process):
     """Holds the main thread alone, as a hung disk would."""
     seize, interrupt, detach, pid = 0x4206, 0x4207, 17, process.child.pid
     ptrace = ctypes.CDLL("libc.so.6").ptrace
-    if ptrace(seize, pid, None, None) != 0:
-        raise unittest.SkipTest("ptrace is not allowed here")
+    try:  # ./dev test --stalls may hold it just now
+        wait_until("it can be traced", lambda: ptrace(seize, pid, None, None) == 0, 5)
+    except AssertionError:
+        raise unittest.SkipTest("ptrace is not allowed here") from None
     assert ptrace(interrupt, pid, None, None) == 0
     os.waitpid(pid, 0)
     try:
