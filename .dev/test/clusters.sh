@@ -56,10 +56,20 @@ prepare_cluster_tests() { # tests...
         die "the Go client does not build with the race detector; see above"
 }
 
+# A run starts thousands of short processes. None should compile the same modules again, clear huge
+# pages that it never fills, or parse the certificates of authorities that no test uses.
+make_starts_cheap() {
+    [[ $tested_build == production ]] || export MALLOC_CONF=thp:default
+    unset NODE_EXTRA_CA_CERTS
+    /usr/bin/python3 -m compileall -q \
+        "$root"/{bench/harness,tests/cluster/support,clients/python/flotilla,.dev/test/site}
+}
+
 run_cluster_tests() { # tests...
     local jobs=$(($(nproc) < 8 ? 2 * $(nproc) : 16)) # they mostly wait
     [[ $serial == false ]] || jobs=1
     cluster_test_environment
+    make_starts_cheap || return
     FLOTILLA_TEST_SECURE=$clusters_secure .dev/side_by_side.py --jobs "$jobs" "${stalls[@]/#/--wrapper=}" \
         --logs "$cluster_logs" --times "$cache/test-times.json" "$@" >"$record.tsv" 2>&3 &&
         ! grep -qvE '^(0|77)\s' "$record.tsv"

@@ -34,8 +34,9 @@ SKIP = 77  # exit code of a test that cannot run here
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 TESTING = sys.argv[0].endswith("_test.py")
 BIN = os.environ.get("FLOTILLA_BIN", "" if TESTING else os.path.join(ROOT, "build/release/cmd/flotilla"))
-COARSE_CLOCK = ("--tick-ms", 50, "--heartbeat-ms", 100, "--election-timeout-ms", 300)
-# For tests that lose no leader: a busy machine then deposes none either.
+STEADY_LEADER = ("--election-timeout-ms", 1000)  # it outlasts a stall of half a second
+COARSE_CLOCK = ("--tick-ms", 50, "--heartbeat-ms", 100, *STEADY_LEADER)
+# For tests that lose no leader: not even their own heavy load then deposes one.
 PATIENT_CLOCK = ("--tick-ms", 50, "--heartbeat-ms", 100, "--election-timeout-ms", 2000)
 DEFAULT_CLOCK = ()
 BURSTS_PER_S = 5
@@ -263,7 +264,9 @@ class Cluster:
         self.placement_address = f"127.0.0.1:{port}"
         replication = replication or (3 if nodes >= 3 else 1)
         # Each member goes by its own command line while it leads.
-        self.placement_options = ["--paused", "none" if schedulers else "all", *placement_options]
+        self.placement_options = ["--paused", "none" if schedulers else "all",
+                                  *(STEADY_LEADER if TESTING and members > 1 else ()),
+                                  *placement_options]
         self.placement = Process("placement", self.directory, [
             "placement", "--data-dir", self.path("placement"), "--listen", self.placement_address,
             "--replication-factor", replication, "--birth-nodes", nodes,
