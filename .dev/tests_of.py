@@ -21,7 +21,7 @@ import sys
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 TESTS = ROOT / "tests"
 # Where the name in tests/ or tests/cluster/ is not that of the product's folder.
-UNIT_FOLDERS = {".dev": "dev", "dev": "dev", "server": "cmd", "console": "cmd"}
+UNIT_FOLDERS = {".dev": "dev", "dev": "dev", "server": "cmd", "console": "cmd", "program": "cmd"}
 CLUSTER_FOLDERS = {"cmd": "commands", "txn": "transactions", "console": "monitoring"}
 SUITE = re.compile(r"^(?:Parameterized)?Test\((?:[^,]*\*\w*, *)?(\w+),", re.MULTILINE)
 

@@ -4,11 +4,11 @@
 
 #include "base/printable.h"
 #include "cmd/cli/cli.h"
-#include "cmd/common.h"
 #include "cmd/ledger/group.h"
 #include "cmd/setup/setup.h"
-#include "cmd/signals.h"
-#include "cmd/stop_deadline.h"
+#include "program/common.h"
+#include "program/signals.h"
+#include "program/stop_deadline.h"
 #include "rpc/grpc/compat/program.h"
 #include "rpc/grpc/resolver.h"
 

@@ -8,7 +8,7 @@
 
 #include "base/address.h"
 #include "base/log.h"
-#include "cmd/security_options.h"
+#include "program/security_options.h"
 
 #define CONNECT_TIMEOUT_US 500000
 

@@ -5,8 +5,8 @@
 #include "base/resources/descriptors.h"
 #include "base/telemetry/log_output.h"
 #include "cmd/commands.h"
-#include "cmd/security_options.h"
-#include "cmd/signals.h"
+#include "program/security_options.h"
+#include "program/signals.h"
 
 /* Read by jemalloc at start. Huge pages: an insert into a large memtable touches some twenty pages,
  * and looking up small ones took a tenth of a put's processor time. MALLOC_CONF in the environment

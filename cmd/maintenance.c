@@ -7,7 +7,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "cmd/dial.h"
-#include "cmd/security_options.h"
+#include "program/security_options.h"
 
 #define TIMEOUT_US 5000000u
 #define RETRY_US 100000u

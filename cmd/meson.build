@@ -1,12 +1,8 @@
 cmd_sources = files(
   'commands.c',
-  'common.c',
   'dial.c',
   'maintenance.c',
   'moment.c',
-  'security_options.c',
-  'signals.c',
-  'stop_deadline.c',
   'admin/activity_print.c',
   'admin/activity_servers.c',
   'admin/admin.c',
@@ -48,14 +44,10 @@ cmd_sources = files(
   'bench/bench_raft.c',
   'bench/bench_stages.c',
   'bench/bench_timestamps.c',
-  'cli/command_tree.c',
   'cli/complete.c',
   'cli/completion.c',
-  'cli/confirm.c',
   'cli/help.c',
   'cli/manual.c',
-  'cli/output.c',
-  'cli/password.c',
   'cli/progress.c',
   'cli/suggest.c',
   'cli/terminal.c',
@@ -113,13 +105,10 @@ cmd_sources = files(
   'top/text.c',
   'top/top.c',
   'top/top_frame.c',
-) + console_sources + server_sources
+)
 subdir('backup')
 subdir('ledger')
 subdir('setup')
-
-cmd_sources += vcs_tag(input: 'version.c.in', output: 'version.c',
-  command: [find_program('version.sh').full_path(), meson.project_source_root()])
 
 # jemalloc replaces the allocator of the whole process, RocksDB and gRPC included; the sanitizers
 # and valgrind bring allocators of their own.
@@ -128,21 +117,11 @@ if get_option('jemalloc') and not sanitized
   malloc_dep = dependency('jemalloc')
 endif
 
-# `./dev libraries` marks what it builds.
-library_args = []
-foreach name, library : {'ROCKSDB': rocksdb_dep, 'GRPC': grpc_core_dep}
-  origin = library.get_variable('flotilla_build', default_value: 'of the system')
-  if name == 'ROCKSDB' and rocksdb_unsafe
-    origin += ', UNSAFE: it can lose rows'
-  endif
-  library_args += '-DFLOTILLA_@0@="@1@, @2@"'.format(name, library.version(), origin)
-endforeach
 cmd_deps = [base_dep, storage_dep, storage_rocksdb_dep, router_dep, placement_dep, rpc_dep, http_dep, bench_dep, library_dep]
-cmd_deps += [rpc_backup_dep, rpc_gateway_dep, etcd_json_dep, etcd_import_dep]
+cmd_deps += [rpc_backup_dep, rpc_gateway_dep, etcd_json_dep, etcd_import_dep, program_dep, console_dep, server_dep]
 cmd_deps += dependency('libedit').partial_dependency(link_args: true, links: true)
 cmd_lib = static_library('cmd', cmd_sources,
   implicit_include_directories: false,
-  c_args: library_args,
   include_directories: root_inc, dependencies: cmd_deps)
 cmd_dep = declare_dependency(link_with: cmd_lib, include_directories: root_inc, dependencies: cmd_deps)
 

@@ -3,10 +3,10 @@
 #include "base/assert.h"
 #include "base/numbers.h"
 #include "base/telemetry/process.h"
-#include "cmd/common.h"
 #include "console/contention.h"
 #include "placement/report/status_print.h"
 #include "placement/state/members.h"
+#include "program/common.h"
 #include "rpc/metrics.h"
 #include "rpc/security/viewer.h"
 

@@ -1,6 +1,5 @@
 subdir('web')
 
-# cmd/ links these into the program.
 console_sources = files(
   'cluster.c',
   'collector.c',
@@ -18,3 +17,8 @@ console_sources = files(
   'routers.c',
   'views.c',
 ) + web_source
+
+console_deps = [http_dep, program_dep]
+console_lib = static_library('console', console_sources,
+  implicit_include_directories: false, include_directories: root_inc, dependencies: console_deps)
+console_dep = declare_dependency(link_with: console_lib, dependencies: console_deps)

@@ -12,7 +12,7 @@
 #define FLOTILLA_CMD_DAEMON_H
 
 #include "base/resources/budget.h"
-#include "cmd/common.h"
+#include "program/common.h"
 #include "rpc/http/monitoring.h"
 #include "rpc/standard/services.h"
 #include "server/identity/security_past.h"

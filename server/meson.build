@@ -1,8 +1,6 @@
-# cmd/ links these into the program.
 server_sources = files(
   'advertise.c',
   'client_loops.c',
-  'cluster_age.c',
   'cluster_metrics.c',
   'cold_upgrade.c',
   'daemon.c',
@@ -24,3 +22,9 @@ server_sources = files(
   'identity/roster_file.c',
   'identity/security_past.c',
 )
+
+server_deps = [storage_rocksdb_dep, backup_dep, rpc_gateway_dep, etcd_json_dep, program_dep,
+               console_dep]
+server_lib = static_library('server', server_sources,
+  implicit_include_directories: false, include_directories: root_inc, dependencies: server_deps)
+server_dep = declare_dependency(link_with: server_lib, dependencies: server_deps)

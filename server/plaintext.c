@@ -1,8 +1,8 @@
 #include "base/log.h"
-#include "cmd/signals.h"
+#include "program/cluster_age.h"
+#include "program/signals.h"
 #include "rpc/metrics.h"
 #include "rpc/security/tls/loopback.h"
-#include "server/cluster_age.h"
 #include "server/startup.h"
 #include "server/systemd.h"
 

@@ -6,8 +6,8 @@
 
 #include "base/slice.h"
 #include "base/status.h"
-#include "cmd/security_options.h"
 #include "placement/state/backup.h"
+#include "program/security_options.h"
 #include "rpc/grpc/loop.h"
 #include "server/identity/member_identity.h"
 #include "server/identity/security_past.h"

@@ -5,7 +5,7 @@
 set -euo pipefail
 cd "${1:-$(dirname "$0")/..}"
 
-folders="base raft storage txn range router leases ledger placement rpc backup etcd clients bench console server cmd"
+folders="base raft storage txn range router leases ledger placement rpc backup etcd clients bench program console server cmd"
 # Libraries inside of a folder, with dependencies of their own.
 inner_folders="raft/host placement/plan backup/io etcd/kv etcd/lock etcd/server etcd/json etcd/import bench/etcd_client"
 
@@ -29,8 +29,9 @@ allowed_for() {
     etcd/server | etcd/json) echo etcd etcd/kv etcd/lock etcd/server rpc "$(allowed_for rpc)" ;;
     etcd/import) echo backup/io txn base ;;
     clients) echo rpc range router leases ledger placement txn base ;;
-    console) echo rpc "$(allowed_for rpc)" ;;
-    server) echo console clients backup etcd etcd/server etcd/json rpc "$(allowed_for rpc)" ;;
+    program) echo clients rpc "$(allowed_for rpc)" ;;
+    console) echo program rpc "$(allowed_for rpc)" ;;
+    server) echo console program clients backup etcd etcd/server etcd/json rpc "$(allowed_for rpc)" ;;
     bench* | cmd | tests) echo "$folders $inner_folders" ;;
     esac
 }
@@ -46,8 +47,6 @@ range_orchestrators="replica worker"
 declare -A orders=([router]="claims admission core coordinator once watching . interactive"
     [backup]=". archive agent restore standby feed io"
     [placement]="plan state oracle view service . report driver")
-# The servers are commands of the program, so they share what all commands do.
-command_frame='^cmd/(commands|common|security_options|signals|stop_deadline|cli/confirm)\.h$'
 SOURCES_PER_FOLDER_MAX=32
 
 # Libraries that belong to one folder: a pattern of the header and who may include it.
@@ -95,9 +94,7 @@ check_own() { # file folder included
     local owner
     owner_of "$3"
     local first=$owner
-    if [[ $2 =~ ^(console|server)$ && $3 =~ $command_frame ]]; then
-        return
-    elif [[ $3 != */* ]]; then
+    if [[ $3 != */* ]]; then
         # Files next to each other in tests/ may be named briefly; elsewhere paths start at the root.
         [[ $2 == tests || $2 == rpc* ]] || complain "$1" "\"$3\" must be named by its path from the root"
     elif contains "$folders $inner_folders tests" "$first"; then

@@ -103,7 +103,7 @@ command_run() {
     [[ $* != *--archive* ]] || alone=yes
     [[ $* != *--test* ]] || test=yes
     [[ -z $test || $(id -u) -eq 0 ]] || die "package: a clean root needs root; run sudo ./dev package $*"
-    version=$(cmd/version.sh .)
+    version=$(program/version.sh .)
     if [[ -n $alone ]]; then
         need "$packages_build $packages_archive ${test:+$packages_package_test}"
         build_production cmd/flotilla

@@ -5,7 +5,7 @@
 
 #include "base/memory.h"
 #include "base/numbers.h"
-#include "cmd/common.h"
+#include "program/common.h"
 #include "rpc/placement/console_service.h"
 
 #define ROUTERS_PER_PAGE 500U

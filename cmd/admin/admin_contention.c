@@ -10,7 +10,7 @@
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
 #include "cmd/commands.h"
-#include "cmd/common.h"
+#include "program/common.h"
 #include "rpc/node/blockers.h"
 #include "rpc/node/lock_wait_print.h"
 #include "rpc/placement/placement_client.h"

@@ -5,7 +5,7 @@
 #include "cmd/admin/admin_ask.h"
 #include "cmd/admin/print.h"
 #include "cmd/commands.h"
-#include "cmd/common.h"
+#include "program/common.h"
 #include "rpc/security/login/join_client.h"
 #include "rpc/security/login/join_token.h"
 

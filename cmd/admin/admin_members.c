@@ -11,7 +11,7 @@
 #include "cmd/admin/admin_ask.h"
 #include "cmd/admin/print.h"
 #include "cmd/commands.h"
-#include "cmd/common.h"
+#include "program/common.h"
 
 #define PAUSE_US 50000u
 

@@ -13,9 +13,9 @@
 #include "cmd/admin/print.h"
 #include "cmd/admin/way_out.h"
 #include "cmd/commands.h"
-#include "cmd/common.h"
 #include "placement/report/removal.h"
 #include "placement/state/settings.h"
+#include "program/common.h"
 
 #define LOOK_US 300000u
 /* Continues a line of progress. */

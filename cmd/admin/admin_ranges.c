@@ -11,8 +11,8 @@
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
 #include "cmd/commands.h"
-#include "cmd/common.h"
 #include "cmd/kv/kv.h"
+#include "program/common.h"
 
 struct ranges_options {
     struct common_options common;

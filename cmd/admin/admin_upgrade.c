@@ -6,8 +6,8 @@
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
 #include "cmd/commands.h"
-#include "cmd/common.h"
 #include "placement/report/upgrade.h"
+#include "program/common.h"
 
 #define RETRY_PAUSE_US 100000u
 

@@ -6,10 +6,10 @@
 #include "base/assert.h"
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
-#include "cmd/cli/password.h"
 #include "cmd/commands.h"
-#include "cmd/common.h"
 #include "cmd/kv/kv.h"
+#include "program/common.h"
+#include "program/password.h"
 #include "rpc/security/login/password.h"
 
 struct user_options {

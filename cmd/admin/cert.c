@@ -6,7 +6,7 @@
 #include "base/access/secret.h"
 #include "cmd/admin/print.h"
 #include "cmd/commands.h"
-#include "cmd/common.h"
+#include "program/common.h"
 #include "rpc/security/tls/authority.h"
 #include "rpc/security/tls/pem.h"
 

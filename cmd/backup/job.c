@@ -18,10 +18,10 @@
 #include "base/telemetry/log_output.h"
 #include "cmd/admin/admin.h"
 #include "cmd/backup/scratch.h"
-#include "cmd/cli/output.h"
 #include "cmd/dial.h"
-#include "cmd/signals.h"
-#include "cmd/stop_deadline.h"
+#include "program/output.h"
+#include "program/signals.h"
+#include "program/stop_deadline.h"
 
 #define STOP_US 20000000U /* after SIGINT */
 #define PATIENCE_US 30000000u

@@ -5,7 +5,7 @@
 #define FLOTILLA_CMD_BACKUP_JOB_H
 
 #include "backup/restore/restore.h"
-#include "cmd/common.h"
+#include "program/common.h"
 #include "rpc/router/router_runtime.h"
 
 /* The field `job` of a command's options. What the command's table lacks stays NULL. */

@@ -8,7 +8,7 @@
 #include "base/prng.h"
 #include "bench/limits.h"
 #include "cmd/commands.h"
-#include "cmd/signals.h"
+#include "program/signals.h"
 
 #define PROGRESS_INTERVAL_US 1000000u
 

@@ -7,7 +7,7 @@
 #include "bench/report.h"
 #include "bench/session.h"
 #include "bench/stages.h"
-#include "cmd/common.h"
+#include "program/common.h"
 #include "rpc/grpc/loop.h"
 
 struct load_options {

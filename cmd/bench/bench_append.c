@@ -6,9 +6,9 @@
 #include "base/memory.h"
 #include "bench/append.h"
 #include "cmd/commands.h"
-#include "cmd/common.h"
 #include "cmd/kv/kv.h"
-#include "cmd/signals.h"
+#include "program/common.h"
+#include "program/signals.h"
 #include "rpc/kv/kv_client.h"
 
 #define HISTORY_MAX 1000000u /* transactions: the run ends there */

@@ -9,9 +9,9 @@
 #include "base/memory.h"
 #include "clients/c/flotilla.h"
 #include "cmd/commands.h"
-#include "cmd/common.h"
 #include "cmd/kv/kv.h"
-#include "cmd/signals.h"
+#include "program/common.h"
+#include "program/signals.h"
 
 #define TIMEOUT_MS 30000u
 

@@ -8,8 +8,8 @@
 #include "bench/roof/roof.h"
 #include "cmd/bench/bench.h"
 #include "cmd/commands.h"
-#include "cmd/signals.h"
-#include "cmd/stop_deadline.h"
+#include "program/signals.h"
+#include "program/stop_deadline.h"
 
 struct limits_options {
     struct common_options common;

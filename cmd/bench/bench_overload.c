@@ -20,7 +20,7 @@
 #include "bench/session.h"
 #include "cmd/bench/bench.h"
 #include "cmd/commands.h"
-#include "cmd/signals.h"
+#include "program/signals.h"
 
 #define OVERLOAD_FACTOR 10u
 #define OVERLOAD_ROUNDS_MAX 32u

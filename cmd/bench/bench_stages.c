@@ -5,7 +5,7 @@
 #include "base/memory.h"
 #include "cmd/bench/bench.h"
 #include "cmd/commands.h"
-#include "cmd/signals.h"
+#include "program/signals.h"
 #include "range/limits.h"
 #include "rpc/placement/placement_client.h"
 #include "rpc/standard/services.h"

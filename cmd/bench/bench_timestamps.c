@@ -1,7 +1,7 @@
 /* `flotilla bench timestamps`: the speed of placement's timestamp oracle. */
 #include "cmd/admin/admin_ask.h"
 #include "cmd/commands.h"
-#include "cmd/common.h"
+#include "program/common.h"
 #include "rpc/placement/timestamp_probe.h"
 
 struct timestamps_options {

@@ -6,7 +6,7 @@
 
 #include "cmd/cli/cli.h"
 #include "cmd/commands.h"
-#include "cmd/common.h"
+#include "program/common.h"
 
 static const char bash_script[] =
     "# Completion of flotilla for bash.\n"

@@ -1,6 +1,6 @@
 #include "cmd/cli/cli.h"
 #include "cmd/cli/terminal.h"
-#include "cmd/common.h"
+#include "program/common.h"
 
 #define OPTION_HELP_COLUMN 30u
 #define COMMAND_HELP_COLUMN 20u

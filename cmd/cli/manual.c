@@ -7,7 +7,7 @@
 
 #include "cmd/cli/cli.h"
 #include "cmd/commands.h"
-#include "cmd/common.h"
+#include "program/common.h"
 
 struct manual {
     const char *directory;

@@ -11,10 +11,10 @@
 #include "base/numbers.h"
 #include "base/prng.h"
 #include "clients/c/retry.h"
-#include "cmd/cli/password.h"
 #include "cmd/cli/progress.h"
 #include "etcd/import/source.h"
 #include "leases/leases.h"
+#include "program/password.h"
 #include "rpc/router/router_runtime.h"
 
 #define BATCH_KEYS 256U /* with a lease, each brings a reserved key */

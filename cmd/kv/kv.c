@@ -12,11 +12,11 @@
 
 #include "base/clock.h"
 #include "clients/c/retry.h"
-#include "cmd/cli/output.h"
 #include "cmd/commands.h"
 #include "cmd/moment.h"
-#include "cmd/signals.h"
 #include "leases/ending.h"
+#include "program/output.h"
+#include "program/signals.h"
 
 #define PROBE_US 1000000u
 #define SIGNAL_LOOK_US 1000u

@@ -7,7 +7,7 @@
 #ifndef FLOTILLA_CMD_KV_H
 #define FLOTILLA_CMD_KV_H
 
-#include "cmd/common.h"
+#include "program/common.h"
 #include "router/router.h"
 
 struct kv_options {

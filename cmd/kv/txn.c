@@ -8,13 +8,13 @@
 
 #include "base/config/config_text.h"
 #include "clients/c/flotilla.h"
-#include "cmd/cli/output.h"
 #include "cmd/commands.h"
 #include "cmd/kv/kv.h"
 #include "cmd/kv/write_parts.h"
 #include "cmd/rows/line_reader.h"
-#include "cmd/signals.h"
-#include "cmd/stop_deadline.h"
+#include "program/output.h"
+#include "program/signals.h"
+#include "program/stop_deadline.h"
 
 #define GO_ON (-1) /* instead of an exit code */
 #define SAVEPOINTS_MAX 100u

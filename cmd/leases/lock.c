@@ -11,8 +11,8 @@
 #include "base/numbers.h"
 #include "base/printable.h"
 #include "cmd/leases/holder.h"
-#include "cmd/signals.h"
-#include "cmd/stop_deadline.h"
+#include "program/signals.h"
+#include "program/stop_deadline.h"
 
 #define EXIT_NOT_RUN 127
 #define GRACE_US 1000000U

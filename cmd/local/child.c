@@ -11,7 +11,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "cmd/signals.h"
+#include "program/signals.h"
 
 #define ARGUMENTS_MAX 64u
 #define WAIT_POLL_MS 5u

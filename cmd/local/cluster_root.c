@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cmd/common.h"
+#include "program/common.h"
 
 static void set_path(struct cluster_root *root, const char *path) {
     buf_assign(&root->path, slice_from_text(path));

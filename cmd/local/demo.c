@@ -27,7 +27,7 @@
 #include "cmd/commands.h"
 #include "cmd/local/cluster_root.h"
 #include "cmd/local/demo_cluster.h"
-#include "cmd/signals.h"
+#include "program/signals.h"
 #include "rpc/placement/placement_client.h"
 
 #define MAP_POLL_US 200000u /* between looks at the range map */

@@ -1,7 +1,7 @@
 #include <stdio.h>
 
-#include "cmd/common.h"
 #include "cmd/local/demo_cluster.h"
+#include "program/common.h"
 #include "rpc/security/tls/authority.h"
 #include "rpc/security/tls/pem.h"
 

@@ -14,8 +14,8 @@
 #include "base/assert.h"
 #include "base/numbers.h"
 #include "base/prng.h"
-#include "cmd/security_options.h"
-#include "cmd/signals.h"
+#include "program/security_options.h"
+#include "program/signals.h"
 
 #define READY_TIMEOUT_MS 30000u
 #define READY_POLL_MS 10u

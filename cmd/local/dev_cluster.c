@@ -13,10 +13,10 @@
 
 #include "base/memory.h"
 #include "cmd/commands.h"
-#include "cmd/common.h"
 #include "cmd/local/cluster_root.h"
 #include "cmd/local/demo_cluster.h"
-#include "cmd/signals.h"
+#include "program/common.h"
+#include "program/signals.h"
 #include "rpc/kv/kv_client.h"
 #include "rpc/placement/placement_client.h"
 

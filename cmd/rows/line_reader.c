@@ -45,13 +45,6 @@ static size_t find_end(struct line_reader *reader) {
     return pending->data[at + 1] == '\n' ? 2 : 1;
 }
 
-struct slice line_without_mark(struct slice line) {
-    const struct slice mark = SLICE_LITERAL("\xef\xbb\xbf");
-    while (slice_has_prefix(line, mark))
-        line = slice_make(line.data + mark.len, line.len - mark.len);
-    return line;
-}
-
 bool line_is_utf16(struct slice line) {
     return slice_has_prefix(line, SLICE_LITERAL("\xff\xfe")) ||
            slice_has_prefix(line, SLICE_LITERAL("\xfe\xff"));

@@ -6,6 +6,7 @@
 
 #include "base/slice.h"
 #include "base/status.h"
+#include "program/byte_order_mark.h"
 
 struct line_reader {
     /* Set by the owner; the rest begins as zeros. */
@@ -32,7 +33,6 @@ enum status line_reader_next(struct line_reader *reader, struct buf *error,
 struct slice line_reader_ahead(const struct line_reader *reader);
 void line_reader_done(struct line_reader *reader);
 
-struct slice line_without_mark(struct slice line); /* without a leading byte order mark */
-bool line_is_utf16(struct slice line);             /* by its byte order mark */
+bool line_is_utf16(struct slice line); /* by its byte order mark */
 
 #endif

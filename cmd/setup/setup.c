@@ -12,7 +12,7 @@
 
 #include "backup/io/url.h"
 #include "base/address.h"
-#include "cmd/common.h"
+#include "program/common.h"
 #include "rpc/security/tls/loopback.h"
 #include "rpc/security/tls/pem.h"
 #include "server/startup.h"

@@ -13,10 +13,10 @@
 #include "base/assert.h"
 #include "cmd/admin/admin.h"
 #include "cmd/commands.h"
-#include "cmd/common.h"
 #include "cmd/rows/line_reader.h"
 #include "cmd/shell/shell.h"
-#include "cmd/signals.h"
+#include "program/common.h"
+#include "program/signals.h"
 
 #define PROMPT "flotilla> "
 #define SCRIPT_LINE_BYTES_MAX (1024u * 1024u)

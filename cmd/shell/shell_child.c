@@ -10,9 +10,9 @@
 #include "base/config/config_names.h"
 #include "base/containers/arena.h"
 #include "cmd/cli/cli.h"
-#include "cmd/common.h"
 #include "cmd/shell/shell.h"
-#include "cmd/signals.h"
+#include "program/common.h"
+#include "program/signals.h"
 
 #define EXIT_CODE_OF_SIGNAL 128
 #define EXIT_CODE_NOT_STARTED 127

@@ -1,8 +1,8 @@
 #include "base/memory.h"
 #include "clients/c/retry.h"
 #include "cmd/cli/cli.h"
-#include "cmd/security_options.h"
 #include "cmd/shell/shell.h"
+#include "program/security_options.h"
 
 struct candidates {
     struct shell_completion *completion;

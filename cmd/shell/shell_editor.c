@@ -7,9 +7,9 @@
 #include <unistd.h>
 
 #include "base/assert.h"
-#include "cmd/common.h"
 #include "cmd/shell/shell.h"
-#include "cmd/signals.h"
+#include "program/common.h"
+#include "program/signals.h"
 
 /* libedit's callbacks have no context. */
 static struct {

@@ -10,10 +10,10 @@
 #include "cmd/admin/admin.h"
 #include "cmd/cli/terminal.h"
 #include "cmd/commands.h"
-#include "cmd/common.h"
 #include "cmd/dial.h"
-#include "cmd/signals.h"
 #include "cmd/top/top.h"
+#include "program/common.h"
+#include "program/signals.h"
 #include "rpc/placement/console_service.h"
 
 #define KEY_POLL_US 50000u

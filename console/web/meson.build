@@ -1,4 +1,4 @@
-# The console's pages, as a C file for cmd/ (console/files.h).
+# The console's pages, as a C file (console/files.h).
 web_source = custom_target('web_files',
   input: files(
     'index.html', 'style.css', 'icon.svg',

@@ -10,8 +10,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cmd/cli/confirm.h"
-#include "cmd/common.h"
+#include "program/common.h"
+#include "program/confirm.h"
 #include "server/identity/member_identity.h"
 #include "server/identity/node_identity.h"
 #include "server/identity/node_predecessor.h"

@@ -4,8 +4,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cmd/common.h"
 #include "cmd/kv/kv.h"
+#include "program/common.h"
 
 static void text_of(struct buf *buf) {
     buf_append_byte(buf, 0);

@@ -8,7 +8,7 @@ import unittest
 
 CHECK = pathlib.Path(__file__).resolve().parents[1] / "layering.sh"
 TOP = ("base raft storage txn range router leases ledger placement rpc backup etcd clients "
-       "bench console server cmd tests").split()
+       "bench program console server cmd tests").split()
 
 
 def check(files):
@@ -43,6 +43,11 @@ class Layering(unittest.TestCase):
                 ("placement/state/a.c", "placement/view/view.h", False),
                 ("rpc/a.c", "backup/objects.h", False),
                 ("etcd/kv/a.c", "rpc/grpc/loop.h", False),
+                ("server/a.c", "program/signals.h", True),
+                ("server/a.c", "cmd/commands.h", False),
+                ("console/a.c", "cmd/commands.h", False),
+                ("program/a.c", "cmd/commands.h", False),
+                ("program/a.c", "server/daemon.h", False),
                 ("txn/a.c", "range/store.h", False)):
             with self.subTest(name=name, included=included):
                 done = check({name: included})

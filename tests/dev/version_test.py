@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The version that cmd/version.sh gives a checkout and an archive, tried in a repository of its own."""
+"""The version that program/version.sh gives a checkout and an archive, tried in a repository of its own."""
 
 import os
 import pathlib
@@ -27,7 +27,7 @@ class Version(unittest.TestCase):
                               stdout=subprocess.PIPE, text=True).stdout.strip()
 
     def after(self, command, directory="."):
-        return self.shell(f"{command} && {ROOT}/cmd/version.sh {directory}")
+        return self.shell(f"{command} && {ROOT}/program/version.sh {directory}")
 
     def of_archive(self):
         """It is unpacked inside a checkout that has moved on, whose version it must not take."""

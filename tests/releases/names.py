@@ -6,7 +6,7 @@ import re
 import catalog
 
 FOLDERS = ("backup", "base", "bench", "clients", "cmd", "console", "etcd", "leases", "ledger",
-           "placement", "raft", "range", "router", "rpc", "server", "storage", "txn")
+           "placement", "program", "raft", "range", "router", "rpc", "server", "storage", "txn")
 METRIC = re.compile(r"\bX\((\w+), (COUNTER|GAUGE|HISTOGRAM),\s*(?:\\\s*)?\"([^\"]*)\"")
 FIELD = re.compile(r'add_\w+\([^,;"]+,\s*"(\w+)"|\\"(\w+)\\":')
 

@@ -11,7 +11,7 @@
 #include "base/numbers.h"
 #include "cmd/admin/admin_ask.h"
 #include "cmd/admin/erase/erase.h"
-#include "cmd/common.h"
+#include "program/common.h"
 
 struct place {
     const char *kind, *text;

@@ -2,8 +2,8 @@
  * directory, or with a new one, learns that it may speak plaintext beyond loopback unasked.
  *
  * Threads: the main thread, before the process has a loop. The question travels in plaintext. */
-#ifndef FLOTILLA_CMD_CLUSTER_AGE_H
-#define FLOTILLA_CMD_CLUSTER_AGE_H
+#ifndef FLOTILLA_PROGRAM_CLUSTER_AGE_H
+#define FLOTILLA_PROGRAM_CLUSTER_AGE_H
 
 #include "base/slice.h"
 #include "base/status.h"

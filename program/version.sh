@@ -1,7 +1,7 @@
 #!/bin/sh
 # Prints the version of a source tree. The same commit and tags give the same text on any machine.
 #
-#     cmd/version.sh ROOT
+#     program/version.sh ROOT
 #
 #   1.2.3                    at the tag v1.2.3
 #   1.2.3+5.g0123456789ab    five commits behind it

@@ -1,7 +1,7 @@
 /* Output that may hold a user's or a server's bytes. A terminal gets them as base/printable.h
  * escapes them. A pipe or a file gets data unchanged. */
-#ifndef FLOTILLA_CMD_CLI_OUTPUT_H
-#define FLOTILLA_CMD_CLI_OUTPUT_H
+#ifndef FLOTILLA_PROGRAM_OUTPUT_H
+#define FLOTILLA_PROGRAM_OUTPUT_H
 
 #include "base/log.h"
 #include "base/slice.h"

@@ -1,4 +1,4 @@
-#include "cmd/signals.h"
+#include "program/signals.h"
 
 #include <pthread.h>
 #include <signal.h>
@@ -9,7 +9,7 @@
 #include "base/containers/list.h"
 #include "base/memory.h"
 #include "base/telemetry/process.h"
-#include "cmd/stop_deadline.h"
+#include "program/stop_deadline.h"
 
 /* Ends the waiting thread; never sent from outside. */
 #define SIGNAL_END SIGUSR1

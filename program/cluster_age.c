@@ -1,8 +1,8 @@
 /* Every server of every release tells it in its metrics. */
-#include "server/cluster_age.h"
+#include "program/cluster_age.h"
 
 #include "base/memory.h"
-#include "cmd/signals.h"
+#include "program/signals.h"
 #include "rpc/metrics.h"
 #include "rpc/standard/services.h"
 

@@ -1,6 +1,6 @@
 /* What cannot be undone is asked about first, unless the command was given --yes. */
-#ifndef FLOTILLA_CMD_CLI_CONFIRM_H
-#define FLOTILLA_CMD_CLI_CONFIRM_H
+#ifndef FLOTILLA_PROGRAM_CONFIRM_H
+#define FLOTILLA_PROGRAM_CONFIRM_H
 
 #include "base/config/config.h"
 

@@ -1,4 +1,4 @@
-#include "cmd/common.h"
+#include "program/common.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -16,8 +16,8 @@
 #include "base/assert.h"
 #include "base/config/config_names.h"
 #include "base/resources/whole_file.h"
-#include "cmd/cli/cli.h"
-#include "cmd/cli/output.h"
+#include "program/command_tree.h"
+#include "program/output.h"
 #include "rpc/placement/start/list_check.h"
 
 #define NESTING_LOOKED_AT 2u

@@ -1,6 +1,6 @@
 /* Reading a password. It is never an option or an environment variable: others can read those. */
-#ifndef FLOTILLA_CMD_PASSWORD_H
-#define FLOTILLA_CMD_PASSWORD_H
+#ifndef FLOTILLA_PROGRAM_PASSWORD_H
+#define FLOTILLA_PROGRAM_PASSWORD_H
 
 #include "base/access/secret.h"
 

@@ -6,8 +6,8 @@
  * to repeat it (signals.h).
  *
  * Threads: any. Without stop_deadline_start the others have no effect. */
-#ifndef FLOTILLA_CMD_STOP_DEADLINE_H
-#define FLOTILLA_CMD_STOP_DEADLINE_H
+#ifndef FLOTILLA_PROGRAM_STOP_DEADLINE_H
+#define FLOTILLA_PROGRAM_STOP_DEADLINE_H
 
 #include <stdbool.h>
 

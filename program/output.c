@@ -1,4 +1,4 @@
-#include "cmd/cli/output.h"
+#include "program/output.h"
 
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,5 +1,6 @@
+#include "program/command_tree.h"
+
 #include "base/assert.h"
-#include "cmd/cli/cli.h"
 
 static const struct command *find_in(const struct command *const *list, const char *name) {
     for (; list && *list; list++)

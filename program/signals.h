@@ -2,8 +2,8 @@
  *
  * The signals are blocked in every thread and taken by one that waits for them: a handler could do
  * next to nothing safely. */
-#ifndef FLOTILLA_CMD_SIGNALS_H
-#define FLOTILLA_CMD_SIGNALS_H
+#ifndef FLOTILLA_PROGRAM_SIGNALS_H
+#define FLOTILLA_PROGRAM_SIGNALS_H
 
 #include <stdbool.h>
 #include <stdint.h>

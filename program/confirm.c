@@ -1,4 +1,4 @@
-#include "cmd/cli/confirm.h"
+#include "program/confirm.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "base/printable.h"
-#include "cmd/common.h"
+#include "program/common.h"
 
 bool confirm(const char *command, bool yes, const char *format, ...) {
     char sentence[768], answer[16];

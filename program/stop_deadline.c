@@ -1,4 +1,4 @@
-#include "cmd/stop_deadline.h"
+#include "program/stop_deadline.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,16 +1,16 @@
-#include "cmd/security_options.h"
+#include "program/security_options.h"
 
 #include <stdio.h>
 
 #include "base/access/caller.h"
 #include "base/assert.h"
 #include "clients/c/flotilla.h"
-#include "cmd/cli/output.h"
-#include "cmd/cli/password.h"
+#include "program/cluster_age.h"
+#include "program/output.h"
+#include "program/password.h"
 #include "rpc/grpc/client_name.h"
 #include "rpc/security/login/login.h"
 #include "rpc/security/tls/loopback.h"
-#include "server/cluster_age.h"
 
 /* How long a client waits to hear whether a cluster beyond loopback is from before TLS. */
 #define AGE_PATIENCE_US 3000000u

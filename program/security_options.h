@@ -2,8 +2,8 @@
  * applies a client's. They hold for the whole process, like the log level.
  *
  * Threads: apply and use while there is one; the others from any. */
-#ifndef FLOTILLA_CMD_SECURITY_OPTIONS_H
-#define FLOTILLA_CMD_SECURITY_OPTIONS_H
+#ifndef FLOTILLA_PROGRAM_SECURITY_OPTIONS_H
+#define FLOTILLA_PROGRAM_SECURITY_OPTIONS_H
 
 #include "base/config/config.h"
 #include "rpc/security/tls/tls.h"

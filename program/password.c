@@ -1,10 +1,10 @@
-#include "cmd/cli/password.h"
+#include "program/password.h"
 
 #include <fcntl.h>
 #include <openssl/evp.h>
 #include <unistd.h>
 
-#include "cmd/rows/line_reader.h"
+#include "program/byte_order_mark.h"
 #include "rpc/security/login/password.h"
 
 /* Without one, OpenSSL would take what is meant for the command from standard input. */

@@ -1,13 +1,13 @@
 /* What every command does alike: options for the log, loading the configuration, telling the
  * operator what is wrong, and the ready file. */
-#ifndef FLOTILLA_CMD_COMMON_H
-#define FLOTILLA_CMD_COMMON_H
+#ifndef FLOTILLA_PROGRAM_COMMON_H
+#define FLOTILLA_PROGRAM_COMMON_H
 
 #include "base/config/config.h"
 #include "base/json.h"
 #include "base/log.h"
-#include "cmd/commands.h"
-#include "cmd/security_options.h"
+#include "program/command.h"
+#include "program/security_options.h"
 
 /* First member of every command's configuration struct that uses COMMON_OPTIONS. */
 struct common_options {
@@ -88,7 +88,7 @@ bool common_is_data_directory(const char *path); /* a process of ours keeps its 
 /* One line on standard output; frees the object. */
 void common_print_json_take(cJSON *object);
 
-const char *common_version(void); /* from the tag: cmd/version.sh */
+const char *common_version(void); /* from the tag: program/version.sh */
 /* A line for each library that matters: its version, and whether it is the system's or what
  * `./dev libraries` has built. */
 const char *common_libraries(void);
