@@ -41,7 +41,9 @@ Test(bench_roof, meter_counts_units) {
     histogram_record(&meter.latencies, 9);
     meter.start_us = roof_now_us() - 1000000;
     roof_meter_end(&meter, &name, &list);
-    cr_assert_float_eq(list.figures[1].per_s, 64, 2);
+    double elapsed_s_max = (double)(roof_now_us() + 1 - meter.start_us) / 1e6;
+    cr_assert_leq(list.figures[1].per_s, 64);
+    cr_assert_geq(list.figures[1].per_s, 64 / elapsed_s_max);
     cr_assert_eq(list.figures[1].p50_us, 9);
     cr_assert_lt(list.figures[1].peer_cpu_us, 0);
 }

@@ -5,6 +5,8 @@ import sys
 import grpc
 from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
 
+PATIENCE_S = 30  # only ends a call that hangs
+
 channel = grpc.insecure_channel(sys.argv[1])
 raw = {"request_serializer": lambda m: m, "response_deserializer": lambda m: m}
 
@@ -22,7 +24,7 @@ def expect(condition, what):
 # Bootstrap: the reflection service's own descriptor, asked for with hand-made bytes.
 PATH = "/grpc.reflection.{}.ServerReflection/ServerReflectionInfo"
 first = channel.stream_stream(PATH.format("v1alpha"), **raw)
-(answer,) = first(iter([field(4, b"grpc.reflection.v1alpha.ServerReflection")]), timeout=5)
+(answer,) = first(iter([field(4, b"grpc.reflection.v1alpha.ServerReflection")]), timeout=PATIENCE_S)
 pool = descriptor_pool.DescriptorPool()
 
 
@@ -83,7 +85,7 @@ for version in ("v1alpha", "v1"):
         Request(all_extension_numbers_of_type="flotilla.v1.Frame"),
         Request(),
     ]
-    answers = list(ask(iter(questions), timeout=5))
+    answers = list(ask(iter(questions), timeout=PATIENCE_S))
     expect(len(answers) == len(questions), f"{version}: {len(answers)} answers")
     for question, reply in zip(questions, answers):
         expect(reply.original_request == question, f"{version}: the question is not echoed")
@@ -105,17 +107,17 @@ Health = message("grpc.health.v1.HealthCheckResponse")
 codec = {"request_serializer": Check.SerializeToString,
          "response_deserializer": Health.FromString}
 check = channel.unary_unary("/grpc.health.v1.Health/Check", **codec)
-expect(check(Check(), timeout=5).status == 1, "the server is not SERVING")
-expect(check(Check(service="test.Echo"), timeout=5).status == 1, "test.Echo is not SERVING")
+expect(check(Check(), timeout=PATIENCE_S).status == 1, "the server is not SERVING")
+expect(check(Check(service="test.Echo"), timeout=PATIENCE_S).status == 1, "test.Echo is not SERVING")
 try:
-    check(Check(service="nobody"), timeout=5)
+    check(Check(service="nobody"), timeout=PATIENCE_S)
     sys.exit("foreign_client.py: an unknown service was found")
 except grpc.RpcError as error:
     expect(error.code() == grpc.StatusCode.NOT_FOUND, f"unknown service: {error}")
     expect("nobody" in error.details(), f"unknown service: {error.details()}")
 
 watch = channel.unary_stream("/grpc.health.v1.Health/Watch", **codec)
-call = watch(Check(service="nobody"), timeout=5)
+call = watch(Check(service="nobody"), timeout=PATIENCE_S)
 expect(next(iter(call)).status == 3, "a watched unknown service is not SERVICE_UNKNOWN")
 call.cancel()
 
@@ -124,16 +126,16 @@ echo = channel.unary_unary("/test.Echo/Unary", **raw)
 payload = b"flotilla" * 700_000
 client = grpc.insecure_channel(sys.argv[1], options=[("grpc.max_receive_message_length", -1)])
 large = client.unary_unary("/test.Echo/Unary", **raw)
-expect(large(payload, timeout=10) == payload, "5.6 MB did not come back")
-expect(large(payload, timeout=10, compression=grpc.Compression.Gzip) == payload, "gzip")
+expect(large(payload, timeout=PATIENCE_S) == payload, "5.6 MB did not come back")
+expect(large(payload, timeout=PATIENCE_S, compression=grpc.Compression.Gzip) == payload, "gzip")
 try:
-    large(b"x" * (16 * 1024 * 1024 + 1), timeout=10)
+    large(b"x" * (16 * 1024 * 1024 + 1), timeout=PATIENCE_S)
     sys.exit("foreign_client.py: more than 16 MiB were taken")
 except grpc.RpcError as error:
     expect(error.code() == grpc.StatusCode.RESOURCE_EXHAUSTED, f"oversized: {error}")
     expect("16777216" in error.details(), f"oversized: {error.details()}")
 try:
-    channel.unary_unary("/flotilla.v1.Nothing/Here", **raw)(b"", timeout=5)
+    channel.unary_unary("/flotilla.v1.Nothing/Here", **raw)(b"", timeout=PATIENCE_S)
     sys.exit("foreign_client.py: a missing method answered")
 except grpc.RpcError as error:
     expect(error.code() == grpc.StatusCode.UNIMPLEMENTED, f"missing method: {error}")

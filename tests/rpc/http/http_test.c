@@ -3,6 +3,7 @@
 
 #include <arpa/inet.h>
 #include <criterion/criterion.h>
+#include <stdio.h>
 #include <unistd.h>
 
 #define PATIENCE_US 30000000u
@@ -50,9 +51,11 @@ static int request_and_hold(const char *text) {
 
 static void expect_answer(int fd, const char *wanted) {
     char answer[4096] = {0};
-    cr_assert_gt(recv(fd, answer, sizeof(answer) - 1, MSG_WAITALL), 0);
+    FILE *connection = fdopen(fd, "r"); /* a pause would cut a recv with MSG_WAITALL short */
+    cr_assert_not_null(connection);
+    cr_assert_gt(fread(answer, 1, sizeof(answer) - 1, connection), 0);
     cr_expect(strstr(answer, wanted), "%s", answer);
-    cr_assert_eq(close(fd), 0);
+    cr_assert_eq(fclose(connection), 0);
 }
 
 Test(http, parameters_are_decoded_and_the_answer_may_come_later) {
