@@ -9,7 +9,7 @@ if criterion_dep.found()
   # The client of etcd's API, over a stand-in for a member.
   test('rpc_etcd', executable('test_rpc_etcd', ['etcd_client/etcd_fake.c', 'etcd_client/etcd_test.c', etcd_generated[1]],
                               include_directories: rpc_proto_inc, implicit_include_directories: false,
-                              dependencies: [criterion_dep, rpc_etcd_dep]), kwargs: realtime)
+                              dependencies: [criterion_dep, unpaused_clock_dep, rpc_etcd_dep]), kwargs: realtime)
 endif
 
 # The benchmarks that are scripts, which no sanitizer looks into.

@@ -1,28 +1,34 @@
 # Real connections have time-outs: ./dev test runs this suite ahead of tests that only compute.
 realtime = {'suite': 'realtime', 'timeout': 300}
+# Their time stands still while they are paused (harness/unpaused_clock.h).
+unpaused_clock_dep = declare_dependency(
+  link_whole: static_library('unpaused_clock', 'harness/unpaused_clock.c',
+    dependencies: [base_dep, grpc_core_dep.partial_dependency(compile_args: true, includes: true)],
+    build_by_default: false))
 test_sources = files('grpc/abuse_test.c', 'replaced_functions/accept4_test.c', 'grpc/admission_test.c', 'grpc/branch_test.c', 'grpc/cork_test.c', 'harness/echo.c', 'harness/certified.c', 'harness/echo_server.c', 'link/handshake_test.c', 'link/link_test.c', 'router/local_session_test.c', 'router/scan_holds_test.c', 'grpc/loop_test.c',
                      'harness/slow_port.c', 'standard/standard_test.c', 'grpc/stream_test.c', 'grpc/unary_test.c', 'replaced_functions/recvmsg_test.c')
+test_sources += files('harness/unpaused_clock_test.c')
 # A peer that tests can kill; it lies next to the test program.
 rpc_echo_child = executable('rpc_echo_child', files('harness/echo_child.c', 'harness/certified.c', 'harness/echo_server.c'),
                             dependencies: [rpc_dep])
-test_rpc = executable('test_rpc', test_sources, dependencies: [criterion_dep, rpc_dep],
+test_rpc = executable('test_rpc', test_sources, dependencies: [criterion_dep, unpaused_clock_dep, rpc_dep],
   c_args: '-DFOREIGN_CLIENT="@0@"'.format(meson.current_source_dir() / 'harness/foreign_client.py'))
 test('rpc', test_rpc, depends: rpc_echo_child, kwargs: realtime)
 executable('rpc_speed', files('harness/certified.c', 'harness/echo_server.c', 'grpc/rpc_speed.c'), dependencies: [rpc_dep])
 # The transports of nodes and routers, over stand-ins that take the place of range/.
 test_rpc_node = executable('test_rpc_node', files('harness/echo.c', 'harness/certified.c', 'harness/echo_server.c', 'harness/fake_range.c', 'harness/fake_router.c', 'node/node_test.c', 'node/blockers_test.c', 'harness/nodes.c', 'router/relay_test.c', 'harness/slow_port.c'),
-  dependencies: [criterion_dep, rpc_dep])
+  dependencies: [criterion_dep, unpaused_clock_dep, rpc_dep])
 # The router of production behind a relay, over the same stand-ins for stores.
 test_rpc_relay = executable('test_rpc_relay', files('harness/echo.c', 'harness/certified.c', 'harness/echo_server.c', 'harness/fake_range.c', 'harness/nodes.c', 'router/relay_router_test.c'),
-  dependencies: [criterion_dep, rpc_dep])
+  dependencies: [criterion_dep, unpaused_clock_dep, rpc_dep])
 # Placement's service and client, over a stand-in for the node's store.
 test_rpc_placement = executable('test_rpc_placement', ['harness/certified.c', 'harness/fake_store.c', 'placement/placement_roster_test.c', 'placement/placement_test.c', 'placement/scripted_placement_test.c', rpc_proto_headers],
   include_directories: rpc_proto_inc, implicit_include_directories: false,
-  dependencies: [criterion_dep, rpc_dep])
+  dependencies: [criterion_dep, unpaused_clock_dep, rpc_dep])
 # The public service and its client, over a real router in a make-believe cluster.
 test_rpc_kv = executable('test_rpc_kv', ['harness/certified.c', 'kv/claim_messages_test.c', 'kv/hint_map_test.c', 'kv/intake_test.c', 'kv/kv_test.c', 'kv/raw_messages_test.c', 'kv/reasons_test.c', 'kv/served.c', 'kv/shared_router_test.c', 'grpc/message_test.c', 'harness/slow_port.c', '../range/harness/router_fake.c', rpc_proto_headers],
   include_directories: rpc_proto_inc, implicit_include_directories: false,
-  dependencies: [criterion_dep, rpc_dep])
+  dependencies: [criterion_dep, unpaused_clock_dep, rpc_dep])
 # Certificates and their authority, without a network.
 test('rpc_pki', executable('test_rpc_pki', 'security/certificate_test.c', dependencies: [criterion_dep, rpc_dep]))
 # Telling gRPC from HTTP, without a network.
@@ -45,11 +51,11 @@ foreach name, program : {'rpc_node': test_rpc_node, 'rpc_relay': test_rpc_relay,
 endforeach
 # TLS itself: handshakes and reloads.
 test('rpc_tls', executable('test_rpc_tls', files('harness/echo.c', 'security/tls_test.c'),
-                           dependencies: [criterion_dep, rpc_dep]), kwargs: realtime)
+                           dependencies: [criterion_dep, unpaused_clock_dep, rpc_dep]), kwargs: realtime)
 # Pipes, watches and logins over lists of scripted servers.
 test('rpc_failover', executable('test_rpc_failover', ['harness/certified.c', 'harness/echo.c', 'link/failover_round_test.c', 'link/failover_test.c', 'link/isolation_test.c', 'harness/slow_port.c', rpc_proto_headers],
                                 include_directories: rpc_proto_inc, implicit_include_directories: false,
-                                dependencies: [criterion_dep, library_dep]), kwargs: realtime)
+                                dependencies: [criterion_dep, unpaused_clock_dep, library_dep]), kwargs: realtime)
 # The HTTP server and its handlers.
 test('rpc_http', executable('test_rpc_http', 'http/http_test.c', dependencies: [criterion_dep, http_dep]), kwargs: realtime)
 # A method compiles with a role, and in no way without one.

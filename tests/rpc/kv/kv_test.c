@@ -19,9 +19,6 @@
 #include "tests/rpc/kv/served.h"
 #include "tests/seeds.h"
 
-/* What a pause counts at most, where a test needs a short time not to be over. */
-#define GAP_US_MAX 10000U
-
 TestSuite(rpc_kv, .init = set_up, .fini = tear_down, .timeout = 60);
 
 /* ---- both faces ---- */
@@ -119,12 +116,15 @@ static void check_errors(void) {
     fake.busy_left = 0;
 
     fake_range_of(&fake, slice_from_text("a"))->leader = 0;
+    /* The router answers a unary call only 10 ms before this deadline. */
+    unpaused_clock_limit_gaps(200);
     struct slice key = slice_from_text("a");
     struct router_request get = {.op = ROUTER_GET,
                                  .key_count = 1,
                                  .keys = &key,
                                  .deadline_us = rpc_loop_now_us(loop) + 200000};
     ask(&get, &waiting);
+    unpaused_clock_limit_gaps(UNPAUSED_CLOCK_GAP_US);
     cr_assert_eq(waiting.answer.code, ROUTER_UNAVAILABLE, "%s", waiting.answer.text);
     cr_assert(strstr(waiting.answer.text, "no leader elected"), "%s", waiting.answer.text);
 }
@@ -260,7 +260,6 @@ Test(rpc_kv, a_frozen_router_does_not_hang_its_clients) {
     struct txn_op op = put_op("a", "1");
     struct txn_command command = {.op_count = 1, .ops = &op};
     struct slice key = slice_from_text("a");
-    unpaused_clock_limit_gaps(GAP_US_MAX);
     uint64_t began_us = rpc_loop_now_us(loop);
     struct router_request put = {
         .op = ROUTER_WRITE, .command = &command, .deadline_us = began_us + 100000};
@@ -396,7 +395,6 @@ Test(rpc_kv, a_connection_that_carries_nothing_refuses_at_once) {
         put.deadline_us = rpc_loop_now_us(loop) + 60000000;
         submit(&put, &piled[i]);
     }
-    unpaused_clock_limit_gaps(GAP_US_MAX);
     uint64_t moved_us = rpc_loop_now_us(loop);
     while (rpc_loop_now_us(loop) - moved_us < 2 * PACE_STALL_US) {
         uint64_t queued = client->pace.queued;
@@ -411,7 +409,6 @@ Test(rpc_kv, a_connection_that_carries_nothing_refuses_at_once) {
         cr_assert_gt(late.answer.retry_after_us, 0);
         cr_assert(strstr(late.answer.text, "changed nothing"), "%s", late.answer.text);
     }
-    unpaused_clock_limit_gaps(0);
     put.deadline_us = rpc_loop_now_us(loop) + 60000000;
     submit(&put, &patient);
     cr_assert(!patient.done);
@@ -451,7 +448,6 @@ Test(rpc_kv, no_router_is_unavailable_and_nothing_changed) {
     struct waiting write;
     (void)snprintf(address, sizeof(address), "127.0.0.1:1");
     connect_client(false);
-    unpaused_clock_limit_gaps(GAP_US_MAX);
     struct txn_op op = put_op("a", "1");
     struct txn_command command = {.op_count = 1, .ops = &op};
     struct router_request put = {
@@ -544,7 +540,6 @@ Test(rpc_kv, a_pipe_is_neither_silent_nor_outdated_while_its_server_does_other_w
     struct router_request request = {
         .op = ROUTER_WRITE, .command = &command, .deadline_us = rpc_loop_now_us(loop) + WAIT_US};
     fake_freeze(&fake, 3);
-    unpaused_clock_limit_gaps(GAP_US_MAX); /* a server that is paused is silent indeed */
     kv_client_submit_via(client, via, &request, on_answer, &guest);
     for (uint64_t end_us = rpc_loop_now_us(loop) + 3 * KV_CLIENT_SILENCE_US;
          rpc_loop_now_us(loop) < end_us;)

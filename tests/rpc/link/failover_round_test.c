@@ -9,8 +9,6 @@
 #define A "127.0.0.1:1"
 #define B "127.0.0.1:2"
 #define C "127.0.0.1:3"
-/* Above the pulse of a search, and far below what it takes for standing still. */
-#define GAP_US_MAX 300000U
 #define FAILS(status, verdict) cr_assert_eq(attempt_fails(status), RPC_FAILOVER_##verdict)
 
 struct ending {
@@ -31,7 +29,6 @@ static struct rpc_failover *failover;
 static struct rpc_client *asked; /* in the last attempt */
 
 static void set_up(void) {
-    unpaused_clock_limit_gaps(GAP_US_MAX);
     loop = rpc_loop_new();
     failover = rpc_failover_new(loop, A "," B "," C, "a router");
 }

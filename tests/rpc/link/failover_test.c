@@ -28,8 +28,6 @@
 #define ALWAYS UINT32_MAX
 #define EVENT_VERSION 7
 #define NO_ROOM "there is no room"
-/* Above the pulse of a search, and far below its turn and what it takes for standing still. */
-#define GAP_US_MAX 300000U
 
 /* ---- servers, each on a thread of its own ---- */
 
@@ -127,7 +125,7 @@ static void log_in(void *ctx, struct rpc_call *call, struct slice request) {
     response.token = (char *)"token";
     response.lifetime_s = script->brief_tokens ? 1 : HOUR_S;
     if (script->overdue_tokens) response.lifetime_s = 0;
-    usleep(script->answer_ms * 1000);
+    unpaused_clock_sleep(script->answer_ms * UINT64_C(1000));
     if (count_down(&script->refusals))
         rpc_call_fail(call, script->code, "%s", script->text);
     else
@@ -186,11 +184,9 @@ static const char *both(const char *first, const char *second) {
 
 static void set_up(void) {
     log_set_level(LOG_NONE);
-    unpaused_clock_limit_gaps(GAP_US_MAX);
 }
 
 static void tear_down(void) {
-    unpaused_clock_limit_gaps(0);
     rpc_loop_free(loop);
     while (port_count > 0)
         slow_port_free(ports[--port_count]);

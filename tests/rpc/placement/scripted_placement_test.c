@@ -11,12 +11,9 @@
 #include "rpc/placement/placement_client_internal.h"
 #include "tests/rpc/harness/certified.h"
 #include "tests/rpc/harness/fake_store.h"
-#include "tests/rpc/harness/unpaused_clock.h"
 
 #define PATIENCE_US (10u * 1000u * 1000u)
 #define CALL_TIMEOUT_MS 60000U /* a heartbeat fails only when the script says so */
-/* What a pause counts at most where there are several members: one is left after 300 ms. */
-#define GAP_US_MAX 10000U
 #define CLUSTER 77u
 #define NODE 3u
 
@@ -235,7 +232,6 @@ static void set_up(void) {
 }
 
 static void tear_down(void) {
-    unpaused_clock_limit_gaps(0);
     placement_client_free(client);
     rpc_server_free(server);
     guest_loop_free();
@@ -294,7 +290,6 @@ Test(rpc_scripted_placement, refusals_of_one_member_lead_to_the_next) {
     placement_client_free(client);
     WAIT(!grants);
     registered = false;
-    unpaused_clock_limit_gaps(GAP_US_MAX);
     start_client(members);
     uint32_t asked = client->oracle.cursor.at;
     for (uint32_t worker = 0; worker < 3; worker++)
@@ -311,7 +306,6 @@ Test(rpc_scripted_placement, the_member_that_a_refusal_names_is_asked_next) {
     (void)snprintf(other, sizeof(other), "[::ffff:127.0.0.1]:%u", rpc_server_port(server));
     ask(0, 4);
     WAIT(ask_count == 1);
-    unpaused_clock_limit_gaps(GAP_US_MAX);
     refuse_asks(ask_ids, 1, other);
     WAIT(client->member_count > 1);
     be_patient_with_members();
@@ -329,7 +323,6 @@ static void restart_with_three_members(void) {
     placement_client_free(client);
     WAIT(!grants);
     registered = false;
-    unpaused_clock_limit_gaps(GAP_US_MAX);
     start_client(members);
     cr_assert_eq(client->oracle.cursor.at, 0);
 }

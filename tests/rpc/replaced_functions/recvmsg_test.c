@@ -10,6 +10,7 @@
 #include "rpc/limits.h"
 #include "rpc/replaced_functions/pacing.h"
 #include "rpc/replaced_functions/recvmsg.h"
+#include "tests/rpc/harness/unpaused_clock.h"
 
 TestSuite(rpc_unauthenticated, .timeout = 60);
 
@@ -77,7 +78,7 @@ Test(rpc_unauthenticated, other_connections_yield_after_a_burst) {
     struct epoll_event event = {.events = EPOLLIN | EPOLLET};
     cr_assert_eq(write(caller, bytes, 1), 1);
     cr_assert_eq(epoll_ctl(poller, EPOLL_CTL_ADD, fd, &event), 0);
-    cr_assert_eq(epoll_wait(poller, &event, 1, -1), 1);
+    cr_assert_eq(TEMP_FAILURE_RETRY(epoll_wait(poller, &event, 1, -1)), 1);
     for (int i = 0; i < 2; i++) {
         cr_assert(recvmsg(fd, &message, 0) == -1 && errno == EAGAIN);
         cr_assert_eq(epoll_wait(poller, &event, 1, 0), 1);
@@ -93,7 +94,7 @@ Test(rpc_unauthenticated, a_slice_that_overruns_is_not_followed_by_another) {
     cr_assert(write(fds[0], "x", 1) == 1 && write(fds[1], "x", 1) == 1);
     rpc_pacing_enable();
     if (rpc_pacing_defers_read(fds[0])) cr_assert_not(rpc_pacing_defers_read(fds[0]));
-    cr_assert_eq(usleep(150000), 0); /* the core's work on what it has read */
+    unpaused_clock_sleep(150000); /* the core's work on what it has read */
     cr_assert(rpc_pacing_defers_read(fds[1]));
     cr_assert_not(rpc_pacing_defers_read(fds[1]));
     cr_assert(!close(fds[0]) && !close(fds[1]));
