@@ -113,7 +113,7 @@ run_comparison() { # options...
 run_regressions() { # options...
     local previous
     need "$packages_build git lld $packages_scale"
-    previous=$(binary_of_release 72be4605) || exit 1
+    previous=$(binary_of_release 301efeee) || exit 1
     build comparable configure_comparable cmd/flotilla
     FLOTILLA_BIN=$root/build/comparable/cmd/flotilla run_script compare \
         --previous "$previous" --systems flotilla --rows wide,main,ycsb,own,etcd "$@"

@@ -12,9 +12,10 @@ import urllib.request
 import cluster
 import etcd_api
 import http_port
+import ledgers
 import standbys
 from backups import Backup
-from servers import Servers, address_for, has
+from servers import Servers, address_for, has, lines_of
 
 # In this order, on four nodes. SPARE has no replica of range 1, LEADER leads it, FOLLOWER does not.
 ADMIN = """
@@ -26,7 +27,7 @@ ADMIN = """
     rules get; rules check; user add ada; role add clerk; role grant clerk read a/
     user limit ada --requests-per-s 100 --bytes-per-s 1MiB
     user grant ada clerk; user list; role list; user revoke ada clerk; role revoke clerk read a/
-    audit add a/; audit list; audit remove a/
+    audit add a/; audit list; audit remove a/; activity
     user password ada --none; user remove ada; role remove clerk
     transfer --range 1 --to-node FOLLOWER; add-replica --range 1 --node SPARE
     remove-replica --range 1 --node LEADER; move-replica --range 1 --from SPARE --to LEADER
@@ -55,6 +56,21 @@ LEDGERS = """
     hold show ID --hex; hold release ID --hex; hold show ID --timeout-ms 10000
     hold reserve 1h --add book_-2 --give-back-ignores-bounds; hold confirm ID --keep-amount 1
     hold reserve 1h --add book_-1; write --confirm ID; write --release ID"""
+# These follow the commands of ledgers.py.
+ACCOUNTS = """
+    ledger unfreeze shop frozen; ledger close shop ada; ledger open shop ada USD
+    ledger transfer shop uneven ada=-1 bank=2 --minor-units; ledger account shop fees/5%
+    ledger accounts shop; ledger pending shop ada; ledger entries shop ada --with-pending
+    ledger entries shop ada --limit 1; ledger entries shop seller; ledger check shop
+    write --add scoped_1 --idempotency-key s --scope scoped; ledger look-up s --scope scoped"""
+DAMAGE = "delete-span --prefix @ledger:shop/a:ada/pending/; ledger check shop --limit 10"
+LEDGER_FEED = "feed run books --to - --ledger shop --once"
+DATA_VIEWS = ("keys?prefix=book", "key?key=book", "ledgers", "accounts?ledger=shop&limit=2",
+              "account?ledger=shop&id=fees%2F5%25", "account?ledger=shop&id=nobody",
+              "balances?ledger=shop&id=ada", "entries?ledger=shop&id=ada&limit=2",
+              "entries?ledger=shop&id=seller", "pending?ledger=shop&id=ada",
+              *(f"transfer?ledger=shop&id={transfer}"
+                for transfer in ("order", "ride", "fare", "too-much", "unused")))
 COPIES = """
     backup run --to BACKUP --keep-history; put fed/a 1; put fed/a 2; delete fed/a
     backup run --to BACKUP --keep-history; backup list --from BACKUP; backup verify --from BACKUP
@@ -69,12 +85,10 @@ VIEWS = ("overview", "nodes", "ranges", "keyspace", "load", "heat-map", "operato
          "events", "contention", "leases", "routers")
 # Numbers of release d9f6cc8c that are strings, because JSON's readers would round them.
 STRINGS = ("json `admin status` .timestamp_next", "json `admin status` .timestamp_bound")
+# Whether these lists have members depends on the speed of the machine. names.py has their fields.
+FLEETING = re.compile(r"\.(busiest_clients|activities)\[\]")
 TYPES = {dict: "object", list: "array", str: "string", bool: "boolean", int: "number",
          float: "number", type(None): "null"}
-
-
-def _lines(text):
-    return [line.strip() for line in re.split(r"[;\n]", text) if line.strip()]
 
 
 class Observer:
@@ -125,18 +139,36 @@ class Observer:
         return json.loads(self.command("admin hot", "--json"))["ranges"]
 
     def timers_and_copies(self):
-        for line in _lines(TIMERS) + (_lines(LEDGERS) if has("ledger") else []):
+        for line in lines_of(TIMERS) + (lines_of(LEDGERS) if has("ledger") else []):
             out = self.command(line, "--json")
             if line.startswith(("lease grant", "hold reserve")) and out:
                 self.words["ID"] = json.loads(out).get("id")
         self.command(FEED)
-        for line in _lines(COPIES):
+        for line in lines_of(COPIES):
             self.command(line, "--json")
         self.command(FEED)
         self.command("export --prefix sold")
         with Servers(nodes=1, ranges=1) as empty:
             out = empty.must("restore", "--from", self.words["BACKUP"], "--json")
         self.note("json `restore --from BACKUP` ", json.loads(out))
+
+    def ledger(self):
+        """Each type of a feed's lines has fields of its own."""
+        servers = self.servers
+        self.words["HISTORY"] = ledgers.history_file(servers)
+        servers.must(*LEDGER_FEED.split())
+        for line in ledgers.BOOKINGS + ledgers.REFUSALS:
+            self.command(f"ledger {line}", "--json")
+        ledgers.wait_expired(servers, "expired")
+        ledgers.archive(servers, "seller")
+        for line in [f"ledger {line}" for line in ledgers.LOOK_UPS] + lines_of(ACCOUNTS):
+            self.command(line, "--json")
+        for line in map(json.loads, servers.must(*LEDGER_FEED.split()).splitlines()):
+            self.note(f"json `{LEDGER_FEED}` {line.get('type', 'mark')} ", line)
+        for view in DATA_VIEWS:
+            self.route("placement", servers.placement, f"/api/v1/{view}")
+        for line in lines_of(DAMAGE):
+            self.command(line, "--json")
 
     def standby(self):
         """A switch ends its primary, so both clusters are made for this."""
@@ -170,18 +202,20 @@ class Observer:
 
     def commands(self):
         self.choose_words()
-        for line in _lines(BENCHES):
+        for line in lines_of(BENCHES):
             self.command(f"bench {line}")
         if has("top"):
             cluster.wait_until("the console has seen load on every node", self.console_has_load, 60)
             cluster.wait_until("a range is hot", self.has_hot_range, 60)
-        for line in _lines(CLIENTS):
+        for line in lines_of(CLIENTS):
             out = self.command(line, "--json")
             if line.startswith("put") and out:
                 self.words["VERSION"] = int(json.loads(out)["version"]) - 1
         if has("backup"):
             self.timers_and_copies()
-        for line in _lines(ADMIN):
+        if ledgers.exist():
+            self.ledger()
+        for line in lines_of(ADMIN):
             self.command(f"admin {line}", "--json")
 
     def metrics(self, role, text):
@@ -232,6 +266,7 @@ def observe():
     gateway = etcd_api.Gateway() if has("router", "--etcd-listen") else None
     servers = Servers(nodes=4, **(http_port.EVERYWHERE if with_http else {}))
     servers.router.arguments += gateway.options if gateway else []
+    servers.placement.arguments += ["--insecure-console-data"] if ledgers.exist() else []
     with servers:
         observer = Observer(servers)
         if gateway:
@@ -248,7 +283,8 @@ def observe():
 def common(observations):
     """What does not depend on the luck of one run."""
     return {key: sorted(set().union(*(found[key] for found in observations)))
-            for key in observations[0] if all(key in found for found in observations)}
+            for key in observations[0]
+            if all(key in found for found in observations) and not FLEETING.search(key)}
 
 
 def breaks(old, new):

@@ -39,12 +39,12 @@ def _facts(servers: Servers, holds: list[str]) -> list[dict[str, Any]]:
     return found
 
 
-def _includes(new: Any, old: Any) -> bool:
+def includes(new: Any, old: Any) -> bool:
     """Objects may have gained fields."""
     if isinstance(old, dict):
-        return all(name in new and _includes(new[name], old[name]) for name in old)
+        return all(name in new and includes(new[name], old[name]) for name in old)
     if isinstance(old, list):
-        return len(new) == len(old) and all(map(_includes, new, old))
+        return len(new) == len(old) and all(map(includes, new, old))
     return bool(new == old)
 
 
@@ -74,7 +74,7 @@ def expect_open(servers: Servers, opened: dict[str, Any]) -> None:
                              "--router", servers.router_address])
     assert json.loads(out)["refusal"] == "mismatch", out
     facts = _facts(servers, opened["holds"])
-    assert _includes(facts, opened["facts"]), (facts, opened["facts"])
+    assert includes(facts, opened["facts"]), (facts, opened["facts"])
     balance, = _lines(servers, "ledger", "balance", PAYER)
     assert balance["exact"] and int(balance["sum"]) == 83 * COIN, balance
 
@@ -86,6 +86,10 @@ def settle(servers: Servers, opened: dict[str, Any]) -> None:
     must(servers, "write", "--confirm", whole)
     must(servers, "hold", "confirm", part, "--keep-amount", 3 * COIN)
     _expect_books(servers, {PAYER: 85, SHOP: 15}, ["released"])
+
+
+def expect_copied(servers: Servers) -> None:
+    _expect_books(servers, {PAYER: 83, SHOP: 10}, [])
 
 
 def expect_lapsed(servers: Servers) -> None:

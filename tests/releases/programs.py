@@ -3,7 +3,8 @@
 
     tests/releases/programs.py NAME TREE
 
-TREE is the release's checkout, with clients/node built. Existing records stay as they are."""
+TREE is the release's checkout, with build/debug and clients/node built. Existing records stay as
+they are."""
 
 import contextlib
 import pathlib
@@ -71,7 +72,9 @@ def packages_of(tree):
 def main():
     if len(sys.argv) != 3:
         sys.exit(__doc__)
-    with packages_of(pathlib.Path(sys.argv[2]).resolve()) as output_of:
+    tree = pathlib.Path(sys.argv[2]).resolve()
+    cluster.BIN = str(tree / "build/debug/cmd/flotilla")
+    with packages_of(tree) as output_of:
         for program in of_release(sys.argv[1]):
             if not record_of(program).exists():
                 record_of(program).write_text(output_of(program))

@@ -27,11 +27,13 @@ def enter_namespace():
 
 
 def record(release, tree):
-    catalog, answers, bindings, flags, library, names, protos, stored = map(
-        importlib.import_module,
-        ("catalog", "answers", "bindings", "flags", "library", "names", "protos", "stored"))
+    catalog, answers, bindings, flags, ledgers, library, names, pair, protos, stored = map(
+        importlib.import_module, ("catalog", "answers", "bindings", "flags", "ledgers", "library",
+                                  "names", "pair", "protos", "stored"))
     (HERE / release).mkdir(exist_ok=True)
     stored.record(release)
+    if ledgers.exist():
+        pair.record(release)
     catalog.save(release, "flags", flags.observe())
     catalog.save(release, "protos", protos.observe(tree))
     catalog.save(release, "library", library.observe(tree))

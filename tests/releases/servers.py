@@ -1,6 +1,7 @@
 """A cluster whose command lines every release understands."""
 
 import os
+import re
 
 from cluster import Cluster, run
 
@@ -12,6 +13,10 @@ def has(*command):
     """The program has this command, or this option of it."""
     *words, last = command
     return last in "".join(run([*words, "--help"])[1:]).split()
+
+
+def lines_of(text):
+    return [line.strip() for line in re.split(r"[;\n]", text) if line.strip()]
 
 
 def address_for(servers, command):

@@ -20,13 +20,17 @@ import grpc
 import catalog
 import cluster
 import copies
+import half_copies
+import ledgers
 import timers
 from servers import Servers, has
 from spreading import split_reserved
 from standbys import Standby
 
 PASSWORD = "a password of the stored cluster"
-FOUNDED_MS = 7258118400000  # the year 2200
+# The year 2080. A statement would take a version from 2084 on for a Unix time in nanoseconds.
+FOUNDED_MS = 3471292800000
+YEAR_MS = 365 * 24 * 3600 * 1000
 TIMESTAMP_COUNTER_BITS = 18
 AUDITED_PREFIX = "z/"
 STANDBY = "standby"  # its folder in the cluster's
@@ -95,14 +99,14 @@ def answers(servers, requests):
             for request in requests]
 
 
-def _advance_timestamps(directory, unix_ms, *options):
+def advance_timestamps(directory, unix_ms, *options, **size):
     """Request ids expire by timestamps, and these never go back. So once placement has stored a
-    bound in the year 2200, no id expires before then, whatever the date of a test. Placement runs
+    bound in a later year, no id expires before then, whatever the date of a test. Placement runs
     alone and in plaintext meanwhile, because it would take every certificate for expired."""
     shim = os.path.join(directory, "late_clock.so")
     subprocess.run(["cc", "-D_GNU_SOURCE", f"-DCLOCK_S={unix_ms // 1000}", "-shared", "-fPIC",
                     "-o", shim, catalog.HERE / "late_clock.c"], check=True)
-    alone = Servers(directory=directory)
+    alone = Servers(directory=directory, **size)
     alone.placement.wrapper = ["env", f"LD_PRELOAD={shim}"]
     alone.placement.launch(options).wait_ready()
     cluster.wait_until("a bound is stored", lambda: int(
@@ -118,9 +122,10 @@ def unpacked(release, age_ms=0):
     for path in (catalog.HERE / release).glob("*.tar.xz"):
         with tarfile.open(path) as archive:
             archive.extractall(directory)
-    if age_ms:
-        _advance_timestamps(directory, FOUNDED_MS + age_ms, "--trust-clock")
     contents = json.loads(pathlib.Path(directory, "contents.json").read_text())
+    if age_ms:
+        newest_ms = max(version for _, _, version in contents["rows"]) >> TIMESTAMP_COUNTER_BITS
+        advance_timestamps(directory, (newest_ms + age_ms) // 1000 * 1000, "--trust-clock")
     servers = Servers(directory=directory, secure=contents["secure"])
     try:
         yield servers, contents
@@ -129,6 +134,14 @@ def unpacked(release, age_ms=0):
         raise
     finally:
         servers.close()
+
+
+def later_cluster():
+    """An empty one whose clock has passed a stored cluster's, so that it can import its history.
+    It is founded in plaintext, so no secure cluster may be open."""
+    directory = tempfile.mkdtemp(prefix="flotilla-release-")
+    advance_timestamps(directory, FOUNDED_MS + 3600 * 1000, nodes=1, ranges=1)
+    return Servers(directory=directory, nodes=1, ranges=1, secure=True)
 
 
 def standby_of(servers):
@@ -195,6 +208,17 @@ class Recorder:
             write.idempotency_key, write.result = f"{name} {tag}".encode(), user.encode()
             self.send(write, user)
 
+    def write_under_scoped_keys(self, tag):
+        """Their records differ by the user, and by what a repeat must have in common."""
+        for user, name, delta, fields in (
+                ("root", "plain", 5, {}), ("ada", "plain", 5, {}), ("root", "refused", 5000, {}),
+                ("root", "fingerprint", 5, {"fingerprint": b"five"}),
+                ("ada", "steps", 5, {"same_steps": True})):
+            write = self.client.adding(b"", b"a/total", b"z/total", delta=delta)
+            write.MergeFrom(self.client.kv.WriteRequest(
+                idempotency_key=f"scoped {name} {tag}".encode(), scope=b"z/total", **fields))
+            self.send(write, user)
+
     def add_user(self):
         servers = self.servers
         pathlib.Path(servers.path("password")).write_text(PASSWORD + "\n")
@@ -232,6 +256,8 @@ class Recorder:
             if has("write", "--idempotency-key"):
                 self.write_under_idempotency_keys(tag)
                 split_reserved(self.servers, {"early": 1, "late": 2}[tag])
+            if has("write", "--scope"):
+                self.write_under_scoped_keys(tag)
             if tag == "early":
                 midway()
                 self.servers.crash()
@@ -253,14 +279,22 @@ class Recorder:
             if has("standby"):
                 self.leave_standby()
         contents["timers"] = timers.leave_open(servers)
+        if ledgers.exist():
+            ledgers.book(servers)
         self.fill(midway)
+        if ledgers.exist():
+            contents["shop"] = ledgers.leave_open(servers)
         timers.expect_open(servers, contents["timers"])
         copy()
         shutil.move(feed, servers.path(copies.FEED_FILES))
         servers.must("export", "--to", servers.path(copies.EXPORT))
         contents["copied_rows"] = self.client.rows()
         contents["uncopied_changes"] = copies.make_changes(servers, "release")
-        return [*copies.BACKUPS, copies.FEED_FILES, copies.EXPORT]
+        names = [*copies.BACKUPS, copies.FEED_FILES, copies.EXPORT]
+        if ledgers.exist():
+            half_copies.leave(servers)
+            names += [ledgers.ARCHIVE, half_copies.EXPORT]
+        return names
 
     def finish(self):
         contents = self.contents
@@ -276,7 +310,7 @@ class Recorder:
         return ["contents.json", *contents["ledgers"], *self.servers.data_directories()]
 
 
-def _pack(directory, names, path):
+def pack(directory, names, path):
     """Without owners, dates, or RocksDB's logs, which name this machine's paths."""
     with tarfile.open(path, "w:xz") as archive:
         for name in names:
@@ -294,13 +328,13 @@ def _pack(directory, names, path):
 
 def record(release):
     directory = tempfile.mkdtemp(prefix="flotilla-release-")
-    _advance_timestamps(directory, FOUNDED_MS)
+    advance_timestamps(directory, FOUNDED_MS)
     with Servers(directory=directory, secure=has("cert")) as servers:
         recorder = Recorder(servers)
         if has("backup"):
-            _pack(directory, recorder.fill_and_copy(), catalog.HERE / release / "copies.tar.xz")
+            pack(directory, recorder.fill_and_copy(), catalog.HERE / release / "copies.tar.xz")
         else:
             recorder.fill()
         if standby := recorder.contents.get("standby"):
-            _pack(directory, standby["directories"], catalog.HERE / release / "standby.tar.xz")
-        _pack(directory, recorder.finish(), catalog.HERE / release / "cluster.tar.xz")
+            pack(directory, standby["directories"], catalog.HERE / release / "standby.tar.xz")
+        pack(directory, recorder.finish(), catalog.HERE / release / "cluster.tar.xz")

@@ -10,6 +10,7 @@ TTL = "1000h"
 SEATS, TICKET = "a/seats", "z/ticket"
 LEASED = ("a/leased", "z/leased")
 PAYER, PAYEE, RECEIPT = "a/payer", "z/payee", "z/receipt"
+STOCK, DELISTED = "b/stock", "b/delisted"
 
 
 def _lines(servers, *command):
@@ -46,6 +47,17 @@ def _capture(servers, payment):
     assert values == ["80", "20", "paid"], values
 
 
+def _reserve_if_exists(servers):
+    return _lines(servers, "hold", "reserve", TTL, "--add", f"{STOCK} -1 give-back-if-exists",
+                  "--add", f"{DELISTED} -1 give-back-if-exists")[0]["id"]
+
+
+def _release_if_exists(servers, hold):
+    must(servers, "delete", DELISTED)
+    must(servers, "hold", "release", hold)
+    assert int(must(servers, "get", STOCK)) == 0 and _exit_code(servers, "get", DELISTED) == 1
+
+
 def leave_open(servers):
     """Of 100 seats, 1 is sold, and 2 and 4 are held. Returns what the other functions need."""
     lease = must(servers, "lease", "grant", TTL).strip()
@@ -61,9 +73,11 @@ def leave_open(servers):
         payment = _authorize(servers)["id"]
         must(servers, "hold", "extend", payment, "2000h")
     books = journals.leave_open(servers) if has("ledger") else None
+    if_exists = _reserve_if_exists(servers) if has("write", "[give-back-if-exists]") else None
     listed = _listed(servers, lease)
     assert {lease, *holds[1:]} <= {line.get("id") for line in listed}, listed
-    return {"lease": lease, "holds": holds, "payment": payment, "journals": books, "listed": listed}
+    return {"lease": lease, "holds": holds, "payment": payment, "journals": books, "listed": listed,
+            "if_exists": if_exists}
 
 
 def expect_open(servers, opened):
@@ -88,6 +102,8 @@ def settle(servers, opened):
         _capture(servers, opened["payment"])
     if opened.get("journals"):
         journals.settle(servers, opened["journals"])
+    if opened.get("if_exists"):
+        _release_if_exists(servers, opened["if_exists"])
     _, confirmed, released = opened["holds"]
     must(servers, "hold", "confirm", confirmed, "--insert", f"{TICKET} paid")
     must(servers, "hold", "release", released)

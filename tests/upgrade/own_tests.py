@@ -12,7 +12,7 @@ from typing import Any
 
 import cluster
 
-RELEASE = "72be4605"
+RELEASE = "301efeee"
 ROOT = pathlib.Path(cluster.ROOT)
 BUILD = pathlib.Path(cluster.BIN).parents[1]
 TREE = ROOT / "build/upgrade-test" / RELEASE / "tree"
@@ -21,7 +21,8 @@ PATTERNS = ("clients/*", "commands/*", "ledger/shell", "leases/payments")
 # The tests also run the release's examples, and the programs in its manual.
 RELEASED = ("tests", "bench", "examples", "docs", "README.md", "clients/go/*_test.go")
 C_PROGRAMS = {"examples/transfer": ["transfer.c"], "tests/clients/c/driver": ["driver.c"],
-              "tests/clients/c/calls": ["calls.c", "idempotency.c", "leases.c", "ledger.c"]}
+              "tests/clients/c/calls": ["accounts.c", "calls.c", "idempotency.c", "leases.c",
+                                        "ledger.c"]}
 # A test may run a whole suite in another language, so this finds the failures of Criterion,
 # unittest, Node and Go.
 FAILED_CASE = re.compile(r"\[FAIL\] [\w.]+::(\w+)|^(?:FAIL|ERROR): (\w+) \(|not ok \d+ - (.+)"
@@ -41,12 +42,7 @@ NOT_RUN = {"commands/reference_test.py":
            "it compares the release's generated pages with the program, so each addition fails it"}
 # Only for a case that asserts a wrong result, since corrected, or that reaches into a client's
 # private parts. Any other failure is a break of compatibility: mend this tree.
-EXCUSES = [
-    Excuse("tests/cluster/clients/standby_clients_test.py",
-           ("test_there_and_back_and_no_further",),
-           "it expects a planned switch to end watches, and ends by writing at a primary whose "
-           "backup has learned that it was replaced"),
-]
+EXCUSES: list[Excuse] = []
 
 
 def link_entries(source: pathlib.Path, target: pathlib.Path) -> None:

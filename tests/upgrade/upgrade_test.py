@@ -27,7 +27,7 @@ from own_tests import RELEASE as LAST_RELEASE, own_tests
 from spread import spread
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-CLUSTER_VERSIONS = {"747247ff": 4, "019a49df": 5, "3931f12e": 6, "72be4605": 7}
+CLUSTER_VERSIONS = {"747247ff": 4, "019a49df": 5, "3931f12e": 6, "72be4605": 7, "301efeee": 8}
 LEASES_VERSION = 5
 PATIENCE_S = 120
 NEW = cluster.BIN

@@ -33,7 +33,7 @@ def plain_and_encrypted(servers):
 def record(name):
     """A full backup and an increment, of a cluster whose request ids do not expire."""
     directory = tempfile.mkdtemp(prefix="flotilla-sample-")
-    stored._found_in_the_future(directory)
+    stored.advance_timestamps(directory, stored.FOUNDED_MS)
     with Servers(directory=directory, secure=True) as servers:
         recorder = stored.Recorder(servers)
         for tag in ("early", "late"):
@@ -45,7 +45,7 @@ def record(name):
                 agent = backup.agent(servers, "--keep-history").launch()
                 assert agent.wait(60) == 0, agent.tail()
         recorder.finish()
-        stored._pack(directory, ["contents.json", "plain", "encrypted"], SAMPLES / f"{name}.tar.xz")
+        stored.pack(directory, ["contents.json", "plain", "encrypted"], SAMPLES / f"{name}.tar.xz")
 
 
 def check(sample):

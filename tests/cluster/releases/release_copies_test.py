@@ -5,7 +5,10 @@ its standby follows and takes over."""
 # Takes about 30 s.
 # Only in CI: it needs several seconds of processor time.
 
+import re
+import shutil
 import sys
+import tempfile
 import unittest
 
 import cluster
@@ -15,17 +18,21 @@ sys.path.append(f"{cluster.ROOT}/tests/releases")
 try:
     import catalog
     import copies
+    import journals
+    import ledgers
     import stored
     import timers
     from servers import Servers
 except ModuleNotFoundError as missing:
     cluster.skip(str(missing))
 
+MARKED = re.compile(rb"^@ledger:|\0j")
+
 
 class StoredCopies(unittest.TestCase):
     def for_each_release(self, check, archive="copies.tar.xz"):
         releases = catalog.having(archive)
-        self.assertIn("72be4605", releases)
+        self.assertIn("301efeee", releases)
         for release in releases:
             with self.subTest(release), stored.unpacked(release) as (servers, contents):
                 check(servers, contents)
@@ -40,6 +47,8 @@ class StoredCopies(unittest.TestCase):
                 self.assertEqual(stored.answers(new, contents["requests"]), contents["answers"])
                 self.assertEqual(stored.Client(new).rows(), contents["copied_rows"])
                 timers.settle(new, contents["timers"])
+                if "shop" in contents:
+                    ledgers.settle(new)
 
     def expect_continued(self, servers, contents):
         changes = contents["uncopied_changes"] + copies.make_changes(servers.start(), "today")
@@ -54,7 +63,24 @@ class StoredCopies(unittest.TestCase):
                 backup.restore(new)
                 self.assertEqual(stored.Client(new).rows(), rows)
 
+    def expect_imported_with_history(self, servers, contents):
+        """An import marks the values of entries and of a ledger, so their meaning is compared."""
+        def unmarked(rows):
+            return [(key, None if MARKED.search(bytes.fromhex(key)) else value)
+                    for key, value, _ in rows]
+        export = shutil.copy(servers.path(copies.EXPORT),
+                             self.enterContext(tempfile.TemporaryDirectory()))
+        servers.close()
+        with stored.later_cluster() as new:
+            new.must("import", export)
+            self.assertEqual(unmarked(stored.Client(new).rows()), unmarked(contents["copied_rows"]))
+            journals.expect_copied(new)
+            ledgers.settle(new)
+
     def expect_imported(self, servers, contents):
+        if "shop" in contents:
+            self.expect_imported_with_history(servers, contents)
+            return
         with Servers(nodes=1, ranges=1, secure=True) as new:
             new.must("import", servers.path(copies.EXPORT))
             self.assertEqual([row[:2] for row in stored.Client(new).rows()],
@@ -73,6 +99,8 @@ class StoredCopies(unittest.TestCase):
             self.assertEqual(stored.answers(second, contents["requests"]), contents["answers"])
             self.assertIn(contents["audited_prefix"], str(second.admin("audit", "list")))
             timers.settle(second, contents["timers"])
+            if "shop" in contents:
+                ledgers.settle(second)
 
     def test_the_standby_serves_its_moment_follows_and_takes_over(self):
         self.for_each_release(self.expect_taken_over, "standby.tar.xz")

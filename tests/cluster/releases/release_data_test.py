@@ -20,8 +20,6 @@ try:
 except ModuleNotFoundError as missing:
     cluster.skip(str(missing))
 
-YEAR_MS = 365 * 24 * 3600 * 1000
-
 
 class StoredClusters(unittest.TestCase):
     def expect_unchanged(self, servers, contents):
@@ -97,7 +95,7 @@ class StoredClusters(unittest.TestCase):
                 self.expect_loss_is_seen(servers, contents)
 
     def test_stored_holds_lapse_with_their_steps_a_year_later(self):
-        with stored.unpacked("72be4605", age_ms=YEAR_MS) as (servers, _):
+        with stored.unpacked("72be4605", age_ms=stored.YEAR_MS) as (servers, _):
             servers.start()
             cluster.wait_until("no hold is open",
                                lambda: not servers.must("hold", "list", "--json"), 120, 0.2)

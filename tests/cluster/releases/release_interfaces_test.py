@@ -37,8 +37,9 @@ class Interfaces(unittest.TestCase):
         self.assertFalse(found, "\n" + "\n".join(found))
 
     def test_every_release_has_left_its_facts(self):
-        self.assertLessEqual({"d9f6cc8c", "747247ff", "019a49df", "3931f12e", "72be4605"},
-                             set(catalog.RELEASES))
+        self.assertLessEqual(
+            {"d9f6cc8c", "747247ff", "019a49df", "3931f12e", "72be4605", "301efeee"},
+            set(catalog.RELEASES))
         for release in catalog.RELEASES:
             for part in ("flags", "protos", "names", "answers"):
                 self.assertGreater(len(catalog.load(release, part)), 100, (release, part))
