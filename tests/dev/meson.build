@@ -6,6 +6,7 @@ test('stalls', find_program('stalls_test.py'), suite: 'program', timeout: 120)
 test('needs', find_program('needs_test.py'), suite: 'program')
 test('layering', find_program('layering_test.py'), suite: 'program')
 test('version', find_program('version_test.py'), suite: 'program')
+test('client_versions', find_program('client_versions_test.py'), suite: 'program')
 test('symbol_checks', find_program('symbol_checks_test.py'), suite: 'program')
 test('bill_of_materials', find_program('../package/bom_test.py'), suite: 'program',
   args: [flotilla_exe, flotilla_so], timeout: 120)
