@@ -29,6 +29,8 @@ from ._writes import max as max, min as min  # noqa: F401
 # Programs that generate their own stubs into a folder `flotilla/v1` still find them.
 __path__ = pkgutil.extend_path(__path__, __name__)
 
+# This list is closed: through `import *`, a further name could hide one of a program's own. Export
+# new names as `max` and `min` are.
 __all__ = [
     "Account", "AccountChange", "AccountEntry", "AccountStatement", "AsyncAccountStatement",
     "AsyncClient", "AsyncLease", "AsyncLedger", "AsyncListing", "AsyncLock", "AsyncScan",

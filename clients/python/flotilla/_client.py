@@ -7,6 +7,7 @@ import random
 import re
 import sys
 from collections.abc import Awaitable, Callable, Iterable
+from typing import Any
 
 from . import _errands as errands
 from . import _holds as holds
@@ -49,6 +50,12 @@ def to_client_name(name: str | None) -> str:
     if not isinstance(name, (str, type(None))):
         raise TypeError(f"expected the client's name as str, not {type(name).__name__}")
     return re.sub(r'[^ -~]|["\\]|^ | \Z', "?", (name or program_name())[:64])
+
+
+def given_keywords(same_steps: bool, **others: Data | None) -> dict[str, Any]:
+    """Leaves out the defaults, because a subclass's `write` may be older than these keywords."""
+    given: dict[str, Any] = {name: value for name, value in others.items() if value is not None}
+    return given if same_steps is False else {**given, "same_steps": same_steps}
 
 
 class AsyncClient:
@@ -207,18 +214,19 @@ class AsyncClient:
             request = writes.write_request([writes.put(key, value)], request_id, idempotency_key,
                                            None, fingerprint, same_steps, scope=scope)
             return await leases.write_with_ttl(self._session, ttl, request, timeout)
-        return await self.write(writes.put(key, value), request_id=request_id,
-                                idempotency_key=idempotency_key, fingerprint=fingerprint,
-                                same_steps=same_steps, scope=scope, lease=lease, timeout=timeout)
+        given = given_keywords(same_steps, idempotency_key=idempotency_key, fingerprint=fingerprint,
+                               scope=scope)
+        return await self.write(writes.put(key, value), request_id=request_id, lease=lease,
+                                timeout=timeout, **given)
 
     async def delete(self, key: Data, *, request_id: Data | None = None,
                      idempotency_key: Data | None = None, fingerprint: Data | None = None,
                      same_steps: bool = False, scope: Data | None = None,
                      timeout: float | None = None) -> Written:
         """A write that removes one key."""
-        return await self.write(writes.delete(key), request_id=request_id,
-                                idempotency_key=idempotency_key, fingerprint=fingerprint,
-                                same_steps=same_steps, scope=scope, timeout=timeout)
+        given = given_keywords(same_steps, idempotency_key=idempotency_key, fingerprint=fingerprint,
+                               scope=scope)
+        return await self.write(writes.delete(key), request_id=request_id, timeout=timeout, **given)
 
     async def delete_span(self, prefix: Data | None = None, *, start: Data | None = None,
                           end: Data | None = None, everything: bool = False,
