@@ -28,10 +28,12 @@ static struct run *run_new(struct ledger_call *call) {
 }
 
 static void add_op(struct run *run, struct txn_op op) {
+    ASSERT_CMP(run->command.op_count, <, sizeof(run->ops) / sizeof(*run->ops));
     run->ops[run->command.op_count++] = op;
 }
 
 static void add_guard(struct run *run, const struct range_row *rows, size_t row) {
+    ASSERT_CMP(run->command.guard_count, <, sizeof(run->guards) / sizeof(*run->guards));
     run->guards[run->command.guard_count++] =
         ledger_guard_version(run->keys[row], rows[row].version);
 }
@@ -167,6 +169,9 @@ static void write_change(struct ledger_call *call, const struct ledger_terms *be
     run->is_first_of_two = false;
     if (!add_amounts(call, before, rows)) return;
     if (!ledger_terms_equal(before, &run->terms)) {
+        ASSERT(ledger_same_currency(before, &run->terms));
+        ASSERT(before->state != LEDGER_CLOSED);
+        ASSERT(before->state == LEDGER_IMPORTING || run->terms.state != LEDGER_IMPORTING);
         add_guard(run, rows, TERMS);
         add_op(run, ledger_op_on(TXN_OP_PUT, run->keys[TERMS],
                                  ledger_terms_encode(&call->arena, &run->terms)));

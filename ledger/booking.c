@@ -74,6 +74,8 @@ static void move(struct ledger_booking *booking, enum ledger_kind kind, struct s
                  const struct ledger_leg *leg, const struct ledger_terms *terms) {
     const struct ledger_movement movement = ledger_movement_of(kind, leg);
     if (!ledger_movement_is_entered(movement)) return;
+    /* A posting pays only from what was set aside. */
+    ASSERT(kind != LEDGER_POSTING || movement.posted >= movement.held);
     const struct slice note = ledger_note_encode(
         &booking->call->arena, &(struct ledger_note){kind, movement.held, transfer});
     move_available(booking, leg->account, movement, terms, note);
@@ -116,6 +118,8 @@ static void end_pending(struct ledger_booking *booking, const struct ledger_orig
 struct ledger_booking ledger_book_return(struct ledger_call *call, enum ledger_kind kind,
                                          const struct ledger_original *pending) {
     const struct ledger_record *record = &pending->record;
+    ASSERT(kind == LEDGER_VOID || kind == LEDGER_EXPIRY);
+    ASSERT(record->kind == LEDGER_PENDING && record->decline.cause == LEDGER_CAUSE_NONE);
     struct ledger_booking booking =
         booking_make(call, record->leg_count, &(struct ledger_transfer){0});
     end_pending(&booking, pending, &(struct ledger_end){.kind = kind});

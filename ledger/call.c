@@ -5,6 +5,7 @@
 
 #include "base/memory.h"
 #include "base/numbers.h"
+#include "ledger/invariants.h"
 
 #define WRITES_MAX 16U
 #define OVERTAKEN_PAUSE_US 20000U
@@ -35,6 +36,9 @@ void ledger_call_answer(struct ledger_call *call, enum ledger_result result) {
         ask_for_primary(call);
         return;
     }
+    ASSERT(!call->is_waiting);
+    ASSERT((result == LEDGER_DECLINED) == (call->reply.decline.cause != LEDGER_CAUSE_NONE));
+    ASSERT(!call->reply.replayed || result == LEDGER_DONE || result == LEDGER_DECLINED);
     call->reply.result = result;
     call->done(call->ctx, &call->reply);
     drop_page(call);
@@ -186,6 +190,8 @@ static void on_reply(void *ctx, const struct router_reply *reply) {
     ledger_reply_fn *if_rejected = call->if_rejected;
     const bool is_rejected = reply->code == ROUTER_DENIED ||
                              (reply->code == ROUTER_INVALID && reply->reason != REASON_STANDBY);
+    ASSERT(call->is_waiting);
+    call->is_waiting = false;
     call->if_rejected = NULL;
     if (is_rejected && if_rejected) {
         if_rejected(call, reply);
@@ -209,6 +215,8 @@ static void on_reply(void *ctx, const struct router_reply *reply) {
 }
 
 static void send(struct ledger_call *call, struct router_request request, ledger_reply_fn *then) {
+    ASSERT(!call->is_waiting);
+    call->is_waiting = true;
     request.deadline_us = call->request->deadline_us;
     request.is_admitted = call->is_admitted;
     call->is_admitted = true;
@@ -279,6 +287,9 @@ void ledger_call_write(struct ledger_call *call, struct txn_command command,
     command.request_id = ledger_memory_draw_id(call->env.memory, &call->arena);
     command.fingerprint = 1;
     command.short_lived = true;
+    ASSERT(ledger_write_is_confined(&command, call->request->ledger));
+    ASSERT(ledger_write_is_conditional(&command));
+    ASSERT(ledger_write_balances(&command));
     const struct router_request request = {
         .op = ROUTER_WRITE, .command = &command, .has_private_id = true};
     send(call, request, then);

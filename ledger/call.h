@@ -23,6 +23,7 @@ struct ledger_call {
     uint32_t key_count; /* of that request */
     uint32_t writes;    /* so far */
     bool is_admitted;
+    bool is_waiting; /* for the reply to a request */
     /* A standby serves reads from the past. A call that is meant to write sets this if its answer
      * may rest on rows that have changed since. Unless it has written, it then first makes sure
      * that the cluster takes writes, and reads again with this step. */
@@ -76,7 +77,7 @@ void ledger_call_get(struct ledger_call *call, uint64_t at, const struct slice *
                      uint32_t count, ledger_reply_fn *then);
 void ledger_call_scan(struct ledger_call *call, uint64_t at, struct ledger_span span,
                       uint32_t row_limit, ledger_reply_fn *then);
-/* The call fails instead if too many of its writes have been overtaken. */
+/* Asserts invariants.h. The call fails instead if too many of its writes have been overtaken. */
 void ledger_call_write(struct ledger_call *call, struct txn_command command, ledger_reply_fn *then);
 /* `then` finds it in `call->page`. */
 void ledger_call_read_journal(struct ledger_call *call, const struct router_statement_request *page,

@@ -59,6 +59,7 @@ static uint64_t now_us(const struct ledger_expirer *expirer) {
 /* ---- the spans of a pass ---- */
 
 static struct span *current_span(struct ledger_expirer *expirer) {
+    ASSERT_CMP(expirer->span_count, >, 0);
     return &expirer->spans[expirer->span_count - 1];
 }
 
@@ -151,6 +152,7 @@ static void destroy(struct ledger_expirer *expirer) {
 }
 
 static void end_wait(struct ledger_expirer *expirer) {
+    ASSERT_CMP(expirer->open, >, 0);
     if (--expirer->open == 0 && expirer->freed) destroy(expirer);
 }
 

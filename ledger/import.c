@@ -140,6 +140,9 @@ static void add_op(struct run *run, enum txn_op_kind kind, struct slice key, str
 static void enter(struct ledger_call *call, struct account *account,
                   const struct ledger_record *record, txn_amount amount) {
     struct buf value = {0};
+    ASSERT(account->terms.state == LEDGER_IMPORTING);                /* invariant 1 */
+    ASSERT_CMP(record->version, >, account->terms.imported_version); /* invariant 2 */
+    ASSERT_CMP(record->version, <, call->as_of);
     account->available += amount;
     const struct txn_journal_entry entry = {
         .name.version = record->version,
@@ -198,7 +201,8 @@ static int compare_ops(const void *a, const void *b) {
     return slice_compare(((const struct txn_op *)a)->key, ((const struct txn_op *)b)->key);
 }
 
-/* In the order of their keys, the operations meet the same parts of a replica's trees in turn. */
+/* In the order of their keys, the operations meet the same parts of a replica's trees in turn.
+ * ledger_write_balances relies on that order too. */
 static void sort_ops(struct txn_command *command) {
     qsort(command->ops, command->op_count, sizeof(struct txn_op), compare_ops);
 }

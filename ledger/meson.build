@@ -13,6 +13,7 @@ ledger_sources = files(
   'expirer.c',
   'history.c',
   'import.c',
+  'invariants.c',
   'judge.c',
   'keys.c',
   'ledger.c',

@@ -106,6 +106,8 @@ static void on_decline_recorded(struct ledger_call *call, const struct router_re
 
 static void record_decline(struct ledger_call *call, struct ledger_decline decline) {
     struct run *run = call->state;
+    ASSERT(decline.cause != LEDGER_CAUSE_NONE);
+    ASSERT(run->read || has_original(run)); /* invariant 3: either means that it has read */
     take_asked_legs(call);
     run->record.of = run->asked->of;
     run->record.moment_ms = 0;
@@ -181,12 +183,15 @@ static void on_booked(struct ledger_call *call, const struct router_reply *reply
 static void book(struct ledger_call *call, uint64_t now_ms) {
     struct run *run = call->state;
     struct ledger_record *record = &run->record;
+    ASSERT(record->decline.cause == LEDGER_CAUSE_NONE && run->rejection == 0);
+    ASSERT(ledger_judge_states(record, run->terms).cause == LEDGER_CAUSE_NONE);
     for (uint32_t i = 0; i < record->leg_count; i++)
         record->legs[i].currency = slice_from_text(run->terms[i].currency);
     if (run->asked->timeout_ms > 0) record->moment_ms = now_ms + run->asked->timeout_ms;
     record->of = run->original_id;
     run->booking = ledger_book_transfer(call, record, run->hash, run->terms,
                                         has_original(run) ? &run->original : NULL);
+    ASSERT_CMP(run->booking.ledger_guards, ==, record->leg_count); /* invariant 2 */
     run->refusal = (struct refusal){.sent_after_ts = ledger_memory_issued_ts(call->env.memory),
                                     .leg_count = record->leg_count,
                                     .legs = record->legs,
