@@ -8,3 +8,14 @@ test('ledger', executable('test_ledger',
   'validate_test.c',
   dependencies: [criterion_dep, ledger_dep, single_threaded_dep]),
   timeout: 300)
+
+test('ledger_rules', executable('test_ledger_rules',
+  'calls.c',
+  'invariants_test.c',
+  'outcomes.c',
+  'rig.c',
+  'rules_test.c',
+  '../range/harness/solo.c',
+  c_args: '-DRULES_DIRECTORY="@0@"'.format(meson.current_source_dir() / 'rules'),
+  dependencies: [criterion_dep, ledger_dep, range_cluster_dep, single_threaded_dep]),
+  timeout: 300)
