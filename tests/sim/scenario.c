@@ -304,6 +304,14 @@ static void choose_shape(struct sim *sim, const struct scenario *scenario, bool 
         config->lease_reads && (scenario->faults & BIT(WILD_CLOCK)) && !sim->options.trust_leases;
 }
 
+/* Nothing but leaders that are cut off while their clocks stand still, one at a time, and for long
+ * enough that their successors write. */
+static void aim_at_leases(struct sim_config *config) {
+    memset(config->weights, 0, sizeof(config->weights));
+    config->weights[SIM_FAULT_WILD_CLOCK] = 1;
+    config->while_max_us = config->fault_pause_us = 2000000;
+}
+
 /* Time for placement to notice who is gone, and for others to take over. */
 static void choose_fates(struct sim *sim) {
     struct sim_config *config = &sim->config;
@@ -586,6 +594,7 @@ void sim_config_make(struct sim *sim) {
     config->only_lost_ways = scenario->faults == BIT(LOST_WAY);
     if (config->only_lost_ways) config->fault_pause_us = prng_between(&sim->prng, 500000, 4000000);
     choose_weights(sim, scenario->faults);
+    if (sim->options.trust_leases) aim_at_leases(config);
     if (scenario->settings_differ) {
         config->fault_pause_us = prng_between(&sim->prng, 50000, 600000);
         if (sim_chance(sim, 700)) config->weights[SIM_FAULT_HICCUP] = 40;

@@ -165,8 +165,7 @@ Test(sim, notices_disks_that_lie) {
 Test(sim, notices_leases_on_clocks_that_pass_the_bound) {
     bool noticed = false;
     log_set_level(LOG_NONE);
-    const uint64_t first = 21; /* any will do, but this one has noticed at once */
-    for (uint64_t seed = first; seed < first + 150 && !noticed; seed++) {
+    for (uint64_t seed = 1; seed <= 150 && !noticed; seed++) {
         struct sim_options options = {
             .seed = seed, .scenario = "overdrawn", .hurt_us = 6000000, .trust_leases = true};
         noticed = run_alone(&options) == SIM_EXIT_BROKEN;

@@ -372,7 +372,7 @@ static void wild_clock(struct sim *sim) {
                                 : some_node(sim);
     uint64_t dice = prng_below(&sim->prng, 3);
     /* The worst for a lease: its holder is alone, and never gets older. */
-    if (sim_chance(sim, 400)) {
+    if (sim->options.trust_leases || sim_chance(sim, 400)) {
         struct sim_host *leader = isolate_leader(sim, false);
         if (leader) host = leader;
         dice = 1;
