@@ -10,9 +10,6 @@ import unittest
 import cluster
 from cluster import Cluster, wait_until
 
-# Long enough that a busy machine causes no election of its own, which would hide the fault.
-ELECTION_OPTIONS = ["--election-timeout-ms", 400]
-
 
 class FailedTransfer(unittest.TestCase):
     def hand_over_to(self, c, hurt, heal):
@@ -46,7 +43,7 @@ class FailedTransfer(unittest.TestCase):
             member.pause()
             os.waitpid(member.child.pid, os.WUNTRACED)
 
-        with Cluster(nodes=1, ranges=1, members=3, placement_options=ELECTION_OPTIONS) as c:
+        with Cluster(nodes=1, ranges=1, members=3) as c:
             wait_until("a transfer to a dead member fails", lambda: self.hand_over_to(
                 c, cluster.Process.kill, cluster.Process.start), 90)
             wait_until("a transfer to a paused member fails", lambda: self.hand_over_to(

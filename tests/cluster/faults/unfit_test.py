@@ -11,19 +11,17 @@ def main():
     with cluster.Cluster(nodes=3, ranges=6) as c:
         victim, victim_id = c.nodes[2], c.node_id(2)
 
-        def shown():
-            return next(node for node in c.status()["nodes"] if node["id"] == victim_id)
-
         def stalls_until_shunned():
             victim.pause()
-            time.sleep(0.3)  # the fault itself: longer than an election time-out
+            time.sleep(1.1)  # the fault itself: longer than an election time-out
             victim.resume()
             time.sleep(0.3)
-            node = shown()
-            return node["unfit"] == "bad-link" and node["leaders"] == 0
+            status = c.status()
+            node = next(node for node in status["nodes"] if node["id"] == victim_id)
+            return node["unfit"] == "bad-link" and node["leaders"] == 0 and status
 
-        cluster.wait_until("the node is unfit and leads nothing", stalls_until_shunned, 60)
-        findings = [f for f in c.status()["findings"] if f["what"].startswith("is unfit")]
+        status = cluster.wait_until("the node is unfit and leads nothing", stalls_until_shunned, 60)
+        findings = [f for f in status["findings"] if f["what"].startswith("is unfit")]
         assert [finding["node"] for finding in findings] == [victim_id], findings
 
 
