@@ -31,8 +31,8 @@ endif
 
 # For programs that the thread sanitizer leaves out although they link code that can start threads.
 single_threaded_dep = declare_dependency(link_args: '-Wl,--wrap=pthread_create',
-  link_whole: static_library('single_threaded', 'single_threaded.c', dependencies: base_dep,
-    build_by_default: false))
+  link_whole: static_library('single_threaded', 'single_threaded.c', 'keep_freed_memory.c',
+    dependencies: base_dep, build_by_default: false))
 
 # Simulations that several programs share, compiled once.
 raft_simulation_dep = declare_dependency(dependencies: raft_dep,

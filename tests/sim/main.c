@@ -2,7 +2,6 @@
  * JSON. Exit code 0 only if every seed kept every rule. */
 #include <errno.h>
 #include <inttypes.h>
-#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -81,13 +80,6 @@ static const char *scenario_of(const struct arguments *arguments, uint64_t seed)
 
 /* ---- processes ---- */
 
-/* A run lets go of memory and takes it again all the time: the kernel need not know. */
-static void keep_freed_memory(void) {
-    (void)mallopt(M_TRIM_THRESHOLD, 1 << 30); /* refused: it only takes longer */
-    (void)mallopt(M_TOP_PAD, 8 << 20);
-    (void)mallopt(M_MXFAST, 0); /* else large requests gather what is free, again and again */
-}
-
 /* Line by line, so that it is complete when a broken rule ends the process. It stays open. */
 static FILE *open_trace(const char *path) {
     FILE *trace = fopen(path, "we");
@@ -107,7 +99,6 @@ static _Noreturn void run_child(const struct arguments *arguments, uint64_t seed
                                   .verbose = arguments->verbose};
     struct sim_result result;
     alarm(SEED_WALL_S);
-    keep_freed_memory();
     if (arguments->trace_path) options.trace = open_trace(arguments->trace_path);
     sim_run(&options, &result);
     ssize_t written = write(out, &result, sizeof(result)); /* less than a pipe holds */

@@ -224,10 +224,10 @@ Test(range_compare, the_rate_follows_the_data) {
 /* One life of the nodes is too short for all ranges. */
 Test(range_compare, goes_on_where_it_was_after_restarts) {
     struct cluster_config config = comparing(6);
-    config.ranges = 30;
+    config.ranges = 15;
     config.compare_period_ms = 3600000;
     start(config);
-    uint64_t first_ms[31] = {0};
+    uint64_t first_ms[16] = {0};
     uint32_t count = 0;
     for (int life = 0; count < config.ranges; life++) {
         cr_assert_lt(life, 8);

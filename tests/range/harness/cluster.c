@@ -15,6 +15,7 @@
 
 /* A worker sleeps at least so long between turns, so that messages gather as they do in a process
  * that has other things to do. */
+#define EFFECTS_BYTES (256u << 10) /* under meson, malloc fills each block, used or not */
 #define TURN_US 10u
 #define WORKERS_MAX 4u
 /* What was not written stays unwritten, so a look at the engine every few turns finds it. */
@@ -478,6 +479,7 @@ void cluster_start(struct cluster *cluster, uint64_t id) {
     struct range_store_config store_config = {.node_id = id,
                                               .workers = config->workers,
                                               .tick_us = 10000,
+                                              .effects_bytes = EFFECTS_BYTES,
                                               .heartbeat_ticks = 5,
                                               .election_ticks = node->election_ticks,
                                               .quiesce_ticks = config->quiesce_ticks,
