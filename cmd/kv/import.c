@@ -41,10 +41,11 @@ _Static_assert(BATCH_BYTES + TXN_KEY_BYTES_MAX + TXN_VALUE_BYTES_MAX +
 struct import_options {
     struct kv_options kv;
     uint64_t from_line, stripes, stripe_bytes;
-    char *format, *delimiter, *key_column, *value_column;
+    char *format, *encoding, *delimiter, *key_column, *value_column;
     bool header;
     struct import_etcd_options etcd;
     uint32_t given; /* a bit for each of special_options */
+    bool has_encoding_flag;
 };
 
 enum input {
@@ -64,6 +65,7 @@ static const struct special_option {
 } special_options[] = {
     {"router", INPUT_FILE, "--from-etcd writes through --placement"},
     {"format", INPUT_FILE, "--from-etcd reads no file"},
+    {"encoding", INPUT_FILE, "--from-etcd reads no file"},
     {"delimiter", INPUT_TABLE, "the input is not CSV"},
     {"header", INPUT_TABLE, "the input is not CSV"},
     {"key-column", INPUT_DOCUMENTS | INPUT_TABLE, "the input has just keys and values"},
@@ -79,9 +81,10 @@ static const struct special_option {
 
 /* The environment and the configuration file serve other commands too. */
 static void note_given(void *target, const char *name, bool on_command_line) {
+    struct import_options *options = target;
+    if (on_command_line && strcmp(name, "encoding") == 0) options->has_encoding_flag = true;
     for (size_t i = 0; on_command_line && i < SPECIAL_OPTIONS; i++)
-        if (strcmp(name, special_options[i].name) == 0)
-            ((struct import_options *)target)->given |= 1u << i;
+        if (strcmp(name, special_options[i].name) == 0) options->given |= 1u << i;
 }
 
 static void warn_of_unused(const struct import_options *options, unsigned input) {
@@ -101,8 +104,11 @@ static const struct config_option import_option_table[] = {
      "bytes", 1, UINT64_C(1) << 40, "the distance between those places; best the size of a range"},
     {"format", CONFIG_CHOICE, offsetof(struct import_options, format), "auto", "auto|jsonl|csv|tsv",
      0, 0, "jsonl, csv or tsv; auto detects it from the first line and the file name"},
+    {"encoding", CONFIG_TEXT, offsetof(struct import_options, encoding), "", "", 0, 0,
+     "convert text without a byte order mark from this encoding, a name of `iconv -l`; only as a "
+     "flag"},
     {"delimiter", CONFIG_TEXT, offsetof(struct import_options, delimiter), "", "", 0, 0,
-     "CSV: one character, or 'tab'; if empty, the comma, semicolon or tab found in the first line"},
+     "CSV: one character, or 'tab'; if empty, the one found in the header or first row"},
     {"key-column", CONFIG_TEXT, offsetof(struct import_options, key_column), "", "", 0, 0,
      "CSV column or JSON field with the keys; if empty, key or key_hex"},
     {"value-column", CONFIG_TEXT, offsetof(struct import_options, value_column), "", "", 0, 0,
@@ -275,6 +281,7 @@ static enum status take_line(struct import *import, struct batch *batch, struct 
     if (kv_signalled(import->session)) return STATUS_SHUTDOWN; /* skipping never waits */
     while ((status = row_reader_next(reader, error)) == STATUS_BUSY)
         if (kv_interrupted(import->session)) return STATUS_SHUTDOWN;
+    if (reader->lines.converter) import->progress.total_bytes = 0; /* it counts converted bytes */
     if (status == STATUS_OK && reader->state == ROW_IN_EXPORT && !import->check.passed)
         status = export_check_run(&import->check, import->session, reader, error);
     if (status != STATUS_OK) return status;
@@ -362,8 +369,8 @@ static enum status write_stretch(struct import *import, const struct stretch *st
 static enum status import_stretch(struct import *import, struct buf *error) {
     const struct import_options *options = import->options;
     struct stat file;
-    if (options->stripes == 1 || fstat(import->reader.lines.fd, &file) != 0 ||
-        !S_ISREG(file.st_mode) ||
+    if (options->stripes == 1 || import->reader.lines.converter ||
+        fstat(import->reader.lines.fd, &file) != 0 || !S_ISREG(file.st_mode) ||
         (uint64_t)file.st_size < import->reader.lines.taken_bytes + 2 * options->stripe_bytes)
         return STATUS_OK;
     struct stretch stretch = {0};
@@ -490,23 +497,26 @@ static bool is(const char *word, const char *name) {
 /* What is wrong with the options, or NULL. */
 static const char *choose_reading(const struct import_options *options, const char *path,
                                   struct row_reader_options *ret_reading) {
-    const char *dot = strrchr(path, '.'), *delimiter = options->delimiter;
+    const char *dot = strrchr(path, '.');
     bool is_auto = is(options->format, "auto");
     const char *format = !is_auto ? options->format : dot ? dot + 1 : "";
-    if (is(delimiter, "tab") || is(delimiter, "\\t")) delimiter = "\t";
+    uint8_t delimiter = 0;
+    const char *wrong = csv_parse_delimiter(options->delimiter, &delimiter);
+    if (wrong) return wrong;
     const struct csv_options csv = {
-        .delimiter = (uint8_t)delimiter[0],
+        .delimiter = delimiter,
         .prefers_tab = is(format, "tsv") || is(format, "tab"),
         .no_header = !options->header,
         .names = {options->key_column[0] ? options->key_column : NULL,
                   options->value_column[0] ? options->value_column : NULL}};
     bool has_names = csv.names.key || csv.names.value;
     bool is_table = csv.prefers_tab || is(format, "csv");
-    if (strlen(delimiter) > 1 || strpbrk(delimiter, "\" \r\n"))
-        return "--delimiter must be 'tab', or one character other than a quote or a space";
     if (csv.no_header && has_names)
         return "--key-column and --value-column need a header; leave out --no-header";
     *ret_reading = (struct row_reader_options){.csv = csv, .from_line = options->from_line};
+    /* An encoding that is configured for `ledger import` must not alter files of UTF-8. */
+    if (options->has_encoding_flag && options->encoding[0])
+        ret_reading->encoding = options->encoding;
     if (!is_auto)
         ret_reading->format = is_table ? ROW_FORMAT_TABLE : ROW_FORMAT_JSON;
     else if (is_table || has_names || csv.no_header || csv.delimiter)

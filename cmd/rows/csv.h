@@ -34,6 +34,33 @@ enum status csv_record_feed(struct csv_record *record, struct slice line,
 struct slice csv_record_field(const struct csv_record *record, size_t index);
 void csv_record_done(struct csv_record *record);
 
+/* csv_header.c: the search for a header, which also shows the delimiter. A title may stand above
+ * it, and so may Excel's line that names the delimiter, such as "sep=;". */
+
+#define CSV_USUAL_DELIMITERS "\t;,"
+#define CSV_DELIMITERS CSV_USUAL_DELIMITERS "|"
+#define CSV_TITLE_LINES_MAX 100U
+
+struct csv_header_search {
+    /* Set by the owner; the rest begins as zeros. */
+    uint8_t delimiter;      /* 0: it is not known */
+    const char *candidates; /* the delimiters to try then, in this order */
+    bool keeps_delimiter;   /* "sep=" does not replace one that is known */
+    bool (*is_header)(void *ctx, const struct csv_record *record);
+    void *ctx;
+
+    uint32_t taken_lines;
+};
+
+/* Takes the next line, without a byte order mark. True: it is a header, which `record` then holds
+ * with its delimiter. */
+bool csv_header_search_take(struct csv_header_search *search, struct slice line,
+                            struct csv_record *record);
+bool csv_header_search_is_over(const struct csv_header_search *search); /* no title is so long */
+uint8_t csv_declared_delimiter(struct slice line);                      /* of "sep=;", else 0 */
+/* Reads the value of --delimiter; an empty one gives 0. Returns NULL, or what is wrong. */
+const char *csv_parse_delimiter(const char *option, uint8_t *ret_delimiter);
+
 /* csv_columns.c: which fields of a CSV record are the key and the value: by a header, or the first
  * two. */
 
@@ -102,6 +129,9 @@ struct csv_table {
 
 /* Whether the line, with its end, shows by itself that the input is such a table. */
 bool csv_table_recognizes(const struct csv_options *options, struct slice line);
+/* Whether this beginning of the input has a header with vertical bars, and is no table with a usual
+ * delimiter. Bars come last because they are common in keys and titles. */
+bool csv_table_has_bars(struct csv_options options, struct slice start);
 /* How many lines stand above a header in this beginning of the input; 0 if it has no header, or
  * one of them could be a row, other than the first `unwanted`. */
 uint32_t csv_table_count_title(struct csv_options options, struct slice start, uint64_t unwanted);

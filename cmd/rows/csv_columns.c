@@ -76,6 +76,7 @@ static enum status check_width(const struct csv_columns *columns, const struct c
                record->count == 1 ? "" : "s", columns->width,
                too_many ? "put text that holds the delimiter in quotes"
                         : "an empty value needs its delimiter too");
+    if (record->count == 1) buf_printf(error, ", and --delimiter names another");
     return STATUS_INVALID;
 }
 
@@ -106,10 +107,11 @@ static enum status take_field(const struct csv_record *record, struct csv_column
                    column.index + 1);
         return STATUS_INVALID;
     }
-    buf_printf(error, "field %zu is not %s", column.index + 1,
-               column.hex ? "hexadecimal (pairs of 0-9 and a-f)"
-                          : "UTF-8; save the file as \"CSV UTF-8\", or convert it with `iconv -f "
-                            "windows-1252 -t utf-8`");
+    buf_printf(
+        error, "field %zu is not %s", column.index + 1,
+        column.hex
+            ? "hexadecimal (pairs of 0-9 and a-f)"
+            : "UTF-8; give --encoding, such as windows-1252, or save the file as \"CSV UTF-8\"");
     return STATUS_INVALID;
 }
 

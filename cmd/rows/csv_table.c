@@ -4,54 +4,32 @@
 #include "cmd/rows/csv.h"
 #include "cmd/rows/line_reader.h"
 
-#define DELIMITERS "\t;,"
-#define TITLE_LINES_MAX 100U
-
 /* ---- the first lines ---- */
 
-/* Of "sep=;", else 0. */
-static uint8_t declared_delimiter(struct slice line) {
-    const struct slice word = SLICE_LITERAL("sep=");
-    while (line.len > 0 && (line.data[line.len - 1] == '\r' || line.data[line.len - 1] == '\n'))
-        line.len--;
-    bool declares = line.len == word.len + 1 && slice_has_prefix(line, word);
-    return declares && line.data[word.len] != '"' ? line.data[word.len] : 0;
+static bool is_header(void *ctx, const struct csv_record *record) {
+    const struct csv_options *options = ctx;
+    return !options->no_header && csv_columns_is_header(record, options->names);
+}
+
+static struct csv_header_search search_of(struct csv_options *options) {
+    return (struct csv_header_search){.delimiter = options->delimiter,
+                                      .candidates = CSV_USUAL_DELIMITERS,
+                                      .is_header = is_header,
+                                      .ctx = options};
 }
 
 /* Whether the line is a header with some delimiter. `header` then holds it; free it in any case. */
-static bool find_header(const struct csv_options *options, struct slice line,
-                        struct csv_record *header) {
-    struct buf ignored = {0}; /* a line that is malformed is no header */
-    bool found = false;
-    for (const char *next = DELIMITERS; *next && !found && !options->no_header; next++) {
-        header->delimiter = options->delimiter ? options->delimiter : (uint8_t)*next;
-        header->padded = true;
-        header->in_quotes = false;
-        found = csv_record_feed(header, line, &ignored) == STATUS_OK && !header->in_quotes &&
-                csv_columns_is_header(header, options->names);
-    }
-    buf_done(&ignored);
-    return found;
+static bool find_header(struct csv_options options, struct slice line, struct csv_record *header) {
+    struct csv_header_search search = search_of(&options);
+    return csv_header_search_take(&search, line, header);
 }
 
 bool csv_table_recognizes(const struct csv_options *options, struct slice line) {
     struct csv_record header = {0};
     line = line_without_mark(line);
-    bool recognized = declared_delimiter(line) != 0 || find_header(options, line, &header);
+    bool recognized = csv_declared_delimiter(line) != 0 || find_header(*options, line, &header);
     csv_record_done(&header);
     return recognized;
-}
-
-/* Empty: no whole line is left. */
-static struct slice take_whole_line(struct slice *rest) {
-    for (size_t len = 1; len <= rest->len; len++) {
-        const bool has_lf_next = len < rest->len && rest->data[len] == '\n';
-        if (rest->data[len - 1] != '\n' && (rest->data[len - 1] != '\r' || has_lf_next)) continue;
-        const struct slice line = slice_make(rest->data, len);
-        *rest = slice_make(rest->data + len, rest->len - len);
-        return line;
-    }
-    return SLICE_EMPTY;
 }
 
 static size_t count_filled(const struct csv_record *record) {
@@ -79,7 +57,7 @@ static bool could_be_row(const struct csv_options *options, const struct csv_rec
     struct csv_record record = {.padded = true};
     struct buf ignored = {0};
     bool could = false;
-    for (const char *next = DELIMITERS; *next && !could; next++) {
+    for (const char *next = CSV_USUAL_DELIMITERS; *next && !could; next++) {
         record.delimiter = options->delimiter ? options->delimiter : (uint8_t)*next;
         record.in_quotes = false;
         if (csv_record_feed(&record, line, &ignored) != STATUS_OK) continue;
@@ -93,23 +71,63 @@ static bool could_be_row(const struct csv_options *options, const struct csv_rec
     return could;
 }
 
-/* A header behind a byte order mark begins another file, so what stands above it is no title. */
-uint32_t csv_table_count_title(struct csv_options options, struct slice start, uint64_t unwanted) {
-    struct csv_record header = {0};
-    uint32_t count = 0;
+/* The number of the header's line in this beginning of the input, or 0. A line "sep=" changes the
+ * options. A header behind a byte order mark begins another file, and does not count. */
+static uint32_t find_header_line(struct csv_options *options, struct slice start,
+                                 struct csv_record *header) {
+    struct csv_header_search search = search_of(options);
     bool in_quotes = false, is_found = false;
-    start = line_without_mark(start);
-    for (struct slice rest = start; count <= TITLE_LINES_MAX; count++) {
-        const struct slice line = take_whole_line(&rest);
+    while (!is_found && !csv_header_search_is_over(&search)) {
+        const struct slice line = line_take_whole(&start);
         if (line.len == 0 || line_without_mark(line).len < line.len) break;
-        if (declared_delimiter(line)) options.delimiter = declared_delimiter(line);
-        is_found = !in_quotes && find_header(&options, line, &header);
-        if (is_found) break;
+        is_found = csv_header_search_take(&search, line, header) && !in_quotes;
         for (size_t i = 0; i < line.len; i++)
             in_quotes ^= line.data[i] == '"';
     }
+    options->delimiter = search.delimiter;
+    return is_found ? search.taken_lines : 0;
+}
+
+static bool has_header(struct csv_options options, struct slice start) {
+    struct csv_record header = {0};
+    const bool is_found = find_header_line(&options, line_without_mark(start), &header) > 0;
+    csv_record_done(&header);
+    return is_found;
+}
+
+/* A trial: whether these lines settle a layout, with a header or without one. */
+static bool reaches_rows(struct csv_options options, struct slice start) {
+    struct csv_table table = {.options = options};
+    struct json_row row = {0};
+    struct buf ignored = {0};
+    enum status status = STATUS_NOT_FOUND;
+    while (status == STATUS_NOT_FOUND && table.stage != CSV_IN_ROWS && start.len > 0) {
+        const struct slice line = line_take_whole(&start);
+        status = csv_table_take(&table, line.len > 0 ? line : start, &row, &ignored);
+        if (line.len == 0) break;
+    }
+    const bool has_reached = table.stage == CSV_IN_ROWS;
+    csv_table_done(&table);
+    json_row_done(&row);
+    buf_done(&ignored);
+    return has_reached;
+}
+
+bool csv_table_has_bars(struct csv_options options, struct slice start) {
+    if (options.delimiter || has_header(options, start) || reaches_rows(options, start))
+        return false;
+    options.delimiter = '|';
+    return has_header(options, start);
+}
+
+uint32_t csv_table_count_title(struct csv_options options, struct slice start, uint64_t unwanted) {
+    struct csv_record header = {0};
+    start = line_without_mark(start);
+    const uint32_t header_line = find_header_line(&options, start, &header);
+    bool is_found = header_line > 0;
+    const uint32_t count = is_found ? header_line - 1 : 0;
     for (uint32_t i = 0; i < count && is_found; i++) {
-        const struct slice line = take_whole_line(&start);
+        const struct slice line = line_take_whole(&start);
         is_found = i < unwanted || !could_be_row(&options, &header, line);
     }
     csv_record_done(&header);
@@ -129,7 +147,7 @@ static void skip_title_line(struct csv_table *table) {
 static enum status take_header(struct csv_table *table, struct slice line, struct buf *error) {
     struct csv_record header = {0};
     enum status status = STATUS_NOT_FOUND;
-    if (find_header(&table->options, line, &header))
+    if (find_header(table->options, line, &header))
         status = csv_columns_read(&header, table->options.names, error, &table->columns);
     if (status == STATUS_OK) {
         if (table->stage == CSV_BELOW_TITLE)
@@ -152,7 +170,8 @@ static enum status choose_delimiter(struct csv_table *table, struct slice line, 
     for (size_t i = 0; i < line.len && !is_given; i++) {
         uint8_t byte = line.data[i];
         if (byte == '"') in_quotes = !in_quotes;
-        if (in_quotes || byte == 0 || byte == found || !strchr(DELIMITERS, byte)) continue;
+        if (in_quotes || byte == 0 || byte == found || !strchr(CSV_USUAL_DELIMITERS, byte))
+            continue;
         if (found) {
             buf_printf(error, "it is not a header, and has more than one of comma, semicolon and "
                               "tab; choose the separator with --delimiter");
@@ -168,7 +187,8 @@ static enum status refuse_missing_header(const struct csv_table *table, struct b
     const struct csv_names *names = &table->options.names;
     buf_printf(error,
                "it is not a header with the columns \"%s\" and \"%s\"; name the columns with "
-               "--key-column and --value-column, give --no-header if this line is a row, or "
+               "--key-column and --value-column, name the separator with --delimiter, "
+               "give --no-header if this line is a row, or "
                "give the header's line as --from-line if this is a title",
                names->key ? names->key : "key", names->value ? names->value : "value");
     return STATUS_INVALID;
@@ -200,10 +220,10 @@ static enum status take_layout(struct csv_table *table, struct slice line, bool 
                                struct buf *error) {
     if (table->stage == CSV_IN_ROWS)
         return has_mark ? take_header(table, line, error) : STATUS_NOT_FOUND;
-    if (declared_delimiter(line)) {
-        if (table->options.delimiter && table->options.delimiter != declared_delimiter(line))
+    if (csv_declared_delimiter(line)) {
+        if (table->options.delimiter && table->options.delimiter != csv_declared_delimiter(line))
             set_notice(table, "--delimiter is ignored: the line sep= names another");
-        table->options.delimiter = declared_delimiter(line);
+        table->options.delimiter = csv_declared_delimiter(line);
         return STATUS_OK;
     }
     enum status status = take_header(table, line, error);
@@ -239,7 +259,7 @@ enum status csv_table_take(struct csv_table *table, struct slice line, struct js
         const bool is_title = table->title_lines > 0;
         if (is_title) table->title_lines--;
         if (is_blank(line)) return STATUS_NOT_FOUND;
-        if (is_title && !declared_delimiter(line)) {
+        if (is_title && !csv_declared_delimiter(line)) {
             skip_title_line(table);
             return STATUS_NOT_FOUND;
         }

@@ -1,34 +1,19 @@
 #include "cmd/rows/export_check.h"
 
 #include <errno.h>
-#include <fcntl.h>
-#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "cmd/cli/progress.h"
-
-static const char *temporary_directory(void) {
-    const char *directory = getenv("TMPDIR");
-    return directory && directory[0] ? directory : "/tmp";
-}
-
-static enum status refuse_copy(struct buf *error) {
-    buf_printf(error,
-               "an export from a pipe is checked in a temporary file, which cannot be written in "
-               "%s: %s; set TMPDIR, or import a file",
-               temporary_directory(), strerror(errno));
-    return STATUS_IO;
-}
+#include "cmd/rows/temporary.h"
 
 static enum status open_copy(struct export_check *check, struct buf *error) {
-    struct buf name = {0};
-    buf_printf(&name, "%s/flotilla-import-XXXXXX", temporary_directory());
-    int fd = mkostemp((char *)name.data, O_CLOEXEC);
-    if (fd >= 0 && unlink((const char *)name.data) == 0) check->copy = fdopen(fd, "w");
-    enum status status = check->copy ? STATUS_OK : refuse_copy(error);
-    if (!check->copy && fd >= 0) (void)close(fd); /* nothing was written */
-    buf_done(&name);
+    int fd;
+    if (temporary_open(error, &fd) != STATUS_OK) return STATUS_IO;
+    check->copy = fdopen(fd, "w");
+    if (check->copy) return STATUS_OK;
+    enum status status = temporary_refuse(error);
+    (void)close(fd); /* nothing was written */
     return status;
 }
 
@@ -44,7 +29,7 @@ static enum status read_to_end(const struct export_check *check, struct kv_sessi
         if (status != STATUS_OK) return status == STATUS_NOT_FOUND ? STATUS_OK : status;
         struct slice raw = reader->lines.raw;
         if (check->copy && fwrite(raw.data, 1, raw.len, check->copy) != raw.len)
-            return refuse_copy(error);
+            return temporary_refuse(error);
         if (check->sees_row && reader->tally.rows > rows_before)
             check->sees_row(check->ctx, &reader->row, !reader->has_row);
         progress.rows += reader->has_row;
@@ -59,12 +44,13 @@ enum status export_check_run(struct export_check *check, struct kv_session *sess
     int fd = reader->lines.fd;
     uint64_t header_line = reader->lines.number;
     struct stat file;
-    off_t read_up_to = fstat(fd, &file) == 0 && S_ISREG(file.st_mode) ? lseek(fd, 0, SEEK_CUR) : -1;
+    bool can_seek = !reader->lines.converter && fstat(fd, &file) == 0 && S_ISREG(file.st_mode);
+    off_t read_up_to = can_seek ? lseek(fd, 0, SEEK_CUR) : -1;
     off_t rows_at = read_up_to < 0 ? 0 : read_up_to - (off_t)line_reader_ahead(&reader->lines).len;
     enum status status = read_up_to < 0 ? open_copy(check, error) : STATUS_OK;
     if (status == STATUS_OK) status = read_to_end(check, session, reader, error);
     if (status != STATUS_OK) return status;
-    if (check->copy && fflush(check->copy) != 0) return refuse_copy(error);
+    if (check->copy && fflush(check->copy) != 0) return temporary_refuse(error);
     if (check->copy) fd = fileno(check->copy);
     if (lseek(fd, rows_at, SEEK_SET) < 0) {
         buf_printf(error, "cannot be read a second time: %s", strerror(errno));

@@ -1,5 +1,5 @@
 /* Reads an export to its end before any of it is imported. A file is then read again. What comes
- * from a pipe is kept in a temporary file without a name, in TMPDIR or /tmp. */
+ * from a pipe or is converted is kept in a temporary file without a name, in TMPDIR or /tmp. */
 #ifndef FLOTILLA_CMD_ROWS_EXPORT_CHECK_H
 #define FLOTILLA_CMD_ROWS_EXPORT_CHECK_H
 

@@ -60,8 +60,8 @@ static enum status parse_object(struct slice line, bool zero_allowed, struct buf
     size_t first = skip_blanks(line, 0);
     if (first == line.len) return STATUS_NOT_FOUND;
     if (!json_is_text(line))
-        return refuse(error, "it is not UTF-8; convert the file with iconv, or give the bytes as "
-                             "key_hex or value_hex");
+        return refuse(error, "it is not UTF-8; give --encoding with a name of `iconv -l`, or give "
+                             "the bytes as key_hex or value_hex");
     if (line.data[first] == '[')
         return refuse(error, "it begins an array, but " ONE_OBJECT "; `jq -c '.[]'` converts it");
     if (line.data[first] != '{')

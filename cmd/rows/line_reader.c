@@ -4,10 +4,36 @@
 #include <poll.h>
 #include <unistd.h>
 
+#include "base/assert.h"
+
 #define CHUNK_BYTES 65536u
 #define WAIT_MS 100
 
-static enum status read_chunk(struct line_reader *reader, struct buf *error) {
+/* Takes `len` bytes of the input, which lie just behind `pending`. */
+static void take_input(struct line_reader *reader, size_t len) {
+    struct buf *pending = &reader->pending;
+    if (!reader->converter) {
+        pending->len += len;
+        return;
+    }
+    const struct slice piece =
+        len > 0 ? slice_make(pending->data + pending->len, len) : SLICE_EMPTY;
+    reader->is_garbled = !encoding_convert(reader->converter, piece, reader->ended, pending);
+    if (reader->is_garbled) reader->ended = true;
+}
+
+enum status line_reader_convert(struct line_reader *reader, const char *encoding,
+                                struct buf *error) {
+    ASSERT(reader->searched == 0 && !reader->converter);
+    reader->converter = encoding_converter_new(encoding, error);
+    if (!reader->converter) return STATUS_INVALID;
+    const size_t len = reader->pending.len;
+    reader->pending.len = 0;
+    take_input(reader, len);
+    return STATUS_OK;
+}
+
+enum status line_reader_read_ahead(struct line_reader *reader, struct buf *error) {
     struct buf *pending = &reader->pending;
     if (reader->start > 0) {
         memmove(pending->data, pending->data + reader->start, pending->len - reader->start);
@@ -25,8 +51,8 @@ static enum status read_chunk(struct line_reader *reader, struct buf *error) {
         buf_printf(error, "cannot be read: %s", strerror(errno));
         return STATUS_IO;
     }
-    pending->len += (size_t)got;
     reader->ended = got == 0;
+    take_input(reader, (size_t)got);
     return STATUS_OK;
 }
 
@@ -45,14 +71,22 @@ static size_t find_end(struct line_reader *reader) {
     return pending->data[at + 1] == '\n' ? 2 : 1;
 }
 
-bool line_is_utf16(struct slice line) {
-    return slice_has_prefix(line, SLICE_LITERAL("\xff\xfe")) ||
-           slice_has_prefix(line, SLICE_LITERAL("\xfe\xff"));
+struct slice line_take_whole(struct slice *rest) {
+    for (size_t len = 1; len <= rest->len; len++) {
+        const bool has_lf_next = len < rest->len && rest->data[len] == '\n';
+        if (rest->data[len - 1] != '\n' && (rest->data[len - 1] != '\r' || has_lf_next)) continue;
+        const struct slice line = slice_make(rest->data, len);
+        *rest = slice_make(rest->data + len, rest->len - len);
+        return line;
+    }
+    return SLICE_EMPTY;
 }
 
 static enum status check_first_line(struct slice line, bool has_end, struct buf *error) {
-    if (line_is_utf16(line))
-        buf_printf(error, "the text is UTF-16; convert it with `iconv -f utf-16 -t utf-8`");
+    const char *encoding = encoding_by_mark(line);
+    if (encoding)
+        buf_printf(error, "the text is %s; convert it with `iconv -f %s -t utf-8`", encoding,
+                   encoding);
     else if (slice_has_prefix(line, SLICE_LITERAL("\x1f\x8b")))
         buf_printf(error, "the input is compressed; pipe it through `zcat`");
     else if (!has_end && line.len > 0 && memchr(line.data, '\r', line.len))
@@ -67,11 +101,15 @@ enum status line_reader_next(struct line_reader *reader, struct buf *error,
     size_t end_len;
     while ((end_len = find_end(reader)) == 0 && !reader->ended &&
            reader->searched - reader->start <= reader->line_bytes_max) {
-        enum status status = read_chunk(reader, error);
+        enum status status = line_reader_read_ahead(reader, error);
         if (status != STATUS_OK) return status;
     }
     struct slice line =
         slice_make(reader->pending.data + reader->start, reader->searched - reader->start);
+    if (end_len == 0 && reader->is_garbled) {
+        buf_printf(error, "it ");
+        return encoding_refuse(reader->converter, error);
+    }
     if (end_len == 0 && line.len == 0) return STATUS_NOT_FOUND;
     if (line.len > reader->line_bytes_max) {
         buf_printf(error, "it is longer than %zu bytes, the limit for a line",
@@ -98,4 +136,6 @@ struct slice line_reader_ahead(const struct line_reader *reader) {
 
 void line_reader_done(struct line_reader *reader) {
     buf_done(&reader->pending);
+    encoding_converter_free(reader->converter);
+    reader->converter = NULL;
 }

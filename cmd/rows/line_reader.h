@@ -6,6 +6,7 @@
 
 #include "base/slice.h"
 #include "base/status.h"
+#include "cmd/rows/encoding.h"
 #include "program/byte_order_mark.h"
 
 struct line_reader {
@@ -21,18 +22,28 @@ struct line_reader {
     size_t start;         /* in `pending`: of the next line */
     size_t searched;      /* in `pending`: no line ends between `start` and this */
     bool ended;
+    /* Owned, or NULL. With one, the fields above hold and count the converted text. */
+    struct encoding_converter *converter;
+    bool is_garbled; /* it has ended at bytes that cannot be converted */
 };
 
 /* The next line without its end, valid until the next call. It waits for input only briefly, so
  * that the caller can look after signals. BUSY: call again. NOT_FOUND: there are no more. With a
- * sentence about line `number` + 1: TOO_LARGE, IO, INVALID (it is UTF-16, or has only CRs
- * for line ends). */
+ * sentence about line `number` + 1: TOO_LARGE, IO, INVALID (it is in another encoding, or has only
+ * CRs for line ends). */
 enum status line_reader_next(struct line_reader *reader, struct buf *error,
                              struct slice *ret_line) MUST_CHECK;
 /* What was read from `fd` behind the line that was returned last; valid as long as that. */
 struct slice line_reader_ahead(const struct line_reader *reader);
+/* Adds a chunk to that, while the input has not ended. BUSY: call again. IO with a sentence. */
+enum status line_reader_read_ahead(struct line_reader *reader, struct buf *error) MUST_CHECK;
+/* Before the first line: the input has this encoding, whose name is borrowed. INVALID with a
+ * sentence. */
+enum status line_reader_convert(struct line_reader *reader, const char *encoding,
+                                struct buf *error) MUST_CHECK;
 void line_reader_done(struct line_reader *reader);
 
-bool line_is_utf16(struct slice line); /* by its byte order mark */
+/* Takes a line with its LF, CRLF or CR off the front of `rest`. Empty: no whole line is left. */
+struct slice line_take_whole(struct slice *rest);
 
 #endif

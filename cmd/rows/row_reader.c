@@ -6,8 +6,14 @@
 #include <inttypes.h>
 #include <unistd.h>
 
+#include "base/assert.h"
 #include "base/config/config_text.h"
 #include "base/json.h"
+
+/* The layout of a table is judged by this much of the input, however slowly a pipe delivers it. A
+ * batch of the import needs as much, so no write waits for that. */
+#define START_BYTES 65536U
+#define START_LINES 1000U
 
 static struct line_reader lines_of(int fd) {
     return (struct line_reader){
@@ -22,6 +28,56 @@ void row_reader_init(struct row_reader *reader, int fd, const struct row_reader_
 static enum status refuse(struct buf *error, const char *sentence) {
     buf_printf(error, "%s", sentence);
     return STATUS_INVALID;
+}
+
+/* ---- the start of the input ---- */
+
+static bool begins_object(struct slice line) {
+    line = config_text_trim(line);
+    if (!slice_has_prefix(line, SLICE_LITERAL("{"))) return false;
+    const struct slice inside = config_text_trim(slice_make(line.data + 1, line.len - 1));
+    return slice_has_prefix(inside, SLICE_LITERAL("\""));
+}
+
+static enum status choose_encoding(struct row_reader *reader, struct buf *error) {
+    const struct slice start = line_reader_ahead(&reader->lines);
+    const char *encoding = encoding_by_mark(start);
+    if (!encoding && line_without_mark(start).len == start.len) encoding = reader->options.encoding;
+    reader->knows_encoding = true;
+    reader->advice_on_binary = encoding_advice_on_binary(start);
+    if (encoding) return line_reader_convert(&reader->lines, encoding, error);
+    const char *likely = encoding_by_zeros(start);
+    /* Binary files have their zeros in runs. */
+    if (likely && !memmem(start.data, ENCODING_START_BYTES, "\0\0", 2))
+        reader->likely_encoding = likely;
+    return STATUS_OK;
+}
+
+/* Whether a header may still come, below what would then be a title. */
+static bool awaits_header(const struct row_reader *reader) {
+    const struct row_reader_options *options = &reader->options;
+    struct slice rest = line_reader_ahead(&reader->lines);
+    if (options->format == ROW_FORMAT_JSON || options->csv.no_header || rest.len >= START_BYTES ||
+        begins_object(rest) || isatty(reader->lines.fd))
+        return false;
+    const struct slice first = line_without_mark(line_take_whole(&rest));
+    if (!csv_declared_delimiter(first) && csv_table_recognizes(&options->csv, first)) return false;
+    for (uint32_t count = 1; count < START_LINES; count++)
+        if (line_take_whole(&rest).len == 0) return true;
+    return false;
+}
+
+/* Before the first line. After BUSY it goes on where it was. */
+static enum status read_start(struct row_reader *reader, struct buf *error) {
+    struct line_reader *lines = &reader->lines;
+    enum status status = STATUS_OK;
+    while (status == STATUS_OK && !lines->ended &&
+           line_reader_ahead(lines).len < ENCODING_START_BYTES)
+        status = line_reader_read_ahead(lines, error);
+    if (status == STATUS_OK && !reader->knows_encoding) status = choose_encoding(reader, error);
+    while (status == STATUS_OK && !lines->ended && awaits_header(reader))
+        status = line_reader_read_ahead(lines, error);
+    return status;
 }
 
 /* ---- exports ---- */
@@ -121,12 +177,26 @@ static enum status take_table(struct row_reader *reader, struct buf *error) {
     return STATUS_NOT_FOUND;
 }
 
-static uint32_t count_title(const struct row_reader *reader) {
+/* The present line, and what was read behind it. */
+static struct slice text_in_view(const struct row_reader *reader) {
     const struct slice line = reader->lines.raw;
-    const size_t len = line.len + line_reader_ahead(&reader->lines).len;
+    return slice_make(line.data, line.len + line_reader_ahead(&reader->lines).len);
+}
+
+static uint32_t count_title(const struct row_reader *reader) {
     const uint64_t from = reader->options.from_line, here = reader->lines.number;
-    return csv_table_count_title(reader->options.csv, slice_make(line.data, len),
+    return csv_table_count_title(reader->table.options, text_in_view(reader),
                                  from > here ? from - here : 0);
+}
+
+/* JSON lines may stand below any text, which --from-line skips. */
+static bool has_bars(const struct row_reader *reader) {
+    struct slice rest = text_in_view(reader), line;
+    if (!csv_table_has_bars(reader->options.csv, rest)) return false;
+    if (reader->options.format != ROW_FORMAT_ANY) return true;
+    while ((line = line_take_whole(&rest)).len > 0)
+        if (begins_object(line)) return false;
+    return !begins_object(rest);
 }
 
 /* `text` is the first line, without blanks around it. */
@@ -134,12 +204,12 @@ static bool begins_table(const struct row_reader *reader, struct slice text) {
     enum row_format format = reader->options.format;
     if (format == ROW_FORMAT_JSON || format == ROW_FORMAT_TABLE) return format == ROW_FORMAT_TABLE;
     struct slice inside = config_text_trim(slice_make(text.data + 1, text.len - 1));
-    if (text.data[0] == '{' && slice_has_prefix(inside, SLICE_LITERAL("\""))) return false;
+    if (begins_object(text)) return false;
     /* JSON in another layout gets advice on JSON. */
     if ((text.data[0] == '{' || text.data[0] == '[') &&
         (inside.len == 0 || slice_has_prefix(inside, SLICE_LITERAL("{\""))))
         return false;
-    return format == ROW_FORMAT_LIKELY_TABLE || count_title(reader) > 0 ||
+    return format == ROW_FORMAT_LIKELY_TABLE || count_title(reader) > 0 || has_bars(reader) ||
            csv_table_recognizes(&reader->options.csv, reader->lines.raw);
 }
 
@@ -170,6 +240,7 @@ static enum status take_line(struct row_reader *reader, struct slice line, struc
                 "`etcdutl snapshot restore` first), and give its URL with --from-etcd");
         if (begins_table(reader, text)) {
             reader->state = ROW_IN_TABLE;
+            if (has_bars(reader)) reader->table.options.delimiter = '|';
             reader->table.title_lines = count_title(reader);
         }
     }
@@ -189,10 +260,8 @@ static enum status take_end_of_input(const struct row_reader *reader, struct buf
     return csv_table_end(&reader->table, error) == STATUS_OK ? STATUS_NOT_FOUND : STATUS_INVALID;
 }
 
-enum status row_reader_next(struct row_reader *reader, struct buf *error) {
+static enum status take_next_line(struct row_reader *reader, struct buf *error) {
     struct slice line;
-    reader->has_row = false;
-    reader->first_line = reader->next_line;
     enum status status = line_reader_next(&reader->lines, error, &line);
     if (status == STATUS_NOT_FOUND) return take_end_of_input(reader, error);
     if (status != STATUS_OK) return status;
@@ -201,6 +270,41 @@ enum status row_reader_next(struct row_reader *reader, struct buf *error) {
     reader->has_row = status == STATUS_OK && !is_skipped(reader);
     if (!csv_table_is_midway(&reader->table)) reader->next_line = reader->lines.number + 1;
     return STATUS_OK;
+}
+
+/* In a file of another encoding, the name of a column may not be found. */
+static bool may_hide_header(const struct row_reader *reader) {
+    const struct csv_names *names = &reader->options.csv.names;
+    if (reader->state != ROW_IN_TABLE || reader->table.stage == CSV_IN_ROWS) return false;
+    struct slice text = slice_from_buf(&reader->lines.pending);
+    while (text.len > 0 && text.data[text.len - 1] >= 0x80) /* it may end inside a character */
+        text.len--;
+    return (names->key || names->value) && !json_is_text(text) && !is_binary(text);
+}
+
+/* The sentence from `error_len` on blames a line. The cause may lie in the whole input. */
+static void explain_refusal(const struct row_reader *reader, size_t error_len, struct buf *error) {
+    if (reader->advice_on_binary) {
+        error->len = error_len;
+        buf_printf(error, "%s", reader->advice_on_binary);
+    } else if (reader->likely_encoding) {
+        error->len = error_len;
+        buf_printf(error,
+                   "the text seems to be UTF-16 without a byte order mark; give --encoding %s",
+                   reader->likely_encoding);
+    } else if (may_hide_header(reader)) {
+        buf_printf(error, ". The text is not UTF-8, so first try --encoding, such as windows-1252");
+    }
+}
+
+enum status row_reader_next(struct row_reader *reader, struct buf *error) {
+    const size_t error_len = error->len;
+    reader->has_row = false;
+    reader->first_line = reader->next_line;
+    enum status status = reader->lines.number == 0 ? read_start(reader, error) : STATUS_OK;
+    if (status == STATUS_OK) status = take_next_line(reader, error);
+    if (status == STATUS_INVALID) explain_refusal(reader, error_len, error);
+    return status;
 }
 
 void row_reader_reread_export(struct row_reader *reader, int fd, uint64_t header_line) {
@@ -222,6 +326,7 @@ struct row_place row_reader_place(const struct row_reader *reader) {
 
 enum status row_reader_go_to(struct row_reader *reader, const struct row_place *place,
                              struct buf *error) {
+    ASSERT(!reader->lines.converter);
     const int fd = reader->lines.fd;
     const uint64_t read_bytes = reader->lines.taken_bytes + line_reader_ahead(&reader->lines).len;
     if (lseek(fd, (off_t)place->taken_bytes - (off_t)read_bytes, SEEK_CUR) < 0) {

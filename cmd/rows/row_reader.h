@@ -27,6 +27,7 @@ struct row_reader_options {
     struct csv_options csv;
     /* Rows that begin before this line are not returned. Outside of an export they may be wrong. */
     uint64_t from_line;
+    const char *encoding; /* of an input without a byte order mark; NULL: UTF-8 */
 };
 
 enum row_state {
@@ -50,6 +51,9 @@ struct row_reader {
     struct line_reader lines;
     struct csv_table table;
     struct export_tally tally; /* since the last header */
+    bool knows_encoding;
+    /* What the first bytes suggest, or NULL. They only explain a refusal. */
+    const char *advice_on_binary, *likely_encoding;
 };
 
 /* Where a reader stands between two rows. */
@@ -68,7 +72,8 @@ enum status row_reader_next(struct row_reader *reader, struct buf *error) MUST_C
 /* Reads an export a second time. `fd` stands behind the header, which was line `header_line`. */
 void row_reader_reread_export(struct row_reader *reader, int fd, uint64_t header_line);
 struct row_place row_reader_place(const struct row_reader *reader); /* just after a row */
-/* Goes back or forth in a regular file, also after an error. IO with a sentence. */
+/* Goes back or forth in a regular file that is not converted, also after an error. IO with a
+ * sentence. */
 enum status row_reader_go_to(struct row_reader *reader, const struct row_place *place,
                              struct buf *error) MUST_CHECK;
 void row_reader_done(struct row_reader *reader);

@@ -13,8 +13,8 @@
 #include "cmd/ledger/import/number.h"
 #include "cmd/ledger/import/reader.h"
 #include "cmd/ledger/import/sorter.h"
-#include "cmd/ledger/import/text.h"
 #include "cmd/moment.h"
+#include "cmd/rows/text.h"
 #include "storage/mvcc.h"
 
 /* ---- amounts ---- */
@@ -187,12 +187,12 @@ static void append_row(struct buf *out, const struct import_row *row) {
  * a wrong row a "!". Of a file that cannot be read, it expects a part of the sentence. */
 static void reads_bytes(struct import_reader_options options, struct slice input,
                         const char *expected) {
-    struct import_text text = {memfd_create("rows", MFD_CLOEXEC), .is_interrupted = never};
+    struct text_file text = {memfd_create("rows", MFD_CLOEXEC), .is_interrupted = never};
     struct import_reader reader = {0};
     struct import_row row;
     struct buf out = {0}, error = {0};
     cr_assert_eq(pwrite(text.fd, input.data, input.len, 0), (ssize_t)input.len);
-    enum status status = import_text_prepare(&text, &error);
+    enum status status = text_file_prepare(&text, &error);
     if (status == STATUS_OK) status = import_reader_open(&reader, text.fd, &options, &error);
     for (int pass = 0; pass < 2 && status == STATUS_OK; pass++) {
         buf_clear(&out);

@@ -2,10 +2,13 @@
 #include "cmd/rows/row_reader.h"
 
 #include <criterion/criterion.h>
+#include <iconv.h>
 #include <inttypes.h>
 #include <sys/mman.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/numbers.h"
 #include "base/prng.h"
 
 #define MARK "\xef\xbb\xbf"
@@ -21,13 +24,10 @@ static void append_row(struct buf *out, struct slice key, struct slice value) {
 }
 
 /* Appends "key=value|" for each row, and "line N: why" if the input does not end well. */
-static bool read_all(struct slice input, const struct row_reader_options *options,
-                     struct buf *out) {
+static bool read_and_close(int fd, const struct row_reader_options *options, struct buf *out) {
     struct row_reader reader;
     struct buf error = {0};
     enum status status;
-    int fd = memfd_create("rows", MFD_CLOEXEC);
-    cr_assert_eq(pwrite(fd, input.data, input.len, 0), (ssize_t)input.len);
     row_reader_init(&reader, fd, options);
     while ((status = row_reader_next(&reader, &error)) == STATUS_OK)
         if (reader.has_row)
@@ -38,6 +38,13 @@ static bool read_all(struct slice input, const struct row_reader_options *option
     buf_done(&error);
     cr_assert_eq(close(fd), 0);
     return status == STATUS_NOT_FOUND;
+}
+
+static bool read_all(struct slice input, const struct row_reader_options *options,
+                     struct buf *out) {
+    int fd = memfd_create("rows", MFD_CLOEXEC);
+    cr_assert_eq(pwrite(fd, input.data, input.len, 0), (ssize_t)input.len);
+    return read_and_close(fd, options, out);
 }
 
 static void reads(const struct row_reader_options *options, const char *input, const char *rows) {
@@ -144,10 +151,67 @@ Test(row_reader, goes_on_in_a_table_with_its_header_and_behind_a_wrong_row) {
     reads(&from_fifth, "value;key\n\"1\n\";a\nwrong\n3;c\n", "c=3|");
 }
 
+Test(row_reader, finds_a_header_with_vertical_bars) {
+    const struct row_reader_options from_third = {.from_line = 3};
+    reads(&any, "key|value\na,b|1;5\n", "a,b=1;5|");
+    reads(&any, "Limits, March\n\nValue | Key\n1 | a\n", "a=1|");
+    reads(&from_third, "key|value\na|1\nb|2\n", "b=2|");
+    refuses(&any, "a|x\nkey|value\nb|2\n", "line 1:", "--from-line");
+    refuses(&table, "a|1\n", "line 1:", "--delimiter");
+}
+
+/* Release 0.5.0 gave these rows. */
+Test(row_reader, takes_bars_for_text_where_the_input_has_another_reading) {
+    const struct row_reader_options from_second = {.from_line = 2};
+    reads(&table, "key|value|a,1\nb|c,2\n", "key|value|a=1|b|c=2|");
+    reads(&any, "key|value\nby,ada,today\nkey,value\na|b,1\n", "a|b=1|");
+    reads(&any, "key,value\n" MARK "key|value|,1\n", "key|value|=1|");
+    reads(&from_second, "key|value\n{\"key\":\"a\",\"value\":\"1\"}", "a=1|");
+}
+
+Test(row_reader, converts_text_only_when_told) {
+    const struct row_reader_options western = {.encoding = "windows-1252"};
+    const struct row_reader_options vietnamese = {.encoding = "windows-1258"};
+    const struct row_reader_options unknown = {.encoding = "runes"};
+    const struct row_reader_options named = {.format = ROW_FORMAT_TABLE, .csv.names.key = "clé"};
+    reads(&western, "key,value\ncaf\xe9,5 \x80", "café=5 €|");
+    reads(&western, MARK "key,value\ncafé,1\n", "café=1|");
+    reads(&vietnamese, "key,value\n1,a", "1=a|"); /* iconv waits for an accent */
+    refuses(&any, "key,value\ncaf\xe9,1\n", "line 2:", "--encoding");
+    refuses(&named, "cl\xe9,value\na,1\n", "line 1:", "--encoding");
+    refuses(&western, "key,value\ra,1\r\x81,2\rc,3\r", "a=1|line 3:", "not windows-1252");
+    refuses(&western, "key,value\na,1\x81\n", "line 2:", "--encoding");
+    refuses(&unknown, "key,value\n", "line 1:", "iconv -l");
+    refuses(&western, "PK\3\4\x14\n", "line 1:", "save the sheet as CSV");
+}
+
+static struct buf encoded(struct slice text, const char *encoding) {
+    struct buf out = {0};
+    buf_reserve(&out, 4 * text.len);
+    iconv_t state = iconv_open(encoding, "UTF-8");
+    char *from = (char *)text.data, *to = (char *)out.data;
+    size_t room = out.cap;
+    cr_assert_eq(iconv(state, &from, &text.len, &to, &room), 0);
+    cr_assert_eq(iconv_close(state), 0);
+    out.len = out.cap - room;
+    return out;
+}
+
+Test(row_reader, refuses_utf16_without_its_mark_or_its_last_byte) {
+    struct buf wide = encoded(SLICE_LITERAL(MARK "key,value\na,1\nb,25"), "UTF-16BE"), out = {0};
+    cr_expect_not(read_all(slice_make(wide.data + 2, wide.len - 2), &any, &out));
+    cr_expect(strstr(buf_text(&out), "--encoding UTF-16BE"), "%s", buf_text(&out));
+    cr_expect_not(read_all(slice_make(wide.data, wide.len - 1), &any, &out));
+    cr_expect(strstr(buf_text(&out), "a=1|line 3: it is not UTF-16BE"), "%s", buf_text(&out));
+    buf_done(&wide);
+    buf_done(&out);
+}
+
 /* ---- seeded ---- */
 
 static void draw_text(struct prng *prng, size_t len_min, struct buf *text) {
-    static const char *const pieces[] = {"a", "7", " ", ",", ";", "\t", "\"", "\r", "\n", "\u00e9"};
+    static const char *const pieces[] = {"a",  "7",  " ",  ",",      ";", "\t",
+                                         "\"", "\r", "\n", "\u00e9", "|"};
     buf_clear(text);
     for (uint64_t len = prng_between(prng, len_min, 6); len > 0; len--)
         buf_printf(text, "%s", pieces[prng_below(prng, sizeof(pieces) / sizeof(pieces[0]))]);
@@ -156,7 +220,7 @@ static void draw_text(struct prng *prng, size_t len_min, struct buf *text) {
 static void append_field(struct prng *prng, const struct buf *text, struct buf *out) {
     bool quoted = prng_below(prng, 4) == 0;
     for (size_t i = 0; i < text->len; i++)
-        quoted = quoted || strchr(",;\t\"\r\n", text->data[i]);
+        quoted = quoted || strchr("|,;\t\"\r\n", text->data[i]);
     if (quoted) buf_append_byte(out, '"');
     for (size_t i = 0; i < text->len; i++)
         buf_printf(out, text->data[i] == '"' ? "\"%c" : "%c", text->data[i]);
@@ -169,7 +233,7 @@ Test(row_reader, any_text_survives_any_dialect) {
         struct prng prng;
         struct buf input = {0}, wanted = {0}, got = {0}, key = {0}, value = {0};
         prng_init(&prng, seed);
-        char delimiter = ",;\t"[prng_below(&prng, 3)];
+        char delimiter = ",;\t|"[prng_below(&prng, 4)];
         const char *end = line_ends[prng_below(&prng, 3)];
         buf_printf(&input, "%skey%cvalue", prng_below(&prng, 2) ? MARK : "", delimiter);
         /* Some inputs are long enough to have line ends at the border of a chunk. */
@@ -188,6 +252,50 @@ Test(row_reader, any_text_survives_any_dialect) {
         cr_assert(slice_equal(slice_from_buf(&got), slice_from_buf(&wanted)), "seed %" PRIu64,
                   seed);
         struct buf *all[] = {&input, &wanted, &got, &key, &value};
+        for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
+            buf_done(all[i]);
+    }
+}
+
+/* Each read gets one piece, as from a slow pipe. The pieces grow, so that all fit in the socket. */
+static int open_in_pieces(struct prng *prng, struct slice input) {
+    int ends[2];
+    cr_assert_eq(socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_NONBLOCK, 0, ends), 0);
+    for (size_t at = 0; at < input.len;) {
+        const size_t len = min_u64(prng_between(prng, 1, 3 + at / 2), input.len - at);
+        cr_assert_eq(write(ends[1], input.data + at, len), (ssize_t)len);
+        at += len;
+    }
+    cr_assert_eq(close(ends[1]), 0);
+    return ends[0];
+}
+
+Test(row_reader, any_encoding_gives_the_same_rows_in_any_pieces_and_from_any_line) {
+    static const char *const encodings[] = {"UTF-8", "UTF-16LE", "UTF-16BE", "UTF-32LE",
+                                            "UTF-32BE"};
+    for (uint64_t seed = 0; seed < 300; seed++) {
+        struct prng prng;
+        struct buf text = {0}, wanted = {0}, got = {0}, value = {0};
+        prng_init(&prng, seed);
+        const char delimiter = ",;\t|"[prng_below(&prng, 4)];
+        const bool has_mark = prng_below(&prng, 2), is_long = seed < 5;
+        struct row_reader_options options = {.from_line = prng_below(&prng, 8)};
+        buf_printf(&text, "%sLimits, by ada, today\r\nkey%cvalue", has_mark ? MARK : "", delimiter);
+        for (unsigned row = 0; row < (is_long ? 10000U : 10U); row++) {
+            draw_text(&prng, 0, &value);
+            buf_printf(&text, "\r\n€€€\U0001F6A2%u%c", row, delimiter);
+            append_field(&prng, &value, &text);
+        }
+        cr_assert(read_all(slice_from_buf(&text), &options, &wanted) && wanted.len > 0);
+        struct buf input = encoded(slice_from_buf(&text), encodings[seed % 5]);
+        const struct slice bytes = slice_from_buf(&input);
+        if (!has_mark) options.encoding = encodings[seed % 5];
+        const bool ended_well = is_long
+                                    ? read_all(bytes, &options, &got)
+                                    : read_and_close(open_in_pieces(&prng, bytes), &options, &got);
+        cr_assert(ended_well && slice_equal(slice_from_buf(&got), slice_from_buf(&wanted)),
+                  "seed %" PRIu64, seed);
+        struct buf *all[] = {&text, &input, &wanted, &got, &value};
         for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
             buf_done(all[i]);
     }

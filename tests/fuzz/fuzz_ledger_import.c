@@ -6,7 +6,7 @@
 #include "cmd/ledger/import/date.h"
 #include "cmd/ledger/import/number.h"
 #include "cmd/ledger/import/reader.h"
-#include "cmd/ledger/import/text.h"
+#include "cmd/rows/text.h"
 #include "ledger/rows.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -63,12 +63,12 @@ static bool never(void *ctx) {
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
-    struct import_text text = {memfd_create("rows", MFD_CLOEXEC), .is_interrupted = never};
+    struct text_file text = {memfd_create("rows", MFD_CLOEXEC), .is_interrupted = never};
     struct buf error = {0};
     check_number(slice_make(data, size));
     check_date(slice_make(data, size));
     ASSERT(pwrite(text.fd, data, size, 0) == (ssize_t)size);
-    const enum status status = import_text_prepare(&text, &error);
+    const enum status status = text_file_prepare(&text, &error);
     ASSERT((status == STATUS_OK) == (error.len == 0));
     if (status == STATUS_OK) {
         check_rows(text.fd, false);

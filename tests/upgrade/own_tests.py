@@ -42,7 +42,10 @@ NOT_RUN = {"commands/reference_test.py":
            "it compares the release's generated pages with the program, so each addition fails it"}
 # Only for a case that asserts a wrong result, since corrected, or that reaches into a client's
 # private parts. Any other failure is a break of compatibility: mend this tree.
-EXCUSES: list[Excuse] = []
+EXCUSES: list[Excuse] = [
+    Excuse("tests/cluster/commands/export_test.py", ("test_files_as_people_save_them",),
+           "it expects import to refuse UTF-16 with a byte order mark"),
+]
 
 
 def link_entries(source: pathlib.Path, target: pathlib.Path) -> None:

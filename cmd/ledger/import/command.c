@@ -13,8 +13,8 @@
 #include "cmd/ledger/group.h"
 #include "cmd/ledger/import/job.h"
 #include "cmd/ledger/import/scan.h"
-#include "cmd/ledger/import/text.h"
 #include "cmd/moment.h"
+#include "cmd/rows/text.h"
 
 #define SORTER_MEMORY_BYTES (32U << 20)
 #define ID_PREFIX_BYTES_MAX 64U
@@ -153,11 +153,8 @@ static const char *choose_forms(const struct options *options, struct import_for
 
 static const char *choose_reading(const struct options *options, struct arena *arena,
                                   struct import_reader_options *reading) {
-    const char *delimiter = options->delimiter;
-    if (scan_is_among(slice_from_text(delimiter), "tab,\\t")) delimiter = "\t";
-    if (strlen(delimiter) > 1 || strpbrk(delimiter, "\" \r\n"))
-        return "--delimiter must be 'tab', or one character other than a quote or a space";
-    reading->delimiter = (uint8_t)delimiter[0];
+    const char *wrong = csv_parse_delimiter(options->delimiter, &reading->delimiter);
+    if (wrong) return wrong;
     reading->columns = options->columns[0] ? options->columns : NULL;
     reading->names.has_account = options->account[0];
     reading->names.has_counter_account = options->counter_account[0];
@@ -218,10 +215,10 @@ static bool is_interrupted(void *ctx) {
 }
 
 static int open_input(struct import_job *job, const struct import_reader_options *reading,
-                      struct import_text *text) {
+                      struct text_file *text) {
     const bool is_named = text->encoding;
     struct buf error = {0};
-    enum status status = import_text_prepare(text, &error);
+    enum status status = text_file_prepare(text, &error);
     if (status == STATUS_SHUTDOWN) {
         buf_done(&error);
         common_complain_text(job->session->command, "interrupted");
@@ -327,8 +324,8 @@ static int run_job(const struct options *options, struct import_job *job) {
         common_complain_text(table.command, "%s", wrong);
         return CMD_USAGE;
     }
-    struct import_text text = {open_file(path), options->encoding[0] ? options->encoding : NULL,
-                               is_interrupted, job->session->kv};
+    struct text_file text = {open_file(path), options->encoding[0] ? options->encoding : NULL,
+                             is_interrupted, job->session->kv};
     if (text.fd < 0) return CMD_USAGE;
     job->name = strcmp(path, "-") == 0 ? "standard input" : path;
     int exit_code = open_input(job, &reading, &text);

@@ -13,7 +13,5 @@ cmd_sources += files(
   'report.c',
   'sorter.c',
   'survey.c',
-  'temporary.c',
-  'text.c',
   'transfers.c',
 )

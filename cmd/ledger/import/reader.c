@@ -10,8 +10,6 @@
 #include "cmd/ledger/import/scan.h"
 
 #define LINE_BYTES_MAX (1U << 20)
-#define TITLE_LINES_MAX 100U
-#define DELIMITERS "\t;,|"
 
 /* Appends the sentence, and is false. */
 #define REJECT(error, ...) (buf_printf(error, __VA_ARGS__), false)
@@ -73,32 +71,28 @@ static bool find_columns(struct import_reader *reader, struct buf *error) {
                                &reader->columns);
 }
 
-static bool split_line(struct import_reader *reader, struct slice line, uint8_t delimiter) {
-    struct buf ignored = {0}; /* a line that is malformed is no header */
-    reader->record.delimiter = delimiter;
-    reader->record.in_quotes = false;
-    const bool is_whole =
-        csv_record_feed(&reader->record, line, &ignored) == STATUS_OK && !reader->record.in_quotes;
-    buf_done(&ignored);
-    return is_whole && reader->record.count <= IMPORT_COLUMNS_MAX;
-}
-
 /* The line that comes closest to a header, and what it lacks. */
 struct candidate {
+    struct import_reader *reader;
     size_t known;
     struct buf error;
 };
 
-static bool is_header(struct import_reader *reader, struct candidate *best) {
+/* With --columns, any record that has their number of fields shows the delimiter. */
+static bool is_header(void *ctx, const struct csv_record *record) {
+    struct candidate *best = ctx;
+    struct import_reader *reader = best->reader;
+    if (record->count > IMPORT_COLUMNS_MAX) return false;
+    if (reader->options.columns) return record->count == reader->header_count;
     struct buf lack = {0};
     arena_reset(&reader->arena);
     reader->header_count = 0;
-    for (size_t i = 0; i < reader->record.count; i++)
-        add_name(reader, field_at(reader, i));
+    for (size_t i = 0; i < record->count; i++)
+        add_name(reader, config_text_trim(csv_record_field(record, i)));
     const size_t known =
         import_columns_count_known(&reader->options.names, reader->header, reader->header_count);
     const bool is_complete = find_columns(reader, &lack);
-    if (!is_complete && known > best->known && reader->record.count > 1) {
+    if (!is_complete && known > best->known && record->count > 1) {
         best->known = known;
         buf_clear(&best->error);
         buf_printf(&best->error, "line %" PRIu64 " seems to be the header, but %s",
@@ -108,36 +102,24 @@ static bool is_header(struct import_reader *reader, struct candidate *best) {
     return is_complete;
 }
 
-/* Whether the line is the header, or with --columns has their number of fields. */
-static bool shows_delimiter(struct import_reader *reader, struct slice line,
-                            struct candidate *best) {
-    if (line.len == 5 && slice_has_prefix(line, SLICE_LITERAL("sep=")) && line.data[4] != '"' &&
-        !reader->options.delimiter)
-        reader->options.delimiter = line.data[4];
-    const char only[] = {(char)reader->options.delimiter, 0};
-    for (const char *next = only[0] ? only : DELIMITERS; *next; next++) {
-        if (!split_line(reader, line, (uint8_t)*next)) continue;
-        if (reader->options.columns ? reader->record.count == reader->header_count
-                                    : is_header(reader, best))
-            return true;
-    }
-    return false;
-}
-
 static enum status find_table(struct import_reader *reader, struct slice line, struct buf *error) {
     const char *columns = reader->options.columns;
-    struct candidate best = {0};
+    struct candidate best = {.reader = reader};
+    struct csv_header_search search = {.delimiter = reader->options.delimiter,
+                                       .candidates = CSV_DELIMITERS,
+                                       .keeps_delimiter = true,
+                                       .is_header = is_header,
+                                       .ctx = &best};
     enum status status = STATUS_OK;
     for (struct slice rest = columns ? slice_from_text(columns) : SLICE_EMPTY; rest.len > 0;)
         add_name(reader, slice_next_item(&rest));
     if (columns && !find_columns(reader, error)) return STATUS_INVALID;
-    uint64_t above = 0;
-    while (status == STATUS_OK && !shows_delimiter(reader, line, &best))
-        status =
-            ++above <= TITLE_LINES_MAX ? next_filled_line(reader, error, &line) : STATUS_NOT_FOUND;
+    while (status == STATUS_OK && !csv_header_search_take(&search, line, &reader->record))
+        status = csv_header_search_is_over(&search) ? STATUS_NOT_FOUND
+                                                    : next_filled_line(reader, error, &line);
     if (status == STATUS_OK && !columns) {
         reader->header_line = reader->lines.number;
-        reader->title_lines = above;
+        reader->title_lines = search.taken_lines - 1;
     } else if (status == STATUS_NOT_FOUND && columns) {
         buf_printf(error, "no line has %zu fields; correct --columns, or give --delimiter",
                    reader->header_count);

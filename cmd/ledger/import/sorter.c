@@ -9,7 +9,7 @@
 #include "base/containers/arena.h"
 #include "base/memory.h"
 #include "base/numbers.h"
-#include "cmd/ledger/import/temporary.h"
+#include "cmd/rows/temporary.h"
 
 #define CHUNK_BYTES 65536U
 #define LENGTH_BYTES sizeof(uint16_t)
@@ -68,7 +68,7 @@ static void sort_memory(struct import_sorter *sorter) {
 }
 
 static enum status write_run(struct import_sorter *sorter, struct buf *error) {
-    enum status status = sorter->fd < 0 ? import_temporary_open(error, &sorter->fd) : STATUS_OK;
+    enum status status = sorter->fd < 0 ? temporary_open(error, &sorter->fd) : STATUS_OK;
     const uint64_t start = sorter->file_bytes;
     struct buf chunk = {0};
     sort_memory(sorter);
@@ -77,7 +77,7 @@ static enum status write_run(struct import_sorter *sorter, struct buf *error) {
         buf_append(&chunk, slice_make(&len, LENGTH_BYTES));
         buf_append(&chunk, sorter->records[i]);
         if (chunk.len < CHUNK_BYTES && i + 1 < sorter->count) continue;
-        status = import_temporary_append(sorter->fd, slice_from_buf(&chunk), error);
+        status = temporary_append(sorter->fd, slice_from_buf(&chunk), error);
         sorter->file_bytes += chunk.len;
         buf_clear(&chunk);
     }

@@ -182,8 +182,8 @@ class ExportAndImport(unittest.TestCase):
         self.assertEqual(self.good("scan", "--prefix", "saved/"), b"saved/a\t1\nsaved/b\t2\n")
         self.good("import", stdin=self.good("scan", "--prefix", "saved/", "--json"))
         self.good("import", stdin=b"")
-        for text, word in (lines("wide/", 2).decode().encode("utf-16"), "iconv"), (b"\x1f\x8b\x08\n", "zcat"), \
-                          (b"{" * (7 << 20), "longer than"):
+        for text, word in (lines("wide/", 2).decode().encode("utf-16-le"), "--encoding"), \
+                          (b"\x1f\x8b\x08\n", "zcat"), (b"{" * (7 << 20), "longer than"):
             code, _, err = self.dev.run("import", stdin=text)
             self.assertEqual(code, FAILED, err)
             self.assertRegex(err, f"line 1: .*{word}.*\n.*nothing is imported")

@@ -131,6 +131,23 @@ class InputFiles(unittest.TestCase):
         self.assertEqual(self.scan("table/"),
                          b"table/a\t1;5\ntable/b\t007\ntable/c\t1.10\ntable/d\ttext\n")
 
+    def test_text_is_converted_by_its_mark_or_by_the_flag(self):
+        rows = "".join(f"wide/{i:04}\té\n" for i in range(3500))
+        wide = self.saved("wide.txt", ("key\tvalue\n" + rows).encode("utf-16"))
+        self.good("import", wide, "--stripe-bytes", "1000")
+        self.assertEqual(self.good("export", "--prefix", "wide/").decode().count('"é"'), 3500)
+        western = "Limits\nkey|value\nwestern/a|1\nwestern/b|5 €\n".encode("cp1252")
+        code, _, err = self.dev.run("import", stdin=western)
+        self.assertEqual(code, FAILED)
+        self.assertRegex(err, "line 4: .*--encoding.*\n.*--from-line 4")
+        self.good("import", "--encoding", "windows-1252", "--from-line", "4", stdin=western)
+        self.assertEqual(self.good("get", "western/b").decode(), "5 €\n")
+
+    def test_an_encoding_that_is_configured_for_ledgers_alters_no_keys(self):
+        config = self.saved("client.yaml", b"encoding: windows-1252\n")
+        self.good("import", "--config", config, stdin="key,value\nkept,é\n".encode())
+        self.assertEqual(self.good("get", "kept").decode(), "é\n")
+
     def test_only_a_whole_export_is_imported(self):
         """It has more rows than a batch, so a late check would leave some behind."""
         self.good("import", stdin=lines("whole/", 2500))
@@ -151,7 +168,8 @@ class InputFiles(unittest.TestCase):
         self.good("import", "--from-line", "3", stdin=export)
         self.assertEqual(self.dev.run("get", "whole/00000")[0], FAILED)
         from_windows = self.saved("copy", MARK + export.replace(b"\n", b"\r\n"))
-        for arguments, stdin in ([], export), ([from_windows], b""):
+        wide = self.saved("wide", export.decode().encode("utf-16"))
+        for arguments, stdin in ([], export), ([from_windows], b""), ([wide], b""):
             self.good("delete", "whole/00000")
             self.assertIn("imported 2500 rows", self.dev.run("import", *arguments, stdin=stdin)[2])
             self.assertEqual(self.good("get", "whole/00000"), b"v\n")

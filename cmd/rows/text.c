@@ -1,13 +1,13 @@
-#include "cmd/ledger/import/text.h"
+#include "cmd/rows/text.h"
 
 #include <errno.h>
-#include <iconv.h>
 #include <inttypes.h>
 #include <poll.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cmd/ledger/import/temporary.h"
+#include "cmd/rows/encoding.h"
+#include "cmd/rows/temporary.h"
 
 #define CHUNK_BYTES 65536U
 #define CHARACTER_BYTES_MAX 4U
@@ -19,7 +19,7 @@ struct pass {
     bool has_ended;
     uint64_t line; /* in which the chunk begins */
     int copy_fd;
-    iconv_t converter;
+    struct encoding_converter *converter;
     struct buf converted;
     uint64_t utf8_line, other_line; /* the first beyond ASCII of each kind; 0: none */
 };
@@ -32,8 +32,7 @@ static enum status refuse_reading(struct buf *error) {
     return STATUS_IO;
 }
 
-static enum status read_chunk(const struct import_text *text, struct pass *pass,
-                              struct buf *error) {
+static enum status read_chunk(const struct text_file *text, struct pass *pass, struct buf *error) {
     struct pollfd input = {.fd = text->fd, .events = POLLIN};
     const int ready = poll(&input, 1, WAIT_MS);
     buf_reserve(&pass->chunk, CHUNK_BYTES);
@@ -47,7 +46,7 @@ static enum status read_chunk(const struct import_text *text, struct pass *pass,
     return text->is_interrupted(text->ctx) ? STATUS_SHUTDOWN : STATUS_OK;
 }
 
-static enum status read_all(const struct import_text *text, struct pass *pass, take_fn *take,
+static enum status read_all(const struct text_file *text, struct pass *pass, take_fn *take,
                             struct buf *error) {
     enum status status = STATUS_OK;
     pass->line = 1;
@@ -63,14 +62,14 @@ static enum status read_all(const struct import_text *text, struct pass *pass, t
     return status;
 }
 
-static enum status rewind_text(const struct import_text *text, struct buf *error) {
+static enum status rewind_text(const struct text_file *text, struct buf *error) {
     return lseek(text->fd, 0, SEEK_SET) == 0 ? STATUS_OK : refuse_reading(error);
 }
 
 /* Replaces the text by what `take` writes. */
-static enum status copy_text(struct import_text *text, struct pass *pass, take_fn *take,
+static enum status copy_text(struct text_file *text, struct pass *pass, take_fn *take,
                              struct buf *error) {
-    if (import_temporary_open(error, &pass->copy_fd) != STATUS_OK) return STATUS_IO;
+    if (temporary_open(error, &pass->copy_fd) != STATUS_OK) return STATUS_IO;
     const enum status status = read_all(text, pass, take, error);
     (void)close(text->fd); /* it has been read */
     text->fd = pass->copy_fd;
@@ -80,7 +79,7 @@ static enum status copy_text(struct import_text *text, struct pass *pass, take_f
 static enum status take_unchanged(struct pass *pass, struct slice *rest, struct buf *error) {
     const struct slice all = *rest;
     *rest = SLICE_EMPTY;
-    return import_temporary_append(pass->copy_fd, all, error);
+    return temporary_append(pass->copy_fd, all, error);
 }
 
 /* ---- finding the encoding ---- */
@@ -105,27 +104,22 @@ static enum status take_for_survey(struct pass *pass, struct slice *rest, struct
     return STATUS_OK;
 }
 
-static enum status look_at_start(struct import_text *text, struct buf *error) {
-    uint8_t start[4] = {1, 1, 1, 1};
-    if (pread(text->fd, start, sizeof(start), 0) < 0) return refuse_reading(error);
-    const char *advice = NULL;
-    if (memcmp(start, "\x1f\x8b", 2) == 0) advice = "it is compressed; pipe it through `zcat`";
-    if (memcmp(start, "PK\x03\x04", 4) == 0 || memcmp(start, "\xd0\xcf\x11\xe0", 4) == 0)
-        advice = "it is a workbook or an archive; save the sheet as CSV";
+static enum status look_at_start(struct text_file *text, struct buf *error) {
+    uint8_t bytes[ENCODING_START_BYTES];
+    const ssize_t got = pread(text->fd, bytes, sizeof(bytes), 0);
+    if (got < 0) return refuse_reading(error);
+    const struct slice start = slice_make(bytes, (size_t)got);
+    const char *advice = encoding_advice_on_binary(start);
     if (advice) {
         buf_printf(error, "%s", advice);
         return STATUS_INVALID;
     }
-    if (memcmp(start, "\xff\xfe\0\0", 4) == 0 || memcmp(start, "\0\0\xfe\xff", 4) == 0)
-        text->encoding = "UTF-32";
-    else if (memcmp(start, "\xff\xfe", 2) == 0 || (start[1] == 0 && start[3] == 0))
-        text->encoding = "UTF-16LE";
-    else if (memcmp(start, "\xfe\xff", 2) == 0 || (start[0] == 0 && start[2] == 0))
-        text->encoding = "UTF-16BE";
+    text->encoding = encoding_by_mark(start);
+    if (!text->encoding) text->encoding = encoding_by_zeros(start);
     return STATUS_OK;
 }
 
-static enum status find_encoding(struct import_text *text, struct buf *error) {
+static enum status find_encoding(struct text_file *text, struct buf *error) {
     struct pass pass = {0};
     enum status status = look_at_start(text, error);
     if (status != STATUS_OK || text->encoding) return status;
@@ -147,39 +141,24 @@ static enum status find_encoding(struct import_text *text, struct buf *error) {
 static enum status take_converted(struct pass *pass, struct slice *rest, struct buf *error) {
     struct buf *out = &pass->converted;
     buf_clear(out);
-    buf_reserve(out, (rest->len + 1) * CHARACTER_BYTES_MAX);
-    char *from = (char *)rest->data, *to = (char *)out->data;
-    size_t room = out->cap;
-    const bool has_stopped = iconv(pass->converter, &from, &rest->len, &to, &room) == (size_t)-1;
-    const bool is_wrong = has_stopped && (errno == EILSEQ || pass->has_ended);
-    if (pass->has_ended && !is_wrong)
-        (void)iconv(pass->converter, NULL, NULL, &to, &room); /* it fails only without room */
-    rest->data = (const uint8_t *)from;
-    out->len = out->cap - room;
+    const bool is_valid = encoding_convert(pass->converter, *rest, pass->has_ended, out);
+    *rest = SLICE_EMPTY;
     for (size_t i = 0; i < out->len; i++)
         pass->line += out->data[i] == '\n';
-    if (!is_wrong) return import_temporary_append(pass->copy_fd, slice_from_buf(out), error);
-    buf_printf(error, "line %" PRIu64 " is not ", pass->line);
-    return STATUS_INVALID;
+    if (is_valid) return temporary_append(pass->copy_fd, slice_from_buf(out), error);
+    buf_printf(error, "line %" PRIu64 " ", pass->line);
+    return encoding_refuse(pass->converter, error);
 }
 
-static enum status convert(struct import_text *text, struct buf *error) {
-    struct pass pass = {.converter = iconv_open("UTF-8", text->encoding)};
-    if ((intptr_t)pass.converter == -1) {
-        buf_printf(error,
-                   "this machine cannot convert from %s; `iconv -l` lists the names for "
-                   "--encoding, or save the file as UTF-8",
-                   text->encoding);
-        return STATUS_INVALID;
-    }
+static enum status convert(struct text_file *text, struct buf *error) {
+    struct pass pass = {.converter = encoding_converter_new(text->encoding, error)};
+    if (!pass.converter) return STATUS_INVALID;
     const enum status status = copy_text(text, &pass, take_converted, error);
-    if (status == STATUS_INVALID)
-        buf_printf(error, "%s; name the file's encoding with --encoding", text->encoding);
-    (void)iconv_close(pass.converter); /* it fails only for a wrong descriptor */
+    encoding_converter_free(pass.converter);
     return status;
 }
 
-enum status import_text_prepare(struct import_text *text, struct buf *error) {
+enum status text_file_prepare(struct text_file *text, struct buf *error) {
     struct stat file;
     enum status status = STATUS_OK;
     if (fstat(text->fd, &file) != 0) return refuse_reading(error);
