@@ -1,7 +1,5 @@
 cmd_sources = files(
   'commands.c',
-  'dial.c',
-  'maintenance.c',
   'moment.c',
   'admin/activity_print.c',
   'admin/activity_servers.c',
@@ -98,7 +96,6 @@ cmd_sources = files(
   'rows/row_reader.c',
   'rows/temporary.c',
   'rows/text.c',
-  'admin/placement_backup.c',
   'shell/shell.c',
   'shell/shell_child.c',
   'shell/shell_complete.c',

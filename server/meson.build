@@ -9,6 +9,7 @@ server_sources = files(
   'node.c',
   'node_options.c',
   'placement.c',
+  'placement_backup.c',
   'placement_join.c',
   'plaintext.c',
   'router.c',

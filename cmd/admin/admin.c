@@ -6,8 +6,8 @@
 #include "cmd/admin/admin_ask.h"
 #include "cmd/admin/print.h"
 #include "cmd/commands.h"
-#include "cmd/dial.h"
 #include "program/common.h"
+#include "program/dial.h"
 #include "rpc/standard/services.h"
 
 struct admin_options {

@@ -5,8 +5,8 @@
 
 #include "base/table.h"
 #include "cmd/admin/print.h"
-#include "cmd/dial.h"
 #include "program/common.h"
+#include "program/dial.h"
 
 #define WATCH_US 1000000u
 #define ELECTION_PAUSE_US 100000u

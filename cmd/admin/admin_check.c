@@ -15,8 +15,8 @@
 #include "cmd/admin/admin_ask.h"
 #include "cmd/admin/print.h"
 #include "cmd/commands.h"
-#include "cmd/maintenance.h"
 #include "program/common.h"
+#include "program/maintenance.h"
 
 #define POLL_US_MIN 2000u
 #define POLL_US_MAX 200000u

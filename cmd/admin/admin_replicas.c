@@ -12,8 +12,8 @@
 #include "cmd/admin/admin_ask.h"
 #include "cmd/admin/print.h"
 #include "cmd/commands.h"
-#include "cmd/dial.h"
 #include "program/common.h"
+#include "program/dial.h"
 #include "range/replica_goal.h"
 #include "txn/reserved.h"
 

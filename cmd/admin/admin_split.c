@@ -3,9 +3,9 @@
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
 #include "cmd/commands.h"
-#include "cmd/dial.h"
 #include "cmd/kv/kv.h"
 #include "program/common.h"
+#include "program/dial.h"
 
 #define REQUEST_US 2000000u
 #define PAUSE_US 50000u

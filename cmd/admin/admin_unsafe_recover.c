@@ -20,8 +20,8 @@
 #include "cmd/admin/admin_ask.h"
 #include "cmd/backup/followers.h"
 #include "cmd/commands.h"
-#include "cmd/maintenance.h"
 #include "program/common.h"
+#include "program/maintenance.h"
 #include "range/unsafe_plan.h"
 #include "storage/mvcc.h"
 

@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#include "cmd/maintenance.h"
+#include "program/maintenance.h"
 #include "range/unsafe_plan.h"
 
 /* Zeroed is ready for use. */

@@ -18,7 +18,7 @@
 #include "base/telemetry/log_output.h"
 #include "cmd/admin/admin.h"
 #include "cmd/backup/scratch.h"
-#include "cmd/dial.h"
+#include "program/dial.h"
 #include "program/output.h"
 #include "program/signals.h"
 #include "program/stop_deadline.h"

@@ -8,6 +8,7 @@
 #define FLOTILLA_CMD_KV_H
 
 #include "program/common.h"
+#include "program/hex.h"
 #include "router/router.h"
 
 struct kv_options {
@@ -92,7 +93,6 @@ int kv_probe_router(const char *command, const char *addresses);
 /* A text of the command line as bytes, in hexadecimal when --hex. False: said what is wrong. */
 bool kv_bytes(const struct kv_session *session, const char *what, const char *text,
               struct buf *ret_bytes);
-bool kv_parse_hex(struct slice text, struct buf *ret_bytes); /* false: it is none */
 /* As open(2), to be polled. It does not wait for the writer of a FIFO, deaf to signals. */
 int kv_open_input(const char *path);
 /* A file to its end, as a value: at most TXN_VALUE_BYTES_MAX. The path "-" is standard input.

@@ -10,9 +10,9 @@
 #include "cmd/admin/admin.h"
 #include "cmd/cli/terminal.h"
 #include "cmd/commands.h"
-#include "cmd/dial.h"
 #include "cmd/top/top.h"
 #include "program/common.h"
+#include "program/dial.h"
 #include "program/signals.h"
 #include "rpc/placement/console_service.h"
 

@@ -2,7 +2,7 @@
 #ifndef FLOTILLA_CMD_ADMIN_ERASE_H
 #define FLOTILLA_CMD_ADMIN_ERASE_H
 
-#include "cmd/maintenance.h"
+#include "program/maintenance.h"
 #include "range/erasure.h"
 
 #define ERASE_COMMAND "admin erase"

@@ -1,6 +1,6 @@
 /* What a command needs before it calls a cluster. */
-#ifndef FLOTILLA_CMD_DIAL_H
-#define FLOTILLA_CMD_DIAL_H
+#ifndef FLOTILLA_PROGRAM_DIAL_H
+#define FLOTILLA_PROGRAM_DIAL_H
 
 #include "base/slice.h"
 #include "rpc/grpc/loop.h"

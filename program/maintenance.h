@@ -1,8 +1,8 @@
 /* What `admin check`, `admin erase`, `admin unsafe-recover` and `placement --backup` share:
  * questions to placement and to single nodes, one after the other. Each blocks until it is answered
  * or has timed out. False, or NULL: `error` says why. */
-#ifndef FLOTILLA_CMD_MAINTENANCE_H
-#define FLOTILLA_CMD_MAINTENANCE_H
+#ifndef FLOTILLA_PROGRAM_MAINTENANCE_H
+#define FLOTILLA_PROGRAM_MAINTENANCE_H
 
 #include "base/json.h"
 #include "rpc/node/node_maintenance.h"

@@ -4,9 +4,9 @@
 #include <unistd.h>
 
 #include "base/resources/whole_file.h"
-#include "cmd/kv/kv.h"
-#include "cmd/maintenance.h"
 #include "program/common.h"
+#include "program/hex.h"
+#include "program/maintenance.h"
 #include "server/identity/member_identity.h"
 #include "server/startup.h"
 

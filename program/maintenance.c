@@ -1,4 +1,4 @@
-#include "cmd/maintenance.h"
+#include "program/maintenance.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -6,7 +6,7 @@
 
 #include "base/log.h"
 #include "base/memory.h"
-#include "cmd/dial.h"
+#include "program/dial.h"
 #include "program/security_options.h"
 
 #define TIMEOUT_US 5000000u

@@ -1,4 +1,4 @@
-#include "cmd/dial.h"
+#include "program/dial.h"
 
 #include <errno.h>
 #include <netdb.h>
