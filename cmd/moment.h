@@ -10,6 +10,7 @@
 
 #include "base/slice.h"
 #include "base/status.h"
+#include "storage/moment_text.h"
 
 /* The timestamps that a text stands for, both included: one for a version, and those of one
  * millisecond for a time. Use the lowest that is restorable, so that the printed time of a
@@ -24,12 +25,5 @@ enum status moment_parse(struct slice text, uint64_t now_ms, struct buf *error,
 
 /* Whether this machine knows the zone in TZ. */
 bool moment_local_zone_exists(void);
-
-struct moment_text {
-    char text[32];
-};
-
-/* "2026-12-26T14:05:07.250Z", which moment_parse reads back. */
-struct moment_text moment_format(uint64_t ts);
 
 #endif

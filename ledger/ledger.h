@@ -104,6 +104,13 @@ struct ledger_balances {
     bool exact;
 };
 
+/* The posted amount. Only a raw write makes amounts whose sum does not fit; it wraps. */
+static inline txn_amount ledger_posted(txn_amount available, txn_amount held) {
+    txn_amount sum;
+    (void)__builtin_add_overflow(available, held, &sum);
+    return sum;
+}
+
 struct ledger_account {
     struct slice id, data;
     struct ledger_terms terms;
@@ -122,6 +129,7 @@ struct ledger_history {
 };
 
 enum ledger_transfer_state ledger_history_state(const struct ledger_history *history);
+const char *ledger_transfer_state_name(enum ledger_transfer_state state); /* static */
 
 struct ledger_entry {
     uint64_t version;

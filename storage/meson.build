@@ -8,6 +8,7 @@ storage_sources = files(
   'fetched.c',
   'forget.c',
   'metrics.c',
+  'moment_text.c',
   'mvcc.c',
   'raft_log.c',
   'shared_log.c',

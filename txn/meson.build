@@ -20,6 +20,7 @@ txn_sources = files(
   'number.c',
   'outcome.c',
   'overlay.c',
+  'refusal_name.c',
   'request_query.c',
   'request_record.c',
   'reserved/keys.c',

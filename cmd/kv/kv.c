@@ -17,6 +17,7 @@
 #include "leases/ending.h"
 #include "program/output.h"
 #include "program/signals.h"
+#include "txn/refusal_name.h"
 
 #define PROBE_US 1000000u
 #define SIGNAL_LOOK_US 1000u
@@ -429,27 +430,6 @@ struct write_ctx {
     bool met_standby;
 };
 
-static const char *const refusal_names[] = {
-    [TXN_REFUSED_GUARD] = "guard",
-    [TXN_REFUSED_EXISTS] = "exists",
-    [TXN_REFUSED_NOT_A_NUMBER] = "not-a-number",
-    [TXN_REFUSED_OVERFLOW] = "overflow",
-    [TXN_REFUSED_BOUND] = "bound",
-    [TXN_REFUSED_REQUEST_ID_REUSED] = "request-id-reused",
-    [TXN_REFUSED_WRONG_RANGE] = "wrong-range",
-    [TXN_REFUSED_WORK] = "work",
-    [TXN_REFUSED_TOO_OLD] = "too-old",
-    [TXN_REFUSED_MISSING] = "missing",
-    [TXN_REFUSED_JOURNAL_KEYS] = "journal-keys",
-    [TXN_REFUSED_JOURNAL_BOUND] = "journal-bound",
-    [TXN_REFUSED_MISMATCH] = "mismatch",
-    [TXN_REFUSED_HOLD_ENDED] = "hold-ended",
-};
-
-const char *kv_refusal_name(enum txn_result result) {
-    return result <= TXN_RESULT_LAST && refusal_names[result] ? refusal_names[result] : "other";
-}
-
 static const char *id_noun(const struct write_ctx *write) {
     return write->keyed ? "idempotency key" : "request id";
 }
@@ -490,7 +470,7 @@ static void print_outcome_json(const struct write_ctx *write, const struct txn_o
         for (uint32_t i = 0; i < outcome->number_count; i++)
             kv_add_amount_json(numbers, NULL, outcome->numbers[i]);
     } else {
-        json_add_text(object, "refusal", kv_refusal_name(outcome->result));
+        json_add_text(object, "refusal", txn_refusal_name(outcome->result));
         json_add_text(object, "text", kv_refusal_text(write->session, outcome->result));
         json_add_u64(object, "index", outcome->index);
         json_add_bytes(object, "key", refused_key(write, outcome), write->session->options->hex);

@@ -150,7 +150,6 @@ void kv_append_result(struct buf *out, const struct router_once_reply *told);
 void kv_add_result_json(cJSON *object, const struct router_once_reply *told);
 /* How an outcome is attributed: "", " by an earlier attempt", or that "with other steps". */
 const char *kv_decided_by(bool replayed, const struct router_once_reply *told);
-const char *kv_refusal_name(enum txn_result result); /* for JSON; static */
 const char *kv_refusal_text(const struct kv_session *session, enum txn_result result); /* static */
 /* Sends a command until it is decided and prints the outcome. Sets the command's request id, unless
  * it has an idempotency key. */

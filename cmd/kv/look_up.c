@@ -4,6 +4,7 @@
 #include "cmd/commands.h"
 #include "cmd/kv/kv.h"
 #include "rpc/security/tls/tls.h"
+#include "txn/refusal_name.h"
 
 struct look_up_options {
     struct kv_options kv;
@@ -59,7 +60,7 @@ static void print_json(const struct look_up *look_up, const struct router_reply 
         json_add_bytes(object, "result", reply->once ? reply->once->result : SLICE_EMPTY, false);
     } else if (reply->outcome) {
         json_add_text(object, "outcome", "refused");
-        json_add_text(object, "refusal", kv_refusal_name(reply->outcome->result));
+        json_add_text(object, "refusal", txn_refusal_name(reply->outcome->result));
         json_add_text(object, "text", txn_result_text(reply->outcome->result));
     } else {
         json_add_text(object, "outcome", "none");

@@ -2,15 +2,7 @@
 
 #include "cmd/moment.h"
 #include "storage/mvcc.h"
-
-const char *ledger_transfer_state_name(enum ledger_transfer_state state) {
-    static const char *const names[] = {[LEDGER_IS_POSTED] = "posted",
-                                        [LEDGER_IS_DECLINED] = "declined",
-                                        [LEDGER_IS_PENDING] = "pending",
-                                        [LEDGER_IS_VOIDED] = "voided",
-                                        [LEDGER_IS_EXPIRED] = "expired"};
-    return names[state];
-}
+#include "txn/refusal_name.h"
 
 /* ---- JSON ---- */
 
@@ -57,7 +49,7 @@ static void add_decline(cJSON *object, const struct ledger_decline *decline) {
     if (decline->account.len > 0) json_add_bytes(told, "account", decline->account, false);
     if (decline->refusal == TXN_DONE) return;
     json_add_u64(told, "index", decline->index);
-    json_add_text(told, "refusal", kv_refusal_name(decline->refusal));
+    json_add_text(told, "refusal", txn_refusal_name(decline->refusal));
 }
 
 static void add_legs(cJSON *legs, const struct ledger_history *history) {

@@ -14,7 +14,6 @@ cJSON *ledger_json_transfer(cJSON *object, const struct ledger_history *history)
 
 /* ---- text ---- */
 
-const char *ledger_transfer_state_name(enum ledger_transfer_state state); /* static */
 /* Appends the name with which a line of `account` or `show` begins. */
 void ledger_begin_field(struct buf *out, const char *name);
 /* Appends a whole such line, unless the value is empty. */

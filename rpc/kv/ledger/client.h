@@ -44,13 +44,6 @@ void ledger_client_submit(struct ledger_client *client, const struct ledger_requ
 void ledger_client_submit_batch(struct ledger_client *client, const struct ledger_request *request,
                                 ledger_done_fn *done, void *ctx);
 
-/* The posted amount. Only a raw write makes amounts whose sum does not fit; it wraps. */
-static inline txn_amount ledger_posted(txn_amount available, txn_amount held) {
-    txn_amount sum;
-    (void)__builtin_add_overflow(available, held, &sum);
-    return sum;
-}
-
 /* Whether the call can change anything. */
 bool ledger_request_changes(const struct ledger_request *request);
 
