@@ -14,6 +14,8 @@ ledger_sources = files(
   'history.c',
   'import.c',
   'invariants.c',
+  'json.c',
+  'json_aliases.c',
   'judge.c',
   'keys.c',
   'ledger.c',

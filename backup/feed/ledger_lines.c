@@ -1,84 +1,42 @@
 #include "backup/feed/ledger_lines.h"
 
-#include "ledger/rows.h"
+#include "ledger/json.h"
 #include "txn/journal/entry.h"
 
 #define ARENA_BLOCK_BYTES 2048U
 
-/* Amounts and versions are strings, because they may exceed 2^53. */
-static void add_number(cJSON *object, const char *name, txn_amount number) {
-    struct buf text = {0};
-    txn_amount_append(&text, number);
-    json_add_text(object, name, buf_text(&text));
-    buf_done(&text);
-}
-
-static void add_bound(cJSON *object, const char *name, struct ledger_bound bound) {
-    if (bound.is_set)
-        add_number(object, name, bound.amount);
-    else
-        json_add_null(object, name);
-}
-
-static void add_id(cJSON *object, const char *name, struct slice id) {
-    if (id.len > 0) json_add_bytes(object, name, id, false);
-}
-
-static bool add_account(cJSON *object, struct slice account, struct slice value) {
-    struct ledger_terms terms;
-    if (!ledger_terms_decode(value, &terms)) return false;
+static bool add_account(cJSON *object, struct slice id, struct slice value) {
+    struct ledger_account account = {.id = id};
+    if (!ledger_terms_decode(value, &account.terms)) return false;
     json_add_text(object, "type", "account");
-    add_id(object, "account", account);
-    json_add_text(object, "currency", terms.currency);
-    json_add_u64(object, "decimals", terms.decimals);
-    json_add_text(object, "state", ledger_account_state_name(terms.state));
-    add_bound(object, "floor", terms.floor);
-    add_bound(object, "ceiling", terms.ceiling);
+    ledger_json_account(object, LEDGER_JSON_FEED, &account);
     return true;
 }
 
 static bool add_entry(cJSON *object, struct slice account, uint64_t version, struct slice value) {
-    struct txn_journal_entry entry;
+    struct txn_journal_entry row;
     struct ledger_note note = {.kind = LEDGER_OPENING};
     txn_amount posted;
-    if (!txn_journal_value_decode(value, &entry) ||
-        (entry.origin != TXN_JOURNAL_OPENING && !ledger_note_decode(entry.note, &note)) ||
-        __builtin_add_overflow(entry.delta, note.held, &posted))
+    if (!txn_journal_value_decode(value, &row) ||
+        (row.origin != TXN_JOURNAL_OPENING && !ledger_note_decode(row.note, &note)) ||
+        __builtin_add_overflow(row.delta, note.held, &posted))
         return false;
+    const struct ledger_entry entry = {.version = version,
+                                       .transfer = note.transfer,
+                                       .kind = note.kind,
+                                       .imported = row.origin == TXN_JOURNAL_IMPORTED,
+                                       .movement = {.posted = posted, .held = note.held},
+                                       .available = row.sum};
     json_add_text(object, "type", note.kind == LEDGER_OPENING ? "opening" : "entry");
-    add_id(object, "account", account);
-    add_number(object, "at", version);
-    add_number(object, "available", entry.sum);
-    if (note.kind == LEDGER_OPENING) return true;
-    add_id(object, "transfer", note.transfer);
-    json_add_text(object, "kind", ledger_kind_name(note.kind));
-    add_number(object, "amount", posted);
-    add_number(object, "held_amount", note.held);
-    json_add_bool(object, "imported", entry.origin == TXN_JOURNAL_IMPORTED);
+    ledger_json_entry(object, LEDGER_JSON_FEED, account, &entry, true);
     return true;
 }
 
 static bool add_transfer(cJSON *object, struct arena *arena, const struct range_event *event) {
-    struct ledger_record record;
-    if (!ledger_record_decode(arena, event->value, event->version, &record)) return false;
+    struct ledger_history history = {0};
+    if (!ledger_record_decode(arena, event->value, event->version, &history.record)) return false;
     json_add_text(object, "type", "transfer");
-    add_id(object, "transfer", record.id);
-    json_add_text(object, "kind", ledger_kind_name(record.kind));
-    add_id(object, "of", record.of);
-    add_number(object, "at", record.version);
-    json_add_bool(object, "imported", record.imported);
-    json_add_bool(object, "declined", record.decline.cause != LEDGER_CAUSE_NONE);
-    if (record.decline.cause != LEDGER_CAUSE_NONE)
-        json_add_text(object, "cause", ledger_cause_name(record.decline.cause));
-    add_id(object, "account", record.decline.account);
-    cJSON *legs = json_add_array(object, "legs");
-    for (uint32_t i = 0; i < record.leg_count; i++) {
-        cJSON *leg = json_add_object(legs, NULL);
-        add_id(leg, "account", record.legs[i].account);
-        add_number(leg, "amount", record.legs[i].amount);
-        add_id(leg, "currency", record.legs[i].currency);
-    }
-    json_add_bytes(object, "data", record.data, false);
+    ledger_json_transfer(object, LEDGER_JSON_FEED, &history);
     return true;
 }
 

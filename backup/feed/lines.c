@@ -18,11 +18,11 @@ void backup_line_of_event(struct buf *out, const struct range_event *event,
     json_add_bytes(object, "key", event->key, style.hex);
     const enum backup_ledger_row row =
         style.ledger ? backup_ledger_add_fields(object, event) : BACKUP_LEDGER_FOREIGN;
-    if (row == BACKUP_LEDGER_INTERNAL) {
+    if (row == BACKUP_LEDGER_INTERNAL && !style.raw) {
         cJSON_Delete(object);
         return;
     }
-    if (row == BACKUP_LEDGER_FOREIGN && !event->deleted)
+    if ((row == BACKUP_LEDGER_FOREIGN || style.raw) && !event->deleted)
         json_add_bytes(object, "value", event->value, style.hex);
     add_version(object, "version", event->version);
     json_add_bool(object, "deleted", event->deleted);

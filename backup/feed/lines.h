@@ -12,6 +12,7 @@ struct backup_line_style {
     bool hex;      /* text is written in hexadecimal, too */
     bool previous; /* with the version and value that an event replaces */
     bool ledger;   /* a ledger's rows come as fields, or not at all (ledger_lines.h) */
+    bool raw;      /* with `ledger`: the fields are only added, and no row or value is left out */
 };
 
 /* These two append no newline. The first appends nothing for a row that the style leaves out. */

@@ -48,6 +48,8 @@ struct listing {
 };
 
 static void print_rows(struct listing *listing, struct slice rows) {
+    const struct backup_line_style style = {
+        .hex = listing->options->hex, .ledger = true, .raw = true};
     struct decoder in = decoder_make(rows);
     struct range_export_row row;
     struct buf lines = {0};
@@ -58,7 +60,7 @@ static void print_rows(struct listing *listing, struct slice rows) {
                 &listing->state, STATUS_UNSUPPORTED,
                 "the cluster has rows that this release cannot read; use its own");
         if (listing->state.report.over) break;
-        backup_line_of_event(&lines, &event, (struct backup_line_style){listing->options->hex});
+        backup_line_of_event(&lines, &event, style);
         buf_append_byte(&lines, '\n');
         listing->changes++;
     }

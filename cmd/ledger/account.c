@@ -4,6 +4,7 @@
 #include "cmd/ledger/listing.h"
 #include "cmd/ledger/print.h"
 #include "cmd/moment.h"
+#include "ledger/json.h"
 
 struct account_options {
     struct kv_options kv;
@@ -72,6 +73,12 @@ static void append_account(struct buf *out, const struct ledger_account *account
     append_bound(out, "available", (struct ledger_bound){true, available}, terms->decimals);
 }
 
+static cJSON *account_json(const struct ledger_account *account) {
+    cJSON *object = json_object();
+    ledger_json_account(object, LEDGER_JSON_SHELL, account);
+    return object;
+}
+
 static int print_account(struct ledger_session *session, void *target) {
     struct ledger_request request = {.op = LEDGER_GET_ACCOUNT, .id = ledger_operand(session, 1)};
     struct buf out = {0};
@@ -81,7 +88,7 @@ static int print_account(struct ledger_session *session, void *target) {
     if (reply->result != LEDGER_DONE) return ledger_complain(session, reply);
     const struct ledger_account *account = reply->accounts;
     if (session->options->json) {
-        kv_print_json_take(session->kv, ledger_json_account(json_object(), account));
+        kv_print_json_take(session->kv, account_json(account));
     } else {
         append_account(&out, account);
         (void)kv_print_take(session->kv, &out); /* kv_main tells */
@@ -130,8 +137,7 @@ static int print_accounts(struct ledger_session *session, void *target) {
         page = ledger_ask(session, request);
         for (uint32_t i = 0; i < page->account_count; i++)
             if (listing.form == LEDGER_LISTING_JSON)
-                ledger_listing_add_json_take(
-                    &listing, ledger_json_account(json_object(), &page->accounts[i]));
+                ledger_listing_add_json_take(&listing, account_json(&page->accounts[i]));
             else
                 add_row(&listing, &page->accounts[i]);
         request.cursor = page->cursor;

@@ -5,6 +5,7 @@
 #include "cmd/ledger/listing.h"
 #include "cmd/ledger/print.h"
 #include "cmd/moment.h"
+#include "ledger/json.h"
 
 struct entries_options {
     struct kv_options kv;
@@ -99,15 +100,6 @@ static void add_balances(struct statement *statement, struct balance balance) {
     ledger_listing_add_text(listing, statement->terms.currency);
 }
 
-static cJSON *add_balances_json(const struct statement *statement, cJSON *object,
-                                struct balance balance) {
-    ledger_json_amount(object, "posted", balance.posted);
-    if (!statement->request.with_pending) return object;
-    ledger_json_amount(object, "held", balance.held);
-    ledger_json_amount(object, "available", less(balance.posted, balance.held));
-    return object;
-}
-
 static void add_balance_row(struct statement *statement, bool is_opening) {
     const struct balance balance = is_opening ? statement->opening : statement->closing;
     struct ledger_listing *listing = &statement->listing;
@@ -131,14 +123,9 @@ static void add_entry_row(struct statement *statement, const struct ledger_entry
         return;
     }
     cJSON *object = json_object();
-    ledger_json_moment(object, "version", entry->version);
-    json_add_bytes(object, "transfer", entry->transfer, false);
-    json_add_text(object, "kind", ledger_kind_name(entry->kind));
-    json_add_bool(object, "imported", entry->imported);
-    ledger_json_amount(object, "amount", entry->movement.posted);
-    if (statement->request.with_pending)
-        ledger_json_amount(object, "held_amount", entry->movement.held);
-    ledger_listing_add_json_take(listing, add_balances_json(statement, object, after));
+    ledger_json_entry(object, LEDGER_JSON_SHELL, statement->request.id, entry,
+                      statement->request.with_pending);
+    ledger_listing_add_json_take(listing, object);
 }
 
 /* ---- pages ---- */
@@ -191,14 +178,22 @@ static void take_page(struct statement *statement, const struct ledger_reply *pa
 
 /* ---- the end ---- */
 
+static void add_balance_json(const struct statement *statement, cJSON *object,
+                             struct balance balance) {
+    const struct ledger_balances amounts = {.available = less(balance.posted, balance.held),
+                                            .held = balance.held};
+    ledger_json_balances(object, &amounts, statement->request.with_pending);
+    if (balance.at == 0) return;
+    json_add_u64(object, "at", balance.at);
+    json_add_text(object, "time", moment_format(balance.at).text);
+}
+
 static void add_summary_json(struct statement *statement, const char *cursor) {
     const struct balance balances[] = {statement->opening, statement->closing};
     cJSON *object = json_object();
-    for (size_t i = 0; i < 2 && balances[i].is_known; i++) {
-        cJSON *told = json_add_object(object, i == 0 ? "opening" : "closing");
-        add_balances_json(statement, told, balances[i]);
-        if (balances[i].at > 0) ledger_json_moment(told, "at", balances[i].at);
-    }
+    for (size_t i = 0; i < 2 && balances[i].is_known; i++)
+        add_balance_json(statement, json_add_object(object, i == 0 ? "opening" : "closing"),
+                         balances[i]);
     json_add_text(object, "currency", statement->terms.currency);
     json_add_u64(object, "decimals", statement->terms.decimals);
     json_add_u64(object, "count", statement->count);

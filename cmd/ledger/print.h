@@ -1,18 +1,8 @@
-/* Accounts, transfers and the outcomes of calls, as JSON and as text. */
+/* The outcomes of calls, and what the texts of accounts and transfers share. */
 #ifndef FLOTILLA_CMD_LEDGER_PRINT_H
 #define FLOTILLA_CMD_LEDGER_PRINT_H
 
 #include "cmd/ledger/session.h"
-
-/* ---- JSON. Each returns the object, which it has filled in. ---- */
-
-/* Always a text, in the smallest unit. */
-void ledger_json_amount(cJSON *object, const char *name, txn_amount amount);
-void ledger_json_moment(cJSON *object, const char *name, uint64_t version); /* and its time */
-cJSON *ledger_json_account(cJSON *object, const struct ledger_account *account);
-cJSON *ledger_json_transfer(cJSON *object, const struct ledger_history *history);
-
-/* ---- text ---- */
 
 /* Appends the name with which a line of `account` or `show` begins. */
 void ledger_begin_field(struct buf *out, const char *name);

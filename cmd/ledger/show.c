@@ -4,6 +4,7 @@
 #include "cmd/ledger/listing.h"
 #include "cmd/ledger/print.h"
 #include "cmd/moment.h"
+#include "ledger/json.h"
 #include "storage/mvcc.h"
 
 struct show_options {
@@ -38,6 +39,12 @@ static const struct config_table pending_table = {
     TABLE_OPTIONS(pending_options),
     LEDGER_OPERANDS(struct show_options, " ACCOUNT", 2, 2),
 };
+
+static cJSON *transfer_json(const struct ledger_history *history) {
+    cJSON *object = json_object();
+    ledger_json_transfer(object, LEDGER_JSON_SHELL, history);
+    return object;
+}
 
 /* ---- one transfer ---- */
 
@@ -125,7 +132,7 @@ static int show_transfer(struct ledger_session *session, void *target) {
     const struct ledger_reply *reply = ledger_ask(session, request);
     if (reply->result != LEDGER_DONE) return ledger_complain(session, reply);
     if (!session->options->json) return print_history(session, reply->transfers);
-    kv_print_json_take(session->kv, ledger_json_transfer(json_object(), reply->transfers));
+    kv_print_json_take(session->kv, transfer_json(reply->transfers));
     return CMD_OK;
 }
 
@@ -136,7 +143,7 @@ static void add_pending(struct ledger_listing *listing, const struct ledger_hist
     const struct ledger_record *record = &history->record;
     txn_amount amount = 0;
     if (listing->form == LEDGER_LISTING_JSON) {
-        ledger_listing_add_json_take(listing, ledger_json_transfer(json_object(), history));
+        ledger_listing_add_json_take(listing, transfer_json(history));
         return;
     }
     for (uint32_t i = 0; i < record->leg_count; i++)

@@ -1,25 +1,14 @@
 /* The views of a ledger's accounts: a page of them, one, and a page of its entries. */
+#include "ledger/json.h"
 #include "rpc/kv/views/reading.h"
-
-static void add_bound(cJSON *object, const char *name, const char *bound) {
-    json_add_text(object, name, strcmp(bound, "none") == 0 ? NULL : bound);
-}
-
-static void add_account(const Flotilla__V1__Account *account, cJSON *object) {
-    kv_view_add_string(object, "id", account->id);
-    json_add_text(object, "currency", account->currency);
-    json_add_u64(object, "decimals", account->decimals);
-    json_add_text(object, "state", ledger_account_state_name((enum ledger_state)account->state));
-    json_add_text(object, "posted", account->balances->posted);
-    json_add_text(object, "held", account->balances->held);
-    json_add_text(object, "available", account->balances->available);
-}
 
 static void on_accounts(struct kv_reading *reading, const void *response) {
     const Flotilla__V1__ListAccountsResponse *page = response;
+    struct ledger_reply reply;
+    if (!kv_reading_ledger_reply(reading, response, &reply)) return;
     cJSON *list = json_add_array(reading->json, "accounts");
-    for (size_t i = 0; i < page->n_accounts; i++)
-        add_account(page->accounts[i], json_add_object(list, NULL));
+    for (uint32_t i = 0; i < reply.account_count; i++)
+        ledger_json_account(json_add_object(list, NULL), LEDGER_JSON_CONSOLE, &reply.accounts[i]);
     kv_view_add_string(reading->json, "cursor", page->cursor);
     kv_reading_finish(reading);
 }
@@ -37,14 +26,10 @@ void kv_view_accounts(struct kv_reading *reading) {
 
 static void on_account(struct kv_reading *reading, const void *response) {
     const Flotilla__V1__AccountResponse *told = response;
+    struct ledger_reply reply;
     if (!kv_reading_has_found(reading, told->result)) return;
-    const Flotilla__V1__Account *account = told->account;
-    add_account(account, reading->json);
-    add_bound(reading->json, "floor", account->floor);
-    add_bound(reading->json, "ceiling", account->ceiling);
-    json_add_escaped(reading->json, "data", rpc_slice_from_bytes(account->data));
-    json_add_u64(reading->json, "version", account->balances->at);
-    json_add_bool(reading->json, "exact", account->balances->exact);
+    if (!kv_reading_ledger_reply(reading, response, &reply)) return;
+    ledger_json_account(reading->json, LEDGER_JSON_CONSOLE, reply.accounts);
     kv_reading_finish(reading);
 }
 
@@ -56,23 +41,15 @@ void kv_view_account(struct kv_reading *reading) {
                     &flotilla__v1__account_response__descriptor, on_account);
 }
 
-static void add_entry(const Flotilla__V1__AccountEntry *entry, cJSON *object) {
-    json_add_u64(object, "version", entry->version);
-    kv_view_add_string(object, "transfer", entry->transfer);
-    json_add_text(object, "kind", ledger_kind_name((enum ledger_kind)entry->kind));
-    json_add_text(object, "amount", entry->amount);
-    json_add_text(object, "held_amount", entry->held_amount);
-    json_add_text(object, "posted", entry->posted);
-    json_add_text(object, "available", entry->available);
-    json_add_bool(object, "imported", entry->imported);
-}
-
 static void on_entries(struct kv_reading *reading, const void *response) {
     const Flotilla__V1__AccountStatementResponse *page = response;
+    struct ledger_reply reply;
     if (!kv_reading_has_found(reading, page->result)) return;
+    if (!kv_reading_ledger_reply(reading, response, &reply)) return;
     cJSON *list = json_add_array(reading->json, "entries");
-    for (size_t i = 0; i < page->n_entries; i++)
-        add_entry(page->entries[i], json_add_object(list, NULL));
+    for (uint32_t i = 0; i < reply.entry_count; i++)
+        ledger_json_entry(json_add_object(list, NULL), LEDGER_JSON_CONSOLE, reading->parameters.id,
+                          &reply.entries[i], true);
     json_add_bool(reading->json, "exact", page->exact);
     kv_view_add_string(reading->json, "cursor", page->cursor);
     kv_reading_finish(reading);

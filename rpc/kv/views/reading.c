@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "rpc/grpc/server/local.h"
+#include "rpc/kv/ledger/client_messages.h"
 
 #define ARENA_BLOCK_BYTES 4096U
 /* A call ends so long before placement's, so that the viewer hears why it has failed. */
@@ -39,6 +40,19 @@ bool kv_reading_has_found(struct kv_reading *reading, Flotilla__V1__LedgerResult
     json_add_bool(reading->json, "found", found);
     if (!found) kv_reading_finish(reading);
     return found;
+}
+
+bool kv_reading_ledger_reply(struct kv_reading *reading, const void *response,
+                             struct ledger_reply *ret_reply) {
+    struct ledger_reply reply;
+    if (!ledger_reply_from_proto(&reading->arena, response, 0, &reply) ||
+        reply.result != LEDGER_DONE) {
+        fail(reading, RPC_INTERNAL,
+             "the ledger's answer cannot be read; run `flotilla ledger check`");
+        return false;
+    }
+    *ret_reply = reply;
+    return true;
 }
 
 /* ---- calls ---- */

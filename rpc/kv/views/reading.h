@@ -43,6 +43,10 @@ static inline char *kv_reading_text(struct slice parameter) {
 
 /* Adds `found`. False: the ledger lacks what was asked for, and the reading is finished. */
 bool kv_reading_has_found(struct kv_reading *reading, Flotilla__V1__LedgerResult result);
+/* Reads the response of a ledger's call, from which the reply borrows. False: it is unreadable or
+ * not DONE, and the reading has failed. */
+bool kv_reading_ledger_reply(struct kv_reading *reading, const void *response,
+                             struct ledger_reply *ret_reply);
 
 /* A string of a response, escaped like a key; null if it is empty. */
 static inline void kv_view_add_string(cJSON *object, const char *name, const char *text) {

@@ -13,7 +13,7 @@ from typing import Any
 
 import cluster
 from cluster import Cluster, Process, wait_until
-from console_test import DATA_VIEWS, DOCUMENTED, hold, seen
+from console_test import DATA_VIEWS, DOCUMENTED, OPTIONAL, hold, seen
 from http_port import LISTEN, connect, get
 from ledger_scene import HUGE, MARKUP, SALES, flotilla, ledger_scene
 
@@ -149,8 +149,8 @@ class WithTls(unittest.TestCase):
 
     def test_2_every_documented_field_was_seen(self) -> None:
         self.assertEqual(set(QUERIES), DATA_VIEWS)
-        for view in DATA_VIEWS:
-            self.assertEqual(set(DOCUMENTED[view]) - seen[view], set(), view)
+        for view in DATA_VIEWS:  # ledger_json_test.py sees the optional ones
+            self.assertEqual(set(DOCUMENTED[view]) - seen[view] - OPTIONAL[view], set(), view)
 
     def test_2_each_viewer_has_only_its_own_permissions(self) -> None:
         wait_until("the clerk may read", lambda: self.ask("account", "clerk", **ADA)[0] == 200)

@@ -26,6 +26,7 @@ import cluster
 from cluster import Cluster, run, wait_until
 from http_port import LISTEN, get
 from lease_scene import lease_scene
+from ledger_form import FORMS, tables_of
 from lock_wait import lock_wait
 
 try:
@@ -41,22 +42,34 @@ TYPES = {
     "text": lambda v: type(v) is str,
     "key": lambda v: type(v) is str and re.fullmatch(r"([ !#-\[\]-~]|\\x[0-9a-f]{2})*", v),
     "object": lambda v: type(v) is dict,
+    "null": lambda v: v is None,
+    "amount": lambda v: type(v) is str and re.fullmatch(r"-?\d+", v),
+    "bound": lambda v: v is None or TYPES["amount"](v),
+    "version": lambda v: type(v) is str and v.isdigit(),
 }
+TYPES["id"] = TYPES["bytes"] = TYPES["key"]
+LEDGER_VIEWS = {"accounts": ("accounts[].", "Account"), "account": ("", "Account"),
+                "entries": ("entries[].", "Entry"),
+                "pending": ("transfers[].", "Transfer"), "transfer": ("", "Transfer")}
 
 
 def documented():
-    """{view: {field: type}}"""
-    text = pathlib.Path(cluster.ROOT, "docs/reference/console-api.md").read_text()
-    views = {}
-    for section in text.split("\n## ")[1:]:
-        rows = re.findall(r"^\| (`.*?) \| (\S+) \|", section, re.M)
-        views[section.split("\n")[0].strip("`")] = {
-            field: kind for fields, kind in rows for field in re.findall("`(.*?)`", fields)}
+    """{view: {field: type}}, and {view: the fields of a ledger's form that it may leave out}"""
+    views = tables_of("console-api.md")
+    optional = collections.defaultdict(set)
+    for view, (prefix, form) in LEDGER_VIEWS.items():
+        for name, kind in FORMS[form].items():
+            field = prefix + name
+            if field in views[view] or views[view].get(field.rpartition(".")[0]) == "null":
+                continue
+            views[view][field] = kind.rstrip("?")
+            if kind.endswith("?"):
+                optional[view].add(field)
     common = views.pop("Every answer")
-    return {view: {**common, **fields} for view, fields in views.items()}
+    return {view: {**common, **fields} for view, fields in views.items()}, optional
 
 
-DOCUMENTED = documented()
+DOCUMENTED, OPTIONAL = documented()
 # console_data_test.py sees all of these.
 DATA_VIEWS = {"keys", "key", "ledgers", "accounts", "account", "balances", "entries", "pending", "transfer"}
 SEEN_ELSEWHERE = {"survey.failure",  # by console_leases_test.py
@@ -75,14 +88,17 @@ def hold(view, value, path=""):
     if isinstance(value, dict):
         prefix = f"{path}." if path else ""
         wanted = {re.match(r"\w+", field[len(prefix):]).group() for field in fields if field.startswith(prefix)}
+        wanted -= {name for name in wanted - set(value) if {prefix + name, f"{prefix}{name}[]"} & OPTIONAL[view]}
         assert set(value) == wanted, f"{view}: {path} differs by {set(value) ^ wanted}"
         for name, member in value.items():
             hold(view, member, prefix + name)
         if path not in fields:
             return
     kind = fields[path]
-    assert kind.endswith("?") if value is None else TYPES[kind.rstrip("?")](value), f"{view}: {path} is {value!r}"
-    if value is not None:
+    if value is None and kind.endswith("?"):
+        return
+    assert TYPES[kind.rstrip("?")](value), f"{view}: {path} is {value!r}"
+    if value is not None or kind == "null":
         seen[view].add(path)
 
 
