@@ -82,6 +82,7 @@ struct slice ledger_decline_text(struct arena *arena, const struct ledger_declin
         [LEDGER_CAUSE_OUT_OF_ORDER] = "it already has an entry with a later date",
         [LEDGER_CAUSE_WITHHELD] = "it was not imported, since another transfer was refused",
     };
+    _Static_assert(sizeof(texts) / sizeof(*texts) == LEDGER_CAUSE_LAST + 1, "a cause lacks a text");
     struct buf text = {0};
     ASSERT(decline->cause != LEDGER_CAUSE_NONE && decline->cause <= LEDGER_CAUSE_LAST);
     if (decline->account.len > 0)

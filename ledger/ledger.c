@@ -44,15 +44,6 @@ enum ledger_transfer_state ledger_history_state(const struct ledger_history *his
     return history->end->kind == LEDGER_VOID ? LEDGER_IS_VOIDED : LEDGER_IS_EXPIRED;
 }
 
-const char *ledger_transfer_state_name(enum ledger_transfer_state state) {
-    static const char *const names[] = {[LEDGER_IS_POSTED] = "posted",
-                                        [LEDGER_IS_DECLINED] = "declined",
-                                        [LEDGER_IS_PENDING] = "pending",
-                                        [LEDGER_IS_VOIDED] = "voided",
-                                        [LEDGER_IS_EXPIRED] = "expired"};
-    return names[state];
-}
-
 void ledger_submit(const struct ledger_env *env, const struct ledger_request *request,
                    ledger_done_fn *done, void *ctx) {
     struct buf error = {0};

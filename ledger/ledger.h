@@ -90,14 +90,6 @@ enum ledger_result {
     LEDGER_FAILED, /* the outcome is not known: repeat the call */
 };
 
-enum ledger_transfer_state {
-    LEDGER_IS_POSTED = 1,
-    LEDGER_IS_DECLINED,
-    LEDGER_IS_PENDING,
-    LEDGER_IS_VOIDED,
-    LEDGER_IS_EXPIRED,
-};
-
 struct ledger_balances {
     txn_amount available, held;
     uint64_t at;
@@ -129,7 +121,6 @@ struct ledger_history {
 };
 
 enum ledger_transfer_state ledger_history_state(const struct ledger_history *history);
-const char *ledger_transfer_state_name(enum ledger_transfer_state state); /* static */
 
 struct ledger_entry {
     uint64_t version;

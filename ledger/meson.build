@@ -10,6 +10,7 @@ ledger_sources = files(
   'check/findings.c',
   'check/transfers.c',
   'copy.c',
+  'enums.c',
   'expirer.c',
   'history.c',
   'import.c',

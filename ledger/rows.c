@@ -5,53 +5,6 @@
 #define COPY "copy"
 #define COUNTING "counting"
 
-static const char *const state_names[] = {[LEDGER_OPEN] = "open",
-                                          [LEDGER_FROZEN] = "frozen",
-                                          [LEDGER_CLOSED] = "closed",
-                                          [LEDGER_IMPORTING] = "importing"};
-static const char *const kind_names[] = {
-    [LEDGER_TRANSFER] = "transfer", [LEDGER_PENDING] = "pending", [LEDGER_POSTING] = "posting",
-    [LEDGER_REVERSAL] = "reversal", [LEDGER_VOID] = "void",       [LEDGER_EXPIRY] = "expiry",
-    [LEDGER_OPENING] = "opening"};
-static const char *const cause_names[] = {
-    [LEDGER_CAUSE_NONE] = "none",
-    [LEDGER_CAUSE_NO_ACCOUNT] = "no_account",
-    [LEDGER_CAUSE_INSUFFICIENT_FUNDS] = "insufficient_funds",
-    [LEDGER_CAUSE_OVER_CEILING] = "over_ceiling",
-    [LEDGER_CAUSE_FROZEN] = "frozen",
-    [LEDGER_CAUSE_CLOSED] = "closed",
-    [LEDGER_CAUSE_IMPORTING] = "importing",
-    [LEDGER_CAUSE_OVERFLOW] = "overflow",
-    [LEDGER_CAUSE_NO_TRANSFER] = "no_transfer",
-    [LEDGER_CAUSE_NOT_PENDING] = "not_pending",
-    [LEDGER_CAUSE_NOT_POSTED] = "not_posted",
-    [LEDGER_CAUSE_ALREADY_POSTED] = "already_posted",
-    [LEDGER_CAUSE_ALREADY_VOIDED] = "already_voided",
-    [LEDGER_CAUSE_EXPIRED] = "expired",
-    [LEDGER_CAUSE_EXCEEDS_ORIGINAL] = "exceeds_original",
-    [LEDGER_CAUSE_GUARD] = "guard",
-    [LEDGER_CAUSE_OPERATION] = "operation",
-    [LEDGER_CAUSE_NOT_EMPTY] = "not_empty",
-    [LEDGER_CAUSE_NOT_IMPORTING] = "not_importing",
-    [LEDGER_CAUSE_OUT_OF_ORDER] = "out_of_order",
-    [LEDGER_CAUSE_WITHHELD] = "withheld",
-};
-
-const char *ledger_account_state_name(enum ledger_state state) {
-    ASSERT(state >= LEDGER_OPEN && state <= LEDGER_IMPORTING);
-    return state_names[state];
-}
-
-const char *ledger_kind_name(enum ledger_kind kind) {
-    ASSERT_CMP(kind, <=, LEDGER_OPENING);
-    return kind_names[kind];
-}
-
-const char *ledger_cause_name(enum ledger_cause cause) {
-    ASSERT_CMP(cause, <=, LEDGER_CAUSE_LAST);
-    return cause_names[cause];
-}
-
 /* ---- words ---- */
 
 static struct slice keep_take(struct arena *arena, struct buf *bytes) {
@@ -167,7 +120,8 @@ bool ledger_terms_decode(struct slice value, struct ledger_terms *ret_terms) {
         return false;
     memcpy(terms.currency, currency.data, currency.len);
     terms.decimals = (uint8_t)decimals;
-    const unsigned state = find_name(state_names, LEDGER_OPEN, LEDGER_IMPORTING, take_word(&rest));
+    const unsigned state =
+        find_name(ledger_account_state_names, LEDGER_OPEN, LEDGER_IMPORTING, take_word(&rest));
     if (state > LEDGER_IMPORTING || !ledger_bound_parse(take_word(&rest), &terms.floor))
         return false;
     terms.state = (enum ledger_state)state;
@@ -335,7 +289,8 @@ struct slice ledger_note_encode(struct arena *arena, const struct ledger_note *n
 
 bool ledger_note_decode(struct slice text, struct ledger_note *ret_note) {
     struct ledger_note note = {0};
-    const unsigned kind = find_name(kind_names, LEDGER_TRANSFER, LEDGER_EXPIRY, take_word(&text));
+    const unsigned kind =
+        find_name(ledger_kind_names, LEDGER_TRANSFER, LEDGER_EXPIRY, take_word(&text));
     if (kind > LEDGER_EXPIRY || !txn_amount_parse(take_word(&text), &note.held) ||
         !ledger_amount_fits(note.held) || !ledger_id_is_valid(text))
         return false;

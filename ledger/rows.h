@@ -18,52 +18,10 @@
 #ifndef FLOTILLA_LEDGER_ROWS_H
 #define FLOTILLA_LEDGER_ROWS_H
 
+#include "ledger/enums.h"
 #include "ledger/keys.h"
 #include "ledger/limits.h"
 #include "txn/ops/ops.h"
-
-/* The numbers of these three are stored, and are those of ledger.proto. */
-enum ledger_state { LEDGER_OPEN = 1, LEDGER_FROZEN, LEDGER_CLOSED, LEDGER_IMPORTING };
-
-enum ledger_kind {
-    LEDGER_TRANSFER,
-    LEDGER_PENDING,
-    LEDGER_POSTING,
-    LEDGER_REVERSAL,
-    /* No record has these: */
-    LEDGER_VOID,
-    LEDGER_EXPIRY,
-    LEDGER_OPENING,
-};
-
-enum ledger_cause {
-    LEDGER_CAUSE_NONE,
-    LEDGER_CAUSE_NO_ACCOUNT,
-    LEDGER_CAUSE_INSUFFICIENT_FUNDS,
-    LEDGER_CAUSE_OVER_CEILING,
-    LEDGER_CAUSE_FROZEN,
-    LEDGER_CAUSE_CLOSED,
-    LEDGER_CAUSE_IMPORTING,
-    LEDGER_CAUSE_OVERFLOW,
-    LEDGER_CAUSE_NO_TRANSFER,
-    LEDGER_CAUSE_NOT_PENDING,
-    LEDGER_CAUSE_NOT_POSTED,
-    LEDGER_CAUSE_ALREADY_POSTED,
-    LEDGER_CAUSE_ALREADY_VOIDED,
-    LEDGER_CAUSE_EXPIRED,
-    LEDGER_CAUSE_EXCEEDS_ORIGINAL,
-    LEDGER_CAUSE_GUARD,
-    LEDGER_CAUSE_OPERATION,
-    LEDGER_CAUSE_NOT_EMPTY,
-    LEDGER_CAUSE_NOT_IMPORTING,
-    LEDGER_CAUSE_OUT_OF_ORDER,
-    LEDGER_CAUSE_WITHHELD,
-};
-#define LEDGER_CAUSE_LAST LEDGER_CAUSE_WITHHELD
-
-const char *ledger_account_state_name(enum ledger_state state); /* "open" */
-const char *ledger_kind_name(enum ledger_kind kind);            /* "transfer" */
-const char *ledger_cause_name(enum ledger_cause cause);         /* "insufficient_funds" */
 
 /* ---- terms ---- */
 

@@ -9,7 +9,8 @@ Builds a wheel and an npm tarball into build/clients/.
 
     --test       also installs each outside the checkout, from its file and from the last commit,
                  and runs its example; and generates Go's stubs for the same example
-    --generate   only rewrites the Python and Go clients' messages, after a proto has changed
+    --generate   only rewrites what is generated from the protos: the Python and Go clients'
+                 messages, and the ledger's enums and results (clients/generator/README.md)
 TEXT
 }
 
@@ -41,6 +42,8 @@ command_run() {
         protoc -I rpc/proto --go_out=plugins=grpc:build/generated-go \
             flotilla/v1/{kv,auth,ledger}.proto
         cp build/generated-go/flotilla/v1/*.pb.go clients/go/flotillav1/
+        need python3-protobuf golang-go
+        clients/generator/generate.py
         ;;
     --test)
         need "$packages_build git python3-grpcio python3-mypy golang-go golang-google-grpc-dev"

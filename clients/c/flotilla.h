@@ -418,7 +418,8 @@ enum flotilla_code flotilla_balance(struct flotilla *db, struct flotilla_bytes k
  * is repeated until it is answered or its time is over. After UNKNOWN, repeat it with the same id.
  * REFUSED has the refusal DECLINED, MISMATCH (the id belongs to other content) or MISSING (there is
  * no such account or transfer). The report also has `replayed`, `decline` and a transfer's version.
- * What these calls hand out is valid as long as the report, or until the callback returns. */
+ * What these calls hand out is valid as long as the report, or until the callback returns. In it,
+ * an absent text is "", an absent number 0, and an absent struct NULL. */
 
 /* A ledger needs no opening or closing: `const struct flotilla_ledger shop = {db, "shop"};` */
 struct flotilla_ledger {
@@ -427,62 +428,185 @@ struct flotilla_ledger {
     uint32_t timeout_ms; /* of each call, and of each page of a list; 0: 10 s */
 };
 
-/* The numbers of the next four are those of ledger.proto, which explains them. */
+/* Generated from ledger.proto by ./dev clients --generate. Do not edit this section. */
+
+/* What an account can do. */
 enum flotilla_account_state {
     FLOTILLA_ACCOUNT_OPEN = 1,
-    FLOTILLA_ACCOUNT_FROZEN,
-    FLOTILLA_ACCOUNT_CLOSED,
-    FLOTILLA_ACCOUNT_IMPORTING,
+    /* It can receive, but not pay. */
+    FLOTILLA_ACCOUNT_FROZEN = 2,
+    /* It does neither, for good. */
+    FLOTILLA_ACCOUNT_CLOSED = 3,
+    /* It takes only imports, until it is sealed. It cannot return to this one. */
+    FLOTILLA_ACCOUNT_IMPORTING = 4,
 };
 
+/* The kind of a transfer, or of an entry. */
 enum flotilla_transfer_kind {
-    FLOTILLA_KIND_TRANSFER,
-    FLOTILLA_KIND_PENDING,
-    FLOTILLA_KIND_POSTING,
-    FLOTILLA_KIND_REVERSAL,
-    /* Only entries have these: */
-    FLOTILLA_KIND_VOID,
-    FLOTILLA_KIND_EXPIRY,
-    FLOTILLA_KIND_OPENING,
+    FLOTILLA_KIND_TRANSFER = 0,
+    /* It sets its debits aside, until it is posted, voided or expires. */
+    FLOTILLA_KIND_PENDING = 1,
+    /* It ends the pending transfer `of`. Without legs it moves what that named. Otherwise it may
+     * debit less and credit differently, among the same accounts. The rest returns. */
+    FLOTILLA_KIND_POSTING = 2,
+    /* It moves back a part of the transfer `of`, or without legs all that is left. Its legs have
+     * the opposite signs. `of` may also be a pending transfer, and then stands for its posting. */
+    FLOTILLA_KIND_REVERSAL = 3,
+    /* The entry of a pending transfer's void. */
+    FLOTILLA_KIND_VOID = 4,
+    /* The entry of a pending transfer's expiry. */
+    FLOTILLA_KIND_EXPIRY = 5,
+    /* An entry that stands for those that were archived. */
+    FLOTILLA_KIND_OPENING = 6,
 };
 
+/* What has become of a transfer. */
 enum flotilla_transfer_state {
     FLOTILLA_TRANSFER_POSTED = 1,
-    FLOTILLA_TRANSFER_DECLINED,
-    FLOTILLA_TRANSFER_PENDING,
-    FLOTILLA_TRANSFER_VOIDED,
-    FLOTILLA_TRANSFER_EXPIRED,
+    FLOTILLA_TRANSFER_DECLINED = 2,
+    FLOTILLA_TRANSFER_PENDING = 3,
+    FLOTILLA_TRANSFER_VOIDED = 4,
+    FLOTILLA_TRANSFER_EXPIRED = 5,
 };
 
+/* The cause of a decline. */
 enum flotilla_cause {
     FLOTILLA_CAUSE_NO_ACCOUNT = 1,
-    FLOTILLA_CAUSE_INSUFFICIENT_FUNDS,
-    FLOTILLA_CAUSE_OVER_CEILING,
-    FLOTILLA_CAUSE_FROZEN,
-    FLOTILLA_CAUSE_CLOSED,
-    FLOTILLA_CAUSE_IMPORTING,
-    FLOTILLA_CAUSE_OVERFLOW,
-    FLOTILLA_CAUSE_NO_TRANSFER,
-    FLOTILLA_CAUSE_NOT_PENDING,
-    FLOTILLA_CAUSE_NOT_POSTED,
-    FLOTILLA_CAUSE_ALREADY_POSTED,
-    FLOTILLA_CAUSE_ALREADY_VOIDED,
-    FLOTILLA_CAUSE_EXPIRED,
-    FLOTILLA_CAUSE_EXCEEDS_ORIGINAL,
-    FLOTILLA_CAUSE_GUARD,
-    FLOTILLA_CAUSE_OPERATION,
-    FLOTILLA_CAUSE_NOT_EMPTY,
-    FLOTILLA_CAUSE_NOT_IMPORTING,
-    FLOTILLA_CAUSE_OUT_OF_ORDER,
-    FLOTILLA_CAUSE_WITHHELD,
+    /* The available amount would fall below the floor. */
+    FLOTILLA_CAUSE_INSUFFICIENT_FUNDS = 2,
+    /* The posted amount would rise above the ceiling. */
+    FLOTILLA_CAUSE_OVER_CEILING = 3,
+    FLOTILLA_CAUSE_FROZEN = 4,
+    FLOTILLA_CAUSE_CLOSED = 5,
+    FLOTILLA_CAUSE_IMPORTING = 6,
+    /* A balance would reach 2^126. */
+    FLOTILLA_CAUSE_OVERFLOW = 7,
+    /* `of` names no transfer that was done. */
+    FLOTILLA_CAUSE_NO_TRANSFER = 8,
+    /* A posting or a void names a transfer of another kind. */
+    FLOTILLA_CAUSE_NOT_PENDING = 9,
+    /* A reversal names a pending transfer that has not been posted. */
+    FLOTILLA_CAUSE_NOT_POSTED = 10,
+    FLOTILLA_CAUSE_ALREADY_POSTED = 11,
+    FLOTILLA_CAUSE_ALREADY_VOIDED = 12,
+    FLOTILLA_CAUSE_EXPIRED = 13,
+    /* A posting debits more than is held, a reversal moves more than is left, or either names an
+     * account that the original does not. */
+    FLOTILLA_CAUSE_EXCEEDS_ORIGINAL = 14,
+    /* One of the transfer's guards does not hold. */
+    FLOTILLA_CAUSE_GUARD = 15,
+    /* One of the transfer's operations was refused. */
+    FLOTILLA_CAUSE_OPERATION = 16,
+    /* An account cannot close while it has a balance or a held amount. */
+    FLOTILLA_CAUSE_NOT_EMPTY = 17,
+    /* Of an import: the account is not importing. */
+    FLOTILLA_CAUSE_NOT_IMPORTING = 18,
+    /* Of an import: the account already has an entry with a later date. */
+    FLOTILLA_CAUSE_OUT_OF_ORDER = 19,
+    /* Of an import: nothing is wrong with this transfer, but another was refused. */
+    FLOTILLA_CAUSE_WITHHELD = 20,
 };
 
+/* Why nothing has moved or changed. */
 struct flotilla_decline {
+    /* Why it was declined. */
     enum flotilla_cause cause;
-    const char *account; /* "": the cause lies with none */
-    uint32_t index;      /* GUARD, OPERATION: which of those in `also`, and why */
+    /* The account that the cause lies with, if any. */
+    const char *account;
+    /* After GUARD or OPERATION: which of the transfer's guards or operations, and why. */
+    uint32_t index;
     enum flotilla_refusal refusal;
 };
+
+/* An account's amounts at one moment. */
+struct flotilla_balances {
+    /* posted = available + held. */
+    const char *posted;
+    const char *held;
+    const char *available;
+    /* The moment that the amounts are of. */
+    uint64_t at;
+    /* False: the account is importing, the moment lies before its archived entries' end or is
+     * not reached yet, or a raw write has left a gap. */
+    bool exact;
+};
+
+/* An account with its present terms, and your data. */
+struct flotilla_account {
+    const char *id;
+    const char *currency;
+    uint32_t decimals;
+    enum flotilla_account_state state;
+    /* The least available amount. It may be "none". */
+    const char *floor;
+    /* The greatest posted amount. It may be "none". */
+    const char *ceiling;
+    struct flotilla_bytes data;
+    /* Only the calls that get or list accounts tell them. */
+    const struct flotilla_balances *balances;
+};
+
+/* One account's part in a transfer. This struct never grows. */
+struct flotilla_booked_leg {
+    const char *account;
+    /* Negative: the account pays. 0 moves nothing, but lets a posting credit the account. */
+    const char *amount;
+    /* Only in answers. It is empty if the transfer was declined. */
+    const char *currency;
+    /* How much of the amount has been reversed, without a sign. Only a look-up tells it. */
+    const char *reversed;
+};
+
+/* What a ledger keeps under a transfer's id. */
+struct flotilla_transfer {
+    const char *id;
+    enum flotilla_transfer_kind kind;
+    /* The call that makes a transfer tells its first state, also when repeated. A look-up tells
+     * the present one. */
+    enum flotilla_transfer_state state;
+    const struct flotilla_booked_leg *legs;
+    size_t leg_count;
+    /* Of a posting or a reversal: the original's id. Of a reversal that was done, this is the
+     * transfer that has moved the money. */
+    const char *of;
+    struct flotilla_bytes data;
+    /* The moment of its entries, or of its decline. */
+    uint64_t version;
+    bool imported;
+    /* Only if it was declined. */
+    const struct flotilla_decline *decline;
+    /* When a pending transfer expires, if it ever does. In Unix time. */
+    uint64_t deadline_ms;
+    /* The moment at which a pending transfer has ended, if it has. */
+    uint64_t ended_at;
+    /* The id of a pending transfer's posting, if it has one. */
+    const char *posting;
+    /* The ids of its reversals, or of 1,000 of them if there are more. Only a look-up tells
+     * them. */
+    const char *const *reversals;
+    size_t reversal_count;
+    bool more_reversals;
+};
+
+/* One line of an account's statement. */
+struct flotilla_account_entry {
+    uint64_t version;
+    /* The transfer's id; of a void or an expiry, that of the pending transfer. An opening entry
+     * has none. */
+    const char *transfer;
+    enum flotilla_transfer_kind kind;
+    /* What it adds to the posted amount. */
+    const char *amount;
+    /* What it adds to the held amount. */
+    const char *held_amount;
+    /* This and the next two are the balances after it. */
+    const char *posted;
+    const char *held;
+    const char *available;
+    bool imported;
+};
+
+/* End of the generated section. */
 
 struct flotilla_account_options {
     size_t size;
@@ -507,23 +631,6 @@ enum flotilla_code flotilla_ledger_unfreeze(const struct flotilla_ledger *ledger
 enum flotilla_code flotilla_ledger_seal(const struct flotilla_ledger *ledger, const char *id);
 enum flotilla_code flotilla_ledger_close_account(const struct flotilla_ledger *ledger,
                                                  const char *id);
-
-struct flotilla_balances {
-    const char *posted, *held, *available;
-    uint64_t at; /* the moment that they are of */
-    /* False: the account is importing, the moment is archived or not reached yet, or a raw write
-     * has left a gap. */
-    bool exact;
-};
-
-struct flotilla_account {
-    const char *id, *currency;
-    uint32_t decimals;
-    enum flotilla_account_state state;
-    const char *floor, *ceiling; /* an amount, or "none" */
-    struct flotilla_bytes data;
-    const struct flotilla_balances *balances;
-};
 
 /* The callbacks of lists borrow an item. False: no more are wanted. */
 typedef bool flotilla_account_fn(void *ctx, const struct flotilla_account *account);
@@ -603,33 +710,6 @@ enum flotilla_code flotilla_ledger_import_transfers(
     const struct flotilla_ledger *ledger, const struct flotilla_new_transfer *transfers,
     size_t count, bool dry_run, const struct flotilla_transfer_outcome **ret_outcomes);
 
-/* This struct never grows. */
-struct flotilla_booked_leg {
-    const char *account, *amount;
-    const char *currency; /* "" if the transfer was declined */
-    const char *reversed; /* so much of the amount, without a sign */
-};
-
-struct flotilla_transfer {
-    const char *id;
-    enum flotilla_transfer_kind kind;
-    enum flotilla_transfer_state state;
-    const struct flotilla_booked_leg *legs;
-    size_t leg_count;
-    const char *of; /* "": none */
-    struct flotilla_bytes data;
-    uint64_t version;
-    bool imported;
-    const struct flotilla_decline *decline; /* NULL unless it was declined */
-    /* Of a pending transfer: the Unix time of its expiry, the version of its end, and the id of its
-     * posting. 0 or "": it has none. */
-    uint64_t deadline_ms, ended_at;
-    const char *posting;
-    const char *const *reversals; /* the ids of up to 1,000 */
-    size_t reversal_count;
-    bool more_reversals;
-};
-
 typedef bool flotilla_transfer_fn(void *ctx, const struct flotilla_transfer *transfer);
 
 /* MISSING: the id has no outcome so far. This does not use it up. */
@@ -639,15 +719,6 @@ enum flotilla_code flotilla_ledger_look_up(const struct flotilla_ledger *ledger,
 enum flotilla_code flotilla_ledger_pending(const struct flotilla_ledger *ledger,
                                            const char *account, flotilla_transfer_fn *each,
                                            void *ctx);
-
-struct flotilla_account_entry {
-    uint64_t version;
-    const char *transfer; /* "" for an opening entry, which stands for archived ones */
-    enum flotilla_transfer_kind kind;
-    const char *amount, *held_amount;      /* what it adds to the posted and the held amount */
-    const char *posted, *held, *available; /* after it */
-    bool imported;
-};
 
 typedef bool flotilla_account_entry_fn(void *ctx, const struct flotilla_account_entry *entry);
 

@@ -1,12 +1,6 @@
 /* A call of the ledger's service, and its report. */
 #include "clients/c/ledger.h"
 
-_Static_assert((int)FLOTILLA_CAUSE_WITHHELD == LEDGER_CAUSE_LAST &&
-                   (int)FLOTILLA_ACCOUNT_IMPORTING == LEDGER_IMPORTING &&
-                   (int)FLOTILLA_KIND_OPENING == LEDGER_OPENING &&
-                   (int)FLOTILLA_TRANSFER_EXPIRED == LEDGER_IS_EXPIRED,
-               "they are passed on as they are");
-
 #define NEEDS_A_SERVER \
     "only routers and nodes keep ledgers; connect by `addresses` instead of `placement`"
 

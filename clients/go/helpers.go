@@ -28,6 +28,13 @@ func toMillis(d time.Duration) uint64 {
 
 func fromMillis(ms uint64) time.Duration { return time.Duration(ms) * time.Millisecond }
 
+func timeOrZero(unixMs uint64) time.Time {
+	if unixMs == 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(int64(unixMs))
+}
+
 // await waits until the channel is closed. It returns false if the time or the context ends first.
 func await(ctx context.Context, timeout time.Duration, channel <-chan struct{}) bool {
 	if isClosed(channel) {
@@ -75,6 +82,14 @@ func convert[From, To any](items []From, function func(From) To) (results []To) 
 }
 
 // lesser and greater stand in for min and max, which Go 1.19 lacks.
+func convertOrNil[From, To any](item *From, function func(*From) To) *To {
+	if item == nil {
+		return nil
+	}
+	result := function(item)
+	return &result
+}
+
 func lesser[T ~int | ~int64 | ~uint64](a, b T) T {
 	if a < b {
 		return a

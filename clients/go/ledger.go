@@ -30,40 +30,6 @@ type Ledger struct {
 // Ledger returns the ledger of this name, which exists once it has an account.
 func (c *Client) Ledger(name string) *Ledger { return &Ledger{c, name} }
 
-// A Cause says why a ledger has declined a call. Later servers may have more.
-type Cause string
-
-// The causes of a decline. ledger.proto explains them.
-const (
-	CauseNoAccount         Cause = "no_account"
-	CauseInsufficientFunds Cause = "insufficient_funds"
-	CauseOverCeiling       Cause = "over_ceiling"
-	CauseFrozen            Cause = "frozen"
-	CauseClosed            Cause = "closed"
-	CauseImporting         Cause = "importing"
-	CauseOverflow          Cause = "overflow"
-	CauseNoTransfer        Cause = "no_transfer"
-	CauseNotPending        Cause = "not_pending"
-	CauseNotPosted         Cause = "not_posted"
-	CauseAlreadyPosted     Cause = "already_posted"
-	CauseAlreadyVoided     Cause = "already_voided"
-	CauseExpired           Cause = "expired"
-	CauseExceedsOriginal   Cause = "exceeds_original"
-	CauseGuard             Cause = "guard"
-	CauseOperation         Cause = "operation"
-	CauseNotEmpty          Cause = "not_empty"
-	CauseNotImporting      Cause = "not_importing"
-	CauseOutOfOrder        Cause = "out_of_order"
-	CauseWithheld          Cause = "withheld"
-	CauseOther             Cause = "other"
-)
-
-// A Decline says why nothing has moved or changed.
-type Decline struct {
-	Cause   Cause
-	Account string // empty if the cause lies with no account
-}
-
 // A DeclinedError means that nothing has moved or changed. Every repeat of a transfer gets this
 // outcome, so a new try needs a new id.
 //
@@ -113,10 +79,6 @@ func nameOf[Word ~string, Enum ~int32](value Enum, names map[int32]string, prefi
 		return Word(wordOf(name, prefix))
 	}
 	return "other"
-}
-
-func declineOf(d *kv.Decline) Decline {
-	return Decline{nameOf[Cause](d.GetCause(), kv.Decline_Cause_name, ""), d.GetAccount()}
 }
 
 // declinedOf names the step of the transfer that the decline points at. The transfer may be nil.

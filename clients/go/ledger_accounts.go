@@ -12,39 +12,6 @@ import (
 
 const noBound = "none"
 
-// An AccountState says what an account can do. Later servers may have more.
-type AccountState string
-
-// The states of an account.
-const (
-	AccountOpen      AccountState = "open"
-	AccountFrozen    AccountState = "frozen"    // it can receive, but not pay
-	AccountClosed    AccountState = "closed"    // it does neither, for good
-	AccountImporting AccountState = "importing" // it takes only imports, until it is sealed
-)
-
-// An Account has its present terms, and your data.
-type Account struct {
-	ID       string
-	Currency string
-	Decimals int
-	State    AccountState
-	Floor    *big.Int // of the available amount; nil: it has none
-	Ceiling  *big.Int // of the posted amount; nil: it has none
-	Data     []byte
-	Balances      // only Ledger.Account and Ledger.Accounts tell them
-	Replayed bool // of a call that opens or changes it: it was so already
-}
-
-// Balances are an account's amounts at a version. Posted is Available plus Held.
-type Balances struct {
-	Posted, Held, Available *big.Int
-	At                      Version
-	// Exact is false while the account is importing, for an archived or future moment, and after
-	// a raw write has left a gap.
-	Exact bool
-}
-
 // An AccountOption sets one of an account's terms, or its data.
 type AccountOption func(*kv.OpenAccountRequest)
 
@@ -177,17 +144,6 @@ func (l *Ledger) Accounts(ctx context.Context, prefix string, options *ListOptio
 	})
 }
 
-// An AccountEntry is one line of an account's statement.
-type AccountEntry struct {
-	Version  Version
-	Transfer string // its id; of a void or an expiry, the pending transfer's
-	Kind     TransferKind
-	// What it adds to the posted amount and to the held one, and the balances after it.
-	Amount, HeldAmount      *big.Int
-	Posted, Held, Available *big.Int
-	Imported                bool
-}
-
 // AccountStatementOptions narrow a statement, or turn it round.
 type AccountStatementOptions struct {
 	After, Until Version // an Until of 0 is now
@@ -251,41 +207,4 @@ func (l *Ledger) Statement(ctx context.Context, account string,
 func amountOf(text string) *big.Int {
 	amount, _ := new(big.Int).SetString(text, 10)
 	return amount
-}
-
-func accountOf(a *kv.Account) Account {
-	return Account{
-		ID:       a.GetId(),
-		Currency: a.GetCurrency(),
-		Decimals: int(a.GetDecimals()),
-		State:    nameOf[AccountState](a.GetState(), kv.AccountState_name, "ACCOUNT_STATE_"),
-		Floor:    amountOf(a.GetFloor()),
-		Ceiling:  amountOf(a.GetCeiling()),
-		Data:     a.GetData(),
-		Balances: balancesOf(a.GetBalances()),
-	}
-}
-
-func balancesOf(b *kv.Balances) Balances {
-	return Balances{
-		Posted:    amountOf(b.GetPosted()),
-		Held:      amountOf(b.GetHeld()),
-		Available: amountOf(b.GetAvailable()),
-		At:        Version(b.GetAt()),
-		Exact:     b.GetExact(),
-	}
-}
-
-func accountEntryOf(e *kv.AccountEntry) AccountEntry {
-	return AccountEntry{
-		Version:    Version(e.Version),
-		Transfer:   e.Transfer,
-		Kind:       kindOf(e.Kind),
-		Amount:     amountOf(e.Amount),
-		HeldAmount: amountOf(e.HeldAmount),
-		Posted:     amountOf(e.Posted),
-		Held:       amountOf(e.Held),
-		Available:  amountOf(e.Available),
-		Imported:   e.Imported,
-	}
 }

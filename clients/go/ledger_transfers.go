@@ -6,53 +6,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/big"
 	"time"
 
 	kv "example.org/flotilla/flotillav1"
 )
-
-// A TransferKind is the kind of a transfer or of an entry. Later servers may have more.
-type TransferKind string
-
-// The kinds. Only entries have the last three.
-const (
-	KindTransfer TransferKind = "transfer"
-	KindPending  TransferKind = "pending"
-	KindPosting  TransferKind = "posting"
-	KindReversal TransferKind = "reversal"
-	KindVoid     TransferKind = "void"
-	KindExpiry   TransferKind = "expiry"
-	KindOpening  TransferKind = "opening" // it stands for the entries that were archived
-)
-
-var newKinds = map[TransferKind]kv.TransferKind{
-	"":           kv.TransferKind_TRANSFER_KIND_TRANSFER,
-	KindTransfer: kv.TransferKind_TRANSFER_KIND_TRANSFER,
-	KindPending:  kv.TransferKind_TRANSFER_KIND_PENDING,
-	KindPosting:  kv.TransferKind_TRANSFER_KIND_POSTING,
-	KindReversal: kv.TransferKind_TRANSFER_KIND_REVERSAL,
-}
-
-// A TransferState says what has become of a transfer. Later servers may have more.
-type TransferState string
-
-// The states of a transfer.
-const (
-	TransferPosted   TransferState = "posted"
-	TransferDeclined TransferState = "declined"
-	TransferPending  TransferState = "pending"
-	TransferVoided   TransferState = "voided"
-	TransferExpired  TransferState = "expired"
-)
-
-// A Leg is one account's part in a transfer. A new transfer uses only Account and Amount.
-type Leg struct {
-	Account  string
-	Amount   *big.Int // negative: the account pays
-	Currency string   // empty in a declined transfer
-	Reversed *big.Int // how much has been reversed, without a sign; only LookUp tells it
-}
 
 // NewLeg makes a leg. With a negative amount, the account pays.
 func NewLeg[N Number](account string, amount N) Leg {
@@ -80,27 +37,6 @@ func TransferData(data []byte) TransferOption { return func(t *NewTransfer) { t.
 // Also adds guards and operations on keys outside the ledger, which commit with the transfer.
 func Also(steps ...Step) TransferOption {
 	return func(t *NewTransfer) { t.Also = append(t.Also, steps...) }
-}
-
-// A Transfer is what a ledger keeps under an id.
-type Transfer struct {
-	ID       string
-	Kind     TransferKind
-	State    TransferState // LookUp tells the present one; the call that makes it, the first one
-	Legs     []Leg
-	Of       string // of a posting or a reversal: the original's id
-	Data     []byte
-	Version  Version // of its entries, or of its decline
-	Imported bool
-	Decline  *Decline // nil unless it was declined
-	// Of a pending transfer: when it expires, when it has ended, and its posting's id; or zero.
-	Deadline time.Time
-	EndedAt  Version
-	Posting  string
-	// Only LookUp tells these: the ids of up to 1,000 reversals, and whether it has more.
-	Reversals     []string
-	MoreReversals bool
-	Replayed      bool // an earlier attempt had done it, in this call or in another
 }
 
 // A TransferOutcome is what became of one transfer among several.
@@ -299,35 +235,4 @@ func outcomesOf(a *attempts, answer *kv.TransferBatchResponse,
 		}
 	}
 	return outcomes, nil
-}
-
-func kindOf(kind kv.TransferKind) TransferKind {
-	return nameOf[TransferKind](kind, kv.TransferKind_name, "TRANSFER_KIND_")
-}
-
-func transferOf(r *kv.TransferRecord) Transfer {
-	t := Transfer{
-		ID:    r.GetId(),
-		Kind:  kindOf(r.GetKind()),
-		State: nameOf[TransferState](r.GetState(), kv.TransferState_name, "TRANSFER_STATE_"),
-		Legs: convert(r.GetLegs(), func(leg *kv.Leg) Leg {
-			return Leg{leg.Account, amountOf(leg.Amount), leg.Currency, amountOf(leg.Reversed)}
-		}),
-		Of:            r.GetOf(),
-		Data:          r.GetData(),
-		Version:       Version(r.GetVersion()),
-		Imported:      r.GetImported(),
-		EndedAt:       Version(r.GetEndedAt()),
-		Posting:       r.GetPosting(),
-		Reversals:     r.GetReversals(),
-		MoreReversals: r.GetMoreReversals(),
-	}
-	if r.GetDecline() != nil {
-		decline := declineOf(r.Decline)
-		t.Decline = &decline
-	}
-	if r.GetDeadlineMs() > 0 {
-		t.Deadline = time.UnixMilli(int64(r.DeadlineMs))
-	}
-	return t
 }

@@ -70,6 +70,7 @@ func (LedgerResult) EnumDescriptor() ([]byte, []int) {
 	return fileDescriptor_d00fbd05199bc176, []int{0}
 }
 
+// What an account can do.
 type AccountState int32
 
 const (
@@ -107,6 +108,7 @@ func (AccountState) EnumDescriptor() ([]byte, []int) {
 	return fileDescriptor_d00fbd05199bc176, []int{1}
 }
 
+// The kind of a transfer, or of an entry.
 type TransferKind int32
 
 const (
@@ -119,9 +121,11 @@ const (
 	// It moves back a part of the transfer `of`, or without legs all that is left. Its legs have the
 	// opposite signs. `of` may also be a pending transfer, and then stands for its posting.
 	TransferKind_TRANSFER_KIND_REVERSAL TransferKind = 3
-	// Only entries have these kinds. An opening entry stands for those that were archived.
-	TransferKind_TRANSFER_KIND_VOID    TransferKind = 4
-	TransferKind_TRANSFER_KIND_EXPIRY  TransferKind = 5
+	// The entry of a pending transfer's void.
+	TransferKind_TRANSFER_KIND_VOID TransferKind = 4
+	// The entry of a pending transfer's expiry.
+	TransferKind_TRANSFER_KIND_EXPIRY TransferKind = 5
+	// An entry that stands for those that were archived.
 	TransferKind_TRANSFER_KIND_OPENING TransferKind = 6
 )
 
@@ -153,6 +157,7 @@ func (TransferKind) EnumDescriptor() ([]byte, []int) {
 	return fileDescriptor_d00fbd05199bc176, []int{2}
 }
 
+// What has become of a transfer.
 type TransferState int32
 
 const (
@@ -190,6 +195,7 @@ func (TransferState) EnumDescriptor() ([]byte, []int) {
 	return fileDescriptor_d00fbd05199bc176, []int{3}
 }
 
+// The cause of a decline.
 type Decline_Cause int32
 
 const (
@@ -216,14 +222,16 @@ const (
 	// A posting debits more than is held, a reversal moves more than is left, or either names an account
 	// that the original does not.
 	Decline_EXCEEDS_ORIGINAL Decline_Cause = 14
-	// One of the transfer's `guards` or `operations`; see `index` and `refusal`.
-	Decline_GUARD     Decline_Cause = 15
+	// One of the transfer's guards does not hold.
+	Decline_GUARD Decline_Cause = 15
+	// One of the transfer's operations was refused.
 	Decline_OPERATION Decline_Cause = 16
 	// An account cannot close while it has a balance or a held amount.
 	Decline_NOT_EMPTY Decline_Cause = 17
-	// Of an import: the account is not IMPORTING, or already has an entry with a later date.
+	// Of an import: the account is not importing.
 	Decline_NOT_IMPORTING Decline_Cause = 18
-	Decline_OUT_OF_ORDER  Decline_Cause = 19
+	// Of an import: the account already has an entry with a later date.
+	Decline_OUT_OF_ORDER Decline_Cause = 19
 	// Of an import: nothing is wrong with this transfer, but another was refused.
 	Decline_WITHHELD Decline_Cause = 20
 )
@@ -284,10 +292,13 @@ func (Decline_Cause) EnumDescriptor() ([]byte, []int) {
 	return fileDescriptor_d00fbd05199bc176, []int{0, 0}
 }
 
+// Why nothing has moved or changed.
 type Decline struct {
+	// Why it was declined.
 	Cause Decline_Cause `protobuf:"varint,1,opt,name=cause,proto3,enum=flotilla.v1.Decline_Cause" json:"cause,omitempty"`
-	// Empty if the cause lies with no account.
-	Account              string   `protobuf:"bytes,2,opt,name=account,proto3" json:"account,omitempty"`
+	// The account that the cause lies with, if any.
+	Account string `protobuf:"bytes,2,opt,name=account,proto3" json:"account,omitempty"`
+	// After GUARD or OPERATION: which of the transfer's guards or operations, and why.
 	Index                uint32   `protobuf:"varint,3,opt,name=index,proto3" json:"index,omitempty"`
 	Refusal              Refusal  `protobuf:"varint,4,opt,name=refusal,proto3,enum=flotilla.v1.Refusal" json:"refusal,omitempty"`
 	XXX_NoUnkeyedLiteral struct{} `json:"-"`
@@ -348,12 +359,13 @@ func (m *Decline) GetRefusal() Refusal {
 	return Refusal_REFUSAL_NONE
 }
 
+// An account's amounts at one moment.
 type Balances struct {
 	// posted = available + held.
 	Posted    string `protobuf:"bytes,1,opt,name=posted,proto3" json:"posted,omitempty"`
 	Held      string `protobuf:"bytes,2,opt,name=held,proto3" json:"held,omitempty"`
 	Available string `protobuf:"bytes,3,opt,name=available,proto3" json:"available,omitempty"`
-	// The moment that they are of.
+	// The moment that the amounts are of.
 	At uint64 `protobuf:"varint,4,opt,name=at,proto3" json:"at,omitempty"`
 	// False: the account is importing, the moment lies before its archived entries' end or is not reached
 	// yet, or a raw write has left a gap.
@@ -423,16 +435,18 @@ func (m *Balances) GetExact() bool {
 	return false
 }
 
+// An account with its present terms, and your data.
 type Account struct {
 	Id       string       `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Currency string       `protobuf:"bytes,2,opt,name=currency,proto3" json:"currency,omitempty"`
 	Decimals uint32       `protobuf:"varint,3,opt,name=decimals,proto3" json:"decimals,omitempty"`
 	State    AccountState `protobuf:"varint,4,opt,name=state,proto3,enum=flotilla.v1.AccountState" json:"state,omitempty"`
-	// An amount, or "none". The floor bounds `available`, and the ceiling bounds `posted`.
-	Floor   string `protobuf:"bytes,5,opt,name=floor,proto3" json:"floor,omitempty"`
+	// The least available amount.
+	Floor string `protobuf:"bytes,5,opt,name=floor,proto3" json:"floor,omitempty"`
+	// The greatest posted amount.
 	Ceiling string `protobuf:"bytes,6,opt,name=ceiling,proto3" json:"ceiling,omitempty"`
 	Data    []byte `protobuf:"bytes,7,opt,name=data,proto3" json:"data,omitempty"`
-	// Only from GetAccount and ListAccounts.
+	// Only the calls that get or list accounts tell them.
 	Balances             *Balances `protobuf:"bytes,8,opt,name=balances,proto3" json:"balances,omitempty"`
 	XXX_NoUnkeyedLiteral struct{}  `json:"-"`
 	XXX_unrecognized     []byte    `json:"-"`
@@ -1011,13 +1025,14 @@ func (m *ListAccountsResponse) GetCursor() string {
 	return ""
 }
 
+// One account's part in a transfer.
 type Leg struct {
 	Account string `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
 	// Negative: the account pays. 0 moves nothing, but lets a posting credit the account.
 	Amount string `protobuf:"bytes,2,opt,name=amount,proto3" json:"amount,omitempty"`
-	// These two are only in answers. A declined transfer has no currency.
+	// Only in answers. It is empty if the transfer was declined.
 	Currency string `protobuf:"bytes,3,opt,name=currency,proto3" json:"currency,omitempty"`
-	// GetTransfer: how much of the amount has been reversed, without a sign.
+	// How much of the amount has been reversed, without a sign. Only a look-up tells it.
 	Reversed             string   `protobuf:"bytes,4,opt,name=reversed,proto3" json:"reversed,omitempty"`
 	XXX_NoUnkeyedLiteral struct{} `json:"-"`
 	XXX_unrecognized     []byte   `json:"-"`
@@ -1450,25 +1465,30 @@ func (m *TransferName) GetId() string {
 	return ""
 }
 
+// What a ledger keeps under a transfer's id.
 type TransferRecord struct {
 	Id   string       `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Kind TransferKind `protobuf:"varint,2,opt,name=kind,proto3,enum=flotilla.v1.TransferKind" json:"kind,omitempty"`
-	// In the answer to Transfer, the state in which it began. GetTransfer tells the present one.
+	// The call that makes a transfer tells its first state, also when repeated. A look-up tells the
+	// present one.
 	State TransferState `protobuf:"varint,3,opt,name=state,proto3,enum=flotilla.v1.TransferState" json:"state,omitempty"`
 	Legs  []*Leg        `protobuf:"bytes,4,rep,name=legs,proto3" json:"legs,omitempty"`
-	// Of a reversal that was done, this is the transfer that has moved the money.
+	// Of a posting or a reversal: the original's id. Of a reversal that was done, this is the transfer that
+	// has moved the money.
 	Of   string `protobuf:"bytes,5,opt,name=of,proto3" json:"of,omitempty"`
 	Data []byte `protobuf:"bytes,6,opt,name=data,proto3" json:"data,omitempty"`
 	// The moment of its entries, or of its decline.
 	Version uint64 `protobuf:"varint,7,opt,name=version,proto3" json:"version,omitempty"`
-	// When a pending transfer expires, in milliseconds since 1970; 0: never.
-	DeadlineMs uint64   `protobuf:"varint,8,opt,name=deadline_ms,json=deadlineMs,proto3" json:"deadline_ms,omitempty"`
-	Imported   bool     `protobuf:"varint,9,opt,name=imported,proto3" json:"imported,omitempty"`
-	Decline    *Decline `protobuf:"bytes,10,opt,name=decline,proto3" json:"decline,omitempty"`
-	// Of a pending transfer that has ended: when, and the id of its posting if it has one.
+	// When a pending transfer expires, if it ever does.
+	DeadlineMs uint64 `protobuf:"varint,8,opt,name=deadline_ms,json=deadlineMs,proto3" json:"deadline_ms,omitempty"`
+	Imported   bool   `protobuf:"varint,9,opt,name=imported,proto3" json:"imported,omitempty"`
+	// Only if it was declined.
+	Decline *Decline `protobuf:"bytes,10,opt,name=decline,proto3" json:"decline,omitempty"`
+	// The moment at which a pending transfer has ended, if it has.
 	EndedAt uint64 `protobuf:"varint,11,opt,name=ended_at,json=endedAt,proto3" json:"ended_at,omitempty"`
+	// The id of a pending transfer's posting, if it has one.
 	Posting string `protobuf:"bytes,12,opt,name=posting,proto3" json:"posting,omitempty"`
-	// GetTransfer: the ids of its reversals, or of 1,000 of them if there are more.
+	// The ids of its reversals, or of 1,000 of them if there are more. Only a look-up tells them.
 	Reversals            []string `protobuf:"bytes,13,rep,name=reversals,proto3" json:"reversals,omitempty"`
 	MoreReversals        bool     `protobuf:"varint,14,opt,name=more_reversals,json=moreReversals,proto3" json:"more_reversals,omitempty"`
 	XXX_NoUnkeyedLiteral struct{} `json:"-"`
@@ -1950,15 +1970,17 @@ func (m *AccountStatementRequest) GetWithPending() bool {
 	return false
 }
 
+// One line of an account's statement.
 type AccountEntry struct {
 	Version uint64 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
-	// The transfer's id; of a void or an expiry, that of the pending transfer. Empty for an opening entry.
+	// The transfer's id; of a void or an expiry, that of the pending transfer. An opening entry has none.
 	Transfer string       `protobuf:"bytes,2,opt,name=transfer,proto3" json:"transfer,omitempty"`
 	Kind     TransferKind `protobuf:"varint,3,opt,name=kind,proto3,enum=flotilla.v1.TransferKind" json:"kind,omitempty"`
-	// What it adds to the posted amount, and to the held one.
-	Amount     string `protobuf:"bytes,4,opt,name=amount,proto3" json:"amount,omitempty"`
+	// What it adds to the posted amount.
+	Amount string `protobuf:"bytes,4,opt,name=amount,proto3" json:"amount,omitempty"`
+	// What it adds to the held amount.
 	HeldAmount string `protobuf:"bytes,5,opt,name=held_amount,json=heldAmount,proto3" json:"held_amount,omitempty"`
-	// The balances after it.
+	// This and the next two are the balances after it.
 	Posted               string   `protobuf:"bytes,6,opt,name=posted,proto3" json:"posted,omitempty"`
 	Held                 string   `protobuf:"bytes,7,opt,name=held,proto3" json:"held,omitempty"`
 	Available            string   `protobuf:"bytes,8,opt,name=available,proto3" json:"available,omitempty"`
@@ -2361,7 +2383,7 @@ type LedgerClient interface {
 	// Returns what a pending transfer has set aside, whatever the accounts' terms are. DONE if the transfer
 	// is voided or has expired, now or earlier. A void has no id of its own, so no decline is kept.
 	VoidTransfer(ctx context.Context, in *TransferName, opts ...grpc.CallOption) (*TransferResponse, error)
-	// A transfer with its legs, its state and its reversals. NOT_FOUND: its id has no outcome so far.
+	// Looks up a transfer with its legs, state and reversals. NOT_FOUND: its id has no outcome so far.
 	GetTransfer(ctx context.Context, in *TransferName, opts ...grpc.CallOption) (*TransferResponse, error)
 	// The open pending transfers that name an account, in no particular order.
 	ListPending(ctx context.Context, in *ListPendingRequest, opts ...grpc.CallOption) (*ListPendingResponse, error)
@@ -2514,7 +2536,7 @@ type LedgerServer interface {
 	// Returns what a pending transfer has set aside, whatever the accounts' terms are. DONE if the transfer
 	// is voided or has expired, now or earlier. A void has no id of its own, so no decline is kept.
 	VoidTransfer(context.Context, *TransferName) (*TransferResponse, error)
-	// A transfer with its legs, its state and its reversals. NOT_FOUND: its id has no outcome so far.
+	// Looks up a transfer with its legs, state and reversals. NOT_FOUND: its id has no outcome so far.
 	GetTransfer(context.Context, *TransferName) (*TransferResponse, error)
 	// The open pending transfers that name an account, in no particular order.
 	ListPending(context.Context, *ListPendingRequest) (*ListPendingResponse, error)

@@ -14,16 +14,17 @@ export type { Amounts, HoldEnd, HoldsOptions, OpenHolds } from "./holds";
 export type { Balance, Entry, Statement, StatementOptions } from "./journals";
 export type { Lease, Lock } from "./leases";
 export { Damaged, Declined, Mismatch, NotFound } from "./ledger/answers";
-export type {
-  Account, AccountEntry, Balances, Decline, DeclineCause, Leg, Transfer, TransferOutcome,
-} from "./ledger/answers";
+export type { TransferOutcome } from "./ledger/answers";
 export type {
   AccountStatementOptions, Done, Ledger, OpenOptions, TransferOptions,
 } from "./ledger/ledger";
 export type { AccountStatement, List, ListOptions } from "./ledger/lists";
 export type {
-  AccountChange, Legs, NewTransfer, PastTransfer, TransferExtras, TransferKind,
+  AccountChange, Legs, NewTransfer, PastTransfer, TransferExtras,
 } from "./ledger/requests";
+export type {
+  Account, AccountEntry, Balances, Decline, DeclineCause, Leg, Transfer, TransferKind,
+} from "./ledger/results";
 export type { KeyOutcome, Outcome } from "./outcome";
 export type { Scan, ScanOptions } from "./reads";
 export type { Committed, TransactOptions } from "./runs";

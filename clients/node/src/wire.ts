@@ -51,3 +51,8 @@ export function promised<T>(part: T | null | undefined): T {
   if (part === null || part === undefined) throw new Error("the server's answer is incomplete");
   return part;
 }
+
+/** An enumerator that this client does not know arrives as a number. */
+export function wordOf(name: string | number, prefix: string): string {
+  return typeof name === "string" ? name.slice(prefix.length).toLowerCase() : "other";
+}

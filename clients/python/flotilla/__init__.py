@@ -6,13 +6,14 @@ from . import tuples
 from ._blocking import (AccountStatement, Client, Lease, Ledger, Listing, Lock, Scan, Transaction,
                         Watch)
 from ._client import AsyncClient
-from ._errors import (Cause, Compacted, Conflict, Damaged, Declined, Denied, Ended, Error,
+from ._errors import (Compacted, Conflict, Damaged, Declined, Denied, Ended, Error,
                       HistoryBroken, HoldState, Invalid, Mismatch, NotDone, NotFound, Refused,
                       Standby, Unavailable, Unknown)
 from ._holds import OpenHolds
 from ._journals import Balance, Entry, Statement
 from ._leases import AsyncLease, AsyncLock
 from ._ledger import AsyncLedger
+from ._ledger_enums import Cause
 from ._ledger_lists import AsyncAccountStatement, AsyncListing
 from ._ledger_values import (Account, AccountChange, AccountEntry, Balances, Legs, NewTransfer,
                              Transfer, TransferOutcome)

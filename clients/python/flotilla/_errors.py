@@ -2,12 +2,9 @@
 
 from typing import Literal
 
+from ._ledger_enums import Cause
+
 HoldState = Literal["open", "confirmed", "released", "lapsed", "give_back_refused", "unknown"]
-Cause = Literal[
-    "no_account", "insufficient_funds", "over_ceiling", "frozen", "closed", "importing", "overflow",
-    "no_transfer", "not_pending", "not_posted", "already_posted", "already_voided", "expired",
-    "exceeds_original", "guard", "operation", "not_empty", "not_importing", "out_of_order",
-    "withheld", "other"]
 
 
 class Error(Exception):

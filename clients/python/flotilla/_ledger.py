@@ -8,8 +8,9 @@ from . import _ledger_calls as calls
 from ._errors import Invalid, Unknown
 from ._journals import to_moment_or_zero
 from ._ledger_lists import AsyncAccountStatement, AsyncListing
-from ._ledger_messages import (account_of, batch_requests, change_of, check, error_of, fill,
-                               outcomes_of, to_bound, to_text, transfer_of)
+from ._ledger_messages import (batch_requests, change_of, check, error_of, fill, outcomes_of,
+                               to_bound, to_text)
+from ._ledger_results import account_of, transfer_of
 from ._ledger_values import Account, AccountChange, Legs, NewTransfer, Transfer, TransferOutcome
 from ._session import Session
 from ._values import Data, Moment, to_bytes, to_flag, to_int

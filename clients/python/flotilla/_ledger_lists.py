@@ -5,7 +5,8 @@ from collections.abc import Awaitable, Callable, Iterable
 from typing import Generic, Self
 
 from ._errors import Invalid
-from ._ledger_messages import balances_of, entry_of, error_of, to_text
+from ._ledger_messages import error_of, to_text
+from ._ledger_results import account_entry_of, balances_of
 from ._ledger_values import AccountEntry, Balances
 from ._values import T, to_int
 from .v1 import ledger_pb2 as pb
@@ -98,4 +99,4 @@ class AsyncAccountStatement(AsyncListing[AccountEntry]):
         self._exact &= page.exact
         if page.HasField("closing"):
             self._closing = balances_of(page.closing)
-        return map(entry_of, page.entries), page.cursor
+        return map(account_entry_of, page.entries), page.cursor

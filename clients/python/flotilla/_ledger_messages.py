@@ -1,4 +1,4 @@
-"""Converts between a ledger's values and the messages of ledger.proto."""
+"""Makes a ledger's requests, and turns its answers into outcomes and errors."""
 
 import datetime
 import math
@@ -6,9 +6,10 @@ from collections.abc import Iterable, Mapping
 from typing import Any, get_args
 
 from ._errors import Damaged, Declined, Denied, Error, Invalid, Mismatch, NotFound, quoted
-from ._ledger_values import (Account, AccountChange, AccountEntry, Balances, Legs, NewTransfer,
-                             Transfer, TransferKind, TransferOutcome)
-from ._values import COUNTER_BITS, EPOCH, MILLISECOND, to_bytes, to_moment, to_seconds, to_wide
+from ._ledger_enums import CAUSES, TRANSFER_KINDS, TransferKind
+from ._ledger_results import account_change_of
+from ._ledger_values import AccountChange, Legs, NewTransfer, TransferOutcome
+from ._values import COUNTER_BITS, to_bytes, to_moment, to_seconds, to_wide
 from ._writes import reason_of
 from .v1 import kv_pb2 as kv
 from .v1 import ledger_pb2 as pb
@@ -24,25 +25,9 @@ ERRORS: dict[int, type[Error]] = {
     pb.LEDGER_RESULT_MISMATCH: Mismatch, pb.LEDGER_RESULT_NOT_FOUND: NotFound,
     pb.LEDGER_RESULT_INVALID: Invalid, pb.LEDGER_RESULT_DENIED: Denied,
     pb.LEDGER_RESULT_DAMAGED: Damaged}
-
-
-class Names(dict[int, Any]):
-    """An enum's values in lower case. One that a later release has added is "other"."""
-
-    def __init__(self, enum: Any, prefix: str) -> None:
-        super().__init__((number, name.removeprefix(prefix).lower())
-                         for name, number in enum.items())
-
-    def __missing__(self, _: int) -> str:
-        return "other"
-
-
-RESULTS = Names(pb.LedgerResult, "LEDGER_RESULT_")
-CAUSES = Names(pb.Decline.Cause, "CAUSE_")
-ACCOUNT_STATES = Names(pb.AccountState, "ACCOUNT_STATE_")
-TRANSFER_STATES = Names(pb.TransferState, "TRANSFER_STATE_")
-KINDS = Names(pb.TransferKind, "TRANSFER_KIND_")
-NEW_KINDS: dict[str, Any] = {name: number for number, name in KINDS.items()
+RESULTS: dict[int, Any] = {number: name.removeprefix("LEDGER_RESULT_").lower()
+                           for name, number in pb.LedgerResult.items()}
+NEW_KINDS: dict[str, Any] = {name: number for number, name in TRANSFER_KINDS.items()
                              if name in get_args(TransferKind)}
 
 
@@ -142,7 +127,7 @@ def check(answer: pb.AccountResponse | pb.TransferResponse,
     if answer.result != pb.LEDGER_RESULT_DECLINED:
         raise error_of(answer.result, text)
     decline = answer.decline
-    error = Declined(text, CAUSES[decline.cause], decline.account or None)
+    error = Declined(text, CAUSES.get(decline.cause, "other"), decline.account or None)
     error.replayed = answer.replayed
     if asked and decline.cause in (pb.Decline.GUARD, pb.Decline.OPERATION):
         steps = asked.guards if decline.cause == pb.Decline.GUARD else asked.operations
@@ -151,46 +136,9 @@ def check(answer: pb.AccountResponse | pb.TransferResponse,
     raise error
 
 
-def bound_of(text: str) -> int | None:
-    return None if text == NO_BOUND else int(text)
-
-
-def terms_of(account: pb.Account) -> tuple[str, str, int, Any, int | None, int | None, bytes]:
-    return (account.id, account.currency, account.decimals, ACCOUNT_STATES[account.state],
-            bound_of(account.floor), bound_of(account.ceiling), account.data)
-
-
-def amounts_of(balances: pb.Balances) -> tuple[int, int, int, int, bool]:
-    return (int(balances.posted), int(balances.held), int(balances.available), balances.at,
-            balances.exact)
-
-
-def balances_of(balances: pb.Balances) -> Balances:
-    return Balances(*amounts_of(balances))
-
-
-def account_of(account: pb.Account) -> Account:
-    return Account(*terms_of(account), *amounts_of(account.balances))
-
-
 def change_of(answer: pb.AccountResponse) -> AccountChange:
     check(answer)
-    return AccountChange(*terms_of(answer.account), answer.replayed)
-
-
-def transfer_of(record: pb.TransferRecord, replayed: bool = False) -> Transfer:
-    legs, decline = list(record.legs), record.decline
-    return Transfer(
-        id=record.id, kind=KINDS[record.kind], state=TRANSFER_STATES[record.state],
-        legs={leg.account: int(leg.amount) for leg in legs},
-        currencies={leg.account: leg.currency for leg in legs if leg.currency},
-        of=record.of or None, data=record.data, version=record.version, replayed=replayed,
-        imported=record.imported, cause=CAUSES[decline.cause] if decline.cause else None,
-        account=decline.account or None,
-        deadline=EPOCH + record.deadline_ms * MILLISECOND if record.deadline_ms else None,
-        ended_at=record.ended_at or None, posting=record.posting or None,
-        reversed={leg.account: int(leg.reversed) for leg in legs if leg.reversed},
-        reversals=tuple(record.reversals), more_reversals=record.more_reversals)
+    return account_change_of(answer.account, answer.replayed)
 
 
 def outcome_of(transfer_id: str, answer: pb.TransferResponse, in_doubt: bool) -> TransferOutcome:
@@ -200,8 +148,9 @@ def outcome_of(transfer_id: str, answer: pb.TransferResponse, in_doubt: bool) ->
     if answer.result == pb.LEDGER_RESULT_DONE:
         return TransferOutcome(transfer_id, "done", answer.version, answer.replayed)
     decline = answer.decline
-    return TransferOutcome(transfer_id, RESULTS[answer.result], answer.version, answer.replayed,
-                           CAUSES[decline.cause] if decline.cause else None,
+    return TransferOutcome(transfer_id, RESULTS.get(answer.result, "other"),
+                           answer.version, answer.replayed,
+                           CAUSES.get(decline.cause, "other") if decline.cause else None,
                            decline.account or None, answer.text)
 
 
@@ -209,9 +158,3 @@ def outcomes_of(ids: list[str], answer: pb.TransferBatchResponse,
                 in_doubt: bool) -> list[TransferOutcome]:
     return [outcome_of(id, result, in_doubt)
             for id, result in zip(ids, answer.results, strict=True)]
-
-
-def entry_of(entry: pb.AccountEntry) -> AccountEntry:
-    return AccountEntry(entry.version, entry.transfer or None, KINDS[entry.kind], int(entry.amount),
-                        int(entry.held_amount), int(entry.posted), int(entry.held),
-                        int(entry.available), entry.imported)

@@ -2,69 +2,20 @@
 
 import dataclasses
 import datetime
+import typing
 from collections.abc import Iterable, Mapping
-from typing import Literal, NamedTuple
 
-from ._errors import Cause
+from ._ledger_enums import AccountState, Cause, EntryKind, TransferKind, TransferState
 from ._values import Data, time_of
 from ._writes import Step
 
 Legs = Mapping[str, int]
 """Accounts and their amounts, which sum to zero in each currency. A negative amount is paid."""
-AccountState = Literal["open", "frozen", "closed", "importing"]
-TransferKind = Literal["transfer", "pending", "posting", "reversal"]
-EntryKind = Literal[TransferKind, "void", "expiry", "opening"]
-TransferState = Literal["posted", "declined", "pending", "voided", "expired"]
-TransferResult = Literal["done", "declined", "mismatch", "invalid", "denied", "damaged", "unknown"]
+TransferResult = typing.Literal[
+    "done", "declined", "mismatch", "invalid", "denied", "damaged", "unknown"]
 
 
-@dataclasses.dataclass(frozen=True, slots=True)
-class AccountTerms:
-    """An account without its balances. `floor` bounds the available amount and `ceiling` the posted
-    one; None is no bound."""
-
-    id: str
-    currency: str
-    decimals: int
-    state: AccountState
-    floor: int | None
-    ceiling: int | None
-    data: bytes
-
-
-@dataclasses.dataclass(frozen=True, slots=True)
-class AccountChange(AccountTerms):
-    """An account that was opened or changed. With `replayed`, it was as requested already."""
-
-    replayed: bool
-
-
-@dataclasses.dataclass(frozen=True, slots=True)
-class Balances:
-    """An account's amounts at the version `at`: `posted` is `available` plus `held`.
-
-    They are not `exact` if the account is importing, if the moment lies among archived entries or
-    is not reached yet, or if a raw write has left a gap."""
-
-    posted: int
-    held: int
-    available: int
-    at: int
-    exact: bool
-
-
-@dataclasses.dataclass(frozen=True, slots=True)
-class Account(AccountTerms):
-    """An account with its present terms, and with amounts as in Balances."""
-
-    posted: int
-    held: int
-    available: int
-    at: int
-    exact: bool
-
-
-class NewTransfer(NamedTuple):
+class NewTransfer(typing.NamedTuple):
     """One transfer of a batch or an import. `kind` stands for the calls `transfer`, `authorize`,
     `post` and `reverse`, and the other fields for their arguments. Only an import has a `time`."""
 
@@ -78,7 +29,7 @@ class NewTransfer(NamedTuple):
     time: datetime.datetime | None = None
 
 
-class TransferOutcome(NamedTuple):
+class TransferOutcome(typing.NamedTuple):
     """What became of one transfer of a batch or an import. Unless it is `done`, `text` says why for
     people. "declined" has a `cause` and perhaps an `account`, as in Declined. After "invalid",
     "denied" and "damaged", the id is still unused. After "unknown", repeat it with the same id.
@@ -97,60 +48,129 @@ class TransferOutcome(NamedTuple):
         return self.result == "done"
 
 
+# Generated from ledger.proto by ./dev clients --generate. Do not edit this section.
+
+
+@dataclasses.dataclass(frozen=True, slots=True)
+class Balances:
+    """An account's amounts at one moment."""
+
+    posted: int
+    """posted = available + held."""
+    held: int
+    available: int
+    at: int
+    """The moment that the amounts are of."""
+    exact: bool
+    """False: the account is importing, the moment lies before its archived entries' end or is
+    not reached yet, or a raw write has left a gap."""
+
+
+@dataclasses.dataclass(frozen=True, slots=True)
+class AccountTerms:
+    """An account without its balances."""
+
+    id: str
+    currency: str
+    decimals: int
+    state: AccountState
+    floor: int | None
+    """The least available amount. None: it has none."""
+    ceiling: int | None
+    """The greatest posted amount. None: it has none."""
+    data: bytes
+
+
+@dataclasses.dataclass(frozen=True, slots=True)
+class AccountChange(AccountTerms):
+    """An account that was opened or changed."""
+
+    replayed: bool
+    """It was so already, by an earlier attempt of this call or by another call."""
+
+
+@dataclasses.dataclass(frozen=True, slots=True)
+class Account(AccountTerms):
+    """An account with its present terms, and your data."""
+
+    posted: int
+    """posted = available + held."""
+    held: int
+    available: int
+    at: int
+    """The moment that the amounts are of."""
+    exact: bool
+    """False: the account is importing, the moment lies before its archived entries' end or is
+    not reached yet, or a raw write has left a gap."""
+
+
 @dataclasses.dataclass(frozen=True, slots=True)
 class Transfer:
-    """A transfer. `legs`, `currencies` and `reversed` are by account. With `replayed`, an earlier
-    attempt had made it, in this call or another.
-
-    The call that makes a transfer returns it as it began, also when repeated. Only `look_up` tells
-    the present `state`, the `reversed` amounts, which have no sign, and the ids of the `reversals`
-    (1,000 of them if there are `more_reversals`).
-
-    A pending transfer expires at its `deadline`, if it has one. It has ended at the version
-    `ended_at`, perhaps by the transfer `posting`. A declined one has `cause` and `account`."""
+    """What a ledger keeps under a transfer's id."""
 
     id: str
     kind: TransferKind
     state: TransferState
+    """The call that makes a transfer tells its first state, also when repeated. A look-up tells
+    the present one."""
     legs: dict[str, int]
     currencies: dict[str, str]
+    """By account."""
     of: str | None
+    """Of a posting or a reversal: the original's id. Of a reversal that was done, this is the
+    transfer that has moved the money."""
     data: bytes
     version: int
+    """The moment of its entries, or of its decline."""
     replayed: bool
+    """It was so already, by an earlier attempt of this call or by another call."""
     imported: bool
     cause: Cause | None
+    """Why it was declined."""
     account: str | None
+    """The account that the cause lies with, if any."""
     deadline: datetime.datetime | None
+    """When a pending transfer expires, if it ever does."""
     ended_at: int | None
+    """The moment at which a pending transfer has ended, if it has."""
     posting: str | None
+    """The id of a pending transfer's posting, if it has one."""
     reversed: dict[str, int]
+    """How much has been reversed, by account and without a sign. Only a look-up tells it."""
     reversals: tuple[str, ...]
+    """The ids of its reversals, or of 1,000 of them if there are more. Only a look-up tells
+    them."""
     more_reversals: bool
 
     @property
     def time(self) -> datetime.datetime:
-        """Of its entries or its decline, in UTC, to the millisecond."""
+        """That of `version`, in UTC, to the millisecond."""
         return time_of(self.version)
 
 
 @dataclasses.dataclass(frozen=True, slots=True)
 class AccountEntry:
-    """A line of a statement. It adds `amount` to the posted amount and `held_amount` to the held
-    one; `posted`, `held` and `available` are the balances after it. A void or an expiry names the
-    pending `transfer`. An "opening" entry stands for archived ones, and names none."""
+    """One line of an account's statement."""
 
     version: int
     transfer: str | None
+    """The transfer's id; of a void or an expiry, that of the pending transfer. An opening entry
+    has none."""
     kind: EntryKind
     amount: int
+    """What it adds to the posted amount."""
     held_amount: int
+    """What it adds to the held amount."""
     posted: int
+    """This and the next two are the balances after it."""
     held: int
     available: int
     imported: bool
 
     @property
     def time(self) -> datetime.datetime:
-        """In UTC, to the millisecond."""
+        """That of `version`, in UTC, to the millisecond."""
         return time_of(self.version)
+
+
+# End of the generated section.

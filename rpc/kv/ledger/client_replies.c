@@ -64,7 +64,7 @@ static void read_accounts(struct reader *reader, Flotilla__V1__Account *const *l
         accounts[i] = (struct ledger_account){.id = slice_from_text(from->id),
                                               .data = rpc_slice_from_bytes(from->data)};
         read_currency(reader, from->currency, from->decimals, terms);
-        terms->state = read_enum(reader, from->state, LEDGER_IMPORTING);
+        terms->state = read_enum(reader, from->state, LEDGER_STATE_LAST);
         reader->is_sound &= terms->state != 0 &&
                             ledger_bound_parse(slice_from_text(from->floor), &terms->floor) &&
                             ledger_bound_parse(slice_from_text(from->ceiling), &terms->ceiling);
@@ -195,7 +195,7 @@ static struct ledger_entry read_entry(struct reader *reader,
     struct ledger_entry entry = {.version = from->version,
                                  .transfer = slice_from_text(from->transfer),
                                  .imported = from->imported};
-    entry.kind = read_enum(reader, from->kind, LEDGER_OPENING);
+    entry.kind = read_enum(reader, from->kind, LEDGER_KIND_LAST);
     entry.movement.posted = read_amount(reader, from->amount);
     entry.movement.held = read_amount(reader, from->held_amount);
     entry.available = read_amount(reader, from->available);

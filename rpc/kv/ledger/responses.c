@@ -3,13 +3,7 @@
 #include "rpc/kv/kv_messages.h"
 #include "rpc/kv/ledger/amounts.h"
 
-_Static_assert((int)LEDGER_DAMAGED == (int)FLOTILLA__V1__LEDGER_RESULT__LEDGER_RESULT_DAMAGED &&
-                   (int)LEDGER_CAUSE_LAST == (int)FLOTILLA__V1__DECLINE__CAUSE__WITHHELD &&
-                   (int)LEDGER_IMPORTING ==
-                       (int)FLOTILLA__V1__ACCOUNT_STATE__ACCOUNT_STATE_IMPORTING &&
-                   (int)LEDGER_OPENING == (int)FLOTILLA__V1__TRANSFER_KIND__TRANSFER_KIND_OPENING &&
-                   (int)LEDGER_IS_EXPIRED ==
-                       (int)FLOTILLA__V1__TRANSFER_STATE__TRANSFER_STATE_EXPIRED,
+_Static_assert((int)LEDGER_DAMAGED == (int)FLOTILLA__V1__LEDGER_RESULT__LEDGER_RESULT_DAMAGED,
                "the enums have the same numbers");
 
 static ProtobufCBinaryData copy_bytes(struct arena *arena, struct slice bytes) {

@@ -11,5 +11,7 @@ endif
 
 # For tests/cluster/clients/scenarios_test.py.
 executable('driver', 'driver.c', dependencies: flotilla_dep)
+# For tests/cluster/clients/ledger_fields_test.py.
+executable('fields', 'fields.c', dependencies: flotilla_dep)
 # For ./dev proxy-test.
 executable('writer', 'writer.c', dependencies: [flotilla_dep, threads_dep])

@@ -10,15 +10,13 @@ import { asFailure, Code, Failure } from "../link";
 import type { Attempts, Session } from "../session";
 import { checkOptions, kindOf, toMoment, type CallOptions, type Moment } from "../values";
 import { LEDGER, promised, type Method } from "../wire";
-import {
-  accountOf, accountWithBalancesOf, check, Damaged, errorOf, transferOf, type Account,
-  type Balances, type Transfer, type TransferOutcome,
-} from "./answers";
+import { accountWithBalancesOf, check, Damaged, errorOf, type TransferOutcome } from "./answers";
 import { AccountStatement, List, type ListOptions } from "./lists";
 import {
   toChange, toPastTransfer, toText, toTransfer, type AccountChange, type Legs, type NewTransfer,
   type PastTransfer, type TransferExtras,
 } from "./requests";
+import { accountOf, transferOf, type Account, type Balances, type Transfer } from "./results";
 
 const CALL_OPTIONS = ["timeoutMs", "signal"] as const;
 const CHANGE_OPTIONS = ["floor", "ceiling", "data", ...CALL_OPTIONS] as const;

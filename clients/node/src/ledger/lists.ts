@@ -4,8 +4,8 @@ import type {
   AccountStatementResponse__Output as StatementPage,
 } from "../generated/flotilla/v1/AccountStatementResponse";
 import type { CallOptions } from "../values";
-import { balancesOf, entryOf, type AccountEntry, type Balances } from "./answers";
 import { toText } from "./requests";
+import { accountEntryOf, balancesOf, type AccountEntry, type Balances } from "./results";
 
 const PAGE_ITEMS = 100;
 
@@ -73,7 +73,7 @@ export class AccountStatement extends List<AccountEntry> {
       [this.currency, this.decimals] = [page.currency, page.decimals];
       if (page.closing) this.closing = balancesOf(page.closing);
       this.exact = (this.exact ?? true) && page.exact;
-      return [page.entries.map(entryOf), page.cursor];
+      return [page.entries.map(accountEntryOf), page.cursor];
     }, options);
   }
 }

@@ -8,13 +8,7 @@ import {
   checkOptions, isRecord, kindOf, toBytes, toInt128, toMs, type Data,
 } from "../values";
 import { toSteps, type Step } from "../writes";
-
-const KINDS = {
-  transfer: "TRANSFER_KIND_TRANSFER", pending: "TRANSFER_KIND_PENDING",
-  posting: "TRANSFER_KIND_POSTING", reversal: "TRANSFER_KIND_REVERSAL",
-} as const;
-
-export type TransferKind = keyof typeof KINDS;
+import { KINDS, type TransferKind } from "./results";
 
 /** Each account's amount, in the currency's smallest unit. An account with a negative one pays. */
 export type Legs = Readonly<Record<string, bigint | number>> | ReadonlyMap<string, bigint | number>;

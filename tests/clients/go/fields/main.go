@@ -1,0 +1,137 @@
+// Command fields makes a ledger's calls with every option, and prints all of each answer; see
+// tests/clients/README.md.
+package main
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"math/big"
+	"os"
+	"reflect"
+	"time"
+
+	"example.org/flotilla"
+)
+
+var (
+	shop *flotilla.Ledger
+	ctx  = context.Background()
+	legs = []flotilla.Leg{flotilla.NewLeg("ada", -5), flotilla.NewLeg("bob", 5)}
+	note = []byte("note")
+	page = &flotilla.ListOptions{Limit: 7, Cursor: "here"}
+)
+
+func statement(options flotilla.AccountStatementOptions) (any, error) {
+	list := shop.Statement(ctx, "ada", &options)
+	entries, err := list.All()
+	return []any{entries, list}, err
+}
+
+func call(name string) (any, error) {
+	floor, ceiling, data := flotilla.Floor(-1), flotilla.Ceiling(2), flotilla.AccountData(note)
+	switch name {
+	case "open":
+		return shop.Open(ctx, "ada", "EUR", floor, ceiling, data, flotilla.Decimals(3),
+			flotilla.Importing())
+	case "update":
+		return shop.Update(ctx, "ada", floor, ceiling, data)
+	case "freeze":
+		return shop.Freeze(ctx, "ada")
+	case "unfreeze":
+		return shop.Unfreeze(ctx, "ada")
+	case "close":
+		return shop.CloseAccount(ctx, "ada")
+	case "seal":
+		return shop.Seal(ctx, "ada")
+	case "account":
+		return shop.Account(ctx, "ada", 11)
+	case "accounts":
+		return shop.Accounts(ctx, "a", page).All()
+	case "statement":
+		return statement(flotilla.AccountStatementOptions{
+			After: 11, Until: 12, WithPending: true, Limit: page.Limit, Cursor: page.Cursor})
+	case "latest":
+		return statement(flotilla.AccountStatementOptions{NewestFirst: true})
+	case "pending":
+		return shop.Pending(ctx, "ada", page).All()
+	case "transfer":
+		return shop.Transfer(ctx, "order", legs, flotilla.TransferData(note), flotilla.Also(
+			flotilla.IfExists("0"), flotilla.IfExists("1"), flotilla.Put("key", []byte("value"))))
+	case "authorize":
+		return shop.Authorize(ctx, "order", legs, 8*time.Second)
+	case "post":
+		return shop.Post(ctx, "order", "first")
+	case "reverse":
+		return shop.Reverse(ctx, "order", "first")
+	case "void":
+		return shop.Void(ctx, "order")
+	case "look_up":
+		return shop.LookUp(ctx, "order")
+	case "batch":
+		return shop.Batch(ctx, []flotilla.NewTransfer{{ID: "order", Legs: legs}})
+	case "import":
+		past := flotilla.NewTransfer{ID: "order", Legs: legs, Time: time.Unix(9, 0)}
+		return shop.TryImport(ctx, []flotilla.NewTransfer{past})
+	}
+	panic("there is no call " + name)
+}
+
+func resultOf(err error) string {
+	for result, matches := range map[string]bool{
+		"done":      err == nil,
+		"declined":  errors.As(err, new(*flotilla.DeclinedError)),
+		"mismatch":  errors.As(err, new(*flotilla.MismatchError)),
+		"not_found": errors.Is(err, flotilla.ErrNotFound),
+		"invalid":   errors.Is(err, flotilla.ErrInvalid),
+		"denied":    errors.Is(err, flotilla.ErrDenied),
+		"damaged":   errors.Is(err, flotilla.ErrDamaged),
+	} {
+		if matches {
+			return result
+		}
+	}
+	return "other"
+}
+
+func shown(item any) (text string) {
+	switch known := item.(type) {
+	case *big.Int, []byte:
+		return fmt.Sprintf("%s", known)
+	case time.Time:
+		return fmt.Sprint(known.UnixMilli())
+	}
+	switch value := reflect.Indirect(reflect.ValueOf(item)); value.Kind() {
+	case reflect.Slice:
+		for i := 0; i < value.Len(); i++ {
+			text += shown(value.Index(i).Interface()) + " "
+		}
+	case reflect.Struct:
+		for i := 0; i < value.NumField(); i++ {
+			if field := value.Type().Field(i); field.IsExported() {
+				text += field.Name + "=" + shown(value.Field(i).Interface()) + " "
+			}
+		}
+	default:
+		return fmt.Sprint(item)
+	}
+	return "{" + text + "}"
+}
+
+func main() {
+	db, err := flotilla.New(flotilla.Config{Addresses: os.Args[1:2], Timeout: time.Minute})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer db.Close()
+	shop = db.Ledger("shop")
+	for input := bufio.NewScanner(os.Stdin); input.Scan(); {
+		answer, err := call(input.Text())
+		if err != nil {
+			answer = []any{err.Error(), err, errors.Unwrap(err)}
+		}
+		fmt.Printf("result=%s %s\n", resultOf(err), shown(answer))
+	}
+}

@@ -1,0 +1,54 @@
+// Makes a ledger's calls with every option, and prints all of each answer; see ../README.md.
+import { createInterface } from "node:readline";
+
+import { Client, ifExists, put } from "../../../clients/node/dist/index.js";
+
+const db = new Client(process.argv[2], { timeoutMs: 60_000 });
+const shop = db.ledger("shop");
+const legs = { ada: -5, bob: 5 };
+const terms = { floor: -1, ceiling: 2, data: "note" };
+const page = { limit: 7, cursor: "here" };
+const also = [ifExists("0"), ifExists("1"), put("key", "value")];
+
+const calls = {
+  open: () => shop.open("ada", "EUR", { decimals: 3, importing: true, ...terms }),
+  update: () => shop.update("ada", terms),
+  freeze: () => shop.freeze("ada"),
+  unfreeze: () => shop.unfreeze("ada"),
+  close: () => shop.closeAccount("ada"),
+  seal: () => shop.seal("ada"),
+  account: () => shop.account("ada", { at: 11n }),
+  accounts: () => shop.accounts("a", page),
+  statement: () => shop.statement("ada", { after: 11n, until: 12n, withPending: true, ...page }),
+  latest: () => shop.statement("ada", { newestFirst: true }),
+  pending: () => shop.pending("ada", page),
+  transfer: () => shop.transfer("order", legs, { data: "note", also }),
+  authorize: () => shop.authorize("order", legs, { expiresInMs: 8000 }),
+  post: () => shop.post("order", "first"),
+  reverse: () => shop.reverse("order", "first"),
+  void: () => shop.void("order"),
+  look_up: () => shop.lookUp("order"),
+  batch: () => shop.batch([{ id: "order", legs }]),
+  import: () => shop.importTransfers(
+    [{ id: "order", legs, time: new Date(9000) }], { dryRun: true }),
+};
+
+function shown(value) {
+  if (typeof value === "function") return "";
+  if (value instanceof Date) return value.getTime();
+  if (Array.isArray(value)) return `[${value.map(shown)}]`;
+  if (typeof value !== "object" || Buffer.isBuffer(value)) return String(value);
+  const error = value instanceof Error && { result: value.name, text: value.message };
+  const members = Object.entries({ ...value, ...error });
+  return `{${members.map(([name, each]) => `${name}=${shown(each)}`)}}`;
+}
+
+for await (const line of createInterface({ input: process.stdin })) {
+  try {
+    const answer = await calls[line]();
+    console.log("result=done", shown(await answer?.toArray?.()), shown(answer));
+  } catch (error) {
+    console.log(shown(error));
+  }
+}
+await db.close();

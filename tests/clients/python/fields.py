@@ -1,0 +1,58 @@
+"""Makes a ledger's calls with every option, and prints all of each answer; see ../README.md."""
+
+import datetime
+import sys
+
+import flotilla
+from flotilla import NewTransfer, if_exists, put
+
+LEGS = {"ada": -5, "bob": 5}
+TERMS = {"floor": -1, "ceiling": 2, "data": "note"}
+PAGE = {"limit": 7, "cursor": "here"}
+ALSO = [if_exists("0"), if_exists("1"), put("key", "value")]
+TIME = datetime.datetime.fromtimestamp(9, datetime.UTC)
+
+CALLS = {
+    "open": lambda: shop.open("ada", "EUR", decimals=3, importing=True, **TERMS),
+    "update": lambda: shop.update("ada", **TERMS),
+    "freeze": lambda: shop.freeze("ada"),
+    "unfreeze": lambda: shop.unfreeze("ada"),
+    "close": lambda: shop.close_account("ada"),
+    "seal": lambda: shop.seal("ada"),
+    "account": lambda: shop.account("ada", 11),
+    "accounts": lambda: shop.accounts("a", **PAGE),
+    "statement": lambda: shop.statement("ada", after=11, until=12, with_pending=True, **PAGE),
+    "latest": lambda: shop.statement("ada", newest_first=True),
+    "pending": lambda: shop.pending("ada", **PAGE),
+    "transfer": lambda: shop.transfer("order", LEGS, data="note", also=ALSO),
+    "authorize": lambda: shop.authorize("order", LEGS, expires_in=8),
+    "post": lambda: shop.post("order", "first"),
+    "reverse": lambda: shop.reverse("order", "first"),
+    "void": lambda: shop.void("order"),
+    "look_up": lambda: shop.look_up("order"),
+    "batch": lambda: shop.batch([NewTransfer("order", LEGS)]),
+    "import": lambda: shop.import_transfers([NewTransfer("order", LEGS, time=TIME)], dry_run=True),
+}
+
+
+def shown(value):
+    if isinstance(value, bytes):
+        return value.decode()
+    if isinstance(value, datetime.datetime):
+        return round(value.timestamp() * 1000)
+    if type(value) in (list, tuple):
+        return [shown(item) for item in value]
+    if not type(value).__module__.startswith("flotilla"):
+        return value
+    items = shown(list(value)) if isinstance(value, flotilla.Listing) else []
+    members = {name: getattr(value, name) for name in dir(value) if not name.startswith("_")}
+    return items, {name: shown(each) for name, each in members.items() if not callable(each)}
+
+
+with flotilla.Client(sys.argv[1], timeout=60) as db:
+    shop = db.ledger("shop")
+    for line in sys.stdin:
+        try:
+            print("result=done", shown(CALLS[line.strip()]()), flush=True)
+        except flotilla.Error as error:
+            print(f"result={type(error).__name__} text={error}", shown(error), flush=True)
