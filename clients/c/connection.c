@@ -129,10 +129,10 @@ static void list_addresses(struct flotilla *db, const struct flotilla_config *co
 static void move(struct rpc_task *task) {
     struct flotilla *db = CONTAINER_OF(task, struct flotilla, move);
     if (!db->standby) return; /* the connection is being closed */
-    db->route.addresses = db->leases.addresses = kv_standby_current(db->standby);
+    db->route.addresses = kv_standby_current(db->standby);
     rpc_login_move(rpc_loop_login(db->loop), db->route.addresses);
     library_client_move(db->client, &db->route);
-    library_lease_caller_disconnect(&db->leases);
+    library_lease_caller_move(&db->leases, db->route.addresses);
     ledger_client_move(db->ledgers, db->route.addresses);
     library_renewer_move(db->renewer);
     if (db->watch) watch_client_move(db->watch, db->route.addresses);

@@ -1,145 +1,109 @@
 #include "clients/c/lease_caller.h"
 
 #include "base/assert.h"
-#include "base/numbers.h"
 #include "base/prng.h"
-#include "rpc/grpc/client.h"
 #include "rpc/kv/lock/client.h"
+#include "rpc/link/backoff.h"
+#include "rpc/link/unary_caller.h"
 
-#include "rpc/security/login/login.h"
+/* A lease that was granted in vain just expires, and a renewal harms nobody. */
+static bool writes(const struct library_lease_call *call) {
+    enum lease_op op = call->request.op;
+    return call->lock || op == LEASE_REVOKE || op == LEASE_HOLD_RELEASE ||
+           op == LEASE_HOLD_EXTEND || lease_op_takes_command(op);
+}
 
-#define LOOK_US 20000U /* for an interruption */
-#define RETRY_PAUSE_US 50000U
+static uint64_t wait_us(const struct library_lease_call *call) {
+    return call->lock ? call->lock->wait_ms * UINT64_C(1000) : 0;
+}
 
-#define ATTEMPTS_MAX 8U /* at once */
+/* ---- at routers ---- */
+
+struct waiter {
+    struct library_lease_caller *caller;
+    const struct library_lease_call *call;
+    bool ended;
+    enum router_code code;
+};
+
+/* Reads the answer. If that fails, another router may still give a sound one. */
+static bool judge(void *ctx, const struct rpc_unary_outcome *outcome) {
+    const struct waiter *waiter = ctx;
+    struct library_lease_caller *caller = waiter->caller;
+    if (outcome->status.code == RPC_OK) {
+        arena_reset(&caller->arena);
+        buf_clear(&caller->text);
+        caller->answer = kv_lease_unpack(&caller->arena, outcome->response, &caller->text);
+        return caller->answer != NULL;
+    }
+    const bool may_be_in_line = waiter->call->lock && (waiter->call->resumes || outcome->in_doubt);
+    return outcome->is_final && !(outcome->is_too_old && may_be_in_line);
+}
+
+static enum router_code code_of(const struct rpc_unary_outcome *outcome) {
+    const enum rpc_code code = outcome->status.code;
+    if (!outcome->is_final) return ROUTER_UNAVAILABLE;
+    if (code == RPC_PERMISSION_DENIED || code == RPC_UNAUTHENTICATED) return ROUTER_DENIED;
+    return code == RPC_OK ? ROUTER_OK : ROUTER_INVALID;
+}
+
+static void on_done(void *ctx, const struct rpc_unary_outcome *outcome) {
+    struct waiter *waiter = ctx;
+    struct library_lease_caller *caller = waiter->caller;
+    waiter->ended = true;
+    waiter->code = code_of(outcome);
+    if (outcome->status.code != RPC_OK) buf_assign(&caller->text, outcome->status.text);
+    caller->in_doubt = outcome->in_doubt;
+    caller->is_too_old = outcome->is_too_old;
+    caller->met_standby = outcome->status.reason == REASON_STANDBY;
+    caller->was_ended = outcome->status.reason == REASON_ENDED;
+}
+
+static void pack(struct arena *arena, const struct library_lease_call *call,
+                 struct rpc_unary_call *unary) {
+    if (!call->lock) {
+        unary->method = kv_lease_method(call->request.op);
+        unary->request = kv_lease_pack(arena, &call->request);
+        return;
+    }
+    struct lease_lock_request retry = *call->lock;
+    retry.wait_ms = 0;
+    unary->method = KV_LOCK_METHOD;
+    unary->long_poll = kv_lock_pack(arena, call->lock);
+    unary->request = kv_lock_pack(arena, &retry);
+}
+
+static enum router_code call_routers(struct library_lease_caller *caller,
+                                     const struct library_lease_call *call) {
+    struct waiter waiter = {caller, call};
+    struct rpc_unary_call unary = {.timeout_us = call->timeout_us,
+                                   .writes = writes(call),
+                                   .is_urgent = true,
+                                   .wait_us = wait_us(call),
+                                   .is_final = judge,
+                                   .done = on_done,
+                                   .ctx = &waiter};
+    arena_reset(&caller->arena);
+    pack(&caller->arena, call, &unary);
+    if (!caller->routers) caller->routers = rpc_unary_caller_new(caller->loop, caller->addresses);
+    rpc_unary_caller_submit(caller->routers, &unary);
+    if (call->despite_interruption)
+        rpc_loop_wait(caller->loop, &waiter.ended);
+    else if (!library_client_wait(caller->client, &waiter.ended, LIBRARY_FOR_EVER_US))
+        rpc_unary_caller_cancel(caller->routers);
+    ASSERT(waiter.ended);
+    return waiter.code;
+}
+
+/* ---- with a router of its own, which only flotilla.h has; it asks for no lists ---- */
 
 struct attempt {
     struct library_lease_caller *caller;
-    struct race *race;
-    struct rpc_client *connection; /* once it is overdue; until then it has the caller's */
-    uint32_t turn;                 /* of that connection */
-    uint64_t began_us;
     bool ended;
-    uint64_t login; /* the generation of its token */
     enum router_code code;
     bool not_written; /* for certain */
     uint32_t retry_after_us;
 };
-
-/* An attempt that is overdue goes on, while the next one asks the next router. */
-struct race {
-    struct attempt attempts[ATTEMPTS_MAX]; /* those that were overdue, and then the newest */
-    uint32_t overdue;
-    bool has_news;                /* an attempt has ended */
-    const struct attempt *winner; /* has an answer or a final failure, which `caller` tells */
-    bool is_over;                 /* the rest are being cancelled */
-};
-
-static bool is_interrupted(const struct library_lease_caller *caller,
-                           const struct library_lease_call *call) {
-    return !call->despite_interruption && library_client_interrupted(caller->client);
-}
-
-/* ---- at a router ---- */
-
-static bool gets_new_token(const struct attempt *attempt) {
-    struct rpc_login *login = rpc_loop_login(attempt->caller->loop);
-    rpc_login_rejected(login, attempt->login);
-    return rpc_login_overdue(login) || rpc_login_generation(login) != attempt->login;
-}
-
-static enum router_code code_of(const struct attempt *attempt, enum rpc_code code) {
-    if (code == RPC_UNAUTHENTICATED && gets_new_token(attempt)) return ROUTER_UNAVAILABLE;
-    if (code == RPC_OK) return ROUTER_OK;
-    if (code == RPC_INVALID_ARGUMENT || code == RPC_UNIMPLEMENTED) return ROUTER_INVALID;
-    if (code == RPC_PERMISSION_DENIED || code == RPC_UNAUTHENTICATED) return ROUTER_DENIED;
-    return ROUTER_UNAVAILABLE;
-}
-
-static void on_answer(void *ctx, const struct rpc_status *status, struct slice bytes) {
-    struct attempt *attempt = ctx;
-    struct library_lease_caller *caller = attempt->caller;
-    attempt->ended = attempt->race->has_news = true;
-    attempt->not_written = status->reason == REASON_NOT_WRITTEN;
-    if (attempt->race->winner || attempt->race->is_over) return;
-    attempt->code = code_of(attempt, status->code);
-    attempt->retry_after_us = status->retry_after_us;
-    buf_assign(&caller->text, status->text);
-    caller->met_standby = status->reason == REASON_STANDBY;
-    caller->was_ended = status->reason == REASON_ENDED;
-    caller->is_too_old = status->code == RPC_UNIMPLEMENTED && status->reason != REASON_WRONG_PORT;
-    if (caller->is_too_old) buf_printf(&caller->text, "; upgrade the cluster to use this call");
-    if (status->code == RPC_OK) {
-        caller->answer = kv_lease_unpack(&caller->arena, bytes, &caller->text);
-        if (!caller->answer) attempt->code = ROUTER_UNAVAILABLE;
-    }
-    if (attempt->code != ROUTER_UNAVAILABLE) attempt->race->winner = attempt;
-}
-
-static uint32_t router_count(const struct library_lease_caller *caller) {
-    uint32_t count = 1;
-    for (const char *at = caller->addresses; *at; at++)
-        count += *at == ',';
-    return count;
-}
-
-static void connect_in_turn(struct library_lease_caller *caller) {
-    const char *at = caller->addresses;
-    for (uint32_t skip = caller->turn % router_count(caller); skip > 0; skip--)
-        at += strcspn(at, ",") + 1;
-    caller->connection = rpc_client_new(
-        caller->loop, arena_copy_text(&caller->arena, slice_make(at, strcspn(at, ","))));
-    rpc_client_expect(caller->connection, "a router or a node");
-}
-
-void library_lease_caller_disconnect(struct library_lease_caller *caller) {
-    if (caller->connection) rpc_client_free(caller->connection);
-    caller->connection = NULL;
-    caller->turn++;
-}
-
-/* Until *ended, an attempt has won, it is `until_us`, or the call is interrupted. */
-static void await_race(struct library_lease_caller *caller, struct race *race,
-                       const struct library_lease_call *call, const bool *ended,
-                       uint64_t until_us) {
-    while (!*ended && !race->winner && !is_interrupted(caller, call)) {
-        uint64_t at_us = rpc_loop_now_us(caller->loop);
-        if (at_us >= until_us) return;
-        race->has_news = false;
-        (void)rpc_loop_run_until(caller->loop, &race->has_news,
-                                 min_u64(LOOK_US, until_us - at_us)); /* the loop looks again */
-    }
-}
-
-/* It returns without an end if the attempt is overdue at `overdue_at_us`. */
-static void try_router(struct attempt *attempt, const struct library_lease_call *call,
-                       uint64_t timeout_us, uint64_t overdue_at_us) {
-    struct library_lease_caller *caller = attempt->caller;
-    const struct rpc_call_options options = {.timeout_us = timeout_us};
-    if (!caller->connection) connect_in_turn(caller);
-    attempt->turn = caller->turn;
-    attempt->login = rpc_login_generation(rpc_loop_login(caller->loop));
-    if (call->lock)
-        rpc_client_call(caller->connection, KV_LOCK_METHOD,
-                        kv_lock_pack(&caller->arena, call->lock), &options, on_answer, attempt);
-    else
-        rpc_client_call(caller->connection, kv_lease_method(call->request.op),
-                        kv_lease_pack(&caller->arena, &call->request), &options, on_answer,
-                        attempt);
-    await_race(caller, attempt->race, call, &attempt->ended, overdue_at_us);
-    if (call->lock && caller->is_too_old && (call->resumes || caller->in_doubt)) {
-        attempt->code = ROUTER_UNAVAILABLE;
-        attempt->race->winner = NULL;
-    }
-    if (!attempt->ended) {
-        attempt->connection = caller->connection;
-        caller->connection = NULL;
-        attempt->race->overdue++;
-    }
-    if (attempt != attempt->race->winner) library_lease_caller_disconnect(caller);
-}
-
-/* ---- with a router of its own, which only flotilla.h has; it asks for no lists ---- */
 
 static uint64_t now_us(void *client) {
     return library_client_now_us(client);
@@ -189,11 +153,12 @@ static void on_reply(void *ctx, const struct lease_reply *reply) {
     caller->answer = answer;
 }
 
-static void try_itself(struct attempt *attempt, struct lease_request request, uint64_t timeout_us) {
+static void try_itself(struct attempt *attempt, struct lease_request request,
+                       uint64_t deadline_us) {
     struct library_client *client = attempt->caller->client;
     struct library_route *route = library_client_route(client);
     const struct lease_env env = {library_route_router(route), client, now_us, draw};
-    request.deadline_us = now_us(client) + timeout_us;
+    request.deadline_us = deadline_us;
     lease_submit(&env, &request, on_reply, attempt);
     (void)library_route_drain(route); /* it sends the request */
     library_client_await(client, &attempt->ended);
@@ -241,111 +206,52 @@ static void lock_itself(struct attempt *attempt, const struct lease_lock_request
     library_client_drain(caller->client);
 }
 
+static enum router_code call_itself(struct library_lease_caller *caller,
+                                    const struct library_lease_call *call) {
+    struct library_client *client = caller->client;
+    struct lease_lock_request lock = call->lock ? *call->lock : (struct lease_lock_request){0};
+    struct rpc_backoff backoff = {.deadline_us = now_us(client) + wait_us(call) + call->timeout_us,
+                                  .is_urgent = true};
+    do {
+        struct attempt attempt = {.caller = caller, .code = ROUTER_UNAVAILABLE};
+        arena_reset(&caller->arena);
+        caller->met_standby = false;
+        if (call->lock)
+            lock_itself(&attempt, &lock);
+        else
+            try_itself(&attempt, call->request, backoff.deadline_us);
+        if (attempt.code != ROUTER_UNAVAILABLE) return attempt.code;
+        caller->in_doubt |= writes(call) && !attempt.not_written;
+        lock.wait_ms = 0;
+        const uint64_t at_us = now_us(client);
+        rpc_backoff_pause(&backoff, at_us, attempt.retry_after_us);
+        if (!rpc_backoff_has_time(&backoff, at_us)) break;
+        if (!library_client_pause(client, backoff.until_us - at_us)) break;
+    } while (rpc_backoff_has_time(&backoff, now_us(client)));
+    return ROUTER_UNAVAILABLE;
+}
+
 /* ---- the call ---- */
-
-/* A lease that was granted in vain just expires, and a renewal harms nobody. */
-static bool may_have_changed(const struct attempt *attempt, const struct library_lease_call *call) {
-    enum lease_op op = call->request.op;
-    bool changes = call->lock || op == LEASE_REVOKE || op == LEASE_HOLD_RELEASE ||
-                   op == LEASE_HOLD_EXTEND || lease_op_takes_command(op);
-    return changes && !attempt->not_written;
-}
-
-/* After so long, an attempt is overdue. A silent router must not take all the time, but while all
- * answers are slow, a second attempt would only add work. */
-static uint64_t share_of_us(const struct library_lease_caller *caller,
-                            const struct library_lease_call *call) {
-    return max_u64(call->timeout_us / router_count(caller) + 1, 2 * caller->usual_us);
-}
-
-static const struct attempt *try_once(struct library_lease_caller *caller, struct race *race,
-                                      const struct library_lease_call *call, uint64_t left_us) {
-    struct attempt *attempt = &race->attempts[race->overdue];
-    struct library_route *route = library_client_route(caller->client);
-    const bool has_own_router = route && library_route_router(route);
-    const uint64_t wait_us = call->lock ? call->lock->wait_ms * UINT64_C(1000) : 0;
-    const uint64_t share_us = share_of_us(caller, call);
-    const bool may_be_overdue = share_us + RETRY_PAUSE_US < left_us &&
-                                race->overdue + 1 < min_u64(router_count(caller), ATTEMPTS_MAX);
-    *attempt = (struct attempt){.caller = caller,
-                                .race = race,
-                                .began_us = now_us(caller->client),
-                                .code = ROUTER_UNAVAILABLE};
-    arena_reset(&caller->arena);
-    caller->is_too_old = caller->met_standby = caller->was_ended = false;
-    if (has_own_router && call->lock)
-        lock_itself(attempt, call->lock);
-    else if (has_own_router)
-        try_itself(attempt, call->request, left_us);
-    else
-        try_router(attempt, call, wait_us + left_us,
-                   may_be_overdue ? attempt->began_us + wait_us + share_us : UINT64_MAX);
-    if (has_own_router && attempt->code != ROUTER_UNAVAILABLE) race->winner = attempt;
-    return attempt;
-}
-
-/* The overdue attempts have until the deadline, unless one has won. Later calls take the winner's
- * connection. */
-static void end_race(struct library_lease_caller *caller, struct race *race,
-                     const struct library_lease_call *call) {
-    for (uint32_t i = 0; i < race->overdue; i++)
-        await_race(caller, race, call, &race->attempts[i].ended, UINT64_MAX);
-    race->is_over = true;
-    for (struct attempt *attempt = race->attempts; attempt < race->attempts + race->overdue;
-         attempt++) {
-        if (attempt == race->winner) {
-            ASSERT(!caller->connection);
-            caller->connection = attempt->connection;
-            caller->turn = attempt->turn;
-        } else {
-            rpc_client_free(attempt->connection);
-            caller->in_doubt |= may_have_changed(attempt, call);
-        }
-    }
-    if (!race->winner || race->winner->code != ROUTER_OK || call->lock) return;
-    uint64_t took_us = now_us(caller->client) - race->winner->began_us;
-    caller->usual_us = caller->last_us > 0 ? min_u64(took_us, caller->last_us) : took_us;
-    caller->last_us = took_us;
-}
-
-/* False: an overdue attempt has won meanwhile, or no time is left for another. */
-static bool back_off(struct library_lease_caller *caller, struct race *race,
-                     const struct library_lease_call *call, uint64_t retry_after_us,
-                     uint64_t deadline_us) {
-    const bool never = false;
-    uint64_t at_us = now_us(caller->client);
-    if (at_us + retry_after_us >= deadline_us) return false;
-    await_race(caller, race, call, &never, at_us + max_u64(RETRY_PAUSE_US, retry_after_us));
-    return !race->winner && now_us(caller->client) + RETRY_PAUSE_US < deadline_us;
-}
 
 enum router_code library_lease_call(struct library_lease_caller *caller,
                                     const struct library_lease_call *call) {
-    struct race race = {0};
-    uint64_t left_us = call->timeout_us;
-    struct lease_lock_request lock = call->lock ? *call->lock : (struct lease_lock_request){0};
-    struct library_lease_call own = *call;
-    if (call->lock) own.lock = &lock;
-    uint64_t deadline_us = now_us(caller->client) + left_us + lock.wait_ms * UINT64_C(1000);
-    caller->in_doubt = false;
+    struct library_route *route = library_client_route(caller->client);
+    caller->in_doubt = caller->is_too_old = caller->met_standby = caller->was_ended = false;
     buf_assign(&caller->text, SLICE_LITERAL("interrupted"));
-    while (!is_interrupted(caller, call)) {
-        const struct attempt *attempt = try_once(caller, &race, &own, left_us);
-        const bool goes_on = attempt->connection != NULL;
-        lock.wait_ms = 0;
-        if (!goes_on && attempt != race.winner) caller->in_doubt |= may_have_changed(attempt, call);
-        if (race.winner) break;
-        if (!goes_on && !back_off(caller, &race, call, attempt->retry_after_us, deadline_us)) break;
-        uint64_t at_us = now_us(caller->client);
-        if (at_us >= deadline_us) break;
-        left_us = deadline_us - at_us;
-    }
-    end_race(caller, &race, call);
-    return race.winner ? race.winner->code : ROUTER_UNAVAILABLE;
+    if (!call->despite_interruption && library_client_interrupted(caller->client))
+        return ROUTER_UNAVAILABLE;
+    return route && library_route_router(route) ? call_itself(caller, call)
+                                                : call_routers(caller, call);
+}
+
+void library_lease_caller_move(struct library_lease_caller *caller, const char *addresses) {
+    caller->addresses = addresses;
+    if (caller->routers) rpc_unary_caller_move(caller->routers, addresses);
 }
 
 void library_lease_caller_done(struct library_lease_caller *caller) {
-    library_lease_caller_disconnect(caller);
+    rpc_unary_caller_free(caller->routers);
+    caller->routers = NULL;
     buf_done(&caller->text);
     arena_done(&caller->arena);
 }

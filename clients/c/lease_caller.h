@@ -1,5 +1,6 @@
-/* Calls on leases and holds that are seen through: each is repeated, at the routers in turn, until
- * it is answered. The functions of flotilla.h and the commands of cmd/leases/ are both made of it.
+/* Calls on leases and holds that block. Each is repeated until it is answered, at the routers in
+ * turn (rpc/link/unary_caller.h) or at the client's own. The functions of flotilla.h and the
+ * commands of cmd/leases/ are both made of it.
  *
  * Threads: the client's. */
 #ifndef FLOTILLA_CLIENTS_C_LEASE_CALLER_H
@@ -24,9 +25,7 @@ struct library_lease_caller {
     bool was_ended;                       /* INVALID: for REASON_ENDED */
     /* ---- its own ---- */
     struct arena arena;
-    struct rpc_client *connection;
-    uint32_t turn;              /* which router that leads to */
-    uint64_t last_us, usual_us; /* the time of the last answer; the shorter of the last two */
+    struct rpc_unary_caller *routers; /* NULL: none has been asked yet */
 };
 
 struct library_lease_call {
@@ -42,7 +41,8 @@ struct library_lease_call {
 /* OK, INVALID, DENIED or UNAVAILABLE. */
 enum router_code library_lease_call(struct library_lease_caller *caller,
                                     const struct library_lease_call *call);
-void library_lease_caller_disconnect(struct library_lease_caller *caller);
+/* Replaces `addresses`. A call that is under way goes on there. */
+void library_lease_caller_move(struct library_lease_caller *caller, const char *addresses);
 void library_lease_caller_done(struct library_lease_caller *caller); /* before the loop is freed */
 
 #endif

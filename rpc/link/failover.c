@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "rpc/grpc/client_internal.h"
 #include "rpc/grpc/unreachable.h"
+#include "rpc/link/address_list.h"
 #include "rpc/security/login/login.h"
 
 /* A search looks at the clock so often. If a look is that late, the loop has stood still. */
@@ -15,7 +16,6 @@
     "the token has expired, and the new login got no answer; is placement running?"
 
 struct endpoint {
-    struct buf address;        /* with a zero byte */
     struct rpc_client *client; /* NULL: not asked since another one has taken a call */
     uint64_t keep_until_us;    /* its connection is not given up before */
     bool took_plaintext;
@@ -33,8 +33,9 @@ struct rpc_failover {
     struct rpc_loop *loop;
     struct buf addresses; /* with a zero byte */
     const char *server;
-    struct endpoint *endpoints;
-    uint32_t count, at;
+    struct rpc_address_list list;
+    struct endpoint *endpoints; /* one for each address */
+    uint32_t at;
     struct round round;
     bool failed;               /* a round of this search has */
     struct buf reason;         /* why */
@@ -63,10 +64,9 @@ static bool has_newer_credentials(const struct rpc_failover *failover) {
 /* A hint is about one address. */
 static void explain_unreachable(const struct rpc_failover *failover, struct slice status_text,
                                 struct buf *out) {
-    const struct buf *where = rpc_unreachable_hint(status_text)
-                                  ? &failover->endpoints[failover->at].address
-                                  : &failover->addresses;
-    const struct rpc_dialled dialled = {(const char *)where->data, failover->server,
+    const char *where = rpc_unreachable_hint(status_text) ? failover->list.items[failover->at]
+                                                          : (const char *)failover->addresses.data;
+    const struct rpc_dialled dialled = {where, failover->server,
                                         failover->endpoints[failover->at].took_plaintext};
     rpc_explain_unreachable(out, dialled, status_text);
 }
@@ -79,7 +79,7 @@ static void reset_reason(struct rpc_failover *failover) {
 /* ---- rounds ---- */
 
 static void move_on(struct rpc_failover *failover) {
-    failover->at = (failover->at + 1) % failover->count;
+    failover->at = (failover->at + 1) % failover->list.count;
     failover->excused = false;
 }
 
@@ -138,8 +138,7 @@ static void note_failure(struct rpc_failover *failover, enum rpc_failover_verdic
     round->hinted = hinted;
     buf_clear(&round->reason);
     if (verdict == RPC_FAILOVER_REFUSED || verdict == RPC_FAILOVER_BUSY)
-        buf_printf(&round->reason,
-                   "%s: ", (const char *)failover->endpoints[failover->at].address.data);
+        buf_printf(&round->reason, "%s: ", failover->list.items[failover->at]);
     if (rpc_is_unreachable(text))
         explain_unreachable(failover, text, &round->reason);
     else
@@ -174,7 +173,7 @@ static void forget_search(struct rpc_failover *failover) {
 /* A channel that has failed would repeat its last error without asking. */
 static void search_anew(struct rpc_failover *failover) {
     forget_search(failover);
-    for (uint32_t i = 0; i < failover->count; i++) {
+    for (uint32_t i = 0; i < failover->list.count; i++) {
         struct endpoint *endpoint = &failover->endpoints[i];
         if (endpoint->client && rpc_channel_failed(endpoint->client->channel))
             drop_client(endpoint);
@@ -203,13 +202,13 @@ struct rpc_client *rpc_failover_begin(struct rpc_failover *failover) {
     struct endpoint *endpoint = &failover->endpoints[failover->at];
     if (!endpoint->client)
         endpoint->client =
-            rpc_client_new_patient(failover->loop, (const char *)endpoint->address.data);
+            rpc_client_new_patient(failover->loop, failover->list.items[failover->at]);
     uint64_t now_us = rpc_loop_now_us(failover->loop);
     if (failover->patient_until_us == 0)
         failover->patient_until_us = now_us + RPC_CONNECT_TIMEOUT_MS_MAX * UINT64_C(1000);
     failover->login = newest_login(failover);
     failover->taken = failover->turn_lost = false;
-    if (failover->count > 1)
+    if (failover->list.count > 1)
         rpc_timer_start(failover->loop, &failover->turn_timer,
                         now_us + RPC_FAILOVER_TURN_MS * UINT64_C(1000));
     return endpoint->client;
@@ -223,7 +222,7 @@ void rpc_failover_taken(struct rpc_failover *failover) {
     failover->endpoints[failover->at].took_plaintext = !rpc_loop_tls(failover->loop);
     failover->excused = false;
     forget_search(failover);
-    for (uint32_t i = 0; i < failover->count; i++)
+    for (uint32_t i = 0; i < failover->list.count; i++)
         if (i != failover->at) drop_client(&failover->endpoints[i]);
 }
 
@@ -239,11 +238,10 @@ enum rpc_failover_verdict rpc_failover_end(struct rpc_failover *failover,
     }
     take_pulse(failover);
     if (failover->stalled) return excuse(failover);
-    if (status->code == RPC_UNAUTHENTICATED)
-        rpc_login_rejected(rpc_loop_login(failover->loop), failover->login);
     const struct rpc_status overdue = {RPC_UNAVAILABLE, SLICE_LITERAL(TOKEN_OVERDUE),
                                        REASON_NO_PLACEMENT};
-    if (status->code == RPC_UNAUTHENTICATED && rpc_login_overdue(rpc_loop_login(failover->loop)))
+    if (status->code == RPC_UNAUTHENTICATED &&
+        rpc_login_rejected(rpc_loop_login(failover->loop), failover->login) == RPC_TOKEN_RENEWING)
         status = &overdue;
     enum rpc_failover_verdict verdict = judge(failover, status);
     if (verdict == RPC_FAILOVER_DENIED && has_newer_credentials(failover))
@@ -251,7 +249,7 @@ enum rpc_failover_verdict rpc_failover_end(struct rpc_failover *failover,
     note_failure(failover, verdict, status);
     if (verdict == RPC_FAILOVER_REFUSED) give_up_connection(failover);
     move_on(failover);
-    bool over = verdict == RPC_FAILOVER_DENIED || failover->round.failed == failover->count;
+    bool over = verdict == RPC_FAILOVER_DENIED || failover->round.failed == failover->list.count;
     return over ? end_round(failover) : RPC_FAILOVER_NEXT;
 }
 
@@ -265,18 +263,6 @@ struct slice rpc_failover_reason(const struct rpc_failover *failover) {
 
 /* ---- beginning and end ---- */
 
-static void split_addresses(struct rpc_failover *failover, const char *list) {
-    failover->count = 1;
-    for (const char *at = list; *at; at++)
-        failover->count += *at == ',';
-    failover->endpoints = memory_zalloc(failover->count * sizeof(struct endpoint));
-    for (uint32_t i = 0; i < failover->count; i++) {
-        size_t len = strcspn(list, ",");
-        buf_printf(&failover->endpoints[i].address, "%.*s", (int)len, list);
-        list += len + 1;
-    }
-}
-
 struct rpc_failover *rpc_failover_new(struct rpc_loop *loop, const char *addresses,
                                       const char *server) {
     struct rpc_failover *failover = MEMORY_NEW(struct rpc_failover);
@@ -285,17 +271,17 @@ struct rpc_failover *rpc_failover_new(struct rpc_loop *loop, const char *address
     failover->turn_timer.fire = end_turn;
     failover->pulse_timer.fire = on_pulse;
     buf_printf(&failover->addresses, "%s", addresses);
-    split_addresses(failover, addresses);
+    rpc_address_list_init(&failover->list, addresses);
+    failover->endpoints = memory_zalloc(failover->list.count * sizeof(struct endpoint));
     reset_reason(failover);
     return failover;
 }
 
 void rpc_failover_free(struct rpc_failover *failover) {
     if (!failover) return;
-    for (uint32_t i = 0; i < failover->count; i++) {
+    for (uint32_t i = 0; i < failover->list.count; i++)
         rpc_client_free(failover->endpoints[i].client);
-        buf_done(&failover->endpoints[i].address);
-    }
+    rpc_address_list_done(&failover->list);
     rpc_timer_stop(failover->loop, &failover->turn_timer);
     rpc_timer_stop(failover->loop, &failover->pulse_timer);
     memory_free(failover->endpoints);

@@ -56,6 +56,11 @@ test('rpc_tls', executable('test_rpc_tls', files('harness/echo.c', 'security/tls
 test('rpc_failover', executable('test_rpc_failover', ['harness/certified.c', 'harness/echo.c', 'link/failover_round_test.c', 'link/failover_test.c', 'link/isolation_test.c', 'harness/slow_port.c', rpc_proto_headers],
                                 include_directories: rpc_proto_inc, implicit_include_directories: false,
                                 dependencies: [criterion_dep, unpaused_clock_dep, library_dep]), kwargs: realtime)
+# Retries of unary calls, in virtual time.
+test('rpc_unary_caller', executable('test_rpc_unary_caller',
+  files('harness/fake_calls.c', 'link/unary_caller_test.c'),
+  objects: rpc_lib.extract_objects('link/address_list.c', 'link/backoff.c', 'link/unary_caller.c'),
+  dependencies: [criterion_dep, base_dep]))
 # The HTTP server and its handlers.
 test('rpc_http', executable('test_rpc_http', 'http/http_test.c', dependencies: [criterion_dep, http_dep]), kwargs: realtime)
 # A method compiles with a role, and in no way without one.

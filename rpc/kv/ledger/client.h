@@ -2,8 +2,7 @@
  * of ledger/ledger.h. TLS and the login are the loop's. clients/c/ledger_caller.h has a call that
  * blocks.
  *
- * A call is repeated, at the servers in turn, until it is answered or its deadline comes. If a
- * server answers nothing for its share of a call's time, the next one is asked too.
+ * A call is repeated until it is answered or its deadline comes (rpc/link/unary_caller.h).
  *
  * A reply is what the server's ledger_submit gave, with these differences:
  *   - FAILED has `failure.code` ROUTER_UNKNOWN if an attempt may have changed something, and

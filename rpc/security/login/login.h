@@ -33,9 +33,15 @@ uint64_t rpc_login_generation(const struct rpc_login *login);
  * of the token is not final. Ask this before the generation. False for NULL. */
 bool rpc_login_overdue(const struct rpc_login *login);
 
+enum rpc_token_verdict {
+    RPC_TOKEN_REFUSED,  /* no other token will come */
+    RPC_TOKEN_RENEWING, /* a login is due or under way */
+    RPC_TOKEN_RENEWED,  /* there is a newer token already */
+};
+
 /* A server has refused the token of this generation. It may be revoked while the password holds, so
- * it becomes overdue, unless that was tried in the last seconds. Nothing for NULL. */
-void rpc_login_rejected(struct rpc_login *login, uint64_t generation);
+ * it becomes overdue, unless that was tried in the last seconds. REFUSED for NULL. */
+enum rpc_token_verdict rpc_login_rejected(struct rpc_login *login, uint64_t generation);
 
 /* Inside rpc/: adds the header `authorization`. Nothing for NULL. */
 struct rpc_handshake_metadata;

@@ -14,8 +14,7 @@ bool rpc_login_overdue(const struct rpc_login *login) {
     return login && rpc_loop_now_us(login->loop) >= atomic_load(&login->renewal_us);
 }
 
-void rpc_login_rejected(struct rpc_login *login, uint64_t generation) {
-    if (!login) return;
+static void hasten(struct rpc_login *login, uint64_t generation) {
     uint64_t now_us = rpc_loop_now_us(login->loop);
     uint64_t renewal_us = atomic_load(&login->renewal_us);
     if (renewal_us == UINT64_MAX || renewal_us <= now_us ||
@@ -24,6 +23,13 @@ void rpc_login_rejected(struct rpc_login *login, uint64_t generation) {
         return;
     atomic_store(&login->hasten_from_us, now_us + HASTEN_PAUSE_US);
     rpc_loop_post(login->loop, &login->hasten);
+}
+
+enum rpc_token_verdict rpc_login_rejected(struct rpc_login *login, uint64_t generation) {
+    if (!login) return RPC_TOKEN_REFUSED;
+    hasten(login, generation);
+    if (rpc_login_overdue(login)) return RPC_TOKEN_RENEWING;
+    return rpc_login_generation(login) != generation ? RPC_TOKEN_RENEWED : RPC_TOKEN_REFUSED;
 }
 
 void rpc_login_write(struct rpc_login *login, struct rpc_handshake_metadata *metadata) {
