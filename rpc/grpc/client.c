@@ -28,6 +28,7 @@ struct client_call {
     struct rpc_call_options options;
     uint64_t deadline_us; /* on the loop's clock */
     uint64_t backoff_us;
+    bool connect_may_be_slow; /* retry_slow_connect, until an attempt fails for another reason */
     struct rpc_timer retry_timer;
     struct rpc_task refuse_task; /* too large: answered without being made */
     size_t request_bytes;
@@ -188,7 +189,8 @@ static void start_attempt(struct client_call *call) {
         {.op = GRPC_OP_SEND_INITIAL_METADATA},  {.op = GRPC_OP_SEND_MESSAGE},
         {.op = GRPC_OP_SEND_CLOSE_FROM_CLIENT}, {.op = GRPC_OP_RECV_INITIAL_METADATA},
         {.op = GRPC_OP_RECV_MESSAGE},           {.op = GRPC_OP_RECV_STATUS_ON_CLIENT}};
-    if (call->options.wait_for_ready)
+    /* An attempt that waits never hears that the connection was too slow. */
+    if (call->options.wait_for_ready && !call->connect_may_be_slow)
         ops[0].flags = GRPC_INITIAL_METADATA_WAIT_FOR_READY |
                        GRPC_INITIAL_METADATA_WAIT_FOR_READY_EXPLICITLY_SET;
     struct rpc_handshake_metadata metadata;
@@ -235,6 +237,7 @@ static bool try_again(struct client_call *call) {
     if (!call->client || !may_repeat(call)) return false;
     uint64_t at_us = rpc_loop_now_us(call->loop) + call->backoff_us;
     if (at_us >= call->deadline_us) return false;
+    call->connect_may_be_slow &= rpc_connect_was_too_slow(rpc_slice_view(&call->status_text));
     call->backoff_us =
         call->backoff_us * 2 < RETRY_BACKOFF_MAX_US ? call->backoff_us * 2 : RETRY_BACKOFF_MAX_US;
     rpc_timer_start(call->loop, &call->retry_timer, at_us);
@@ -294,6 +297,8 @@ void rpc_client_call_slice(struct rpc_client *client, const char *method, grpc_s
                            void *ctx) {
     ASSERT(rpc_loop_on_thread(client->loop));
     ASSERT_CMP(options->timeout_us, >, 0);
+    /* Only a retry can wait for the connection then. */
+    if (options->wait_for_ready && options->retry_slow_connect) ASSERT(options->retry);
     struct client_call *call = MEMORY_NEW(struct client_call);
     uint64_t now_us = rpc_loop_now_us(client->loop);
     call->client = client;
@@ -302,6 +307,7 @@ void rpc_client_call_slice(struct rpc_client *client, const char *method, grpc_s
     call->done = done;
     call->ctx = ctx;
     call->options = *options;
+    call->connect_may_be_slow = options->retry_slow_connect;
     call->deadline_us =
         options->timeout_us < UINT64_MAX - now_us ? now_us + options->timeout_us : UINT64_MAX;
     call->backoff_us = RETRY_BACKOFF_MIN_US;

@@ -90,7 +90,8 @@ static void call_unary(struct pending *pending, const char *path, const Protobuf
     }
     struct rpc_call_options options = {.timeout_us = timeout_us,
                                        .wait_for_ready = !client->fail_fast,
-                                       .retry = !pending->is_write};
+                                       .retry = !pending->is_write,
+                                       .retry_slow_connect = !pending->is_write};
     list_push_back(&client->unary_calls, &pending->link);
     rpc_client_call_message(client->channel, path, message, &options, done, pending);
 }

@@ -87,6 +87,17 @@ Test(rpc_unary, a_refused_connection_is_not_a_slow_one) {
     rpc_client_free(lonely);
 }
 
+/* Only the first attempt does without waiting, to learn whether the connection is slow. */
+Test(rpc_unary, a_call_that_retries_slow_connections_still_waits_for_a_missing_peer) {
+    struct rpc_client *lonely = rpc_client_new(loop, "127.0.0.1:1");
+    const struct rpc_call_options options = {
+        .timeout_us = 1000000, .wait_for_ready = true, .retry = true, .retry_slow_connect = true};
+    rpc_client_call(lonely, ECHO_UNARY, SLICE_EMPTY, &options, echo_on_response, &answer);
+    ECHO_WAIT(loop, answer.done);
+    cr_assert_eq(answer.code, RPC_DEADLINE_EXCEEDED, "%s", answer.text.data);
+    rpc_client_free(lonely);
+}
+
 /* An empty message is a message. */
 Test(rpc_unary, echoes_an_empty_message) {
     echo_call(loop, client, ECHO_UNARY, SLICE_EMPTY, ECHO_PATIENCE_US, &answer);

@@ -19,7 +19,7 @@
 #include "tests/rpc/kv/served.h"
 #include "tests/seeds.h"
 
-TestSuite(rpc_kv, .init = set_up, .fini = tear_down, .timeout = 60);
+TestSuite(rpc_kv, .init = set_up, .fini = tear_down, .timeout = 240);
 
 /* ---- both faces ---- */
 
@@ -657,6 +657,17 @@ Test(rpc_kv, a_client_with_a_pipe_gives_fingerprints_and_looks_keys_up) {
     told = &look_up("pay")->answer;
     cr_assert(told->found && told->outcome.commit_ts == first.answer.outcome.commit_ts);
     cr_assert_eq(look_up("")->answer.code, ROUTER_INVALID);
+}
+
+/* A look-up does not use the pipe, so it needs a connection of its own. */
+Test(rpc_kv, a_key_is_looked_up_although_the_handshake_is_slow) {
+    struct slow_port *port = slow_port_new(address, RPC_CONNECT_TIMEOUT_MS_MIN * 5 / 4);
+    const struct kv_client_config config = {.address = slow_port_address(port),
+                                            .default_timeout_us = WAIT_US};
+    router_set_cluster_version(fake.router, CLUSTER_VERSION_NEWEST);
+    client = kv_client_new(suite_user_loop(loop), &config);
+    cr_expect_eq(look_up("pay")->answer.code, ROUTER_OK);
+    slow_port_free(port);
 }
 
 Test(rpc_kv, a_pipe_reserves_and_confirms) {
