@@ -145,12 +145,12 @@ check_orders() { # file included
     done
 }
 
-check_sizes() { # folder
+check_sizes() { # folders...
     local count folder
     while read -r count folder; do
         [[ $count -le $SOURCES_PER_FOLDER_MAX ]] ||
             echo "warning $folder/ has $count source files; a part of them may deserve a sub-folder"
-    done < <(find "$1" \( -name '*.[ch]' -o -name '*.py' \) -printf '%h\n' | sort | uniq -c)
+    done < <(find "$@" \( -name '*.[ch]' -o -name '*.py' \) -printf '%h\n' | sort | uniq -c)
 }
 
 check_library() { # file folder included
@@ -171,26 +171,24 @@ check_purity() { # file folder included
     fi
 }
 
-files=0
-for top in $folders tests; do
-    while IFS=: read -r file included; do
-        [[ -n $file ]] || continue
-        name=${included:1:-1}
-        owner_of "$file"
-        folder=$owner
-        if [[ ${included:0:1} == '"' ]]; then
-            check_own "$file" "$folder" "$name"
-            check_range "$file" "$name"
-            check_orders "$file" "$name"
-        fi
-        # A library in quotes is still that library.
-        check_library "$file" "$folder" "$name"
-        check_purity "$file" "$folder" "$name"
-    done < <(grep -rEo --include='*.[ch]' '^[[:space:]]*#[[:space:]]*include[[:space:]]*("[^"]+"|<[^>]+>)' "$top" |
-        sed -E 's/:[[:space:]]*#[[:space:]]*include[[:space:]]*/:/')
-    check_sizes "$top"
-    files=$((files + $(find "$top" -name '*.[ch]' | wc -l)))
-done
+read -ra tops <<<"$folders tests"
+while IFS=: read -r file included; do
+    [[ -n $file ]] || continue
+    name=${included:1:-1}
+    owner_of "$file"
+    folder=$owner
+    if [[ ${included:0:1} == '"' ]]; then
+        check_own "$file" "$folder" "$name"
+        check_range "$file" "$name"
+        check_orders "$file" "$name"
+    fi
+    # A library in quotes is still that library.
+    check_library "$file" "$folder" "$name"
+    check_purity "$file" "$folder" "$name"
+done < <(grep -rEo --include='*.[ch]' '^[[:space:]]*#[[:space:]]*include[[:space:]]*("[^"]+"|<[^>]+>)' "${tops[@]}" |
+    sed -E 's/:[[:space:]]*#[[:space:]]*include[[:space:]]*/:/')
+check_sizes "${tops[@]}"
+files=$(find "${tops[@]}" -name '*.[ch]' | wc -l)
 
 # The table of locks has those of all ranges. An evaluation that read a neighbour's would diverge.
 while read -r file; do

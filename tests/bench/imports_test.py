@@ -3,12 +3,14 @@
 tests/layering.sh checks the same of the C files."""
 
 import ast
+import functools
 import pathlib
 import unittest
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 
 
+@functools.cache
 def modules_below(folder):
     return {path.stem for path in (ROOT / folder).rglob("*.py")}
 

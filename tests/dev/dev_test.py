@@ -19,7 +19,7 @@ LOCKED = ("E: Could not get lock /var/lib/dpkg/lock-frontend. It is held by proc
 
 
 def meson_tests():
-    return json.loads(subprocess.check_output(["meson", "introspect", "--tests", BUILD]))
+    return json.loads(pathlib.Path(BUILD, "meson-info/intro-tests.json").read_text())
 
 
 class PackageManager(unittest.TestCase):
@@ -281,8 +281,8 @@ class Filter(unittest.TestCase):
         self.assertGreater(len(listed), 10)
         for test in listed:
             with open(test["cmd"][0], "rb") as file:
-                program = file.read()
-            criterion = program.startswith(b"\x7fELF") and b"libcriterion" in program
+                is_elf = file.read(4) == b"\x7fELF"
+            criterion = is_elf and b"libcriterion" in subprocess.check_output(["readelf", "-d", file.name])
             self.assertEqual(criterion, not any(s.endswith("program") for s in test["suite"]), test["name"])
 
 
