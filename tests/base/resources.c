@@ -1,5 +1,6 @@
 /* What a process finds out about its machine, and how a budget is divided. */
 #include <criterion/criterion.h>
+#include <errno.h>
 #include <ftw.h>
 #include <stdio.h>
 #include <sys/stat.h>
@@ -41,6 +42,8 @@ static void put(struct file file) {
         cr_assert(access(buf_text(&parent), F_OK) == 0 || mkdir(buf_text(&parent), 0700) == 0);
     }
     buf_done(&parent);
+    /* ext4 waits for the disk when a file is truncated and written again. */
+    cr_assert(unlink(file.path) == 0 || errno == ENOENT);
     FILE *out = fopen(file.path, "we");
     cr_assert(out && fputs(file.text, out) >= 0 && fclose(out) == 0);
 }

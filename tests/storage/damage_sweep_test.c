@@ -30,22 +30,24 @@ ssize_t failing_pread(int fd, void *data, size_t len, off_t offset) {
     return syscall(SYS_pread64, fd, data, len, offset);
 }
 
-struct row {
-    char key[32];
-    uint8_t value[VALUE_BYTES];
-};
+/* Made once, because the sweeps compare each row thousands of times. */
+static char keys[KEYS][32];
+static uint8_t values[KEYS][VALUE_BYTES];
 
-static struct slice key_of(struct row *row, unsigned number) {
-    cr_assert_eq(snprintf(row->key, sizeof(row->key), "k%04u--------", number), KEY_BYTES);
-    return slice_make(row->key, KEY_BYTES);
+static struct slice key_of(unsigned number) {
+    return slice_make(keys[number], KEY_BYTES);
 }
 
-static struct slice value_of(struct row *row, unsigned number) {
+static struct slice value_of(unsigned number) {
+    return slice_make(values[number], VALUE_BYTES);
+}
+
+static void set_generation(unsigned number, unsigned generation) {
     struct prng prng;
-    prng_init(&prng, (uint64_t)generation_of[number] * KEYS + number);
+    prng_init(&prng, (uint64_t)generation * KEYS + number);
     for (size_t i = 0; i < VALUE_BYTES; i++)
-        row->value[i] = (uint8_t)prng_next(&prng);
-    return slice_make(row->value, VALUE_BYTES);
+        values[number][i] = (uint8_t)prng_next(&prng);
+    generation_of[number] = generation;
 }
 
 /* ---- the store ---- */
@@ -68,15 +70,13 @@ static void close_engine(void) {
 /* One table, as a snapshot's: it replaces the span by every `step`th key. */
 static void install(unsigned begin, unsigned end, unsigned step, unsigned generation) {
     struct storage_ingest *ingest;
-    struct row row, last;
     cr_assert_eq(storage_ingest_new(harness.engine, &ingest), STATUS_OK);
     for (unsigned i = begin; i < end; i++) {
-        generation_of[i] = i % step == 0 ? generation : 0;
+        set_generation(i, i % step == 0 ? generation : 0);
         if (!generation_of[i]) continue;
-        cr_assert_eq(storage_ingest_add(ingest, STORAGE_DATA, key_of(&row, i), value_of(&row, i)),
-                     STATUS_OK);
+        cr_assert_eq(storage_ingest_add(ingest, STORAGE_DATA, key_of(i), value_of(i)), STATUS_OK);
     }
-    const struct storage_span span = {STORAGE_DATA, key_of(&row, begin), key_of(&last, end)};
+    const struct storage_span span = {STORAGE_DATA, key_of(begin), key_of(end)};
     struct storage_batch *batch = storage_batch_new(harness.engine);
     cr_assert_eq(storage_ingest_commit(ingest, &span, 1, batch), STATUS_OK);
     storage_batch_free(batch);
@@ -86,14 +86,12 @@ static void install(unsigned begin, unsigned end, unsigned step, unsigned genera
 /* Rows all over the keys, and deleted spans: one over rows of the same batch. */
 static void overwrite(unsigned generation) {
     struct storage_batch *batch = storage_batch_new(harness.engine);
-    struct row row, last;
     for (unsigned i = 0; i < KEYS; i += 37) {
-        generation_of[i] = generation;
-        storage_batch_put(batch, STORAGE_DATA, key_of(&row, i), value_of(&row, i));
+        set_generation(i, generation);
+        storage_batch_put(batch, STORAGE_DATA, key_of(i), value_of(i));
     }
     for (unsigned begin = 30; begin + 50 < KEYS; begin += 190) {
-        storage_batch_delete_range(batch, STORAGE_DATA, key_of(&row, begin),
-                                   key_of(&last, begin + 50));
+        storage_batch_delete_range(batch, STORAGE_DATA, key_of(begin), key_of(begin + 50));
         memset(&generation_of[begin], 0, 50 * sizeof(generation_of[0]));
     }
     cr_assert_eq(storage_write(harness.engine, batch, STORAGE_SYNCED), STATUS_OK);
@@ -123,6 +121,8 @@ static void list_tables(void) {
 }
 
 static void set_up(void) {
+    for (unsigned i = 0; i < KEYS; i++)
+        cr_assert_eq(snprintf(keys[i], sizeof(keys[i]), "k%04u--------", i), KEY_BYTES);
     scratch_directory(harness.directory);
     cr_assert_eq(open_engine(), STATUS_OK);
     for (unsigned begin = 0; begin < KEYS; begin += 200)
@@ -147,14 +147,13 @@ TestSuite(damage_sweep, .init = set_up, .fini = tear_down, .timeout = 280);
 static bool scan(int step) {
     struct storage_iterator *rows =
         storage_iterator_new(harness.engine, NULL, STORAGE_DATA, SLICE_EMPTY, SLICE_EMPTY);
-    struct row row;
     unsigned i = step > 0 ? 0 : KEYS - 1;
     (step > 0 ? storage_iterator_seek_first : storage_iterator_seek_last)(rows);
     for (; i < KEYS; i += step) {
         if (!generation_of[i]) continue;
         if (!storage_iterator_valid(rows)) break;
-        if (!slice_equal(storage_iterator_key(rows), key_of(&row, i)) ||
-            !slice_equal(storage_iterator_value(rows), value_of(&row, i)))
+        if (!slice_equal(storage_iterator_key(rows), key_of(i)) ||
+            !slice_equal(storage_iterator_value(rows), value_of(i)))
             cr_assert_fail("a scan with step %d has missed or changed key %u", step, i);
         (step > 0 ? storage_iterator_next : storage_iterator_prev)(rows);
     }
@@ -179,17 +178,16 @@ static void keep_value(void *ctx, struct slice key, struct slice value) {
 
 static bool get_some(void) {
     struct buf value = {0};
-    struct row row;
     bool whole = true;
     for (unsigned i = 0; i < KEYS; i += 13) {
-        struct slice key = key_of(&row, i);
+        struct slice key = key_of(i);
         enum status status =
             i % 2 ? storage_get(harness.engine, NULL, STORAGE_DATA, key, &value)
                   : storage_get_version(harness.engine, NULL, key, keep_value, &value);
         if (status != STATUS_OK && status != STATUS_NOT_FOUND)
             whole = false;
         else if ((status == STATUS_OK) != (generation_of[i] != 0) ||
-                 (status == STATUS_OK && !slice_equal(slice_from_buf(&value), value_of(&row, i))))
+                 (status == STATUS_OK && !slice_equal(slice_from_buf(&value), value_of(i))))
             cr_assert_fail("a get of key %u is wrong", i);
     }
     buf_done(&value);

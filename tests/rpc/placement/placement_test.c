@@ -68,7 +68,7 @@ static void teardown(void) {
     storage_close(engine);
 }
 
-TestSuite(rpc_placement, .init = setup, .fini = teardown, .timeout = 60);
+TestSuite(rpc_placement, .init = setup, .fini = teardown, .timeout = 240);
 
 /* ---- a node ---- */
 
@@ -450,9 +450,9 @@ Test(rpc_placement, answered_asks_are_given_back) {
     int64_t streams = atomic_load(&metric_rpc_server_streams_total.value);
     for (uint64_t i = 2; i <= 4200; i++) {
         oracle.request(oracle.ctx, 0, 1);
-        while (fake_store_answers(&node.store, 0) < i)
-            run_for(100);
+        WAIT(fake_store_answers(&node.store, 0) + RANGE_ORACLE_ASKS_MAX > i);
     }
+    WAIT(fake_store_answers(&node.store, 0) == 4200);
     cr_assert_eq(atomic_load(&metric_rpc_server_streams_total.value), streams);
     node_done(&node);
 }

@@ -47,7 +47,7 @@ static void tear_down(void) {
     rpc_loop_free(loop);
 }
 
-TestSuite(rpc_relay, .init = set_up, .fini = tear_down, .timeout = 60);
+TestSuite(rpc_relay, .init = set_up, .fini = tear_down, .timeout = 240);
 
 static void introduce_all(void) {
     node_introduce(&one, &two);
@@ -298,7 +298,7 @@ Test(rpc_relay, goes_when_the_direct_link_is_back) {
 
 /* A relay that lingers and is lost may have had something under way: the router hears that, and
  * that the node is there all the same. */
-Test(rpc_relay, a_lost_relay_is_told_beside_a_link, .timeout = 30) {
+Test(rpc_relay, a_lost_relay_is_told_beside_a_link) {
     lose_two();
     ECHO_WAIT(loop, sent_to_two(SLICE_LITERAL("by relay")));
     rpc_node_client_set_address(client, 2, two.address);

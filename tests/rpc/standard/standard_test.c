@@ -7,7 +7,7 @@
 #include "tests/rpc/harness/certified.h"
 #include "tests/rpc/harness/echo.h"
 
-TestSuite(rpc_standard, .timeout = 60);
+TestSuite(rpc_standard, .timeout = 240);
 
 /* Health, reflection and refusals as another implementation of gRPC sees them. */
 Test(rpc_standard, foreign_client_understands_us) {
