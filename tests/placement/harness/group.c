@@ -140,7 +140,10 @@ static void check_applied(const struct group *group, struct group_member *member
     const struct placement_driver *driver = member->driver;
     struct buf bytes = {0};
     uint64_t member_id;
-    if (driver->sync_needed || driver->applied.index == member->checked_index) return;
+    if (driver->sync_needed) return;
+    if (driver->applied.index >= member->checked_index &&
+        driver->applied.index <= member->checked_index + group->unchecked_entries_max)
+        return;
     member->checked_index = driver->applied.index;
     assert_state_is_stored(&driver->state, member->engine);
     ASSERT(!raft_log_get_state(&driver->host.log, RAFT_LOG_APPLY_STATE, &bytes));

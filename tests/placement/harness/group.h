@@ -45,6 +45,9 @@ struct group {
      * one that brings this to 0; UINT64_MAX: never. */
     uint64_t crash_countdown;
     uint64_t crash_points; /* passed so far */
+    /* So many entries may be applied between two checks of a member's whole state. A test that
+     * builds a large state raises it meanwhile. */
+    uint64_t unchecked_entries_max;
 };
 
 /* Config may be NULL: defaults with replication factor 1. */

@@ -285,6 +285,7 @@ static void change(struct access_change access) {
 static void add_roles(void) {
     char role[16];
     char prefix[ACCESS_PREFIX_BYTES_MAX + 1];
+    group.unchecked_entries_max = ACCESS_ROLE_GRANTS_MAX;
     for (unsigned i = 0; i < ACCESS_PAGE_BYTES / ACCESS_PREFIX_BYTES_MAX * 5 / 4; i++) {
         (void)snprintf(role, sizeof(role), "r%u", i / ACCESS_ROLE_GRANTS_MAX);
         (void)snprintf(prefix, sizeof(prefix), "%0*u", (int)ACCESS_PREFIX_BYTES_MAX, i);
@@ -295,6 +296,7 @@ static void add_roles(void) {
         access.permissions = ACCESS_READ;
         change(access);
     }
+    group.unchecked_entries_max = 0;
 }
 
 /* Returns how many pages it has taken. */
