@@ -31,6 +31,8 @@ STAND_INS = {
     "sudo": 'exec "$@"',
     "systemctl": '[ "$1" != enable ] || echo "$@" >/var/enabled',
 }
+# With their own clocks, the servers of a machine that stalls are rightly called unhealthy.
+CLOCKS = {"flotilla-node": cluster.COARSE_CLOCK, "flotilla-placement": cluster.STEADY_LEADER}
 RESTARTING = 'until "$@"; do [ $? != 2 ] || exit; sleep 1; done'
 
 
@@ -120,7 +122,8 @@ class Host:
         with open(self.root / f"{template}.log", "ab") as log:
             CHILDREN.append(subprocess.Popen(
                 [self.root / "enter", "setpriv", "--reuid", user, "--regid", user, "--init-groups",
-                 "env", *values("Environment"), "sh", "-c", RESTARTING, "-", *values("ExecStart")],
+                 "env", *values("Environment"), "sh", "-c", RESTARTING, "-", *values("ExecStart"),
+                 *map(str, CLOCKS.get(template, ()))],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log))
 
 
