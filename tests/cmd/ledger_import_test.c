@@ -263,6 +263,22 @@ Test(ledger_import, keeps_the_digits_of_json) {
     reads("[\n{\"id\":1},\n", "jq -c");
 }
 
+#define FED_MOMENT \
+    "\"version\":\"262144000\",\"at\":\"262144000\",\"time\":\"1970-01-01T00:00:01.000Z\","
+#define FED_LEGS "\"data\":\"2024-01-02\",\"legs\":[{\"account\":\"a\",\"amount\":\"5\"}]}\n"
+#define FED "{\"type\":\"transfer\",\"id\":\"t\",\"transfer\":\"t\"," FED_MOMENT FED_LEGS
+
+Test(ledger_import, takes_the_id_and_time_of_a_feed_only_by_their_flags) {
+    const struct import_reader_options by_data = {.names.given[IMPORT_DATE] = "data"};
+    const struct import_reader_options by_time = {
+        .names.given = {[IMPORT_ID] = "id", [IMPORT_DATE] = "time"}};
+    const char *timed = "1 t 1970-01-01T00:00:01.000Z a 5 2024-01-02|";
+    reads_bytes(by_data, SLICE_LITERAL(FED), "1 t 2024-01-02 a 5|");
+    reads_bytes(by_time, SLICE_LITERAL(FED), timed);
+    reads(FED, "--date-column");
+    reads("{\"id\":\"t\"," FED_MOMENT FED_LEGS, timed); /* as the shell prints it */
+}
+
 /* ---- sorting ---- */
 
 Test(ledger_import, sorts_more_than_its_memory_holds) {

@@ -5,6 +5,8 @@
 #include "base/assert.h"
 #include "base/config/config_text.h"
 #include "cmd/ledger/import/scan.h"
+#include "storage/moment_text.h"
+#include "txn/number.h"
 
 /* Appends the sentence, and is false. */
 #define REJECT(error, ...) (buf_printf(error, __VA_ARGS__), false)
@@ -98,6 +100,25 @@ bool import_json_line_find(const struct import_json_line *line, const cJSON *leg
             return REJECT(error, "it has \"%s\" more than once; remove all but one", name);
     *ret_member = cJSON_IsNull(member) ? NULL : member;
     return true;
+}
+
+static const char *text_of(const struct import_json_line *line, const char *name) {
+    const char *text = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(line->object, name));
+    return text ? text : "";
+}
+
+bool import_json_line_repeats(const struct import_json_line *line, const cJSON *member) {
+    const bool is_id = strcmp(member->string, "id") == 0;
+    if (!cJSON_IsString(member) || (!is_id && strcmp(member->string, "time") != 0)) return false;
+    const char *type = text_of(line, "type");
+    if (!scan_is_among(slice_from_text(type), "account,transfer,entry,opening")) return false;
+    /* An account's other name for its id is `account`, and a transfer's is `transfer`. */
+    if (is_id)
+        return cJSON_HasObjectItem(line->object, "version") &&
+               strcmp(member->valuestring, text_of(line, type)) == 0;
+    txn_amount at;
+    return txn_amount_parse(slice_from_text(text_of(line, "at")), &at) &&
+           strcmp(member->valuestring, moment_format((uint64_t)at).text) == 0;
 }
 
 void import_json_line_done(struct import_json_line *line) {

@@ -133,6 +133,15 @@ static enum status find_table(struct import_reader *reader, struct slice line, s
     return status == STATUS_NOT_FOUND ? STATUS_INVALID : status;
 }
 
+/* Feeds of 0.5.0 had no `id` and no `time`. Commands that were written for those would now find two
+ * ids, and a time to add to their date. So these two are columns only if a flag names them. */
+static bool is_column(const struct import_reader *reader, const cJSON *member) {
+    if (!import_json_line_repeats(&reader->json, member)) return true;
+    const struct import_names *names = &reader->options.names;
+    const enum import_role role = import_role_of(names, slice_from_text(member->string));
+    return role != IMPORT_ROLES && names->given[role] && names->given[role][0];
+}
+
 /* False: there are too many. */
 static bool add_members(struct import_reader *reader, const cJSON *object) {
     for (const cJSON *member = object->child; member; member = member->next) {
@@ -141,7 +150,7 @@ static bool add_members(struct import_reader *reader, const cJSON *object) {
         while (at < reader->header_count && !slice_equal(reader->header[at], name))
             at++;
         if (at == IMPORT_COLUMNS_MAX) return false;
-        if (at == reader->header_count) add_name(reader, name);
+        if (at == reader->header_count && is_column(reader, member)) add_name(reader, name);
     }
     return true;
 }
