@@ -130,8 +130,9 @@ struct csv_table {
 /* Whether the line, with its end, shows by itself that the input is such a table. */
 bool csv_table_recognizes(const struct csv_options *options, struct slice line);
 /* Whether this beginning of the input has a header with vertical bars, and is no table with a usual
- * delimiter. Bars come last because they are common in keys and titles. */
-bool csv_table_has_bars(struct csv_options options, struct slice start);
+ * delimiter. Bars come last because they are common in keys and titles. `is_whole`: no more input
+ * follows. */
+bool csv_table_has_bars(struct csv_options options, struct slice start, bool is_whole);
 /* How many lines stand above a header in this beginning of the input; 0 if it has no header, or
  * one of them could be a row, other than the first `unwanted`. */
 uint32_t csv_table_count_title(struct csv_options options, struct slice start, uint64_t unwanted);

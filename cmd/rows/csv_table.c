@@ -88,11 +88,11 @@ static uint32_t find_header_line(struct csv_options *options, struct slice start
     return is_found ? search.taken_lines : 0;
 }
 
-static bool has_header(struct csv_options options, struct slice start) {
+static uint32_t header_line_of(struct csv_options options, struct slice start) {
     struct csv_record header = {0};
-    const bool is_found = find_header_line(&options, line_without_mark(start), &header) > 0;
+    const uint32_t line = find_header_line(&options, line_without_mark(start), &header);
     csv_record_done(&header);
-    return is_found;
+    return line;
 }
 
 /* A trial: whether these lines settle a layout, with a header or without one. */
@@ -113,11 +113,16 @@ static bool reaches_rows(struct csv_options options, struct slice start) {
     return has_reached;
 }
 
-bool csv_table_has_bars(struct csv_options options, struct slice start) {
-    if (options.delimiter || has_header(options, start) || reaches_rows(options, start))
+bool csv_table_has_bars(struct csv_options options, struct slice start, bool is_whole) {
+    if (options.delimiter || header_line_of(options, start) > 0 || reaches_rows(options, start))
         return false;
     options.delimiter = '|';
-    return has_header(options, start);
+    const uint32_t header_line = header_line_of(options, start);
+    if (header_line == 0) return false;
+    for (uint32_t i = 0; i < header_line; i++)
+        (void)line_take_whole(&start); /* only what follows the header matters */
+    /* Without any bar below it, the line may be part of a title whose header is out of sight. */
+    return is_whole || memchr(start.data, '|', start.len) != NULL;
 }
 
 uint32_t csv_table_count_title(struct csv_options options, struct slice start, uint64_t unwanted) {

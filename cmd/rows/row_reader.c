@@ -192,7 +192,7 @@ static uint32_t count_title(const struct row_reader *reader) {
 /* JSON lines may stand below any text, which --from-line skips. */
 static bool has_bars(const struct row_reader *reader) {
     struct slice rest = text_in_view(reader), line;
-    if (!csv_table_has_bars(reader->options.csv, rest)) return false;
+    if (!csv_table_has_bars(reader->options.csv, rest, reader->lines.ended)) return false;
     if (reader->options.format != ROW_FORMAT_ANY) return true;
     while ((line = line_take_whole(&rest)).len > 0)
         if (begins_object(line)) return false;

@@ -169,6 +169,16 @@ Test(row_reader, takes_bars_for_text_where_the_input_has_another_reading) {
     reads(&from_second, "key|value\n{\"key\":\"a\",\"value\":\"1\"}", "a=1|");
 }
 
+Test(row_reader, takes_bars_for_a_title_however_far_above_the_header) {
+    struct buf input = buf_from_slice(SLICE_LITERAL("key|value\n"));
+    while (input.len < 200000)
+        buf_printf(&input, "a line of a long title\n");
+    buf_printf(&input, "key,value\na|b,1\n");
+    reads(&table, buf_text(&input), "a|b=1|");
+    reads(&any, "key|value\n", "");
+    buf_done(&input);
+}
+
 Test(row_reader, converts_text_only_when_told) {
     const struct row_reader_options western = {.encoding = "windows-1252"};
     const struct row_reader_options vietnamese = {.encoding = "windows-1258"};
