@@ -96,6 +96,16 @@ static void add_state(cJSON *object, enum ledger_json_place place,
     json_add_text(object, "state", ledger_transfer_state_name(state));
 }
 
+static void add_end(cJSON *object, enum ledger_json_place place, const struct ledger_end *end) {
+    add_version(object, "ended_at", end->version);
+    add_id(object, place, "posting", end->posting);
+}
+
+void ledger_json_end(cJSON *object, enum ledger_json_place place, const struct ledger_end *end) {
+    add_state(object, place, &(struct ledger_history){.record.kind = LEDGER_PENDING, .end = end});
+    add_end(object, place, end);
+}
+
 static void add_legs(cJSON *object, enum ledger_json_place place,
                      const struct ledger_history *history) {
     cJSON *legs = json_add_array(object, "legs");
@@ -131,10 +141,7 @@ void ledger_json_transfer(cJSON *object, enum ledger_json_place place,
     ledger_json_decline(object, place, &record->decline);
     if (record->kind == LEDGER_PENDING && record->moment_ms > 0)
         json_add_u64(object, "deadline_ms", record->moment_ms);
-    if (history->end) {
-        add_version(object, "ended_at", history->end->version);
-        add_id(object, place, "posting", history->end->posting);
-    }
+    if (history->end) add_end(object, place, history->end);
     if (history->reversed) add_reversals(object, place, history);
     ledger_json_transfer_aliases(object, place, history);
 }

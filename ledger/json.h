@@ -28,6 +28,8 @@ void ledger_json_entry(cJSON *object, enum ledger_json_place place, struct slice
 /* Adds `decline`, if there is a cause. */
 void ledger_json_decline(cJSON *object, enum ledger_json_place place,
                          const struct ledger_decline *decline);
+/* Adds what the row that ends a pending transfer says of it: `state`, `ended_at` and `posting`. */
+void ledger_json_end(cJSON *object, enum ledger_json_place place, const struct ledger_end *end);
 /* Adds `posted`, and `with_pending` also `held` and `available`. */
 void ledger_json_balances(cJSON *object, const struct ledger_balances *balances, bool with_pending);
 /* Always a string, since it may exceed 2^53. */

@@ -40,6 +40,13 @@ static bool add_transfer(cJSON *object, struct arena *arena, const struct range_
     return true;
 }
 
+static void add_end(cJSON *object, const struct range_event *event) {
+    struct ledger_end end;
+    if (event->deleted || !ledger_end_decode(event->value, event->version, &end)) return;
+    json_add_text(object, "type", "end");
+    ledger_json_end(object, LEDGER_JSON_FEED, &end);
+}
+
 static enum backup_ledger_row add_fields(cJSON *object, struct arena *arena,
                                          const struct range_event *event) {
     struct slice counter = event->key;
@@ -48,6 +55,8 @@ static enum backup_ledger_row add_fields(cJSON *object, struct arena *arena,
     const bool is_entry = txn_journal_key_parse(event->key, &counter, &name);
     if (!ledger_key_decode(arena, is_entry ? counter : event->key, &key))
         return BACKUP_LEDGER_FOREIGN;
+    /* It stays internal, because a feed shows the end by its entries. */
+    if (!is_entry && key.row == LEDGER_ROW_END) add_end(object, event);
     bool is_told;
     if (is_entry && key.row == LEDGER_ROW_AVAILABLE && !event->deleted && name.version > 0)
         is_told = add_entry(object, key.account, name.version, event->value);

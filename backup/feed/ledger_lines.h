@@ -7,7 +7,7 @@
 
 enum backup_ledger_row {
     BACKUP_LEDGER_TOLD,     /* its fields are in the object */
-    BACKUP_LEDGER_INTERNAL, /* a counter, an index, or what archiving deletes or points with */
+    BACKUP_LEDGER_INTERNAL, /* a counter, an index, an end (with fields), or archiving's work */
     BACKUP_LEDGER_FOREIGN,  /* the ledger would not have made this change */
 };
 

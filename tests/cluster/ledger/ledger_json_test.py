@@ -241,6 +241,14 @@ class OneForm(unittest.TestCase):
         self.assertEqual(sum("type" not in line for line in self.feed), 2, "the damaged rows")
         fields = [without(line, "value", "value_hex") if "type" in line else line for line in lost]
         self.assertEqual([line for line in self.feed if line not in fields], [])
+        ends = {line["key"]: without(line, "key", "version", "deleted", "type")
+                for line in fields if line.get("type") == "end"}
+        for name in "ride", "voided", "expired":
+            [shown] = shell(self.c, "show", name, "--json")
+            self.assertEqual(ends[f"@ledger:shop/t:{hash_of(name)}/end"],
+                             {field: shown[field] for field in ("state", "ended_at", "posting")
+                              if field in shown})
+        self.assertEqual(self.fed("end"), [])
 
 
 if __name__ == "__main__":
