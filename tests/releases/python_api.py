@@ -54,15 +54,23 @@ def class_facts(name, kind, exported):
             yield f"{name}.{member}", "attribute"
 
 
+def exports_of(package):
+    """`__all__` is closed, so it also takes what the package imports from its own modules."""
+    imported = [alias.asname or alias.name for node in ast.parse(inspect.getsource(package)).body
+                if isinstance(node, ast.ImportFrom) and node.level > 0 for alias in node.names]
+    return sorted({*package.__all__, *(name for name in imported if not name.startswith("_"))})
+
+
 def package_facts(package):
-    for name in package.__all__:
+    exported = exports_of(package)
+    for name in exported:
         value = getattr(package, name)
         if inspect.isfunction(value):
             yield from function_facts(name, value)
         else:
             yield name, "type"
         if inspect.isclass(value):
-            yield from class_facts(name, value, package.__all__)
+            yield from class_facts(name, value, exported)
 
 
 if __name__ == "__main__":
