@@ -81,7 +81,6 @@ func convert[From, To any](items []From, function func(From) To) (results []To) 
 	return results
 }
 
-// lesser and greater stand in for min and max, which Go 1.19 lacks.
 func convertOrNil[From, To any](item *From, function func(*From) To) *To {
 	if item == nil {
 		return nil
@@ -90,6 +89,7 @@ func convertOrNil[From, To any](item *From, function func(*From) To) *To {
 	return &result
 }
 
+// lesser and greater stand in for min and max, which Go 1.19 lacks.
 func lesser[T ~int | ~int64 | ~uint64](a, b T) T {
 	if a < b {
 		return a

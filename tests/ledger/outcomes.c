@@ -118,14 +118,9 @@ static void show_accounts(struct buf *out, const struct ledger_reply *page) {
 }
 
 static void show_history(struct answer *answer, const struct ledger_history *history) {
-    static const char *const states[] = {[LEDGER_IS_POSTED] = "posted",
-                                         [LEDGER_IS_DECLINED] = "declined",
-                                         [LEDGER_IS_PENDING] = "pending",
-                                         [LEDGER_IS_VOIDED] = "voided",
-                                         [LEDGER_IS_EXPIRED] = "expired"};
     struct buf *out = &answer->text;
     note(&calls_seen.transfer_states, ledger_history_state(history));
-    buf_printf(out, " %s", states[ledger_history_state(history)]);
+    buf_printf(out, " %s", ledger_transfer_state_name(ledger_history_state(history)));
     show_decline(out, &history->record.decline);
     show_text(out, "of=", history->record.of);
     show_legs(out, history);
