@@ -5,11 +5,7 @@ import {
   add, Client, Denied, Ended, HistoryBroken, max, min, NotDone, Refused, Standby, tuples, Unknown,
 } from "../../../clients/node/dist/index.js";
 
-const [addresses, timeoutMs, certsDir, user, password] = process.argv.slice(2);
-const db = new Client(addresses, {
-  timeoutMs: Number(timeoutMs), certsDir, user, password, standby: process.env.DRIVER_STANDBY,
-  clientName: process.env.DRIVER_NAME,
-});
+let db;
 const lines = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
 const own = (id) => ({ requestId: id === "-" ? undefined : id });
 
@@ -148,8 +144,24 @@ function describe(error) {
   throw error;
 }
 
-for await (const line of lines) {
-  const [name, ...words] = line.split(" ");
-  console.log(await commands[name](...words).then((result) => `ok ${result ?? ""}`, describe));
+async function obey([addresses, timeoutMs, certsDir, user, password]) {
+  db = new Client(addresses, {
+    timeoutMs: Number(timeoutMs), certsDir, user, password, standby: process.env.DRIVER_STANDBY,
+    clientName: process.env.DRIVER_NAME,
+  });
+  for (;;) {
+    const { value: line = "close" } = await lines.next();
+    if (line === "close") break;
+    const [name, ...words] = line.split(" ");
+    console.log(await commands[name](...words).then((result) => `ok ${result ?? ""}`, describe));
+  }
+  db.close();
+  console.log("closed");
 }
-db.close();
+
+await obey(process.argv.slice(2));
+for await (const line of lines) {
+  const [words, environment] = JSON.parse(line);
+  process.env = environment;
+  await obey(words);
+}

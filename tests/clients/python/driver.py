@@ -1,5 +1,6 @@
 """The Python client as tests/clients/README.md describes a driver."""
 
+import json
 import os
 import sys
 
@@ -142,11 +143,12 @@ class Commands:
         return flotilla.tuples.pack((text, int(integer))).hex()
 
 
-def main():
-    sys.stdout.reconfigure(line_buffering=True)
-    commands = Commands(*sys.argv[1:])
+def obey(arguments):
+    commands = Commands(*arguments)
     with commands.db:
         for name, *words in map(str.split, sys.stdin):
+            if name == "close":
+                break
             try:
                 print("ok", getattr(commands, name)(*words) or "")
             except GaveUp:
@@ -165,6 +167,16 @@ def main():
                 print("not-done", error)
             except flotilla.Unknown as error:
                 print("unknown", error)
+    print("closed")
+
+
+def main():
+    sys.stdout.reconfigure(line_buffering=True)
+    obey(sys.argv[1:])
+    for arguments, environment in map(json.loads, sys.stdin):
+        os.environ.clear()
+        os.environ.update(environment)
+        obey(arguments)
 
 
 if __name__ == "__main__":

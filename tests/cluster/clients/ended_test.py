@@ -6,6 +6,8 @@
 import json
 import pathlib
 import subprocess
+import threading
+import time
 import unittest
 from collections.abc import Callable
 from typing import Any
@@ -23,6 +25,8 @@ ROWS, PAUSE, VALUE = 2000, 500, "v" * 10_000
 
 class Ended(unittest.TestCase):
     c: Any
+    looking = threading.Lock()
+    last_look: tuple[float, Any] = (0, [])  # when it began, and what it found
 
     @classmethod
     def setUpClass(cls) -> None:
@@ -46,9 +50,18 @@ class Ended(unittest.TestCase):
         self.assertEqual(code, 0, error)
         return json.loads(output)
 
+    def activities(self) -> Any:
+        """A look starts a program, so it serves all languages that have asked before it began."""
+        asked = time.monotonic()
+        with self.looking:
+            if self.last_look[0] < asked:
+                self.last_look = time.monotonic(), self.admin(
+                    "activity", "--timeout-ms", str(cluster.PATIENCE_MS))["activities"]
+            return self.last_look[1]
+
     def listed(self, name: str, kind: str) -> Any:
         def find() -> Any:
-            return next((each for each in self.admin("activity")["activities"]
+            return next((each for each in self.activities()
                          if (each["client"]["name"], each["kind"]) == (name, kind)), None)
         return wait_until(f"the {kind} of {name} is listed", find, PATIENCE_S, 0.2)
 
@@ -56,7 +69,8 @@ class Ended(unittest.TestCase):
         """A stall may take it off the list for a moment, and the command then does not find it."""
         wait_until(f"the {kind} of {name} is ended", lambda: cluster.run(
             ["admin", "activity", "end", self.listed(name, kind)["id"], "--placement",
-             self.c.placement_address])[0] == 0, PATIENCE_S, 0.2)
+             self.c.placement_address, "--timeout-ms", cluster.PATIENCE_MS])[0] == 0,
+            PATIENCE_S, 0.2)
 
     def driver(self, language: str, name: str) -> Any:
         return Driver(language, self.c.router_address, TIMEOUT_MS, name=name)
@@ -96,7 +110,7 @@ class Ended(unittest.TestCase):
 
     def test_a_transaction_that_waits_for_a_lock(self) -> None:
         def waits(driver: Any, name: str) -> None:
-            with self.driver("python", "holder") as holder:
+            with self.driver("go", "holder") as holder:
                 self.assertEqual(holder.ask(f"keep {name}"), "locked")
                 driver.send(f"keep {name}")
                 self.end(name, "transaction")
@@ -116,7 +130,8 @@ class Ended(unittest.TestCase):
                         stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL):
                     self.shell("get", name)  # takes about as long as the other command
                     outcome = driver.ask(value)
-                self.assertEqual(outcome, "ok" if self.shell("get", name) == value else "ended")
+                is_written = driver.expect(f"get {name}").startswith(f"{value} ")
+                self.assertEqual(outcome, "ok" if is_written else "ended")
         self.in_each_language(races)
 
     def test_an_idle_transaction(self) -> None:
@@ -138,7 +153,7 @@ class Ended(unittest.TestCase):
 
     def test_a_wait_in_line(self) -> None:
         def queues(driver: Any, name: str) -> None:
-            self.shell("put", name, "held")
+            driver.expect(f"put {name} held")
             driver.send(f"lock {name} {TIMEOUT_MS} counter")
             self.end(name, "lock")
             self.assertEqual(driver.read(), "ended")

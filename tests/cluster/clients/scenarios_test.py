@@ -21,6 +21,7 @@ from dropper import Dropper
 ADDITIONS = ["reserve {key} 999999 -", "reserve {key} 999999 {fresh}", "count {key} -",
              "count {key} {fresh}", "book {key} z/{fresh} -", "book {key} z/{fresh} {fresh}",
              "increment {key}", "hold {key} 600000"]
+PAUSE_S = 0.2  # between two rounds of them
 numbers = itertools.count()
 
 
@@ -38,34 +39,35 @@ class Scenarios(unittest.TestCase):
 
     def keep_books_through(self, fault, addresses, **options):
         """All clients add to one key in every way, and watch it, before, during and after."""
-        key, over = fresh(), threading.Event()
+        key, done, made = fresh(), [], threading.Event()
         writers, watchers = (self.drivers(addresses, **options) for _ in range(2))
         after = writers[0].expect(f"put {key} 0")
-        done = dict.fromkeys(writers, 0)
         for watcher in watchers:
             watcher.send(f"watch {key} {after}")
 
         def add(driver):
-            for addition in itertools.takewhile(lambda _: not over.is_set(),
-                                                itertools.cycle(ADDITIONS)):
+            for addition in ADDITIONS:
                 driver.expect(addition.format(key=key, fresh=fresh()))
-                done[driver] += 1
+                done.append(addition)
 
-        def await_a_round():
-            before = dict(done)
-            wait_until("all clients are served", lambda: load.done() or all(
-                done[driver] > before[driver] + len(ADDITIONS) for driver in writers), 60)
+        def add_until_the_fault_is_made(driver):
+            add(driver)
+            while not made.wait(PAUSE_S):
+                add(driver)
 
         with concurrent.futures.ThreadPoolExecutor(1) as pool, contextlib.ExitStack() as repair:
-            load = pool.submit(each, add, writers)
+            each(add, writers)
+            before = len(done)
+            load = pool.submit(each, add_until_the_fault_is_made, writers)
             try:
-                await_a_round()
+                wait_until("calls are under way",
+                           lambda: load.done() or len(done) > before + len(ADDITIONS), 60)
                 fault(repair)
-                await_a_round()
             finally:
-                over.set()
+                made.set()
                 load.result()
-            total = sum(done.values())
+            each(add, writers)
+            total = len(done)
             writers[0].expect(f"get {key}", f"ok {total}")
             writers[0].expect(f"put {key} end")
             for watcher in watchers:
@@ -73,10 +75,18 @@ class Scenarios(unittest.TestCase):
                                  [f"{key} {value}" for value in (*range(1, total + 1), "end")])
 
 
+class Replicated(Scenarios):
+    def test_a_killed_node(self):
+        c = self.enterContext(Cluster(split_keys="m", secure=False))
+        leader = c.nodes[c.leader_of("k")[1]]
+        nodes = sorted(c.nodes, key=lambda node: node is not leader)
+        self.keep_books_through(lambda _: leader.kill(), ",".join(map(address, nodes)))
+
+
 class Plain(Scenarios):
     @classmethod
     def setUpClass(cls):
-        cls.c = cls.enterClassContext(Cluster(split_keys="m", secure=False))
+        cls.c = cls.enterClassContext(Cluster(nodes=1, split_keys="m", secure=False))
         cls.router = cls.c.router_address
 
     def dropper(self):
@@ -242,15 +252,6 @@ class Plain(Scenarios):
             repair.callback(self.c.router.resume)
         self.keep_books_through(freeze, f"{self.router},{address(self.c.nodes[0])}")
 
-    def test_a_killed_node(self):
-        leader = self.c.nodes[self.c.leader_of("k")[1]]
-
-        def kill(repair):
-            leader.kill()
-            repair.callback(leader.start)
-        nodes = sorted(self.c.nodes, key=lambda node: node is not leader)
-        self.keep_books_through(kill, ",".join(map(address, nodes)))
-
     def test_a_split_and_a_fail_over_in_a_scan(self):
         keys = [f"scan/{number:04}" for number in range(2500)]
         subprocess.run([cluster.BIN, "import", "--router", self.router], check=True, text=True,
@@ -271,9 +272,10 @@ class Plain(Scenarios):
             key, seats = fresh(), fresh()
             lease = driver.expect("lease 3000")
             driver.expect(f"put {key} 1 {lease}")
-            kept, released, lapsed = (driver.expect(f"hold {seats} 3000") for _ in range(3))
+            kept = driver.expect(f"hold {seats} 3000")
             driver.expect(f"confirm {kept}")
-            driver.expect(f"release {released}")
+            driver.expect("release " + driver.expect(f"hold {seats} 3000"))
+            lapsed = driver.expect(f"hold {seats} 3000")
             wait_until("both have ended", lambda: driver.ask(f"get {key}") == "ok"
                        and driver.ask(f"get {seats}").startswith("ok 1 "), poll_s=0.2)
             driver.expect(f"confirm {lapsed}", "refused ended")
@@ -303,6 +305,14 @@ class WithLogin(Scenarios):
         cls.only_ca = pathlib.Path(cls.c.path("only-ca"))
         cls.only_ca.mkdir(0o700)
         (cls.only_ca / "ca.crt").write_bytes(pathlib.Path(cls.c.path("ca/ca.crt")).read_bytes())
+
+    def drivers(self, addresses, **options):
+        """They log in one by one: passwords are checked one at a time, and C waits only 10 s."""
+        drivers = []
+        for language in DRIVERS:
+            drivers.append(self.enterContext(Driver(language, addresses, **options)))
+            drivers[-1].expect("get k")
+        return drivers
 
     def set_password(self, user, password):
         """It revokes the user's tokens, even if the password stays the same."""

@@ -80,13 +80,19 @@ class Switches(unittest.TestCase):
                 "--user", "ada", "--password-file", self.password])[0] == 0, PATIENCE_S, 0.2)
         return standby
 
+    @contextlib.contextmanager
+    def brief_clients(self, site, standby=None):
+        with contextlib.ExitStack() as stack:
+            yield [self.client(language, site, standby, stack.enter_context)
+                   for language in DRIVERS]
+
     def clients(self, site, standby=None):
         """One in each language, logged in by password."""
         return [self.client(language, site, standby) for language in DRIVERS]
 
-    def client(self, language, site, standby):
+    def client(self, language, site, standby, enter=None):
         """It has logged in on return: passwords are checked one at a time, and C waits 10 s."""
-        client = self.enterContext(Driver(
+        client = (enter or self.enterContext)(Driver(
             language, site.router_address, TIMEOUT_MS, (self.east.certs("ada"), "ada", PASSWORD),
             standby.router_address if standby else ""))
         client.expect("get a")
@@ -103,7 +109,7 @@ class Switches(unittest.TestCase):
             sums[counter] += 1
 
         def keep_adding(counter):
-            while not done.wait(0.05):
+            while not done.wait(0.15):
                 add(counter)
             add(counter)
 
@@ -123,8 +129,8 @@ class Switches(unittest.TestCase):
         rows = stored_rows(standby.servers)
         self.assertEqual({counter: int(rows[counter.encode()][0]) for counter in sums}, sums)
 
-    def check_refusals(self, standby):
-        for client in self.clients(standby):
+    def check_refusals(self, clients):
+        for client in clients:
             for command in ("put a 1", "count a -", "increment a", "lease 5000", "hold a 5000",
                             "watch a 0"):
                 client.expect(command, "standby")
@@ -152,7 +158,8 @@ class Switches(unittest.TestCase):
     def test_there_and_back_and_no_further(self):
         east, west = self.east, self.west
         standby = self.follow(east, west)
-        self.check_refusals(west)
+        with self.brief_clients(west) as clients:
+            self.check_refusals(clients)
         adders = {f"{command.split()[0]}-{client.language}": (client, command)
                   for command in ADDITIONS for client in self.clients(east, west)}
         sums = dict.fromkeys(adders, 0)
@@ -175,7 +182,8 @@ class Switches(unittest.TestCase):
             client.expect(f"put leased 1 {lease}")
         idlers[0].expect("open_account late")  # in C
         self.assertIn(b"@ledger:drivers/d:late", stored_rows(west))
-        self.check_writes_reach(west, self.clients(east, west), "late")
+        with self.brief_clients(east, west) as clients:
+            self.check_writes_reach(west, clients, "late")
         self.check_locks_last_until_stolen(leaders, idlers[0])
 
         east.empty()
@@ -194,7 +202,8 @@ class Switches(unittest.TestCase):
 
 class Doubt(unittest.TestCase):
     def test_an_unproven_cluster_is_used_only_if_the_other_was_never_promoted(self):
-        own, other = (self.enterContext(Cluster(nodes=1, secure=False)) for _ in range(2))
+        own, other = (self.enterContext(Cluster(nodes=1, ranges=1, secure=False))
+                      for _ in range(2))
         other.router.kill()
         clients = [self.enterContext(Driver(language, own.router_address, 2000,
                                             standby=other.router_address)) for language in DRIVERS]
