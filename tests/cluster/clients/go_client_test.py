@@ -3,9 +3,9 @@
 
 # Takes about 60 s.
 
+import json
 import os
 import pathlib
-import shutil
 import subprocess
 import sys
 import tempfile
@@ -30,7 +30,9 @@ class GoClient(unittest.TestCase):
         self.directory = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
 
     def test_its_tests_and_examples_pass_without_a_race(self):
-        subprocess.run([GO, "test", "-race", "-count=1", MODULE, f"{MODULE}/tuple"], check=True,
+        """./dev lint runs vet. The parallel tests only wait, so all may run at once."""
+        subprocess.run([GO, "test", "-race", "-count=1", "-vet=off", "-parallel=16", MODULE,
+                        f"{MODULE}/tuple"], check=True,
                        env={**os.environ, "FLOTILLA_BIN": cluster.BIN})
 
     def test_the_generated_code_is_up_to_date(self):
@@ -50,27 +52,26 @@ class GoClient(unittest.TestCase):
                             f"{name} is out of date; run ./dev clients --generate")
 
     def test_the_manuals_program_builds_outside_the_checkout_in_module_mode(self):
-        """Debian's sources stand in for downloads, without the modules that their tests use."""
-        shutil.copytree(ROOT / "clients/go", self.directory / "client")
+        """Debian's sources stand in for downloads, without the modules that their tests use.
+        They stay where they are, because Go's cache goes by a package's path."""
         lines = ["module outside", "go 1.19", f"require {MODULE} v0.0.0",
-                 f"replace {MODULE} => ../client"]
+                 f'replace {MODULE} => "{ROOT}/clients/go"']
+        replaced = {}
         for number, name in enumerate(name for name in DEPENDENCIES if (DEBIAN / name).exists()):
-            copy = self.directory / f"dependency{number}"
-            copy.mkdir()
-            language = "1.19"
-            for entry in (DEBIAN / name).iterdir():
-                if entry.name == "go.mod":
-                    language = entry.read_text().partition("\ngo ")[2].partition("\n")[0] or "1.19"
-                else:
-                    (copy / entry.name).symlink_to(entry)
-            (copy / "go.mod").write_text(f"module {name}\ngo {language}\n")
-            lines.append(f"replace {name} => ../{copy.name}")
+            original, bare = DEBIAN / name / "go.mod", self.directory / f"{number}.mod"
+            text = original.read_text() if original.exists() else ""
+            language = text.partition("\ngo ")[2].partition("\n")[0] or "1.19"
+            bare.write_text(f"module {name}\ngo {language}\n")
+            replaced[str(original)] = str(bare)
+            lines.append(f"replace {name} => {DEBIAN / name}")
+        (self.directory / "overlay.json").write_text(json.dumps({"Replace": replaced}))
         outside = self.directory / "outside"
         outside.mkdir()
         page = (ROOT / "docs/clients.md").read_text()
         (outside / "main.go").write_text(page.split("```go\n")[1].split("```")[0])
         (outside / "go.mod").write_text("\n".join(lines) + "\n")
-        subprocess.run(["go", "build", "-mod=mod"], cwd=outside, check=True, env={
+        build = ["go", "build", "-mod=mod", "-overlay=../overlay.json", "-ldflags=-s -w"]
+        subprocess.run(build, cwd=outside, check=True, env={
             **os.environ, "GO111MODULE": "on", "GOPROXY": "off", "GOFLAGS": "", "GOWORK": "off"})
         with TemporaryCluster(program=cluster.BIN, timeout=120) as servers:
             printed = subprocess.check_output([outside / "outside"], text=True,

@@ -16,5 +16,6 @@ def go_program(folder: str) -> pathlib.Path:
     program.parent.mkdir(parents=True, exist_ok=True)
     with open(program.parent / "lock", "w") as lock:  # tests run side by side
         fcntl.flock(lock, fcntl.LOCK_EX)
-        subprocess.run([GO, "build", "-o", program, "."], cwd=ROOT / folder, check=True)
+        subprocess.run([GO, "build", "-ldflags=-w", "-o", program, "."], cwd=ROOT / folder,
+                       check=True)
     return program
