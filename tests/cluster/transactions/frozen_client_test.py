@@ -5,34 +5,35 @@ One that only thinks keeps them, and status says who waits."""
 # Takes about 15 s.
 
 import os
+import pathlib
 import signal
 import subprocess
 import sys
-import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 import cluster
 from cluster import Cluster, wait_until
+from proxy import local_ports_of
 
-# The promise is 5 s. The rest is for a busy machine; the connection itself lasts for 22 s.
-FREED_S = 8
+ESTABLISHED = "01"
 
-# Locks the key, and queues for it in further transactions. Commits at a line of input.
+# Locks the key, and queues for it and for "kept" in further transactions. Commits at a line of
+# input.
 HOLDER = """
 import sys, threading
 import flotilla
 address, key, waiters = sys.argv[1], sys.argv[2], int(sys.argv[3])
 db = flotilla.Client(address)
-def queue():
+def queue(key):
     db.transact(lambda txn: txn.get(key, for_update=True), timeout=120)
 def add(txn):
     global attempts
     attempts += 1
     row = txn.get(key, for_update=True)
     if attempts == 1:
-        for _ in range(waiters):
-            threading.Thread(target=queue, daemon=True).start()
+        for wanted in [key, "kept"] * waiters:
+            threading.Thread(target=queue, args=[wanted], daemon=True).start()
         print("locked", flush=True)
         sys.stdin.readline()
     txn.put(key, (row.value if row else b"") + b"h")
@@ -41,6 +42,13 @@ db.transact(add, timeout=120)
 print(attempts, db.get(key).value.decode(), flush=True)
 sys.stdin.readline()
 """
+
+
+def is_connected(process):
+    ports = local_ports_of(process.pid)
+    rows = (line.split() for table in pathlib.Path("/proc/net").glob("tcp*")
+            for line in table.read_text().splitlines()[1:])
+    return any(int(row[1].split(":")[1], 16) in ports and row[3] == ESTABLISHED for row in rows)
 
 
 class FrozenClient(unittest.TestCase):
@@ -70,6 +78,10 @@ class FrozenClient(unittest.TestCase):
                  self.kv.TransactRequest(commit=self.kv.Commit())]
         return list(self.store.Transact(iter(steps), timeout=60))[-1].outcome.state
 
+    def await_waits(self, *keys):
+        wait_until(f"the waits are for {keys}", lambda: sorted(keys) == sorted(
+            wait["key"] for wait in self.cluster.admin("contention")["waits"]), poll_s=0.2)
+
     def commit(self, holder):
         print(file=holder.stdin, flush=True)
         return holder.stdout.readline().split()
@@ -78,14 +90,13 @@ class FrozenClient(unittest.TestCase):
         thinking = self.holder("kept")
         waiter = self.pool.submit(self.lock, b"kept")
         frozen, alone = self.holder("hot", waiters=4), self.holder("unwanted")
-        wait_until("its other transactions wait", lambda: 4 == sum(
-            wait["key"] == "hot" for wait in self.cluster.admin("contention")["waits"]), poll_s=0.2)
+        self.await_waits("kept", *["hot", "kept"] * 4)
         for process in (frozen, alone):
             process.send_signal(signal.SIGSTOP)
-        began = time.monotonic()
         self.assertEqual(self.lock(b"hot"), self.kv.Outcome.COMMITTED)
-        print(f"freed after {time.monotonic() - began:.1f} s")
-        self.assertLess(time.monotonic() - began, FREED_S)
+        self.await_waits("kept")
+        # rpc/kv/txn_service.c asserts that its timers add up to the five seconds that are promised.
+        self.assertTrue(is_connected(frozen), "only the end of its connection has freed the lock")
         self.put(b"hot")
 
         status = self.cluster.wait_status("status names the lock", lambda s: s["notes"])
