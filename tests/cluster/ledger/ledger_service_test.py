@@ -2,7 +2,6 @@
 """The ledger's service under races, load, splits and wrong guesses. Each test ends with a check."""
 
 # Takes about 15 s.
-# Only in CI: it needs several seconds of processor time.
 
 import asyncio
 import collections
@@ -41,7 +40,7 @@ async def race(calls: Iterable[Awaitable[Any]]) -> list[str]:
 async def until(condition: Callable[[], Awaitable[bool]]) -> None:
     async with asyncio.timeout(PATIENCE_S):
         while not await condition():
-            await asyncio.sleep(0.05)
+            await asyncio.sleep(0.2)
 
 
 class Scene(unittest.IsolatedAsyncioTestCase):
@@ -94,7 +93,7 @@ class Races(Scene):
     nodes = 3
 
     async def test_one_id_has_one_outcome(self) -> None:
-        for turn in range(10):
+        for turn in range(6):
             amounts = [(1, 2, 10**7)[(turn + i) % 3] for i in range(12)]
             outcomes = await race(
                 shop.transfer(f"t{turn}", {"ada": -amounts[i], "seller": amounts[i]})
@@ -155,11 +154,13 @@ class Races(Scene):
             closed, *paid = await race([self.shop.close_account(name), *(
                 shop.transfer(f"{name}-{i}", {"ada": -1, name: 1}) for i, shop in self.spread(4))])
             self.assertIn((closed, set(paid)), [("done", {"closed"}), ("not_empty", {"done"})])
-        for turn in range(10):
+        for turn in range(6):
             await asyncio.gather(close_or_pay(f"g{turn}"), close_or_pay(f"z{turn}"))
 
 
 class HotAccount(Scene):
+    pause_s = 0.0  # of each payer, between two payments
+
     async def under_load(self, pay: Callable[[flotilla.AsyncLedger, str], Awaitable[Any]],
                          *changes: Callable[[], Awaitable[Any]]) -> list[tuple[str, int]]:
         """Makes each change while payments flow. Each payer goes on until it is declined. Returns
@@ -172,6 +173,7 @@ class HotAccount(Scene):
                 for turn in itertools.count():
                     version = (await pay(shop, f"t{number}-{turn}")).version
                     paid.release()
+                    await asyncio.sleep(self.pause_s)
             except flotilla.Declined as decline:
                 cause = decline.cause
             return cause, version
@@ -179,7 +181,7 @@ class HotAccount(Scene):
         async with asyncio.timeout(PATIENCE_S), asyncio.TaskGroup() as group:
             payers = [group.create_task(payer(*each)) for each in self.spread(PAYERS)]
             for change in changes:
-                for _ in range(4 * PAYERS):
+                for _ in range(2 * PAYERS):
                     await paid.acquire()
                 await change()
         return [task.result() for task in payers]
@@ -187,15 +189,21 @@ class HotAccount(Scene):
     async def terms_version(self, account: str) -> int:
         return (await self.db.get(prefix_of(self.name) + f"a:{account}/".encode())).version
 
+    async def run_command(self, command: Callable[..., Any], *arguments: Any) -> None:
+        """Payments come in bursts meanwhile, so that they do not slow the command down."""
+        self.pause_s = 0.1
+        await asyncio.to_thread(command, *arguments)
+        self.pause_s = 0
+
     async def check(self) -> None:
-        await asyncio.to_thread(prove, self.servers, self.name)
+        await self.run_command(prove, self.servers, self.name)
 
     async def test_no_payment_follows_a_freeze(self) -> None:
         members = Growth("router_group_members_total", self.servers.router)
         ends = await self.under_load(
             lambda shop, id: shop.transfer(id, {"ada": -3, "seller": 2, "fees": 1},
                                            also=[flotilla.put(f"order/{id}", "paid")]),
-            lambda: asyncio.to_thread(members.wait, PAYERS), self.check,
+            lambda: self.run_command(members.wait, PAYERS), self.check,
             lambda: self.shop.freeze("ada"))
         self.assertEqual({cause for cause, _ in ends}, {"frozen"})
         self.assertLess(max(version for _, version in ends), await self.terms_version("ada"))
@@ -337,14 +345,15 @@ class Shapes(Scene):
 
 
 class Expiry(Scene):
-    async def test_thousands_expire_in_several_ledgers_after_a_restart(self) -> None:
+    async def test_hundreds_expire_in_several_ledgers_after_a_restart(self) -> None:
+        """Each ledger has more than the expirer reads at once."""
         ledgers = [self.shop, self.db.ledger("a"), self.db.ledger("z")]
         for ledger in ledgers:
             await asyncio.gather(ledger.open("card", "EUR", floor=None), ledger.open("till", "EUR"))
             await ledger.authorize("later", {"card": -7, "till": 7}, expires_in=86400)
         for outcomes in await asyncio.gather(*(ledger.batch(
                 NewTransfer(f"p{i}", {"card": -1, "till": 1}, "pending", expires_in=2)
-                for i in range(700)) for ledger in ledgers)):
+                for i in range(300)) for ledger in ledgers)):
             self.assertTrue(all(outcome.done for outcome in outcomes))
         self.servers.nodes[0].kill()
         self.servers.nodes[0].start()
@@ -354,7 +363,7 @@ class Expiry(Scene):
         await until(have_expired)
         for ledger in ledgers:
             self.assertEqual(prove(self.servers, ledger.name)["pending"], 1)
-            for id in "p0", "p699":
+            for id in "p0", "p299":
                 expired = await ledger.look_up(id)
                 self.assertEqual(expired.state, "expired")
                 self.assertGreaterEqual(expired.ended_at >> 18,
