@@ -14,23 +14,18 @@ import unittest
 import standbys
 from backups import PATIENCE_S, Backup, stored_rows
 from cluster import Cluster, run, wait_until
-from sites import Sites
+from sites import Operator, Sites
 
 
-class Pair(Sites):
+class Pair(Operator):
     def status(self, servers):
         return servers.admin("status", *self.access(servers))
 
     def findings(self, servers):
         return " ".join(finding["what"] for finding in self.status(servers)["findings"])
 
-    def refusal(self, servers):
-        code, _, err = self.call(servers, "put", "stray", "1", "--timeout-ms", "1000")
-        self.assertNotEqual(code, 0)
-        return err
 
-
-class StoppedStandby(Pair):
+class StoppedStandby(Sites):
     def test_a_switch_needs_a_follower(self):
         self.follower.kill()
         self.assertIn("no standby has reached",
@@ -57,7 +52,7 @@ class StoppedStandby(Pair):
         self.catch_up()
 
 
-class ReplacedPrimary(Pair):
+class ReplacedPrimary(Pair, Sites):
     secure = True
 
     def standby_command(self, command, servers, *options):
@@ -71,7 +66,7 @@ class ReplacedPrimary(Pair):
         self.successor = self.second.status()["cluster_id"]
 
     def check_closed(self):
-        self.assertIn(self.successor, self.refusal(self.primary))
+        self.check_refuses(self.primary, self.successor)
         self.assertIn(f"replaced by cluster {self.successor}", self.findings(self.primary))
 
     def test_an_agent_that_may_only_back_up_closes_it(self):
@@ -90,7 +85,7 @@ class ReplacedPrimary(Pair):
         for server in (self.primary.placement, self.primary.nodes[0]):
             server.kill()
             server.start()
-        wait_until("it still refuses", lambda: self.successor in self.refusal(self.primary))
+        self.check_refuses(self.primary, self.successor)
 
     def test_a_switch_closes_it_and_its_advice_works(self):
         self.lose_a_write()
@@ -151,40 +146,48 @@ class ReplacedPrimary(Pair):
 
 
 class WayBack(Pair):
+    def empty_cluster(self, *placement_options):
+        return self.enterContext(
+            Cluster(nodes=1, split_keys="e", secure=False, placement_options=placement_options))
+
     def test_a_follower_closes_its_cluster_before_there_is_a_copy(self):
-        third = self.enterContext(Cluster(nodes=1, secure=False))
+        self.start_primary()
+        third = self.empty_cluster()
         later = Backup(third.path("later"))
         os.mkdir(later.url)
         standby = standbys.Standby(third, later)
         follower = self.start(standby.follower())
         wait_until("it waits", lambda: "whole copy" in follower.log(), PATIENCE_S)
-        self.assertIn("standby follow", self.refusal(third))
+        self.check_refuses(third, "standby follow")
         self.assertIn("awaits its first copy", self.findings(third))
         follower.kill()
         self.start(later.agent(self.primary, "--continuous", "--interval", "100ms"))
-        standby.wait_moment(follower.launch(), self.catch_up())
+        standby.wait_moment(follower.launch(), self.mark())
         self.assertEqual(stored_rows(third), stored_rows(self.primary))
 
     def test_a_cluster_can_be_born_closed(self):
-        third = self.enterContext(Cluster(nodes=1, secure=False, placement_options=["--standby"]))
-        self.assertIn("standby follow", self.refusal(third))
+        self.start_primary()
+        third = self.empty_cluster("--standby")
+        self.check_refuses(third, "standby follow")
         standby = standbys.Standby(third, self.backup)
-        standby.wait_moment(self.start(standby.follower()), self.catch_up())
+        standby.wait_moment(self.start(standby.follower()), self.mark())
         standby.promote()
         third.placement.kill()
         third.placement.start()
         self.transfer(third, "T-1")
 
     def test_a_cluster_that_was_closed_by_mistake_can_be_opened(self):
-        third = self.enterContext(Cluster(nodes=1, secure=False, placement_options=["--standby"]))
+        third = self.empty_cluster("--standby")
         (advice,) = re.findall(r"`flotilla (standby switch.*?)`", str(self.status(third)))
         self.assertEqual(run([*advice.split(), "--placement", third.placement_address])[0], 0)
         self.must(third, "put", "a", "1")
 
     def test_a_follower_leaves_a_primary_open(self):
+        self.start_primary()
+        self.backup.wait_restorable(self.agent)
         self.assertIn("not empty", self.refused("follow", self.primary, "--from", self.backup.url))
         self.transfer(self.primary, "T-1")
-        empty = self.enterContext(Cluster(nodes=1, secure=False))
+        empty = self.empty_cluster()
         own = Backup(empty.path("own"))
         self.assertEqual(own.agent(empty).launch().wait(PATIENCE_S), 0)
         self.assertIn("own backup", self.refused("follow", empty, "--from", own.url))

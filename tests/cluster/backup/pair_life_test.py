@@ -13,10 +13,10 @@ import standbys
 from backups import PATIENCE_S, Backup, stored_rows
 from cluster import Cluster, Process, run, wait_until
 from http_port import scrape
-from sites import Sites
+from sites import Operator, Sites
 
 
-class LostPlacement(Sites):
+class LostPlacement(Operator):
     def back_up(self, servers):
         path = servers.path("placement.backup")
         self.assertEqual(run(["placement", "--backup", path, "--placement",
@@ -34,6 +34,8 @@ class LostPlacement(Sites):
         if restarts_node:
             servers.nodes[0].start()
 
+
+class LostAfterASwitch(LostPlacement, Sites):
     def test_both_sites_keep_their_roles_across_a_switch(self):
         of_primary, of_standby = self.back_up(self.primary), self.back_up(self.second)
         standbys.switch(self.primary, self.backup)
@@ -42,11 +44,12 @@ class LostPlacement(Sites):
         self.lose(self.second, of_standby)
         self.transfer(self.second, "T-1")
         self.assertEqual(self.primary.status()["role"], "demoted")
-        code, _, err = self.call(self.primary, "put", "stray", "1", "--timeout-ms", "1000")
-        self.assertTrue(code != 0 and "switched over" in err, err)
+        self.check_refuses(self.primary, "switched over")
 
+
+class OldBackups(LostPlacement):
     def test_a_second_restore_does_not_turn_time_back(self):
-        servers = self.enterContext(Cluster(nodes=1, secure=False))
+        servers = self.enterContext(Cluster(nodes=1, split_keys="m", secure=False))
         backup = self.back_up(servers)
         self.lose(servers, backup, margin_ms=3600000)
         self.must(servers, "put", "a", "1")
@@ -57,8 +60,8 @@ class LostPlacement(Sites):
         self.assertEqual(set(stored_rows(servers)), {b"a", b"b"})
 
     def test_the_pair_goes_on_with_backups_from_before_it_began(self):
-        primary = self.enterContext(Cluster(nodes=1, secure=False))
-        second = self.enterContext(Cluster(nodes=1, secure=False))
+        primary = self.enterContext(Cluster(nodes=1, split_keys="m", secure=False))
+        second = self.enterContext(Cluster(nodes=1, split_keys="m", secure=False))
         of_primary, of_standby = self.back_up(primary), self.back_up(second)
         backup = Backup(primary.path("copy"))
         standby = standbys.Standby(second, backup)
@@ -113,7 +116,7 @@ class Feeds(Sites):
         self.assertIn(self.second.status()["cluster_id"], running.tail())
         self.must(self.second, "put", "pay/2", "1")
 
-        third = self.enterContext(Cluster(nodes=1, secure=False))
+        third = self.enterContext(Cluster(nodes=1, split_keys="m", secure=False))
         backup = Backup(third.path("copy"))
         agent = self.start(backup.agent(self.second, "--continuous", "--interval", "100ms"))
         backup.wait_restorable(agent)
@@ -136,10 +139,6 @@ class Feeds(Sites):
 
 
 class Stalls(Sites):
-    def test_a_refusal_differs_from_a_wrong_argument(self):
-        code, out, _ = self.call(self.second, "put", "a", "1", "--json")
-        self.assertEqual((code, json.loads(out)["standby"]), (2, True))
-
     def await_stall(self, words):
         def found():
             return words in (self.standby.state().get("stalled") or "")

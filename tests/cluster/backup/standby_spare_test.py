@@ -50,10 +50,14 @@ class Spares(unittest.TestCase):
         self.assertEqual(code, 0, out + err)
         return int(json.loads(out)["version"])
 
+    def await_takeover(self, timeout_s):
+        wait_until("the spare takes over", lambda: "following" in self.spare.log(), timeout_s, 0.2)
+
     def gives_way_behind(self, proxy):
         proxy.cut(self.first.child.pid, silent=True)
-        self.standby.wait_moment(self.spare, self.write(), TAKEOVER_S)
-        self.assertIn("following", self.spare.log())
+        version = self.write()
+        self.await_takeover(TAKEOVER_S)
+        self.standby.wait_moment(self.spare, version, TAKEOVER_S)
         proxy.heal()
         wait_until("the first waits", lambda: "another follower" in self.first.log(), PATIENCE_S)
 
@@ -66,8 +70,9 @@ class Spares(unittest.TestCase):
     def test_slow_followers_stop_taking_an_increment_from_each_other(self):
         """Each download of a piece outlasts a first takeover."""
         self.s3.delays_s["/piece"] = 14
-        self.standby.wait_moment(self.first, self.write())
-        self.assertIn("following", self.spare.log())
+        version = self.write()
+        self.await_takeover(PATIENCE_S)
+        self.standby.wait_moment(self.first, version)
 
 
 if __name__ == "__main__":

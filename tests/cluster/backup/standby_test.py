@@ -28,7 +28,7 @@ class Following(Sites):
 
         def pay():
             for number in itertools.count():
-                if done.is_set():
+                if done.wait(0.15):
                     return
                 self.transfer(self.primary, f"T-{number}")
         payer = threading.Thread(target=pay)
@@ -49,7 +49,7 @@ class Following(Sites):
             victim.kill()
             victim.launch()
             seen[:] = seen[-1:]
-            wait_until("the standby moves on", has_moved_on, PATIENCE_S)
+            wait_until("the standby moves on", has_moved_on, PATIENCE_S, 0.05)
         done.set()
         payer.join()
         self.must(self.primary, "delete", "j")
@@ -62,9 +62,9 @@ class Refusals(Sites):
     def test_the_lag_grows_without_an_agent(self):
         def lag_s():
             return scrape(self.second.placement)["flotilla_cluster_standby_lag_seconds"]
-        wait_until("the lag is small", lambda: lag_s() < 1, PATIENCE_S)
+        wait_until("the lag is small", lambda: lag_s() < 1, PATIENCE_S, 0.1)
         self.agent.kill()
-        wait_until("the lag has grown", lambda: lag_s() > 1.5, PATIENCE_S)
+        wait_until("the lag has grown", lambda: lag_s() > 1.5, PATIENCE_S, 0.1)
 
     def test_a_second_follower_waits_until_the_first_is_silent(self):
         spare = self.start(self.standby.follower(name="spare"))
@@ -134,6 +134,8 @@ class Refusals(Sites):
             with self.assertRaises(grpc.RpcError) as caught:
                 call(request, PATIENCE_S)
             self.assertIn(("flotilla-reason", "STANDBY"), caught.exception.trailing_metadata())
+        code, out, _ = self.call(self.second, "put", "a", "1", "--json")
+        self.assertEqual((code, json.loads(out)["standby"]), (2, True))
         self.assertIn("is a standby", self.call(self.second, "watch", "a")[2])
         other = Backup(self.second.path("other")).agent(self.second).launch()
         self.assertEqual(other.wait(PATIENCE_S), 1)
