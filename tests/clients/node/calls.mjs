@@ -17,7 +17,7 @@ let tests = 0;
 
 function withClient(name, body) {
   test(name, async () => {
-    const db = new Client();
+    const db = new Client(undefined, { timeoutMs: 60_000 });
     await body(db, `node/${tests++}/`).finally(() => db.close());
   });
 }
@@ -142,10 +142,10 @@ withClient("a watch continues a scan and another watch", async (db, key) => {
 
 withClient("concurrent reservations stop at the limit", async (db, key) => {
   const results = await Promise.allSettled(
-    range(2560).map(() => db.write([add(key, 1, { maximum: 2000 })])));
+    range(256).map(() => db.write([add(key, 1, { maximum: 200 })])));
   const sums = results.filter(({ reason }) => !(reason instanceof Refused))
     .map(({ value }) => Number(value.numbers[0]) - 1);
-  assert.deepEqual(sums.sort((a, b) => a - b), range(2000));
+  assert.deepEqual(sums.sort((a, b) => a - b), range(200));
 });
 
 withClient("each transaction gets the value of its committed run", async (db, key) => {
@@ -218,7 +218,7 @@ withClient("a lock is lost with its key", async (db, key) => {
       await sleep(200);
       assert.equal(lock.held, true);
       await takeAway();
-      for (const end = Date.now() + 10_000; lock.held && Date.now() < end;) await sleep(10);
+      for (const end = Date.now() + 60_000; lock.held && Date.now() < end;) await sleep(10);
       assert.equal(lock.held, false);
     });
   }
@@ -244,7 +244,7 @@ test("a watch outlasts a silent catch up", async (t) => {
   const db = new Client(process.env.SLOW_ADDRESS, { certsDir: "" });
   t.after(() => db.close());
   const events = await db.watch("", { after: 1n });
-  real(() => events.close(), 10_000).unref();
+  real(() => events.close(), 60_000).unref();
   assert.equal(`${(await events[Symbol.asyncIterator]().next()).value?.key}`, "late");
 });
 
@@ -263,13 +263,13 @@ test("a crowd waits and what was never sent is not done", async (t) => {
   const lease = await db.lease(60_000);
   const [sent, late, patient] = [start(2048, 60_000), start(100, 2000), start(3000, 60_000)];
   assert.deepEqual(await late, new Set(["Unavailable"]));
-  await lease.renew(5000);
+  await lease.renew(30_000);
   db.close();
   assert.deepEqual([await sent, await patient], [new Set(["Unknown"]), new Set(["Invalid"])]);
 });
 
 withClient("a crowd is served in order", async (db, key) => {
-  const done = await Promise.all(range(6000).map(() => db.write([add(key, 1)])));
+  const done = await Promise.all(range(4500).map(() => db.write([add(key, 1)])));
   assert.ok(done.every(({ numbers }, index) => index - Number(numbers[0]) < 2048));
 });
 

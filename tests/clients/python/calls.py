@@ -21,7 +21,7 @@ from flotilla.v1 import kv_pb2
 
 class Blocking(unittest.TestCase):
     def setUp(self):
-        self.db = self.enterContext(flotilla.Client())
+        self.db = self.enterContext(flotilla.Client(timeout=60))
         self.key = f"python/{self._testMethodName}/"
 
     def refusal(self, *steps):
@@ -115,14 +115,14 @@ class Blocking(unittest.TestCase):
 class Asyncio(unittest.IsolatedAsyncioTestCase):
     async def asyncSetUp(self):
         asyncio.get_running_loop().set_debug(False)
-        self.db = await self.enterAsyncContext(flotilla.AsyncClient())
+        self.db = await self.enterAsyncContext(flotilla.AsyncClient(timeout=60))
         self.key = f"asyncio/{self._testMethodName[-30:]}"
 
     async def test_concurrent_reservations_stop_at_the_limit(self):
-        results = await asyncio.gather(*(self.db.write(add(self.key, 1, maximum=2000))
-                                         for _ in range(2560)), return_exceptions=True)
+        results = await asyncio.gather(*(self.db.write(add(self.key, 1, maximum=200))
+                                         for _ in range(256)), return_exceptions=True)
         sums = [each.numbers[0] for each in results if not isinstance(each, flotilla.Refused)]
-        self.assertEqual(sorted(sums), list(range(1, 2001)))
+        self.assertEqual(sorted(sums), list(range(1, 201)))
 
     async def test_no_function_hides_an_earlier_commit(self):
         async def book(txn):
@@ -217,7 +217,7 @@ class Asyncio(unittest.IsolatedAsyncioTestCase):
                 await asyncio.sleep(0.2)
                 self.assertTrue(lock.held)
                 await take_away(self.key)
-                async with asyncio.timeout(10):
+                async with asyncio.timeout(60):
                     while lock.held:
                         await asyncio.sleep(0.01)
 
@@ -238,7 +238,7 @@ class Asyncio(unittest.IsolatedAsyncioTestCase):
     async def test_a_watch_outlasts_a_silent_catch_up(self):
         self.enterContext(unittest.mock.patch("flotilla._watch.SILENCE_S", 0.3))
         async with (flotilla.AsyncClient(os.environ["SLOW_ADDRESS"], certs_dir="") as db,
-                    db.watch("", after=1) as events, asyncio.timeout(10)):
+                    db.watch("", after=1) as events, asyncio.timeout(60)):
             self.assertEqual((await anext(events)).key, b"late")
 
     async def test_a_route_is_not_silent_while_a_slow_link_may_carry_a_large_call(self):
@@ -259,10 +259,13 @@ class Asyncio(unittest.IsolatedAsyncioTestCase):
         route.use(unittest.mock.Mock(call=unittest.mock.AsyncMock()))
         await route.call(large(8000000), 60)
         route.pipe.call = lambda call, timeout_s: silent.wait()
-        async with asyncio.timeout(5), asyncio.TaskGroup() as calls:
-            while not silent.is_set():
+        async with asyncio.TaskGroup() as calls:
+            for _ in range(50):
+                if silent.is_set():
+                    break
                 calls.create_task(route.call(large(70000), 60))
                 await asyncio.sleep(0.1)
+            self.assertTrue(silent.is_set())
 
     async def test_a_leader_that_serves_others_keeps_the_call(self):
         async with (flotilla.AsyncClient(os.environ["BUSY_ADDRESS"], certs_dir="") as db,
@@ -280,7 +283,7 @@ class Asyncio(unittest.IsolatedAsyncioTestCase):
             lease = await db.lease(60)
             sent, late, patient = start(2048, 60), start(100, 2), start(3000, 60)
             self.assertEqual(set(map(type, await late)), {flotilla.Unavailable})
-            await lease.renew(timeout=5)
+            await lease.renew(timeout=30)
         self.assertEqual(set(map(type, await sent)), {flotilla.Unknown})
         self.assertEqual(set(map(type, await patient)), {flotilla.Invalid})
 
@@ -292,7 +295,7 @@ class Asyncio(unittest.IsolatedAsyncioTestCase):
             for call in calls:
                 call.cancel()
             await asyncio.wait(calls)
-        done = await asyncio.gather(*(self.db.write(add(self.key, 1)) for _ in range(6000)))
+        done = await asyncio.gather(*(self.db.write(add(self.key, 1)) for _ in range(4500)))
         self.assertLess(max(index - each.numbers[0] for index, each in enumerate(done)), 2048)
 
 

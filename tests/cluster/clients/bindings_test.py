@@ -5,6 +5,7 @@
 
 import concurrent.futures
 import contextlib
+import itertools
 import pathlib
 import re
 import subprocess
@@ -16,6 +17,7 @@ import cluster
 
 ROOT = pathlib.Path(cluster.ROOT)
 PYTHON = [sys.executable, "-B"]
+TYPESCRIPT_PAGES = {"manual": "docs/clients.md", "guide": "clients/node/README.md"}
 
 
 def blocks(page, language):
@@ -59,9 +61,15 @@ def slow_server(directory):
 def busy_leader(directory):
     """Yields the address of a stand-in for a node. It answers every put with version 1, and with a
     hint to a second one. That one answers with version 2. It lets a put of "busy" wait for three
-    times a client's patience, and says meanwhile that it serves others."""
+    times a client's patience, and says meanwhile that it serves others. If a stall makes it silent,
+    a client is right to ask the first one too, which then leaves the answer to the second."""
     kv, services = cluster.generated_client(directory, "kv")
     import grpc
+
+    spoke_at = []  # the second one, since its last quick answer
+
+    def was_silent():
+        return any(b - a > 0.4 for a, b in itertools.pairwise([*spoke_at, time.monotonic()]))
 
     class Node(services.KeyValueServicer):
         def __init__(self, number, hint=None):
@@ -71,10 +79,16 @@ def busy_leader(directory):
             context.send_initial_metadata(
                 (("flotilla-cluster", "1"), ("flotilla-node", str(self.number))))
             for call in (call for request in requests for call in request.calls):
-                waits = call.write.operations[0].key == b"busy" and not self.hint
-                for _ in range(30 if waits else 0):
-                    yield kv.PipeResponse(serving=True)
-                    time.sleep(0.05)
+                is_busy = call.write.operations[0].key == b"busy"
+                if not self.hint:
+                    for _ in range(30 if is_busy else 0):
+                        yield kv.PipeResponse(serving=True)
+                        spoke_at.append(time.monotonic())
+                        time.sleep(0.05)
+                    if not is_busy:
+                        spoke_at[:] = [time.monotonic()]
+                elif is_busy and was_silent():
+                    continue
                 yield kv.PipeResponse(replies=[kv.PipeReply(
                     id=call.id, write=kv.WriteResponse(version=self.number), hint=self.hint)])
 
@@ -111,15 +125,18 @@ class Bindings(unittest.TestCase):
         self.assertFalse(quiet and done.stderr, done.stderr)
         return done.stdout
 
-    def run_typescript(self, text):
-        (self.directory / "program.mts").write_text(text)
-        self.run_quietly(ROOT / "clients/node/node_modules/.bin/tsc", "--strict", "--skipLibCheck",
-                         "--module", "node16", "--target", "es2022", "program.mts")
-        return self.run_quietly("node", "program.mjs")
+    def run_typescript(self, page):
+        """The compiler is slow to start, so its first run takes the programs of all pages."""
+        if not (self.directory / f"{page}.mjs").exists():
+            for name, path in TYPESCRIPT_PAGES.items():
+                (self.directory / f"{name}.mts").write_text("".join(blocks(path, "ts")))
+            self.run_quietly(ROOT / "clients/node/node_modules/.bin/tsc", "--strict",
+                             "--skipLibCheck", "--noEmitOnError", "--module", "node16",
+                             "--target", "es2022", *(f"{name}.mts" for name in TYPESCRIPT_PAGES))
+        return self.run_quietly("node", f"{page}.mjs")
 
     def test_python(self):
-        for form in "Blocking", "Asyncio", "Hints":
-            self.run_quietly(*PYTHON, ROOT / "tests/clients/python/calls.py", form, quiet=False)
+        self.run_quietly(*PYTHON, ROOT / "tests/clients/python/calls.py", quiet=False)
 
     def test_node(self):
         self.run_quietly("node", ROOT / "tests/clients/node/calls.mjs", quiet=False)
@@ -130,7 +147,7 @@ class Bindings(unittest.TestCase):
         for text, suffix in (python, "py"), (typescript, "mts"):
             self.assertEqual(text, (ROOT / f"examples/harbor_point.{suffix}").read_text())
             self.assertLessEqual(text.count("\n"), 10)
-        for output in self.run_quietly(*PYTHON, "-c", python), self.run_typescript(typescript):
+        for output in self.run_quietly(*PYTHON, "-c", python), self.run_typescript("manual"):
             self.assertEqual(output, "reserved; the exposure became 250000\n")
 
     def test_tls_against_a_plaintext_server_is_explained(self):
@@ -142,18 +159,20 @@ try:
     flotilla.Client("{self.slow_address}", certs_dir="{certs}", timeout=3).get("k")
 except flotilla.Unavailable as error:
     print(error)"""
-        typescript = f"""import {{ Client }} from "flotilla-client";
+        javascript = f"""import {{ Client }} from "flotilla-client";
 const db = new Client("{self.slow_address}", {{ certsDir: "{certs}", timeoutMs: 3000 }});
 await db.get("k").catch((error) => console.log(String(error))).finally(() => db.close());"""
-        for output in (self.run_quietly(*PYTHON, "-c", python, quiet=False),
-                       self.run_typescript(typescript)):
-            self.assertIn("the server does not use TLS", output)
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            runs = (pool.submit(self.run_quietly, *PYTHON, "-c", python, quiet=False),
+                    pool.submit(self.run_quietly, "node", "--input-type=module", "-e", javascript))
+        for run in runs:
+            self.assertIn("the server does not use TLS", run.result())
 
     def test_the_guides_run(self):
         *blocking, for_asyncio = blocks("clients/python/README.md", "python")
         self.assertIn("ada", self.run_quietly(*PYTHON, "-c", "".join(blocking)))
         self.assertIn("100", self.run_quietly(*PYTHON, "-c", for_asyncio))
-        self.assertIn("ada", self.run_typescript("".join(blocks("clients/node/README.md", "ts"))))
+        self.assertIn("ada", self.run_typescript("guide"))
 
     def test_the_package_has_the_present_protos_and_hides_no_generated_stubs(self):
         for name in "kv", "auth", "ledger":

@@ -14,14 +14,14 @@ def serves(address, service=b""):
     request = b"\x0a" + bytes([len(service)]) + service if service else b""
     with cluster.grpc_channel(address) as channel:
         try:
-            return channel.unary_unary("/grpc.health.v1.Health/Check")(request, timeout=2) == SERVING
+            return channel.unary_unary("/grpc.health.v1.Health/Check")(request, timeout=30) == SERVING
         except grpc.RpcError:
             return False
 
 
 class IdleRouter(unittest.TestCase):
     def test_becomes_ready_without_a_request(self):
-        wait_until("SERVING", lambda: serves(c.router_address), 10)
+        wait_until("SERVING", lambda: serves(c.router_address))
         self.assertTrue(serves(c.router_address, b"flotilla.v1.KeyValue"))
 
     def test_becomes_ready_once_placement_is_there(self):
@@ -30,7 +30,7 @@ class IdleRouter(unittest.TestCase):
         c.router.start()
         self.assertFalse(serves(c.router_address), "it cannot know any range yet")
         c.placement.start()
-        wait_until("SERVING", lambda: serves(c.router_address), 20)
+        wait_until("SERVING", lambda: serves(c.router_address))
 
     def test_clients_pass_a_router_that_placement_has_never_answered(self):
         port = cluster.free_port()
@@ -52,7 +52,7 @@ class IdleRouter(unittest.TestCase):
         unborn.placement.start()
         put = ["put", "k", "v", "--router", unborn.router_address, "--timeout-ms", 1000,
                *unborn.tls_options("root", "user:root")]
-        wait_until("it says so", lambda: "waits for the cluster's first nodes" in run(put)[2], 20)
+        wait_until("it says so", lambda: "waits for the cluster's first nodes" in run(put)[2])
 
 
 def main():

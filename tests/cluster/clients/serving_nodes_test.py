@@ -78,7 +78,8 @@ class ServingNodes(unittest.TestCase):
         c.router.kill()
         _, hottest = c.leader_of("issuer/")
         bench = c.bench("hot-issuer", "--router", addresses(), "--clients", "32", "--in-flight", "4",
-                        "--duration-s", "600", "--timeout-ms", "1000", "--limit", "100000000")
+                        "--duration-s", "600", "--timeout-ms", "1000", "--limit", "100000000",
+                        "--rate", 2000, "--burst", 128)
         c.wait_written(LOAD_BYTES)
         c.nodes[hottest].kill()
         c.wait_led(except_node=c.node_id(hottest))

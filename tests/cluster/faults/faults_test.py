@@ -3,7 +3,6 @@
 other; what the clients were told must hold afterwards."""
 
 # Takes about 30 s.
-# Loads the machine: its load has no rate.
 
 import sys
 
@@ -11,6 +10,11 @@ import cluster
 from cluster import Cluster, expect_clean
 
 HOT = "issuer/MUNI-77/exposure"
+
+
+def pace(rate):
+    """Bursts follow each other so closely that a fault often meets one."""
+    return "--rate", rate, "--burst", rate // 20
 
 
 def restart(cluster_under_test, process):
@@ -72,7 +76,7 @@ def main():
     faults = [kill_follower, kill_leader, kill_placement, kill_router, stop_node_politely, kill_leader]
     with Cluster(nodes=3, ranges=8, clock=cluster.DEFAULT_CLOCK) as c:
         # An interrupted run still verifies what it did, from the ledger it saved.
-        hurt(c, faults, "--in-flight", "16", "--ledger", c.path("ledger"))
+        hurt(c, faults, "--in-flight", "16", *pace(1000), "--ledger", c.path("ledger"))
         code, out, err = cluster.run(["bench", "verify", "--router", c.router_address,
                                       "--ledger", c.path("ledger")])
         assert code == 0, out + err
@@ -82,7 +86,7 @@ def main():
         print(out)
         # Two issuers at once, in different ranges mostly: both reservations or neither.
         hurt(c, [kill_leader, kill_router, kill_placement], "--in-flight", "2", "--zipf", "0", "--no-escrow",
-             workload="counterparties", written_bytes=20_000)
+             *pace(100), workload="counterparties", written_bytes=20_000)
 
 
 if __name__ == "__main__":
