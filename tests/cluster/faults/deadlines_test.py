@@ -46,6 +46,7 @@ class Deadlines(unittest.TestCase):
             driver.expect("get none")
             first.hold_answers_after(key)
             driver.send(line.format(key=key))
+            wait_until("the first attempt has arrived", lambda: first.held is not None)
             if language == "c" and line.startswith("reserve"):  # it stays with its pipe
                 time.sleep(TIMEOUT_MS / 1000 / 3)
             else:
