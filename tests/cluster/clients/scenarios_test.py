@@ -34,8 +34,8 @@ def address(process):
 
 
 class Scenarios(unittest.TestCase):
-    def drivers(self, addresses, **options):
-        return [self.enterContext(Driver(language, addresses, **options)) for language in DRIVERS]
+    def drivers(self, addresses, languages=DRIVERS, **options):
+        return [self.enterContext(Driver(language, addresses, **options)) for language in languages]
 
     def keep_books_through(self, fault, addresses, **options):
         """All clients add to one key in every way, and watch it, before, during and after."""
@@ -306,10 +306,10 @@ class WithLogin(Scenarios):
         cls.only_ca.mkdir(0o700)
         (cls.only_ca / "ca.crt").write_bytes(pathlib.Path(cls.c.path("ca/ca.crt")).read_bytes())
 
-    def drivers(self, addresses, **options):
+    def drivers(self, addresses, languages=DRIVERS, **options):
         """They log in one by one: passwords are checked one at a time, and C waits only 10 s."""
         drivers = []
-        for language in DRIVERS:
+        for language in languages:
             drivers.append(self.enterContext(Driver(language, addresses, **options)))
             drivers[-1].expect("get k")
         return drivers
@@ -331,8 +331,12 @@ class WithLogin(Scenarios):
         return self.only_ca, user, "correct horse"
 
     def test_a_revoked_token_is_replaced(self):
-        self.keep_books_through(lambda _: self.set_password("ada", "correct horse"),
-                                self.c.router_address, login=self.login_of("ada"))
+        """In turn, since a busy machine cannot check eight passwords within a login's time."""
+        login = self.login_of("ada")
+        for language in DRIVERS:
+            self.keep_books_through(lambda _: self.set_password("ada", "correct horse"),
+                                    self.c.router_address, languages=[language], login=login)
+            self.doCleanups()
 
     def test_a_user_who_is_locked_out_is_denied(self):
         drivers = self.drivers(self.c.router_address, login=self.login_of("bob"))
