@@ -73,7 +73,10 @@ read_options() {
         --ci) ci=true ;;
         --production) tested_build=production ;;
         --secure) clusters_secure=1 ;;
-        --stalls) stall_seed=$((SRANDOM % 1000000)) ;;
+        --stalls)
+            [[ ! ${2:-} =~ ^[0-9]+$ ]] || die "test: give the seed as --stalls=$2"
+            stall_seed=$((SRANDOM % 1000000))
+            ;;
         --stalls=*) stall_seed=$(whole_number --stalls "${1#*=}") || exit ;;
         --stall-gap-ms)
             stall_gap_ms=$(whole_number "$1" "${2:-}") || exit
@@ -124,8 +127,8 @@ run_tests() {
 command_help() {
     cat <<'TEXT'
 ./dev test [--quick] [--serial] [--sanitizers] [--ci] [--production] [--secure] [--filter TEXT]
-           [--stalls[=SEED]]
-./dev test [--quick] [--serial] [--secure] [--stalls[=SEED]] PATH...
+           [--stalls[=SEED] [--stall-gap-ms N]]
+./dev test [--quick] [--serial] [--secure] [--stalls[=SEED] [--stall-gap-ms N]] PATH...
 
 Builds with gcc, and runs the unit tests, the simulations and the tests of real clusters side by
 side. Ends with the time of each stage, the cases that were skipped or failed, a line of JSON and a
@@ -144,7 +147,7 @@ Without --ci, it leaves out the cluster tests that are marked `# Only in CI`, an
     --serial         one stage and one cluster test at a time
     --stalls[=SEED]  pauses each test's processes at seeded moments, for up to half a second, as a
                      busy machine does; without SEED it takes a fresh one, and prints it
-    --stall-gap-ms N the mean time between two such stalls, 1500 by default
+    --stall-gap-ms N the mean time between two such stalls: 10 to 60000, and 1500 by default
     --sanitizers     then the unit tests again, under clang's address and undefined-behaviour
                      sanitizers, and those with threads under its thread sanitizer
     --ci             that, more seeds, the long cluster tests, some with TLS or on sanitized servers,

@@ -517,6 +517,8 @@ static const char *choose_reading(const struct import_options *options, const ch
     /* An encoding that is configured for `ledger import` must not alter files of UTF-8. */
     if (options->has_encoding_flag && options->encoding[0])
         ret_reading->encoding = options->encoding;
+    if (ret_reading->encoding && !encoding_is_known(ret_reading->encoding))
+        return "--encoding must be a name that `iconv -l` lists, such as windows-1252";
     if (!is_auto)
         ret_reading->format = is_table ? ROW_FORMAT_TABLE : ROW_FORMAT_JSON;
     else if (is_table || has_names || csv.no_header || csv.delimiter)

@@ -38,6 +38,11 @@ const char *encoding_advice_on_binary(struct slice start) {
 
 /* ---- converting ---- */
 
+bool encoding_is_known(const char *encoding) {
+    iconv_t state = iconv_open("UTF-8", encoding);
+    return (intptr_t)state != -1 && iconv_close(state) == 0;
+}
+
 struct encoding_converter *encoding_converter_new(const char *encoding, struct buf *error) {
     iconv_t state = iconv_open("UTF-8", encoding);
     if ((intptr_t)state == -1) {
@@ -79,7 +84,9 @@ bool encoding_convert(struct encoding_converter *converter, struct slice piece, 
 }
 
 enum status encoding_refuse(const struct encoding_converter *converter, struct buf *error) {
-    buf_printf(error, "is not %s; correct it, or name the file's encoding with --encoding",
+    buf_printf(error,
+               "is not %s; the file may be damaged or cut off. If it has no byte order mark, name "
+               "its encoding with --encoding",
                converter->encoding);
     return STATUS_INVALID;
 }

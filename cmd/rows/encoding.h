@@ -13,6 +13,9 @@ const char *encoding_by_zeros(struct slice start); /* a guess at UTF-16 without 
 /* A sentence for a kind of file that is no text, such as a workbook. */
 const char *encoding_advice_on_binary(struct slice start);
 
+/* Whether this machine can convert from an encoding of that name. */
+bool encoding_is_known(const char *encoding);
+
 struct encoding_converter;
 
 /* Borrows the name. NULL with a sentence. */

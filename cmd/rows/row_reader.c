@@ -4,6 +4,7 @@
 #include <ctype.h>
 #include <errno.h>
 #include <inttypes.h>
+#include <stdio.h>
 #include <unistd.h>
 
 #include "base/assert.h"
@@ -39,10 +40,25 @@ static bool begins_object(struct slice line) {
     return slice_has_prefix(inside, SLICE_LITERAL("\""));
 }
 
+/* Obeys --encoding, but notes what speaks against it. */
+static enum status convert_as_told(struct row_reader *reader, struct buf *error) {
+    const struct slice start = line_reader_ahead(&reader->lines);
+    const bool was_utf8 = !reader->likely_encoding && json_is_text(start);
+    const enum status status = line_reader_convert(&reader->lines, reader->options.encoding, error);
+    if (status != STATUS_OK) return status;
+    const struct slice text = line_reader_ahead(&reader->lines);
+    if (was_utf8 && text.len > start.len)
+        (void)snprintf(reader->table.notice, sizeof(reader->table.notice),
+                       "the text looks like UTF-8; if it is, import it again without --encoding");
+    /* In the wrong byte order, a Latin letter becomes a character of three bytes. */
+    if (text.len > 0 && text.data[0] < 0xe0 && !encoding_by_zeros(text))
+        reader->likely_encoding = NULL;
+    return STATUS_OK;
+}
+
 static enum status choose_encoding(struct row_reader *reader, struct buf *error) {
     const struct slice start = line_reader_ahead(&reader->lines);
     const char *encoding = encoding_by_mark(start);
-    if (!encoding && line_without_mark(start).len == start.len) encoding = reader->options.encoding;
     reader->knows_encoding = true;
     reader->advice_on_binary = encoding_advice_on_binary(start);
     if (encoding) return line_reader_convert(&reader->lines, encoding, error);
@@ -50,7 +66,8 @@ static enum status choose_encoding(struct row_reader *reader, struct buf *error)
     /* Binary files have their zeros in runs. */
     if (likely && !memmem(start.data, ENCODING_START_BYTES, "\0\0", 2))
         reader->likely_encoding = likely;
-    return STATUS_OK;
+    const bool has_utf8_mark = line_without_mark(start).len < start.len;
+    return reader->options.encoding && !has_utf8_mark ? convert_as_told(reader, error) : STATUS_OK;
 }
 
 /* Whether a header may still come, below what would then be a title. */
@@ -168,7 +185,20 @@ static enum status take_json(struct row_reader *reader, struct slice line, struc
     return STATUS_OK;
 }
 
+/* As Markdown and psql draw it under a header. */
+static bool is_rule(struct slice line) {
+    for (size_t i = 0; i < line.len; i++)
+        if (!strchr("-+|: \r\n", line.data[i])) return false;
+    return memchr(line.data, '-', line.len) != NULL;
+}
+
 static enum status take_table(struct row_reader *reader, struct buf *error) {
+    if (reader->may_be_drawn && reader->table.stage == CSV_IN_ROWS) {
+        reader->may_be_drawn = false;
+        if (is_rule(reader->lines.raw) && !is_skipped(reader))
+            return refuse(error, "it is a line of a table that was drawn for reading; save the "
+                                 "table as CSV (psql has --csv), or keep only its header and rows");
+    }
     size_t error_len = error->len;
     enum status status = csv_table_take(&reader->table, reader->lines.raw, &reader->row, error);
     if (status != STATUS_INVALID || !is_skipped(reader) || reader->table.stage != CSV_IN_ROWS)
@@ -240,7 +270,8 @@ static enum status take_line(struct row_reader *reader, struct slice line, struc
                 "`etcdutl snapshot restore` first), and give its URL with --from-etcd");
         if (begins_table(reader, text)) {
             reader->state = ROW_IN_TABLE;
-            if (has_bars(reader)) reader->table.options.delimiter = '|';
+            reader->may_be_drawn = has_bars(reader);
+            if (reader->may_be_drawn) reader->table.options.delimiter = '|';
             reader->table.title_lines = count_title(reader);
         }
     }

@@ -52,6 +52,7 @@ struct row_reader {
     struct csv_table table;
     struct export_tally tally; /* since the last header */
     bool knows_encoding;
+    bool may_be_drawn; /* the header has bars, and the line below it is still to come */
     /* What the first bytes suggest, or NULL. They only explain a refusal. */
     const char *advice_on_binary, *likely_encoding;
 };

@@ -160,6 +160,13 @@ Test(row_reader, finds_a_header_with_vertical_bars) {
     refuses(&table, "a|1\n", "line 1:", "--delimiter");
 }
 
+Test(row_reader, refuses_a_table_that_was_drawn_for_reading) {
+    refuses(&any, "| key | value |\n|:--|---|\n| a | 1 |\n", "line 2:", "drawn for reading");
+    refuses(&any, " key | value\n-----+------\n a   | 1\n(1 row)\n", "line 2:", "--csv");
+    reads(&any, "| key | value |\n| a | 1 |\n| - | - |\n", "a=1|-=-|");
+    reads(&any, "sep=|\nkey|value\n-|-\n", "-=-|");
+}
+
 /* Release 0.5.0 gave these rows. */
 Test(row_reader, takes_bars_for_text_where_the_input_has_another_reading) {
     const struct row_reader_options from_second = {.from_line = 2};
@@ -210,6 +217,10 @@ static struct buf encoded(struct slice text, const char *encoding) {
 Test(row_reader, refuses_utf16_without_its_mark_or_its_last_byte) {
     struct buf wide = encoded(SLICE_LITERAL(MARK "key,value\na,1\nb,25"), "UTF-16BE"), out = {0};
     cr_expect_not(read_all(slice_make(wide.data + 2, wide.len - 2), &any, &out));
+    cr_expect(strstr(buf_text(&out), "--encoding UTF-16BE"), "%s", buf_text(&out));
+    const struct row_reader_options swapped = {.encoding = "utf-16le"};
+    buf_clear(&out);
+    cr_expect_not(read_all(slice_make(wide.data + 2, wide.len - 2), &swapped, &out));
     cr_expect(strstr(buf_text(&out), "--encoding UTF-16BE"), "%s", buf_text(&out));
     cr_expect_not(read_all(slice_make(wide.data, wide.len - 1), &any, &out));
     cr_expect(strstr(buf_text(&out), "a=1|line 3: it is not UTF-16BE"), "%s", buf_text(&out));
