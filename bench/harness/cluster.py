@@ -34,7 +34,7 @@ SKIP = 77  # exit code of a test that cannot run here
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 TESTING = sys.argv[0].endswith("_test.py")
 BIN = os.environ.get("FLOTILLA_BIN", "" if TESTING else os.path.join(ROOT, "build/release/cmd/flotilla"))
-STEADY_LEADER = ("--election-timeout-ms", 1000)  # it outlasts a stall of half a second
+STEADY_LEADER = ("--election-timeout-ms", "1000")  # it outlasts a stall of half a second
 COARSE_CLOCK = ("--tick-ms", 50, "--heartbeat-ms", 100, *STEADY_LEADER)
 # For tests that lose no leader: not even their own heavy load then deposes one.
 PATIENT_CLOCK = ("--tick-ms", 50, "--heartbeat-ms", 100, "--election-timeout-ms", 2000)

@@ -2,8 +2,12 @@
 """A restore stages large tables beside the log, whoever dies, and processes can share it."""
 # Loads the machine: every replica builds large tables at once.
 
+import ctypes
+import fcntl
 import json
+import os
 import pathlib
+import signal
 import statistics
 import tempfile
 import unittest
@@ -13,6 +17,7 @@ from backups import Backup
 from cluster import run, wait_until
 
 MIB = 1 << 20
+IN_MODIFY = 2
 DATA = ["--keys", 15_000, "--value-bytes", 4096, "--random-values"]
 CALM = ("--election-timeout-ms", 2000)  # a new leader reads its tables back again
 
@@ -43,6 +48,17 @@ class StagedRestore(unittest.TestCase):
             *options]).launch()
         self.addCleanup(lambda: process.child and process.kill())
         return process
+
+    def kill_at_staging(self, c, node, victim):
+        """The kernel sends the signal at the first write, since a test that looks can be late."""
+        folder, = pathlib.Path(c.path(f"node{node + 1}")).glob("**/ingest")
+        libc = ctypes.CDLL(None)
+        events = libc.inotify_init1(os.O_CLOEXEC)
+        self.addCleanup(os.close, events)
+        fcntl.fcntl(events, fcntl.F_SETOWN, victim.child.pid)
+        fcntl.fcntl(events, fcntl.F_SETSIG, signal.SIGKILL)
+        fcntl.fcntl(events, fcntl.F_SETFL, os.O_ASYNC)
+        self.assertGreater(libc.inotify_add_watch(events, bytes(folder), IN_MODIFY), 0)
 
     def keys_of(self, process):
         self.assertEqual(process.wait(240), 0, process.tail())
@@ -82,9 +98,10 @@ class StagedRestore(unittest.TestCase):
 
     def test_a_node_dies_while_it_stages_and_comes_back_at_the_end(self):
         with cluster.Cluster(nodes=3, ranges=1, node_options=CALM) as c:
+            self.kill_at_staging(c, 2, c.nodes[2])
             restore = self.launch(c, "restore")
-            wait_until("it stages", lambda: staged(c, 2), 120, poll_s=0.005)
-            c.nodes[2].kill()
+            self.assertEqual(c.nodes[2].wait(120), -signal.SIGKILL)
+            self.assertTrue(staged(c, 2))
             self.assertEqual(self.keys_of(restore), DATA[1])
             c.nodes[2].start()
             self.expect_complete(c)
@@ -92,9 +109,11 @@ class StagedRestore(unittest.TestCase):
     def test_two_processes_finish_the_share_of_a_third(self):
         """On one node: a new leader knows no claims, so both would fill its range."""
         with cluster.Cluster(nodes=1, ranges=1) as c:
+            c.placement.pause()  # the restore must not begin before the watch
             dying = self.launch(c, "dying", "--share")
-            wait_until("it stages", lambda: staged(c, 0), 120, poll_s=0.005)
-            dying.kill()
+            self.kill_at_staging(c, 0, dying)
+            c.placement.resume()
+            self.assertEqual(dying.wait(120), -signal.SIGKILL)
             others = [self.launch(c, f"restore{i}", "--share") for i in range(2)]
             self.assertLessEqual(sum(map(self.keys_of, others)), DATA[1])
             self.expect_complete(c)

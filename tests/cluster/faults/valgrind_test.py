@@ -27,7 +27,7 @@ def main():
         node = c.nodes[1]
         assert node.stop() == 0, node.tail()
         node.wrapper = VALGRIND
-        node.start(timeout_s=90)
+        node.start(timeout_s=300)
         status = c.wait_led(timeout_s=60)
         for r in status["ranges"][:2]:
             code, out, err = run(["admin", "transfer", "--placement", c.placement_address, "--range", r["id"],
@@ -36,7 +36,7 @@ def main():
         bench = c.bench("hot-issuer", "--count", "400", "--duration-s", "0", "--clients", "2",
                         "--in-flight", "8", "--timeout-ms", "20000")
         expect_clean(c.finish_bench(bench))
-        code = node.stop(timeout_s=60)
+        code = node.stop(timeout_s=180)
         if code != 0:
             print(node.log())
         assert code == 0, f"exit code {code}"
