@@ -7,6 +7,7 @@
 import concurrent.futures
 import json
 import sys
+import time
 import unittest
 from collections.abc import Callable
 from typing import Any
@@ -26,6 +27,7 @@ import flotilla  # noqa: E402
 
 MANY = 600  # more than two pages
 LISTED = 50
+GRACE_S = 10
 
 
 class Survey(unittest.TestCase):
@@ -78,12 +80,13 @@ class Survey(unittest.TestCase):
     def test_what_is_overdue_after_an_outage_comes_first(self) -> None:
         self.start(1)
         self.do("put", "stock", "5")
-        for ttl in "1h", "4s":
+        for ttl in "1h", f"{GRACE_S}s":
             hold = self.do("hold", "reserve", ttl, "--add", "stock -1", "--on-confirm", "put a 1",
                            "--on-release", "put b 1", "--on-lapse", "put c 1")
             lease = self.do("lease", "grant", ttl)
-        self.wait_survey(lambda survey: survey["holds"]["listed"][0]["left_ms"] < 3000)
+        self.wait_survey(lambda survey: survey["holds"]["listed"][0]["id"] == hold)
         self.c.nodes[0].kill()
+        time.sleep(GRACE_S + 1)  # the outage: the hold is overdue for as long as this has lasted
         self.c.nodes[0].start()  # which gives the hold its time once more
         survey = self.wait_survey(lambda survey: survey["holds"]["overdue"] == 1)["survey"]
         first = survey["holds"]["listed"][0]
