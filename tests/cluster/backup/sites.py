@@ -40,9 +40,12 @@ class Operator(unittest.TestCase):
         return out
 
     def check_refuses(self, servers, words):
-        code, _, err = self.call(servers, "put", "stray", "1", "--timeout-ms", "30000")
-        self.assertNotEqual(code, 0)
-        self.assertIn(words, err)
+        """No put may succeed. One whose last attempt is open at its deadline cannot say why."""
+        def says_why():
+            code, _, err = self.call(servers, "put", "stray", "1", "--timeout-ms", "1500")
+            self.assertNotEqual(code, 0)
+            return words in err
+        wait_until(f"a put is refused with '{words}'", says_why, PATIENCE_S)
 
     def transfer(self, servers, request_id):
         return json.loads(self.must(servers, "write", "--json", "--request-id", request_id,
