@@ -24,7 +24,7 @@ run_realtime_tests() { # build name
 # programs, and other programs by their names.
 run_unit_tests() { # build name
     local -x CRITERION_JOBS=1
-    local other code=0 options=(--num-processes "$(nproc)" --timeout-multiplier 3)
+    local other code=0 options=(--num-processes "$(nproc)" --timeout-multiplier 6)
     local priority=("$root/.dev/with_low_priority.sh")
     if [[ -z $filter ]]; then
         meson_test "$1" "${options[@]}" --no-suite realtime

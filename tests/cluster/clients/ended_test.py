@@ -160,8 +160,11 @@ class Ended(unittest.TestCase):
         self.in_each_language(queues)
 
     def test_a_scan(self) -> None:
+        beginning = threading.Lock()  # scans that share a snapshot are one activity
+
         def scans(driver: Any, name: str) -> None:
-            self.assertTrue(driver.ask("scan row/").startswith("row/"))
+            with beginning:
+                self.assertTrue(driver.ask("scan row/").startswith("row/"))
             driver.send("go on")
             while not (line := driver.read()).endswith("pause"):
                 self.assertTrue(line.startswith("row/"), line)
