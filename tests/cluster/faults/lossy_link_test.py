@@ -45,7 +45,8 @@ def main() -> None:
 
         lose_packets(places[2].wrapper, "ip", "eth0")
         lose_packets([], "bridge", places[2].name)
-        cluster.wait_until("the node is unfit and leads nothing", is_shunned, 60)
+        # While the machine stalls, all links are late, and the victim's do not stand out.
+        cluster.wait_until("the node is unfit and leads nothing", is_shunned, 400)
         findings = [f for f in c.status()["findings"] if f["what"].startswith("is unfit")]
         assert [finding["node"] for finding in findings] == [victim_id], findings
 

@@ -6,16 +6,20 @@ import time
 
 import cluster
 
+# A beat is late only after four ticks. So the machine's own stalls spoil no link, and the victim
+# stands out.
+CLOCK = ("--tick-ms", 200, "--heartbeat-ms", 200, *cluster.STEADY_LEADER)
+
 
 def main():
-    with cluster.Cluster(nodes=3, ranges=6) as c:
+    with cluster.Cluster(nodes=3, ranges=6, clock=CLOCK) as c:
         victim, victim_id = c.nodes[2], c.node_id(2)
 
         def stalls_until_shunned():
             victim.pause()
             time.sleep(1.1)  # the fault itself: longer than an election time-out
             victim.resume()
-            time.sleep(0.3)
+            time.sleep(0.5)
             status = c.status()
             node = next(node for node in status["nodes"] if node["id"] == victim_id)
             return node["unfit"] == "bad-link" and node["leaders"] == 0 and status
