@@ -66,11 +66,14 @@ make_starts_cheap() {
 }
 
 run_cluster_tests() { # tests...
-    local jobs=$(($(nproc) < 8 ? 2 * $(nproc) : 16)) # they mostly wait
+    local jobs=$(($(nproc) < 8 ? 2 * $(nproc) : 16)) timeout_s=600 # they mostly wait
+    # Sanitized servers need four times the processor time, and miss their own deadlines without it.
+    [[ $* != *@[at]san* ]] || jobs=$((jobs * 3 / 4)) timeout_s=1200
     [[ $serial == false ]] || jobs=1
     cluster_test_environment
     make_starts_cheap || return
     FLOTILLA_TEST_SECURE=$clusters_secure .dev/side_by_side.py --jobs "$jobs" "${stalls[@]/#/--wrapper=}" \
-        --logs "$cluster_logs" --times "$cache/test-times.json" "$@" >"$record.tsv" 2>&3 &&
+        --timeout-s "$timeout_s" --logs "$cluster_logs" --times "$cache/test-times.json" \
+        "$@" >"$record.tsv" 2>&3 &&
         ! grep -qvE '^(0|77)\s' "$record.tsv"
 }
