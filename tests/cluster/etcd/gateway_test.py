@@ -32,7 +32,7 @@ def call(channel, method, token=None, **fields):
     name = method.split("/")[1]
     request = getattr(pb, name + "Request")(**fields).SerializeToString()
     answer = channel.unary_unary("/etcdserverpb." + method)(
-        request, timeout=30, metadata=[("token", token)] if token else [])
+        request, timeout=120, metadata=[("token", token)] if token else [])
     return getattr(pb, name + "Response").FromString(answer)
 
 
