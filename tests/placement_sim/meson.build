@@ -2,7 +2,7 @@ flotilla_placement_sim = executable('flotilla_placement_sim',
   files('cluster.c', 'main.c', 'peers.c', 'scenarios.c', 'shares.c', 'sizes.c'), dependencies: [plan_dep],
   implicit_include_directories: false)
 
-test('placement_scenarios', flotilla_placement_sim, timeout: 600, suite: 'program',
+test('placement_scenarios', flotilla_placement_sim, timeout: 600, suite: 'program', priority: 2,
   args: ['--nodes', '30', '--ignore-time'])
 
 flotilla_oracle_pauses = executable('flotilla_oracle_pauses',

@@ -97,5 +97,5 @@ test('idle_beats', idle_beats, suite: 'program', timeout: 300,
 if criterion_dep.found()
   test('sim', executable('test_sim', files('rules/history_test.c', 'rules/linearizability_test.c', 'rules/serial_test.c', 'sim_test.c'),
     link_whole: sim_lib, dependencies: [criterion_dep] + sim_deps, implicit_include_directories: false,
-    include_directories: root_inc), timeout: 300)
+    include_directories: root_inc), timeout: 300, priority: 1)
 endif

@@ -10,6 +10,7 @@ from events import Missing, Trace, simulate
 from stories import STORIES
 
 SEEDS_MAX = 60
+FIRST_SEEDS = {"split": 11}  # of rare stories; any will do, but this one spares the search
 
 
 def tell(story, trace, kind):
@@ -25,7 +26,8 @@ def tell(story, trace, kind):
 def find(simulator, name):
     """Searches: with each change of the simulator a seed is another run."""
     story, scenario, kind = STORIES[name]
-    for seed in range(1, SEEDS_MAX + 1):
+    first = FIRST_SEEDS.get(name, 1)
+    for seed in range(first, first + SEEDS_MAX):
         trace = Trace(simulator, scenario, seed)
         if diagram := tell(story, trace, kind):
             return diagram, trace
