@@ -36,8 +36,9 @@ TESTING = sys.argv[0].endswith("_test.py")
 BIN = os.environ.get("FLOTILLA_BIN", "" if TESTING else os.path.join(ROOT, "build/release/cmd/flotilla"))
 STEADY_LEADER = ("--election-timeout-ms", "1000")  # it outlasts a stall of half a second
 COARSE_CLOCK = ("--tick-ms", 50, "--heartbeat-ms", 100, *STEADY_LEADER)
-# For tests that lose no leader: not even their own heavy load then deposes one.
-PATIENT_CLOCK = ("--tick-ms", 50, "--heartbeat-ms", 100, "--election-timeout-ms", 2000)
+# For tests that lose no leader: not even their own heavy load then deposes one. Nor do stalls
+# make a node unfit, since a beat is late only after four ticks.
+PATIENT_CLOCK = ("--tick-ms", 200, "--heartbeat-ms", 200, "--election-timeout-ms", 2000)
 DEFAULT_CLOCK = ()
 BURSTS_PER_S = 5
 PATIENCE_MS = 30000  # the deadline of a call that must succeed

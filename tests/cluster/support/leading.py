@@ -2,8 +2,8 @@
 
 import cluster
 
-# Options of nodes: with them, a busy machine causes no election that would move it again.
-STEADY = ("--election-timeout-ms", 2000)
+# Options of nodes: with them, a busy machine does not move it again.
+STEADY = cluster.PATIENT_CLOCK
 
 
 def lead(c, key, index):
