@@ -558,6 +558,17 @@ static void choose_member_changes(struct sim *sim, const struct scenario *scenar
     if (!scenario->backlogs && sim_chance(sim, 500)) config->weights[SIM_FAULT_INTERRUPT] = 30;
 }
 
+static void choose_backlogs(struct sim *sim) {
+    struct sim_config *config = &sim->config;
+    config->apply_round_commands = 1;
+    config->clients = 16;
+    config->log_entries_kept = prng_between(&sim->prng, 1, 10);
+    config->log_compact_step = 1;
+    config->stall_per_mille = 500;
+    config->fault_pause_us = prng_between(&sim->prng, 30000, 100000);
+    config->think_us = 1000;
+}
+
 void sim_config_make(struct sim *sim) {
     const struct scenario *scenario = find(sim->options.scenario);
     struct sim_config *config = &sim->config;
@@ -573,15 +584,7 @@ void sim_config_make(struct sim *sim) {
     choose_times(sim, scenario);
     config->while_max_us = 1500000;
     config->stall_per_mille = 100;
-    if (scenario->backlogs) {
-        config->apply_round_commands = 1;
-        config->clients = 16;
-        config->log_entries_kept = prng_between(&sim->prng, 1, 10);
-        config->log_compact_step = 1;
-        config->stall_per_mille = 500;
-        config->fault_pause_us = prng_between(&sim->prng, 30000, 100000);
-        config->think_us = 1000;
-    }
+    if (scenario->backlogs) choose_backlogs(sim);
     /* Often the bound is met before the receiver has caught up. */
     config->log_snapshot_entries = (uint32_t)config->log_entries_kept * 4;
     if (scenario->hasty) {
