@@ -44,7 +44,7 @@ static inline uint64_t placement_site_index(uint64_t site) {
 #define PLACEMENT_WAY_OUT_OF_A_COPY \
     "; to run a copy of the whole cluster beside the original, use `flotilla new-identity`"
 
-#define PLACEMENT_PLAINTEXT_WAIT \
+#define PLACEMENT_PLAINTEXT_WAIT                                                                \
     "this process accepts plaintext, or is of an older release; that clears in a few seconds, " \
     "when all routers look for idempotency keys of plaintext callers again"
 
@@ -338,7 +338,7 @@ struct placement_range_map {
     uint64_t version;  /* for `since`. One that another member has told stands for 0 */
     struct slice next; /* where the next page begins, when there is `more` */
     bool more;
-    bool born;            /* false: there are no ranges at all yet */
+    bool born; /* false: there are no ranges at all yet */
     /* For so long from the question on, no keyed write of a plaintext caller has a record that
      * counts, and none begins (service/plaintext.c). 0: that is not known. */
     uint32_t tls_only_ms;
@@ -447,6 +447,7 @@ struct placement_status {
     uint64_t timestamp_lead_ms; /* by so much they are ahead of the leading member's wall clock */
     bool timestamps_throttled;  /* requests have lately waited for the clock (oracle/pace.h) */
     bool spread_leases;         /* the setting */
+    bool safeguards;            /* likewise */
     struct placement_last_range last_range;
     /* By so much the leading member's wall clock is ahead of the time that timestamps are made of.
      */

@@ -29,7 +29,7 @@
  * Since cluster version 7
  *
  * From cluster version 8 on, bit 7 of an operation's kind says that it `is_scope`, and bit 6 that
- * it `is_bookkeeping`.
+ * it `is_bookkeeping`. From version 9 on, bit 5 says that it `may_damage_ledgers`.
  *
  * Version 2 has the layout of version 1 and another meaning: a command that takes more than
  * TXN_COMMAND_STEPS_MAX is refused. Version 1 is still evaluated as it always was, where it lies in
@@ -79,6 +79,7 @@
 #include "txn/group/group.h"
 #include "txn/locks/fence.h"
 #include "txn/reserved/short_form.h"
+#include "txn/safeguards.h"
 
 #define COMMAND_FORMAT_UNBOUNDED 1u
 #define COMMAND_FORMAT_VERSION 2u
@@ -104,6 +105,7 @@
 #define OP_ADD_OF_LEDGER 11U
 #define OP_FLAG_SCOPE 0x80U
 #define OP_FLAG_BOOKKEEPING 0x40U
+#define OP_FLAG_CONSENT 0x20U
 #define COMMIT_TS_OFFSET 1u
 #define CONTENT_OFFSET 9u
 /* kind and key length: no guard or operation is shorter. */
@@ -165,7 +167,8 @@ static uint8_t encoded_kind(const struct txn_op *op) {
 static void encode_op(struct buf *out, const struct txn_op *op, bool short_keys) {
     uint8_t kind = encoded_kind(op);
     encode_u8(out, kind | (op->is_scope ? OP_FLAG_SCOPE : 0) |
-                       (op->is_bookkeeping ? OP_FLAG_BOOKKEEPING : 0));
+                       (op->is_bookkeeping ? OP_FLAG_BOOKKEEPING : 0) |
+                       (op->may_damage_ledgers ? OP_FLAG_CONSENT : 0));
     encode_key(out, op->key, short_keys);
     if (kind == OP_PUT_TRACKED) encode_zigzag(out, op->lease);
     if (kind == OP_ADD_OF_LEDGER) txn_add_options_encode(out, op);
@@ -328,10 +331,11 @@ static void decode_variant(struct decoder *in, uint8_t kind, struct txn_op *op) 
 
 static void decode_op(struct decoder *in, struct key_reader *keys, struct txn_op *op) {
     uint8_t first = decode_u8(in);
-    uint8_t kind = first & (uint8_t) ~(OP_FLAG_SCOPE | OP_FLAG_BOOKKEEPING);
+    uint8_t kind = first & (uint8_t) ~(OP_FLAG_SCOPE | OP_FLAG_BOOKKEEPING | OP_FLAG_CONSENT);
     *op = (struct txn_op){.kind = (enum txn_op_kind)kind,
                           .is_scope = first & OP_FLAG_SCOPE,
-                          .is_bookkeeping = first & OP_FLAG_BOOKKEEPING};
+                          .is_bookkeeping = first & OP_FLAG_BOOKKEEPING,
+                          .may_damage_ledgers = first & OP_FLAG_CONSENT};
     op->key = decode_key(in, keys);
     if (kind > TXN_OP_ADD) decode_variant(in, kind, op);
     txn_operand_decode(in, op);
@@ -736,6 +740,7 @@ static bool serves_holds(const struct txn_command *command) {
 enum feature txn_command_feature(const struct txn_command *command) {
     const struct txn_part *part = command->part;
     enum feature of_ops = txn_ops_feature(command->ops, command->op_count);
+    if (txn_command_consents(command)) return FEATURE_SAFEGUARDS;
     if (part && part->members > 0 && txn_shares_have_large_members(part))
         return FEATURE_LARGE_MEMBERS;
     if (of_ops != FEATURE_PLAIN_WRITES) return of_ops;

@@ -16,6 +16,7 @@
 #define SETTING_KEEP_LEAD "keep-lead"
 #define SETTING_RANGE_SIZE "range-size"
 #define SETTING_LARGE_POLICY "large-policy"
+#define SETTING_SAFEGUARDS "safeguards"
 #define SETTING_SPREAD_LEASES "spread-leases"
 #define SETTING_REPLACE_AFTER_DEFAULT "10m"
 #define SETTING_RETENTION_S_DEFAULT "600"
@@ -51,6 +52,8 @@
     X(retention_ms, LIFETIME, "retention", SETTING_RETENTION_S_DEFAULT "s",                       \
       SETTING_RETENTION_MS_MIN, SETTING_RETENTION_MS_MAX, .flag = "retention-s",                  \
       .for_nodes = true, .feature = FEATURE_NODE_SETTINGS)                                        \
+    X(safeguards, SWITCH, SETTING_SAFEGUARDS, "off", 0, 1, .for_nodes = true,                     \
+      .feature = FEATURE_SAFEGUARDS)                                                              \
     X(spread_leases, SWITCH, SETTING_SPREAD_LEASES, "off", 0, 1, .for_nodes = true,               \
       .feature = FEATURE_SPREAD_LEASES)                                                           \
     X(transfers_max, COUNT, "transfers", "64", 1, 4096)

@@ -15,7 +15,7 @@ struct kv_options {
     struct common_options common;
     char *router, *request_id, *idempotency_key, *result, *fingerprint, *scope, *at, *max_age;
     uint64_t timeout_ms;
-    bool hex, json, stale, follower, same_steps;
+    bool hex, json, stale, follower, same_steps, may_damage_ledgers;
     struct config_list operands;
     enum txn_priority priority;               /* of writes; set by the command */
     const struct router_hold_ends *hold_ends; /* likewise; NULL: none */

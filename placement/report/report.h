@@ -116,6 +116,7 @@ struct placement_report {
     uint64_t timestamp_lead_ms;
     bool timestamps_throttled;
     bool spread_leases;
+    struct placement_flag safeguards; /* unknown: the cluster version has none */
     struct placement_report_last_range last_range;
     struct placement_report_alarms alarms_ms;
     uint64_t ranges_damaged;

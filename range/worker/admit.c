@@ -14,6 +14,8 @@
 #include "range/worker/reserve.h"
 #include "txn/evaluate.h"
 #include "txn/reserved.h"
+#include "txn/safeguards.h"
+#include "txn/status_probe.h"
 
 /* Of one session in one turn: some 60,000 reserved keys. A byte of a request can stand for the
  * prefix of one, so RANGE_TURN_CLIENTS_BYTES alone would let a turn unfold gigabytes. */
@@ -257,6 +259,31 @@ static bool check_journals(const struct admission *call, const struct txn_comman
     return false;
 }
 
+/* A node hears the settings before the cluster version, so one that has just started waits for
+ * that. A group hears DENIED, upon which its members go alone; after INVALID, its router would form
+ * no groups for a while. A question about a request id changes no row. */
+static bool check_safeguards(const struct admission *call, const struct txn_command *command) {
+    const struct range_store *store = call->worker->store;
+    const struct txn_op *raw = txn_ops_lacking_consent(command->ops, command->op_count);
+    if (!raw || txn_is_status_probe(command)) return true;
+    if (atomic_load(&store->version) == CLUSTER_VERSION_UNKNOWN &&
+        !check_feature(call, FEATURE_SAFEGUARDS))
+        return false;
+    if (!range_store_has(store, FEATURE_SAFEGUARDS) || !store->settings.safeguards) return true;
+    struct buf text = {0};
+    buf_printf(&text,
+               "key %s belongs to a ledger, and the setting safeguards refuses raw changes to it; "
+               "leave out the keys that begin with " ACCESS_LEDGER_PREFIX ", or use the ledger's "
+               "own calls (\"ledger drop\" deletes one). To change the key all the same, use "
+               "Flotilla's shell with --may-damage-ledgers, or its API with may_damage_ledgers",
+               log_bytes(raw->key));
+    bool is_group = command->part && txn_part_is_of_group(command->part);
+    range_refuse_text(call->worker, call->client, call->request.call_id,
+                      is_group ? RANGE_REPLY_DENIED : RANGE_REPLY_INVALID, slice_from_buf(&text));
+    buf_done(&text);
+    return false;
+}
+
 /* A group of many ranges would need an entry in each of them to release its locks. Watches and
  * requests that wait for a lock are not kept waiting. */
 static bool may_defer(const struct range_replica *replica, const struct txn_part *part) {
@@ -285,7 +312,7 @@ static void admit_write(struct admission *call) {
     if (!check_disk(call, &command)) return;
     enum feature feature = txn_command_feature(&command);
     if (feature != FEATURE_PLAIN_WRITES && !check_feature(call, feature)) return;
-    if (!check_open_for(call, &command)) return;
+    if (!check_open_for(call, &command) || !check_safeguards(call, &command)) return;
     bool is_step = command.part != NULL;
     if (!check_command(call, &command) || !check_room_for(call, bytes.len, command.part)) return;
     if (!check_journals(call, &command) || !check_time(call, is_step)) return;

@@ -1,9 +1,27 @@
 /* WRITE: one command for one range. */
 #include "router/core/operations.h"
 #include "txn/reserved/short_form.h"
+#include "txn/safeguards.h"
 
-static void encode(struct router *router, const struct txn_command *command) {
+/* A cluster without safeguards needs no consent, and cannot decode it. Nor is consent a part of
+ * what was asked: with it or without, a repeat finds the record of its request id. */
+static void restate_consent(struct router_call *call, struct txn_command *command) {
+    struct txn_command plain = *command;
+    plain.ops = ARENA_NEW_ARRAY(&call->arena, struct txn_op, plain.op_count);
+    for (uint32_t i = 0; i < plain.op_count; i++) {
+        plain.ops[i] = command->ops[i];
+        plain.ops[i].may_damage_ledgers = false;
+    }
+    if (!router_has(call->router, FEATURE_SAFEGUARDS))
+        *command = plain;
+    else if (!command->part)
+        command->fingerprint = txn_command_fingerprint_of(&plain);
+}
+
+static void encode(struct router_call *call, const struct txn_command *command) {
+    struct router *router = call->router;
     struct txn_command sent = *command;
+    if (txn_command_consents(command)) restate_consent(call, &sent);
     sent.short_keys = feature_is_on(FEATURE_SHORT_KEYS, router->cluster_version) &&
                       txn_command_can_be_shortened(command);
     buf_clear(&router->encoded);
@@ -21,6 +39,8 @@ bool router_write_begin(struct router_call *call, const struct router_request *r
     }
     struct buf error = {0};
     enum feature feature = txn_ops_feature(command->ops, command->op_count);
+    if (router->cluster_version == CLUSTER_VERSION_UNKNOWN && txn_command_consents(command))
+        feature = FEATURE_SAFEGUARDS;
     enum router_code code =
         txn_command_check(command, &error) == STATUS_OK ? ROUTER_OK : ROUTER_INVALID;
     if (code == ROUTER_OK && feature != FEATURE_PLAIN_WRITES)
@@ -31,7 +51,7 @@ bool router_write_begin(struct router_call *call, const struct router_request *r
         return false;
     }
     ASSERT_CMP(command->commit_ts, ==, 0); /* the range's leader stamps it */
-    encode(router, command);
+    encode(call, command);
     call->command = arena_copy(&call->arena, slice_from_buf(&router->encoded));
     call->anchor = arena_copy(&call->arena, txn_command_anchor(command));
     if (call->service == CALL_CLIENT) call->age = txn_age(request->priority, ++router->logical_ts);

@@ -4,6 +4,7 @@
 #include "base/printable.h"
 #include "rpc/kv/kv_service.h"
 #include "rpc/kv/ledger/amounts.h"
+#include "txn/safeguards.h"
 
 _Static_assert((int)FLOTILLA__V1__REFUSAL__REFUSAL_GUARD == (int)TXN_REFUSED_GUARD &&
                    (int)FLOTILLA__V1__REFUSAL__REFUSAL_EXISTS == (int)TXN_REFUSED_EXISTS &&
@@ -248,6 +249,7 @@ static bool read_add(const Flotilla__V1__Add *add, struct txn_op *op, struct buf
 bool kv_op_from_proto(const Flotilla__V1__Operation *from, size_t index, struct txn_op *op,
                       struct buf *error) {
     *op = (struct txn_op){.key = rpc_slice_from_bytes(from->key)};
+    if (from->may_damage_ledgers) txn_op_consent(op);
     switch (from->action_case) {
     case FLOTILLA__V1__OPERATION__ACTION_PUT:
         op->kind = TXN_OP_PUT;
@@ -357,8 +359,9 @@ static bool read_write(struct arena *arena, const Flotilla__V1__WriteRequest *wr
 }
 
 static void read_single_op(struct arena *arena, ProtobufCBinaryData request_id, struct txn_op op,
-                           struct router_request *request) {
+                           bool consents, struct router_request *request) {
     struct txn_command *command = new_command(arena, request_id, 0, 1);
+    if (consents) txn_op_consent(&op);
     command->ops[0] = op;
     request->op = ROUTER_WRITE;
     request->command = command;
@@ -388,13 +391,13 @@ enum status kv_request_from_proto(struct arena *arena, const Flotilla__V1__PipeC
                        (struct txn_op){.kind = TXN_OP_PUT,
                                        .key = rpc_slice_from_bytes(call->put->key),
                                        .value = rpc_slice_from_bytes(call->put->value)},
-                       &request);
+                       call->put->may_damage_ledgers, &request);
         break;
     case FLOTILLA__V1__PIPE_CALL__REQUEST_DELETE:
         read_single_op(
             arena, call->delete_->request_id,
             (struct txn_op){.kind = TXN_OP_DELETE, .key = rpc_slice_from_bytes(call->delete_->key)},
-            &request);
+            call->delete_->may_damage_ledgers, &request);
         break;
     case FLOTILLA__V1__PIPE_CALL__REQUEST_WRITE:
         sound = read_write(arena, call->write, &request, error);

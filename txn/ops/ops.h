@@ -41,6 +41,8 @@ struct txn_op {
     /* ledger/ has made it, so it needs the permission `ledger` in place of `write`. No client can
      * set this. Since cluster version 8. */
     bool is_bookkeeping;
+    /* It passes the setting `safeguards` (txn/safeguards.h). Since cluster version 9. */
+    bool may_damage_ledgers;
     struct slice key;
     struct slice value; /* PUT, INSERT; of an ADD, the note of its entry */
     union {

@@ -185,12 +185,14 @@ class Commit(_message.Message):
     def __init__(self, result: _Optional[bytes] = ...) -> None: ...
 
 class DeleteRequest(_message.Message):
-    __slots__ = ["key", "request_id"]
+    __slots__ = ["key", "may_damage_ledgers", "request_id"]
     KEY_FIELD_NUMBER: _ClassVar[int]
+    MAY_DAMAGE_LEDGERS_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     key: bytes
+    may_damage_ledgers: bool
     request_id: bytes
-    def __init__(self, key: _Optional[bytes] = ..., request_id: _Optional[bytes] = ...) -> None: ...
+    def __init__(self, key: _Optional[bytes] = ..., request_id: _Optional[bytes] = ..., may_damage_ledgers: bool = ...) -> None: ...
 
 class DeleteResponse(_message.Message):
     __slots__ = ["replayed", "version"]
@@ -201,16 +203,18 @@ class DeleteResponse(_message.Message):
     def __init__(self, version: _Optional[int] = ..., replayed: bool = ...) -> None: ...
 
 class DeleteSpanRequest(_message.Message):
-    __slots__ = ["as_of", "end", "start", "to_last_key"]
+    __slots__ = ["as_of", "end", "may_damage_ledgers", "start", "to_last_key"]
     AS_OF_FIELD_NUMBER: _ClassVar[int]
     END_FIELD_NUMBER: _ClassVar[int]
+    MAY_DAMAGE_LEDGERS_FIELD_NUMBER: _ClassVar[int]
     START_FIELD_NUMBER: _ClassVar[int]
     TO_LAST_KEY_FIELD_NUMBER: _ClassVar[int]
     as_of: int
     end: bytes
+    may_damage_ledgers: bool
     start: bytes
     to_last_key: bool
-    def __init__(self, start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., to_last_key: bool = ..., as_of: _Optional[int] = ...) -> None: ...
+    def __init__(self, start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., to_last_key: bool = ..., as_of: _Optional[int] = ..., may_damage_ledgers: bool = ...) -> None: ...
 
 class DeleteSpanResponse(_message.Message):
     __slots__ = ["as_of", "deleted", "more", "portions", "resume"]
@@ -468,11 +472,12 @@ class LookUpResponse(_message.Message):
     def __init__(self, found: bool = ..., outcome: _Optional[_Union[WriteResponse, _Mapping]] = ...) -> None: ...
 
 class Operation(_message.Message):
-    __slots__ = ["add", "insert", "key", "max", "min", "put", "remove"]
+    __slots__ = ["add", "insert", "key", "max", "may_damage_ledgers", "min", "put", "remove"]
     ADD_FIELD_NUMBER: _ClassVar[int]
     INSERT_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     MAX_FIELD_NUMBER: _ClassVar[int]
+    MAY_DAMAGE_LEDGERS_FIELD_NUMBER: _ClassVar[int]
     MIN_FIELD_NUMBER: _ClassVar[int]
     PUT_FIELD_NUMBER: _ClassVar[int]
     REMOVE_FIELD_NUMBER: _ClassVar[int]
@@ -480,10 +485,11 @@ class Operation(_message.Message):
     insert: bytes
     key: bytes
     max: int
+    may_damage_ledgers: bool
     min: int
     put: bytes
     remove: Remove
-    def __init__(self, key: _Optional[bytes] = ..., put: _Optional[bytes] = ..., insert: _Optional[bytes] = ..., remove: _Optional[_Union[Remove, _Mapping]] = ..., add: _Optional[_Union[Add, _Mapping]] = ..., max: _Optional[int] = ..., min: _Optional[int] = ...) -> None: ...
+    def __init__(self, key: _Optional[bytes] = ..., put: _Optional[bytes] = ..., insert: _Optional[bytes] = ..., remove: _Optional[_Union[Remove, _Mapping]] = ..., add: _Optional[_Union[Add, _Mapping]] = ..., max: _Optional[int] = ..., min: _Optional[int] = ..., may_damage_ledgers: bool = ...) -> None: ...
 
 class Outcome(_message.Message):
     __slots__ = ["ended", "key", "lease_ended", "refusal", "replayed", "result", "standby", "state", "steps_differed", "text", "version"]
@@ -607,14 +613,16 @@ class PipeResponse(_message.Message):
     def __init__(self, replies: _Optional[_Iterable[_Union[PipeReply, _Mapping]]] = ..., serving: bool = ..., leaving: bool = ...) -> None: ...
 
 class PutRequest(_message.Message):
-    __slots__ = ["key", "request_id", "value"]
+    __slots__ = ["key", "may_damage_ledgers", "request_id", "value"]
     KEY_FIELD_NUMBER: _ClassVar[int]
+    MAY_DAMAGE_LEDGERS_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     VALUE_FIELD_NUMBER: _ClassVar[int]
     key: bytes
+    may_damage_ledgers: bool
     request_id: bytes
     value: bytes
-    def __init__(self, key: _Optional[bytes] = ..., value: _Optional[bytes] = ..., request_id: _Optional[bytes] = ...) -> None: ...
+    def __init__(self, key: _Optional[bytes] = ..., value: _Optional[bytes] = ..., request_id: _Optional[bytes] = ..., may_damage_ledgers: bool = ...) -> None: ...
 
 class PutResponse(_message.Message):
     __slots__ = ["replayed", "version"]

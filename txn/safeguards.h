@@ -1,0 +1,44 @@
+/* Raw changes of a ledger's rows: those that ledger/ has not made as bookkeeping. With the setting
+ * `safeguards`, a range's leader refuses them unless they consent (docs/internals/ledgers.md).
+ *
+ * Threads: any. */
+#ifndef FLOTILLA_TXN_SAFEGUARDS_H
+#define FLOTILLA_TXN_SAFEGUARDS_H
+
+#include "base/access/access.h"
+#include "txn/command.h"
+
+static inline bool txn_key_lies_in_ledger(struct slice key) {
+    return slice_has_prefix(key, SLICE_LITERAL(ACCESS_LEDGER_PREFIX));
+}
+
+/* Lets the operation pass the safeguards. One on any other key stays as it is.
+ *
+ * A router drops the consent before cluster version 9. But servers of release 0.5.0 refuse it in
+ * the public API, so a client consents unasked only from that version on. */
+static inline void txn_op_consent(struct txn_op *op) {
+    op->may_damage_ledgers = txn_key_lies_in_ledger(op->key);
+}
+
+static inline void txn_command_consent(struct txn_command *command) {
+    for (uint32_t i = 0; i < command->op_count; i++)
+        txn_op_consent(&command->ops[i]);
+}
+
+static inline bool txn_command_consents(const struct txn_command *command) {
+    for (uint32_t i = 0; i < command->op_count; i++)
+        if (command->ops[i].may_damage_ledgers) return true;
+    return false;
+}
+
+/* The first operation that the safeguards would refuse, or NULL. */
+static inline const struct txn_op *txn_ops_lacking_consent(const struct txn_op *ops,
+                                                           uint32_t count) {
+    for (uint32_t i = 0; i < count; i++)
+        if (!ops[i].is_bookkeeping && !ops[i].may_damage_ledgers &&
+            txn_key_lies_in_ledger(ops[i].key))
+            return &ops[i];
+    return NULL;
+}
+
+#endif
