@@ -87,6 +87,9 @@ struct txn_span {
     bool unconfined;
     /* Likewise. Members of groups, and open adds, then have the smaller limits (limits.h). */
     bool small_members;
+    /* The entry is from before cluster version 9. A journal's entry then names the deletion of its
+     * counter as `previous`, so a journal that begins anew begins with a gap. */
+    bool journals_follow_deletions;
     const struct txn_observer *observer; /* NULL: none */
     void *observer_ctx;
     const struct txn_verdict *verdicts; /* TXN_FREE_INTERVALS, by other threads; may be NULL */

@@ -200,6 +200,8 @@ static bool apply_commands(struct range_replica *replica, const struct raft_entr
     struct txn_span span = span_of(replica);
     span.unconfined = !range_entry_has(payload_slice(entry->payload), FEATURE_CONFINED_EVALUATION);
     span.small_members = !range_entry_has(payload_slice(entry->payload), FEATURE_LARGE_MEMBERS);
+    span.journals_follow_deletions =
+        !range_entry_has(payload_slice(entry->payload), FEATURE_PAUSED_LEDGERS);
     uint32_t first = pass_applied(replica, &commands), i = first;
     size_t bytes_before = worker->applying->round_bytes;
     uint64_t deletions_before = txn_apply_deletions(worker->apply.txn);

@@ -110,6 +110,19 @@ Test(txn_journal, each_add_of_a_write_leaves_its_entry) {
     expect_entry(102, 0, "1 51 102 ");
 }
 
+/* Older entries of the log keep their meaning. */
+Test(txn_journal, a_journal_begins_anew_over_a_deleted_counter) {
+    const struct txn_op deletion = {.kind = TXN_OP_DELETE, .key = text("k")};
+    cr_assert_eq(RUN(0, entry_of(5, "", false)).commit_ts, 100);
+    cr_assert_eq(RUN(0, deletion).commit_ts, 101);
+    cr_assert_eq(RUN(0, entry_of(6, "", false)).commit_ts, 102);
+    range.span.journals_follow_deletions = true;
+    cr_assert_eq(RUN(0, deletion).commit_ts, 103);
+    cr_assert_eq(RUN(0, entry_of(7, "", false)).commit_ts, 104);
+    expect_entry(102, 0, "6 6 0 ");
+    expect_entry(104, 0, "7 7 103 ");
+}
+
 Test(txn_journal, escrows_get_their_sums_in_the_order_of_their_commits) {
     cr_assert_eq(RUN(1, entry_of(1, "first", true)).result, TXN_DONE);
     cr_assert_eq(RUN(2, entry_of(10, "never", true)).result, TXN_DONE);

@@ -142,6 +142,15 @@ static bool follows_newest(const struct txn_overlay_key *counter) {
     return number == counter->first_entry->sum - counter->first_entry->delta;
 }
 
+/* A deleted counter is like one that never was, as it will be once the deletion is forgotten. If
+ * entries of its former life are left, the newest of them still shows the gap. */
+static uint64_t previous_version(const struct txn_span *span, const struct txn_overlay_key *counter,
+                                 uint64_t commit_ts) {
+    if (!follows_newest(counter)) return commit_ts;
+    if (counter->newest.kind == MVCC_DELETE && !span->journals_follow_deletions) return 0;
+    return counter->newest.commit_ts;
+}
+
 /* Only an unsafe recovery cuts a head under a lock. An entry that would then lie in another range
  * is left out, and the journal shows a gap. */
 static void stage_row(struct txn_overlay *overlay, struct slice key, struct slice value) {
@@ -155,8 +164,7 @@ static void stage_rows(struct txn_apply *apply, const struct txn_overlay_key *co
                        uint64_t commit_ts) {
     struct txn_overlay *overlay = &apply->overlay;
     struct txn_journal_entry entry = {
-        .name.version = commit_ts,
-        .previous = follows_newest(counter) ? counter->newest.commit_ts : commit_ts};
+        .name.version = commit_ts, .previous = previous_version(overlay->span, counter, commit_ts)};
     for (const struct txn_staged_entry *at = counter->first_entry; at; at = at->next) {
         entry.delta = at->delta;
         entry.sum = at->sum;
