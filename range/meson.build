@@ -59,6 +59,7 @@ range_sources = files(
   'locks/tables.c',
   'locks/update_locks.c',
   'node/beats.c',
+  'node/deadlines.c',
   'node/fence.c',
   'node/fitness.c',
   'node/ids.c',

@@ -87,6 +87,7 @@ struct range_store {
     struct range_fence *fence;
     struct range_beats *beats;
     struct range_fitness *fitness;
+    struct range_deadlines *deadlines;
     struct range_background *background; /* inbox/ */
     struct range_disk_pool *disk;        /* disk/ */
     struct range_syncer *syncer;

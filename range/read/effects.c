@@ -18,6 +18,7 @@
 
 #include "base/memory.h"
 #include "base/numbers.h"
+#include "range/deadlines.h"
 #include "range/renewals/renewals.h"
 #include "txn/evaluate.h"
 
@@ -104,6 +105,10 @@ static void note(struct range_replica *replica, struct slice whole_key, struct s
 }
 
 static void on_version(void *ctx, struct slice key, uint64_t commit_ts) {
+    const struct range_replica *replica = ctx;
+    if (replica->leads)
+        range_deadlines_note(replica->worker->store->deadlines, range_replica_id(replica), key,
+                             commit_ts);
     range_watch_wake_key(ctx, key);
     range_renewals_key_changed(ctx, key);
     note(ctx, key, SLICE_EMPTY, commit_ts);

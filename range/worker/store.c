@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "range/deadlines.h"
 #include "range/store.h"
 #include "storage/engine_impl.h"
 #include "storage/view.h"
@@ -56,6 +57,7 @@ enum status range_store_open(const struct range_store_config *config, struct sto
     store->cached = storage_cache_only_new(engine);
     store->disk = range_disk_pool_new(config);
     store->syncer = range_syncer_new();
+    store->deadlines = range_deadlines_new();
     store->transport = *transport;
     store->oracle = *oracle;
     store->clock = clock;
@@ -98,6 +100,7 @@ void range_store_free(struct range_store *store) {
     range_ids_done(store->ids);
     range_beats_done(store->beats);
     range_fitness_done(store->fitness);
+    range_deadlines_free(store->deadlines);
     range_orders_done(store->order_reports);
     range_background_done(store->background);
     storage_close(store->cached);
