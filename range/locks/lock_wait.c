@@ -100,10 +100,23 @@ static bool may_wait(struct slice encoded, struct slice detail) {
     return is_older(part.age, &part.id, &lock);
 }
 
+/* A group needs the keys of all its members at once. While it waits for one, others take the next,
+ * and that might never end. Its router can go on without those members. The line at a hot key is
+ * fair, so there it stays. */
+static bool is_group_out_of_patience(const struct range_pending *pending, struct slice command,
+                                     struct slice detail) {
+    struct txn_lock lock;
+    bool has_several_members = txn_command_timestamps(command) > 1;
+    return has_several_members &&
+           pending->replica->worker->now_us >= pending->admitted_us + RANGE_LOCK_PATIENCE_US &&
+           txn_lock_decode(detail, &lock) == STATUS_OK && lock.age != TXN_AGE_PAST_WAITING;
+}
+
 void range_lock_wait_command(struct range_pending *pending, struct slice command,
                              struct slice detail) {
     struct range_replica *replica = pending->replica;
-    bool waits = replica->leads && may_wait(command, detail);
+    bool waits = replica->leads && may_wait(command, detail) &&
+                 !is_group_out_of_patience(pending, command, detail);
     struct range_item *item = waits ? range_item_of_call(command) : NULL;
     if (waits) {
         struct range_pending *again =

@@ -66,6 +66,21 @@ bool coordinator_group_waits_for(const struct participant *participant, struct s
     return false;
 }
 
+/* A large group might never find the keys of all members free. Meanwhile its locks in the other
+ * ranges would make their holders roll back, and come again. */
+bool coordinator_group_stop_waiting(struct participant *participant, struct slice key) {
+    const struct txn_command *command = &participant->command;
+    uint32_t writers = 0;
+    for (uint32_t i = 0; i < command->op_count; i++)
+        writers += slice_equal(command->ops[i].key, key);
+    if (writers == participant->transaction->group->members) return false;
+    /* Such a part is refused only for a key that the leader keeps for a waiting write. */
+    if (participant->patience == TXN_NEVER_WAITS)
+        return coordinator_group_withdraw(participant, key);
+    participant->patience = TXN_NEVER_WAITS;
+    return true;
+}
+
 static bool names_key(const struct txn_command *share, struct slice key) {
     for (uint32_t i = 0; i < share->op_count; i++)
         if (key.len == 0 || slice_equal(share->ops[i].key, key)) return true;
@@ -183,14 +198,18 @@ void coordinator_group_answer(struct router_transaction *transaction) {
             router_call_answer(group->clients[i]->call, &decision.outcomes[i]);
 }
 
-/* After a roll-back all members pause equally long, so that they stay together. */
+/* After a roll-back, or a turn at a key in vain, all members pause equally long, so that they stay
+ * together. */
 static uint64_t pause_of(const struct router_transaction *transaction) {
     const struct router_group *group = transaction->group;
     struct router *router = transaction->coordinator->router;
     uint32_t first = 0;
-    if (transaction->commit_ts > 0 || group->client_count == 0) return 0;
+    if (group->client_count == 0) return 0;
     while (!group->clients[first])
         first++;
+    bool was_in_vain = group->client_count == group->members &&
+                       group->clients[first]->member.place.lane->key.len > 0;
+    if (transaction->commit_ts > 0 && !was_in_vain) return 0;
     return router_backoff_us(router, router->config.backoff_min_us, ROUTER_LANE_PATIENCE_US,
                              group->clients[first]->member.misses);
 }

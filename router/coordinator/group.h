@@ -36,6 +36,9 @@ void coordinator_group_fill(const struct participant *participant, struct txn_pa
 bool coordinator_group_waits_for(const struct participant *participant, struct slice key);
 /* Takes the shares that name the key out of the part; empty: all of them. False: there is none. */
 bool coordinator_group_withdraw(struct participant *participant, struct slice key);
+/* The prewrite has not got that key. From now on it leaves out the members whose keys are locked.
+ * False, and nothing changes: all members need the key. */
+bool coordinator_group_stop_waiting(struct participant *participant, struct slice key);
 /* A range has said that the transaction is a group of so many, or has told its decision. With 0 and
  * an empty one, nothing happens. */
 void coordinator_group_learn(struct router_transaction *transaction, uint32_t members,

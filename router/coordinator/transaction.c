@@ -549,9 +549,11 @@ static void meet_lock_in_group(struct participant *participant, struct slice det
         if (!coordinator_group_withdraw(participant, lock.key)) return;
     } else if (is_older(transaction, &lock)) {
         coordinator_recover(transaction->coordinator, &lock);
+        (void)coordinator_group_stop_waiting(participant, lock.key); /* else it waits on */
     } else {
         const struct router_transaction *holder = coordinator_find(transaction->coordinator, &lock);
-        if (!holder || holder->commit_ts == 0 || participant->resends >= RESENDS_MAX) return;
+        bool is_leaving = holder && holder->commit_ts > 0 && participant->resends < RESENDS_MAX;
+        if (!is_leaving && !coordinator_group_stop_waiting(participant, lock.key)) return;
     }
     participant->resends++;
     prewrite(participant);

@@ -5,6 +5,7 @@
 #include "range/contention.h"
 #include "range/orphans.h"
 #include "tests/range/harness/cluster.h"
+#include "txn/group/group.h"
 #include "txn/locks/fence.h"
 #include "txn/locks/locks.h"
 
@@ -106,6 +107,36 @@ Test(range_lock_wait, escrows_do_not_overtake_a_write_that_waits) {
     release(1, commit_ts);
     cr_assert(cluster_await(cluster, put, MOMENT));
     cr_assert_lt(done_at(put), done_at(escrow(2)));
+}
+
+static void lock_in_turn(uint8_t id, struct txn_op *ops) {
+    struct txn_part part = part_of(id, TXN_PREWRITE);
+    struct txn_command command = {.op_count = 1, .ops = &ops[id % 2], .part = &part};
+    done_at(send_take(1, cluster_command(&command)));
+}
+
+Test(range_lock_wait, group_does_not_wait_for_ever_while_others_take_its_keys_in_turns) {
+    start(0);
+    struct txn_op ops[] = {{.kind = TXN_OP_PUT, .key = SLICE_LITERAL("k")},
+                           {.kind = TXN_OP_PUT, .key = SLICE_LITERAL("l")}};
+    struct txn_part part = part_of(1, TXN_PREWRITE);
+    struct buf shares = {0};
+    for (uint16_t member = 0; member < 2; member++)
+        txn_share_encode(&shares, &(struct txn_share){.member = member, .positions = 1}, 2);
+    part.members = 2;
+    part.patience = TXN_WAITS;
+    part.shares = slice_from_buf(&shares);
+    lock_in_turn(2, ops);
+    struct cluster_call *group = send_take(
+        1, cluster_command(&(struct txn_command){.op_count = 2, .ops = ops, .part = &part}));
+    buf_done(&shares);
+    cr_assert_not(group->done);
+    for (uint8_t id = 3; id < 14; id++) {
+        lock_in_turn(id, ops);
+        release(id - 1, 0);
+        cluster_run_us(cluster, MOMENT);
+    }
+    cr_assert(group->done && group->reply.code == RANGE_REPLY_LOCKED);
 }
 
 /* They arrive in any order, and gather for few entries. */

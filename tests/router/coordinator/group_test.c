@@ -168,6 +168,31 @@ Test(router_group, group_waits_for_payers_that_have_just_paid) {
     cr_assert_gt(patient_prewrites, 0);
 }
 
+Test(router_group, locked_payer_holds_up_no_other_member) {
+    static struct answer locked;
+    pay("z", true, false, false);
+    struct txn_op *payer = &writes[WRITES / 2].ops[1];
+    struct txn_part part = {
+        .phase = TXN_PREWRITE, .id = {{1}}, .anchor = SLICE_LITERAL("a"), .key = payer->key};
+    struct txn_command older = {.op_count = 1, .ops = payer, .part = &part};
+    for (uint32_t i = 0; i < WRITES; i++) {
+        writes[i].command.request_id = SLICE_EMPTY;
+        writes[i].ops[1].minimum = -2;
+        writes[i].answer = (struct answer){0};
+    }
+    fake_submit(&fake, &(struct router_request){.op = ROUTER_WRITE, .command = &older}, &locked);
+    while (locked.times == 0)
+        fake_run(&fake, fake.now_us + 10);
+    cr_assert(locked.code == ROUTER_OK && locked.outcome.result == TXN_DONE);
+    submit_all();
+    fake_run(&fake, fake.now_us + ROUTER_LANE_PATIENCE_US);
+    cr_assert_gt(patient_prewrites, 0);
+    for (uint32_t i = 0; i < WRITES; i++)
+        cr_assert_eq(writes[i].answer.times, i != WRITES / 2, "%u", i);
+    run();
+    cr_assert_eq(writes[WRITES / 2].answer.code, ROUTER_OK);
+}
+
 Test(router_group, users_and_priorities_stay_apart) {
     start(true, WRITES);
     for (uint32_t i = 0; i < WRITES; i++) {
