@@ -41,7 +41,7 @@ static void delete_page(struct lease_call *call, const struct range_row *leased,
     for (uint32_t i = 0; i < count; i++) {
         command.guards[command.guard_count++] =
             lease_guard_version(leased[i].key, leased[i].version);
-        command.ops[command.op_count++] = lease_op_delete(leased[i].key);
+        command.ops[command.op_count++] = lease_op_delete_leased(leased[i].key);
     }
     lease_call_write(call, command, SLICE_EMPTY, deleted);
 }

@@ -82,6 +82,11 @@ void lease_call_fail_unaudited(struct lease_call *call) {
     lease_call_fail(call, ROUTER_BUSY, SLICE_LITERAL(RANGE_NO_AUDIT_ROOM));
 }
 
+static bool is_denial(const struct lease_call *call, const struct router_reply *reply) {
+    const struct lease_steps sent = {call->sent.op_count, call->sent.ops};
+    return reply->code == ROUTER_DENIED || lease_ending_met_safeguards(reply, sent);
+}
+
 static void replied(void *ctx, const struct router_reply *reply) {
     struct lease_call *call = ctx;
     if (!call->has_result) call->reply.retry_after_us = reply->retry_after_us;
@@ -89,7 +94,7 @@ static void replied(void *ctx, const struct router_reply *reply) {
     reply = lease_hold_follow_key(call, reply);
     if (!reply)
         lease_call_fail_unreadable(call);
-    else if (reply->code == ROUTER_OK || (reply->code == ROUTER_DENIED && call->hears_denial))
+    else if (reply->code == ROUTER_OK || (call->hears_denial && is_denial(call, reply)))
         call->on_reply(call, reply);
     else if (call->has_result)
         lease_call_answer(call, call->reply.result);

@@ -5,6 +5,7 @@
 #define FLOTILLA_LEASES_CALL_H
 
 #include "leases/ending.h"
+#include "txn/safeguards.h"
 
 #define LEASE_TIMEOUT_US UINT64_C(5000000)
 /* Keys that one write deletes. Each takes up to 16 KiB of TXN_COMMAND_BYTES_MAX. */
@@ -95,6 +96,13 @@ static inline struct txn_guard lease_guard_version(struct slice key, uint64_t ve
 
 static inline struct txn_op lease_op_put(struct slice key, struct slice value) {
     return (struct txn_op){.kind = TXN_OP_PUT, .key = key, .value = value};
+}
+
+/* Of a key whose lease ends. The safeguards have let its put pass, and so must let it go. */
+static inline struct txn_op lease_op_delete_leased(struct slice key) {
+    struct txn_op op = {.kind = TXN_OP_DELETE, .key = key};
+    txn_op_consent(&op);
+    return op;
 }
 
 static inline struct txn_op lease_op_delete(struct slice key) {

@@ -5,6 +5,7 @@
 #define FLOTILLA_LEASES_ENDING_H
 
 #include "leases/rows.h"
+#include "txn/safeguards.h"
 
 #define LEASE_IMPOSSIBLE_VERSION 1U /* no row has it */
 
@@ -52,6 +53,13 @@ void lease_ending_add_steps(struct txn_command *command, struct lease_steps step
  * sentence is appended to `error`, unless that is NULL. */
 bool lease_ending_may_follow(struct lease_steps earlier, struct lease_steps steps,
                              struct buf *error);
+
+/* Whether a write with these operations has failed as the safeguards make it fail. */
+static inline bool lease_ending_met_safeguards(const struct router_reply *reply,
+                                               struct lease_steps sent) {
+    return reply->code == ROUTER_INVALID && reply->reason != REASON_STANDBY &&
+           txn_ops_lacking_consent(sent.ops, sent.count);
+}
 
 /* In whose name a give-back is sent. Steps go in the owner's, since only their nodes can tell
  * whether they would block a journal. Without steps it is the router's, which nobody denies. */

@@ -397,12 +397,19 @@ static void give_back_with_less(struct job *job, const struct txn_outcome *outco
     end_job(job, job->queue->holds.next);
 }
 
+static bool are_steps_denied(const struct job *job, const struct router_reply *reply) {
+    const struct lease_batch *batch = &job->batch;
+    for (uint32_t i = 0; !batch->waiver.steps && i < batch->count; i++)
+        if (lease_ending_met_safeguards(reply, batch->members[i].timer.on_lapse)) return true;
+    return reply->code == ROUTER_DENIED && user_of(job).len > 0;
+}
+
 static void written(void *ctx, const struct router_reply *reply) {
     struct job *job = ctx;
     struct queue *queue = job->queue;
     /* Steps that are denied count as refused by their first guard. */
     const struct txn_outcome denial = {.result = TXN_REFUSED_GUARD, .index = job->batch.count};
-    bool denied = reply->code == ROUTER_DENIED && user_of(job).len > 0;
+    bool denied = are_steps_denied(job, reply);
     const struct txn_outcome *outcome = denied ? &denial : reply->outcome;
     if (reply->code != ROUTER_OK && !denied) {
         fail_batch(job);

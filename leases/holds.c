@@ -67,6 +67,34 @@ static struct txn_command reservation(struct lease_call *call, const struct leas
     return command;
 }
 
+static const struct txn_op *step_in_ledger(const struct lease_timer *timer) {
+    const struct txn_op *step = txn_ops_lacking_consent(timer->steps, timer->step_count);
+    if (!step) step = txn_ops_lacking_consent(timer->on_release.ops, timer->on_release.count);
+    if (!step) step = txn_ops_lacking_consent(timer->on_lapse.ops, timer->on_lapse.count);
+    return step;
+}
+
+static void probed(struct lease_call *call, const struct router_reply *reply) {
+    const struct txn_command command = call->sent;
+    call->sent = (struct txn_command){0};
+    lease_call_write(call, command, call->request.user, reserved);
+}
+
+/* Nodes see the steps only when the hold ends, so the safeguards are asked about them now. */
+static void send_reservation(struct lease_call *call, const struct lease_timer *timer) {
+    const struct txn_op *step = step_in_ledger(timer);
+    if (!step) {
+        lease_call_write(call, reservation(call, timer), call->request.user, reserved);
+        return;
+    }
+    const uint64_t id = call->env.random(call->env.ctx);
+    struct txn_safeguards_probe probe;
+    txn_safeguards_probe_init(&probe, slice_make(&id, sizeof(id)), step->key);
+    call->sent = reservation(call, timer);
+    lease_call_send(call, (struct router_request){.op = ROUTER_WRITE, .command = &probe.command},
+                    probed);
+}
+
 static void reserve(struct lease_call *call) {
     const struct txn_command *own = call->request.command;
     struct txn_op adds[LEASE_HOLD_ADDS_MAX];
@@ -83,7 +111,7 @@ static void reserve(struct lease_call *call) {
             adds[timer.add_count++] = undo(&own->ops[i], !call->request.give_back_ignores_bounds);
     }
     if (fits && timer.add_count > 0)
-        lease_call_write(call, reservation(call, &timer), call->request.user, reserved);
+        send_reservation(call, &timer);
     else
         lease_call_fail(call, ROUTER_INVALID,
                         SLICE_LITERAL("a hold needs 1 to 100 adds (--add), none of them of -2^63, "
@@ -146,7 +174,7 @@ static void give_back_with_less(struct lease_call *call, const struct txn_outcom
 /* Before cluster version 6, guards on the keys stand before the timer's. */
 static void given_back(struct lease_call *call, const struct router_reply *reply) {
     call->hears_denial = false;
-    if (reply->code == ROUTER_DENIED) {
+    if (reply->code != ROUTER_OK) {
         call->waiver.steps = true;
         give_back(call);
         return;
@@ -188,7 +216,7 @@ static void give_back(struct lease_call *call) {
     lease_recent_holds_forget(call->env.recent_holds, call->name.id);
     const struct slice user =
         lease_ending_user(&call->env, &call->timer, steps_of_give_back(call), &call->waiver);
-    call->hears_denial = user.len > 0;
+    call->hears_denial = user.len > 0 || txn_ops_lacking_consent(command.ops, command.op_count);
     lease_call_write(call, command, user, given_back);
 }
 
@@ -306,6 +334,13 @@ static bool check_steps(struct lease_call *call, struct lease_steps given, const
             buf_printf(error,
                        "the step on key %s is never given back, so it takes no "
                        "give_back_if_exists; put that on an add of the reservation",
+                       log_bytes(steps.ops[i].key));
+            return false;
+        }
+        if (steps.ops[i].may_damage_ledgers) {
+            buf_printf(error,
+                       "a hold does not keep may_damage_ledgers for its step on key %s; pass that "
+                       "operation to the confirmation itself",
                        log_bytes(steps.ops[i].key));
             return false;
         }

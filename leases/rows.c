@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "storage/mvcc.h"
 #include "txn/reserved.h"
+#include "txn/safeguards.h"
 
 #define END_FORMAT 1U
 #define END_FORMAT_SKIPPED 2U
@@ -162,8 +163,10 @@ bool lease_timer_decode(struct slice bytes, struct arena *arena, struct lease_ti
     if (timer.ttl_ms > LEASE_TTL_MS_MAX || count > LEASE_HOLD_ADDS_MAX) return false;
     timer.add_count = (uint32_t)count;
     timer.adds = ARENA_NEW_ARRAY(arena, struct txn_op, count);
-    for (uint32_t i = 0; i < timer.add_count; i++)
+    for (uint32_t i = 0; i < timer.add_count; i++) {
         timer.adds[i] = decode_op(&in, format, TXN_OP_ADD);
+        txn_op_consent(&timer.adds[i]); /* it undoes an add that the safeguards have let pass */
+    }
     if (format != LEASE_TIMER_PLAIN)
         timer.steps = decode_steps(&in, format, arena, &timer.step_count);
     if (format >= LEASE_TIMER_LEDGER) {

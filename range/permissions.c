@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "txn/journal/entry.h"
 #include "txn/reserved.h"
+#include "txn/safeguards.h"
 #include "txn/status_probe.h"
 
 bool range_permits_key(struct range_permission_check *check, enum access_permission permission,
@@ -59,21 +60,17 @@ static bool is_entry(struct slice key) {
     return txn_journal_counter_of(key).len < key.len;
 }
 
-static bool is_of_ledger(struct slice key) {
-    return slice_has_prefix(key, SLICE_LITERAL(ACCESS_LEDGER_PREFIX));
-}
-
 bool range_op_appends(const struct txn_op *op) {
     const struct txn_op_traits *traits = txn_op_traits(op->kind);
     return (traits->inserts || (traits->adds && op->journal)) && !is_entry(op->key) &&
-           !is_of_ledger(op->key);
+           !txn_key_lies_in_ledger(op->key);
 }
 
 /* The end of a hold sends an inserting step as the put of a key that must be absent. A user's own
  * command is no part, and is checked before it names reserved keys. */
 static bool is_inserting_step(const struct txn_command *command, const struct txn_op *op) {
     if (!(command->reserved || command->part) || !txn_op_is_blind_put(op) || is_entry(op->key) ||
-        is_of_ledger(op->key))
+        txn_key_lies_in_ledger(op->key))
         return false;
     for (const struct txn_op *before = command->ops; before < op; before++)
         if (slice_equal(before->key, op->key)) return false;

@@ -4,6 +4,7 @@ router_sources = files(
   'export.c',
   'record_gc.c',
   'router.c',
+  'span_check.c',
   'span_delete.c',
   'statement.c',
   'watch.c',

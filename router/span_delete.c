@@ -12,11 +12,15 @@ void router_span_delete_init(struct router_span_delete *deletion,
                                             .end = buf_from_slice(config->end),
                                             .as_of = config->as_of,
                                             .id = {config->nonce[0], config->nonce[1]},
-                                            .portion_keys = ROUTER_PORTION_KEYS_MAX};
+                                            .portion_keys = ROUTER_PORTION_KEYS_MAX,
+                                            .may_damage_ledgers = config->may_damage_ledgers};
     arena_init(&deletion->arena, 0);
+    if (!config->may_damage_ledgers)
+        router_span_check_init(&deletion->check, config->start, config->end, config->nonce);
 }
 
 void router_span_delete_done(struct router_span_delete *deletion) {
+    router_span_check_done(&deletion->check);
     buf_done(&deletion->start);
     buf_done(&deletion->end);
     arena_done(&deletion->arena);
@@ -24,6 +28,8 @@ void router_span_delete_done(struct router_span_delete *deletion) {
 
 struct router_request router_span_delete_next(const struct router_span_delete *deletion) {
     ASSERT(!deletion->finished);
+    if (deletion->check.state != ROUTER_SPAN_CHECK_OVER)
+        return router_span_check_next(&deletion->check);
     if (deletion->portion.op_count > 0)
         return (struct router_request){.op = ROUTER_WRITE, .command = &deletion->portion};
     return (struct router_request){.op = ROUTER_SCAN,
@@ -62,6 +68,7 @@ static void take_page(struct router_span_delete *deletion, const struct router_r
             (struct txn_guard){.kind = TXN_GUARD_VERSION, .key = key, .version = row->version};
         portion->ops[portion->op_count++] = (struct txn_op){.kind = TXN_OP_DELETE, .key = key};
     }
+    if (deletion->may_damage_ledgers) txn_command_consent(portion);
     if (portion->op_count == 0) pass_portion(deletion);
 }
 
@@ -94,8 +101,22 @@ static struct router_reply without_advice(struct router_reply failure) {
     return failure;
 }
 
+/* The check's first scan dates the deletion, so a ledger that it cannot see is too new to go. */
+static struct router_reply take_check(struct router_span_delete *deletion,
+                                      const struct router_reply *reply) {
+    if (reply->code != ROUTER_OK) {
+        struct router_reply failure = without_advice(*reply);
+        if (failure.code == ROUTER_UNKNOWN) failure.code = ROUTER_UNAVAILABLE; /* only a probe */
+        return failure;
+    }
+    if (deletion->as_of == 0) deletion->as_of = reply->as_of;
+    router_span_check_take(&deletion->check, reply);
+    return (struct router_reply){.code = ROUTER_OK};
+}
+
 struct router_reply router_span_delete_take(struct router_span_delete *deletion,
                                             const struct router_reply *reply) {
+    if (deletion->check.state != ROUTER_SPAN_CHECK_OVER) return take_check(deletion, reply);
     if (reply->code != ROUTER_OK) return without_advice(*reply);
     struct router_reply taken = {.code = ROUTER_OK};
     if (deletion->portion.op_count == 0) {

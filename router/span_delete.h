@@ -5,11 +5,13 @@
  *    a deletion may be repeated or resumed at any later time, and never removes a later write.
  * 2. All such keys before `start` are gone.
  * 3. A portion that a guard refuses is scanned again. The key that has changed is then too new, so
- *    writers cannot hold a deletion up for ever. */
+ *    writers cannot hold a deletion up for ever.
+ * 4. Without consent, a span with a ledger's rows is checked first (span_check.h). */
 #ifndef FLOTILLA_ROUTER_SPAN_DELETE_H
 #define FLOTILLA_ROUTER_SPAN_DELETE_H
 
 #include "router/router.h"
+#include "router/span_check.h"
 
 #define ROUTER_PORTION_KEYS_MAX 1000u
 
@@ -17,6 +19,7 @@ struct router_span_delete_config {
     struct slice start, end; /* empty end: no end */
     uint64_t as_of;          /* of an earlier deletion that this one resumes; 0: now */
     uint64_t nonce[2];       /* random; makes the request ids of the portions unique */
+    bool may_damage_ledgers;
 };
 
 struct router_span_delete {
@@ -26,9 +29,11 @@ struct router_span_delete {
     uint64_t deleted;      /* keys, by the portions that are known to be done */
     uint64_t portions;     /* writes that are known to be done */
     bool finished;
+    struct router_span_check check; /* the owner may end it early; nodes still check each portion */
     /* ---- private ---- */
     uint64_t id[3]; /* the nonce, and the number of the write */
     uint32_t portion_keys;
+    bool may_damage_ledgers;
     struct arena arena;         /* of the portion */
     struct txn_command portion; /* no operations: a scan comes next */
     struct slice behind;        /* where the portion ends; empty: at the end of the span */

@@ -43,7 +43,7 @@ struct placement_options {
     uint64_t replication_factor, birth_nodes, initial_ranges;
     uint64_t timestamp_window_ms, silence_ms, node_heartbeat_ms, min_free_bytes;
     uint64_t token_lifetime_s, election_timeout_ms;
-    bool trust_clock, standby, spread_leases, insecure_console_data;
+    bool trust_clock, standby, safeguards, spread_leases, insecure_console_data;
     char *backup, *restore, *placement, *ca_dir;
     uint64_t restore_margin_ms;
     bool json;
@@ -86,6 +86,9 @@ static const struct config_option placement_option_table[] = {
     PLACEMENT_KIND("standby", CONFIG_BOOL, standby, "false",
                    "the cluster refuses clients until `standby follow` has filled it; give this to "
                    "every member, and run only this release (first start only)"),
+    PLACEMENT_KIND(
+        SETTING_SAFEGUARDS, CONFIG_BOOL, safeguards, "false",
+        "begin with the setting `safeguards` on; give this to every member (first start only)"),
     PLACEMENT_KIND(SETTING_SPREAD_LEASES, CONFIG_BOOL, spread_leases, "false",
                    "begin with the setting `spread-leases` on, unless programs of 0.2.0 need the "
                    "cluster; give this to every member (first start only)"),
@@ -260,6 +263,7 @@ static enum status open_driver(struct placement_process *process, struct buf *er
     config.split_keys = options->split_keys;
     config.is_born_closed = options->standby;
     config.is_born_spread = options->spread_leases;
+    config.is_born_safeguarded = options->safeguards;
     config.requires_tls = !security_accepts_plaintext();
     config.timestamp_window_ms = options->timestamp_window_ms;
     config.election_ticks = (uint32_t)(options->election_timeout_ms * 1000 / config.tick_us);

@@ -41,4 +41,25 @@ static inline const struct txn_op *txn_ops_lacking_consent(const struct txn_op *
     return NULL;
 }
 
+/* A write that asks whether the safeguards refuse a change of the key. If they do not, its guards
+ * refuse it, since they contradict each other. In this order they make no status probe
+ * (status_probe.h), which the safeguards let pass. It must not move, and borrows its slices. */
+struct txn_safeguards_probe {
+    struct txn_guard guards[2];
+    struct txn_op op;
+    struct txn_command command;
+};
+
+static inline void txn_safeguards_probe_init(struct txn_safeguards_probe *probe,
+                                             struct slice request_id, struct slice key) {
+    probe->guards[0] = (struct txn_guard){.kind = TXN_GUARD_ABSENT, .key = key};
+    probe->guards[1] = (struct txn_guard){.kind = TXN_GUARD_EXISTS, .key = key};
+    probe->op = (struct txn_op){.kind = TXN_OP_DELETE, .key = key};
+    probe->command = (struct txn_command){.request_id = request_id,
+                                          .guard_count = 2,
+                                          .guards = probe->guards,
+                                          .op_count = 1,
+                                          .ops = &probe->op};
+}
+
 #endif

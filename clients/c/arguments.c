@@ -12,10 +12,10 @@
                    #type " has no padding at its end")
 ENDS_WITH(struct flotilla_config, client_name);
 ENDS_WITH(struct flotilla_read_options, after);
-ENDS_WITH(struct flotilla_write_options, scope);
+ENDS_WITH(struct flotilla_write_options, may_damage_ledgers);
 ENDS_WITH(struct flotilla_watch_options, ordered);
-ENDS_WITH(struct flotilla_span_options, as_of);
-ENDS_WITH(struct flotilla_txn_options, same_steps);
+ENDS_WITH(struct flotilla_span_options, may_damage_ledgers);
+ENDS_WITH(struct flotilla_txn_options, may_damage_ledgers);
 ENDS_WITH(struct flotilla_add_options, give_back_if_exists);
 ENDS_WITH(struct flotilla_statement_options, cursor);
 ENDS_WITH(struct flotilla_hold_options, give_back_ignores_bounds);

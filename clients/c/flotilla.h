@@ -251,6 +251,9 @@ struct flotilla_write_options {
      * kept there, which is faster. Under another scope, or none, the idempotency key is new. Not
      * with a result or a hold. It needs cluster version 8. */
     struct flotilla_bytes scope;
+    /* If true, it may change a ledger's rows despite the cluster's setting `safeguards`. That does
+     * not cover the steps of a hold. */
+    uint64_t may_damage_ledgers;
 };
 
 enum flotilla_code flotilla_put(struct flotilla *db, struct flotilla_bytes key,
@@ -291,6 +294,7 @@ struct flotilla_span_options {
     uint32_t timeout_ms; /* of each portion; default: 10 s */
     bool to_last_key;    /* allows an empty end, an empty prefix, or the empty tuple's keys */
     uint64_t as_of; /* keys written after this version are kept; default: after the call began */
+    uint64_t may_damage_ledgers; /* as for a write */
 };
 
 /* Deletes the keys of an interval in key order, in portions of up to 1,000. Each portion is atomic;
@@ -900,6 +904,7 @@ struct flotilla_txn_options {
     struct flotilla_bytes idempotency_key;
     struct flotilla_bytes fingerprint; /* this and the next as for a write */
     uint64_t same_steps;
+    uint64_t may_damage_ledgers; /* as for a write */
 };
 
 /* Runs `body` in a transaction and commits, unless it returns an error. Does so again, after a

@@ -89,6 +89,8 @@ bool library_check_command(struct flotilla *db, const struct txn_command *comman
 bool library_identify_write(struct flotilla *db, const struct flotilla_write_options *options,
                             const char *fresh, struct txn_command *command,
                             struct router_once *ret_once);
+/* Lets the operations consent in a copy, `ops`, since the program may use its command again. */
+void library_consent(struct txn_command *command, struct buf *ops);
 enum flotilla_code library_report_write(struct flotilla *db, const struct txn_command *command,
                                         const struct router_reply *reply);
 

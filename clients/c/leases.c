@@ -88,7 +88,10 @@ static enum flotilla_code ask_to_write(struct flotilla *db, struct lease_request
     request.command = &command;
     if (command.guard_count + command.op_count > 0 && !library_check_command(db, &command))
         return db->reports.code;
+    struct buf ops = {0};
+    if (own.may_damage_ledgers) library_consent(&command, &ops);
     enum flotilla_code code = ask(db, request, own.timeout_ms);
+    buf_done(&ops);
     db->reports.last.request_id =
         library_copy_terminated(library_report_arena(db), command.request_id);
     db->reports.last.anchor = flotilla_text(""); /* only a repetition settles it */

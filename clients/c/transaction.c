@@ -4,6 +4,7 @@
 #include "clients/c/internal.h"
 #include "clients/c/renewer.h"
 #include "clients/c/retry.h"
+#include "txn/safeguards.h"
 
 #define PAUSE_US_MIN 2000u
 #define PAUSE_DOUBLINGS_MAX 7u
@@ -17,7 +18,7 @@ struct flotilla_txn {
     uint64_t step_timeout_us;
     bool may_repeat; /* it has a given id or key, so an earlier run may have committed */
     struct buf idempotency_key, fingerprint;
-    bool same_steps;
+    bool same_steps, may_damage_ledgers;
     struct buf read_key; /* the first key that it has read; empty: none */
     struct arena values; /* of the last get */
 };
@@ -73,6 +74,7 @@ static struct flotilla_txn *begin(struct flotilla *db, const struct flotilla_txn
     buf_assign(&txn->idempotency_key, library_slice(options->idempotency_key));
     buf_assign(&txn->fingerprint, library_slice(options->fingerprint));
     txn->same_steps = options->same_steps != 0;
+    txn->may_damage_ledgers = options->may_damage_ledgers != 0;
     txn->may_repeat =
         (!fresh_id || txn->idempotency_key.len > 0) && !options->read_only && options->at == 0;
     const struct router_txn_options own = {
@@ -368,6 +370,7 @@ enum flotilla_code flotilla_txn_scan_after(struct flotilla_txn *txn,
 /* ---- writes ---- */
 
 static enum flotilla_code write_op(struct flotilla_txn *txn, struct txn_op op) {
+    if (txn->may_damage_ledgers) txn_op_consent(&op);
     router_txn_write(txn->txn, &op);
     tend_locks(txn);
     return report_step(txn, NULL);

@@ -1,6 +1,7 @@
 /* Writes without a transaction. */
 #include "clients/c/internal.h"
 #include "clients/c/retry.h"
+#include "txn/safeguards.h"
 
 #define SAME_PRIORITY(name)                                                                       \
     _Static_assert((int)FLOTILLA_PRIORITY_##name == TXN_PRIORITY_##name, "it is passed on as it " \
@@ -113,6 +114,12 @@ bool library_identify_write(struct flotilla *db, const struct flotilla_write_opt
     return true;
 }
 
+void library_consent(struct txn_command *command, struct buf *ops) {
+    buf_assign(ops, slice_make(command->ops, command->op_count * sizeof(*command->ops)));
+    command->ops = (void *)ops->data;
+    txn_command_consent(command);
+}
+
 static enum flotilla_code decide(struct flotilla *db, struct txn_command command,
                                  const struct router_hold_ends *ends,
                                  const struct flotilla_write_options *options) {
@@ -124,6 +131,8 @@ static enum flotilla_code decide(struct flotilla *db, struct txn_command command
     const struct library_request_id fresh = library_request_id_new();
     struct router_once once;
     if (!library_identify_write(db, &own, fresh.text, &command, &once)) return db->reports.code;
+    struct buf ops = {0};
+    if (own.may_damage_ledgers) library_consent(&command, &ops);
     struct write write = {.db = db, .command = command, .ends = ends};
     const struct library_write attempts = {.command = &write.command,
                                            .once = once.key.len > 0 ? &once : NULL,
@@ -135,6 +144,7 @@ static enum flotilla_code decide(struct flotilla *db, struct txn_command command
     bool only_ends = ends && command.guard_count + command.op_count == 0;
     if (attempts.once || only_ends || library_check_command(db, &command))
         library_write(db->client, &attempts);
+    buf_done(&ops);
     return db->reports.code;
 }
 

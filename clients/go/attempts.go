@@ -258,6 +258,11 @@ func (a *attempts) piped(call *kv.PipeCall) (*kv.PipeReply, error) {
 }
 
 func (a *attempts) pipedWrite(write *kv.WriteRequest) (*kv.WriteResponse, error) {
+	for _, operation := range write.Operations {
+		if operation.MayDamageLedgers { // a server of release 0.5.0 would end the pipe of all calls
+			return unary[kv.WriteResponse](a, "Write", write)
+		}
+	}
 	reply, err := a.piped(&kv.PipeCall{Request: &kv.PipeCall_Write{Write: write}})
 	return reply.GetWrite(), err
 }

@@ -242,7 +242,8 @@ func TestBadCallsOfALedgerMoveNothing(t *testing.T) {
 
 func TestDamageIsFinal(t *testing.T) {
 	l := books(t)
-	must(db.Put(ctx, "@ledger:"+t.Name()+"/a:bob/", []byte("raw")))
+	raw := flotilla.Put("@ledger:"+t.Name()+"/a:bob/", []byte("raw"))
+	must(db.Write(ctx, steps{flotilla.MayDamageLedgers(raw)}))
 	fails(t, errorOf(l.Transfer(ctx, "x", move("ada", "bob", 1))), flotilla.ErrDamaged)
 	batch := []flotilla.NewTransfer{{ID: "x", Legs: move("ada", "bob", 1)}}
 	fails(t, must(l.Batch(ctx, batch))[0].Err, flotilla.ErrDamaged)

@@ -31,6 +31,13 @@ func withSteps(write *kv.WriteRequest, steps ...Step) *kv.WriteRequest {
 	return write
 }
 
+// MayDamageLedgers lets the operation change a ledger's row despite the cluster's safeguards. It
+// cannot be a step at the end of a hold.
+func MayDamageLedgers(operation Operation) Operation {
+	operation.MayDamageLedgers = true
+	return operation
+}
+
 // Put sets the key.
 func Put(key string, value []byte) Operation {
 	return Operation{Key: []byte(key), Action: &kv.Operation_Put{Put: clone(value)}}

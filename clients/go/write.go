@@ -69,13 +69,25 @@ func (c *Client) Put(ctx context.Context, key string, value []byte, o ...Option)
 // DeleteSpan deletes the keys of a span, and returns their number. That is too low if an answer was
 // lost. It is not atomic, and keeps keys that are written meanwhile.
 func (c *Client) DeleteSpan(ctx context.Context, span Span) (deleted uint64, _ error) {
+	return c.deleteSpan(ctx, span, false)
+}
+
+// DeleteSpanDamagingLedgers is a DeleteSpan that takes the rows of ledgers too, despite the
+// cluster's safeguards.
+func (c *Client) DeleteSpanDamagingLedgers(ctx context.Context, span Span) (uint64, error) {
+	return c.deleteSpan(ctx, span, true)
+}
+
+func (c *Client) deleteSpan(ctx context.Context,
+	span Span, mayDamageLedgers bool) (deleted uint64, _ error) {
 	if span == (Span{}) {
 		return 0, invalid("the span to delete has no limits; to delete all keys, give Everything()")
 	}
 	request := &kv.DeleteSpanRequest{
-		Start:     []byte(span.Start),
-		End:       []byte(span.End),
-		ToLastKey: span.End == "",
+		Start:            []byte(span.Start),
+		End:              []byte(span.End),
+		ToLastKey:        span.End == "",
+		MayDamageLedgers: mayDamageLedgers,
 	}
 	hasBegun := false
 	for {

@@ -11,6 +11,7 @@
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
 #include "cmd/admin/print.h"
+#include "cmd/admin/safeguards.h"
 #include "cmd/admin/way_out.h"
 #include "cmd/commands.h"
 #include "placement/report/removal.h"
@@ -440,7 +441,11 @@ static int carry_out(struct session *session) {
     session->began_us = rpc_loop_now_us(asker->loop);
     if ((asked->goal == FORGOTTEN || options->wait) && wait_for_goal(session) != CMD_OK)
         return CMD_FAILED;
-    return print(session);
+    const int exit_code = print(session);
+    if (asked->what == PLACEMENT_ADMIN_SETTING_SET &&
+        slice_equal(request.key, SLICE_LITERAL(SETTING_SAFEGUARDS)))
+        admin_await_safeguards(asker, slice_equal(request.value, SLICE_LITERAL("on")));
+    return exit_code;
 }
 
 static int run(const struct command_args *args) {

@@ -1,5 +1,6 @@
 /* `flotilla delete`: removes one key. */
 #include "cmd/commands.h"
+#include "cmd/kv/consent.h"
 #include "cmd/kv/kv.h"
 
 struct delete_options {
@@ -7,9 +8,8 @@ struct delete_options {
 };
 
 static const struct config_option delete_option_table[] = {
-    KV_REQUEST_ID(struct delete_options),
-    KV_IDEMPOTENCY_KEY(struct delete_options),
-    KV_SCOPE(struct delete_options),
+    KV_REQUEST_ID(struct delete_options), KV_IDEMPOTENCY_KEY(struct delete_options),
+    KV_SCOPE(struct delete_options),      KV_CONSENT(struct delete_options),
     KV_OPTIONS(struct delete_options),
 };
 

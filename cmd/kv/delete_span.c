@@ -4,6 +4,7 @@
 
 #include "clients/c/span_delete.h"
 #include "cmd/commands.h"
+#include "cmd/kv/consent.h"
 #include "cmd/kv/span.h"
 
 #define COMMAND "delete-span"
@@ -23,6 +24,7 @@ static const struct config_option delete_span_option_table[] = {
            "allow a span without END, which reaches to the last key"),
     OPTION("as-of", CONFIG_U64, as_of, "0", "", 0, UINT64_MAX,
            "keep the keys that were written after this version; 0: after the command began"),
+    KV_CONSENT(struct delete_span_options),
     KV_OPTIONS(struct delete_span_options),
 };
 
@@ -61,13 +63,16 @@ static int delete_span(struct kv_session *session, const struct delete_span_opti
                        const struct span *span) {
     const struct router_span_delete_config config = {.start = slice_from_buf(&span->start),
                                                      .end = slice_from_buf(&span->end),
-                                                     .as_of = options->as_of};
+                                                     .as_of = options->as_of,
+                                                     .may_damage_ledgers =
+                                                         options->kv.may_damage_ledgers};
     struct router_span_delete deletion;
     struct buf why = {0};
     enum router_code code = library_delete_span(kv_library(session), config,
                                                 options->kv.timeout_ms * 1000, &why, &deletion);
     bool began = deletion.deleted > 0 || code == ROUTER_UNKNOWN;
     print_result(session, &deletion);
+    if (began && deletion.check.found.len > 0) kv_warn_of_raw_change(COMMAND);
     if (code != ROUTER_OK && began)
         common_complain_text(COMMAND,
                              "stopped after at least %" PRIu64 " keys: %s. To finish, run the same "

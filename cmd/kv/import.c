@@ -20,6 +20,7 @@
 #include "clients/c/retry.h"
 #include "cmd/cli/progress.h"
 #include "cmd/commands.h"
+#include "cmd/kv/consent.h"
 #include "cmd/kv/import_etcd.h"
 #include "cmd/kv/import_history.h"
 #include "cmd/rows/export_check.h"
@@ -118,6 +119,7 @@ static const struct config_option import_option_table[] = {
      "CSV: the first line is a header; with --no-header it is a row of key and value"},
     IMPORT_ETCD_OPTIONS(struct import_options),
     KV_REQUEST_ID(struct import_options),
+    KV_CONSENT(struct import_options),
     KV_CONNECTION(struct import_options),
 };
 
@@ -177,7 +179,8 @@ struct import {
     uint64_t counted_line; /* the keys up to this line are in `keys` */
     uint64_t next_line;    /* all before it are imported, or in the first batch */
     int batch_exit_code;
-    bool refused; /* the last batch was, so its request id is used up */
+    bool refused;    /* the last batch was, so its request id is used up */
+    bool has_warned; /* of a raw change to a ledger */
 };
 
 /* An id that was given is that of an earlier attempt, as far as anybody here knows. */
@@ -217,6 +220,7 @@ static void batch_answered(void *ctx, const struct router_reply *reply) {
     bool decided = reply->code == ROUTER_OK;
     if (decided && reply->outcome->result == TXN_DONE) {
         import->progress.rows += batch->count;
+        if (!import->has_warned) import->has_warned = kv_warn_if_raw("import", &batch->command);
         return;
     }
     if (import->batch_exit_code == CMD_UNKNOWN) return; /* that batch needs the id again */
@@ -251,6 +255,7 @@ static int write_batches(struct import *import, uint32_t count) {
                                               .guards = batch->guards};
         import->batch_exit_code = import_history_prepare(&import->history, &batch->command,
                                                          batch->versions, &batch->arena);
+        kv_consent_if_given(import->session, &batch->command);
         writes[i] = (struct library_write){.command = &batch->command,
                                            .timeout_us = import->options->kv.timeout_ms * 1000,
                                            .done = batch_answered,

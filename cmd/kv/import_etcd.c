@@ -12,6 +12,7 @@
 #include "base/prng.h"
 #include "clients/c/retry.h"
 #include "cmd/cli/progress.h"
+#include "cmd/kv/consent.h"
 #include "etcd/import/source.h"
 #include "leases/leases.h"
 #include "program/password.h"
@@ -33,6 +34,7 @@ struct copy {
     bool answered;          /* the present request */
     enum txn_result result; /* of the last write */
     int exit_code;
+    bool has_warned; /* of a raw change to a ledger */
     struct buf error;
 };
 
@@ -118,6 +120,7 @@ static void write_batch(struct copy *copy, struct txn_op *ops, uint32_t count) {
         copy->exit_code = CMD_FAILED;
         return;
     }
+    kv_consent_if_given(copy->session, &command);
     lease_attach(&command, &copy->arena);
     const struct router_request request = {.op = ROUTER_WRITE, .command = &command};
     router_submit_narrowed(router_runtime_router(copy->runtime), &request, now_us(copy), written,
@@ -126,6 +129,7 @@ static void write_batch(struct copy *copy, struct txn_op *ops, uint32_t count) {
     if (copy->exit_code != CMD_OK) return;
     if (copy->result == TXN_DONE) {
         copy->progress.rows += count;
+        if (!copy->has_warned) copy->has_warned = kv_warn_if_raw("import", &command);
     } else if (copy->result == TXN_REFUSED_GUARD) {
         copy->expired_keys += count;
     } else {

@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "clients/c/retry.h"
 #include "cmd/commands.h"
+#include "cmd/kv/consent.h"
 #include "cmd/moment.h"
 #include "leases/ending.h"
 #include "program/output.h"
@@ -541,6 +542,7 @@ static int say_decided(const struct write_ctx *write, const struct txn_outcome *
     else
         print_outcome(write, outcome);
     if (outcome->result != TXN_DONE) return CMD_FAILED;
+    kv_warn_if_raw(write->session->table->command, write->command);
     if (write->session->output_errno == 0) return CMD_OK;
     common_complain_text(write->session->table->command,
                          "done, but the result could not be printed. Run the same command again "
@@ -564,12 +566,14 @@ static int say_undecided(const struct write_ctx *write, enum router_code code, c
         kv_print_json_take(write->session, object);
     }
     if (unknown) {
+        const bool is_final =
+            code == ROUTER_DENIED || (code == ROUTER_INVALID && !write->met_standby);
         common_complain_text(
             session->table->command,
             "unknown whether %s: %s. %s the same command again with %s "
             "%s to find out; it is never done twice",
             code == ROUTER_UNKNOWN ? "it was done" : "an earlier run did it; this one did not", why,
-            code == ROUTER_DENIED ? "Correct that, and run" : "Run", id_flag(write), write->id);
+            is_final ? "Correct that, and run" : "Run", id_flag(write), write->id);
         return CMD_UNKNOWN;
     }
     common_complain_text(session->table->command, "not done: %s", why);
@@ -601,6 +605,7 @@ int kv_write(struct kv_session *session, struct txn_command *command) {
     struct router_once once;
     struct write_ctx write = {
         .session = session, .command = command, .keyed = kv_once(session, &once)};
+    kv_consent_if_given(session, command);
     write.id = given[0] ? given : fresh.text;
     command->request_id = slice_from_text(write.keyed ? given : write.id);
     if (write.keyed) write.id = session->options->idempotency_key;

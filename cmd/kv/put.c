@@ -1,5 +1,6 @@
 /* `flotilla put`: sets the value of one key. */
 #include "cmd/commands.h"
+#include "cmd/kv/consent.h"
 #include "cmd/kv/kv.h"
 #include "cmd/leases/ask.h"
 
@@ -18,6 +19,7 @@ static const struct config_option put_option_table[] = {
     KV_REQUEST_ID(struct put_options),
     KV_IDEMPOTENCY_KEY(struct put_options),
     KV_SCOPE(struct put_options),
+    KV_CONSENT(struct put_options),
     KV_OPTIONS(struct put_options),
 };
 

@@ -9,6 +9,7 @@
 #include "base/config/config_text.h"
 #include "clients/c/flotilla.h"
 #include "cmd/commands.h"
+#include "cmd/kv/consent.h"
 #include "cmd/kv/kv.h"
 #include "cmd/kv/write_parts.h"
 #include "cmd/rows/line_reader.h"
@@ -26,7 +27,7 @@ struct txn_options {
     struct common_options common;
     char *router, *priority, *request_id, *idempotency_key, *fingerprint, *status, *at;
     uint64_t timeout_ms, deadline_ms;
-    bool hex, snapshot_isolation, read_only, same_steps;
+    bool hex, snapshot_isolation, read_only, same_steps, may_damage_ledgers;
 };
 
 #define OPTION(...) OPTION_OF(struct txn_options, __VA_ARGS__)
@@ -48,6 +49,8 @@ static const struct config_option txn_option_table[] = {
            "run nothing, but resolve the outcome of --request-id; the value is the write's "
            "anchor key, or for a transaction the id again"),
     KV_PRIORITY(struct txn_options),
+    OPTION("may-damage-ledgers", CONFIG_BOOL, may_damage_ledgers, "false", "", 0, 0,
+           KV_CONSENT_HELP),
     OPTION("hex", CONFIG_BOOL, hex, "false", "", 0, 0,
            "read and print keys and values in hexadecimal"),
     CLIENT_ROUTER_OPTION(offsetof(struct txn_options, router)),
@@ -87,8 +90,9 @@ struct shell {
     struct flotilla_txn *txn;
     uint64_t savepoints[SAVEPOINTS_MAX];
     uint32_t savepoint_count;
-    struct buf error; /* of the statement's notation */
-    char where[32];   /* "line 7: " while a statement other than commit runs; else empty */
+    bool writes_ledger; /* a statement has named a key of one */
+    struct buf error;   /* of the statement's notation */
+    char where[32];     /* "line 7: " while a statement other than commit runs; else empty */
 };
 
 static struct flotilla_bytes bytes_of(struct slice slice) {
@@ -275,6 +279,8 @@ static int commit(struct shell *shell) {
     stop_deadline_on_patience_over(interrupt, shell->db);
     const enum flotilla_code code = flotilla_commit(shell->txn);
     stop_deadline_on_patience_over(NULL, NULL);
+    if (code == FLOTILLA_OK && shell->writes_ledger && !shell->options->may_damage_ledgers)
+        kv_warn_of_raw_change("txn");
     return say_outcome(shell, code);
 }
 
@@ -318,6 +324,8 @@ static int run_statement(struct shell *shell, char *line, size_t len) {
         code = control(shell, word, rest);
     } else if (write_parts_parse_statement(&item, hex, &parts, &shell->error) == STATUS_OK) {
         if (parts.input) *parts.input = SLICE_LITERAL("-"); /* standard input is taken */
+        if (txn_ops_lacking_consent(parts.command.ops, parts.command.op_count))
+            shell->writes_ledger = true;
         code = check(shell, write_op(shell->txn, &parts));
     }
     write_parts_done(&parts);
@@ -383,7 +391,8 @@ static int run_transaction(struct shell *shell) {
         .at = at,
         .idempotency_key = flotilla_text(given->idempotency_key),
         .fingerprint = flotilla_text(given->fingerprint),
-        .same_steps = given->same_steps};
+        .same_steps = given->same_steps,
+        .may_damage_ledgers = given->may_damage_ledgers};
     struct line_reader reader = {.fd = STDIN_FILENO, .line_bytes_max = LINE_BYTES_MAX};
     shell->txn = flotilla_begin(shell->db, &options);
     int code = run_lines(shell, &reader);

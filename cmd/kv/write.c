@@ -1,5 +1,6 @@
 /* `flotilla write`: guards and operations, all or nothing. */
 #include "cmd/commands.h"
+#include "cmd/kv/consent.h"
 #include "cmd/kv/kv.h"
 #include "cmd/kv/write_parts.h"
 
@@ -24,6 +25,7 @@ static const struct config_option write_option_table[] = {
     KV_REQUEST_ID(struct write_options),
     KV_IDEMPOTENCY_KEY(struct write_options),
     KV_SCOPE(struct write_options),
+    KV_CONSENT(struct write_options),
     KV_OPTIONS(struct write_options),
 };
 

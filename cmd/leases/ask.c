@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "base/config/quantity.h"
+#include "cmd/kv/consent.h"
 
 struct lease_asker lease_asker_make(struct kv_session *session, const char *name) {
     return (struct lease_asker){
@@ -97,6 +98,7 @@ int lease_ask(struct lease_asker *asker, struct lease_question question) {
     struct router_once once;
     if (question.command) {
         command = *question.command;
+        kv_consent_if_given(asker->session, &command);
         if (kv_once(asker->session, &once)) call.request.once = &once;
         if (call.request.once) /* the server refuses one beside the key */
             command.request_id = slice_from_text(kv_session_options(asker->session)->request_id);
@@ -160,6 +162,8 @@ int lease_demand(struct lease_asker *asker, const char *noun, struct lease_quest
     int exit_code = lease_ask(asker, question);
     if (exit_code != CMD_OK) return exit_code;
     const struct kv_lease_answer *answer = asker->answer;
+    if (answer->result == LEASE_DONE && question.command)
+        kv_warn_if_raw(asker->name, question.command);
     if (answer->result == LEASE_DONE) return CMD_OK;
     if (answer->outcome) {
         say_refusal(asker, &question);

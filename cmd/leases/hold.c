@@ -1,4 +1,5 @@
 /* `flotilla hold`: reservations that are given back unless they are confirmed in time. */
+#include "cmd/kv/consent.h"
 #include "cmd/kv/write_parts.h"
 #include "cmd/leases/subcommand.h"
 
@@ -242,6 +243,7 @@ static const struct config_option reserving[] = {
               "let the amounts return even beyond a min or max, so that the hold always ends"),
     KV_REQUEST_ID(struct lease_options),
     KV_IDEMPOTENCY_KEY(struct lease_options),
+    KV_CONSENT(struct lease_options),
     KV_OPTIONS(struct lease_options)};
 static const struct config_option confirming[] = {
     WRITE_PARTS,
@@ -250,6 +252,7 @@ static const struct config_option confirming[] = {
     PART("step-amount", "'KEY DELTA': with --keep, the part of an add among the hold's steps"),
     KV_REQUEST_ID(struct lease_options),
     KV_IDEMPOTENCY_KEY(struct lease_options),
+    KV_CONSENT(struct lease_options),
     KV_OPTIONS(struct lease_options)};
 
 LEASE_SUBCOMMAND(

@@ -161,7 +161,8 @@ static void write_host(struct setup *setup, size_t idx) {
     const char *placement = setup_text(
         setup,
         "listen: \"%s:" PLACEMENT_PORT "\"\nadvertise: \"%s:" PLACEMENT_PORT "\"\n"
-        "http-listen: \"%s:" SETUP_CONSOLE_PORT "\"\nspread-leases: true\n%s%sjoin: \"%s\"\n",
+        "http-listen: \"%s:" SETUP_CONSOLE_PORT "\"\nspread-leases: true\nsafeguards: true\n"
+        "%s%sjoin: \"%s\"\n",
         any, host->bracketed, any, setup->followed ? "standby: true\n" : "",
         idx ? "" : "# This member creates the cluster. To replace its data, let it join:\n#",
         members);

@@ -29,6 +29,7 @@ static void job_free(struct etcd_job *job) {
     arena_done(&job->attempt.arena);
     memory_free(job->attempt.deletion.keys);
     etcd_fence_lower(job);
+    router_span_check_done(&job->span_check);
     buf_done(&job->portions.start);
     memory_free((void *)job->compares);
     memory_free(job);

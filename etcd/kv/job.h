@@ -6,6 +6,7 @@
 #include "etcd/kv/answer.h"
 #include "etcd/kv/kv.h"
 #include "router/bulk.h"
+#include "router/span_check.h"
 
 #define ETCD_COMPACTED "etcdserver: mvcc: required revision has been compacted"
 #define ETCD_FUTURE "etcdserver: mvcc: required revision is a future revision"
@@ -115,6 +116,7 @@ struct etcd_job {
     struct etcd_attempt attempt;
     struct etcd_replicas replicas;
     struct etcd_answer answer;
+    struct router_span_check span_check; /* of a DeleteRange */
     struct etcd_portions portions;
     struct router_fence fence;
     uint64_t fence_hash; /* of its intervals */
@@ -198,6 +200,9 @@ void etcd_step_answer(struct etcd_job *job, struct etcd_step *step);
 
 /* Before the read of an interval to delete. From cluster version 6, that read weighs its rows. */
 void etcd_deletion_begin(struct etcd_job *job, struct etcd_read *read);
+/* Fails a DeleteRange that the safeguards refuse, before it fences a ledger or deletes a portion.
+ */
+void etcd_deletion_check(struct etcd_job *job, struct etcd_span span, etcd_job_fn *then);
 /* For each row of such a read. False: its event does not fit, and the row is not kept. */
 bool etcd_deletion_admit(struct etcd_job *job, const struct range_row *row);
 /* For each row that is kept. `key` is a copy of its key that lasts as long as the attempt. */

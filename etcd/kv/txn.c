@@ -285,5 +285,12 @@ static bool may_hope(const struct etcd_job *job) {
 void etcd_txn_run(struct etcd_job *job) {
     reset(job);
     job->attempt.hopes = may_hope(job);
+    if (job->txn == &job->bare.txn) {
+        const struct etcd_step step = etcd_step_of(&job->bare.op, false);
+        if (step.deletion && step.read.span.end.len > 0) {
+            etcd_deletion_check(job, step.read.span, decide);
+            return;
+        }
+    }
     decide(job);
 }

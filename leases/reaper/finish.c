@@ -68,7 +68,7 @@ static void add_deletions(struct lease_batch *batch, const struct lease_item *it
         if (rows[i].meta.lease != item->id) continue;
         command->guards[command->guard_count++] =
             lease_guard_version(item->keys[i], rows[i].version);
-        command->ops[command->op_count++] = lease_op_delete(item->keys[i]);
+        command->ops[command->op_count++] = lease_op_delete_leased(item->keys[i]);
     }
 }
 

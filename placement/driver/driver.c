@@ -270,16 +270,21 @@ static struct placement_command closing_command(struct placement_driver *driver)
                     {.op = CONTROL_RESTORE_BEGIN, .restore_id = CONTROL_RESTORE_AWAITED}}};
 }
 
-/* What precedes BIRTH in the log holds from the cluster's first moment. Nodes act on the setting
+static bool turn_on(struct placement_driver *driver, const char *setting) {
+    return placement_driver_propose_setting(driver, slice_from_text(setting),
+                                            SLICE_LITERAL("on")) == STATUS_OK;
+}
+
+/* What precedes BIRTH in the log holds from the cluster's first moment. Nodes act on a setting
  * once the cluster version allows it. False: a proposal was dropped. */
 static bool prepare_birth(struct placement_driver *driver) {
     const bool is_final = placement_driver_is_born_final(driver);
     if (is_final && !placement_driver_bear_without_plaintext(driver)) return false;
     const bool has_settings =
         is_final || placement_driver_understood(driver, PLACEMENT_COMMAND_VERSION_ADMIN);
-    if (!driver->config.is_born_spread || !has_settings) return true;
-    return placement_driver_propose_setting(driver, SLICE_LITERAL(SETTING_SPREAD_LEASES),
-                                            SLICE_LITERAL("on")) == STATUS_OK;
+    if (!has_settings) return true;
+    if (driver->config.is_born_safeguarded && !turn_on(driver, SETTING_SAFEGUARDS)) return false;
+    return !driver->config.is_born_spread || turn_on(driver, SETTING_SPREAD_LEASES);
 }
 
 /* The cluster's id is drawn by the first leader ever; should two of them draw one, the log decides.

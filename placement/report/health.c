@@ -470,6 +470,18 @@ static void note_standby(struct verdict *verdict, const struct placement_report 
     buf_done(&what);
 }
 
+static void note_safeguards(struct verdict *verdict, const struct placement_report *status) {
+    if (!status->safeguards.known || status->safeguards.value) return;
+    if (status->standby.known)
+        note(verdict, NULL, "the safeguards are off, so a raw write can damage a ledger",
+             "a standby follows its primary's setting, so run `flotilla admin settings "
+             "set " SETTING_SAFEGUARDS " on` there");
+    else if (status->has_ledger)
+        note(verdict, NULL, "the safeguards are off, so a raw write can damage a ledger",
+             "unless a program relies on such writes, run `flotilla admin settings "
+             "set " SETTING_SAFEGUARDS " on`");
+}
+
 /* ---- the role of the cluster ---- */
 
 static void find_replaced(struct verdict *verdict, const char *successor) {
@@ -607,6 +619,7 @@ void placement_health_judge(struct placement_health *health, const struct placem
     note_full_policy(&verdict, status);
     note_last_range(&verdict, status);
     note_timestamps(&verdict, status);
+    note_safeguards(&verdict, status);
     for (size_t i = 0; i < status->node_count; i++) {
         note_drained(&verdict, &status->nodes[i]);
         note_stalls(&verdict, &status->nodes[i]);

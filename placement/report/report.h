@@ -137,6 +137,7 @@ struct placement_report {
 
     /* What the reader adds to a status, with the functions below. */
     struct placement_report_members members;
+    bool has_ledger; /* the reader has seen one */
     struct placement_report_trouble *troubles;
     size_t trouble_count, trouble_cap;
 };

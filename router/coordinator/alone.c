@@ -2,6 +2,7 @@
 
 #include "router/metrics.h"
 #include "txn/group/group.h"
+#include "txn/safeguards.h"
 
 /* A guard on a key that the write changes is often on a hot one, where a group would settle only
  * one of its members. Reserved rows are not hot, and the inserts among a hold's steps are puts
@@ -36,6 +37,8 @@ enum router_alone_cause router_alone_cause_of(const struct txn_command *command,
     if (!feature_is_on(FEATURE_GUARDED_GROUPS, cluster_version) &&
         txn_command_names_reserved(command))
         return ROUTER_ALONE_OPERATION;
+    /* The safeguards would refuse its whole group. */
+    if (txn_ops_lacking_consent(command->ops, command->op_count)) return ROUTER_ALONE_OPERATION;
     return ROUTER_ALONE_NO_CAUSE;
 }
 

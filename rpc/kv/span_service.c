@@ -17,11 +17,12 @@
 struct span_call {
     struct kv_caller caller;
     struct router_span_delete deletion;
-    uint64_t last_scan_us; /* no portion begins later, so that the last one has time to end */
-    uint64_t deadline_us;  /* a little before the caller's */
-    size_t charged_bytes;  /* for the portion that is being written */
-    bool only_dates;       /* it deletes nothing, and answers with the `as_of` of its first scan */
-    bool answered_once;    /* a request has succeeded */
+    uint64_t last_check_us; /* no scan of the check begins later */
+    uint64_t last_scan_us;  /* no portion begins later, so that the last one has time to end */
+    uint64_t deadline_us;   /* a little before the caller's */
+    size_t charged_bytes;   /* for the portion that is being written */
+    bool only_dates;        /* it deletes nothing, and answers with the `as_of` of its first scan */
+    bool answered_once;     /* a request behind the check has succeeded */
 };
 
 static void span_call_free(struct span_call *call) {
@@ -66,6 +67,11 @@ static void fail(struct span_call *call, const struct router_reply *reply) {
 
 static void on_reply(void *ctx, const struct router_reply *reply);
 
+/* Each call checks anew, so a search among very many deleted rows must leave time for a portion. */
+static uint64_t deadline_of_check(const struct span_call *call) {
+    return call->last_check_us + (call->deadline_us - call->last_check_us) / 2;
+}
+
 static void go_on(struct span_call *call) {
     if (call->deletion.finished || rpc_call_is_cut_off(call->caller.call) ||
         (call->only_dates && call->answered_once)) {
@@ -80,6 +86,8 @@ static void go_on(struct span_call *call) {
         return;
     }
     request.deadline_us = scans && call->answered_once ? call->last_scan_us : call->deadline_us;
+    if (call->deletion.check.state == ROUTER_SPAN_CHECK_SCANS)
+        request.deadline_us = deadline_of_check(call);
     request.is_admitted = call->answered_once;
     charge(call, router_span_delete_portion_bytes(&call->deletion));
     kv_access_submit(&call->caller, &request, on_reply, call);
@@ -90,11 +98,16 @@ static void go_on(struct span_call *call) {
 static void on_reply(void *ctx, const struct router_reply *reply) {
     struct span_call *call = ctx;
     charge(call, 0);
+    struct router_span_check *check = &call->deletion.check;
+    const bool is_of_check = check->state != ROUTER_SPAN_CHECK_OVER;
     const struct router_reply taken = router_span_delete_take(&call->deletion, reply);
     bool out_of_time =
         taken.code == ROUTER_TIMEOUT && call->answered_once && call->deletion.portion.op_count == 0;
     if (taken.code == ROUTER_OK) {
-        call->answered_once = true;
+        call->answered_once = !is_of_check;
+        if (check->state == ROUTER_SPAN_CHECK_SCANS &&
+            rpc_loop_now_us(call->caller.backend->loop) >= call->last_check_us)
+            router_span_check_done(check);
         go_on(call);
     } else if (call->deletion.portions > 0 || out_of_time) {
         answer(call);
@@ -111,6 +124,7 @@ static void begin(const struct kv_backend *backend, struct rpc_call *rpc,
     struct span_call *call = MEMORY_NEW(struct span_call);
     call->caller = kv_caller_of_call(backend, rpc);
     access_policy_ref(call->caller.policy);
+    call->last_check_us = now_us + timeout_us / 4;
     call->last_scan_us = now_us + (rpc_call_is_brief(rpc) ? min_u64(timeout_us / 4, BRIEF_US_MAX)
                                                           : timeout_us * 3 / 4);
     /* Such a client may have several attempts under way. One that began late would take a later
@@ -121,6 +135,7 @@ static void begin(const struct kv_backend *backend, struct rpc_call *rpc,
         .start = rpc_slice_from_bytes(request->start),
         .end = rpc_slice_from_bytes(request->end),
         .as_of = request->as_of,
+        .may_damage_ledgers = request->may_damage_ledgers,
         .nonce = {prng_seed_from_system(), prng_seed_from_system()}};
     router_span_delete_init(&call->deletion, &config);
     go_on(call);

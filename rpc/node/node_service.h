@@ -51,6 +51,7 @@ struct rpc_node_facts {
     uint64_t placement_answered_us;       /* a heartbeat, on the loop's clock; 0: never */
     uint64_t disk_bytes, disk_free_bytes; /* 0: not known */
     bool disk_at_reserve;
+    bool safeguards;
     struct budget budget;
 };
 typedef void rpc_node_facts_fn(void *ctx, struct rpc_node_facts *ret_facts);

@@ -12,6 +12,7 @@ static char names[KEYS][NAME_BYTES + 1];
 static uint64_t versions[KEYS]; /* 0: deleted */
 static uint64_t now;
 static uint32_t work_max;
+static bool has_ledger; /* behind the keys */
 static struct router_span_delete deletion;
 
 static struct slice key_of(uint32_t number) {
@@ -42,11 +43,18 @@ static void begin(struct slice start, struct slice end, uint64_t as_of) {
     const struct router_span_delete_config config = {.start = start, .end = end, .as_of = as_of};
     router_span_delete_done(&deletion);
     router_span_delete_init(&deletion, &config);
+    if (!has_ledger && end.len == 0) /* the check's scan */
+        cr_assert_eq(router_span_delete_take(&deletion, &(struct router_reply){0}).code, ROUTER_OK);
 }
 
 static enum router_code answer_scan(const struct router_request *request) {
     static struct range_row rows[KEYS];
     struct router_reply reply = {.rows = rows, .as_of = ++now};
+    if (txn_key_lies_in_ledger(request->start)) {
+        rows[0] = (struct range_row){.key = SLICE_LITERAL("@ledger:shop/d:ada"), .version = 1};
+        reply.row_count = 1;
+        return router_span_delete_take(&deletion, &reply).code;
+    }
     uint32_t end = request->end.len > 0 ? number_of(request->end) : KEYS;
     for (uint32_t i = number_of(request->start); i < end && !reply.more; i++) {
         reply.more = reply.row_count == request->row_limit;
@@ -140,4 +148,26 @@ Test(span_delete, gives_up_on_a_key_that_cannot_be_deleted) {
     for (unsigned i = 0; i < 100 && code == ROUTER_OK; i++)
         code = step();
     cr_assert_eq(code, ROUTER_INVALID);
+}
+
+Test(span_delete, asks_about_a_ledger_before_it_deletes_anything) {
+    has_ledger = true;
+    begin(key_of(0), SLICE_EMPTY, 0);
+    const struct router_reply only_deleted = {
+        .as_of = now, .more = true, .resume = SLICE_LITERAL("@ledger:old/t")};
+    cr_assert_eq(router_span_delete_take(&deletion, &only_deleted).code, ROUTER_OK);
+    cr_assert(slice_equal(router_span_delete_next(&deletion).start, only_deleted.resume));
+    versions[7] = ++now;
+    cr_assert_eq(step(), ROUTER_OK);
+    const struct txn_command *probe = router_span_delete_next(&deletion).command;
+    cr_assert(probe->op_count == 1 && txn_ops_lacking_consent(probe->ops, 1));
+    struct router_reply reply = {.code = ROUTER_UNKNOWN};
+    cr_assert_eq(router_span_delete_take(&deletion, &reply).code, ROUTER_UNAVAILABLE);
+    reply.code = ROUTER_INVALID;
+    cr_assert_eq(router_span_delete_take(&deletion, &reply).code, ROUTER_INVALID);
+    const struct txn_outcome admitted = {.result = TXN_REFUSED_GUARD};
+    reply = (struct router_reply){.outcome = &admitted};
+    cr_assert_eq(router_span_delete_take(&deletion, &reply).code, ROUTER_OK);
+    finish();
+    cr_assert(keys_left() == 1 && versions[7] > 0);
 }

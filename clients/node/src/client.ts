@@ -29,7 +29,8 @@ import {
 import { Watch, type WatchOptions } from "./watch";
 import { KEY_VALUE, promised, type PipeCall, type PipeReply } from "./wire";
 import {
-  put, remove, writeRequest, written, type OnceOptions, type ScopeOptions, type Step,
+  put, remove, writeRequest, written, type ConsentOptions, type OnceOptions, type ScopeOptions,
+  type Step,
 } from "./writes";
 
 const MODES = {
@@ -39,7 +40,7 @@ const MODES = {
 
 const CALL_OPTIONS = ["timeoutMs", "signal"] as const;
 const ONCE_OPTIONS = ["idempotencyKey", "fingerprint", "sameSteps", "requestId"] as const;
-const WRITE_OPTIONS = [...ONCE_OPTIONS, "result", ...CALL_OPTIONS] as const;
+const WRITE_OPTIONS = [...ONCE_OPTIONS, "result", "mayDamageLedgers", ...CALL_OPTIONS] as const;
 
 export type ReadMode = keyof typeof MODES;
 
@@ -67,7 +68,7 @@ export interface ReadOptions extends CallOptions {
   mode?: ReadMode;
 }
 
-export interface WriteOptions extends CallOptions, OnceOptions {}
+export interface WriteOptions extends CallOptions, OnceOptions, ConsentOptions {}
 
 export interface PutOptions extends WriteOptions, ScopeOptions {
   /** The key ends with this lease. */
@@ -272,7 +273,7 @@ export class Client {
    * keys that are written after it has begun. `timeoutMs` applies to each of its calls.
    */
   async deleteSpan(span: Span, options: DeleteSpanOptions = {}): Promise<number> {
-    checkOptions(options, "everything", ...CALL_OPTIONS);
+    checkOptions(options, "everything", "mayDamageLedgers", ...CALL_OPTIONS);
     return deleteSpan(this.session, span, options).catch(withReason(options.signal));
   }
 

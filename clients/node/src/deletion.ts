@@ -3,11 +3,12 @@ import { Invalid, NotDone, Unknown } from "./errors";
 import type { Session } from "./session";
 import { BEHIND_ALL_TUPLES, toSpan, type CallOptions, type Span } from "./values";
 import { KEY_VALUE } from "./wire";
+import type { ConsentOptions } from "./writes";
 
 // A server that worked until the deadline would always look overdue.
 const DELETE_BRIEFLY = { ...KEY_VALUE.DeleteSpan, headers: { "flotilla-brief": "1" } };
 
-export interface DeleteSpanOptions extends CallOptions {
+export interface DeleteSpanOptions extends CallOptions, ConsentOptions {
   /** Allows the span "" or the prefix of the empty tuple, which have every key. */
   everything?: boolean;
 }
@@ -35,7 +36,10 @@ export async function deleteSpan(
   session: Session, span: Span, options: DeleteSpanOptions,
 ): Promise<number> {
   const { start, end } = toDoomedSpan(span, options.everything);
-  const request = { start, end, toLastKey: end.length === 0, asOf: "0" };
+  const request = {
+    start, end, toLastKey: end.length === 0, asOf: "0",
+    ...options.mayDamageLedgers && { mayDamageLedgers: true }, // an older server refuses even false
+  };
   for (let deleted = 0, begun = false; ;) {
     const attempts = session.writing(options);
     try {

@@ -69,6 +69,11 @@ export interface ScopeOptions {
   scope?: Data;
 }
 
+export interface ConsentOptions {
+  /** It may change a ledger's rows despite the cluster's safeguards. A hold's steps never may. */
+  mayDamageLedgers?: boolean;
+}
+
 export interface WriteRequest extends Once, Repeat {
   scope?: Buffer;
   result?: Buffer;
@@ -207,6 +212,7 @@ function isOperation(step: unknown): step is OperationStep {
 
 /** The cluster version that has all of the write's fields, or 0 if every release has them. */
 export function versionNeeded(write: NonNullable<PipeCall["write"]>): number {
+  if (write.operations?.some((each) => each.mayDamageLedgers)) return 9;
   if (write.scope || write.operations?.some(({ add }) => add?.giveBackIfExists)) return 8;
   const hasLedgerAdd = write.operations?.some(
     ({ add }) => add?.wideDelta || add?.journal || add?.mustExist);
@@ -234,12 +240,16 @@ export function toSteps(steps: readonly Step[]): Pick<WriteRequest, "guards" | "
 }
 
 export function writeRequest(
-  steps: readonly Step[], options: OnceOptions & ScopeOptions = {},
+  steps: readonly Step[], options: OnceOptions & ScopeOptions & ConsentOptions = {},
 ): WriteRequest {
-  return {
+  const write: WriteRequest = {
     ...toOnce(options), ...toRepeat(options), ...toScope(options.scope, options.idempotencyKey),
     ...toSteps(steps),
   };
+  if (options.mayDamageLedgers) {
+    write.operations = write.operations.map((each) => ({ ...each, mayDamageLedgers: true }));
+  }
+  return write;
 }
 
 export function refused(answer: WriteResponse | Outcome, key?: Buffer, number?: bigint): Refused {

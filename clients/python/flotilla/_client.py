@@ -181,7 +181,7 @@ class AsyncClient:
                     idempotency_key: Data | None = None, fingerprint: Data | None = None,
                     same_steps: bool = False, scope: Data | None = None, result: Data | None = None,
                     hold_ends: Iterable[writes.HoldEnd] = (), lease: int | None = None,
-                    timeout: float | None = None) -> Written:
+                    may_damage_ledgers: bool = False, timeout: float | None = None) -> Written:
         """Checks all guards and applies all operations in order, atomically and once.
 
         Give an `idempotency_key`, such as an order number, if you may repeat the call yourself. A
@@ -194,9 +194,13 @@ class AsyncClient:
         key is new. A scope excludes `result` and `hold_ends`.
 
         `hold_ends` are made by flotilla.confirm and flotilla.release. The keys of its puts end with
-        `lease`. Raises Refused, NotDone or Unknown."""
+        `lease`. With `may_damage_ledgers`, it may change a ledger's rows despite the cluster's
+        safeguards. Raises Refused, NotDone or Unknown."""
         request = writes.write_request(steps, request_id, idempotency_key, result, fingerprint,
                                        same_steps, hold_ends, scope)
+        if to_flag(may_damage_ledgers):
+            for operation in request.operations:
+                operation.may_damage_ledgers = True
         if lease is not None:
             return await leases.write(self._session, to_int64(lease), request, timeout)
         reply = await self._session.piped(kv.PipeCall(write=request),
@@ -206,35 +210,40 @@ class AsyncClient:
     async def put(self, key: Data, value: Data, *, request_id: Data | None = None,
                   idempotency_key: Data | None = None, fingerprint: Data | None = None,
                   same_steps: bool = False, scope: Data | None = None, lease: int | None = None,
-                  ttl: float | None = None, timeout: float | None = None) -> Written:
+                  ttl: float | None = None, may_damage_ledgers: bool = False,
+                  timeout: float | None = None) -> Written:
         """A write that sets one key. The key ends with `lease`, or after `ttl` seconds."""
+        step = writes.put(key, value)
+        step.may_damage_ledgers = to_flag(may_damage_ledgers)
         if ttl is not None:
             if lease is not None:
                 raise Invalid("give either a ttl or a lease")
-            request = writes.write_request([writes.put(key, value)], request_id, idempotency_key,
+            request = writes.write_request([step], request_id, idempotency_key,
                                            None, fingerprint, same_steps, scope=scope)
             return await leases.write_with_ttl(self._session, ttl, request, timeout)
         given = given_keywords(same_steps, idempotency_key=idempotency_key, fingerprint=fingerprint,
                                scope=scope)
-        return await self.write(writes.put(key, value), request_id=request_id, lease=lease,
-                                timeout=timeout, **given)
+        return await self.write(step, request_id=request_id, lease=lease, timeout=timeout, **given)
 
     async def delete(self, key: Data, *, request_id: Data | None = None,
                      idempotency_key: Data | None = None, fingerprint: Data | None = None,
                      same_steps: bool = False, scope: Data | None = None,
-                     timeout: float | None = None) -> Written:
+                     may_damage_ledgers: bool = False, timeout: float | None = None) -> Written:
         """A write that removes one key."""
+        step = writes.delete(key)
+        step.may_damage_ledgers = to_flag(may_damage_ledgers)
         given = given_keywords(same_steps, idempotency_key=idempotency_key, fingerprint=fingerprint,
                                scope=scope)
-        return await self.write(writes.delete(key), request_id=request_id, timeout=timeout, **given)
+        return await self.write(step, request_id=request_id, timeout=timeout, **given)
 
     async def delete_span(self, prefix: Data | None = None, *, start: Data | None = None,
                           end: Data | None = None, everything: bool = False,
-                          timeout: float | None = None) -> int:
+                          may_damage_ledgers: bool = False, timeout: float | None = None) -> int:
         """Deletes the keys with a prefix, or from `start` up to but not including `end`, and
         returns their number. That is too low if an answer was lost. It is not atomic, and keeps
         keys that are written meanwhile. `timeout` applies to each of its requests."""
         request = errands.span_to_delete(prefix, start, end, everything)
+        request.may_damage_ledgers = to_flag(may_damage_ledgers)
         return await errands.delete_span(self._session, request, timeout)
 
     async def outcome(self, request_id: Data | Unknown, key: Data | None = None, *,

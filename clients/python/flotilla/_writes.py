@@ -145,6 +145,8 @@ def write_request(steps: Iterable[Step], request_id: Data | None,
 
 def cluster_version_for(write: kv.WriteRequest) -> int:
     """The first whose servers know all its fields, or 0 if every server does."""
+    if any(operation.may_damage_ledgers for operation in write.operations):
+        return 9
     if write.scope or any(operation.add.give_back_if_exists for operation in write.operations):
         return 8
     if write.fingerprint or write.same_steps or write.hold_ends:

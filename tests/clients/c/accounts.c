@@ -186,7 +186,8 @@ Test(accounts, an_import_keeps_its_dates) {
 Test(accounts, damage_and_an_interruption_have_codes_of_their_own) {
     char key[128];
     cr_assert_gt(snprintf(key, sizeof(key), "@ledger:%s/a:bob/", shop.name), 0);
-    OK(flotilla_put(shop.db, T(key), T("nonsense"), NULL));
+    const struct flotilla_write_options raw = {.size = sizeof(raw), .may_damage_ledgers = true};
+    OK(flotilla_put(shop.db, T(key), T("nonsense"), &raw));
     EXPECT(flotilla_ledger_transfer(&shop, "t", PAY("ada", "bob", "1"), NULL), FLOTILLA_DAMAGED);
     flotilla_interrupt(shop.db);
     EXPECT(flotilla_ledger_freeze(&shop, "ada"), FLOTILLA_INTERRUPTED);

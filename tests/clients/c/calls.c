@@ -93,6 +93,20 @@ Test(calls, a_follower_read_sees_what_was_acknowledged) {
     EXPECT(flotilla_get(db, T("near"), &options, &(struct flotilla_row){0}), FLOTILLA_INVALID);
 }
 
+Test(calls, raw_changes_of_a_ledger_need_consent) {
+    const struct flotilla_interval span = {.start = T("@ledger:raw/"), .prefix = true};
+    const struct flotilla_write_options write = {.size = sizeof(write), .may_damage_ledgers = true};
+    const struct flotilla_span_options all = {.size = sizeof(all), .may_damage_ledgers = true};
+    struct flotilla_command *command = flotilla_command_new();
+    flotilla_command_put(command, T("@ledger:raw/key"), T("1"));
+    OK(flotilla_write(db, command, &write));
+    EXPECT(flotilla_write(db, command, NULL), FLOTILLA_INVALID);
+    flotilla_command_free(command);
+    EXPECT(flotilla_delete_span(db, &span, NULL, NULL), FLOTILLA_INVALID);
+    OK(flotilla_delete_span(db, &span, &all, NULL));
+    cr_assert_str_eq(get("@ledger:raw/key", NULL), "(none)");
+}
+
 Test(calls, deleting_the_empty_tuples_keys_needs_consent) {
     struct flotilla_tuple *empty = flotilla_tuple_pack(NULL, 0);
     const struct flotilla_interval copy = empty->prefix;

@@ -22,6 +22,16 @@ function withClient(name, body) {
   });
 }
 
+withClient("raw changes of a ledger need consent", async (db) => {
+  const [key, consent] = ["@ledger:raw/key", { mayDamageLedgers: true }];
+  const steps = [put(key, "1")];
+  await db.write(steps, consent);
+  await assert.rejects(db.write(steps), Invalid);
+  await assert.rejects(db.deleteSpan(key), Invalid);
+  await db.deleteSpan(key, consent);
+  assert.ok(!await db.get(key));
+});
+
 withClient("a refusal names its reason and key", async (db, key) => {
   const other = put(`${key}other`, "");
   const { version } = await db.put(key, "7");

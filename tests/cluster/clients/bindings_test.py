@@ -107,7 +107,8 @@ def busy_leader(directory):
 class Bindings(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        cls.c = cls.enterClassContext(cluster.Cluster(nodes=1, ranges=1))
+        cls.c = cls.enterClassContext(
+            cluster.Cluster(nodes=1, ranges=1, placement_options=["--safeguards"]))
         cls.directory = pathlib.Path(cls.c.directory)
         cls.slow_address = cls.enterClassContext(slow_server(cls.c.directory))
         cls.busy_address = cls.enterClassContext(busy_leader(cls.c.directory))

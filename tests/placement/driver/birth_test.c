@@ -1,4 +1,4 @@
-/* A cluster can be born with the setting spread-leases, and the status tells when it needs it. */
+/* A cluster can be born with settings on, and the status tells when it needs spread-leases. */
 #include "placement/report/status_print.h"
 #include "tests/placement/harness/calls.h"
 
@@ -24,9 +24,9 @@ Test(placement_birth, the_flag_turns_spreading_on_once) {
 Test(placement_birth, the_flag_leaves_an_existing_cluster_alone) {
     announce_founders(PLACEMENT_COMMAND_VERSION);
     group_give_birth(&group, 3);
-    driver->config.is_born_spread = true;
+    driver->config.is_born_spread = driver->config.is_born_safeguarded = true;
     group_run(&group, 100000);
-    cr_assert_not(nodes_hear_of_spreading());
+    cr_assert_not(nodes_hear_of_spreading() || group_status(&group).safeguards);
 }
 
 static bool last_range_stands_out(struct placement_load first, struct placement_load last) {
