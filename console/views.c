@@ -252,6 +252,7 @@ const struct console_view console_views[] = {
     {CONSOLE_API "account", NULL, {"ledger", "id"}, .read = kv_view_account},
     {CONSOLE_API "balances", NULL, {"ledger", "id", "seconds"}, .read = kv_view_balances},
     {CONSOLE_API "entries", NULL, {CURSORED, "ledger", "id"}, .read = kv_view_entries},
+    {CONSOLE_API "changes", NULL, {CURSORED, "ledger", "id"}, .read = kv_view_changes},
     {CONSOLE_API "pending", NULL, {CURSORED, "ledger", "id"}, .read = kv_view_pending},
     {CONSOLE_API "transfer", NULL, {PAGED, "ledger", "id"}, .read = kv_view_transfer},
 };

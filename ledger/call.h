@@ -101,6 +101,8 @@ void ledger_update_begin(struct ledger_call *call);        /* accounts.c */
 void ledger_get_account_begin(struct ledger_call *call);   /* balances.c */
 void ledger_list_accounts_begin(struct ledger_call *call); /* lists.c */
 void ledger_list_pending_begin(struct ledger_call *call);  /* lists.c */
+void ledger_list_changes_begin(struct ledger_call *call);  /* lists.c */
+void ledger_redact_begin(struct ledger_call *call);        /* redact.c */
 void ledger_transfer_begin(struct ledger_call *call);      /* transfer.c */
 void ledger_void_begin(struct ledger_call *call);          /* void.c */
 void ledger_get_transfer_begin(struct ledger_call *call);  /* history.c */

@@ -87,6 +87,7 @@ static struct slice books_value(struct arena *arena, const struct ledger_copy_ro
     struct ledger_key key;
     struct ledger_record record;
     struct ledger_end end;
+    struct ledger_change_record change;
     struct ledger_terms terms;
     if (!ledger_key_decode(arena, row->key, &key)) return row->value;
     if (key.row == LEDGER_ROW_RECORD &&
@@ -94,6 +95,8 @@ static struct slice books_value(struct arena *arena, const struct ledger_copy_ro
         return ledger_record_encode(arena, &record);
     if (key.row == LEDGER_ROW_END && ledger_end_decode(row->value, row->version, &end))
         return ledger_end_encode(arena, &end);
+    if (key.row == LEDGER_ROW_CHANGE && ledger_change_decode(row->value, row->version, &change))
+        return ledger_change_encode(arena, &change);
     if (key.row != LEDGER_ROW_TERMS || copy == 0 || !ledger_terms_decode(row->value, &terms))
         return row->value;
     terms.copy = copy;

@@ -7,12 +7,14 @@
  *    newest entries of all its accounts. So each journal grows at its head, and below the oracle's
  *    time. A transfer at midnight belongs to the day that begins, not to the one that ends.
  * 3. If a transfer is refused, none is written. Later entries would otherwise shut it out for good.
+ * 4. Under a change id, the first refused transfer stays refused, and so no late attempt writes.
  */
 #include <stdlib.h>
 
 #include "base/containers/hashmap.h"
 #include "base/containers/list.h"
 #include "ledger/booking.h"
+#include "ledger/decision.h"
 #include "ledger/validate.h"
 #include "storage/mvcc.h"
 #include "txn/journal/entry.h"
@@ -42,9 +44,10 @@ struct run {
     struct ledger_reply *outcomes;
     struct account *accounts;
     uint32_t account_count;
-    struct slice *keys; /* those of the accounts, then those of the records */
+    struct slice *keys; /* those of the accounts, of the records, and of the decision */
     uint32_t key_count;
     struct txn_command command;
+    struct ledger_decision decision; /* under the change id; result 0: there is none */
 };
 
 static void read_rows(struct ledger_call *call);
@@ -172,6 +175,7 @@ static void book(struct ledger_call *call, struct item *item) {
         .moment_ms = asked->time_ms,
         .id = asked->id,
         .data = asked->data,
+        .user = call->env.user,
         .leg_count = asked->leg_count,
         .legs = ARENA_NEW_ARRAY(&call->arena, struct ledger_leg, asked->leg_count)};
     ledger_digest(asked, record->digest);
@@ -218,6 +222,38 @@ static void on_written(struct ledger_call *call, const struct router_reply *repl
         answer(call);
     else
         read_rows(call);
+}
+
+/* ---- the change id ---- */
+
+static bool is_undecided(const struct ledger_call *call) {
+    const struct run *run = call->state;
+    return ledger_call_has_id(call) && run->key_count > 0 && run->decision.result == 0;
+}
+
+static void store_refusal(struct ledger_call *call) {
+    const struct run *run = call->state;
+    const struct ledger_reply *first = run->outcomes;
+    while (first->result == LEDGER_DONE ||
+           (first->decline.cause == LEDGER_CAUSE_WITHHELD && !first->replayed))
+        first++;
+    const struct ledger_decision decision = {.result = first->result,
+                                             .decline = first->decline,
+                                             .index = (uint32_t)(first - run->outcomes),
+                                             .text = first->text};
+    ledger_decision_store(call, &decision, NULL, on_written);
+}
+
+/* Invariant 4. False: no earlier attempt was refused. */
+static bool replay_refusal(struct ledger_call *call) {
+    const struct run *run = call->state;
+    const struct ledger_decision *stored = &run->decision;
+    if (stored->result <= LEDGER_DONE) return false;
+    const uint32_t index = stored->index < call->request->transfer_count ? stored->index : 0;
+    run->outcomes[index] = (struct ledger_reply){stored->result, stored->text,
+                                                 .replayed = stored->result == LEDGER_DECLINED,
+                                                 .decline = stored->decline};
+    return true;
 }
 
 /* ---- the read ---- */
@@ -277,9 +313,17 @@ static void judge_all(struct ledger_call *call, const struct range_row *rows) {
         if (!judge_item(call, i, rows)) return;
         is_refused |= run->outcomes[i].result != LEDGER_DONE;
     }
+    is_refused |= replay_refusal(call);
     for (uint32_t i = 0; i < run->account_count; i++)
         if (run->accounts[i].has_changed) store_account(call, &run->accounts[i]);
     if (is_refused && !call->request->dry_run) withhold_new(call, rows);
+    if (is_refused && is_undecided(call)) {
+        store_refusal(call);
+        return;
+    }
+    if (run->command.op_count > 0 && is_undecided(call))
+        run->command.ops[run->command.op_count++] =
+            ledger_decision_insert(call, (struct ledger_decision){.result = LEDGER_DONE});
     if (!call->request->dry_run) sort_ops(&run->command);
     if (is_refused && !call->request->dry_run && run->key_count > 0) call->read_again = read_rows;
     if (is_refused || call->request->dry_run || run->command.op_count == 0)
@@ -289,6 +333,11 @@ static void judge_all(struct ledger_call *call, const struct range_row *rows) {
 }
 
 static void on_rows(struct ledger_call *call, const struct router_reply *reply) {
+    struct run *run = call->state;
+    const struct range_row *last = &reply->rows[run->key_count - 1];
+    if (is_undecided(call) && last->version > 0 &&
+        !ledger_decision_take(call, last, &run->decision))
+        return;
     judge_all(call, reply->rows);
 }
 
@@ -355,6 +404,7 @@ static void list_keys(struct ledger_call *call) {
         run->keys[run->key_count++] = ledger_transfer_key(
             call, LEDGER_ROW_RECORD, ledger_hash(&call->arena, item->asked->id));
     }
+    if (is_undecided(call)) run->keys[run->key_count++] = ledger_decision_key(call);
     bytesmap_done(&accounts);
     bytesmap_done(&transfers);
     buf_done(&error);

@@ -50,6 +50,14 @@ static void add_bound(cJSON *object, const char *name, struct ledger_bound bound
         json_add_null(object, name);
 }
 
+static void add_terms(cJSON *object, const struct ledger_terms *terms) {
+    json_add_text(object, "currency", terms->currency);
+    json_add_u64(object, "decimals", terms->decimals);
+    json_add_text(object, "state", ledger_account_state_name(terms->state));
+    add_bound(object, "floor", terms->floor);
+    add_bound(object, "ceiling", terms->ceiling);
+}
+
 void ledger_json_balances(cJSON *object, const struct ledger_balances *balances,
                           bool with_pending) {
     ledger_json_amount(object, "posted", ledger_posted(balances->available, balances->held));
@@ -61,11 +69,7 @@ void ledger_json_balances(cJSON *object, const struct ledger_balances *balances,
 void ledger_json_account(cJSON *object, enum ledger_json_place place,
                          const struct ledger_account *account) {
     add_id(object, place, "id", account->id);
-    json_add_text(object, "currency", account->terms.currency);
-    json_add_u64(object, "decimals", account->terms.decimals);
-    json_add_text(object, "state", ledger_account_state_name(account->terms.state));
-    add_bound(object, "floor", account->terms.floor);
-    add_bound(object, "ceiling", account->terms.ceiling);
+    add_terms(object, &account->terms);
     if (place != LEDGER_JSON_FEED) add_data(object, place, account->data);
     if (account->has_balances) {
         ledger_json_balances(object, &account->balances, true);
@@ -73,6 +77,26 @@ void ledger_json_account(cJSON *object, enum ledger_json_place place,
         json_add_bool(object, "exact", account->balances.exact);
     }
     ledger_json_account_aliases(object, place, account);
+}
+
+void ledger_json_change(cJSON *object, enum ledger_json_place place, struct slice account,
+                        const struct ledger_change_record *change) {
+    add_id(object, place, "account", account);
+    add_id(object, place, "change_id", change->id);
+    add_moment(object, change->version);
+    add_id(object, place, "user", change->user);
+    cJSON *what = json_add_array(object, "what");
+    for (unsigned bit = 0; bit < LEDGER_CHANGED_BITS; bit++)
+        if (change->what >> bit & 1U) json_add_text(what, NULL, ledger_changed_names[bit]);
+    add_terms(object, &change->terms);
+}
+
+void ledger_json_decision(cJSON *object, enum ledger_json_place place,
+                          const struct ledger_decision *decision) {
+    add_id(object, place, "subject", decision->subject);
+    add_id(object, place, "change_id", decision->id);
+    json_add_bool(object, "done", decision->result == LEDGER_DONE);
+    ledger_json_decline(object, place, &decision->decline);
 }
 
 /* ---- transfers ---- */
@@ -137,6 +161,8 @@ void ledger_json_transfer(cJSON *object, enum ledger_json_place place,
     add_legs(object, place, history);
     add_id(object, place, "of", record->of);
     add_data(object, place, record->data);
+    if (record->redacted) json_add_bool(object, "redacted", true);
+    add_id(object, place, "user", record->user);
     json_add_bool(object, "imported", record->imported);
     ledger_json_decline(object, place, &record->decline);
     if (record->kind == LEDGER_PENDING && record->moment_ms > 0)

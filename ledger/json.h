@@ -19,6 +19,10 @@ void ledger_json_account(cJSON *object, enum ledger_json_place place,
                          const struct ledger_account *account);
 void ledger_json_transfer(cJSON *object, enum ledger_json_place place,
                           const struct ledger_history *history);
+void ledger_json_change(cJSON *object, enum ledger_json_place place, struct slice account,
+                        const struct ledger_change_record *change);
+void ledger_json_decision(cJSON *object, enum ledger_json_place place,
+                          const struct ledger_decision *decision);
 /* Without `with_pending`, nothing reveals what is held: such a statement is for a customer. */
 void ledger_json_entry(cJSON *object, enum ledger_json_place place, struct slice account,
                        const struct ledger_entry *entry, bool with_pending);

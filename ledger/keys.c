@@ -20,8 +20,10 @@ static const struct {
     [LEDGER_ROW_HELD] = {"a:", "/held"},
     [LEDGER_ROW_PENDING] = {"a:", "/pending/"},
     [LEDGER_ROW_POSTED] = {"a:", "/posted"},
+    [LEDGER_ROW_CHANGE] = {"a:", "/changes/"},
     [LEDGER_ROW_DIRECTORY] = {"d:", ""},
     [LEDGER_ROW_DEADLINE] = {"e:", ""},
+    [LEDGER_ROW_DECISION] = {"i:", "/"},
     [LEDGER_ROW_RECORD] = {"t:", "/"},
     [LEDGER_ROW_END] = {"t:", "/end"},
     [LEDGER_ROW_REVERSED] = {"t:", "/reversed/"},
@@ -93,6 +95,7 @@ struct slice ledger_key_encode(struct arena *arena, const struct ledger_key *key
         buf_append(&out, key->row == LEDGER_ROW_DIRECTORY ? key->account : key->hash);
     buf_append(&out, slice_from_text(layouts[key->row].suffix));
     if (key->row == LEDGER_ROW_PENDING) buf_append(&out, key->hash);
+    if (key->row == LEDGER_ROW_CHANGE) buf_printf(&out, "%016" PRIx64, key->place);
     if (key->row == LEDGER_ROW_REVERSED) buf_printf(&out, "%02" PRIu32, key->leg);
     if (key->row == LEDGER_ROW_REVERSAL) buf_append(&out, key->reversal_hash);
     return keep_take(arena, &out);
@@ -184,6 +187,7 @@ static bool take_parts(struct arena *arena, struct slice rest, struct ledger_key
     if (key->row < LEDGER_ROW_DIRECTORY) {
         key->account = unescape(arena, owner);
         if (key->row == LEDGER_ROW_PENDING) key->hash = rest;
+        if (key->row == LEDGER_ROW_CHANGE && !parse_digits(rest, 16, &key->place)) return false;
         return ledger_id_is_valid(key->account) &&
                (key->row != LEDGER_ROW_PENDING || is_hash(rest));
     }

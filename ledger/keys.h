@@ -3,11 +3,13 @@
  *   @ledger:NAME/                           the marker: the ledger is being copied in (copy.h)
  *   @ledger:NAME/a:ACCOUNT/                 the account's terms
  *   @ledger:NAME/a:ACCOUNT/available        a journaled counter, with an entry for every movement
+ *   @ledger:NAME/a:ACCOUNT/changes/PLACE    a change of the account, from cluster version 9
  *   @ledger:NAME/a:ACCOUNT/held             a journaled counter
  *   @ledger:NAME/a:ACCOUNT/pending/HASH     the id of an open pending transfer that names it
  *   @ledger:NAME/a:ACCOUNT/posted           a counter, if the terms say `counts_posted`
  *   @ledger:NAME/d:ID                       the directory of accounts: the user's data
  *   @ledger:NAME/e:DEADLINE:HASH            the id of an open pending transfer that expires
+ *   @ledger:NAME/i:HASH/                    the decision under a change id, likewise (decision.h)
  *   @ledger:NAME/t:HASH/                    a transfer's record
  *   @ledger:NAME/t:HASH/end                 how a pending transfer has ended
  *   @ledger:NAME/t:HASH/reversed/LEG        a counter: how much of that leg is reversed
@@ -18,6 +20,9 @@
  * absent counter is 0. The rows of an account are one group of keys, and so are those of a
  * transfer.
  *
+ * PLACE has 16 hexadecimal digits. It is 0 for the opening, and otherwise the snapshot at which the
+ * change has read the account. So an account's changes lie in the order of their commits.
+ *
  * Keys lie in the arena. Threads: any. */
 #ifndef FLOTILLA_LEDGER_KEYS_H
 #define FLOTILLA_LEDGER_KEYS_H
@@ -26,6 +31,7 @@
 #include "base/containers/arena.h"
 
 #define LEDGER_HASH_BYTES 32U
+#define LEDGER_PLACE_DIGITS 16U
 
 enum ledger_row {
     LEDGER_ROW_TERMS,
@@ -33,8 +39,10 @@ enum ledger_row {
     LEDGER_ROW_HELD,
     LEDGER_ROW_PENDING,
     LEDGER_ROW_POSTED,
+    LEDGER_ROW_CHANGE,
     LEDGER_ROW_DIRECTORY,
     LEDGER_ROW_DEADLINE,
+    LEDGER_ROW_DECISION,
     LEDGER_ROW_RECORD,
     LEDGER_ROW_END,
     LEDGER_ROW_REVERSED,
@@ -46,10 +54,11 @@ struct ledger_key {
     enum ledger_row row;
     struct slice ledger;
     struct slice account; /* its id */
-    struct slice hash;    /* of the transfer */
+    struct slice hash;    /* of the transfer or the decision */
     struct slice reversal_hash;
     uint64_t deadline_ms;
     uint32_t leg;
+    uint64_t place;
 };
 
 struct slice ledger_key_encode(struct arena *arena, const struct ledger_key *key);

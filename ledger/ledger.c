@@ -21,6 +21,8 @@ static const struct {
     [LEDGER_STATEMENT] = {ledger_statement_begin, ACCESS_READ},
     [LEDGER_IMPORT] = {ledger_import_begin, ACCESS_LEDGER_ADMIN},
     [LEDGER_ARCHIVE] = {ledger_archive_begin, ACCESS_LEDGER_ADMIN},
+    [LEDGER_LIST_CHANGES] = {ledger_list_changes_begin, ACCESS_READ},
+    [LEDGER_REDACT] = {ledger_redact_begin, ACCESS_LEDGER_ADMIN},
     [LEDGER_EXPIRE_TRANSFER] = {ledger_void_begin, ACCESS_LEDGER},
 };
 
@@ -44,6 +46,17 @@ enum ledger_transfer_state ledger_history_state(const struct ledger_history *his
     return history->end->kind == LEDGER_VOID ? LEDGER_IS_VOIDED : LEDGER_IS_EXPIRED;
 }
 
+/* The owner admits no call while the cluster's version is unknown. */
+static bool has_features(const struct ledger_request *request, uint32_t version,
+                         struct buf *error) {
+    if (request->op == LEDGER_REDACT)
+        return feature_check(FEATURE_REDACTIONS, version, error) == STATUS_OK;
+    if (request->op != LEDGER_LIST_CHANGES && request->change_id.len == 0) return true;
+    if (feature_check(FEATURE_ACCOUNT_CHANGES, version, error) == STATUS_OK) return true;
+    if (request->change_id.len > 0) buf_printf(error, ". Until then, leave out the change id");
+    return false;
+}
+
 void ledger_submit(const struct ledger_env *env, const struct ledger_request *request,
                    ledger_done_fn *done, void *ctx) {
     struct buf error = {0};
@@ -54,7 +67,11 @@ void ledger_submit(const struct ledger_env *env, const struct ledger_request *re
                                  .ctx = ctx,
                                  .is_admitted = request->is_admitted};
     arena_init(&call->arena, ARENA_BLOCK_BYTES);
-    if (ledger_validate_request(request, &error))
+    if (!feature_is_on(FEATURE_ACCOUNT_CHANGES, env->cluster_version) ||
+        !ledger_id_is_valid(env->user))
+        call->env.user = SLICE_EMPTY;
+    if (ledger_validate_request(request, &error) &&
+        has_features(request, env->cluster_version, &error))
         ops[request->op].begin(call);
     else
         ledger_call_refuse(call, LEDGER_INVALID, "%s", buf_text(&error));

@@ -21,23 +21,27 @@ struct ledger_env {
     /* Asks for ledger_call_resume after so long, or for ledger_call_cancel. It gets the `ctx` of
      * ledger_submit. NULL: no call waits for a moment that is ahead. */
     void (*pause)(void *ctx, struct ledger_call *call, uint64_t pause_us);
+    uint32_t cluster_version; /* it chooses the formats of rows */
+    struct slice user;        /* the caller, for the records; borrowed. Empty: nobody is named. */
 };
 
 void ledger_call_resume(struct ledger_call *call);
 void ledger_call_cancel(struct ledger_call *call); /* it is answered UNAVAILABLE */
 
 enum ledger_op {
-    LEDGER_OPEN_ACCOUNT,   /* id, change: `terms` and `data` */
-    LEDGER_UPDATE_ACCOUNT, /* id, change */
+    LEDGER_OPEN_ACCOUNT,   /* id, change_id, change: `terms` and `data` */
+    LEDGER_UPDATE_ACCOUNT, /* id, change_id, change */
     LEDGER_GET_ACCOUNT,    /* id, until */
     LEDGER_LIST_ACCOUNTS,  /* id, which is a prefix of theirs; limit, cursor */
     LEDGER_MAKE_TRANSFER,  /* transfers, of which there is one */
-    LEDGER_VOID_TRANSFER,  /* id */
+    LEDGER_VOID_TRANSFER,  /* id, change_id */
     LEDGER_GET_TRANSFER,   /* id */
     LEDGER_LIST_PENDING,   /* id of the account, limit, cursor */
     LEDGER_STATEMENT,      /* id, after, until, newest_first, with_pending, limit, cursor */
-    LEDGER_IMPORT,         /* transfers, dry_run */
+    LEDGER_IMPORT,         /* transfers, dry_run, change_id */
     LEDGER_ARCHIVE,        /* id of the account, until, copied_at */
+    LEDGER_LIST_CHANGES,   /* id of the account, limit, cursor */
+    LEDGER_REDACT,         /* id of the account, change_id, limit, cursor */
     /* For the expirer: as VOID, but NOT_FOUND before the deadline. */
     LEDGER_EXPIRE_TRANSFER,
 };
@@ -76,18 +80,8 @@ struct ledger_request {
     bool newest_first, with_pending;
     uint32_t limit;
     struct slice cursor;
-};
-
-/* The numbers are those of ledger.proto. */
-enum ledger_result {
-    LEDGER_DONE = 1,
-    LEDGER_DECLINED,
-    LEDGER_MISMATCH,
-    LEDGER_NOT_FOUND,
-    LEDGER_INVALID,
-    LEDGER_DENIED,
-    LEDGER_DAMAGED,
-    LEDGER_FAILED, /* the outcome is not known: repeat the call */
+    struct slice change_id;  /* empty: it has none */
+    bool may_drop_change_id; /* for a client, if the cluster takes none */
 };
 
 struct ledger_balances {
@@ -149,6 +143,11 @@ struct ledger_reply {
     bool exact;                          /* of a statement */
     struct slice cursor;                 /* text; empty: this is the last page */
     const struct ledger_reply *outcomes; /* IMPORT, if DONE: one for each of its transfers */
+    uint32_t change_count;
+    const struct ledger_change_record *changes;
+    uint32_t redacted; /* transfers, by this step of a redaction */
+    /* It is the decision under the change id. So an INVALID speaks for all attempts. */
+    bool is_decision;
 };
 typedef void ledger_done_fn(void *ctx, const struct ledger_reply *reply);
 

@@ -1,9 +1,8 @@
-/* Pages of accounts, and of an account's pending transfers. Each scans an index, and reads the rows
- * that it names at the same snapshot. So no entry is read. A cursor is the rest of the key at which
- * the scan goes on, in hexadecimal. */
+/* Pages of accounts, and of an account's pending transfers and changes. Each scans an index, and
+ * reads the rows that it names at the same snapshot. So no entry is read. A cursor has the rest of
+ * the key at which the scan goes on. */
 #include "ledger/call.h"
-
-#define CURSOR_BYTES_MAX (2 * (size_t)TXN_BOUND_BYTES_MAX)
+#include "ledger/cursor.h"
 
 struct run {
     struct slice index; /* what all keys of the index begin with */
@@ -16,29 +15,11 @@ struct run {
 
 static void tell_cursor(struct ledger_call *call, const struct router_reply *page) {
     const struct run *run = call->state;
-    struct buf text = {0};
     if (!page->more) return;
-    buf_append_byte(&text, 'c'); /* so that it is never empty */
-    for (size_t i = run->index.len; i < page->resume.len; i++)
-        buf_printf(&text, "%02x", page->resume.data[i]);
-    call->reply.cursor = arena_copy(&call->arena, slice_from_buf(&text));
-    buf_done(&text);
-}
-
-/* Negative if it is none. */
-static int hex_digit(uint8_t c) {
-    if (c >= '0' && c <= '9') return c - '0';
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
-static bool append_cursor(struct buf *key, struct slice cursor) {
-    if (cursor.data[0] != 'c' || cursor.len % 2 == 0 || cursor.len > CURSOR_BYTES_MAX) return false;
-    for (size_t i = 1; i < cursor.len; i += 2) {
-        int high = hex_digit(cursor.data[i]), low = hex_digit(cursor.data[i + 1]);
-        if (high < 0 || low < 0) return false;
-        buf_append_byte(key, (uint8_t)(high << 4 | low));
-    }
-    return true;
+    ASSERT(slice_has_prefix(page->resume, run->index));
+    const struct slice rest =
+        slice_make(page->resume.data + run->index.len, page->resume.len - run->index.len);
+    call->reply.cursor = ledger_cursor_encode(&call->arena, rest);
 }
 
 static void scan_index(struct ledger_call *call, uint64_t at, struct slice index,
@@ -47,7 +28,7 @@ static void scan_index(struct ledger_call *call, uint64_t at, struct slice index
     struct run *run = LEDGER_CALL_STATE(call, struct run);
     struct ledger_span span = ledger_span_of(&call->arena, index);
     struct buf start = buf_from_slice(index);
-    const bool is_valid = request->cursor.len == 0 || append_cursor(&start, request->cursor);
+    const bool is_valid = request->cursor.len == 0 || ledger_cursor_decode(request->cursor, &start);
     run->index = index;
     span.start = arena_copy(&call->arena, slice_from_buf(&start));
     buf_done(&start);
@@ -160,4 +141,37 @@ static void on_terms(struct ledger_call *call, const struct router_reply *reply)
 void ledger_list_pending_begin(struct ledger_call *call) {
     const struct slice key = ledger_account_key(call, LEDGER_ROW_TERMS, call->request->id);
     ledger_call_get(call, LEDGER_NEW_SNAPSHOT, &key, 1, on_terms);
+}
+
+/* ---- changes ---- */
+
+static void on_changes(struct ledger_call *call, const struct router_reply *page) {
+    struct ledger_change_record *changes =
+        ARENA_NEW_ARRAY(&call->arena, struct ledger_change_record, page->row_count + 1);
+    for (uint32_t i = 0; i < page->row_count; i++) {
+        const struct range_row *row = &page->rows[i];
+        if (!ledger_change_decode(arena_copy(&call->arena, row->value), row->version,
+                                  &changes[i])) {
+            ledger_call_damaged(call, "changes of account", call->request->id);
+            return;
+        }
+    }
+    tell_cursor(call, page);
+    call->reply.change_count = page->row_count;
+    call->reply.changes = changes;
+    ledger_call_answer(call, LEDGER_DONE);
+}
+
+static void on_changed_account(struct ledger_call *call, const struct router_reply *reply) {
+    struct slice index = ledger_account_key(call, LEDGER_ROW_CHANGE, call->request->id);
+    index.len -= LEDGER_PLACE_DIGITS;
+    if (reply->rows->version == 0)
+        ledger_call_lacks_account(call);
+    else
+        scan_index(call, call->as_of, index, on_changes);
+}
+
+void ledger_list_changes_begin(struct ledger_call *call) {
+    const struct slice key = ledger_account_key(call, LEDGER_ROW_TERMS, call->request->id);
+    ledger_call_get(call, LEDGER_NEW_SNAPSHOT, &key, 1, on_changed_account);
 }

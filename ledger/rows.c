@@ -1,6 +1,7 @@
 #include "ledger/rows.h"
 
 #define FORMAT 1U
+#define FORMAT_WITH_USER 2U
 #define NO_BOUND "none"
 #define COPY "copy"
 #define COUNTING "counting"
@@ -146,23 +147,27 @@ bool ledger_same_currency(const struct ledger_terms *a, const struct ledger_term
     return strcmp(a->currency, b->currency) == 0 && a->decimals == b->decimals;
 }
 
-static bool bounds_equal(struct ledger_bound a, struct ledger_bound b) {
+bool ledger_bounds_equal(struct ledger_bound a, struct ledger_bound b) {
     return a.is_set == b.is_set && a.amount == b.amount;
 }
 
 bool ledger_terms_equal(const struct ledger_terms *a, const struct ledger_terms *b) {
-    return ledger_same_currency(a, b) && a->state == b->state && bounds_equal(a->floor, b->floor) &&
-           bounds_equal(a->ceiling, b->ceiling) && a->counts_posted == b->counts_posted &&
-           a->imported_ms == b->imported_ms && a->imported_version == b->imported_version &&
-           a->copy == b->copy;
+    return ledger_same_currency(a, b) && a->state == b->state &&
+           ledger_bounds_equal(a->floor, b->floor) && ledger_bounds_equal(a->ceiling, b->ceiling) &&
+           a->counts_posted == b->counts_posted && a->imported_ms == b->imported_ms &&
+           a->imported_version == b->imported_version && a->copy == b->copy;
 }
 
 /* ---- transfers ---- */
 
+static uint8_t format_of(const struct ledger_record *record) {
+    return record->user.len > 0 || record->redacted ? FORMAT_WITH_USER : FORMAT;
+}
+
 struct slice ledger_record_encode(struct arena *arena, const struct ledger_record *record) {
     struct buf out = {0};
     buf_reserve(&out, LEDGER_ID_BYTES_MAX);
-    encode_u8(&out, FORMAT);
+    encode_u8(&out, format_of(record));
     encode_u8(&out, (uint8_t)record->kind);
     encode_u8(&out, record->imported);
     encode_varint(&out, record->version);
@@ -183,6 +188,10 @@ struct slice ledger_record_encode(struct arena *arena, const struct ledger_recor
         encode_bytes(&out, record->legs[i].currency);
         txn_amount_encode(&out, record->legs[i].amount);
         if (record->kind == LEDGER_POSTING) txn_amount_encode(&out, record->legs[i].released);
+    }
+    if (format_of(record) == FORMAT_WITH_USER) {
+        encode_bytes(&out, record->user);
+        encode_u8(&out, record->redacted);
     }
     return keep_take(arena, &out);
 }
@@ -218,7 +227,7 @@ bool ledger_record_decode(struct arena *arena, struct slice value, uint64_t row_
                           struct ledger_record *ret_record) {
     struct decoder in = decoder_make(value);
     struct ledger_record record = {0};
-    if (decode_u8(&in) != FORMAT) return false;
+    const uint8_t format = decode_u8(&in);
     record.kind = (enum ledger_kind)decode_up_to(&in, LEDGER_REVERSAL);
     record.imported = decode_up_to(&in, 1);
     record.version = decode_version(&in, row_version);
@@ -241,7 +250,13 @@ bool ledger_record_decode(struct arena *arena, struct slice value, uint64_t row_
     record.legs = ARENA_NEW_ARRAY(arena, struct ledger_leg, leg_count + 1);
     for (uint32_t i = 0; i < record.leg_count; i++)
         decode_leg(&in, record.kind, &record.legs[i]);
-    if (!decoder_finished(&in)) return false;
+    if (format == FORMAT_WITH_USER) {
+        record.user = decode_id(&in, true);
+        record.redacted = decode_up_to(&in, 1);
+    }
+    if (!decoder_finished(&in) || format != format_of(&record) ||
+        (record.redacted && record.data.len > 0))
+        return false;
     *ret_record = record;
     return true;
 }
@@ -265,6 +280,86 @@ bool ledger_end_decode(struct slice value, uint64_t row_version, struct ledger_e
     if (!decoder_finished(&in) || (end.kind != LEDGER_POSTING && end.kind < LEDGER_VOID))
         return false;
     *ret_end = end;
+    return true;
+}
+
+/* ---- changes of accounts ---- */
+
+const char *const ledger_changed_names[] = {"opened",  "state", "floor",
+                                            "ceiling", "data",  "redacted"};
+
+struct slice ledger_change_encode(struct arena *arena, const struct ledger_change_record *change) {
+    struct buf out = {0};
+    ASSERT(change->what != 0);
+    encode_u8(&out, FORMAT);
+    encode_varint(&out, change->version);
+    encode_u8(&out, change->what);
+    encode_bytes(&out, change->id);
+    encode_bytes(&out, change->user);
+    encode_bytes(&out, ledger_terms_encode(arena, &change->terms));
+    return keep_take(arena, &out);
+}
+
+bool ledger_change_decode(struct slice value, uint64_t row_version,
+                          struct ledger_change_record *ret_change) {
+    struct decoder in = decoder_make(value);
+    struct ledger_change_record change = {0};
+    if (decode_u8(&in) != FORMAT) return false;
+    change.version = decode_version(&in, row_version);
+    change.what = decode_up_to(&in, (1U << LEDGER_CHANGED_BITS) - 1);
+    change.id = decode_id(&in, true);
+    change.user = decode_id(&in, true);
+    const struct slice terms = decode_bytes(&in);
+    if (!decoder_finished(&in) || change.what == 0 || !ledger_terms_decode(terms, &change.terms))
+        return false;
+    *ret_change = change;
+    return true;
+}
+
+/* ---- decisions ---- */
+
+struct slice ledger_decision_hash(struct arena *arena, struct slice subject, struct slice id) {
+    struct buf name = {0};
+    encode_bytes(&name, subject);
+    encode_bytes(&name, id);
+    return ledger_hash(arena, keep_take(arena, &name));
+}
+
+struct slice ledger_decision_encode(struct arena *arena, const struct ledger_decision *decision) {
+    struct buf out = {0};
+    encode_u8(&out, FORMAT);
+    encode_varint(&out, decision->as_of);
+    buf_append(&out, slice_make(decision->digest, LEDGER_DIGEST_BYTES));
+    encode_bytes(&out, decision->subject);
+    encode_bytes(&out, decision->id);
+    encode_u8(&out, (uint8_t)decision->result);
+    encode_u8(&out, (uint8_t)decision->decline.cause);
+    encode_bytes(&out, decision->decline.account);
+    encode_varint(&out, decision->index);
+    encode_bytes(&out, decision->text);
+    return keep_take(arena, &out);
+}
+
+bool ledger_decision_decode(struct slice value, struct ledger_decision *ret_decision) {
+    struct decoder in = decoder_make(value);
+    struct ledger_decision decision = {0};
+    if (decode_u8(&in) != FORMAT) return false;
+    decision.as_of = decode_varint(&in);
+    const struct slice digest = decode_fixed(&in, LEDGER_DIGEST_BYTES);
+    decision.subject = decode_id(&in, true);
+    decision.id = decode_id(&in, false);
+    decision.result = (enum ledger_result)decode_up_to(&in, LEDGER_INVALID);
+    decision.decline.cause = (enum ledger_cause)decode_up_to(&in, LEDGER_CAUSE_LAST);
+    decision.decline.account = decode_id(&in, true);
+    const uint64_t index = decode_varint(&in);
+    decision.text = decode_bytes(&in);
+    if (!decoder_finished(&in) || decision.result == 0 || index >= LEDGER_IMPORT_TRANSFERS_MAX ||
+        (decision.result == LEDGER_DONE) != (decision.text.len == 0) ||
+        (decision.result == LEDGER_DECLINED) != (decision.decline.cause != LEDGER_CAUSE_NONE))
+        return false;
+    memcpy(decision.digest, digest.data, LEDGER_DIGEST_BYTES);
+    decision.index = (uint32_t)index;
+    *ret_decision = decision;
     return true;
 }
 

@@ -11,8 +11,15 @@
  *           leg count varint ‖ each: account ‖ currency ‖ amount ‖ of a posting: released
  *   end     format u8 (1) ‖ kind u8 ‖ version varint ‖ posting's id
  *
- * In the last two, texts have a varint length, and amounts are as in txn/number.h. Their `version`
- * is 0 where it is the row's own; a row that is imported or copied must state it.
+ * From cluster version 9:
+ *
+ *   record    with a user, or redacted: format u8 (2) ‖ as above ‖ user ‖ redacted u8
+ *   change    format u8 (1) ‖ version varint ‖ what u8 ‖ change id ‖ user ‖ terms
+ *   decision  format u8 (1) ‖ snapshot varint ‖ digest (16) ‖ subject ‖ change id ‖ result u8 ‖
+ *             cause u8 ‖ account ‖ index varint ‖ text
+ *
+ * In the binary rows, texts have a varint length, and amounts are as in txn/number.h. A `version`
+ * is 0 where it is the row's own; a row that is imported, copied or redacted must state it.
  *
  * What is decoded borrows from the bytes, and from the arena. Threads: any. */
 #ifndef FLOTILLA_LEDGER_ROWS_H
@@ -45,6 +52,7 @@ struct ledger_terms {
 struct slice ledger_terms_encode(struct arena *arena, const struct ledger_terms *terms);
 /* Takes only what ledger_terms_encode writes, so a guard on the text is a guard on the terms. */
 bool ledger_terms_decode(struct slice value, struct ledger_terms *ret_terms);
+bool ledger_bounds_equal(struct ledger_bound a, struct ledger_bound b);
 bool ledger_terms_equal(const struct ledger_terms *a, const struct ledger_terms *b);
 bool ledger_same_currency(const struct ledger_terms *a, const struct ledger_terms *b);
 bool ledger_currency_is_valid(struct slice currency);
@@ -76,7 +84,7 @@ struct ledger_decline {
 
 #define LEDGER_DIGEST_BYTES 16U
 
-/* The outcome of an id. It never changes. */
+/* The outcome of an id. It never changes, except that a redaction removes its data. */
 struct ledger_record {
     enum ledger_kind kind;
     bool imported;
@@ -87,6 +95,8 @@ struct ledger_record {
     struct ledger_decline decline;
     uint32_t leg_count;
     struct ledger_leg *legs; /* a posting has all accounts of its pending transfer */
+    struct slice user;       /* who has asked for it; empty: that is not known */
+    bool redacted;           /* its data is removed, but still part of its digest */
 };
 
 struct slice ledger_record_encode(struct arena *arena, const struct ledger_record *record);
@@ -102,6 +112,65 @@ struct ledger_end {
 
 struct slice ledger_end_encode(struct arena *arena, const struct ledger_end *end);
 bool ledger_end_decode(struct slice value, uint64_t row_version, struct ledger_end *ret_end);
+
+/* ---- changes of accounts ---- */
+
+enum ledger_changed {
+    LEDGER_CHANGED_OPENED = 1,
+    LEDGER_CHANGED_STATE = 2,
+    LEDGER_CHANGED_FLOOR = 4,
+    LEDGER_CHANGED_CEILING = 8,
+    LEDGER_CHANGED_DATA = 16,
+    /* The account has lost its data, and its transfers up to the row's place are losing theirs. */
+    LEDGER_CHANGED_REDACTED = 32,
+};
+#define LEDGER_CHANGED_BITS 6U
+
+extern const char *const ledger_changed_names[LEDGER_CHANGED_BITS]; /* by bit: "opened", ... */
+
+/* A line of an account's history. It never changes, and never has the user's data. Routers of
+ * 0.5.0 write none, so a history may lack any change, and need not end with the present terms. */
+struct ledger_change_record {
+    uint64_t version;          /* as in a record */
+    uint8_t what;              /* enum ledger_changed; never 0 */
+    struct slice id, user;     /* either may be empty */
+    struct ledger_terms terms; /* after it */
+};
+
+struct slice ledger_change_encode(struct arena *arena, const struct ledger_change_record *change);
+bool ledger_change_decode(struct slice value, uint64_t row_version,
+                          struct ledger_change_record *ret_change);
+
+/* ---- decisions ---- */
+
+/* The numbers are those of ledger.proto. */
+enum ledger_result {
+    LEDGER_DONE = 1,
+    LEDGER_DECLINED,
+    LEDGER_MISMATCH,
+    LEDGER_NOT_FOUND,
+    LEDGER_INVALID,
+    LEDGER_DENIED,
+    LEDGER_DAMAGED,
+    LEDGER_FAILED, /* the outcome is not known: repeat the call */
+};
+
+/* The final answer of a call with a change id. It never changes, and is copied as it is. */
+struct ledger_decision {
+    uint64_t as_of;                      /* the snapshot that it rests on */
+    uint8_t digest[LEDGER_DIGEST_BYTES]; /* of what was asked */
+    struct slice subject;                /* the account, or the transfer of a void; or empty */
+    struct slice id;
+    enum ledger_result result;     /* up to INVALID */
+    struct ledger_decline decline; /* its cause and account */
+    uint32_t index;                /* of an import: which transfer was refused */
+    struct slice text;             /* a sentence, unless it is DONE */
+};
+
+/* For its key. */
+struct slice ledger_decision_hash(struct arena *arena, struct slice subject, struct slice id);
+struct slice ledger_decision_encode(struct arena *arena, const struct ledger_decision *decision);
+bool ledger_decision_decode(struct slice value, struct ledger_decision *ret_decision);
 
 /* ---- entries ---- */
 

@@ -410,6 +410,7 @@ void ledger_transfer_begin(struct ledger_call *call) {
     run->hash = ledger_hash(&call->arena, asked->id);
     run->original_id = asked->of;
     run->record = (struct ledger_record){.kind = asked->kind, .id = asked->id, .data = asked->data};
+    run->record.user = call->env.user;
     ledger_digest(asked, run->record.digest);
     take_asked_legs(call);
     if (has_original(run) || call->request->may_be_repeat)

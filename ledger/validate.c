@@ -213,6 +213,10 @@ bool ledger_validate_request(const struct ledger_request *request, struct buf *e
                       ACCESS_NAME_BYTES_MAX);
     if (request->limit > page_max)
         return REJECT(error, "a page has at most %u items; go on with its cursor", page_max);
+    if (request->change_id.len > 0 && !validate_id("a change id", request->change_id, error))
+        return false;
+    if (request->change_id.len > 0 && (request->op == LEDGER_GET_TRANSFER || request->dry_run))
+        return REJECT(error, "this call changes nothing; leave out its change id");
     switch (request->op) {
     case LEDGER_OPEN_ACCOUNT:
     case LEDGER_UPDATE_ACCOUNT:
@@ -222,6 +226,8 @@ bool ledger_validate_request(const struct ledger_request *request, struct buf *e
     case LEDGER_LIST_PENDING:
     case LEDGER_STATEMENT:
     case LEDGER_ARCHIVE:
+    case LEDGER_LIST_CHANGES:
+    case LEDGER_REDACT:
         return validate_id("an account's id", request->id, error);
     case LEDGER_LIST_ACCOUNTS:
         return request->id.len == 0 || validate_id("the prefix", request->id, error);

@@ -1,5 +1,6 @@
 /* Voids a pending transfer, or lets it expire: one read, and one write that inserts its end. */
 #include "ledger/booking.h"
+#include "ledger/decision.h"
 #include "ledger/judge.h"
 #include "storage/mvcc.h"
 
@@ -25,6 +26,24 @@ static void on_returned(struct ledger_call *call, const struct router_reply *rep
 
 static bool is_due(const struct ledger_call *call, const struct ledger_record *pending) {
     return pending->moment_ms > 0 && pending->moment_ms <= call->as_of >> MVCC_TS_COUNTER_BITS;
+}
+
+static void on_decline_stored(struct ledger_call *call, const struct router_reply *reply) {
+    if (reply->outcome->result == TXN_DONE)
+        ledger_call_decline(call, (struct ledger_decline){.cause = LEDGER_CAUSE_NO_TRANSFER});
+    else
+        read_pending(call);
+}
+
+/* No other answer can change, so only this one is a decision. It guards the record's absence, and
+ * so a void that has read the record needs no guard against it. */
+static void store_decline(struct ledger_call *call) {
+    const struct run *run = call->state;
+    const struct txn_guard absent =
+        ledger_guard_version(ledger_transfer_key(call, LEDGER_ROW_RECORD, run->pending.hash), 0);
+    const struct ledger_decision decision =
+        ledger_decision_decline(call, (struct ledger_decline){.cause = LEDGER_CAUSE_NO_TRANSFER});
+    ledger_decision_store(call, &decision, &absent, on_decline_stored);
 }
 
 static void on_pending(struct ledger_call *call, const struct router_reply *reply) {
@@ -57,10 +76,27 @@ static void on_pending(struct ledger_call *call, const struct router_reply *repl
                           on_returned);
 }
 
+static void on_pending_and_decision(struct ledger_call *call, const struct router_reply *reply) {
+    struct ledger_decision decision;
+    if (reply->rows[2].version > 0) {
+        if (ledger_decision_take(call, &reply->rows[2], &decision))
+            ledger_decision_answer(call, &decision, true);
+    } else if (reply->rows[0].version == 0) {
+        store_decline(call);
+    } else {
+        on_pending(call, reply);
+    }
+}
+
 static void read_pending(struct ledger_call *call) {
     const struct run *run = call->state;
-    const struct slice keys[] = {ledger_transfer_key(call, LEDGER_ROW_RECORD, run->pending.hash),
-                                 ledger_transfer_key(call, LEDGER_ROW_END, run->pending.hash)};
+    struct slice keys[3] = {ledger_transfer_key(call, LEDGER_ROW_RECORD, run->pending.hash),
+                            ledger_transfer_key(call, LEDGER_ROW_END, run->pending.hash)};
+    if (ledger_call_has_id(call)) {
+        keys[2] = ledger_decision_key(call);
+        ledger_call_get(call, LEDGER_NEW_SNAPSHOT, keys, 3, on_pending_and_decision);
+        return;
+    }
     ledger_call_get(call, LEDGER_NEW_SNAPSHOT, keys, 2, on_pending);
 }
 

@@ -35,9 +35,26 @@ static bool add_entry(cJSON *object, struct slice account, uint64_t version, str
 static bool add_transfer(cJSON *object, struct arena *arena, const struct range_event *event) {
     struct ledger_history history = {0};
     if (!ledger_record_decode(arena, event->value, event->version, &history.record)) return false;
-    json_add_text(object, "type", "transfer");
+    /* A scan has no previous versions, so it delivers a redacted transfer like any other. */
+    const bool is_redaction = history.record.redacted && event->previous_version > 0;
+    json_add_text(object, "type", is_redaction ? "redaction" : "transfer");
     ledger_json_transfer(object, LEDGER_JSON_FEED, &history);
     return true;
+}
+
+static bool add_change(cJSON *object, struct slice account, const struct range_event *event) {
+    struct ledger_change_record change;
+    if (!ledger_change_decode(event->value, event->version, &change)) return false;
+    json_add_text(object, "type", "change");
+    ledger_json_change(object, LEDGER_JSON_FEED, account, &change);
+    return true;
+}
+
+static void add_decision(cJSON *object, const struct range_event *event) {
+    struct ledger_decision decision;
+    if (event->deleted || !ledger_decision_decode(event->value, &decision)) return;
+    json_add_text(object, "type", "decision");
+    ledger_json_decision(object, LEDGER_JSON_FEED, &decision);
 }
 
 static void add_end(cJSON *object, const struct range_event *event) {
@@ -57,11 +74,14 @@ static enum backup_ledger_row add_fields(cJSON *object, struct arena *arena,
         return BACKUP_LEDGER_FOREIGN;
     /* It stays internal, because a feed shows the end by its entries. */
     if (!is_entry && key.row == LEDGER_ROW_END) add_end(object, event);
+    if (!is_entry && key.row == LEDGER_ROW_DECISION) add_decision(object, event);
     bool is_told;
     if (is_entry && key.row == LEDGER_ROW_AVAILABLE && !event->deleted && name.version > 0)
         is_told = add_entry(object, key.account, name.version, event->value);
     else if (!is_entry && key.row == LEDGER_ROW_TERMS)
         is_told = !event->deleted && add_account(object, key.account, event->value);
+    else if (!is_entry && key.row == LEDGER_ROW_CHANGE)
+        is_told = !event->deleted && add_change(object, key.account, event);
     else if (!is_entry && key.row == LEDGER_ROW_RECORD)
         is_told = !event->deleted && add_transfer(object, arena, event);
     else

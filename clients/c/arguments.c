@@ -19,7 +19,7 @@ ENDS_WITH(struct flotilla_txn_options, may_damage_ledgers);
 ENDS_WITH(struct flotilla_add_options, give_back_if_exists);
 ENDS_WITH(struct flotilla_statement_options, cursor);
 ENDS_WITH(struct flotilla_hold_options, give_back_ignores_bounds);
-ENDS_WITH(struct flotilla_account_options, importing);
+ENDS_WITH(struct flotilla_account_options, seal);
 ENDS_WITH(struct flotilla_transfer_options, time_ms);
 ENDS_WITH(struct flotilla_account_statement_options, with_pending);
 

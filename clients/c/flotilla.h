@@ -590,6 +590,10 @@ struct flotilla_transfer {
     const char *const *reversals;
     size_t reversal_count;
     bool more_reversals;
+    /* Who has made it. It has none without TLS, or from before cluster version 9. */
+    const char *user;
+    /* Its data has been removed. A repeat must still have that data. */
+    bool redacted;
 };
 
 /* One line of an account's statement. */
@@ -610,6 +614,31 @@ struct flotilla_account_entry {
     bool imported;
 };
 
+/* One line of an account's history. It never has the account's data. */
+struct flotilla_recorded_change {
+    /* The change id, if the request had one. */
+    const char *id;
+    uint64_t version;
+    /* Who has made it. A connection without TLS has no user. */
+    const char *user;
+    /* It has opened the account. The next five are then false. */
+    bool opened;
+    bool changed_state;
+    bool changed_floor;
+    bool changed_ceiling;
+    bool changed_data;
+    /* It has begun to remove the data of the account and its transfers. */
+    bool redacted;
+    /* This and the next four are the terms after it. */
+    const char *currency;
+    uint32_t decimals;
+    enum flotilla_account_state state;
+    /* The least available amount. It may be "none". */
+    const char *floor;
+    /* The greatest posted amount. It may be "none". */
+    const char *ceiling;
+};
+
 /* End of the generated section. */
 
 struct flotilla_account_options {
@@ -621,6 +650,12 @@ struct flotilla_account_options {
     /* Only for an opening: */
     const uint32_t *decimals; /* NULL: those of ISO 4217 for a code of three letters, otherwise 0 */
     uint64_t importing;       /* if true, it takes only imports until it is sealed */
+    /* Under this id the change takes effect once, also if you repeat the call. NULL: a random one,
+     * which covers the call's own attempts. */
+    const char *change_id;
+    /* Only for an update, which then does what the next calls do, but under your id: */
+    uint64_t state; /* enum flotilla_account_state; 0: it stays */
+    uint64_t seal;  /* if true, it ends an import */
 };
 
 /* If the account exists with this currency, floor and ceiling, it is OK and `replayed`. */
@@ -647,6 +682,13 @@ enum flotilla_code flotilla_ledger_account(const struct flotilla_ledger *ledger,
 enum flotilla_code flotilla_ledger_accounts(const struct flotilla_ledger *ledger,
                                             const char *prefix, flotilla_account_fn *each,
                                             void *ctx);
+
+typedef bool flotilla_recorded_change_fn(void *ctx, const struct flotilla_recorded_change *change);
+
+/* The account's opening and changes, the oldest first. */
+enum flotilla_code flotilla_ledger_changes(const struct flotilla_ledger *ledger,
+                                           const char *account, flotilla_recorded_change_fn *each,
+                                           void *ctx);
 
 struct flotilla_leg {
     const char *account;

@@ -16,6 +16,7 @@ static const char *read_change(const struct flotilla_account_options *given,
                                struct flotilla_account_options *own, struct ledger_change *change) {
     const char *problem = library_copy_sized(own, sizeof(*own), given);
     if (problem) return problem;
+    if (own->change_id && !own->change_id[0]) return "the change id is empty; give one, or NULL";
     change->data = library_slice(own->data);
     change->sets_floor = own->floor != NULL;
     change->sets_ceiling = own->ceiling != NULL;
@@ -37,6 +38,8 @@ enum flotilla_code flotilla_ledger_open(const struct flotilla_ledger *ledger, co
     struct ledger_terms *terms = &request.change.terms;
     const struct slice code = library_text_slice(currency);
     const char *problem = read_change(options, &own, &request.change);
+    if (!problem && (own.state || own.seal)) problem = "only an update takes `state` and `seal`";
+    request.change_id = library_text_slice(own.change_id);
     if (problem) return library_report_invalid(ledger->db, problem);
     /* What does not fit is left invalid, for the service to refuse. */
     if (currency && ledger_currency_is_valid(code)) memcpy(terms->currency, code.data, code.len);
@@ -53,6 +56,10 @@ enum flotilla_code flotilla_ledger_update(const struct flotilla_ledger *ledger, 
     const char *problem = read_change(options, &own, &request.change);
     if (!problem && (own.decimals || own.importing))
         problem = "only the opening of an account takes `decimals` and `importing`";
+    if (!problem && own.state > LEDGER_STATE_LAST) problem = "there is no such state";
+    request.change_id = library_text_slice(own.change_id);
+    request.change.terms.state = (enum ledger_state)own.state;
+    request.change.seals = own.seal != 0;
     return problem ? library_report_invalid(ledger->db, problem) : change(ledger, request);
 }
 

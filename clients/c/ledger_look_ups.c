@@ -71,7 +71,9 @@ static const struct flotilla_transfer *copy_transfer(struct arena *arena,
         .posting = from->end ? arena_copy_text(arena, from->end->posting) : "",
         .reversals = reversals,
         .reversal_count = from->reversal_count,
-        .more_reversals = from->more_reversals};
+        .more_reversals = from->more_reversals,
+        .user = arena_copy_text(arena, record->user),
+        .redacted = record->redacted};
     return transfer;
 }
 
@@ -87,6 +89,25 @@ static struct flotilla_account_entry copy_entry(struct arena *arena,
         .held = library_amount_text(arena, from->held),
         .available = library_amount_text(arena, from->available),
         .imported = from->imported};
+}
+
+static struct flotilla_recorded_change copy_change(struct arena *arena,
+                                                   const struct ledger_change_record *from) {
+    return (struct flotilla_recorded_change){
+        .id = arena_copy_text(arena, from->id),
+        .version = from->version,
+        .user = arena_copy_text(arena, from->user),
+        .opened = from->what & LEDGER_CHANGED_OPENED,
+        .changed_state = from->what & LEDGER_CHANGED_STATE,
+        .changed_floor = from->what & LEDGER_CHANGED_FLOOR,
+        .changed_ceiling = from->what & LEDGER_CHANGED_CEILING,
+        .changed_data = from->what & LEDGER_CHANGED_DATA,
+        .redacted = from->what & LEDGER_CHANGED_REDACTED,
+        .currency = arena_copy_text(arena, slice_from_text(from->terms.currency)),
+        .decimals = from->terms.decimals,
+        .state = (enum flotilla_account_state)from->terms.state,
+        .floor = copy_bound(arena, from->terms.floor),
+        .ceiling = copy_bound(arena, from->terms.ceiling)};
 }
 
 /* ---- one item ---- */
@@ -122,6 +143,7 @@ struct list {
     flotilla_account_fn *each_account;
     flotilla_transfer_fn *each_transfer;
     flotilla_account_entry_fn *each_entry;
+    flotilla_recorded_change_fn *each_change;
     void *ctx;
     struct arena arena; /* of a page */
     /* Of a statement. */
@@ -153,6 +175,14 @@ static bool deliver_entries(struct list *list, const struct ledger_reply *page) 
     return true;
 }
 
+static bool deliver_changes(struct list *list, const struct ledger_reply *page) {
+    for (uint32_t i = 0; i < page->change_count; i++) {
+        const struct flotilla_recorded_change change = copy_change(&list->arena, &page->changes[i]);
+        if (!list->each_change(list->ctx, &change)) return false;
+    }
+    return true;
+}
+
 static enum flotilla_code read_pages(const struct flotilla_ledger *ledger,
                                      struct ledger_request request, struct list *list) {
     const struct ledger_reply *page;
@@ -175,6 +205,15 @@ enum flotilla_code flotilla_ledger_accounts(const struct flotilla_ledger *ledger
     const struct ledger_request request = {.op = LEDGER_LIST_ACCOUNTS,
                                            .id = library_text_slice(prefix)};
     struct list list = {.deliver = deliver_accounts, .each_account = each, .ctx = ctx};
+    return read_pages(ledger, request, &list);
+}
+
+enum flotilla_code flotilla_ledger_changes(const struct flotilla_ledger *ledger,
+                                           const char *account, flotilla_recorded_change_fn *each,
+                                           void *ctx) {
+    const struct ledger_request request = {.op = LEDGER_LIST_CHANGES,
+                                           .id = library_text_slice(account)};
+    struct list list = {.deliver = deliver_changes, .each_change = each, .ctx = ctx};
     return read_pages(ledger, request, &list);
 }
 

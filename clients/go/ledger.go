@@ -23,12 +23,21 @@ const (
 // A call that changes something is done if it returns no error. Its refusals are DeclinedError and
 // MismatchError. After ErrUnknown, repeat the same call.
 type Ledger struct {
-	client *Client
-	name   string
+	client   *Client
+	name     string
+	changeID string // empty: each call draws one
 }
 
 // Ledger returns the ledger of this name, which exists once it has an account.
-func (c *Client) Ledger(name string) *Ledger { return &Ledger{c, name} }
+func (c *Client) Ledger(name string) *Ledger { return &Ledger{client: c, name: name} }
+
+// WithChangeID returns the ledger for one change that you may repeat yourself:
+//
+//	shop.WithChangeID("case-7").Freeze(ctx, "ada")
+//
+// Each call takes effect once. So do all calls for an account, or voids of a transfer, or imports,
+// with the same id here. An empty id stands for none.
+func (l *Ledger) WithChangeID(id string) *Ledger { return &Ledger{l.client, l.name, id} }
 
 // A DeclinedError means that nothing has moved or changed. Every repeat of a transfer gets this
 // outcome, so a new try needs a new id.
@@ -61,11 +70,33 @@ func sameID(id string) string { return fmt.Sprintf("the id %q", id) }
 
 // callLedger makes a call with retries. The answer is nil after an error.
 func callLedger[Answer any](a *attempts, method string, request proto.Message) (*Answer, error) {
+	return callOrFallBack[Answer](a, method, request, nil)
+}
+
+// callOnce sets the request's change id, to which field points. Before cluster version 9, the call
+// does without a random one.
+func callOnce[Answer any](l *Ledger, a *attempts, method string, request proto.Message,
+	field *string) (*Answer, error) {
+	var plain proto.Message
+	*field = l.changeID
+	if l.changeID == "" {
+		plain = proto.Clone(request)
+		*field = string(newRequestID())
+	}
+	return callOrFallBack[Answer](a, method, request, plain)
+}
+
+// callOrFallBack sends the fallback, if there is one, to a server that finds the request invalid.
+func callOrFallBack[Answer any](a *attempts, method string,
+	request, fallback proto.Message) (*Answer, error) {
 	_, err := proto.Marshal(request) // in an attempt, this error would pass for a broken stream
 	a.require(err == nil, "names, ids and currencies must be valid UTF-8")
 	return race(a, func(ctx context.Context, l *link, limit time.Duration) (*Answer, *failure) {
 		answer := new(Answer)
 		f := l.call(ctx, ledgerService+method, request, any(answer).(proto.Message), limit)
+		if fallback != nil && f != nil && f.code == codes.InvalidArgument && !f.Is(ErrStandby) {
+			f = l.call(ctx, ledgerService+method, fallback, any(answer).(proto.Message), limit)
+		}
 		if f != nil && f.code == codes.FailedPrecondition { // final only from this service
 			f = &failure{code: f.code, kind: ErrDamaged, text: f.text}
 		}

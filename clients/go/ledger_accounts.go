@@ -58,7 +58,8 @@ func (l *Ledger) Open(ctx context.Context, id, currency string,
 	for _, option := range options {
 		option(request)
 	}
-	answer, err := callLedger[kv.AccountResponse](l.changing(ctx, id), "OpenAccount", request)
+	a := l.changing(ctx, id)
+	answer, err := callOnce[kv.AccountResponse](l, a, "OpenAccount", request, &request.ChangeId)
 	return changedAccount(answer, err)
 }
 
@@ -105,7 +106,7 @@ func (l *Ledger) setState(ctx context.Context, id string, state kv.AccountState)
 func (l *Ledger) update(ctx context.Context, request *kv.UpdateAccountRequest) (Account, error) {
 	request.Ledger = l.name
 	a := l.changing(ctx, request.Id)
-	answer, err := callLedger[kv.AccountResponse](a, "UpdateAccount", request)
+	answer, err := callOnce[kv.AccountResponse](l, a, "UpdateAccount", request, &request.ChangeId)
 	return changedAccount(answer, err)
 }
 
@@ -142,6 +143,23 @@ func (l *Ledger) Accounts(ctx context.Context, prefix string, options *ListOptio
 		page, err := callLedger[kv.ListAccountsResponse](a, "ListAccounts", request)
 		return convert(page.GetAccounts(), accountOf), page.GetCursor(), err
 	})
+}
+
+// Changes lists the account's opening and changes, the oldest first. The options may be nil.
+// Without such an account, its error matches ErrNotFound.
+func (l *Ledger) Changes(ctx context.Context, account string,
+	options *ListOptions) *List[RecordedChange] {
+	request := &kv.ListChangesRequest{Ledger: l.name, Account: account}
+	ask := func(limit uint32, cursor string) ([]RecordedChange, string, error) {
+		request.Limit, request.Cursor = limit, cursor
+		a := l.client.reading(ctx)
+		page, err := callLedger[kv.ListChangesResponse](a, "ListChanges", request)
+		if err == nil {
+			err = errorOfAccount(page.Result, page.Text, nil)
+		}
+		return convert(page.GetChanges(), recordedChangeOf), page.GetCursor(), err
+	}
+	return newList[RecordedChange](options, ask)
 }
 
 // AccountStatementOptions narrow a statement, or turn it round.

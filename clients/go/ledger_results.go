@@ -241,6 +241,10 @@ type Transfer struct {
 	MoreReversals bool
 	// It was so already, by an earlier attempt of this call or by another call.
 	Replayed bool
+	// Who has made it. It has none without TLS, or from before cluster version 9.
+	User string
+	// Its data has been removed. A repeat must still have that data.
+	Redacted bool
 }
 
 func transferOf(m *kv.TransferRecord) Transfer {
@@ -259,6 +263,8 @@ func transferOf(m *kv.TransferRecord) Transfer {
 		Posting:       m.GetPosting(),
 		Reversals:     m.GetReversals(),
 		MoreReversals: m.GetMoreReversals(),
+		User:          m.GetUser(),
+		Redacted:      m.GetRedacted(),
 	}
 }
 
@@ -291,5 +297,49 @@ func accountEntryOf(m *kv.AccountEntry) AccountEntry {
 		Held:       amountOf(m.GetHeld()),
 		Available:  amountOf(m.GetAvailable()),
 		Imported:   m.GetImported(),
+	}
+}
+
+// One line of an account's history. It never has the account's data.
+type RecordedChange struct {
+	// The change id, if the request had one.
+	ID      string
+	Version Version
+	// Who has made it. A connection without TLS has no user.
+	User string
+	// It has opened the account. The next five are then false.
+	Opened         bool
+	ChangedState   bool
+	ChangedFloor   bool
+	ChangedCeiling bool
+	ChangedData    bool
+	// It has begun to remove the data of the account and its transfers.
+	Redacted bool
+	// This and the next four are the terms after it.
+	Currency string
+	Decimals int
+	State    AccountState
+	// The least available amount. nil: it has none.
+	Floor *big.Int
+	// The greatest posted amount. nil: it has none.
+	Ceiling *big.Int
+}
+
+func recordedChangeOf(m *kv.RecordedChange) RecordedChange {
+	return RecordedChange{
+		ID:             m.GetId(),
+		Version:        Version(m.GetVersion()),
+		User:           m.GetUser(),
+		Opened:         m.GetOpened(),
+		ChangedState:   m.GetChangedState(),
+		ChangedFloor:   m.GetChangedFloor(),
+		ChangedCeiling: m.GetChangedCeiling(),
+		ChangedData:    m.GetChangedData(),
+		Redacted:       m.GetRedacted(),
+		Currency:       m.GetCurrency(),
+		Decimals:       int(m.GetDecimals()),
+		State:          accountStateOf(m.GetState()),
+		Floor:          amountOf(m.GetFloor()),
+		Ceiling:        amountOf(m.GetCeiling()),
 	}
 }

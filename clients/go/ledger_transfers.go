@@ -90,7 +90,8 @@ func (l *Ledger) ReversePart(ctx context.Context, id, of string, legs []Leg,
 // Void returns what a pending transfer holds. It is also done if that has expired.
 func (l *Ledger) Void(ctx context.Context, id string) (Transfer, error) {
 	request := &kv.TransferName{Ledger: l.name, Id: id}
-	answer, err := callLedger[kv.TransferResponse](l.changing(ctx, id), "VoidTransfer", request)
+	a := l.changing(ctx, id)
+	answer, err := callOnce[kv.TransferResponse](l, a, "VoidTransfer", request, &request.ChangeId)
 	if err != nil {
 		return Transfer{}, err
 	}
@@ -159,7 +160,14 @@ func (l *Ledger) importAll(a *attempts, transfers []NewTransfer,
 		Transfers: encodeAll(a, transfers),
 		DryRun:    dryRun,
 	}
-	answer, err := callLedger[kv.TransferBatchResponse](a, "ImportTransfers", request)
+	const method = "ImportTransfers"
+	var answer *kv.TransferBatchResponse
+	var err error
+	if dryRun {
+		answer, err = callLedger[kv.TransferBatchResponse](a, method, request)
+	} else {
+		answer, err = callOnce[kv.TransferBatchResponse](l, a, method, request, &request.ChangeId)
+	}
 	if err != nil {
 		return nil, err
 	}

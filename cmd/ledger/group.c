@@ -11,6 +11,8 @@ static const struct command *const parts[] = {
     &command_ledger_account,
     &command_ledger_accounts,
     &command_ledger_entries,
+    &command_ledger_changes,
+    &command_ledger_redact,
 
     &command_ledger_transfer,
     &command_ledger_authorize,

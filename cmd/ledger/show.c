@@ -77,7 +77,9 @@ static void append_history(struct buf *out, const struct ledger_history *history
     append_time(out, "expires", record->moment_ms << MVCC_TS_COUNTER_BITS);
     if (history->end) append_time(out, "ended", history->end->version);
     if (history->end) ledger_append_field(out, "posting", history->end->posting);
+    ledger_append_field(out, "user", record->user);
     ledger_append_field(out, "data", record->data);
+    if (record->redacted) ledger_append_field(out, "redacted", SLICE_LITERAL("yes"));
     for (uint32_t i = 0; i < history->reversal_count; i++)
         ledger_append_field(out, "reversal", history->reversals[i]);
     if (history->more_reversals) buf_printf(out, "(there are more reversals)\n");

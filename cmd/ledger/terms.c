@@ -10,7 +10,7 @@
 
 struct terms_options {
     struct kv_options kv;
-    char *decimals, *floor, *ceiling, *data;
+    char *decimals, *floor, *ceiling, *data, *change_id;
     bool importing, minor_units;
     bool clears_data;        /* --data is given and empty */
     enum ledger_state state; /* that the command sets */
@@ -19,6 +19,9 @@ struct terms_options {
 
 #define OPTION(...) OPTION_OF(struct terms_options, __VA_ARGS__)
 #define DATA_HELP "your own text about the account, of up to 1,024 bytes"
+#define CHANGE_ID_OPTION                                      \
+    OPTION("change-id", CONFIG_TEXT, change_id, "", "", 0, 0, \
+           "a name under which an account takes this change only once; if empty, a random one")
 
 static const struct config_option open_options[] = {
     OPTION("decimals", CONFIG_TEXT, decimals, "", "", 0, 0,
@@ -30,6 +33,7 @@ static const struct config_option open_options[] = {
     OPTION("data", CONFIG_TEXT, data, "", "", 0, 0, DATA_HELP),
     OPTION("importing", CONFIG_BOOL, importing, "false", "", 0, 0,
            "take only past transfers, until `flotilla ledger seal`"),
+    CHANGE_ID_OPTION,
     LEDGER_MINOR_UNITS_OPTION(struct terms_options),
     LEDGER_OPTIONS(struct terms_options),
 };
@@ -51,6 +55,7 @@ static const struct config_option update_options[] = {
     OPTION("floor", CONFIG_TEXT, floor, "", "", 0, 0, "the least available amount, or none"),
     OPTION("ceiling", CONFIG_TEXT, ceiling, "", "", 0, 0, "the greatest posted amount, or none"),
     OPTION("data", CONFIG_TEXT, data, "", "", 0, 0, DATA_HELP "; '' removes it"),
+    CHANGE_ID_OPTION,
     LEDGER_MINOR_UNITS_OPTION(struct terms_options),
     LEDGER_OPTIONS(struct terms_options),
 };
@@ -65,7 +70,8 @@ static const struct config_table update_table = {
     LEDGER_OPERANDS(struct terms_options, " ACCOUNT", 2, 2),
 };
 
-static const struct config_option state_options[] = {LEDGER_OPTIONS(struct terms_options)};
+static const struct config_option state_options[] = {CHANGE_ID_OPTION,
+                                                     LEDGER_OPTIONS(struct terms_options)};
 
 #define STATE_TABLE(word, text)                                                              \
     {                                                                                        \
@@ -99,6 +105,21 @@ static int print_reply(struct ledger_session *session, const struct ledger_reply
     }
     const int exit_code = ledger_print_outcome(session, reply, buf_text(&text), false);
     buf_done(&text);
+    return exit_code;
+}
+
+static int change(struct ledger_session *session, const struct terms_options *options,
+                  struct ledger_request request) {
+    request.may_drop_change_id = !options->change_id[0];
+    request.change_id = request.may_drop_change_id ? ledger_random_change_id(&session->arena)
+                                                   : slice_from_text(options->change_id);
+    const int exit_code = print_reply(session, ledger_ask(session, request));
+    if (exit_code == CMD_UNKNOWN && request.may_drop_change_id &&
+        request.op == LEDGER_UPDATE_ACCOUNT)
+        common_complain_text(
+            session->command,
+            "add --change-id %.*s to that run, so that this one cannot take effect after it",
+            (int)request.change_id.len, (const char *)request.change_id.data);
     return exit_code;
 }
 
@@ -153,7 +174,7 @@ static int open_account(struct ledger_session *session, void *target) {
         !read_bounds(session, options, options->minor_units ? NULL : terms, terms))
         return CMD_USAGE;
     terms->floor.is_set |= !options->floor[0]; /* only "none" takes it away */
-    return print_reply(session, ledger_ask(session, request));
+    return change(session, options, request);
 }
 
 static int update_account(struct ledger_session *session, void *target) {
@@ -176,7 +197,7 @@ static int update_account(struct ledger_session *session, void *target) {
         currency = &found->accounts->terms;
     }
     if (!read_bounds(session, options, currency, &request.change.terms)) return CMD_USAGE;
-    return print_reply(session, ledger_ask(session, request));
+    return change(session, options, request);
 }
 
 /* ---- states ---- */
@@ -186,7 +207,7 @@ static int set_state(struct ledger_session *session, const struct terms_options 
     struct ledger_request request = {
         .op = LEDGER_UPDATE_ACCOUNT, .id = id, .change.seals = options->seals};
     if (!options->seals) request.change.terms.state = options->state;
-    return print_reply(session, ledger_ask(session, request));
+    return change(session, options, request);
 }
 
 static int set_states(struct ledger_session *session, void *target) {

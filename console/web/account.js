@@ -44,6 +44,7 @@ function summary(account, { ledger }) {
       ["Ceiling", bound(account.ceiling)],
       ["Data", account.data && value(account.data)],
       ["As of (UTC)", time(account.version)],
+      ["History", h("a", { href: linkTo("changes", { ledger, id: account.id }) }, "Changes")],
       ["Stored as", h("a", { href: linkTo("keys", { prefix }) }, "Keys")],
     ]));
 }

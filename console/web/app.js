@@ -9,6 +9,7 @@
 import account from "./account.js";
 import { get } from "./api.js";
 import { unavailableCount } from "./availability.js";
+import changes from "./changes.js";
 import contention from "./contention.js";
 import data from "./data.js";
 import { h, patch } from "./dom.js";
@@ -31,7 +32,7 @@ import transfer from "./transfer.js";
 import { badge, empty, icon, prose } from "./widgets.js";
 
 const VIEWS = [overview, nodes, nodeHistory, routers, ranges, heatMap, contention, leases,
-  operators, slowWrites, events, data, keys, key, ledger, account, transfer];
+  operators, slowWrites, events, data, keys, key, ledger, account, changes, transfer];
 const REFRESH_MS = 2000;
 const ICONS = {
   pause: "M9 5v14M15 5v14",

@@ -14,7 +14,7 @@ import { badge, card, empty, PAGE, table } from "./widgets.js";
 /** @type {Record<string, string>} */
 const TONES = { open: "good", frozen: "warn", importing: "info", closed: "plain" };
 
-/** @param {Account} account */
+/** @param {{state: string}} account */
 export const accountState = ({ state }) => badge(TONES[state], sentence(state));
 
 /**

@@ -17,7 +17,7 @@ import { badge, card, empty, table } from "./widgets.js";
  *   imported: boolean, data: string, of: string | null, posting: string | null,
  *   deadline_ms: number | null, ended_version: string | null,
  *   decline: {cause: string, account: string | null} | null, legs: Leg[], reversals: string[],
- *   reversal_count: number, more_reversals: boolean}} Transfer
+ *   reversal_count: number, more_reversals: boolean, user?: string, redacted?: boolean}} Transfer
  */
 
 const REVERSALS_PAGE = 10;
@@ -41,7 +41,9 @@ function summary(transfer, ledger) {
       ["Deadline (UTC)", deadline && utc(Number(deadline))],
       ["Ended (UTC)", ended && time(ended)],
       ["Posted by", posting && idLink("transfer", ledger, posting)],
-      ["Data", transfer.data && value(transfer.data)],
+      ["User", transfer.user],
+      ["Data", transfer.redacted ? h("span.faint", "redacted")
+        : transfer.data && value(transfer.data)],
     ]));
 }
 

@@ -162,6 +162,15 @@ static void take_directory_row(struct ledger_pass *pass, struct ledger_checked_a
                            "the account's data has more than %u bytes", LEDGER_DATA_BYTES_MAX);
 }
 
+static void take_change(struct ledger_pass *pass, uint64_t place, const struct range_row *row) {
+    const struct ledger_checked_account *account = pass->account_rows.account;
+    struct ledger_change_record change;
+    if (!ledger_change_decode(row->value, row->version, &change) || change.version > row->version ||
+        change.version < place || (place == 0) != (change.what == LEDGER_CHANGED_OPENED))
+        ledger_pass_report(pass, at_key(LEDGER_DAMAGE_MALFORMED, account, row->key),
+                           "the row is no change of an account");
+}
+
 void ledger_pass_account_row(struct ledger_pass *pass, const struct ledger_key *key,
                              const struct range_row *row) {
     if (key->row == LEDGER_ROW_DIRECTORY) {
@@ -174,6 +183,8 @@ void ledger_pass_account_row(struct ledger_pass *pass, const struct ledger_key *
         take_terms(pass, account, row);
     else if (key->row == LEDGER_ROW_POSTED)
         take_posted(pass, row);
+    else if (key->row == LEDGER_ROW_CHANGE)
+        take_change(pass, key->place, row);
     else
         take_counter(pass, journal_of(key->row), row);
 }

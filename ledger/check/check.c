@@ -50,6 +50,17 @@ static bool is_of_account(enum ledger_row row) {
     return row <= LEDGER_ROW_DIRECTORY && row != LEDGER_ROW_PENDING;
 }
 
+/* No other row vouches for it. */
+static void take_decision(struct ledger_pass *pass, const struct ledger_key *key,
+                          const struct range_row *row) {
+    struct ledger_decision decision;
+    if (!ledger_decision_decode(row->value, &decision) ||
+        !slice_equal(key->hash,
+                     ledger_decision_hash(&pass->scratch, decision.subject, decision.id)))
+        ledger_pass_report(pass, (struct ledger_finding){LEDGER_DAMAGE_MALFORMED, .key = row->key},
+                           "the row is not the decision of its change id");
+}
+
 void ledger_check_row(struct ledger_check *check, const struct range_row *row) {
     struct ledger_pass *pass = &check->pass;
     struct slice counter = row->key;
@@ -71,6 +82,8 @@ void ledger_check_row(struct ledger_check *check, const struct range_row *row) {
                            "no row of a ledger has such a key");
     else if (is_entry)
         ledger_pass_entry(pass, &key, name, row);
+    else if (key.row == LEDGER_ROW_DECISION)
+        take_decision(pass, &key, row);
     else if (is_of_account(key.row))
         ledger_pass_account_row(pass, &key, row);
     else

@@ -87,7 +87,7 @@ const char *ledger_pass_digits(struct ledger_pass *pass, txn_amount amount);
 
 struct ledger_checked_account *ledger_pass_find_account(const struct ledger_pass *pass,
                                                         struct slice id); /* NULL: it has no rows */
-/* Terms, counters and the directory. */
+/* Terms, counters, changes and the directory. */
 void ledger_pass_account_row(struct ledger_pass *pass, const struct ledger_key *key,
                              const struct range_row *row);
 void ledger_pass_entry(struct ledger_pass *pass, const struct ledger_key *counter,

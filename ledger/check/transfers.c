@@ -116,7 +116,7 @@ static bool is_sound_import(const struct ledger_record *record) {
     ledger_digest(&asked, digest);
     return record->kind == LEDGER_TRANSFER && is_done(record) &&
            record->moment_ms <= record->version >> MVCC_TS_COUNTER_BITS &&
-           memcmp(digest, record->digest, LEDGER_DIGEST_BYTES) == 0;
+           (record->redacted || memcmp(digest, record->digest, LEDGER_DIGEST_BYTES) == 0);
 }
 
 static bool has_sound_legs(const struct ledger_record *record) {

@@ -108,6 +108,8 @@
     X(archive_entries_request, SMALL_BYTES, 0, SLACK)                                              \
     X(transfer_name, SMALL_BYTES, 0, SLACK)                                                        \
     X(list_pending_request, SMALL_BYTES, 0, SLACK)                                                 \
+    X(list_changes_request, SMALL_BYTES, 0, SLACK)                                                 \
+    X(redact_account_request, SMALL_BYTES, 0, SLACK)                                               \
     X(account_statement_request, SMALL_BYTES, 0, SLACK)                                            \
     X(transfer_request, RPC_MESSAGE_BYTES_MAX, LEDGER_ELEMENTS, LEDGER_FIELDS)                     \
     X(transfer_response, RPC_MESSAGE_BYTES_MAX, LEDGER_ELEMENTS, LEDGER_FIELDS)                    \
@@ -116,6 +118,8 @@
     X(import_transfers_request, RPC_MESSAGE_BYTES_MAX, LEDGER_ELEMENTS, LEDGER_FIELDS)             \
     X(list_accounts_response, RPC_MESSAGE_BYTES_MAX, LEDGER_ELEMENTS, LEDGER_FIELDS)               \
     X(list_pending_response, RPC_MESSAGE_BYTES_MAX, LEDGER_ELEMENTS, LEDGER_FIELDS)                \
+    X(list_changes_response, RPC_MESSAGE_BYTES_MAX, LEDGER_ELEMENTS, LEDGER_FIELDS)                \
+    X(redact_account_response, SMALL_BYTES, 0, SLACK)                                              \
     X(account_statement_response, RPC_MESSAGE_BYTES_MAX, LEDGER_ELEMENTS, LEDGER_FIELDS)           \
     X(get_policy_request, SMALL_BYTES, 0, SLACK)                                                   \
     X(get_policy_response, RPC_MESSAGE_BYTES_MAX, 0, SLACK)                                        \

@@ -23,6 +23,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct ledger_terms terms;
     struct ledger_note note;
     struct ledger_end end;
+    struct ledger_change_record change;
+    struct ledger_decision decision;
     if (ledger_key_decode(&arena, bytes, &key))
         ASSERT(slice_equal(ledger_key_encode(&arena, &key), bytes));
     if (ledger_terms_decode(bytes, &terms))
@@ -31,6 +33,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         ASSERT(slice_equal(ledger_note_encode(&arena, &note), bytes));
     if (ledger_end_decode(bytes, 0, &end))
         ASSERT(slice_equal(ledger_end_encode(&arena, &end), bytes));
+    if (ledger_change_decode(bytes, 0, &change))
+        ASSERT(slice_equal(ledger_change_encode(&arena, &change), bytes));
+    if (ledger_decision_decode(bytes, &decision))
+        ASSERT(slice_equal(ledger_decision_encode(&arena, &decision), bytes));
     try_record(&arena, bytes);
     arena_done(&arena);
     return 0;

@@ -24,6 +24,8 @@ static const struct verb {
     {"terms", LEDGER_GET_ACCOUNT},
     {"balance", LEDGER_GET_ACCOUNT},
     {"accounts", LEDGER_LIST_ACCOUNTS},
+    {"changes", LEDGER_LIST_CHANGES},
+    {"redact", LEDGER_REDACT},
     {"transfer", LEDGER_MAKE_TRANSFER, LEDGER_TRANSFER},
     {"authorize", LEDGER_MAKE_TRANSFER, LEDGER_PENDING},
     {"post", LEDGER_MAKE_TRANSFER, LEDGER_POSTING},
@@ -170,6 +172,10 @@ static bool take_option(struct parser *parser, const char *name, char *value) {
         request->id = text_of(parser, value);
     else if (is(name, "ledger"))
         request->ledger = text_of(parser, value);
+    else if (is(name, "id"))
+        request->change_id = text_of(parser, value);
+    else if (is(name, "version"))
+        sent->cluster_version = (uint32_t)amount_of(parser, value);
     else if (is(name, "as"))
         sent->user = text_of(parser, value);
     else

@@ -87,14 +87,17 @@ Test(ledger_formats, keys_are_as_documented) {
         [LEDGER_ROW_HELD] = "@ledger:shop/a:a%2Fb%25/held",
         [LEDGER_ROW_PENDING] = ("@ledger:shop/a:a%2Fb%25/pending/" HASH),
         [LEDGER_ROW_POSTED] = "@ledger:shop/a:a%2Fb%25/posted",
+        [LEDGER_ROW_CHANGE] = "@ledger:shop/a:a%2Fb%25/changes/0000000000000def",
         [LEDGER_ROW_DIRECTORY] = "@ledger:shop/d:a/b%",
         [LEDGER_ROW_DEADLINE] = ("@ledger:shop/e:000000000abc:" HASH),
+        [LEDGER_ROW_DECISION] = ("@ledger:shop/i:" HASH "/"),
         [LEDGER_ROW_RECORD] = ("@ledger:shop/t:" HASH "/"),
         [LEDGER_ROW_END] = ("@ledger:shop/t:" HASH "/end"),
         [LEDGER_ROW_REVERSED] = ("@ledger:shop/t:" HASH "/reversed/07"),
         [LEDGER_ROW_REVERSAL] = ("@ledger:shop/t:" HASH "/reversed_by/" HASH)};
     const struct slice hash = ledger_hash(&arena, TEXT("order-17"));
     struct ledger_key key = {LEDGER_ROW_TERMS, TEXT("shop"), TEXT("a/b%"), hash, hash, 0xabc, 7};
+    key.place = 0xdef;
     for (; key.row <= LEDGER_ROW_REVERSAL; key.row++)
         expect_text(ledger_key_encode(&arena, &key), keys[key.row]);
 }
@@ -107,6 +110,7 @@ static struct ledger_key some_key(void) {
     if (key.row == LEDGER_ROW_REVERSAL) key.reversal_hash = ledger_hash(&arena, some_id());
     if (key.row == LEDGER_ROW_DEADLINE) key.deadline_ms = some_number() >> 15;
     if (key.row == LEDGER_ROW_REVERSED) key.leg = (uint32_t)below(LEDGER_LEGS_MAX);
+    if (key.row == LEDGER_ROW_CHANGE) key.place = some_number();
     return key;
 }
 
@@ -120,7 +124,8 @@ Test(ledger_formats, a_key_reads_back_and_has_one_form) {
         cr_assert(read.row == key.row && slice_equal(read.account, key.account) &&
                   slice_equal(read.hash, key.hash) &&
                   slice_equal(read.reversal_hash, key.reversal_hash) &&
-                  read.deadline_ms == key.deadline_ms && read.leg == key.leg);
+                  read.deadline_ms == key.deadline_ms && read.leg == key.leg &&
+                  read.place == key.place);
         if (ledger_key_decode(&arena, other, &read))
             cr_assert(slice_equal(ledger_key_encode(&arena, &read), other));
     }
@@ -252,7 +257,9 @@ static struct ledger_record some_record(void) {
     record.moment_ms = some_number();
     record.digest[below(LEDGER_DIGEST_BYTES)] = 1;
     record.id = some_id();
-    record.data = some_id();
+    record.redacted = below(4) == 0;
+    if (!record.redacted) record.data = some_id();
+    if (below(2)) record.user = some_id();
     if (record.kind >= LEDGER_POSTING) record.of = some_id();
     if (below(2)) record.decline.cause = (enum ledger_cause)(1 + below(LEDGER_CAUSE_LAST));
     if (record.decline.cause != LEDGER_CAUSE_NONE) record.decline.account = some_id();
@@ -288,6 +295,56 @@ Test(ledger_formats, an_end_is_a_posting_a_void_or_an_expiry) {
         cr_assert_eq(ledger_end_decode(ledger_end_encode(&arena, &end), ROW_VERSION, &read), ends);
         cr_assert(!ends || (read.kind == kind && read.version == ROW_VERSION &&
                             slice_equal(read.posting, end.posting)));
+    }
+}
+
+/* ---- changes and decisions ---- */
+
+Test(ledger_formats, changes_and_decisions_are_as_documented) {
+    const struct ledger_change_record change = {
+        7, LEDGER_CHANGED_STATE, TEXT("c"), TEXT("u"), {"E", 2, LEDGER_OPEN}};
+    const struct ledger_decision decision = {
+        7, {9},      TEXT("a"), TEXT("c"), LEDGER_DECLINED, {LEDGER_CAUSE_CLOSED, TEXT("b")},
+        3, TEXT("t")};
+    expect_hex(ledger_change_encode(&arena, &change), "010702016301751245203220"
+                                                      "6f70656e206e6f6e65206e6f6e65");
+    expect_hex(ledger_decision_encode(&arena, &decision), "010709000000000000000000000000000000"
+                                                          "0161016302050162030174");
+    cr_expect(slice_equal(ledger_decision_hash(&arena, TEXT("a"), TEXT("c")),
+                          ledger_hash(&arena, TEXT("\1a\1c"))));
+}
+
+Test(ledger_formats, a_change_reads_back_and_has_one_form) {
+    for (uint64_t round = 0; round < seeds_of(ROUNDS); round++) {
+        struct ledger_change_record change = {some_number(), .terms = {"EUR", 2, LEDGER_FROZEN}};
+        change.what = (uint8_t)(1 + below((1U << LEDGER_CHANGED_BITS) - 1));
+        if (below(2)) change.id = some_id();
+        if (below(2)) change.user = some_id();
+        change.terms.floor = some_bound();
+        const struct slice bytes = ledger_change_encode(&arena, &change);
+        const struct slice other = damaged(bytes);
+        cr_assert(ledger_change_decode(bytes, 0, &change));
+        cr_assert(slice_equal(ledger_change_encode(&arena, &change), bytes));
+        if (ledger_change_decode(other, 0, &change))
+            cr_assert(slice_equal(ledger_change_encode(&arena, &change), other));
+    }
+}
+
+Test(ledger_formats, a_decision_reads_back_and_has_one_form) {
+    for (uint64_t round = 0; round < seeds_of(ROUNDS); round++) {
+        struct ledger_decision decision = {some_number()};
+        decision.id = some_id();
+        if (below(2)) decision.subject = some_id();
+        decision.result = (enum ledger_result)(1 + below(LEDGER_INVALID));
+        if (decision.result != LEDGER_DONE) decision.text = some_id();
+        if (decision.result == LEDGER_DECLINED) decision.decline.cause = LEDGER_CAUSE_CLOSED;
+        decision.index = (uint32_t)below(LEDGER_IMPORT_TRANSFERS_MAX);
+        const struct slice bytes = ledger_decision_encode(&arena, &decision);
+        const struct slice other = damaged(bytes);
+        cr_assert(ledger_decision_decode(bytes, &decision));
+        cr_assert(slice_equal(ledger_decision_encode(&arena, &decision), bytes));
+        if (ledger_decision_decode(other, &decision))
+            cr_assert(slice_equal(ledger_decision_encode(&arena, &decision), other));
     }
 }
 

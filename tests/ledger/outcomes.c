@@ -117,6 +117,19 @@ static void show_accounts(struct buf *out, const struct ledger_reply *page) {
     }
 }
 
+static void show_changes(struct buf *out, const struct ledger_reply *page) {
+    for (uint32_t i = 0; i < page->change_count; i++) {
+        const struct ledger_change_record *change = &page->changes[i];
+        if (out->len > 0) buf_printf(out, ",");
+        for (unsigned bit = 0; bit < LEDGER_CHANGED_BITS; bit++)
+            if (change->what >> bit & 1U) buf_printf(out, " %s", ledger_changed_names[bit]);
+        show_text(out, "id=", change->id);
+        show_text(out, "as=", change->user);
+        buf_printf(out, " ->");
+        show_terms(out, &(struct ledger_account){.terms = change->terms});
+    }
+}
+
 static void show_history(struct answer *answer, const struct ledger_history *history) {
     struct buf *out = &answer->text;
     note(&calls_seen.transfer_states, ledger_history_state(history));
@@ -125,6 +138,8 @@ static void show_history(struct answer *answer, const struct ledger_history *his
     show_text(out, "of=", history->record.of);
     show_legs(out, history);
     show_text(out, "data=", history->record.data);
+    if (history->record.redacted) buf_printf(out, " redacted");
+    show_text(out, "as=", history->record.user);
     if (history->record.imported) buf_printf(out, " imported");
     if (history->end) show_text(out, "posting=", history->end->posting);
     if (history->reversal_count > 0) buf_printf(out, " by");
@@ -158,6 +173,8 @@ static bool show_read(struct answer *answer, const struct ledger_reply *reply) {
         show_account(&answer->text, reply->accounts);
     else if (op == LEDGER_LIST_ACCOUNTS)
         show_accounts(&answer->text, reply);
+    else if (op == LEDGER_LIST_CHANGES)
+        show_changes(&answer->text, reply);
     else if (op == LEDGER_GET_TRANSFER)
         show_history(answer, reply->transfers);
     else if (op == LEDGER_STATEMENT)
@@ -212,7 +229,7 @@ static void on_page(void *ctx, const struct ledger_reply *reply) {
     const uint32_t limit = request->limit > 0 ? request->limit : LEDGER_PAGE_DEFAULT;
     if (reply->entry_count > limit || reply->account_count > limit || reply->transfer_count > limit)
         buf_printf(&answer->text, " (a page beyond its limit)");
-    if (reply->result != LEDGER_DONE || !show_read(answer, reply))
+    if (reply->result != LEDGER_DONE || (!show_read(answer, reply) && reply->cursor.len == 0))
         show_result(&answer->text, answer->calls[0], reply);
     request->cursor = arena_copy(&rig.arena, reply->cursor);
     if (reply->result == LEDGER_DONE && reply->cursor.len > 0)

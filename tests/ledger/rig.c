@@ -137,7 +137,13 @@ static void on_answer(void *ctx, const struct ledger_reply *reply) {
 }
 
 void rig_submit(struct rig_call *call) {
-    const struct ledger_env env = {state.memory, {call, submit_for_call, now_us}, pause_call};
+    const struct ledger_env env = {state.memory,
+                                   {call, submit_for_call, now_us},
+                                   pause_call,
+                                   .cluster_version = call->cluster_version > 0
+                                                          ? call->cluster_version
+                                                          : CLUSTER_VERSION_NEWEST,
+                                   .user = call->user};
     call->request.deadline_us = solo.now_us + TIMEOUT_US;
     state.open++;
     ledger_submit(&env, &call->request, on_answer, call);

@@ -146,7 +146,8 @@ def expect_open(servers: Servers, opened: Line) -> None:
 
 def expect_fed(servers: Servers, opened: Line) -> None:
     delivered = _feed(servers, "books")
-    assert {line["type"] for line in delivered} == {"account", "transfer", "entry", "opening"}
+    types = {line["type"] for line in delivered} - {"change"}  # 0.5.0 has written none
+    assert types == {"account", "transfer", "entry", "opening"}
     assert includes(delivered, opened["feed"]), (delivered, opened["feed"])
 
 

@@ -28,6 +28,7 @@ sim_sources = sim_backup_sources + sim_etcd_sources + files(
   'journals/writers.c',
   'ledger/answers.c',
   'ledger/books.c',
+  'ledger/changes.c',
   'ledger/check.c',
   'ledger/history.c',
   'ledger/replay.c',

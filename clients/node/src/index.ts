@@ -16,14 +16,15 @@ export type { Lease, Lock } from "./leases";
 export { Damaged, Declined, Mismatch, NotFound } from "./ledger/answers";
 export type { TransferOutcome } from "./ledger/answers";
 export type {
-  AccountStatementOptions, Done, Ledger, OpenOptions, TransferOptions,
+  AccountStatementOptions, ChangeOptions, Done, Ledger, OpenOptions, TransferOptions,
 } from "./ledger/ledger";
 export type { AccountStatement, List, ListOptions } from "./ledger/lists";
 export type {
   AccountChange, Legs, NewTransfer, PastTransfer, TransferExtras,
 } from "./ledger/requests";
 export type {
-  Account, AccountEntry, Balances, Decline, DeclineCause, Leg, Transfer, TransferKind,
+  Account, AccountEntry, Balances, Decline, DeclineCause, Leg, RecordedChange, Transfer,
+  TransferKind,
 } from "./ledger/results";
 export type { KeyOutcome, Outcome } from "./outcome";
 export type { Scan, ScanOptions } from "./reads";

@@ -17,6 +17,7 @@ from ._ledger_enums import Cause
 from ._ledger_lists import AsyncAccountStatement, AsyncListing
 from ._ledger_values import (Account, AccountChange, AccountEntry, Balances, Legs, NewTransfer,
                              Transfer, TransferOutcome)
+from ._ledger_values import RecordedChange as RecordedChange  # noqa: F401
 from ._reads import AsyncScan
 from ._transaction import AsyncTransaction
 from ._values import (Committed, Data, Event, Hold, HoldStatus, KeyOutcome, Moment, OpenHold,

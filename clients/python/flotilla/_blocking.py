@@ -12,7 +12,8 @@ from ._client import AsyncClient
 from ._leases import AsyncLease, AsyncLock, never
 from ._ledger import AsyncLedger
 from ._ledger_lists import AsyncAccountStatement, AsyncListing
-from ._ledger_values import Account, AccountEntry, Balances, NewTransfer, Transfer, TransferOutcome
+from ._ledger_values import (Account, AccountEntry, Balances, NewTransfer, RecordedChange, Transfer,
+                             TransferOutcome)
 from ._reads import AsyncScan
 from ._runs import Runs, check_function, finished, runs_of
 from ._threads import call_in
@@ -274,6 +275,7 @@ class Ledger:
     close_account = blocking(AsyncLedger.close_account)
     account = blocking(AsyncLedger.account)
     accounts = wrapping(AsyncLedger.accounts, Listing[Account])
+    changes = wrapping(AsyncLedger.changes, Listing[RecordedChange])
     statement = wrapping(AsyncLedger.statement, AccountStatement)
     transfer = blocking(AsyncLedger.transfer)
     authorize = blocking(AsyncLedger.authorize)

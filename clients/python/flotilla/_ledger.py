@@ -10,8 +10,9 @@ from ._journals import to_moment_or_zero
 from ._ledger_lists import AsyncAccountStatement, AsyncListing
 from ._ledger_messages import (batch_requests, change_of, check, error_of, fill, outcomes_of,
                                to_bound, to_text)
-from ._ledger_results import account_of, transfer_of
-from ._ledger_values import Account, AccountChange, Legs, NewTransfer, Transfer, TransferOutcome
+from ._ledger_results import account_of, recorded_change_of, transfer_of
+from ._ledger_values import (Account, AccountChange, Legs, NewTransfer, RecordedChange, Transfer,
+                             TransferOutcome)
 from ._session import Session
 from ._values import Data, Moment, to_bytes, to_flag, to_int
 from ._writes import Step
@@ -41,11 +42,18 @@ class AsyncLedger:
         return calls.write(self._session, method, request.SerializeToString(),
                            self._session.writing(timeout))
 
+    def _change(self, method: str, request: Any, timeout: float | None,
+                change_id: str | None = None) -> Awaitable[bytes]:
+        request.ledger = self.name
+        return calls.change(self._session, method, request, self._session.writing(timeout),
+                            change_id)
+
     # ---- accounts ----
 
     async def open(self, id: str, currency: str, *, decimals: int | None = None,
                    floor: int | None = 0, ceiling: int | None = None, data: Data = b"",
-                   importing: bool = False, timeout: float | None = None) -> AccountChange:
+                   importing: bool = False, change_id: str | None = None,
+                   timeout: float | None = None) -> AccountChange:
         """Opens an account. A repeat changes nothing; with other terms it raises Mismatch.
 
         `floor=None` is for an account that stands for the outside world. `decimals` defaults to
@@ -57,37 +65,45 @@ class AsyncLedger:
             floor=to_bound(floor), ceiling=to_bound(ceiling), data=to_bytes(data),
             state=pb.ACCOUNT_STATE_IMPORTING if to_flag(importing) else None)
         return change_of(pb.AccountResponse.FromString(
-            await self._write("OpenAccount", request, timeout)))
+            await self._change("OpenAccount", request, timeout, change_id)))
 
-    async def _update(self, id: str, timeout: float | None, **changes: Any) -> AccountChange:
+    async def _update(self, id: str, timeout: float | None, change_id: str | None,
+                      **changes: Any) -> AccountChange:
         request = pb.UpdateAccountRequest(id=to_text(id, ACCOUNT), **changes)
         return change_of(pb.AccountResponse.FromString(
-            await self._write("UpdateAccount", request, timeout)))
+            await self._change("UpdateAccount", request, timeout, change_id)))
 
     async def update(self, id: str, *, floor: int | None | EllipsisType = ...,
                      ceiling: int | None | EllipsisType = ..., data: Data | None = None,
-                     timeout: float | None = None) -> AccountChange:
-        """Changes what is given. A `floor` or `ceiling` of None removes that bound."""
+                     change_id: str | None = None, timeout: float | None = None) -> AccountChange:
+        """Changes what is given. A `floor` or `ceiling` of None removes that bound.
+
+        Each call takes effect once. So do all calls for the account with the same `change_id`."""
         return await self._update(
-            id, timeout, floor=None if isinstance(floor, EllipsisType) else to_bound(floor),
+            id, timeout, change_id,
+            floor=None if isinstance(floor, EllipsisType) else to_bound(floor),
             ceiling=None if isinstance(ceiling, EllipsisType) else to_bound(ceiling),
             data=None if data is None else to_bytes(data))
 
-    async def freeze(self, id: str, *, timeout: float | None = None) -> AccountChange:
+    async def freeze(self, id: str, *, change_id: str | None = None,
+                     timeout: float | None = None) -> AccountChange:
         """From now on the account can receive, but not pay."""
-        return await self._update(id, timeout, state=pb.ACCOUNT_STATE_FROZEN)
+        return await self._update(id, timeout, change_id, state=pb.ACCOUNT_STATE_FROZEN)
 
-    async def unfreeze(self, id: str, *, timeout: float | None = None) -> AccountChange:
+    async def unfreeze(self, id: str, *, change_id: str | None = None,
+                       timeout: float | None = None) -> AccountChange:
         """Makes the account's state "open", so that it can pay again."""
-        return await self._update(id, timeout, state=pb.ACCOUNT_STATE_OPEN)
+        return await self._update(id, timeout, change_id, state=pb.ACCOUNT_STATE_OPEN)
 
-    async def seal(self, id: str, *, timeout: float | None = None) -> AccountChange:
+    async def seal(self, id: str, *, change_id: str | None = None,
+                   timeout: float | None = None) -> AccountChange:
         """Ends an account's import for good. It leaves any other account as it is."""
-        return await self._update(id, timeout, seal=True)
+        return await self._update(id, timeout, change_id, seal=True)
 
-    async def close_account(self, id: str, *, timeout: float | None = None) -> AccountChange:
+    async def close_account(self, id: str, *, change_id: str | None = None,
+                            timeout: float | None = None) -> AccountChange:
         """Closes the account for good. Raises Declined while it has a balance or a held amount."""
-        return await self._update(id, timeout, state=pb.ACCOUNT_STATE_CLOSED)
+        return await self._update(id, timeout, change_id, state=pb.ACCOUNT_STATE_CLOSED)
 
     async def account(self, id: str, at: Moment | None = None, *,
                       timeout: float | None = None) -> Account | None:
@@ -110,6 +126,21 @@ class AsyncLedger:
             page = pb.ListAccountsResponse.FromString(
                 await self._read("ListAccounts", request, timeout))
             return map(account_of, page.accounts), page.cursor
+
+        return AsyncListing(read, limit, cursor)
+
+    def changes(self, account: str, *, limit: int | None = None, cursor: str | None = None,
+                timeout: float | None = None) -> AsyncListing[RecordedChange]:
+        """The account's opening and changes, oldest first. Iterating can raise NotFound."""
+        to_text(account, ACCOUNT)
+
+        async def read(cursor: str, limit: int) -> tuple[Iterable[RecordedChange], str]:
+            request = pb.ListChangesRequest(account=account, limit=limit, cursor=cursor)
+            page = pb.ListChangesResponse.FromString(
+                await self._read("ListChanges", request, timeout))
+            if page.result != pb.LEDGER_RESULT_DONE:
+                raise error_of(page.result, page.text)
+            return map(recorded_change_of, page.changes), page.cursor
 
         return AsyncListing(read, limit, cursor)
 
@@ -164,7 +195,8 @@ class AsyncLedger:
         """Returns what the pending transfer holds, unless it is voided or expired already. Raises
         Declined if it has been posted."""
         request = pb.TransferName(id=to_text(id, TRANSFER))
-        answer = pb.TransferResponse.FromString(await self._write("VoidTransfer", request, timeout))
+        answer = pb.TransferResponse.FromString(
+            await self._change("VoidTransfer", request, timeout))
         check(answer)
         return transfer_of(answer.transfer, answer.replayed)
 
@@ -191,10 +223,13 @@ class AsyncLedger:
         for transfer in transfers:
             fill(request.transfers.add(), transfer)
         session = self._session
-        send = calls.call if request.dry_run else calls.write
-        attempts = session.reading(timeout) if request.dry_run else session.writing(timeout)
-        answer = pb.TransferBatchResponse.FromString(
-            await send(session, "ImportTransfers", request.SerializeToString(), attempts))
+        if request.dry_run:
+            attempts = session.reading(timeout)
+            sent = calls.call(session, "ImportTransfers", request.SerializeToString(), attempts)
+        else:
+            attempts = session.writing(timeout)
+            sent = calls.change(session, "ImportTransfers", request, attempts)
+        answer = pb.TransferBatchResponse.FromString(await sent)
         outcomes = outcomes_of([asked.id for asked in request.transfers], answer, attempts.in_doubt)
         for outcome in outcomes:
             if outcome.result == "unknown":

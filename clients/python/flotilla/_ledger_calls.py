@@ -1,9 +1,11 @@
 """Sends a ledger's requests. Each is repeated until it is answered, or its time is over."""
 
 import asyncio
+import secrets
+from typing import Any
 
-from ._errors import Damaged, Error, NotDone, Standby, Unknown
-from ._ledger_messages import UNKNOWN, outcomes_of
+from ._errors import Damaged, Error, Invalid, NotDone, Standby, Unknown
+from ._ledger_messages import UNKNOWN, outcomes_of, to_text
 from ._ledger_values import TransferOutcome
 from ._link import Code, Failure, Link
 from ._server import Server
@@ -13,6 +15,7 @@ from .v1 import ledger_pb2 as pb
 SERVICE = "/flotilla.v1.Ledger/"
 BATCH_CALLS_MAX = 2  # at a time, so that the server has work while an answer travels and is read
 UPGRADE = "; ledgers need a later release than 0.4.0, so upgrade the cluster"
+UPGRADE_FOR_CHANGES = "; this call needs a later release than 0.5.0, so upgrade the cluster"
 
 
 class Damage(Failure):
@@ -26,15 +29,28 @@ class Damage(Failure):
         return Damaged(str(self))
 
 
-async def call(session: Session, method: str, request: bytes, attempts: Attempts) -> bytes:
-    async def attempt(_: Server, link: Link) -> bytes:
+async def call(session: Session, method: str, request: bytes, attempts: Attempts,
+               fallback: bytes | None = None) -> bytes:
+    """A server that finds the request invalid gets the `fallback`."""
+
+    async def send(link: Link) -> bytes:
         try:
             return await link.call(SERVICE + method, request, attempts.limit_s())
+        except Failure as failure:
+            if (fallback is None or failure.code is not Code.INVALID_ARGUMENT
+                    or isinstance(failure.not_done(), Standby)):
+                raise
+        return await link.call(SERVICE + method, fallback, attempts.limit_s())
+
+    async def attempt(_: Server, link: Link) -> bytes:
+        try:
+            return await send(link)
         except Failure as failure:
             if failure.code is Code.FAILED_PRECONDITION:
                 raise Damage(str(failure)) from None
             if failure.code is Code.UNIMPLEMENTED:
-                raise Failure(failure.code, f"{failure}{UPGRADE}") from None
+                advice = UPGRADE_FOR_CHANGES if method == "ListChanges" else UPGRADE
+                raise Failure(failure.code, f"{failure}{advice}") from None
             # Its reason may be that of a later step, and say nothing about an earlier one.
             failure.in_doubt = not failure.is_final
             raise
@@ -47,11 +63,24 @@ def why(error: Error) -> object:
     return error.__context__ if isinstance(error, Unknown) else error
 
 
-async def write(session: Session, method: str, request: bytes, attempts: Attempts) -> bytes:
+async def write(session: Session, method: str, request: bytes, attempts: Attempts,
+                fallback: bytes | None = None) -> bytes:
     try:
-        return await call(session, method, request, attempts)
+        return await call(session, method, request, attempts, fallback)
     except Unknown as error:
         raise Unknown(f"{UNKNOWN}{why(error)}") from None
+
+
+async def change(session: Session, method: str, request: Any, attempts: Attempts,
+                 change_id: str | None = None) -> bytes:
+    """A write under a change id. Before cluster version 9, it does without a random one."""
+    fallback = None
+    if change_id is None:
+        fallback, change_id = request.SerializeToString(), secrets.token_hex(16)
+    if not to_text(change_id, "a change id"):
+        raise Invalid("the change id is empty; give one, or leave it out")
+    request.change_id = change_id
+    return await write(session, method, request.SerializeToString(), attempts, fallback)
 
 
 async def batch(session: Session, requests: list[tuple[bytes, list[str]]],

@@ -2,7 +2,8 @@
 """Makes the results of a ledger from its messages."""
 
 from ._ledger_enums import (ACCOUNT_STATES, CAUSES, TRANSFER_KINDS, TRANSFER_STATES)
-from ._ledger_values import (Account, AccountChange, AccountEntry, Balances, Transfer)
+from ._ledger_values import (Account, AccountChange, AccountEntry, Balances, RecordedChange,
+                             Transfer)
 from ._values import EPOCH, MILLISECOND
 from .v1 import ledger_pb2 as pb
 
@@ -70,7 +71,10 @@ def transfer_of(message: pb.TransferRecord, replayed: bool = False) -> Transfer:
         reversed={leg.account: int(leg.reversed) for leg in legs if leg.reversed},
         reversals=tuple(message.reversals),
         more_reversals=message.more_reversals,
-    )
+    )._extend({
+        "user": message.user or None,
+        "redacted": message.redacted or None,
+    })
 
 
 def account_entry_of(message: pb.AccountEntry) -> AccountEntry:
@@ -84,4 +88,23 @@ def account_entry_of(message: pb.AccountEntry) -> AccountEntry:
         held=int(message.held),
         available=int(message.available),
         imported=message.imported,
+    )
+
+
+def recorded_change_of(message: pb.RecordedChange) -> RecordedChange:
+    return RecordedChange(
+        id=message.id or None,
+        version=message.version,
+        user=message.user or None,
+        opened=message.opened,
+        changed_state=message.changed_state,
+        changed_floor=message.changed_floor,
+        changed_ceiling=message.changed_ceiling,
+        changed_data=message.changed_data,
+        redacted=message.redacted,
+        currency=message.currency,
+        decimals=message.decimals,
+        state=ACCOUNT_STATES.get(message.state, "other"),
+        floor=None if message.floor == "none" else int(message.floor),
+        ceiling=None if message.ceiling == "none" else int(message.ceiling),
     )

@@ -51,6 +51,20 @@ class TransferOutcome(typing.NamedTuple):
 # Generated from ledger.proto by ./dev clients --generate. Do not edit this section.
 
 
+class Extended:
+    """A released dataclass never gains a field, so later ones are plain attributes. Each is None
+    unless the server has set it. They are copied and pickled, but not printed or compared."""
+
+    def _extend(self, later: dict[str, typing.Any]) -> typing.Self:
+        vars(self).update({name: value for name, value in later.items() if value is not None})
+        return self
+
+    def __reduce_ex__(self, protocol: typing.SupportsIndex) -> typing.Any:
+        if not vars(self):
+            return super().__reduce_ex__(protocol)
+        return Extended._extend, (dataclasses.replace(self), vars(self))
+
+
 @dataclasses.dataclass(frozen=True, slots=True)
 class Balances:
     """An account's amounts at one moment."""
@@ -105,7 +119,7 @@ class Account(AccountTerms):
 
 
 @dataclasses.dataclass(frozen=True, slots=True)
-class Transfer:
+class Transfer(Extended):
     """What a ledger keeps under a transfer's id."""
 
     id: str
@@ -141,6 +155,10 @@ class Transfer:
     """The ids of its reversals, or of 1,000 of them if there are more. Only a look-up tells
     them."""
     more_reversals: bool
+    user: typing.ClassVar[str | None] = None
+    """Who has made it. It has none without TLS, or from before cluster version 9."""
+    redacted: typing.ClassVar[bool | None] = None
+    """Its data has been removed. A repeat must still have that data."""
 
     @property
     def time(self) -> datetime.datetime:
@@ -166,6 +184,38 @@ class AccountEntry:
     held: int
     available: int
     imported: bool
+
+    @property
+    def time(self) -> datetime.datetime:
+        """That of `version`, in UTC, to the millisecond."""
+        return time_of(self.version)
+
+
+@dataclasses.dataclass(frozen=True, slots=True)
+class RecordedChange:
+    """One line of an account's history. It never has the account's data."""
+
+    id: str | None
+    """The change id, if the request had one."""
+    version: int
+    user: str | None
+    """Who has made it. A connection without TLS has no user."""
+    opened: bool
+    """It has opened the account. The next five are then false."""
+    changed_state: bool
+    changed_floor: bool
+    changed_ceiling: bool
+    changed_data: bool
+    redacted: bool
+    """It has begun to remove the data of the account and its transfers."""
+    currency: str
+    """This and the next four are the terms after it."""
+    decimals: int
+    state: AccountState
+    floor: int | None
+    """The least available amount. None: it has none."""
+    ceiling: int | None
+    """The greatest posted amount. None: it has none."""
 
     @property
     def time(self) -> datetime.datetime:

@@ -5,12 +5,14 @@
  *   not_checked: [{kind, name (null: none), text}]}
  *
  * `count` is the highest of any one node. */
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "base/numbers.h"
 #include "cmd/admin/admin_ask.h"
 #include "cmd/admin/erase/erase.h"
+#include "ledger/keys.h"
 #include "program/common.h"
 
 struct place {
@@ -129,6 +131,35 @@ static uint64_t count_of(const struct erase *erase, const struct erase_node *nod
     return bounds;
 }
 
+static bool needs_no_quotes(struct slice word) {
+    for (size_t i = 0; i < word.len; i++)
+        if (!isalnum(word.data[i]) && !strchr(i > 0 ? "-_./:@" : "_./:@", word.data[i]))
+            return false;
+    return true;
+}
+
+/* False: the prefix covers no ledger's rows. */
+static bool advise_redaction(struct slice prefix, struct buf *text) {
+    const struct slice root = SLICE_LITERAL(ACCESS_LEDGER_PREFIX);
+    struct arena arena = {0};
+    struct ledger_key key;
+    if (!slice_has_prefix(prefix, root) && !slice_has_prefix(root, prefix)) return false;
+    buf_printf(text,
+               "Keys under the prefix have values, and nothing live is erased. Those "
+               "under " ACCESS_LEDGER_PREFIX " must stay, or the books are damaged. To remove the "
+               "users' data of an account and its transfers, ");
+    if (ledger_key_decode(&arena, prefix, &key) && key.account.len > 0 &&
+        needs_no_quotes(key.ledger) && needs_no_quotes(key.account))
+        buf_printf(text, "run `flotilla ledger redact %s %s`", arena_copy_text(&arena, key.ledger),
+                   arena_copy_text(&arena, key.account));
+    else
+        buf_printf(text, "see `flotilla ledger redact --help`");
+    buf_printf(text, ". Erasing the whole ledger's prefix then removes the old values, although it "
+                     "still lists its live keys.");
+    arena_done(&arena);
+    return true;
+}
+
 static void add_counted(struct report *report, unsigned what) {
     const struct erase *erase = report->erase;
     struct buf *lines = &report->remains_lines;
@@ -136,7 +167,11 @@ static void add_counted(struct report *report, unsigned what) {
     for (size_t i = 0; i < erase->node_count; i++)
         most = max_u64(most, count_of(erase, &erase->nodes[i], what));
     if (most == 0) return;
-    cJSON *object = add_place(report->remains, lines, counted[what], SLICE_EMPTY);
+    struct place place = counted[what];
+    struct buf advice = {0};
+    if (what == STORAGE_ERASE_LIVE && advise_redaction(erase->prefix, &advice))
+        place.text = buf_text(&advice);
+    cJSON *object = add_place(report->remains, lines, place, SLICE_EMPTY);
     json_add_u64(object, "count", most);
     cJSON *nodes = json_add_array(object, "nodes");
     for (size_t i = 0; i < erase->node_count; i++) {
@@ -146,7 +181,8 @@ static void add_counted(struct report *report, unsigned what) {
                    erase->nodes[i].node_id);
         json_add_u64(nodes, NULL, erase->nodes[i].node_id);
     }
-    buf_printf(lines, "): %s\n", counted[what].text);
+    buf_printf(lines, "): %s\n", place.text);
+    buf_done(&advice);
 }
 
 static void add_nodes(struct report *report) {

@@ -1,6 +1,9 @@
 #include "rpc/kv/ledger/client.h"
 
+#include <inttypes.h>
+
 #include "base/memory.h"
+#include "base/prng.h"
 #include "rpc/grpc/message.h"
 #include "rpc/kv/ledger/client_messages.h"
 #include "rpc/limits.h"
@@ -17,8 +20,11 @@ struct call {
     struct ledger_client *client;
     const struct ledger_method *method;
     uint32_t transfer_count;
-    bool changes;       /* see ledger_request_changes */
-    struct buf problem; /* why it cannot be sent; empty: it can */
+    bool changes;          /* see ledger_request_changes */
+    struct buf problem;    /* why it cannot be sent; empty: it can */
+    struct buf without_id; /* the request to fall back on; empty: there is none */
+    bool in_doubt;         /* from before it fell back */
+    uint64_t deadline_us;
     ledger_done_fn *done;
     void *ctx;
 };
@@ -26,9 +32,26 @@ struct call {
 bool ledger_request_changes(const struct ledger_request *request) {
     const enum ledger_op op = request->op;
     return op == LEDGER_OPEN_ACCOUNT || op == LEDGER_UPDATE_ACCOUNT || op == LEDGER_MAKE_TRANSFER ||
-           op == LEDGER_VOID_TRANSFER || op == LEDGER_ARCHIVE ||
+           op == LEDGER_VOID_TRANSFER || op == LEDGER_ARCHIVE || op == LEDGER_REDACT ||
            (op == LEDGER_IMPORT && !request->dry_run);
 }
+
+static bool takes_change_id(const struct ledger_request *request) {
+    const enum ledger_op op = request->op;
+    return op == LEDGER_OPEN_ACCOUNT || op == LEDGER_UPDATE_ACCOUNT || op == LEDGER_VOID_TRANSFER ||
+           op == LEDGER_REDACT || (op == LEDGER_IMPORT && !request->dry_run);
+}
+
+struct slice ledger_random_change_id(struct arena *arena) {
+    struct buf text = {0};
+    buf_printf(&text, "%016" PRIx64 "%016" PRIx64, prng_seed_from_system(),
+               prng_seed_from_system());
+    const struct slice id = arena_copy(arena, slice_from_buf(&text));
+    buf_done(&text);
+    return id;
+}
+
+static void send_request(struct call *call, struct slice packed);
 
 /* ---- the end of a call ---- */
 
@@ -84,8 +107,7 @@ static enum ledger_result result_of(const struct rpc_unary_outcome *failure) {
     return code == RPC_FAILED_PRECONDITION ? LEDGER_DAMAGED : LEDGER_INVALID;
 }
 
-static void on_done(void *ctx, const struct rpc_unary_outcome *outcome) {
-    struct call *call = ctx;
+static void finish(struct call *call, const struct rpc_unary_outcome *outcome) {
     struct ledger_client *client = call->client;
     const struct rpc_status unfit = {.text = slice_from_buf(&call->problem)};
     arena_reset(&client->reply_arena);
@@ -97,7 +119,22 @@ static void on_done(void *ctx, const struct rpc_unary_outcome *outcome) {
         fail(client, result_of(outcome), &outcome->status, outcome->in_doubt);
     call->done(call->ctx, &client->reply);
     buf_done(&call->problem);
+    buf_done(&call->without_id);
     memory_free(call);
+}
+
+static void on_done(void *ctx, const struct rpc_unary_outcome *given) {
+    struct call *call = ctx;
+    struct rpc_unary_outcome outcome = *given;
+    outcome.in_doubt |= call->in_doubt;
+    if (call->without_id.len == 0 || outcome.status.code != RPC_INVALID_ARGUMENT ||
+        outcome.status.reason == REASON_STANDBY) {
+        finish(call, &outcome);
+        return;
+    }
+    call->in_doubt = outcome.in_doubt;
+    send_request(call, slice_from_buf(&call->without_id));
+    buf_clear(&call->without_id);
 }
 
 /* ---- the beginning of a call ---- */
@@ -126,16 +163,30 @@ static void submit(struct ledger_client *client, const struct ledger_request *re
                           .method = ledger_method_of(request->op, is_batch),
                           .transfer_count = request->transfer_count,
                           .changes = ledger_request_changes(request),
+                          .deadline_us = request->deadline_us,
                           .done = done,
                           .ctx = ctx};
     arena_reset(arena);
-    const struct slice packed =
-        pack(arena, ledger_request_to_proto(arena, request, is_batch), &call->problem);
+    struct ledger_request sent = *request;
+    if (takes_change_id(request) && (request->change_id.len == 0 || request->may_drop_change_id)) {
+        sent.change_id = SLICE_EMPTY;
+        buf_assign(&call->without_id,
+                   pack(arena, ledger_request_to_proto(arena, &sent, is_batch), &call->problem));
+        buf_clear(&call->problem); /* the request with an id has it too */
+        sent.change_id =
+            request->change_id.len > 0 ? request->change_id : ledger_random_change_id(arena);
+    }
+    send_request(call,
+                 pack(arena, ledger_request_to_proto(arena, &sent, is_batch), &call->problem));
+}
+
+static void send_request(struct call *call, struct slice packed) {
+    struct ledger_client *client = call->client;
     const uint64_t now_us = rpc_loop_now_us(client->loop);
-    const bool is_sent = call->problem.len == 0 && now_us < request->deadline_us;
+    const bool is_sent = call->problem.len == 0 && now_us < call->deadline_us;
     const struct rpc_unary_call unary = {.method = call->method->path,
                                          .request = packed,
-                                         .timeout_us = is_sent ? request->deadline_us - now_us : 0,
+                                         .timeout_us = is_sent ? call->deadline_us - now_us : 0,
                                          .writes = call->changes,
                                          .is_final = is_final,
                                          .done = on_done,

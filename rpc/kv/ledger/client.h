@@ -4,6 +4,9 @@
  *
  * A call is repeated until it is answered or its deadline comes (rpc/link/unary_caller.h).
  *
+ * A request that can have a change id, but lacks one, gets a random one. If a server finds that
+ * request invalid, as one does before cluster version 9, the call goes on without the id.
+ *
  * A reply is what the server's ledger_submit gave, with these differences:
  *   - FAILED has `failure.code` ROUTER_UNKNOWN if an attempt may have changed something, and
  *     otherwise ROUTER_UNAVAILABLE. After such an attempt, a call that ends INVALID, DENIED or
@@ -43,6 +46,7 @@ void ledger_client_submit(struct ledger_client *client, const struct ledger_requ
 void ledger_client_submit_batch(struct ledger_client *client, const struct ledger_request *request,
                                 ledger_done_fn *done, void *ctx);
 
+struct slice ledger_random_change_id(struct arena *arena);
 /* Whether the call can change anything. */
 bool ledger_request_changes(const struct ledger_request *request);
 

@@ -91,6 +91,49 @@ static struct ledger_reply read_account_list(struct reader *reader,
     return reply;
 }
 
+/* ---- changes ---- */
+
+static struct ledger_change_record read_change(struct reader *reader,
+                                               const Flotilla__V1__RecordedChange *from) {
+    struct ledger_change_record change = {.version = from->version,
+                                          .id = slice_from_text(from->id),
+                                          .user = slice_from_text(from->user)};
+    struct ledger_terms *terms = &change.terms;
+    if (from->opened) change.what |= LEDGER_CHANGED_OPENED;
+    if (from->changed_state) change.what |= LEDGER_CHANGED_STATE;
+    if (from->changed_floor) change.what |= LEDGER_CHANGED_FLOOR;
+    if (from->changed_ceiling) change.what |= LEDGER_CHANGED_CEILING;
+    if (from->changed_data) change.what |= LEDGER_CHANGED_DATA;
+    if (from->redacted) change.what |= LEDGER_CHANGED_REDACTED;
+    read_currency(reader, from->currency, from->decimals, terms);
+    terms->state = read_enum(reader, from->state, LEDGER_STATE_LAST);
+    reader->is_sound &= terms->state != 0 &&
+                        ledger_bound_parse(slice_from_text(from->floor), &terms->floor) &&
+                        ledger_bound_parse(slice_from_text(from->ceiling), &terms->ceiling);
+    return change;
+}
+
+static struct ledger_reply read_changes(struct reader *reader,
+                                        const Flotilla__V1__ListChangesResponse *from) {
+    struct ledger_reply reply = read_result(reader, from->result, from->text);
+    struct ledger_change_record *changes =
+        ARENA_NEW_ARRAY(reader->arena, struct ledger_change_record, from->n_changes + 1);
+    for (size_t i = 0; i < from->n_changes; i++)
+        changes[i] = read_change(reader, from->changes[i]);
+    reply.change_count = (uint32_t)from->n_changes;
+    reply.changes = changes;
+    reply.cursor = slice_from_text(from->cursor);
+    return reply;
+}
+
+static struct ledger_reply read_redaction(struct reader *reader,
+                                          const Flotilla__V1__RedactAccountResponse *from) {
+    struct ledger_reply reply = read_result(reader, from->result, from->text);
+    reply.redacted = from->transfers;
+    reply.cursor = slice_from_text(from->cursor);
+    return reply;
+}
+
 /* ---- transfers ---- */
 
 static void read_legs(struct reader *reader, const Flotilla__V1__TransferRecord *from,
@@ -141,6 +184,8 @@ static void read_records(struct reader *reader, Flotilla__V1__TransferRecord *co
                        .moment_ms = from->deadline_ms,
                        .id = slice_from_text(from->id),
                        .of = slice_from_text(from->of),
+                       .user = slice_from_text(from->user),
+                       .redacted = from->redacted,
                        .data = rpc_slice_from_bytes(from->data)},
             .reversal_count = (uint32_t)from->n_reversals,
             .reversals = reversals,
@@ -238,6 +283,9 @@ static struct ledger_reply read_any(struct reader *reader, const ProtobufCMessag
         return read_account_list(reader, from);
     if (type == &flotilla__v1__list_pending_response__descriptor)
         return read_pending_list(reader, from);
+    if (type == &flotilla__v1__list_changes_response__descriptor) return read_changes(reader, from);
+    if (type == &flotilla__v1__redact_account_response__descriptor)
+        return read_redaction(reader, from);
     ASSERT(type == &flotilla__v1__account_statement_response__descriptor);
     return read_statement(reader, from);
 }

@@ -25,8 +25,10 @@ const struct ledger_method *ledger_method_of(enum ledger_op op, bool is_batch) {
         [LEDGER_STATEMENT] = METHOD("AccountStatement", account_statement_response),
         [LEDGER_IMPORT] = METHOD("ImportTransfers", transfer_batch_response),
         [LEDGER_ARCHIVE] = METHOD("ArchiveEntries", account_response),
+        [LEDGER_LIST_CHANGES] = METHOD("ListChanges", list_changes_response),
+        [LEDGER_REDACT] = METHOD("RedactAccount", redact_account_response),
     };
-    ASSERT_CMP(op, <=, LEDGER_ARCHIVE);
+    ASSERT_CMP(op, <, LEDGER_EXPIRE_TRANSFER);
     ASSERT(!is_batch || op == LEDGER_MAKE_TRANSFER);
     return is_batch ? &batch : &methods[op];
 }
@@ -57,6 +59,7 @@ static ProtobufCMessage *write_opening(struct writer *writer, const struct ledge
     opening->ceiling = write_bound(writer, terms->ceiling);
     opening->state = (Flotilla__V1__AccountState)terms->state;
     opening->data = rpc_bytes_from_slice(from->change.data);
+    opening->change_id = write_text(writer, from->change_id);
     return &opening->base;
 }
 
@@ -74,6 +77,7 @@ static ProtobufCMessage *write_update(struct writer *writer, const struct ledger
         update->new_data_case = FLOTILLA__V1__UPDATE_ACCOUNT_REQUEST__NEW_DATA_DATA;
         update->data = rpc_bytes_from_slice(change->data);
     }
+    update->change_id = write_text(writer, from->change_id);
     return &update->base;
 }
 
@@ -95,6 +99,16 @@ static ProtobufCMessage *write_archive(struct writer *writer, const struct ledge
     archive->until = from->until;
     archive->copied_at = from->copied_at;
     return &archive->base;
+}
+
+static ProtobufCMessage *write_redaction(struct writer *writer, const struct ledger_request *from) {
+    Flotilla__V1__RedactAccountRequest *step = KV_NEW(
+        writer->arena, Flotilla__V1__RedactAccountRequest, flotilla__v1__redact_account_request);
+    step->ledger = write_text(writer, from->ledger);
+    step->account = write_text(writer, from->id);
+    step->change_id = write_text(writer, from->change_id);
+    step->cursor = write_text(writer, from->cursor);
+    return &step->base;
 }
 
 /* ---- transfers ---- */
@@ -159,6 +173,7 @@ static ProtobufCMessage *write_import(struct writer *writer, const struct ledger
     import->n_transfers = from->transfer_count;
     import->transfers = write_new_transfers(writer, from);
     import->dry_run = from->dry_run;
+    import->change_id = write_text(writer, from->change_id);
     return &import->base;
 }
 
@@ -167,6 +182,7 @@ static ProtobufCMessage *write_name(struct writer *writer, const struct ledger_r
         KV_NEW(writer->arena, Flotilla__V1__TransferName, flotilla__v1__transfer_name);
     name->ledger = write_text(writer, from->ledger);
     name->id = write_text(writer, from->id);
+    name->change_id = write_text(writer, from->change_id);
     return &name->base;
 }
 
@@ -187,6 +203,17 @@ static ProtobufCMessage *write_list_pending(struct writer *writer,
                                             const struct ledger_request *from) {
     Flotilla__V1__ListPendingRequest *list =
         KV_NEW(writer->arena, Flotilla__V1__ListPendingRequest, flotilla__v1__list_pending_request);
+    list->ledger = write_text(writer, from->ledger);
+    list->account = write_text(writer, from->id);
+    list->limit = from->limit;
+    list->cursor = write_text(writer, from->cursor);
+    return &list->base;
+}
+
+static ProtobufCMessage *write_list_changes(struct writer *writer,
+                                            const struct ledger_request *from) {
+    Flotilla__V1__ListChangesRequest *list =
+        KV_NEW(writer->arena, Flotilla__V1__ListChangesRequest, flotilla__v1__list_changes_request);
     list->ledger = write_text(writer, from->ledger);
     list->account = write_text(writer, from->id);
     list->limit = from->limit;
@@ -217,10 +244,11 @@ ledger_request_to_proto(struct arena *arena, const struct ledger_request *reques
         [LEDGER_MAKE_TRANSFER] = write_transfer,  [LEDGER_VOID_TRANSFER] = write_name,
         [LEDGER_GET_TRANSFER] = write_name,       [LEDGER_LIST_PENDING] = write_list_pending,
         [LEDGER_STATEMENT] = write_statement,     [LEDGER_IMPORT] = write_import,
-        [LEDGER_ARCHIVE] = write_archive,
+        [LEDGER_ARCHIVE] = write_archive,         [LEDGER_LIST_CHANGES] = write_list_changes,
+        [LEDGER_REDACT] = write_redaction,
     };
     struct writer writer = {.arena = arena};
-    ASSERT_CMP(request->op, <=, LEDGER_ARCHIVE);
+    ASSERT_CMP(request->op, <, LEDGER_EXPIRE_TRANSFER);
     const ProtobufCMessage *message =
         is_batch ? write_batch(&writer, request) : writes[request->op](&writer, request);
     return writer.met_zero_byte ? NULL : message;

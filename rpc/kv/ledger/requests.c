@@ -79,6 +79,7 @@ static bool read_opening(const Flotilla__V1__OpenAccountRequest *from,
     const struct slice currency = slice_from_text(from->currency);
     request->ledger = slice_from_text(from->ledger);
     request->id = slice_from_text(from->id);
+    request->change_id = slice_from_text(from->change_id);
     request->change.data = rpc_slice_from_bytes(from->data);
     /* What does not fit is left invalid, for the ledger to refuse. */
     if (currency.len <= LEDGER_CURRENCY_BYTES_MAX)
@@ -98,6 +99,7 @@ static bool read_update(const Flotilla__V1__UpdateAccountRequest *from,
     struct ledger_change *change = &request->change;
     request->ledger = slice_from_text(from->ledger);
     request->id = slice_from_text(from->id);
+    request->change_id = slice_from_text(from->change_id);
     change->terms.state = (enum ledger_state)from->state;
     change->seals = from->seal;
     change->sets_floor = from->floor[0] != 0;
@@ -133,6 +135,10 @@ static void read_look_up(const void *message, struct ledger_request *request) {
         const Flotilla__V1__ListPendingRequest *from = message;
         set_names(request, from->ledger, from->account);
         set_page(request, from->limit, from->cursor);
+    } else if (request->op == LEDGER_LIST_CHANGES) {
+        const Flotilla__V1__ListChangesRequest *from = message;
+        set_names(request, from->ledger, from->account);
+        set_page(request, from->limit, from->cursor);
     } else if (request->op == LEDGER_STATEMENT) {
         const Flotilla__V1__AccountStatementRequest *from = message;
         set_names(request, from->ledger, from->account);
@@ -144,6 +150,7 @@ static void read_look_up(const void *message, struct ledger_request *request) {
     } else {
         const Flotilla__V1__TransferName *from = message;
         ASSERT(from->base.descriptor == &flotilla__v1__transfer_name__descriptor);
+        request->change_id = slice_from_text(from->change_id);
         set_names(request, from->ledger, from->id);
     }
 }
@@ -162,6 +169,12 @@ bool ledger_request_from_proto(struct arena *arena, const ProtobufCMessage *mess
         const Flotilla__V1__ImportTransfersRequest *import = from;
         request->ledger = slice_from_text(import->ledger);
         request->dry_run = import->dry_run;
+        request->change_id = slice_from_text(import->change_id);
+    } else if (request->op == LEDGER_REDACT) {
+        const Flotilla__V1__RedactAccountRequest *step = from;
+        set_names(request, step->ledger, step->account);
+        request->change_id = slice_from_text(step->change_id);
+        request->cursor = slice_from_text(step->cursor);
     } else if (request->op == LEDGER_ARCHIVE) {
         const Flotilla__V1__ArchiveEntriesRequest *archive = from;
         set_names(request, archive->ledger, archive->account);

@@ -92,6 +92,52 @@ static ProtobufCMessage *write_accounts(struct arena *arena, const struct ledger
     return &page->base;
 }
 
+/* ---- changes ---- */
+
+static Flotilla__V1__RecordedChange *write_change(struct arena *arena,
+                                                  const struct ledger_change_record *from) {
+    Flotilla__V1__RecordedChange *change =
+        KV_NEW(arena, Flotilla__V1__RecordedChange, flotilla__v1__recorded_change);
+    change->id = arena_copy_text(arena, from->id);
+    change->version = from->version;
+    change->user = arena_copy_text(arena, from->user);
+    change->opened = (from->what & LEDGER_CHANGED_OPENED) != 0;
+    change->changed_state = (from->what & LEDGER_CHANGED_STATE) != 0;
+    change->changed_floor = (from->what & LEDGER_CHANGED_FLOOR) != 0;
+    change->changed_ceiling = (from->what & LEDGER_CHANGED_CEILING) != 0;
+    change->changed_data = (from->what & LEDGER_CHANGED_DATA) != 0;
+    change->redacted = (from->what & LEDGER_CHANGED_REDACTED) != 0;
+    change->currency = arena_copy_text(arena, slice_from_text(from->terms.currency));
+    change->decimals = from->terms.decimals;
+    change->state = (Flotilla__V1__AccountState)from->terms.state;
+    change->floor = bound_text(arena, from->terms.floor);
+    change->ceiling = bound_text(arena, from->terms.ceiling);
+    return change;
+}
+
+static ProtobufCMessage *write_changes(struct arena *arena, const struct ledger_reply *reply) {
+    Flotilla__V1__ListChangesResponse *page =
+        KV_NEW(arena, Flotilla__V1__ListChangesResponse, flotilla__v1__list_changes_response);
+    page->result = (Flotilla__V1__LedgerResult)reply->result;
+    page->text = kv_printable(arena, reply->text);
+    page->n_changes = reply->change_count;
+    page->changes = ARENA_NEW_ARRAY(arena, Flotilla__V1__RecordedChange *, reply->change_count + 1);
+    for (uint32_t i = 0; i < reply->change_count; i++)
+        page->changes[i] = write_change(arena, &reply->changes[i]);
+    page->cursor = arena_copy_text(arena, reply->cursor);
+    return &page->base;
+}
+
+static ProtobufCMessage *write_redaction(struct arena *arena, const struct ledger_reply *reply) {
+    Flotilla__V1__RedactAccountResponse *step =
+        KV_NEW(arena, Flotilla__V1__RedactAccountResponse, flotilla__v1__redact_account_response);
+    step->result = (Flotilla__V1__LedgerResult)reply->result;
+    step->text = kv_printable(arena, reply->text);
+    step->transfers = reply->redacted;
+    step->cursor = arena_copy_text(arena, reply->cursor);
+    return &step->base;
+}
+
 /* ---- transfers ---- */
 
 static Flotilla__V1__Leg *write_leg(struct arena *arena, const struct ledger_history *history,
@@ -122,6 +168,8 @@ static Flotilla__V1__TransferRecord *write_record(struct arena *arena,
     record->version = from->version;
     record->deadline_ms = from->kind == LEDGER_PENDING ? from->moment_ms : 0;
     record->imported = from->imported;
+    record->user = arena_copy_text(arena, from->user);
+    record->redacted = from->redacted;
     record->decline = write_decline(arena, &from->decline);
     if (history->end) {
         record->ended_at = history->end->version;
@@ -226,6 +274,10 @@ ProtobufCMessage *ledger_reply_to_proto(struct arena *arena, const struct ledger
         return write_account_response(arena, reply);
     case LEDGER_LIST_ACCOUNTS:
         return write_accounts(arena, reply);
+    case LEDGER_LIST_CHANGES:
+        return write_changes(arena, reply);
+    case LEDGER_REDACT:
+        return write_redaction(arena, reply);
     case LEDGER_LIST_PENDING:
         return write_pending(arena, reply);
     case LEDGER_STATEMENT:

@@ -25,6 +25,8 @@ static const struct method methods[] = {
     METHOD("UpdateAccount", update_account_request, LEDGER_UPDATE_ACCOUNT),
     METHOD("GetAccount", get_account_request, LEDGER_GET_ACCOUNT),
     METHOD("ListAccounts", list_accounts_request, LEDGER_LIST_ACCOUNTS),
+    METHOD("ListChanges", list_changes_request, LEDGER_LIST_CHANGES),
+    METHOD("RedactAccount", redact_account_request, LEDGER_REDACT),
     METHOD("Transfer", transfer_request, LEDGER_MAKE_TRANSFER),
     METHOD("TransferBatch", transfer_batch_request, LEDGER_MAKE_TRANSFER),
     METHOD("VoidTransfer", transfer_name, LEDGER_VOID_TRANSFER),
@@ -95,7 +97,7 @@ void ledger_serving_fail(struct ledger_serving *serving, const struct ledger_rep
 static void on_reply(void *ctx, const struct ledger_reply *reply) {
     struct ledger_serving *serving = ctx;
     if (reply->result != LEDGER_DONE) rpc_call_mark_refused(serving->caller.call);
-    if (reply->result >= LEDGER_INVALID)
+    if (reply->result >= LEDGER_INVALID && !reply->is_decision)
         ledger_serving_fail(serving, reply);
     else
         ledger_serving_reply(serving,
@@ -140,6 +142,9 @@ static struct ledger_serving *serving_new(const struct route *route, struct rpc_
     arena_init(&serving->arena, ARENA_BLOCK_BYTES);
     serving->env =
         (struct ledger_env){route->service->memory, kv_access_port(&serving->caller), begin_pause};
+    serving->env.cluster_version = router_cluster_version(backend->router);
+    if (rpc_call_principal(call)->kind == PRINCIPAL_USER)
+        serving->env.user = slice_from_text(rpc_call_principal(call)->name);
     serving->request.op = route->method->op;
     serving->request.deadline_us =
         rpc_loop_now_us(backend->loop) + (timeout_us > 0 ? timeout_us : TIMEOUT_US_DEFAULT);
@@ -225,9 +230,11 @@ static void on_call(void *ctx, struct rpc_call *call, struct slice bytes) {
 
 static enum rpc_call_kind kind_of(enum ledger_op op) {
     if (op == LEDGER_GET_ACCOUNT || op == LEDGER_GET_TRANSFER) return RPC_KIND_READ;
-    if (op == LEDGER_LIST_ACCOUNTS || op == LEDGER_LIST_PENDING || op == LEDGER_STATEMENT)
+    if (op == LEDGER_LIST_ACCOUNTS || op == LEDGER_LIST_PENDING || op == LEDGER_STATEMENT ||
+        op == LEDGER_LIST_CHANGES)
         return RPC_KIND_SCAN;
-    return op == LEDGER_IMPORT || op == LEDGER_ARCHIVE ? RPC_KIND_BULK : RPC_KIND_LEDGER;
+    return op == LEDGER_IMPORT || op == LEDGER_ARCHIVE || op == LEDGER_REDACT ? RPC_KIND_BULK
+                                                                              : RPC_KIND_LEDGER;
 }
 
 struct ledger_service *ledger_service_new(const struct kv_backend *backend, const bool *ready) {

@@ -67,3 +67,29 @@ void kv_view_entries(struct kv_reading *reading) {
     kv_reading_call(reading, LEDGER_METHOD("AccountStatement"), &page.base,
                     &flotilla__v1__account_statement_response__descriptor, on_entries);
 }
+
+/* ---- changes ---- */
+
+static void on_changes(struct kv_reading *reading, const void *response) {
+    const Flotilla__V1__ListChangesResponse *page = response;
+    struct ledger_reply reply;
+    if (!kv_reading_has_found(reading, page->result)) return;
+    if (!kv_reading_ledger_reply(reading, response, &reply)) return;
+    cJSON *list = json_add_array(reading->json, "changes");
+    for (uint32_t i = 0; i < reply.change_count; i++)
+        ledger_json_change(json_add_object(list, NULL), LEDGER_JSON_CONSOLE, reading->parameters.id,
+                           &reply.changes[i]);
+    kv_view_add_string(reading->json, "cursor", page->cursor);
+    kv_reading_finish(reading);
+}
+
+void kv_view_changes(struct kv_reading *reading) {
+    const struct kv_view_parameters *parameters = &reading->parameters;
+    Flotilla__V1__ListChangesRequest page = FLOTILLA__V1__LIST_CHANGES_REQUEST__INIT;
+    page.ledger = kv_reading_text(parameters->ledger);
+    page.account = kv_reading_text(parameters->id);
+    page.limit = parameters->limit;
+    page.cursor = kv_reading_text(parameters->cursor);
+    kv_reading_call(reading, LEDGER_METHOD("ListChanges"), &page.base,
+                    &flotilla__v1__list_changes_response__descriptor, on_changes);
+}

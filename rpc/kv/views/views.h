@@ -23,7 +23,7 @@ typedef void kv_view_fn(struct kv_reading *reading);
 /* keys.c */
 kv_view_fn kv_view_keys, kv_view_key, kv_view_ledgers;
 /* accounts.c, balances.c and transfers.c */
-kv_view_fn kv_view_accounts, kv_view_account, kv_view_entries;
+kv_view_fn kv_view_accounts, kv_view_account, kv_view_entries, kv_view_changes;
 kv_view_fn kv_view_balances;
 kv_view_fn kv_view_pending, kv_view_transfer;
 

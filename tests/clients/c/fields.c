@@ -68,6 +68,8 @@ static bool show_transfer(void *ctx, const struct flotilla_transfer *transfer) {
     for (size_t i = 0; i < transfer->reversal_count; i++)
         printf("reversals=%s ", transfer->reversals[i]);
     NUMBER(transfer, more_reversals);
+    TEXT(transfer, user);
+    NUMBER(transfer, redacted);
     return true;
 }
 
@@ -82,6 +84,25 @@ static bool show_entry(void *ctx, const struct flotilla_account_entry *entry) {
     TEXT(entry, held);
     TEXT(entry, available);
     NUMBER(entry, imported);
+    return true;
+}
+
+static bool show_change(void *ctx, const struct flotilla_recorded_change *change) {
+    (void)ctx;
+    TEXT(change, id);
+    TEXT(change, user);
+    TEXT(change, currency);
+    TEXT(change, floor);
+    TEXT(change, ceiling);
+    NUMBER(change, version);
+    NUMBER(change, decimals);
+    NUMBER(change, state);
+    NUMBER(change, opened);
+    NUMBER(change, changed_state);
+    NUMBER(change, changed_floor);
+    NUMBER(change, changed_ceiling);
+    NUMBER(change, changed_data);
+    NUMBER(change, redacted);
     return true;
 }
 
@@ -109,6 +130,7 @@ static enum flotilla_code set_terms(bool opens) {
     const uint32_t decimals = 3;
     struct flotilla_account_options terms = {
         .size = sizeof(terms), .floor = "-1", .ceiling = "2", .data = flotilla_text("note")};
+    terms.change_id = "mine";
     if (!opens) return flotilla_ledger_update(&shop, "ada", &terms);
     terms.decimals = &decimals;
     terms.importing = true;
@@ -154,13 +176,13 @@ static enum flotilla_code look_up(void) {
     return code;
 }
 
-static enum flotilla_code make_several(bool imports) {
+static enum flotilla_code make_several(bool imports, bool dry_run) {
     const struct flotilla_transfer_options past = {.size = sizeof(past), .time_ms = 9000};
     const struct flotilla_new_transfer transfer = {
         .id = "order", .legs = legs, .leg_count = 2, .options = imports ? &past : NULL};
     const struct flotilla_transfer_outcome *outcomes;
     const enum flotilla_code code =
-        imports ? flotilla_ledger_import_transfers(&shop, &transfer, 1, true, &outcomes)
+        imports ? flotilla_ledger_import_transfers(&shop, &transfer, 1, dry_run, &outcomes)
                 : flotilla_ledger_batch(&shop, &transfer, 1, &outcomes);
     if (code == FLOTILLA_OK) NUMBER(outcomes, version);
     return code;
@@ -175,8 +197,12 @@ static enum flotilla_code call(const char *name) {
     const struct flotilla_account_statement_options latest = {.newest_first = true};
     const struct flotilla_account_statement_options period = {
         .after = 11, .until = 12, .with_pending = true};
+    const struct flotilla_account_options named = {
+        .size = sizeof(named), .change_id = "mine", .state = FLOTILLA_ACCOUNT_FROZEN};
     if (is(name, "open") || is(name, "update")) return set_terms(is(name, "open"));
     if (is(name, "freeze")) return flotilla_ledger_freeze(&shop, "ada");
+    if (is(name, "named_freeze")) return flotilla_ledger_update(&shop, "ada", &named);
+    if (is(name, "changes")) return flotilla_ledger_changes(&shop, "ada", show_change, NULL);
     if (is(name, "unfreeze")) return flotilla_ledger_unfreeze(&shop, "ada");
     if (is(name, "close")) return flotilla_ledger_close_account(&shop, "ada");
     if (is(name, "seal")) return flotilla_ledger_seal(&shop, "ada");
@@ -191,7 +217,9 @@ static enum flotilla_code call(const char *name) {
     if (is(name, "reverse")) return flotilla_ledger_reverse(&shop, "order", "first", NULL, 0, NULL);
     if (is(name, "void")) return flotilla_ledger_void(&shop, "order");
     if (is(name, "look_up")) return look_up();
-    if (is(name, "batch") || is(name, "import")) return make_several(is(name, "import"));
+    if (is(name, "batch")) return make_several(false, false);
+    if (is(name, "import")) return make_several(true, true);
+    if (is(name, "real_import")) return make_several(true, false);
     fprintf(stderr, "there is no call %s\n", name);
     abort();
 }

@@ -6,7 +6,7 @@ import { Client, ifExists, put } from "../../../clients/node/dist/index.js";
 const db = new Client(process.argv[2], { timeoutMs: 60_000 });
 const shop = db.ledger("shop");
 const legs = { ada: -5, bob: 5 };
-const terms = { floor: -1, ceiling: 2, data: "note" };
+const terms = { floor: -1, ceiling: 2, data: "note", changeId: "mine" };
 const page = { limit: 7, cursor: "here" };
 const also = [ifExists("0"), ifExists("1"), put("key", "value")];
 
@@ -14,6 +14,8 @@ const calls = {
   open: () => shop.open("ada", "EUR", { decimals: 3, importing: true, ...terms }),
   update: () => shop.update("ada", terms),
   freeze: () => shop.freeze("ada"),
+  named_freeze: () => shop.freeze("ada", { changeId: "mine" }),
+  changes: () => shop.changes("ada", page),
   unfreeze: () => shop.unfreeze("ada"),
   close: () => shop.closeAccount("ada"),
   seal: () => shop.seal("ada"),
@@ -31,6 +33,7 @@ const calls = {
   batch: () => shop.batch([{ id: "order", legs }]),
   import: () => shop.importTransfers(
     [{ id: "order", legs, time: new Date(9000) }], { dryRun: true }),
+  real_import: () => shop.importTransfers([{ id: "order", legs, time: new Date(9000) }]),
 };
 
 function shown(value) {

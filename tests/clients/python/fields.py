@@ -7,7 +7,7 @@ import flotilla
 from flotilla import NewTransfer, if_exists, put
 
 LEGS = {"ada": -5, "bob": 5}
-TERMS = {"floor": -1, "ceiling": 2, "data": "note"}
+TERMS = {"floor": -1, "ceiling": 2, "data": "note", "change_id": "mine"}
 PAGE = {"limit": 7, "cursor": "here"}
 ALSO = [if_exists("0"), if_exists("1"), put("key", "value")]
 TIME = datetime.datetime.fromtimestamp(9, datetime.UTC)
@@ -16,6 +16,8 @@ CALLS = {
     "open": lambda: shop.open("ada", "EUR", decimals=3, importing=True, **TERMS),
     "update": lambda: shop.update("ada", **TERMS),
     "freeze": lambda: shop.freeze("ada"),
+    "named_freeze": lambda: shop.freeze("ada", change_id="mine"),
+    "changes": lambda: shop.changes("ada", **PAGE),
     "unfreeze": lambda: shop.unfreeze("ada"),
     "close": lambda: shop.close_account("ada"),
     "seal": lambda: shop.seal("ada"),
@@ -32,6 +34,7 @@ CALLS = {
     "look_up": lambda: shop.look_up("order"),
     "batch": lambda: shop.batch([NewTransfer("order", LEGS)]),
     "import": lambda: shop.import_transfers([NewTransfer("order", LEGS, time=TIME)], dry_run=True),
+    "real_import": lambda: shop.import_transfers([NewTransfer("order", LEGS, time=TIME)]),
 }
 
 

@@ -26,11 +26,12 @@ from go_programs import ROOT, go_program
 sys.path.insert(0, str(ROOT / "clients/python"))
 from flotilla.v1 import ledger_pb2 as pb  # noqa: E402
 
-# Only `flotilla ledger archive` calls the one that is left out.
+# Only the shell calls those that are left out.
 METHODS = {method.name: method for method in pb.DESCRIPTOR.services_by_name["Ledger"].methods
-           if method.name != "ArchiveEntries"}
+           if method.name not in ("ArchiveEntries", "RedactAccount")}
 
-TERMS = "id: 'ada' floor: '-1' ceiling: '2' data: 'note'"
+TERMS = "id: 'ada' floor: '-1' ceiling: '2' data: 'note' change_id: 'mine'"
+DRAWN = "change_id: 'random'"
 PAGE = "limit: 7 cursor: 'here'"
 ORDER = "id: 'order' legs { account: 'ada' amount: '-5' } legs { account: 'bob' amount: '5' }"
 ALSO = ("guards { key: '0' exists: true } guards { key: '1' exists: true } "
@@ -45,19 +46,22 @@ CALLS = {
     "open": ("OpenAccount", f"{TERMS} currency: 'EUR' decimals: 3 state: ACCOUNT_STATE_IMPORTING"),
     "account": ("GetAccount", "id: 'ada' at: 11"),
     "update": ("UpdateAccount", TERMS),
-    "freeze": ("UpdateAccount", "id: 'ada' state: ACCOUNT_STATE_FROZEN"),
-    "unfreeze": ("UpdateAccount", "id: 'ada' state: ACCOUNT_STATE_OPEN"),
-    "close": ("UpdateAccount", "id: 'ada' state: ACCOUNT_STATE_CLOSED"),
-    "seal": ("UpdateAccount", "id: 'ada' seal: true"),
+    "freeze": ("UpdateAccount", f"id: 'ada' state: ACCOUNT_STATE_FROZEN {DRAWN}"),
+    "named_freeze": ("UpdateAccount", "id: 'ada' state: ACCOUNT_STATE_FROZEN change_id: 'mine'"),
+    "changes": ("ListChanges", f"account: 'ada' {PAGE}"),
+    "unfreeze": ("UpdateAccount", f"id: 'ada' state: ACCOUNT_STATE_OPEN {DRAWN}"),
+    "close": ("UpdateAccount", f"id: 'ada' state: ACCOUNT_STATE_CLOSED {DRAWN}"),
+    "seal": ("UpdateAccount", f"id: 'ada' seal: true {DRAWN}"),
     "transfer": ("Transfer", f"transfer {{ {ORDER} data: 'note' {ALSO} }}"),
     "look_up": ("GetTransfer", "id: 'order'"),
     "batch": ("TransferBatch", f"transfers {{ {ORDER} }}"),
     "import": ("ImportTransfers", f"transfers {{ {ORDER} time_ms: 9000 }} dry_run: true"),
+    "real_import": ("ImportTransfers", f"transfers {{ {ORDER} time_ms: 9000 }} {DRAWN}"),
     "authorize": ("Transfer",
                   f"transfer {{ {ORDER} kind: TRANSFER_KIND_PENDING timeout_ms: 8000 }}"),
     "post": ("Transfer", "transfer { id: 'order' kind: TRANSFER_KIND_POSTING of: 'first' }"),
     "reverse": ("Transfer", "transfer { id: 'order' kind: TRANSFER_KIND_REVERSAL of: 'first' }"),
-    "void": ("VoidTransfer", "id: 'order'"),
+    "void": ("VoidTransfer", f"id: 'order' {DRAWN}"),
 }
 # Of the types that travel both ways.
 ONLY_IN_ANSWERS = {"Leg.currency", "Leg.reversed", "TransferKind.VOID", "TransferKind.EXPIRY",
@@ -183,11 +187,17 @@ class Mock(grpc.GenericRpcHandler):
     """It gives `answer` to every call of the ledger. A client may repeat a slow call, so `requests`
     can also hold those of earlier ones."""
 
+    takes_change_ids = True
+
     def service(self, details):
         method = METHODS.get(details.method.removeprefix("/flotilla.v1.Ledger/"))
 
-        def serve(request, _):
+        def serve(request, context):
+            if change_id := getattr(request, "change_id", ""):
+                request.change_id = re.sub("^[0-9a-f]{32}$", "random", change_id)
             self.requests.append((method.name, request))
+            if change_id and not self.takes_change_ids:
+                context.abort(grpc.StatusCode.INVALID_ARGUMENT, "refused")
             answer = copy.deepcopy(self.answer)
             if hasattr(answer, "cursor") and answer.cursor == getattr(request, "cursor", None):
                 answer.cursor = ""  # the second page is the last
@@ -253,6 +263,13 @@ class Client:
                 for request in sent:
                     request.ClearField("limit")
             self.assertIn(expected, sent, call)
+
+    def test_only_a_random_change_id_is_dropped_for_an_older_cluster(self):
+        self.mock.takes_change_ids = False
+        self.addCleanup(setattr, self.mock, "takes_change_ids", True)
+        for call in "freeze", "void", "real_import":
+            self.assertIn("result=done", self.ask(call, SCENES[0]), call)
+        self.assertIn("result=invalid", self.ask("named_freeze", SCENES[0]).lower())
 
     def test_all_of_an_answer_reaches_the_program(self):
         missing = all_parts(method.output_type for method in METHODS.values())

@@ -172,6 +172,21 @@ class Erase(unittest.TestCase):
         self.assertEqual(files_with(customer.secret), [])
         self.assertIn("anonymous", client("get", customer.prefix + "order"))
 
+    def test_4_a_ledger_is_redacted_instead_of_deleted(self) -> None:
+        secret = Customer("l").secret
+        client("ledger", "open", "shop", "bank", "EUR", "--floor", "none")
+        client("ledger", "open", "shop", "ada", "EUR", "--data", secret)
+        client("ledger", "transfer", "shop", "t1", "bank=-1.00", "ada=1.00", "--data", secret)
+        advice = wait_until("live keys are named",
+                            lambda: erase("@ledger:shop/a:ada/").get("live_keys"), SLOW_S)["text"]
+        self.assertNotIn("delete", advice.lower())
+        self.assertNotEqual(files_with(secret), [])
+        client(*advice.split("`")[1].split()[1:])
+        wait_until("only the books remain", lambda: set(
+            erase("@ledger:shop/", "--wait-for-records")) == {"live_keys"}, SLOW_S)
+        self.assertEqual(files_with(secret), [])
+        client("ledger", "check", "shop")
+
     def test_5_it_needs_admin_and_is_audited(self) -> None:
         c.issue("keeper", "user:keeper")
         c.admin("user", "add", "keeper")

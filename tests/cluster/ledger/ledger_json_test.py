@@ -194,7 +194,16 @@ class OneForm(unittest.TestCase):
             if transfer["kind"] == "pending" and not line["declined"]:
                 del line["state"]
             self.assertEqual(self.fed("transfer", id=name), [line])
-        self.assertEqual(seen, set(FORMS["Transfer"]))
+        # ledger_users_test.py sees the other two.
+        self.assertEqual(seen, set(FORMS["Transfer"]) - {"user", "redacted"})
+
+    def test_changes_agree(self):
+        for account, what in ("old", [["opened"], ["state"]]), (ODD, [["opened"]]):
+            changes = shell(self.c, "changes", account, "--json")
+            self.assertEqual([change["what"] for change in changes], what)
+            self.assertEqual(paths_in(changes[0]), set(FORMS["Change"]) - {"user"})
+            self.assertEqual(console(self.c, "changes", account)["changes"], as_keys(changes))
+            self.assertEqual(self.fed("change", account=account), changes)
 
     def test_the_console_counts_the_reversals_of_all_pages(self):
         for offset, expected in (0, ["refund"]), (1, []), (9, []):
@@ -248,7 +257,9 @@ class OneForm(unittest.TestCase):
             self.assertEqual(ends[f"@ledger:shop/t:{hash_of(name)}/end"],
                              {field: shown[field] for field in ("state", "ended_at", "posting")
                               if field in shown})
-        self.assertEqual(self.fed("end"), [])
+        self.assertIn(("decision", "old", True),
+                      [(line.get("type"), line.get("subject"), line.get("done")) for line in lost])
+        self.assertEqual(self.fed("end") + self.fed("decision"), [])
 
 
 if __name__ == "__main__":

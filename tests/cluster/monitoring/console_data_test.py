@@ -21,7 +21,7 @@ ESCAPED = r"<img src=x onerror=alert(1)>/\xc3\xbc&%#\x5c"
 ADA = {"ledger": "shop", "id": "ada"}
 QUERIES = {"keys": {"prefix": "stock/"}, "key": {"key": "stock/tea"}, "ledgers": {},
            "accounts": {"ledger": "shop"}, "account": ADA, "balances": ADA, "entries": ADA,
-           "pending": ADA, "transfer": {"ledger": "shop", "id": "order-17"}}
+           "pending": ADA, "changes": ADA, "transfer": {"ledger": "shop", "id": "order-17"}}
 
 
 def ask(member: Process, certs: str | None, view: str, **parameters: Any) -> tuple[int, Any]:
@@ -110,7 +110,7 @@ class WithTls(unittest.TestCase):
         self.assertEqual([one["id"] for one in accounts],
                          ["ada", "bank", "fees", "kiosk", "seller"])
         self.assertEqual(self.api("account", ledger="tokens", id=ESCAPED)["posted"], str(HUGE))
-        for view in "account", "balances", "entries", "pending", "transfer":
+        for view in "account", "balances", "changes", "entries", "pending", "transfer":
             self.assertIs(self.ask(view, ledger="shop", id="nobody")[1]["found"], False)
 
     def test_1_a_long_history_is_sampled(self) -> None:

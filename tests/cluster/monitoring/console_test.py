@@ -49,7 +49,7 @@ TYPES = {
 }
 TYPES["id"] = TYPES["bytes"] = TYPES["key"]
 LEDGER_VIEWS = {"accounts": ("accounts[].", "Account"), "account": ("", "Account"),
-                "entries": ("entries[].", "Entry"),
+                "entries": ("entries[].", "Entry"), "changes": ("changes[].", "Change"),
                 "pending": ("transfers[].", "Transfer"), "transfer": ("", "Transfer")}
 
 
@@ -71,7 +71,8 @@ def documented():
 
 DOCUMENTED, OPTIONAL = documented()
 # console_data_test.py sees all of these.
-DATA_VIEWS = {"keys", "key", "ledgers", "accounts", "account", "balances", "entries", "pending", "transfer"}
+DATA_VIEWS = {"keys", "key", "ledgers", "accounts", "account", "balances", "entries", "pending", "transfer",
+              "changes"}
 SEEN_ELSEWHERE = {"survey.failure",  # by console_leases_test.py
                   # by client_calls_test.py, which makes a call slow and compares each of them
                   *(field for field in DOCUMENTED["slow-writes"] if field.startswith("slow_writes[].call"))}

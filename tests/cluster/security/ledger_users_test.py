@@ -29,6 +29,7 @@ class Users(unittest.TestCase):
         cls.enterClassContext(c)
         c.admin("audit", "add", SHOP)
         c.admin("audit", "add", "order/")
+        c.admin("audit", "add", "@ledger:private/")
         cls.db = {"root": cls.connect("root")}
         for user, grants in GRANTS.items():
             c.issue(user, f"user:{user}")
@@ -74,7 +75,7 @@ class Users(unittest.TestCase):
         self.assertEqual(self.support.account("bea").posted, 100)
 
     def test_the_till_is_answered_where_nothing_changes(self):
-        """Such a call sends an empty write, to learn that the cluster is no standby."""
+        """Such a call writes only the decision under its change id."""
         for _ in range(2):
             self.assertEqual(self.till.update("ada", data="Ada").id, "ada")
         self.assertRaises(flotilla.Declined, self.till.void, "never-made")
@@ -118,6 +119,53 @@ class Users(unittest.TestCase):
         self.assertIn(("user:boss", f"{SHOP}d:bank"), self.audited())
         self.assertEqual([key for _, key in self.audited() if key.startswith(f"{SHOP}t:")], [])
 
+    def shell(self, *words):
+        code, out, error = cluster.run(["ledger", *words, "--router", self.c.router_address,
+                                        "--timeout-ms", 60000], 120)
+        self.assertEqual(code, 0, error)
+        return out
+
+    def test_changes_and_transfers_name_their_users(self):
+        self.till.open("eve", "EUR", data="Eve")
+        self.boss.freeze("eve", change_id="case-7")
+        self.shell("unfreeze", "shop", "eve")
+        self.assertIn("unchanged", self.shell("freeze", "shop", "eve", "--change-id", "case-7"))
+        self.assertRaises(flotilla.Mismatch, self.boss.close_account, "eve", change_id="case-7")
+        self.assertRaises(flotilla.Invalid, self.boss.update, "eve", ceiling=-1)
+        self.assertEqual([(each.user, each.state) for each in self.support.changes("eve")],
+                         [("till", "open"), ("boss", "frozen"), ("root", "open")])
+        self.assertIn("boss\tstate\tfrozen\t0.00\t\tcase-7", self.shell("changes", "shop", "eve"))
+        for ledger in self.till, self.boss:
+            self.assertEqual(ledger.transfer("named", {"bank": -1, "eve": 1}).user, "till")
+
+    def test_a_redaction_is_audited_and_no_feed_counts_it(self):
+        def fed(name, *options):
+            code, out, error = cluster.run(["feed", "run", name, "--ledger", "private", "--once",
+                                            "--to", "-", "--placement", self.c.placement_address,
+                                            *options])
+            self.assertEqual(code, 0, error)
+            return {(line["type"], line["id"], line["data"], line["redacted"], line["user"])
+                    for line in map(json.loads, out.splitlines()) if "legs" in line}
+
+        books = self.db["root"].ledger("private")
+        books.open("bank", "EUR", floor=None)
+        books.open("ada", "EUR", data="Lovelace")
+        sales = [flotilla.NewTransfer(f"t{n}", {"bank": -1, "ada": 1}, data="Lovelace")
+                 for n in range(70)]  # more than one step takes
+        before = max(outcome.version for outcome in books.batch(sales))
+        self.assertIn("done", self.shell("redact", "private", "ada"))
+        self.assertEqual(json.loads(self.shell("redact", "private", "ada", "--json")),
+                         {"outcome": "done", "transfers": 0})
+        rows = list(self.db["root"].scan("@ledger:private/"))
+        self.assertEqual([row.key for row in rows if b"Lovelace" in row.value], [])
+        self.assertTrue(all(outcome.replayed for outcome in books.batch(sales)))
+        self.shell("check", "private")
+        for kind, options in ("redaction", ["--after", before]), ("transfer", ["--scan"]):
+            self.assertEqual(fed(kind, *options),
+                             {(kind, sale.id, "", True, "root") for sale in sales})
+        record = ("user:root", rows[-1].key.decode())
+        cluster.wait_until("the redaction is audited", lambda: record in self.audited())
+
     def test_the_permissions_apply_only_to_ledgers(self):
         code, _, error = cluster.run(["admin", "role", "grant", "till", "ledger", "", "--placement",
                                       self.c.placement_address])
@@ -151,7 +199,7 @@ class Users(unittest.TestCase):
             return sorted(tuple(line.get(field) for field in fields)
                           for line in lines if line.get("type") == name)
 
-        self.assertEqual(len(lines), 9)
+        self.assertEqual(len(lines), 11)
         self.assertEqual(of_type("account", "account", "decimals", "floor"),
                          [("a/b", 0, "0"), ("bank", 0, None)])
         self.assertEqual(of_type("transfer", "transfer", "kind", "of", "cause", "data"),

@@ -28,11 +28,26 @@ static bool has_terms(const struct trial *trial) {
            history_same_terms(&answer->accounts->terms, &subject_state(trial)->terms);
 }
 
+/* A repeat under a change id tells the first result, but the terms of its own moment. */
+static bool has_terms_by_now(const struct trial *trial) {
+    if (trial->call->request.change_id.len == 0 || !trial->call->answer.replayed)
+        return has_terms(trial);
+    for (struct trial later = *trial; later.ts <= trial->call->told_ts;
+         later.ts = history_next_ts(trial->history, later.ts))
+        if (has_terms(&later)) return subject_state(trial)->terms.state != 0;
+    return false;
+}
+
+static bool is_true_of_redaction(const struct trial *trial) {
+    return trial->call->answer.result == LEDGER_DONE &&
+           history_is_redacted(trial->history, trial->call, trial->ts);
+}
+
 static bool is_true_of_opening(const struct trial *trial) {
     const struct books_answer *answer = &trial->call->answer;
     const struct history_state *state = subject_state(trial);
     const bool is_same = history_same_bounds(&state->terms, &trial->call->request.change.terms);
-    if (!has_terms(trial) || answer->result != (is_same ? LEDGER_DONE : LEDGER_MISMATCH))
+    if (!has_terms_by_now(trial) || answer->result != (is_same ? LEDGER_DONE : LEDGER_MISMATCH))
         return false;
     return !is_same || answer->replayed ||
            history_state_at(trial->history, trial->call->subject, trial->ts - 1)->terms.state == 0;
@@ -43,7 +58,7 @@ static bool is_true_of_update(const struct trial *trial) {
     const struct history_state *state = subject_state(trial);
     const struct ledger_terms asked =
         history_changed_terms(state->terms, &trial->call->request.change);
-    if (!has_terms(trial)) return false;
+    if (!has_terms_by_now(trial)) return false;
     if (state->terms.state == LEDGER_IMPORTING && trial->call->request.change.terms.state != 0)
         return answer->cause == LEDGER_CAUSE_IMPORTING;
     if (history_same_terms(&asked, &state->terms)) return answer->result == LEDGER_DONE;
@@ -217,6 +232,10 @@ static bool is_true_of_import(const struct trial *trial) {
         const struct books_content *content = call->contents[i];
         const struct books_answer *outcome = &call->answer.outcomes[i];
         const struct history_fate *fate = history_fate_at(trial->history, content->id, trial->ts);
+        if (outcome->replayed && outcome->result == LEDGER_DECLINED && /* by an earlier attempt */
+            history_objects(trial->history, content, outcome->cause, outcome->cause_account,
+                            call->asked_ts, trial->ts))
+            continue;
         if (fate ? !is_outcome(outcome, content, fate) : is_written || outcome->replayed)
             return false;
         if (!fate && outcome->result == LEDGER_DONE && !call->request.dry_run) return false;
@@ -236,7 +255,8 @@ static bool is_true(const struct trial *trial) {
         [LEDGER_GET_ACCOUNT] = is_true_of_account,    [LEDGER_LIST_ACCOUNTS] = is_true_of_list,
         [LEDGER_MAKE_TRANSFER] = is_true_of_transfer, [LEDGER_VOID_TRANSFER] = is_true_of_void,
         [LEDGER_GET_TRANSFER] = is_true_of_look_up,   [LEDGER_LIST_PENDING] = is_true_of_pending,
-        [LEDGER_STATEMENT] = is_true_of_statement,    [LEDGER_IMPORT] = is_true_of_import};
+        [LEDGER_STATEMENT] = is_true_of_statement,    [LEDGER_IMPORT] = is_true_of_import,
+        [LEDGER_REDACT] = is_true_of_redaction};
     const enum ledger_op op = trial->call->request.op;
     if (trial->call->answer.result == LEDGER_NOT_FOUND && op != LEDGER_GET_TRANSFER)
         return op != LEDGER_MAKE_TRANSFER && op != LEDGER_VOID_TRANSFER &&

@@ -6,6 +6,7 @@
 #define RETRY_US 40000U
 #define OPENING_US 100000U
 #define BURST_PAUSE_US 150000U
+#define LATE_US 600000U
 #define OPEN_MAX 14U
 #define NO_STORE_US 100000U
 
@@ -39,14 +40,18 @@ static void reset_servers(struct books_server *servers, struct sim *sim) {
 }
 
 /* A process that has ended has answered all its calls. */
-static struct ledger_env env_of(struct books_server *server) {
+static struct ledger_env env_of(struct books_server *server, const struct books_call *call) {
     const struct sim_host *host = &server->router->host;
     if (!server->memory || server->incarnation != host->incarnation) {
         ledger_memory_free(server->memory);
         server->memory = ledger_memory_new(prng_next(&host->sim->prng));
         server->incarnation = host->incarnation;
     }
-    return (struct ledger_env){.memory = server->memory, .port = books_port(server->router)};
+    const struct slice user = call->contents[0] ? call->contents[0]->transfer.data : SLICE_EMPTY;
+    return (struct ledger_env){.memory = server->memory,
+                               .port = books_port(server->router),
+                               .cluster_version = CLUSTER_VERSION_NEWEST,
+                               .user = user};
 }
 
 /* ---- expirers. Simulated nodes have no routers, so each borrows one. ---- */
@@ -121,12 +126,41 @@ static void on_reply(void *ctx, const struct ledger_reply *reply) {
                    (const char *)reply->text.data);
     const bool is_page = call->request.op == LEDGER_STATEMENT && reply->result == LEDGER_DONE;
     if (is_page) books_keep_page(call, reply);
-    if (is_page && reply->cursor.len > 0) {
+    if ((is_page || call->request.op == LEDGER_REDACT) && reply->cursor.len > 0) {
         call->request.cursor = arena_copy(&books->arena, reply->cursor);
         send_later(call, 0);
         return;
     }
     end_call(call, reply);
+}
+
+static void on_duplicate_answered(void *ctx, const struct ledger_reply *reply) {
+    ((struct books_call *)ctx)->books->duplicates--;
+}
+
+static void deliver_duplicate(struct sim *sim, struct sim_timer *timer) {
+    struct books_call *copy = CONTAINER_OF(timer, struct books_call, timer);
+    struct books_server *server = &copy->books->servers[prng_below(&sim->prng, SIM_ROUTERS)];
+    if (!server->router->host.up || server->router->host.paused) {
+        copy->books->duplicates--;
+        return;
+    }
+    const struct ledger_env env = env_of(server, copy);
+    copy->request.deadline_us = port_now_us(server->router) + SIM_SECOND_US;
+    ledger_submit(&env, &copy->request, on_duplicate_answered, copy);
+    sim_router_settle(server->router);
+}
+
+/* The attempt arrives once more, at once or late, and nobody hears that answer. */
+static void maybe_duplicate(const struct books_call *call) {
+    struct books *books = call->books;
+    const uint32_t per_mille = call->request.change_id.len > 0 ? 500 : 50;
+    if (books->duplicates == OPEN_MAX || !sim_chance(books->sim, per_mille)) return;
+    struct books_call *copy = arena_alloc(&books->arena, sizeof(*copy));
+    *copy = *call;
+    copy->timer = (struct sim_timer){.fire = deliver_duplicate};
+    books->duplicates++;
+    send_later(copy, sim_chance(books->sim, 300) ? 1000 : LATE_US);
 }
 
 static void send_call(struct sim *sim, struct sim_timer *timer) {
@@ -144,7 +178,8 @@ static void send_call(struct sim *sim, struct sim_timer *timer) {
         return;
     }
     const uint64_t patience_us = sim->hurting && sim_chance(sim, 150) ? 10000 : 2 * SIM_SECOND_US;
-    const struct ledger_env env = env_of(server);
+    const struct ledger_env env = env_of(server, call);
+    if (books_call_writes(call) && !call->is_for_standby) maybe_duplicate(call);
     call->request.deadline_us = port_now_us(server->router) + sim_around(sim, patience_us);
     ledger_submit(&env, &call->request, on_reply, call);
     sim_router_settle(server->router);
@@ -160,6 +195,10 @@ void books_begin(struct books *books, const struct books_call *asked) {
                             .is_for_standby = books->tries_standby && sim_chance(books->sim, 150)};
     memcpy((void *)call->contents, (const void *)asked->contents, sizeof(call->contents));
     call->request.ledger = SLICE_LITERAL(BOOKS_NAME);
+    call->request.cursor = call->request.change_id = SLICE_EMPTY;
+    if (books_call_writes(call) && call->request.op != LEDGER_MAKE_TRANSFER &&
+        !call->request.dry_run && sim_chance(books->sim, 850))
+        call->request.change_id = books_numbered(&books->arena, "c", (uint32_t)books->call_count);
     /* A standby may answer a read from the past, but no call that writes. */
     if (!call->is_for_standby || (books_call_writes(call) && !call->request.dry_run))
         call->asked_ts = books_newest_ts(books);
@@ -222,7 +261,7 @@ void books_stop(struct books *books, bool gives_up) {
 }
 
 bool books_are_idle(const struct books *books) {
-    return books->open == 0 && books->repeated == books->first_call;
+    return books->open == 0 && books->duplicates == 0 && books->repeated == books->first_call;
 }
 
 void books_read_all(struct books *books) {

@@ -33,7 +33,8 @@ static inline bool books_name(const struct books_legs *legs, uint32_t account) {
     return (legs->named >> account & 1) != 0;
 }
 
-/* What is asked under an id. Its data is its number, so a record tells which content has won. */
+/* What is asked under an id. Its data and its user are its number, so a record tells which content
+ * has won. */
 struct books_content {
     uint32_t number;
     uint32_t id, of; /* an id is the number of its first content */
@@ -126,6 +127,7 @@ struct books {
     size_t first_call;          /* that it has got */
     size_t repeated;            /* of the earlier calls */
     uint32_t open, for_standby; /* calls without an answer */
+    uint32_t duplicates;        /* on their way */
     bool is_stopping, gives_up;
     struct sim_timer timer;
     struct books_server servers[SIM_ROUTERS], standby_servers[SIM_ROUTERS];
@@ -140,7 +142,7 @@ struct books {
 static inline bool books_call_writes(const struct books_call *call) {
     const enum ledger_op op = call->request.op;
     return op == LEDGER_OPEN_ACCOUNT || op == LEDGER_UPDATE_ACCOUNT || op == LEDGER_MAKE_TRANSFER ||
-           op == LEDGER_VOID_TRANSFER || op == LEDGER_IMPORT;
+           op == LEDGER_VOID_TRANSFER || op == LEDGER_IMPORT || op == LEDGER_REDACT;
 }
 
 /* ---- books.c ---- */
@@ -150,6 +152,7 @@ uint64_t books_newest_ts(const struct books *books);
 struct router_port books_port(struct sim_router *router);
 
 /* ---- requests.c ---- */
+struct slice books_numbered(struct arena *arena, const char *prefix, uint32_t number);
 struct slice books_account_name(struct arena *arena, uint32_t account);
 void books_open_accounts(struct books *books);
 void books_ask_something(struct books *books);
@@ -158,6 +161,7 @@ void books_ask_something(struct books *books);
 uint32_t books_account_of(const struct books *books, struct slice name); /* or BOOKS_ACCOUNTS */
 /* Of an id, a content's data or an order's key: the digits that it ends with. */
 uint32_t books_number_of(const struct books *books, struct slice text);
+uint32_t books_content_of(const struct books *books, const struct ledger_record *record);
 struct books_legs books_legs_of(const struct books *books, const struct ledger_record *record);
 struct books_answer books_keep_reply(struct books *books, const struct ledger_request *request,
                                      const struct ledger_reply *reply);

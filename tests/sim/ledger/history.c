@@ -49,6 +49,7 @@ struct history *history_new(const struct books *books) {
     history->books = books;
     history->id_count = books->content_count;
     history->fates = memory_zalloc((history->id_count + 1) * sizeof(*history->fates));
+    history->has_changed = memory_zalloc((books->call_count + 1) * sizeof(bool));
     history->order_ts = memory_zalloc((history->id_count + 1) * sizeof(*history->order_ts));
     for (struct history_account *account = history->accounts;
          account < history->accounts + BOOKS_ACCOUNTS; account++) {
@@ -77,6 +78,7 @@ void history_free(struct history *history) {
     memory_free(history->rows);
     memory_free(history->fates);
     memory_free(history->order_ts);
+    memory_free(history->has_changed);
     arena_done(&history->arena);
     memory_free(history);
 }

@@ -30,6 +30,9 @@ struct history_account {
     struct history_state *states; /* the first one has the timestamp 0 */
     struct history_entry *entries;
     size_t state_count, state_cap, entry_count, entry_cap;
+    uint64_t changed_ts, place;   /* of the newest line of its history */
+    struct ledger_terms recorded; /* likewise */
+    uint64_t redacted_place;      /* of its newest redaction */
 };
 
 /* What has become of an id. */
@@ -43,7 +46,8 @@ struct history_fate {
     enum ledger_kind end;
     uint64_t end_ts; /* 0: it has none */
     uint32_t posting;
-    bool was_news; /* an answer has had it without `replayed` */
+    uint64_t redacted_ts; /* 0: it has its data */
+    bool was_news;        /* an answer has had it without `replayed` */
 };
 
 struct history {
@@ -54,6 +58,7 @@ struct history {
     struct history_account accounts[BOOKS_ACCOUNTS];
     struct history_fate *fates;
     uint32_t id_count;
+    bool *has_changed;  /* an account, by call */
     uint64_t *order_ts; /* when each was inserted; 0: never */
 };
 
@@ -82,6 +87,21 @@ static inline txn_amount history_debit(txn_amount amount) {
 /* ---- replay.c ---- */
 
 void history_replay(struct history *history, const struct history_row *rows, size_t count);
+
+/* ---- changes.c: change ids, accounts' histories, and redactions ---- */
+
+void history_take_change(struct history *history, const struct history_row *row,
+                         const struct ledger_key *key);
+/* The account has got these terms at `ts`. */
+void history_require_change(const struct history *history, uint32_t account,
+                            const struct ledger_terms *terms, uint64_t ts);
+/* A void or an import of the id has taken effect at `ts`. */
+void history_require_open_call(const struct history *history, enum ledger_op op, uint32_t id,
+                               uint64_t ts);
+void history_take_redaction(struct history *history, const struct history_row *row,
+                            const struct ledger_record *record);
+/* Whether the call has redacted, by `ts`, all that it had to. */
+bool history_is_redacted(const struct history *history, const struct books_call *call, uint64_t ts);
 
 /* ---- verdict.c: ledger.proto's rules, as a bookkeeper with all books at hand applies them ---- */
 

@@ -18,7 +18,7 @@
 #define RULE_DECLINES "a decline was true at some moment of its call"
 #define RULE_ASKED "a commit does what a client has asked"
 
-#define BROKEN(commit, rule, format, ...)                                                   \
+#define BROKEN(commit, rule, format, ...)                                                    \
     sim_broken((commit)->history->books->sim, rule, "at %" PRIu64 ": " format, (commit)->ts, \
                __VA_ARGS__)
 
@@ -41,6 +41,10 @@ static void take_record(struct commit *commit, const struct history_row *row) {
     if (row->deleted || commit->record_count == BOOKS_IMPORTS_MAX ||
         !ledger_record_decode(&commit->history->arena, row->value, row->ts, &record))
         BROKEN(commit, RULE_OUTCOME, "%.*s is no record", (int)row->key.len, row->key.data);
+    if (record.redacted) {
+        history_take_redaction(commit->history, row, &record);
+        return;
+    }
     uint32_t at = commit->record_count++;
     for (; at > 0 && commit->records[at - 1].version > record.version; at--)
         commit->records[at] = commit->records[at - 1];
@@ -51,10 +55,12 @@ static void take_end(struct commit *commit, const struct history_row *row, struc
     struct history *history = commit->history;
     for (uint32_t id = 0; id < history->id_count && commit->ended == BOOKS_NONE; id++)
         if (history_is_open(&history->fates[id], commit->ts) &&
-            slice_equal(ledger_hash(&history->arena, history->fates[id].content->transfer.id), hash))
+            slice_equal(ledger_hash(&history->arena, history->fates[id].content->transfer.id),
+                        hash))
             commit->ended = id;
     if (commit->ended == BOOKS_NONE || !ledger_end_decode(row->value, row->ts, &commit->end))
-        BROKEN(commit, RULE_ENDS, "%.*s ends nothing that is open", (int)row->key.len, row->key.data);
+        BROKEN(commit, RULE_ENDS, "%.*s ends nothing that is open", (int)row->key.len,
+               row->key.data);
 }
 
 static void take_account_row(struct commit *commit, const struct history_row *row,
@@ -86,6 +92,8 @@ static void take_row(struct commit *commit, const struct history_row *row) {
         take_record(commit, row);
     else if (key.row == LEDGER_ROW_END)
         take_end(commit, row, key.hash);
+    else if (key.row == LEDGER_ROW_CHANGE)
+        history_take_change(commit->history, row, &key);
     else if (key.row < LEDGER_ROW_DIRECTORY && key.row != LEDGER_ROW_PENDING)
         take_account_row(commit, row, &key);
 }
@@ -117,7 +125,8 @@ static const char *rule_against(enum ledger_kind kind, enum ledger_cause cause) 
         return RULE_BOUNDS;
     if (cause == LEDGER_CAUSE_FROZEN) return RULE_FROZEN;
     if (cause == LEDGER_CAUSE_CLOSED) return RULE_CLOSED;
-    if (cause < LEDGER_CAUSE_NO_TRANSFER || cause > LEDGER_CAUSE_EXCEEDS_ORIGINAL) return RULE_ASKED;
+    if (cause < LEDGER_CAUSE_NO_TRANSFER || cause > LEDGER_CAUSE_EXCEEDS_ORIGINAL)
+        return RULE_ASKED;
     return kind == LEDGER_REVERSAL ? RULE_REVERSALS : RULE_ENDS;
 }
 
@@ -127,7 +136,8 @@ static void require_consent(const struct commit *commit, const struct books_cont
         if (verdict->causes[account] == 0) continue;
         const enum ledger_cause cause = (enum ledger_cause)__builtin_ctz(verdict->causes[account]);
         BROKEN(commit, rule_against(content->transfer.kind, cause),
-               "t%u is done despite %s of account %u", content->id, ledger_cause_name(cause), account);
+               "t%u is done despite %s of account %u", content->id, ledger_cause_name(cause),
+               account);
     }
     if (verdict->is_unbalanced) BROKEN(commit, RULE_ZERO, "t%u does not balance", content->id);
 }
@@ -138,6 +148,8 @@ static void book(struct commit *commit, struct history_fate *fate) {
     const struct history_verdict verdict =
         history_verdict_at(commit->history, content, commit->ts - 1);
     require_consent(commit, content, &verdict);
+    if (date_ms > 0)
+        history_require_open_call(commit->history, LEDGER_IMPORT, content->id, commit->ts);
     if (memcmp(fate->legs.amounts, verdict.legs.amounts, sizeof(verdict.legs.amounts)) != 0 ||
         commit->order != content->order ||
         (date_ms > 0 ? fate->version >> MVCC_TS_COUNTER_BITS != date_ms
@@ -164,15 +176,15 @@ static void decide(struct commit *commit, const struct ledger_record *record) {
     struct history_fate *fate = &commit->history->fates[content->id];
     if (fate->content || !slice_equal(record->id, content->transfer.id))
         BROKEN(commit, RULE_OUTCOME, "t%u has a second record", content->id);
-    *fate = (struct history_fate){
-        .content = content,
-        .ts = commit->ts,
-        .version = record->version,
-        .deadline_ms = record->kind == LEDGER_PENDING ? record->moment_ms : 0,
-        .cause = record->decline.cause,
-        .cause_account = books_account_of(books, record->decline.account),
-        .legs = books_legs_of(books, record),
-        .original = BOOKS_NONE};
+    *fate =
+        (struct history_fate){.content = content,
+                              .ts = commit->ts,
+                              .version = record->version,
+                              .deadline_ms = record->kind == LEDGER_PENDING ? record->moment_ms : 0,
+                              .cause = record->decline.cause,
+                              .cause_account = books_account_of(books, record->decline.account),
+                              .legs = books_legs_of(books, record),
+                              .original = BOOKS_NONE};
     if (fate->cause == LEDGER_CAUSE_NONE)
         book(commit, fate);
     else if (!history_objects(commit->history, content, fate->cause, fate->cause_account,
@@ -203,16 +215,17 @@ static void end_pending(struct commit *commit) {
     }
     if (fate->end == LEDGER_VOID && !was_voided(history->books, commit->ended))
         BROKEN(commit, RULE_ASKED, "nobody has voided t%u", commit->ended);
-    if (fate->end == LEDGER_EXPIRY &&
-        (fate->content->transfer.timeout_ms == 0 ||
-         fate->deadline_ms > commit->ts >> MVCC_TS_COUNTER_BITS))
+    if (fate->end == LEDGER_VOID)
+        history_require_open_call(history, LEDGER_VOID_TRANSFER, commit->ended, commit->ts);
+    if (fate->end == LEDGER_EXPIRY && (fate->content->transfer.timeout_ms == 0 ||
+                                       fate->deadline_ms > commit->ts >> MVCC_TS_COUNTER_BITS))
         BROKEN(commit, "no pending transfer expires before its deadline", "t%u", commit->ended);
     for (uint32_t account = 0; account < BOOKS_ACCOUNTS; account++)
-        expect_entry(commit, account,
-                     (struct history_entry){
-                         {commit->ts, commit->ended, fate->end,
-                          .held_change = -history_debit(fate->legs.amounts[account])},
-                         commit->ts});
+        expect_entry(
+            commit, account,
+            (struct history_entry){{commit->ts, commit->ended, fate->end,
+                                    .held_change = -history_debit(fate->legs.amounts[account])},
+                                   commit->ts});
 }
 
 /* ---- its accounts ---- */
@@ -258,6 +271,7 @@ static void check_account(struct commit *commit, uint32_t number) {
     if (!history_same_terms(&before, &state->terms) &&
         !was_asked(commit->history->books, number, &before, &state->terms))
         BROKEN(commit, RULE_ASKED, "nobody wants these terms for account %u", number);
+    history_require_change(commit->history, number, &state->terms, commit->ts);
     MEMORY_RESERVE(account->states, account->state_cap, account->state_count + 1);
     account->states[account->state_count] = *state;
     account->states[account->state_count++].ts = commit->ts;
@@ -298,7 +312,8 @@ static bool is_due(const struct commit *commit, const struct history_row *row) {
     const struct history_account *account =
         &history->accounts[books_account_of(history->books, key.account)];
     for (size_t i = account->entry_count; i-- > 0 && account->entries[i].ts == commit->ts;)
-        if (shows(commit, &got, key.row == LEDGER_ROW_HELD, &account->entries[i].entry)) return true;
+        if (shows(commit, &got, key.row == LEDGER_ROW_HELD, &account->entries[i].entry))
+            return true;
     return false;
 }
 

@@ -21,6 +21,11 @@ uint32_t books_number_of(const struct books *books, struct slice text) {
     return number;
 }
 
+uint32_t books_content_of(const struct books *books, const struct ledger_record *record) {
+    if (!record->redacted) return books_number_of(books, record->data);
+    return books_number_of(books, record->imported ? record->id : record->user);
+}
+
 struct books_legs books_legs_of(const struct books *books, const struct ledger_record *record) {
     struct books_legs legs = {0};
     for (uint32_t i = 0; i < record->leg_count; i++) {
@@ -34,7 +39,7 @@ struct books_legs books_legs_of(const struct books *books, const struct ledger_r
 static struct books_told_transfer told_transfer(const struct books *books,
                                                 const struct ledger_history *from) {
     const struct ledger_record *record = &from->record;
-    struct books_told_transfer told = {.content = books_number_of(books, record->data),
+    struct books_told_transfer told = {.content = books_content_of(books, record),
                                        .state = ledger_history_state(from),
                                        .version = record->version,
                                        .ended_at = from->end ? from->end->version : 0,

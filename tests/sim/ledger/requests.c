@@ -20,19 +20,19 @@ static bool chance(struct books *books, uint32_t per_mille) {
     return sim_chance(books->sim, per_mille);
 }
 
-static struct slice numbered(struct arena *arena, const char *prefix, uint32_t number) {
+struct slice books_numbered(struct arena *arena, const char *prefix, uint32_t number) {
     char *text = arena_alloc(arena, TEXT_BYTES);
     ASSERT(snprintf(text, TEXT_BYTES, "%s%u", prefix, number) > 0);
     return slice_from_text(text);
 }
 
 static struct slice id_text(struct arena *arena, uint32_t id) {
-    return numbered(arena, "t", id);
+    return books_numbered(arena, "t", id);
 }
 
 /* Some ids are prefixes of others, and some need escapes. */
 struct slice books_account_name(struct arena *arena, uint32_t account) {
-    return numbered(arena, account % 3 == 0 ? "a/%" : "a", account);
+    return books_numbered(arena, account % 3 == 0 ? "a/%" : "a", account);
 }
 
 void books_cut(struct sim *sim, struct buf *key) {
@@ -116,6 +116,12 @@ static void change_terms(struct books *books) {
     books_begin(books, &call);
 }
 
+static void redact(struct books *books) {
+    struct books_call call = account_call(books, LEDGER_REDACT, some_account(books));
+    call.request.limit = draw(books, 20, 200);
+    books_begin(books, &call);
+}
+
 /* ---- contents ---- */
 
 static struct books_content *content_new(struct books *books, enum ledger_kind kind) {
@@ -140,7 +146,7 @@ static void add_order(struct books *books, struct books_content *content) {
     struct txn_op *insert = arena_alloc(&books->arena, sizeof(*insert));
     struct txn_guard *guard = arena_alloc(&books->arena, sizeof(*guard));
     content->order = content->number / CONTENTS_PER_ORDER;
-    const struct slice key = numbered(&books->arena, BOOKS_ORDER_PREFIX, content->order);
+    const struct slice key = books_numbered(&books->arena, BOOKS_ORDER_PREFIX, content->order);
     *insert = (struct txn_op){.kind = TXN_OP_INSERT, .key = key};
     *guard = (struct txn_guard){.kind = TXN_GUARD_ABSENT, .key = key};
     content->transfer.op_count = 1;
@@ -155,7 +161,7 @@ static void spell_out(struct books *books, struct books_content *content) {
     struct ledger_leg *legs = ARENA_NEW_ARRAY(&books->arena, struct ledger_leg, BOOKS_LEGS_MAX);
     const uint32_t first = draw(books, 0, BOOKS_ACCOUNTS);
     transfer->id = id_text(&books->arena, content->id);
-    transfer->data = numbered(&books->arena, "", content->number);
+    transfer->data = books_numbered(&books->arena, "", content->number);
     if (content->of != BOOKS_NONE) transfer->of = id_text(&books->arena, content->of);
     transfer->legs = legs;
     for (uint32_t i = 0; i < BOOKS_ACCOUNTS; i++) {
@@ -247,7 +253,9 @@ static void pay(struct books *books) {
 }
 
 static void authorize(struct books *books) {
-    send_transfer(books, payment_new(books, LEDGER_PENDING));
+    struct books_content *content = payment_new(books, LEDGER_PENDING);
+    send_transfer(books, content);
+    if (chance(books, 100)) ask_about(books, LEDGER_VOID_TRANSFER, content);
 }
 
 void books_leave_pending(struct books *books, uint64_t timeout_ms) {
@@ -367,9 +375,9 @@ void books_ask_something(struct books *books) {
     static const struct {
         void (*ask)(struct books *books);
         uint32_t percent;
-    } kinds[] = {{pay, 24},     {authorize, 12}, {end_pending, 10},  {reverse, 10},
-                 {reuse_id, 3}, {repeat, 6},     {change_terms, 9},  {serve_guest, 8},
-                 {import, 3},   {look_up, 10},   {read_statement, 5}};
+    } kinds[] = {{pay, 23},     {authorize, 12}, {end_pending, 10},   {reverse, 10},
+                 {reuse_id, 3}, {repeat, 6},     {change_terms, 9},   {serve_guest, 8},
+                 {import, 3},   {look_up, 10},   {read_statement, 5}, {redact, 1}};
     if (books->content_count + BOOKS_IMPORTS_MAX > BOOKS_CONTENTS_MAX) return;
     size_t kind = 0;
     for (uint32_t rest = books->content_count > 0 ? draw(books, 0, 100) : 0;

@@ -1,4 +1,6 @@
 // The calls of a ledger. The server judges them, and any of them may be repeated.
+import { randomBytes } from "node:crypto";
+
 import { Invalid, NotDone, quoted, Standby, unknown } from "../errors";
 import type { NewTransfer as TransferMessage } from "../generated/flotilla/v1/NewTransfer";
 import type {
@@ -16,16 +18,25 @@ import {
   toChange, toPastTransfer, toText, toTransfer, type AccountChange, type Legs, type NewTransfer,
   type PastTransfer, type TransferExtras,
 } from "./requests";
-import { accountOf, transferOf, type Account, type Balances, type Transfer } from "./results";
+import {
+  accountOf, recordedChangeOf, transferOf, type Account, type Balances, type RecordedChange,
+  type Transfer,
+} from "./results";
 
 const CALL_OPTIONS = ["timeoutMs", "signal"] as const;
-const CHANGE_OPTIONS = ["floor", "ceiling", "data", ...CALL_OPTIONS] as const;
+const STATE_OPTIONS = ["changeId", ...CALL_OPTIONS] as const;
+const CHANGE_OPTIONS = ["floor", "ceiling", "data", ...STATE_OPTIONS] as const;
 const TRANSFER_OPTIONS = ["data", "also", ...CALL_OPTIONS] as const;
 const LIST_OPTIONS = ["limit", "cursor", ...CALL_OPTIONS] as const;
 const DECIMALS_MAX = 30;
 const SAME_IDS = "the same transfers and ids";
 
-export interface OpenOptions extends AccountChange, CallOptions {
+export interface ChangeOptions extends CallOptions {
+  /** Each call takes effect once. So do all calls for the account with the same id here. */
+  changeId?: string;
+}
+
+export interface OpenOptions extends AccountChange, ChangeOptions {
   /** By default those of ISO 4217 for a code of three letters, and otherwise 0. */
   decimals?: number;
   /** It takes only `importTransfers`, until it is sealed. */
@@ -122,38 +133,38 @@ export class Ledger {
       ...importing && { state: "ACCOUNT_STATE_IMPORTING" as const },
     };
     const attempts = this.session.changing(options, sameId(id));
-    const answer = await this.call(LEDGER.OpenAccount, request, attempts);
+    const answer = await this.callOnce(LEDGER.OpenAccount, request, attempts, options.changeId);
     check(answer);
     return Object.assign(accountOf(promised(answer.account)), { replayed: answer.replayed });
   }
 
   /** Changes what the options name, and leaves the rest. */
-  async update(id: string, options: AccountChange & CallOptions): Promise<Done<Account>> {
+  async update(id: string, options: AccountChange & ChangeOptions): Promise<Done<Account>> {
     checkOptions(options, ...CHANGE_OPTIONS);
     return this.change(id, toChange(options), options);
   }
 
   /** The account can then receive, but not pay. */
-  async freeze(id: string, options: CallOptions = {}): Promise<Done<Account>> {
-    checkOptions(options, ...CALL_OPTIONS);
+  async freeze(id: string, options: ChangeOptions = {}): Promise<Done<Account>> {
+    checkOptions(options, ...STATE_OPTIONS);
     return this.change(id, { state: "ACCOUNT_STATE_FROZEN" }, options);
   }
 
   /** Makes a frozen account an open one. */
-  async unfreeze(id: string, options: CallOptions = {}): Promise<Done<Account>> {
-    checkOptions(options, ...CALL_OPTIONS);
+  async unfreeze(id: string, options: ChangeOptions = {}): Promise<Done<Account>> {
+    checkOptions(options, ...STATE_OPTIONS);
     return this.change(id, { state: "ACCOUNT_STATE_OPEN" }, options);
   }
 
   /** Ends an account's import, for good. It leaves any other account as it is. */
-  async seal(id: string, options: CallOptions = {}): Promise<Done<Account>> {
-    checkOptions(options, ...CALL_OPTIONS);
+  async seal(id: string, options: ChangeOptions = {}): Promise<Done<Account>> {
+    checkOptions(options, ...STATE_OPTIONS);
     return this.change(id, { seal: true }, options);
   }
 
   /** Closes it for good. That is declined while it has a balance or a held amount. */
-  async closeAccount(id: string, options: CallOptions = {}): Promise<Done<Account>> {
-    checkOptions(options, ...CALL_OPTIONS);
+  async closeAccount(id: string, options: ChangeOptions = {}): Promise<Done<Account>> {
+    checkOptions(options, ...STATE_OPTIONS);
     return this.change(id, { state: "ACCOUNT_STATE_CLOSED" }, options);
   }
 
@@ -177,6 +188,18 @@ export class Ledger {
       const attempts = this.session.reading(options);
       const page = await this.call(LEDGER.ListAccounts, { ...request, ...wanted }, attempts);
       return [page.accounts.map(accountWithBalancesOf), page.cursor];
+    }, options);
+  }
+
+  /** The account's opening and changes, the oldest first. Without it, this throws NotFound. */
+  changes(account: string, options: ListOptions = {}): List<RecordedChange> {
+    checkOptions(options, ...LIST_OPTIONS);
+    const request = { account: toText(account, "an account's id") };
+    return new List(async (wanted) => {
+      const attempts = this.session.reading(options);
+      const page = await this.call(LEDGER.ListChanges, { ...request, ...wanted }, attempts);
+      check(page);
+      return [page.changes.map(recordedChangeOf), page.cursor];
     }, options);
   }
 
@@ -243,7 +266,7 @@ export class Ledger {
     checkOptions(options, ...CALL_OPTIONS);
     const request = { id: toText(id, "a transfer's id") };
     const attempts = this.session.changing(options, sameId(id));
-    return doneOf(await this.call(LEDGER.VoidTransfer, request, attempts));
+    return doneOf(await this.callOnce(LEDGER.VoidTransfer, request, attempts));
   }
 
   /** The transfer, even if it was declined. Undefined: its id has no outcome so far. */
@@ -283,16 +306,17 @@ export class Ledger {
     const { session } = this;
     const attempts = dryRun ? session.reading(options) : session.changing(options, SAME_IDS);
     const request = { transfers: asked, dryRun };
-    const { results } = await this.call(LEDGER.ImportTransfers, request, attempts);
+    const { results } = await (dryRun ? this.call(LEDGER.ImportTransfers, request, attempts)
+      : this.callOnce(LEDGER.ImportTransfers, request, attempts));
     return asked.map((each, at) => outcomeOf(promised(results.at(at)), each, attempts.inDoubt));
   }
 
   private async change(
-    id: string, change: UpdateAccountRequest, options: CallOptions,
+    id: string, change: UpdateAccountRequest, options: ChangeOptions,
   ): Promise<Done<Account>> {
     const request = { ...change, id: toText(id, "an account's id") };
     const attempts = this.session.changing(options, sameId(id));
-    const answer = await this.call(LEDGER.UpdateAccount, request, attempts);
+    const answer = await this.callOnce(LEDGER.UpdateAccount, request, attempts, options.changeId);
     check(answer);
     return Object.assign(accountOf(promised(answer.account)), { replayed: answer.replayed });
   }
@@ -308,6 +332,25 @@ export class Ledger {
     const transfer = toTransfer({ ...given, data: options.data, also: options.also });
     const attempts = this.session.changing(options, sameId(transfer.id));
     return doneOf(await this.call(LEDGER.Transfer, { transfer }, attempts), transfer);
+  }
+
+  /** Under a change id. Before cluster version 9, it does without a random one. */
+  private callOnce<Request, Answer>(
+    method: Method<Request, Answer>, fields: Request, attempts: Attempts, changeId?: string,
+  ): Promise<Answer> {
+    if (changeId === "") throw new Invalid("the change id is empty; give one, or leave it out");
+    if (changeId !== undefined) {
+      return this.call(method, { ...fields, changeId: toText(changeId, "a change id") }, attempts);
+    }
+    const plain = { ...fields, ledger: this.name };
+    const named = { ...plain, changeId: randomBytes(16).toString("hex") };
+    return this.session.retry(attempts, (link, race) =>
+      link.call(method, named, attempts.limitMs(), race).catch((error: unknown) => {
+        const failure = asFailure(error);
+        const isInvalid = failure.code === Code.INVALID_ARGUMENT;
+        if (!isInvalid || failure.notDone() instanceof Standby) throw failure;
+        return link.call(method, plain, attempts.limitMs(), race);
+      }).catch(throwFinalIfDamaged));
   }
 
   private call<Request, Answer>(

@@ -5,6 +5,7 @@ import type { AccountEntry__Output } from "../generated/flotilla/v1/AccountEntry
 import type { Balances__Output } from "../generated/flotilla/v1/Balances";
 import type { Decline__Output } from "../generated/flotilla/v1/Decline";
 import type { Leg__Output } from "../generated/flotilla/v1/Leg";
+import type { RecordedChange__Output } from "../generated/flotilla/v1/RecordedChange";
 import type { TransferRecord__Output } from "../generated/flotilla/v1/TransferRecord";
 import { withJson } from "../json";
 import { timeOf } from "../values";
@@ -184,6 +185,10 @@ export interface Transfer {
   /** The ids of its reversals, or of 1,000 of them if there are more. Only a look-up tells them. */
   reversals: string[];
   moreReversals: boolean;
+  /** Who has made it. It has none without TLS, or from before cluster version 9. */
+  user?: string;
+  /** Its data has been removed. A repeat must still have that data. */
+  redacted?: boolean;
 }
 
 export function transferOf(message: TransferRecord__Output): Transfer {
@@ -203,6 +208,8 @@ export function transferOf(message: TransferRecord__Output): Transfer {
     posting: message.posting || undefined,
     reversals: message.reversals,
     moreReversals: message.moreReversals,
+    ...message.user && { user: message.user },
+    ...message.redacted && { redacted: message.redacted },
   });
 }
 
@@ -240,5 +247,52 @@ export function accountEntryOf(message: AccountEntry__Output): AccountEntry {
     held: BigInt(message.held),
     available: BigInt(message.available),
     imported: message.imported,
+  });
+}
+
+/** One line of an account's history. It never has the account's data. */
+export interface RecordedChange {
+  /** The change id, if the request had one. */
+  id?: string;
+  version: bigint;
+  /** That of `version`. */
+  time: Date;
+  /** Who has made it. A connection without TLS has no user. */
+  user?: string;
+  /** It has opened the account. The next five are then false. */
+  opened: boolean;
+  changedState: boolean;
+  changedFloor: boolean;
+  changedCeiling: boolean;
+  changedData: boolean;
+  /** It has begun to remove the data of the account and its transfers. */
+  redacted: boolean;
+  /** This and the next four are the terms after it. */
+  currency: string;
+  decimals: number;
+  state: "open" | "frozen" | "closed" | "importing" | "other";
+  /** The least available amount. */
+  floor: bigint | "none";
+  /** The greatest posted amount. */
+  ceiling: bigint | "none";
+}
+
+export function recordedChangeOf(message: RecordedChange__Output): RecordedChange {
+  return withJson({
+    id: message.id || undefined,
+    version: BigInt(message.version),
+    time: timeOf(BigInt(message.version)),
+    user: message.user || undefined,
+    opened: message.opened,
+    changedState: message.changedState,
+    changedFloor: message.changedFloor,
+    changedCeiling: message.changedCeiling,
+    changedData: message.changedData,
+    redacted: message.redacted,
+    currency: message.currency,
+    decimals: message.decimals,
+    state: wordOf(message.state, "ACCOUNT_STATE_") as RecordedChange["state"],
+    floor: message.floor === "none" ? "none" : BigInt(message.floor),
+    ceiling: message.ceiling === "none" ? "none" : BigInt(message.ceiling),
   });
 }

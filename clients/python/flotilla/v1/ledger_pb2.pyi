@@ -201,14 +201,16 @@ class GetAccountRequest(_message.Message):
     def __init__(self, ledger: _Optional[str] = ..., id: _Optional[str] = ..., at: _Optional[int] = ...) -> None: ...
 
 class ImportTransfersRequest(_message.Message):
-    __slots__ = ["dry_run", "ledger", "transfers"]
+    __slots__ = ["change_id", "dry_run", "ledger", "transfers"]
+    CHANGE_ID_FIELD_NUMBER: _ClassVar[int]
     DRY_RUN_FIELD_NUMBER: _ClassVar[int]
     LEDGER_FIELD_NUMBER: _ClassVar[int]
     TRANSFERS_FIELD_NUMBER: _ClassVar[int]
+    change_id: str
     dry_run: bool
     ledger: str
     transfers: _containers.RepeatedCompositeFieldContainer[NewTransfer]
-    def __init__(self, ledger: _Optional[str] = ..., transfers: _Optional[_Iterable[_Union[NewTransfer, _Mapping]]] = ..., dry_run: bool = ...) -> None: ...
+    def __init__(self, ledger: _Optional[str] = ..., transfers: _Optional[_Iterable[_Union[NewTransfer, _Mapping]]] = ..., dry_run: bool = ..., change_id: _Optional[str] = ...) -> None: ...
 
 class Leg(_message.Message):
     __slots__ = ["account", "amount", "currency", "reversed"]
@@ -241,6 +243,30 @@ class ListAccountsResponse(_message.Message):
     accounts: _containers.RepeatedCompositeFieldContainer[Account]
     cursor: str
     def __init__(self, accounts: _Optional[_Iterable[_Union[Account, _Mapping]]] = ..., cursor: _Optional[str] = ...) -> None: ...
+
+class ListChangesRequest(_message.Message):
+    __slots__ = ["account", "cursor", "ledger", "limit"]
+    ACCOUNT_FIELD_NUMBER: _ClassVar[int]
+    CURSOR_FIELD_NUMBER: _ClassVar[int]
+    LEDGER_FIELD_NUMBER: _ClassVar[int]
+    LIMIT_FIELD_NUMBER: _ClassVar[int]
+    account: str
+    cursor: str
+    ledger: str
+    limit: int
+    def __init__(self, ledger: _Optional[str] = ..., account: _Optional[str] = ..., limit: _Optional[int] = ..., cursor: _Optional[str] = ...) -> None: ...
+
+class ListChangesResponse(_message.Message):
+    __slots__ = ["changes", "cursor", "result", "text"]
+    CHANGES_FIELD_NUMBER: _ClassVar[int]
+    CURSOR_FIELD_NUMBER: _ClassVar[int]
+    RESULT_FIELD_NUMBER: _ClassVar[int]
+    TEXT_FIELD_NUMBER: _ClassVar[int]
+    changes: _containers.RepeatedCompositeFieldContainer[RecordedChange]
+    cursor: str
+    result: LedgerResult
+    text: str
+    def __init__(self, result: _Optional[_Union[LedgerResult, str]] = ..., text: _Optional[str] = ..., changes: _Optional[_Iterable[_Union[RecordedChange, _Mapping]]] = ..., cursor: _Optional[str] = ...) -> None: ...
 
 class ListPendingRequest(_message.Message):
     __slots__ = ["account", "cursor", "ledger", "limit"]
@@ -289,8 +315,9 @@ class NewTransfer(_message.Message):
     def __init__(self, id: _Optional[str] = ..., kind: _Optional[_Union[TransferKind, str]] = ..., legs: _Optional[_Iterable[_Union[Leg, _Mapping]]] = ..., of: _Optional[str] = ..., timeout_ms: _Optional[int] = ..., data: _Optional[bytes] = ..., guards: _Optional[_Iterable[_Union[_kv_pb2.Guard, _Mapping]]] = ..., operations: _Optional[_Iterable[_Union[_kv_pb2.Operation, _Mapping]]] = ..., time_ms: _Optional[int] = ...) -> None: ...
 
 class OpenAccountRequest(_message.Message):
-    __slots__ = ["ceiling", "currency", "data", "decimals", "floor", "id", "ledger", "state"]
+    __slots__ = ["ceiling", "change_id", "currency", "data", "decimals", "floor", "id", "ledger", "state"]
     CEILING_FIELD_NUMBER: _ClassVar[int]
+    CHANGE_ID_FIELD_NUMBER: _ClassVar[int]
     CURRENCY_FIELD_NUMBER: _ClassVar[int]
     DATA_FIELD_NUMBER: _ClassVar[int]
     DECIMALS_FIELD_NUMBER: _ClassVar[int]
@@ -299,6 +326,7 @@ class OpenAccountRequest(_message.Message):
     LEDGER_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
     ceiling: str
+    change_id: str
     currency: str
     data: bytes
     decimals: int
@@ -306,7 +334,63 @@ class OpenAccountRequest(_message.Message):
     id: str
     ledger: str
     state: AccountState
-    def __init__(self, ledger: _Optional[str] = ..., id: _Optional[str] = ..., currency: _Optional[str] = ..., decimals: _Optional[int] = ..., floor: _Optional[str] = ..., ceiling: _Optional[str] = ..., state: _Optional[_Union[AccountState, str]] = ..., data: _Optional[bytes] = ...) -> None: ...
+    def __init__(self, ledger: _Optional[str] = ..., id: _Optional[str] = ..., currency: _Optional[str] = ..., decimals: _Optional[int] = ..., floor: _Optional[str] = ..., ceiling: _Optional[str] = ..., state: _Optional[_Union[AccountState, str]] = ..., data: _Optional[bytes] = ..., change_id: _Optional[str] = ...) -> None: ...
+
+class RecordedChange(_message.Message):
+    __slots__ = ["ceiling", "changed_ceiling", "changed_data", "changed_floor", "changed_state", "currency", "decimals", "floor", "id", "opened", "redacted", "state", "user", "version"]
+    CEILING_FIELD_NUMBER: _ClassVar[int]
+    CHANGED_CEILING_FIELD_NUMBER: _ClassVar[int]
+    CHANGED_DATA_FIELD_NUMBER: _ClassVar[int]
+    CHANGED_FLOOR_FIELD_NUMBER: _ClassVar[int]
+    CHANGED_STATE_FIELD_NUMBER: _ClassVar[int]
+    CURRENCY_FIELD_NUMBER: _ClassVar[int]
+    DECIMALS_FIELD_NUMBER: _ClassVar[int]
+    FLOOR_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    OPENED_FIELD_NUMBER: _ClassVar[int]
+    REDACTED_FIELD_NUMBER: _ClassVar[int]
+    STATE_FIELD_NUMBER: _ClassVar[int]
+    USER_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    ceiling: str
+    changed_ceiling: bool
+    changed_data: bool
+    changed_floor: bool
+    changed_state: bool
+    currency: str
+    decimals: int
+    floor: str
+    id: str
+    opened: bool
+    redacted: bool
+    state: AccountState
+    user: str
+    version: int
+    def __init__(self, id: _Optional[str] = ..., version: _Optional[int] = ..., user: _Optional[str] = ..., opened: bool = ..., changed_state: bool = ..., changed_floor: bool = ..., changed_ceiling: bool = ..., changed_data: bool = ..., redacted: bool = ..., currency: _Optional[str] = ..., decimals: _Optional[int] = ..., state: _Optional[_Union[AccountState, str]] = ..., floor: _Optional[str] = ..., ceiling: _Optional[str] = ...) -> None: ...
+
+class RedactAccountRequest(_message.Message):
+    __slots__ = ["account", "change_id", "cursor", "ledger"]
+    ACCOUNT_FIELD_NUMBER: _ClassVar[int]
+    CHANGE_ID_FIELD_NUMBER: _ClassVar[int]
+    CURSOR_FIELD_NUMBER: _ClassVar[int]
+    LEDGER_FIELD_NUMBER: _ClassVar[int]
+    account: str
+    change_id: str
+    cursor: str
+    ledger: str
+    def __init__(self, ledger: _Optional[str] = ..., account: _Optional[str] = ..., change_id: _Optional[str] = ..., cursor: _Optional[str] = ...) -> None: ...
+
+class RedactAccountResponse(_message.Message):
+    __slots__ = ["cursor", "result", "text", "transfers"]
+    CURSOR_FIELD_NUMBER: _ClassVar[int]
+    RESULT_FIELD_NUMBER: _ClassVar[int]
+    TEXT_FIELD_NUMBER: _ClassVar[int]
+    TRANSFERS_FIELD_NUMBER: _ClassVar[int]
+    cursor: str
+    result: LedgerResult
+    text: str
+    transfers: int
+    def __init__(self, result: _Optional[_Union[LedgerResult, str]] = ..., text: _Optional[str] = ..., transfers: _Optional[int] = ..., cursor: _Optional[str] = ...) -> None: ...
 
 class TransferBatchRequest(_message.Message):
     __slots__ = ["ledger", "transfers"]
@@ -323,15 +407,17 @@ class TransferBatchResponse(_message.Message):
     def __init__(self, results: _Optional[_Iterable[_Union[TransferResponse, _Mapping]]] = ...) -> None: ...
 
 class TransferName(_message.Message):
-    __slots__ = ["id", "ledger"]
+    __slots__ = ["change_id", "id", "ledger"]
+    CHANGE_ID_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     LEDGER_FIELD_NUMBER: _ClassVar[int]
+    change_id: str
     id: str
     ledger: str
-    def __init__(self, ledger: _Optional[str] = ..., id: _Optional[str] = ...) -> None: ...
+    def __init__(self, ledger: _Optional[str] = ..., id: _Optional[str] = ..., change_id: _Optional[str] = ...) -> None: ...
 
 class TransferRecord(_message.Message):
-    __slots__ = ["data", "deadline_ms", "decline", "ended_at", "id", "imported", "kind", "legs", "more_reversals", "of", "posting", "reversals", "state", "version"]
+    __slots__ = ["data", "deadline_ms", "decline", "ended_at", "id", "imported", "kind", "legs", "more_reversals", "of", "posting", "redacted", "reversals", "state", "user", "version"]
     DATA_FIELD_NUMBER: _ClassVar[int]
     DEADLINE_MS_FIELD_NUMBER: _ClassVar[int]
     DECLINE_FIELD_NUMBER: _ClassVar[int]
@@ -343,8 +429,10 @@ class TransferRecord(_message.Message):
     MORE_REVERSALS_FIELD_NUMBER: _ClassVar[int]
     OF_FIELD_NUMBER: _ClassVar[int]
     POSTING_FIELD_NUMBER: _ClassVar[int]
+    REDACTED_FIELD_NUMBER: _ClassVar[int]
     REVERSALS_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
+    USER_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     data: bytes
     deadline_ms: int
@@ -357,10 +445,12 @@ class TransferRecord(_message.Message):
     more_reversals: bool
     of: str
     posting: str
+    redacted: bool
     reversals: _containers.RepeatedScalarFieldContainer[str]
     state: TransferState
+    user: str
     version: int
-    def __init__(self, id: _Optional[str] = ..., kind: _Optional[_Union[TransferKind, str]] = ..., state: _Optional[_Union[TransferState, str]] = ..., legs: _Optional[_Iterable[_Union[Leg, _Mapping]]] = ..., of: _Optional[str] = ..., data: _Optional[bytes] = ..., version: _Optional[int] = ..., deadline_ms: _Optional[int] = ..., imported: bool = ..., decline: _Optional[_Union[Decline, _Mapping]] = ..., ended_at: _Optional[int] = ..., posting: _Optional[str] = ..., reversals: _Optional[_Iterable[str]] = ..., more_reversals: bool = ...) -> None: ...
+    def __init__(self, id: _Optional[str] = ..., kind: _Optional[_Union[TransferKind, str]] = ..., state: _Optional[_Union[TransferState, str]] = ..., legs: _Optional[_Iterable[_Union[Leg, _Mapping]]] = ..., of: _Optional[str] = ..., data: _Optional[bytes] = ..., version: _Optional[int] = ..., deadline_ms: _Optional[int] = ..., imported: bool = ..., decline: _Optional[_Union[Decline, _Mapping]] = ..., ended_at: _Optional[int] = ..., posting: _Optional[str] = ..., reversals: _Optional[_Iterable[str]] = ..., more_reversals: bool = ..., user: _Optional[str] = ..., redacted: bool = ...) -> None: ...
 
 class TransferRequest(_message.Message):
     __slots__ = ["ledger", "transfer"]
@@ -387,8 +477,9 @@ class TransferResponse(_message.Message):
     def __init__(self, result: _Optional[_Union[LedgerResult, str]] = ..., text: _Optional[str] = ..., replayed: bool = ..., decline: _Optional[_Union[Decline, _Mapping]] = ..., transfer: _Optional[_Union[TransferRecord, _Mapping]] = ..., version: _Optional[int] = ...) -> None: ...
 
 class UpdateAccountRequest(_message.Message):
-    __slots__ = ["ceiling", "data", "floor", "id", "ledger", "seal", "state"]
+    __slots__ = ["ceiling", "change_id", "data", "floor", "id", "ledger", "seal", "state"]
     CEILING_FIELD_NUMBER: _ClassVar[int]
+    CHANGE_ID_FIELD_NUMBER: _ClassVar[int]
     DATA_FIELD_NUMBER: _ClassVar[int]
     FLOOR_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
@@ -396,13 +487,14 @@ class UpdateAccountRequest(_message.Message):
     SEAL_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
     ceiling: str
+    change_id: str
     data: bytes
     floor: str
     id: str
     ledger: str
     seal: bool
     state: AccountState
-    def __init__(self, ledger: _Optional[str] = ..., id: _Optional[str] = ..., state: _Optional[_Union[AccountState, str]] = ..., floor: _Optional[str] = ..., ceiling: _Optional[str] = ..., data: _Optional[bytes] = ..., seal: bool = ...) -> None: ...
+    def __init__(self, ledger: _Optional[str] = ..., id: _Optional[str] = ..., state: _Optional[_Union[AccountState, str]] = ..., floor: _Optional[str] = ..., ceiling: _Optional[str] = ..., data: _Optional[bytes] = ..., seal: bool = ..., change_id: _Optional[str] = ...) -> None: ...
 
 class LedgerResult(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []

@@ -32,14 +32,19 @@ func statement(options flotilla.AccountStatementOptions) (any, error) {
 
 func call(name string) (any, error) {
 	floor, ceiling, data := flotilla.Floor(-1), flotilla.Ceiling(2), flotilla.AccountData(note)
+	named := shop.WithChangeID("mine")
 	switch name {
 	case "open":
-		return shop.Open(ctx, "ada", "EUR", floor, ceiling, data, flotilla.Decimals(3),
+		return named.Open(ctx, "ada", "EUR", floor, ceiling, data, flotilla.Decimals(3),
 			flotilla.Importing())
 	case "update":
-		return shop.Update(ctx, "ada", floor, ceiling, data)
+		return named.Update(ctx, "ada", floor, ceiling, data)
 	case "freeze":
 		return shop.Freeze(ctx, "ada")
+	case "named_freeze":
+		return named.Freeze(ctx, "ada")
+	case "changes":
+		return shop.Changes(ctx, "ada", page).All()
 	case "unfreeze":
 		return shop.Unfreeze(ctx, "ada")
 	case "close":
@@ -72,8 +77,11 @@ func call(name string) (any, error) {
 		return shop.LookUp(ctx, "order")
 	case "batch":
 		return shop.Batch(ctx, []flotilla.NewTransfer{{ID: "order", Legs: legs}})
-	case "import":
+	case "import", "real_import":
 		past := flotilla.NewTransfer{ID: "order", Legs: legs, Time: time.Unix(9, 0)}
+		if name == "real_import" {
+			return shop.ImportTransfers(ctx, []flotilla.NewTransfer{past})
+		}
 		return shop.TryImport(ctx, []flotilla.NewTransfer{past})
 	}
 	panic("there is no call " + name)
