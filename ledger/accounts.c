@@ -101,7 +101,7 @@ static void on_existing(struct ledger_call *call, const struct router_reply *rep
 static void on_opened(struct ledger_call *call, const struct router_reply *reply) {
     const struct run *run = call->state;
     if (reply->outcome->result == TXN_REFUSED_GUARD) {
-        ledger_call_half_copied(call);
+        ledger_call_paused(call);
         return;
     }
     if (reply->outcome->result != TXN_DONE) {
@@ -122,6 +122,7 @@ void ledger_open_begin(struct ledger_call *call) {
     if (run->terms.state == 0) run->terms.state = LEDGER_OPEN;
     run->terms.counts_posted = run->terms.ceiling.is_set;
     run->terms.imported_ms = run->terms.imported_version = 0;
+    run->terms.copy = ledger_memory_usual_copy(call->env.memory, call->request->ledger);
     begin_write(call);
     add_op(run, ledger_op_on(TXN_OP_INSERT, run->keys[TERMS],
                              ledger_terms_encode(&call->arena, &run->terms)));

@@ -121,10 +121,13 @@ struct ledger_booking ledger_book_return(struct ledger_call *call, enum ledger_k
     ASSERT(kind == LEDGER_VOID || kind == LEDGER_EXPIRY);
     ASSERT(record->kind == LEDGER_PENDING && record->decline.cause == LEDGER_CAUSE_NONE);
     struct ledger_booking booking =
-        booking_make(call, record->leg_count, &(struct ledger_transfer){0});
+        booking_make(call, record->leg_count, &(struct ledger_transfer){.guard_count = 1});
     end_pending(&booking, pending, &(struct ledger_end){.kind = kind});
     for (uint32_t i = 0; i < record->leg_count; i++)
         move(&booking, kind, record->id, &record->legs[i], NULL);
+    booking.command.guards[booking.command.guard_count++] =
+        (struct txn_guard){.kind = TXN_GUARD_EXISTS,
+                           .key = ledger_transfer_key(call, LEDGER_ROW_RECORD, pending->hash)};
     return booking;
 }
 

@@ -30,7 +30,8 @@ struct ledger_booking ledger_book_transfer(struct ledger_call *call,
                                            const struct ledger_record *record, struct slice hash,
                                            const struct ledger_terms *terms,
                                            const struct ledger_original *original);
-/* A VOID or an EXPIRY. It guards nothing, and its first operation inserts the end. */
+/* A VOID or an EXPIRY. Its first operation inserts the end. It guards only that the record exists,
+ * since it may arrive after a drop. */
 struct ledger_booking ledger_book_return(struct ledger_call *call, enum ledger_kind kind,
                                          const struct ledger_original *pending);
 /* The position of the account's leg, or the record's `leg_count`. */

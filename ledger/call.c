@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "base/numbers.h"
 #include "ledger/invariants.h"
+#include "ledger/marker.h"
 
 #define WRITES_MAX 16U
 #define OVERTAKEN_PAUSE_US 20000U
@@ -157,11 +158,12 @@ void ledger_call_cancel(struct ledger_call *call) {
                                       .text = SLICE_LITERAL("the server has ended the call")});
 }
 
-void ledger_call_half_copied(struct ledger_call *call) {
-    fail(call, &(struct router_reply){
-                   .code = ROUTER_UNAVAILABLE,
-                   .text = SLICE_LITERAL("the ledger is half copied; let its import or restore "
-                                         "finish, or resume that if it has stopped")});
+static void fail_as_paused(struct ledger_call *call, struct slice text) {
+    fail(call, &(struct router_reply){.code = ROUTER_UNAVAILABLE, .text = text});
+}
+
+void ledger_call_paused(struct ledger_call *call) {
+    fail_as_paused(call, SLICE_LITERAL("the ledger is paused; `flotilla admin status` says why"));
 }
 
 /* ---- keys ---- */
@@ -230,10 +232,18 @@ static void send(struct ledger_call *call, struct router_request request, ledger
 /* The marker is the last key of each get. */
 static void on_rows(struct ledger_call *call, const struct router_reply *reply) {
     struct router_reply asked = *reply;
-    if (reply->rows[--asked.row_count].version > 0)
-        ledger_call_half_copied(call);
-    else
+    struct ledger_marker marker = {LEDGER_MARKER_NONE};
+    struct buf text = {0};
+    const struct range_row *row = &reply->rows[--asked.row_count];
+    if (row->version > 0) marker = ledger_marker_decode(row->value);
+    if (marker.kind == LEDGER_MARKER_NONE || (ledger_marker_leaves_whole(marker.kind) &&
+                                              ledger_permission(call->request) == ACCESS_READ)) {
         call->after_get(call, &asked);
+        return;
+    }
+    ledger_marker_explain(&text, call->request->ledger, &marker);
+    fail_as_paused(call, slice_from_buf(&text));
+    buf_done(&text);
 }
 
 void ledger_call_get(struct ledger_call *call, uint64_t at, const struct slice *keys,
@@ -274,6 +284,30 @@ void ledger_call_scan(struct ledger_call *call, uint64_t at, struct ledger_span 
     ledger_call_get(call, at, NULL, 0, scan_at_snapshot);
 }
 
+static void on_guarded_write(struct ledger_call *call, const struct router_reply *reply) {
+    if (reply->outcome->result == TXN_REFUSED_GUARD && reply->outcome->index == call->marker_guard)
+        ledger_call_paused(call);
+    else
+        call->after_write(call, reply);
+}
+
+/* A pause changes all terms, and so stops a booking, which begins with a guard on them. Any other
+ * write must guard the marker's absence. True: this has added that guard. */
+static bool guard_marker(struct ledger_call *call, struct txn_command *command) {
+    if (command->guard_count > 0 && command->guards->presumed) return false;
+    const struct slice marker = ledger_prefix(&call->arena, call->request->ledger);
+    struct txn_guard *guards =
+        ARENA_NEW_ARRAY(&call->arena, struct txn_guard, command->guard_count + 1);
+    for (uint32_t i = 0; i < command->guard_count; i++) {
+        if (slice_equal(command->guards[i].key, marker)) return false;
+        guards[i] = command->guards[i];
+    }
+    call->marker_guard = command->guard_count++;
+    guards[call->marker_guard] = (struct txn_guard){.kind = TXN_GUARD_ABSENT, .key = marker};
+    command->guards = guards;
+    return true;
+}
+
 /* With a request id, the router sees the write through elections and splits. Nobody else will send
  * that id, so any fingerprint will do. */
 void ledger_call_write(struct ledger_call *call, struct txn_command command,
@@ -293,7 +327,8 @@ void ledger_call_write(struct ledger_call *call, struct txn_command command,
     ASSERT(ledger_write_balances(&command));
     const struct router_request request = {
         .op = ROUTER_WRITE, .command = &command, .has_private_id = true};
-    send(call, request, then);
+    call->after_write = then;
+    send(call, request, guard_marker(call, &command) ? on_guarded_write : then);
 }
 
 /* ---- journals ---- */

@@ -28,7 +28,8 @@ struct ledger_call {
      * may rest on rows that have changed since. Unless it has written, it then first makes sure
      * that the cluster takes writes, and reads again with this step. */
     ledger_step_fn *read_again;
-    ledger_reply_fn *then, *after_get, *after_scan;
+    ledger_reply_fn *then, *after_get, *after_scan, *after_write;
+    uint32_t marker_guard; /* its index in the write under way, if call.c has added it */
     /* Not NULL: it gets the next reply if that is DENIED or INVALID, but for a standby's refusal.
      */
     ledger_reply_fn *if_rejected;
@@ -50,7 +51,7 @@ void ledger_call_refuse(struct ledger_call *call, enum ledger_result result, con
                         ...) __attribute__((format(printf, 3, 4)));
 void ledger_call_decline(struct ledger_call *call, struct ledger_decline decline);
 void ledger_call_lacks_account(struct ledger_call *call); /* the one of the request's `id` */
-void ledger_call_half_copied(struct ledger_call *call);   /* the ledger has a marker (copy.h) */
+void ledger_call_paused(struct ledger_call *call);        /* the ledger has a marker (marker.h) */
 void ledger_call_damaged(struct ledger_call *call, const char *what, struct slice id);
 /* Puts one into the reply. The history is valid as long as the call. */
 struct ledger_history *ledger_call_tell_record(struct ledger_call *call,
@@ -67,8 +68,8 @@ struct slice ledger_account_key(struct ledger_call *call, enum ledger_row row,
                                 struct slice account);
 struct slice ledger_transfer_key(struct ledger_call *call, enum ledger_row row, struct slice hash);
 
-/* ---- requests. `then` gets a reply that is OK. Any other ends the call, and so does a read
- * that finds the ledger half copied. ---- */
+/* ---- requests. `then` gets a reply that is OK. Any other ends the call, and so does a pause.
+ * But a call that only reads goes on while the books are whole. ---- */
 
 #define LEDGER_NEW_SNAPSHOT RANGE_AT_NOW
 

@@ -4,9 +4,7 @@
  * 1. A row brings its original version along. An entry that an add has left becomes IMPORTED, and a
  *    record or an end states that version. Any other entry stays as it is, and so is `rewritten`.
  * 2. No such row is written before the cluster's clock has passed its moment.
- * 3. While a ledger is copied in, a *marker* lies at its prefix, and calls that read fail. The
- *    copied terms name the copy, so no transfer can guess them and do without a read. Deleting the
- *    marker opens the whole ledger at once.
+ * 3. Whole ledgers are written only by the copier (copier/README.md).
  *
  * Since cluster version 8. Threads: any. */
 #ifndef FLOTILLA_LEDGER_COPY_H
@@ -45,7 +43,7 @@ enum ledger_copy_kind {
     LEDGER_COPY_REWRITTEN, /* an entry for which the source does not vouch */
     LEDGER_COPY_MOVED,     /* an entry that is IMPORTED or OPENING already */
     LEDGER_COPY_BOOKS,     /* any other row of a ledger, with its version */
-    LEDGER_COPY_MARKER,    /* the source itself was being copied in */
+    LEDGER_COPY_MARKER,    /* the ledger was paused at the source */
 };
 
 enum ledger_copy_kind ledger_copy_kind_of(const struct ledger_copy_row *row);

@@ -1,6 +1,6 @@
 /* The keys of a ledger's rows (docs/internals/ledgers.md). rows.h has their values.
  *
- *   @ledger:NAME/                           the marker: the ledger is being copied in (copy.h)
+ *   @ledger:NAME/                           the marker: the ledger is paused (marker.h)
  *   @ledger:NAME/a:ACCOUNT/                 the account's terms
  *   @ledger:NAME/a:ACCOUNT/available        a journaled counter, with an entry for every movement
  *   @ledger:NAME/a:ACCOUNT/changes/PLACE    a change of the account, from cluster version 9

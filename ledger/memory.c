@@ -89,6 +89,13 @@ bool ledger_memory_guess(const struct ledger_memory *memory, struct slice ledger
     return true;
 }
 
+uint64_t ledger_memory_usual_copy(const struct ledger_memory *memory, struct slice ledger) {
+    if (!memory->tables) return 0;
+    const uint64_t hash = checksum64(ledger);
+    const struct usual *usual = &memory->tables->usual[hash % LEDGER_SLOTS];
+    return usual->hash == hash ? usual->terms.copy : 0;
+}
+
 void ledger_memory_note_terms(struct ledger_memory *memory, struct slice ledger,
                               struct slice account, const struct ledger_terms *terms) {
     if (!memory->tables) memory->tables = MEMORY_NEW(struct tables);

@@ -22,6 +22,9 @@ uint64_t ledger_memory_now_ms(const struct ledger_memory *memory, uint64_t now_u
 /* False: guesses in this ledger have lately been wrong too often. */
 bool ledger_memory_guess(const struct ledger_memory *memory, struct slice ledger,
                          struct slice account, struct ledger_terms *ret_terms);
+/* The `copy` of the ledger's usual terms, or 0. A new account takes it, so that one guess fits the
+ * accounts from before and after a pause. */
+uint64_t ledger_memory_usual_copy(const struct ledger_memory *memory, struct slice ledger);
 /* The account had these terms a moment ago. */
 void ledger_memory_note_terms(struct ledger_memory *memory, struct slice ledger,
                               struct slice account, const struct ledger_terms *terms);

@@ -3,7 +3,7 @@
  *   terms   text: currency ‖ decimals ‖ state ‖ floor ‖ ceiling, with a blank between them, such as
  *           "EUR 2 open 0 none". A bound is an amount or "none". The ceiling "counting" is none,
  *           but `counts_posted`. The state "importing" adds two numbers: the date and the version
- *           of the newest entry. Terms that were copied in end with "copy" and a number.
+ *           of the newest entry. Terms that have a stamp end with "copy" and a number.
  *   note    of an entry, in both journals. Text: kind ‖ change of the held amount ‖ transfer's id,
  *           such as "transfer 0 order-17"
  *   record  format u8 (1) ‖ kind u8 ‖ imported u8 ‖ version varint ‖ moment varint ‖ digest (16) ‖
@@ -46,7 +46,7 @@ struct ledger_terms {
      * it lacks what the account had when the counting began. */
     bool counts_posted;
     uint64_t imported_ms, imported_version; /* IMPORTING: of the newest entry; 0: it has none */
-    uint64_t copy; /* the copy that has brought the account here (copy.h); 0: none has */
+    uint64_t copy; /* the stamp of a pause or a copy (copier/README.md); 0: it has none */
 };
 
 struct slice ledger_terms_encode(struct arena *arena, const struct ledger_terms *terms);

@@ -494,6 +494,7 @@ static void tell_facts(void *ctx, struct rpc_node_facts *ret_facts) {
         .disk_at_reserve = process->disk.room != RANGE_ROOM_ROOMY,
         .safeguards = process->store && range_store_settings(process->store).safeguards,
         .budget = process->daemon.budget};
+    if (state == RPC_NODE_SERVING) ret_facts->engine = process->daemon.engine;
 }
 
 static enum status open_node(void *ctx, struct buf *error) {

@@ -3,6 +3,7 @@ backup_sources += files(
   'fill.c',
   'history.c',
   'layers.c',
+  'ledgers.c',
   'merge.c',
   'pages.c',
   'prefix.c',

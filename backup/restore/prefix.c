@@ -2,6 +2,7 @@
 
 #include "backup/archive/runs.h"
 #include "backup/restore/history.h"
+#include "backup/restore/ledgers.h"
 #include "base/memory.h"
 #include "storage/row_meta.h"
 #include "txn/reserved.h"
@@ -18,6 +19,8 @@ struct backup_prefix {
     struct buf key, batch;
     uint32_t batch_keys;
     struct backup_history history;
+    struct backup_ledgers ledgers;
+    bool has_other_rows; /* than those of ledgers */
 };
 
 /* An increment covers all keys, so it says little about the prefix. */
@@ -32,6 +35,18 @@ static uint64_t bytes_of_bases(const struct backup_restoring *state) {
     return bytes;
 }
 
+/* The copier judges a single whole ledger, since it can go on with its own copy. */
+static void demand_emptiness(struct backup_prefix *prefix) {
+    const struct backup_restoring *state = prefix->state;
+    struct backup_send scan = {.op = ROUTER_SCAN, .start = state->config.into};
+    if (state->ledger_part.len > 0)
+        scan.start = state->ledger_part;
+    else if (ledger_of_key(scan.start, &(struct slice){0}))
+        return;
+    if (buf_assign_prefix_end(&prefix->key, scan.start)) scan.end = slice_from_buf(&prefix->key);
+    backup_sender_add(prefix->sender, &scan);
+}
+
 struct backup_prefix *backup_prefix_new(struct backup_layers *layers,
                                         struct backup_sender *sender) {
     const struct backup_restore_config *config = &sender->state->config;
@@ -40,11 +55,10 @@ struct backup_prefix *backup_prefix_new(struct backup_layers *layers,
                                      .layers = layers,
                                      .sender = sender,
                                      .merge = backup_layers_read(layers, config->prefix),
-                                     .history.sender = sender};
+                                     .history.sender = sender,
+                                     .ledgers = {sender->state, layers}};
     sender->state->report.expected_bytes = bytes_of_bases(sender->state);
-    struct backup_send scan = {.op = ROUTER_SCAN, .start = config->into};
-    if (buf_assign_prefix_end(&prefix->key, config->into)) scan.end = slice_from_buf(&prefix->key);
-    if (config->existing == BACKUP_EXISTING_REFUSE) backup_sender_add(sender, &scan);
+    if (config->existing == BACKUP_EXISTING_REFUSE) demand_emptiness(prefix);
     return prefix;
 }
 
@@ -54,6 +68,7 @@ void backup_prefix_free(struct backup_prefix *prefix) {
     buf_done(&prefix->key);
     buf_done(&prefix->batch);
     backup_history_done(&prefix->history);
+    backup_ledgers_done(&prefix->ledgers);
     memory_free(prefix);
 }
 
@@ -91,12 +106,14 @@ static void take_row(struct backup_prefix *prefix, struct range_export_row row) 
     size_t replaced = state->config.prefix.len;
     buf_assign(&prefix->key, state->config.into);
     buf_append(&prefix->key, slice_make(row.key.data + replaced, row.key.len - replaced));
-    backup_history_take(&prefix->history, &row, slice_from_buf(&prefix->key));
+    backup_history_take(&prefix->history, &row);
     row.key = slice_from_buf(&prefix->key);
     if (!state->report.begun) {
         rehearse(prefix, &row);
+        prefix->has_other_rows |= !backup_ledgers_note(&prefix->ledgers, &row);
         return;
     }
+    if (ledger_of_key(row.key, &(struct slice){0})) return;
     state->report.leased_keys += has_lease(&row);
     if (has_lease(&row) && state->config.existing == BACKUP_EXISTING_KEEP) {
         state->report.expected_bytes -= row.key.len + row.value.len;
@@ -127,15 +144,18 @@ static void end_pass(struct backup_prefix *prefix) {
 static bool begin_writing(struct backup_prefix *prefix) {
     struct backup_restoring *state = prefix->state;
     if (state->report.over || !backup_history_begin(&prefix->history)) return false;
+    if (!backup_ledgers_poll(&prefix->ledgers, LEDGER_STAGE_JUDGE)) return false;
     state->report.begun = true;
-    prefix->merge = backup_layers_read(prefix->layers, state->config.prefix);
+    if (prefix->has_other_rows)
+        prefix->merge = backup_layers_read(prefix->layers, state->config.prefix);
     return true;
 }
 
 bool backup_prefix_poll(struct backup_prefix *prefix) {
     if (!prefix->state->report.begun && prefix->sender->count > 0) return false; /* the scan */
     if (!prefix->merge && !prefix->state->report.begun && !begin_writing(prefix)) return false;
-    if (!backup_history_is_ready(&prefix->history)) return false;
+    if (prefix->state->report.begun && !backup_ledgers_poll(&prefix->ledgers, LEDGER_STAGE_WRITE))
+        return false;
     while (prefix->merge && prefix->sender->count < WRITES_MAX) {
         struct range_export_row row;
         enum backup_read read = backup_merge_next(prefix->merge, &row);
@@ -147,7 +167,8 @@ bool backup_prefix_poll(struct backup_prefix *prefix) {
             take_row(prefix, row);
     }
     if (prefix->merge || prefix->sender->count > 0) return false;
-    if (prefix->state->report.begun) return backup_history_finish(&prefix->history);
+    if (prefix->state->report.begun)
+        return backup_ledgers_poll(&prefix->ledgers, LEDGER_STAGE_OPEN);
     backup_restoring_wait(prefix->state, prefix->state->now_us, SLICE_EMPTY);
     return false;
 }

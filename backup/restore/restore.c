@@ -18,6 +18,7 @@
 
 #include "backup/restore/call.h"
 #include "backup/restore/fill.h"
+#include "backup/restore/ledgers.h"
 #include "backup/restore/pages.h"
 #include "backup/restore/prefix.h"
 #include "backup/restore/splits.h"
@@ -205,10 +206,8 @@ static enum step step_plan(struct backup_restore *restore) {
     return REDUCE;
 }
 
-static void plan_again_after_damage(struct backup_restore *restore) {
+static void plan_again(struct backup_restore *restore) {
     struct backup_restoring *state = &restore->state;
-    if (!state->report.damaged || restore->checks_pieces) return;
-    if (state->report.begun && !state->config.shares) return;
     backup_sender_done(&restore->sender);
     backup_prefix_free(restore->prefix);
     restore->prefix = NULL;
@@ -226,9 +225,28 @@ static void plan_again_after_damage(struct backup_restore *restore) {
     backup_layers_clear(&restore->layers);
     backup_plan_done(&state->plan);
     state->due_us = state->now_us;
-    restore->checks_pieces = true;
     restore->step = PLAN;
     backup_call_reset(&restore->call);
+}
+
+static void plan_again_after_damage(struct backup_restore *restore) {
+    const struct backup_restoring *state = &restore->state;
+    if (!state->report.damaged || restore->checks_pieces) return;
+    if (state->report.begun && !state->config.shares) return;
+    restore->checks_pieces = true;
+    plan_again(restore);
+}
+
+/* The backup's newest moment may have moved on since a run that has left a ledger half restored. */
+static void return_to_unfinished_moment(struct backup_restore *restore) {
+    struct backup_restoring *state = &restore->state;
+    const struct backup_window moment = {state->unfinished_ts, state->unfinished_ts};
+    if (state->unfinished_ts == 0 || state->unfinished_ts == state->report.at_ts ||
+        state->config.at.last_ts || state->report.begun || lowest_restorable(restore, moment) == 0)
+        return;
+    state->config.at = moment;
+    state->report.at_ts = state->unfinished_ts;
+    plan_again(restore);
 }
 
 static enum step step_reduce(struct backup_restore *restore) {
@@ -405,6 +423,7 @@ uint64_t backup_restore_tick(struct backup_restore *restore, uint64_t now_us) {
         if (next == OVER) state->report.over = true;
     }
     plan_again_after_damage(restore);
+    return_to_unfinished_moment(restore);
     backup_sender_tick(&restore->sender);
     recheck(restore);
     return state->report.over ? UINT64_MAX : state->due_us;
@@ -418,6 +437,8 @@ struct backup_restore *backup_restore_new(const struct backup_restore_config *co
     struct backup_restore *restore = MEMORY_NEW(struct backup_restore);
     struct backup_restoring *state = &restore->state;
     backup_restoring_init(state, config);
+    backup_ledgers_widen(state);
+    config = &state->config;
     restore->call.state = restore->recheck.state = state;
     restore->step = config->only_closes ? ASK : OPEN;
     if (!buf_assign_prefix_end(&state->prefix_end, config->prefix)) buf_clear(&state->prefix_end);

@@ -51,6 +51,9 @@ struct backup_restore_config {
      * prefix's place. Both are borrowed for the restore's life. */
     struct slice prefix, into;
     enum backup_existing existing;
+    /* For the ledgers under `into`, as in ledger_copier_config. The `ctx` of a note is NULL. */
+    bool accepts_damage;
+    void (*note)(void *ctx, const char *sentence);
 
     /* 0 for the defaults. */
     uint64_t split_bytes; /* of rows in a new range: 16 to 256 MiB, by the size and the nodes */

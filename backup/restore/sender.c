@@ -16,12 +16,10 @@ struct call {
     size_t head_bytes; /* before the rows */
     uint64_t due_us;   /* UINT64_MAX: the router has it */
     struct buf why;    /* its last attempt failed */
-    bool one_range, is_unconditional, removes;
+    bool one_range, asks_time;
     bool has_answer; /* an enum range_import_answer */
     uint64_t to_node;
     struct backup_answers *answers;
-    enum backup_first_key *first_key;
-    bool has_gone_on; /* `start` has moved */
 };
 
 static void call_free(struct call *call) {
@@ -58,13 +56,11 @@ void backup_sender_add(struct backup_sender *sender, const struct backup_send *s
                           .start = buf_from_slice(send->start),
                           .end = buf_from_slice(send->end),
                           .one_range = send->one_range,
-                          .is_unconditional = send->is_unconditional,
-                          .removes = send->removes,
+                          .asks_time = send->asks_time,
                           .has_answer = sender->state->claimant || sender->state->is_increment ||
                                         send->table.number,
                           .to_node = send->to_node,
-                          .answers = send->answers,
-                          .first_key = send->first_key};
+                          .answers = send->answers};
     const struct range_import head = {.begun_ts = sender->state->begun_ts,
                                       .seals = send->seals,
                                       .claimant = sender->state->claimant,
@@ -164,24 +160,9 @@ static void write_missing(struct call *call, const struct router_reply *reply) {
         call_free(call);
 }
 
-static void take_first_key(struct call *call, const struct router_reply *reply) {
-    if (reply->row_count == 0 && reply->more) {
-        call->has_gone_on |= !slice_equal(reply->resume, slice_from_buf(&call->start));
-        go_on_at(call, reply->resume);
-        return;
-    }
-    if (reply->row_count == 0)
-        *call->first_key = BACKUP_NO_KEY;
-    else if (!call->has_gone_on && slice_equal(reply->rows[0].key, slice_from_buf(&call->start)))
-        *call->first_key = BACKUP_KEY_AT_START;
-    else
-        *call->first_key = BACKUP_KEY_BEHIND_START;
-    call_free(call);
-}
-
 static void on_served(struct call *call, const struct router_reply *reply) {
     struct backup_sender *sender = call->sender;
-    if (call->op == ROUTER_SCAN && call->is_unconditional) {
+    if (call->asks_time) {
         sender->state->cluster_ts = reply->as_of;
         call_free(call);
         return;
@@ -237,8 +218,6 @@ static void answered(void *ctx, const struct router_reply *reply) {
         on_failure(call, reply);
     else if (call->op == ROUTER_GET)
         write_missing(call, reply);
-    else if (call->first_key)
-        take_first_key(call, reply);
     else
         on_served(call, reply);
 }
@@ -269,12 +248,7 @@ static void submit_write(struct call *call) {
     struct range_export_row row;
     for (size_t cap = 0; range_export_row_decode(&rows, &row);) {
         MEMORY_RESERVE(command.ops, cap, command.op_count + 2);
-        if (call->removes)
-            command.ops[command.op_count++] =
-                (struct txn_op){.kind = TXN_OP_DELETE, .key = row.key};
-        else
-            add_ops(&command, &row,
-                    call->is_unconditional || state->config.existing == BACKUP_EXISTING_OVERWRITE);
+        add_ops(&command, &row, state->config.existing == BACKUP_EXISTING_OVERWRITE);
     }
     const struct router_request request = {.op = ROUTER_WRITE, .command = &command};
     router_submit_narrowed(state->config.router, &request, state->now_us, answered, call);
@@ -299,11 +273,10 @@ static void submit_get(struct call *call) {
 static void submit(struct call *call) {
     const struct backup_restoring *state = call->sender->state;
     const uint64_t stage_us = (uint64_t)STAGE_RETRIES * state->config.retry_us;
-    const bool asks_time = call->op == ROUTER_SCAN && call->is_unconditional;
     const struct router_request request = {
         .op = call->op,
-        .read_mode = asks_time ? RANGE_READ_AT : RANGE_READ_LINEARIZABLE,
-        .at = asks_time ? RANGE_AT_NOW : 0,
+        .read_mode = call->asks_time ? RANGE_READ_AT : RANGE_READ_LINEARIZABLE,
+        .at = call->asks_time ? RANGE_AT_NOW : 0,
         .deadline_us = call->to_node ? state->now_us + stage_us : 0,
         .to_node = call->to_node,
         .start = slice_from_buf(&call->start),

@@ -27,21 +27,15 @@ struct backup_answers {
     struct buf reached;   /* the end of the last range that has answered */
 };
 
-/* The first key of a span. */
-enum backup_first_key { BACKUP_NO_KEY, BACKUP_KEY_AT_START, BACKUP_KEY_BEHIND_START };
-
 /*   IMPORT  `rows` into [start, end)
  *   SPLIT   at `start`
  *   WRITE   the keys and values of `rows`
  *   GET     the keys of `rows`, and then WRITE those that are missing
- *   SCAN    [start, end), which must be empty, unless it asks for the `first_key` */
+ *   SCAN    [start, end), which must be empty, unless it only `asks_time` */
 struct backup_send {
     enum router_op op;
     struct slice start, end, rows; /* copied */
-    /* It ignores `existing`. A WRITE puts its rows, or deletes them if it `removes`. A SCAN only
-     * learns the cluster's time. */
-    bool is_unconditional;
-    enum backup_first_key *first_key; /* SCAN, or NULL; it must outlive the call, or its sender */
+    bool asks_time;
     /* ---- IMPORT ---- */
     bool seals, removes;
     bool one_range; /* it ends with the first */

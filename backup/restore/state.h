@@ -20,6 +20,8 @@ struct backup_restoring {
     bool stages;         /* the cluster takes staged tables */
     uint64_t tables;     /* that were begun */
     uint64_t shunned_node, shunned_until_us; /* no table is staged there for a while */
+    struct slice ledger_part; /* `into` as it was given, if it has been widened to its ledger */
+    uint64_t unfinished_ts;   /* the moment of an earlier restore that has left a ledger paused */
     struct backup_restore_report report;
     struct buf error, trouble;
     bool has_advanced; /* an answer has come since a standby last looked */

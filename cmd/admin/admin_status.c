@@ -18,6 +18,7 @@
 #include "base/memory.h"
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
+#include "cmd/admin/paused_ledgers.h"
 #include "cmd/admin/way_out.h"
 #include "cmd/commands.h"
 #include "placement/report/health.h"
@@ -372,6 +373,17 @@ static void ask_cluster(struct status_command *command) {
     name_blockers(command);
 }
 
+static void name_paused_ledgers(const struct status_command *command, struct buf *lines) {
+    struct rpc_client **nodes =
+        (struct rpc_client **)memory_alloc((command->count + 1) * sizeof(*nodes));
+    for (uint32_t i = 0; i < command->count; i++)
+        nodes[i] = command->nodes[i].ok ? command->nodes[i].client : NULL;
+    const struct admin_ledger_question question = {command->loop, nodes, command->count,
+                                                   command->options.timeout_ms * 1000};
+    admin_report_paused_ledgers(&question, command->json, lines);
+    memory_free((void *)nodes);
+}
+
 static void run_cluster(struct status_command *command, struct placement_health *health) {
     ask_cluster(command);
     if (placement_is_any_node_unconfirmed(&command->report)) {
@@ -392,6 +404,7 @@ static void run_cluster(struct status_command *command, struct placement_health 
         json_add_bool(asked->json, "healthy", placement_node_is_healthy(asked->node));
     }
     struct buf verdict = {0};
+    name_paused_ledgers(command, &verdict);
     admin_sum_clients(command->json, &verdict);
     admin_security_report(command->loop, ASK_TIMEOUT_US_MAX, command->json, &verdict);
     placement_health_judge(health, &command->report, rpc_loop_now_us(command->loop) / 1000);

@@ -16,7 +16,7 @@
 struct restore_options {
     struct job_options job;
     char *at, *prefix, *into;
-    bool hex, overwrite, missing_only, share, json;
+    bool hex, overwrite, missing_only, accept_damage, share, json;
 };
 
 #define OPTION(...) OPTION_OF(struct restore_options, __VA_ARGS__)
@@ -34,6 +34,8 @@ static const struct config_option restore_options[] = {
     OPTION(
         "missing-only", CONFIG_BOOL, missing_only, "false", "", 0, 0,
         "with --prefix: write only the keys that do not exist, and leave the others as they are"),
+    OPTION("accept-damage", CONFIG_BOOL, accept_damage, "false", "", 0, 0,
+           "with --prefix: open a ledger although its books are unsound, or lose later transfers"),
     OPTION("hex", CONFIG_BOOL, hex, "false", "", 0, 0, "read --prefix and --into as hexadecimal"),
     OPTION("share", CONFIG_BOOL, share, "false", "", 0, 0,
            "divide the work with the same command on other machines, and skip the ranges that are "
@@ -238,6 +240,10 @@ static uint64_t tick(void *ctx, uint64_t now_us) {
     return job->error.len > 0 ? JOB_DONE : due_us;
 }
 
+static void note(void *ctx, const char *sentence) {
+    common_complain_text(restore_table.command, "%s", sentence);
+}
+
 static int run_restore(struct run *run) {
     struct backup_restore_config config = job_restore_config(run->job);
     config.at = (struct backup_window){run->at.first_ts, run->at.last_ts};
@@ -245,6 +251,8 @@ static int run_restore(struct run *run) {
     config.prefix = slice_from_buf(&run->prefix);
     config.into = slice_from_buf(&run->into);
     config.existing = existing_of(run->options);
+    config.accepts_damage = run->options->accept_damage;
+    config.note = note;
     run->restore = backup_restore_new(&config);
     restore_progress_init(&run->progress, restore_table.command, config.shares);
     job_run(run->job, tick, run);

@@ -43,7 +43,7 @@ struct import_options {
     struct kv_options kv;
     uint64_t from_line, stripes, stripe_bytes;
     char *format, *encoding, *delimiter, *key_column, *value_column;
-    bool header;
+    bool header, accept_damage;
     struct import_etcd_options etcd;
     uint32_t given; /* a bit for each of special_options */
     bool has_encoding_flag;
@@ -117,6 +117,8 @@ static const struct config_option import_option_table[] = {
      "document"},
     {"header", CONFIG_BOOL, offsetof(struct import_options, header), "true", "", 0, 0,
      "CSV: the first line is a header; with --no-header it is a row of key and value"},
+    {"accept-damage", CONFIG_BOOL, offsetof(struct import_options, accept_damage), "false", "", 0,
+     0, "copy a ledger although its books were unsound at the source"},
     IMPORT_ETCD_OPTIONS(struct import_options),
     KV_REQUEST_ID(struct import_options),
     KV_CONSENT(struct import_options),
@@ -160,7 +162,7 @@ struct batch {
     size_t bytes;
     struct arena arena; /* of the keys and values */
     struct txn_op ops[BATCH_ROWS];
-    uint64_t versions[BATCH_ROWS]; /* that their rows state */
+    struct import_origin origins[BATCH_ROWS];
     struct txn_guard guards[BATCH_ROWS];
 };
 
@@ -193,7 +195,7 @@ static bool follows_an_attempt(const struct import *import) {
 static void batch_add(struct import *import, struct batch *batch) {
     const struct json_row *row = &import->reader.row;
     if (batch->count == 0) batch->first_line = import->reader.first_line;
-    batch->versions[batch->count] = row->version;
+    batch->origins[batch->count] = (struct import_origin){import->reader.first_line, row->version};
     batch->ops[batch->count++] =
         (struct txn_op){.kind = TXN_OP_PUT,
                         .key = arena_copy(&batch->arena, slice_from_buf(&row->key)),
@@ -232,7 +234,7 @@ static void batch_answered(void *ctx, const struct router_reply *reply) {
     struct slice why =
         decided ? slice_from_text(txn_result_text(reply->outcome->result)) : reply->text;
     if (decided && reply->outcome->result == TXN_REFUSED_GUARD)
-        why = SLICE_LITERAL("another command has opened or deleted the ledger meanwhile");
+        why = SLICE_LITERAL("their ledger is paused; `flotilla admin status` says why");
     const char *outcome =
         unknown ? "unknown whether an earlier run imported them; this one did not" : "not done";
     if (reply->code == ROUTER_UNKNOWN) outcome = "unknown whether done";
@@ -244,6 +246,7 @@ static void batch_answered(void *ctx, const struct router_reply *reply) {
 /* The exit code. After a failure `next_line` is the first batch's first. */
 static int write_batches(struct import *import, uint32_t count) {
     struct library_write writes[LIBRARY_WRITES_MAX];
+    uint32_t write_count = 0;
     for (uint32_t i = 0; i < count && import->batch_exit_code == CMD_OK; i++) {
         struct batch *batch = &import->batches[i];
         snprintf(batch->request_id, sizeof(batch->request_id), "%s-%" PRIu64, import->id,
@@ -254,15 +257,21 @@ static int write_batches(struct import *import, uint32_t count) {
                                               .ops = batch->ops,
                                               .guards = batch->guards};
         import->batch_exit_code = import_history_prepare(&import->history, &batch->command,
-                                                         batch->versions, &batch->arena);
+                                                         batch->origins, &batch->arena);
         kv_consent_if_given(import->session, &batch->command);
-        writes[i] = (struct library_write){.command = &batch->command,
-                                           .timeout_us = import->options->kv.timeout_ms * 1000,
-                                           .done = batch_answered,
-                                           .ctx = batch};
+        if (batch->command.op_count == 0) { /* the copier has taken all its rows */
+            if (import->batch_exit_code == CMD_OK) import->progress.rows += batch->count;
+            continue;
+        }
+        writes[write_count++] =
+            (struct library_write){.command = &batch->command,
+                                   .timeout_us = import->options->kv.timeout_ms * 1000,
+                                   .done = batch_answered,
+                                   .ctx = batch};
     }
     const bool is_prepared = import->batch_exit_code == CMD_OK;
-    if (is_prepared) library_write_all(kv_library(import->session), writes, count);
+    if (is_prepared && write_count > 0)
+        library_write_all(kv_library(import->session), writes, write_count);
     if (import->batch_exit_code != CMD_OK) import->next_line = import->batches[0].first_line;
     if (!is_prepared && import->progress.rows == 0) import->next_line = 1;
     for (uint32_t i = 0; i < count; i++)
@@ -426,7 +435,10 @@ static void say_how_to_go_on(const struct import *import, int exit_code) {
     uint64_t from = import->options->from_line;
     uint64_t line = import->next_line > from ? import->next_line : from;
     bool unknown = exit_code == CMD_UNKNOWN || (follows_an_attempt(import) && !import->refused);
-    if (line <= 1 && !unknown && !follows_an_attempt(import))
+    if (import->progress.rows == 0 && !unknown && import_history_has_written(&import->history))
+        common_complain_text("import",
+                             "its ledgers stay closed until it has finished; run it again");
+    else if (line <= 1 && !unknown && !follows_an_attempt(import))
         common_complain_text("import", "nothing is imported");
     else if (exit_code == CMD_FAILED && !unknown && !import->refused && import->progress.rows == 0)
         common_complain_text("import", "nothing is imported by this run");
@@ -458,12 +470,6 @@ static void say_what_is_imported(const struct import *import) {
     progress_finish(&left);
 }
 
-static void note_history(void *ctx, const struct json_row *row, bool is_skipped) {
-    const struct ledger_copy_row copied = {slice_from_buf(&row->key), slice_from_buf(&row->value),
-                                           row->version};
-    import_history_note(ctx, &copied, is_skipped);
-}
-
 static int import_from(struct import *import, int fd) {
     struct stat file;
     row_reader_init(&import->reader, fd, &import->reading);
@@ -472,8 +478,10 @@ static int import_from(struct import *import, int fd) {
     if (fstat(fd, &file) == 0 && S_ISREG(file.st_mode))
         import->progress.total_bytes = (uint64_t)file.st_size;
     import->keys.remembered_max = KEYS_REMEMBERED;
-    import->history = (struct import_history){import->session, import->name};
-    import->check = (struct export_check){note_history, &import->history};
+    import->history =
+        (struct import_history){import->session, import->name, import->options->from_line,
+                                import->options->accept_damage, .ledgers.check = &import->check};
+    import->check = (struct export_check){import_history_note, &import->history};
     int exit_code = import_lines(import);
     if (exit_code == CMD_OK && import->options->from_line <= import->next_line)
         exit_code = import_history_finish(&import->history);

@@ -97,6 +97,7 @@ static void append_summary_json(struct buf *out, const struct run *run) {
     const struct ledger_check_summary *summary = ledger_check_summary(run->check);
     cJSON *object = json_object();
     json_add_bool(object, "sound", summary->findings == 0);
+    json_add_bool(object, "paused", summary->is_paused);
     json_add_u64(object, "version", run->as_of);
     json_add_u64(object, "findings", summary->findings);
     json_add_bool(object, "more_findings", summary->has_more);
@@ -161,6 +162,7 @@ static void append_summary(struct buf *out, const struct run *run) {
     append_named(out, "the ledger ", run->session->ledger);
     buf_printf(out, " is %s at version %" PRIu64, summary->findings == 0 ? "sound" : "damaged",
                run->as_of);
+    if (summary->is_paused) buf_printf(out, ", and paused");
     if (summary->findings > 0)
         buf_printf(out, ": %" PRIu64 " finding%s", summary->findings, plural(summary->findings));
     if (summary->has_more) buf_printf(out, ", and more than one check can name");
@@ -220,7 +222,8 @@ static int check_ledger(struct ledger_session *session, void *target) {
     run.check = ledger_check_new(&(struct ledger_check_config){.ledger = session->ledger,
                                                                .seed = prng_seed_from_system(),
                                                                .found = print_finding,
-                                                               .ctx = &run});
+                                                               .ctx = &run,
+                                                               .needs_accounts = true});
     int exit_code = scan(&run, "checked");
     bool lacks_counterparts = false;
     while (exit_code == CMD_OK && !ledger_check_end_pass(run.check)) {

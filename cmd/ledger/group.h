@@ -12,5 +12,7 @@ extern const struct command command_ledger_open, command_ledger_update, command_
 extern const struct command command_ledger_transfer, command_ledger_authorize, command_ledger_post,
     command_ledger_void, command_ledger_reverse, command_ledger_show, command_ledger_pending;
 extern const struct command command_ledger_check, command_ledger_archive, command_ledger_import;
+extern const struct command command_ledger_pause, command_ledger_resume, command_ledger_go_back,
+    command_ledger_drop;
 
 #endif

@@ -17,7 +17,7 @@ static enum status open_copy(struct export_check *check, struct buf *error) {
     return status;
 }
 
-static enum status read_to_end(const struct export_check *check, struct kv_session *session,
+static enum status read_to_end(struct export_check *check, struct kv_session *session,
                                struct row_reader *reader, struct buf *error) {
     struct progress progress;
     progress_init(&progress, "checked");
@@ -31,7 +31,8 @@ static enum status read_to_end(const struct export_check *check, struct kv_sessi
         if (check->copy && fwrite(raw.data, 1, raw.len, check->copy) != raw.len)
             return temporary_refuse(error);
         if (check->sees_row && reader->tally.rows > rows_before)
-            check->sees_row(check->ctx, &reader->row, !reader->has_row);
+            check->sees_row(check->ctx, reader);
+        check->line_at += raw.len;
         progress.rows += reader->has_row;
         progress.bytes = reader->lines.taken_bytes;
         progress_show(&progress);
@@ -47,6 +48,7 @@ enum status export_check_run(struct export_check *check, struct kv_session *sess
     bool can_seek = !reader->lines.converter && fstat(fd, &file) == 0 && S_ISREG(file.st_mode);
     off_t read_up_to = can_seek ? lseek(fd, 0, SEEK_CUR) : -1;
     off_t rows_at = read_up_to < 0 ? 0 : read_up_to - (off_t)line_reader_ahead(&reader->lines).len;
+    check->line_at = (uint64_t)rows_at;
     enum status status = read_up_to < 0 ? open_copy(check, error) : STATUS_OK;
     if (status == STATUS_OK) status = read_to_end(check, session, reader, error);
     if (status != STATUS_OK) return status;
@@ -57,6 +59,7 @@ enum status export_check_run(struct export_check *check, struct kv_session *sess
         return STATUS_IO;
     }
     row_reader_reread_export(reader, fd, header_line);
+    check->fd = fd;
     check->passed = true;
     return STATUS_OK;
 }

@@ -11,10 +11,12 @@
 /* A zeroed one is valid. */
 struct export_check {
     /* Gets each row, also those that the reader skips. May be NULL. */
-    void (*sees_row)(void *ctx, const struct json_row *row, bool is_skipped);
+    void (*sees_row)(void *ctx, const struct row_reader *reader);
     void *ctx;
     bool passed;
-    FILE *copy; /* owned; NULL: none was needed */
+    int fd;           /* once it has passed: the file that has the rows */
+    uint64_t line_at; /* where that has the line which is being checked */
+    FILE *copy;       /* owned; NULL: none was needed */
 };
 
 /* `reader` has just taken the header. OK: the export is whole, and the reader stands there again.

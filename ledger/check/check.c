@@ -3,6 +3,7 @@
 
 #include "base/memory.h"
 #include "ledger/check/pass.h"
+#include "ledger/marker.h"
 
 struct ledger_check {
     struct ledger_check_config config;
@@ -46,6 +47,17 @@ void ledger_check_free(struct ledger_check *check) {
     memory_free(check);
 }
 
+static void take_marker(struct ledger_pass *pass, const struct range_row *row) {
+    const struct ledger_marker marker = ledger_marker_decode(row->value);
+    struct buf text = {0};
+    pass->summary.is_paused = true;
+    if (ledger_marker_leaves_whole(marker.kind)) return;
+    ledger_marker_explain(&text, pass->config->ledger, &marker);
+    ledger_pass_report(pass, (struct ledger_finding){LEDGER_DAMAGE_UNEXPECTED, .key = row->key},
+                       "%s", buf_text(&text));
+    buf_done(&text);
+}
+
 static bool is_of_account(enum ledger_row row) {
     return row <= LEDGER_ROW_DIRECTORY && row != LEDGER_ROW_PENDING;
 }
@@ -72,8 +84,7 @@ void ledger_check_row(struct ledger_check *check, const struct range_row *row) {
     pass->summary.rows++;
     const bool is_entry = txn_journal_key_parse(row->key, &counter, &name);
     if (slice_equal(row->key, ledger_prefix(&pass->scratch, check->config.ledger)))
-        ledger_pass_report(pass, (struct ledger_finding){LEDGER_DAMAGE_UNEXPECTED, .key = row->key},
-                           "the ledger is half copied; let its import or restore finish");
+        take_marker(pass, row);
     else if (!ledger_key_decode(&pass->scratch, counter, &key) ||
              !slice_equal(key.ledger, check->config.ledger) ||
              (is_entry && key.row != LEDGER_ROW_AVAILABLE && key.row != LEDGER_ROW_HELD))
@@ -112,6 +123,11 @@ static void end_second_pass(struct ledger_check *check) {
 bool ledger_check_end_pass(struct ledger_check *check) {
     ledger_pass_end_transfers(&check->pass);
     ledger_pass_end_accounts(&check->pass);
+    if (check->config.needs_accounts && check->pass.summary.rows > 0 &&
+        check->pass.summary.accounts == 0)
+        ledger_pass_report(
+            &check->pass, (struct ledger_finding){LEDGER_DAMAGE_MISSING},
+            "the ledger has no accounts: it was deleted, or calls have misspelt its name");
     if (check->pass.is_silent) {
         end_second_pass(check);
         return true;

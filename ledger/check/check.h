@@ -47,6 +47,7 @@ struct ledger_check_config {
     uint64_t facts_max;
     void (*found)(void *ctx, const struct ledger_finding *finding);
     void *ctx;
+    bool needs_accounts; /* declines alone are a finding, though they agree with each other */
 };
 
 /* A line of the trial balance. */
@@ -59,6 +60,7 @@ struct ledger_check_currency {
 struct ledger_check_summary {
     uint64_t findings; /* 0: the ledger is sound, or has no rows */
     bool has_more;     /* there is more damage than the second pass could name */
+    bool is_paused;
     uint64_t rows, accounts, entries;
     uint64_t transfers, declined, open_pending; /* the first includes the others */
     uint64_t importing;                         /* accounts */

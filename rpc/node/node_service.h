@@ -53,6 +53,7 @@ struct rpc_node_facts {
     bool disk_at_reserve;
     bool safeguards;
     struct budget budget;
+    struct storage_engine *engine; /* NULL: the node does not serve */
 };
 typedef void rpc_node_facts_fn(void *ctx, struct rpc_node_facts *ret_facts);
 /* Before the server starts; called on the loop thread, once per question. */

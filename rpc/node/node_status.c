@@ -10,6 +10,7 @@
 #include "rpc/link/other_protocol.h"
 #include "rpc/node/lock_wait_messages.h"
 #include "rpc/node/node_internal.h"
+#include "rpc/node/paused_ledgers.h"
 #include "rpc/security/viewer.h"
 
 #define STATUS_METHOD "/flotilla.v1.Node/Status"
@@ -185,6 +186,16 @@ static void add_waits(struct rpc_node *node, struct answer *answer,
     response->lock_waits = answer->waits;
 }
 
+static void add_paused_ledgers(struct rpc_node *node, struct answer *answer,
+                               ProtobufCBinaryData from, Flotilla__V1__StatusResponse *response) {
+    struct rpc_node_facts facts = {0};
+    if (node->facts) node->facts(node->facts_ctx, &facts);
+    const struct rpc_ledger_search search = {atomic_load(&node->store), facts.engine,
+                                             &answer->viewer, slice_make(from.data, from.len)};
+    if (search.store && search.engine)
+        response->paused_ledgers = rpc_node_find_paused_ledgers(&search, &answer->arena);
+}
+
 _Static_assert((int)RPC_NODE_STOPPING == (int)FLOTILLA__V1__NODE_STATE__NODE_STATE_STOPPING &&
                    (int)RPC_NODE_SERVING == (int)FLOTILLA__V1__NODE_STATE__NODE_STATE_SERVING,
                "one numbering");
@@ -198,7 +209,10 @@ void rpc_node_answer_status(void *ctx, struct rpc_call *call, struct slice reque
     arena_init(&answer.arena, 0);
     const Flotilla__V1__StatusRequest *asked =
         rpc_call_unpack(call, &answer.arena, &flotilla__v1__status_request__descriptor, request);
-    if (asked) {
+    if (asked && asked->paused_ledgers_from.len > 0) {
+        add_paused_ledgers(node, &answer, asked->paused_ledgers_from, &response);
+        rpc_call_reply_message(call, &response.base);
+    } else if (asked) {
         response.cluster_id = node->identity.cluster_id;
         response.node_id = node->identity.node_id;
         add_facts(node, &answer.arena, &response);

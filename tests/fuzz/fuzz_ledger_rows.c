@@ -1,6 +1,7 @@
 /* Any bytes as a key or a value of a ledger. Keys, terms and notes have one form each. What a
  * record or an end says survives being written again. */
 #include "base/assert.h"
+#include "ledger/marker.h"
 #include "ledger/rows.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -37,6 +38,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         ASSERT(slice_equal(ledger_change_encode(&arena, &change), bytes));
     if (ledger_decision_decode(bytes, &decision))
         ASSERT(slice_equal(ledger_decision_encode(&arena, &decision), bytes));
+    const struct ledger_marker marker = ledger_marker_decode(bytes);
+    const struct ledger_marker again = ledger_marker_decode(ledger_marker_encode(&arena, &marker));
+    ASSERT(again.kind == marker.kind && again.source == marker.source &&
+           again.moment == marker.moment);
     try_record(&arena, bytes);
     arena_done(&arena);
     return 0;

@@ -156,6 +156,29 @@ void rig_forget(void) {
 
 /* ---- raw rows ---- */
 
+struct awaited {
+    router_done_fn *done;
+    void *ctx;
+};
+
+static void on_awaited(void *ctx, const struct router_reply *reply) {
+    const struct awaited *awaited = ctx;
+    state.open--;
+    awaited->done(awaited->ctx, reply);
+}
+
+static void submit_awaited(void *ctx, const struct router_request *request, router_done_fn *done,
+                           void *done_ctx) {
+    struct awaited *awaited = arena_alloc(&rig.arena, sizeof(*awaited));
+    *awaited = (struct awaited){done, done_ctx};
+    state.open++;
+    submit(NULL, request, on_awaited, awaited);
+}
+
+struct router_port rig_port(void) {
+    return (struct router_port){NULL, submit_awaited, now_us};
+}
+
 static void on_written(void *ctx, const struct router_reply *reply) {
     ASSERT(reply->code == ROUTER_OK && reply->outcome->result == TXN_DONE);
     state.open--;

@@ -41,6 +41,7 @@ void rig_await(void);                             /* all that is under way */
 void rig_wait_ms(uint64_t ms, bool with_expirer); /* the expirer runs only here */
 uint64_t rig_now_ts(void);
 
+struct router_port rig_port(void); /* rig_await completes its requests */
 /* Raw writes, which the next rig_await completes. */
 void rig_put(struct slice key, struct slice value);
 void rig_delete(struct slice key);

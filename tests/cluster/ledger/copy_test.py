@@ -176,7 +176,7 @@ class Copies(unittest.TestCase):
             done = cluster.run(["restore", "--from", backup, "--prefix", prefix, "--into", into,
                                 "--placement", self.target.placement_address])
             self.assertEqual(done[0], 0, done)
-        self.assertEqual(self.marker_while_copied("restored"), b"restore")
+        self.assertRegex(self.marker_while_copied("restored"), b"^restore ")
         self.expect_same_books(self.db.ledger("saved"), self.copy.ledger("restored"))
         self.assertEqual(content(entries(self.copy, "restored/a")),
                          content(entries(self.db, "saved/a")))
@@ -199,15 +199,15 @@ class Copies(unittest.TestCase):
         self.assertEqual(restore("--prefix", "@ledger:part/a:")[0], 0)
         prove(self.target, "part")
 
-    def test_a_repair_never_closes_a_ledger_in_use(self) -> None:
+    def test_a_repair_pauses_a_ledger_in_use(self) -> None:
         restore, prefix = self.restorer("live"), prefix_of("live")
         self.assertEqual(restore("--prefix", prefix.decode())[0], 0)
         for span, mode in ("@ledger:live/", "--missing-only"), ("@ledger:li", "--overwrite"):
             self.copy.delete_span(prefix + b"d:")
             self.assertEqual(restore("--prefix", span, mode)[0], 0)
             row = next(iter(self.copy.scan(prefix + b"d:")))
-            self.assertIsNone(self.copy.get(prefix, at=row.version))
-        self.copy.put(prefix, "restore")  # as a copy leaves it that was stopped
+            self.assertIsNotNone(self.copy.get(prefix, at=row.version))
+        self.copy.put(prefix, "restore")  # as a stopped copy of 0.5.0 leaves it
         self.assertEqual(restore("--prefix", prefix.decode(), "--missing-only")[0], 0)
         self.expect_same_books(self.db.ledger("live"), self.copy.ledger("live"))
 

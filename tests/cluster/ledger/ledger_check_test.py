@@ -278,9 +278,6 @@ class Damage(unittest.IsolatedAsyncioTestCase):
         await self.damage("shop", delete(ADA, b"order"), delete(of("fund")))
         await shop.void("open")
         backup.restore(self.servers, "--prefix", prefix.decode(), "--missing-only")
-        findings, _ = check(self.servers, "shop")
-        self.assertEqual([found["damage"] for found in findings], ["unexpected"] * 3)
-        await self.db.write(*(flotilla.delete(found["key"]) for found in findings))
         prove(self.servers, "shop")
 
         await self.damage("shop", rewrite(b"a:ada/available"))
@@ -291,10 +288,7 @@ class Damage(unittest.IsolatedAsyncioTestCase):
         sound_at = prove(self.servers, "shop")["version"]
 
         await self.damage("shop", put(b"a:ada/available", b"5"))
-        run("export", "--prefix", prefix.decode(), "--at", sound_at,
-            "--to", self.servers.path("all"))
-        run("delete-span", "--prefix", prefix.decode())
-        run("import", self.servers.path("all"))
+        run("ledger", "go-back", "shop", "--to", sound_at, "--save", self.servers.path("saved"))
         self.assertTrue((await shop.transfer("later", {"ada": -1, "bob": 1})).replayed)
         prove(self.servers, "shop")
 

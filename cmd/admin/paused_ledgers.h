@@ -1,0 +1,22 @@
+/* The part of `flotilla admin status` that names the paused ledgers.
+ *
+ * In JSON: paused_ledgers: [{name (null: the user may not read it), cause, version, advice}], and
+ * paused_ledgers_complete, which is false unless every node has told all of its own. */
+#ifndef FLOTILLA_CMD_ADMIN_PAUSED_LEDGERS_H
+#define FLOTILLA_CMD_ADMIN_PAUSED_LEDGERS_H
+
+#include "base/json.h"
+#include "rpc/grpc/client.h"
+
+struct admin_ledger_question {
+    struct rpc_loop *loop;
+    struct rpc_client *const *nodes; /* NULL for one that does not answer */
+    uint32_t node_count;
+    uint64_t timeout_us; /* of all pages */
+};
+
+/* Asks the nodes at once, completes `status`, and appends the same for people to `lines`. */
+void admin_report_paused_ledgers(const struct admin_ledger_question *question, cJSON *status,
+                                 struct buf *lines);
+
+#endif

@@ -1,0 +1,82 @@
+#include "cmd/kv/copying.h"
+
+#include "base/prng.h"
+#include "clients/c/client.h"
+#include "cmd/cli/progress.h"
+
+static uint64_t now_us(void *ctx) {
+    return library_client_now_us(kv_library(((struct kv_copying *)ctx)->session));
+}
+
+static uint64_t timeout_us(const struct kv_copying *copying) {
+    return kv_session_options(copying->session)->timeout_ms * 1000;
+}
+
+static void on_reply(void *ctx, const struct router_reply *reply) {
+    struct kv_copying *copying = ctx;
+    copying->is_answered = true;
+    copying->done(copying->done_ctx, reply);
+}
+
+static void submit(void *ctx, const struct router_request *request, router_done_fn *done,
+                   void *done_ctx) {
+    struct kv_copying *copying = ctx;
+    const struct router_port port = library_client_port(kv_library(copying->session));
+    ASSERT(copying->is_answered);
+    copying->is_answered = false;
+    copying->done = done;
+    copying->done_ctx = done_ctx;
+    port.submit(port.ctx, request, on_reply, copying);
+}
+
+static void note(void *ctx, const char *sentence) {
+    common_complain_text(((const struct kv_copying *)ctx)->command, "%s", sentence);
+}
+
+void kv_copying_start(struct kv_copying *copying, struct ledger_copier_config config) {
+    config.port = (struct router_port){copying, submit, now_us};
+    config.entropy[0] = prng_seed_from_system();
+    config.entropy[1] = prng_seed_from_system();
+    config.timeout_us = timeout_us(copying);
+    config.ctx = copying;
+    config.note = note;
+    copying->is_answered = true;
+    copying->copier = ledger_copier_new(&config);
+}
+
+/* False: the command is interrupted. */
+static bool await_turn(struct kv_copying *copying) {
+    struct library_client *client = kv_library(copying->session);
+    const uint64_t due_us = ledger_copier_report(copying->copier)->due_us;
+    const uint64_t now = now_us(copying);
+    if (copying->is_answered && due_us <= now) return !kv_interrupted(copying->session);
+    if (copying->is_answered) return library_client_pause(client, due_us - now);
+    library_client_await(client, &copying->is_answered);
+    return !library_client_interrupted(client);
+}
+
+int kv_copying_run(struct kv_copying *copying, enum ledger_stage stage) {
+    const struct ledger_copier_report *report = ledger_copier_report(copying->copier);
+    uint64_t well_us = now_us(copying);
+    const char *stop = NULL;
+    struct progress progress;
+    progress_init(&progress, "compared");
+    while (!stop && !ledger_copier_poll(copying->copier, stage) && !report->error) {
+        if (!report->trouble) well_us = now_us(copying);
+        progress.rows = report->rows_read;
+        progress_show(&progress);
+        if (!await_turn(copying))
+            stop = "interrupted";
+        else if (now_us(copying) - well_us >= timeout_us(copying))
+            stop = report->trouble;
+    }
+    progress_erase(&progress);
+    if (report->error) {
+        common_complain_text(copying->command, "%s", report->error);
+        return report->is_denied ? CMD_DENIED : CMD_FAILED;
+    }
+    if (!stop) return CMD_OK;
+    common_complain_text(copying->command, "%s; %srun it again", stop,
+                         report->has_begun ? "the ledger may be left paused, so " : "");
+    return CMD_UNAVAILABLE;
+}

@@ -1,0 +1,24 @@
+/* Runs the copier (ledger/copier/copier.h) in a command, and tells what it says. */
+#ifndef FLOTILLA_CMD_KV_COPYING_H
+#define FLOTILLA_CMD_KV_COPYING_H
+
+#include "cmd/kv/kv.h"
+#include "ledger/copier/copier.h"
+
+/* Zeroed, but for the first two. It must not move. */
+struct kv_copying {
+    struct kv_session *session;
+    const char *command;
+    struct ledger_copier *copier; /* the owner frees it */
+    /* ---- of the request under way ---- */
+    router_done_fn *done;
+    void *done_ctx;
+    bool is_answered;
+};
+
+/* Fills in the port, the entropy, the time-out and `note`. The config's `ctx` becomes `copying`. */
+void kv_copying_start(struct kv_copying *copying, struct ledger_copier_config config);
+/* It gives up after --timeout-ms without an answer. The exit code: OK, or it has said why. */
+int kv_copying_run(struct kv_copying *copying, enum ledger_stage stage);
+
+#endif

@@ -1,0 +1,156 @@
+#include "ledger/copier/claim.h"
+
+#define BATCH_BYTES (1U << 20)
+
+bool ledger_claim_look(struct ledger_claim *claim) {
+    const struct range_row *row = ledger_link_get(claim->link, claim->span.start);
+    if (!row) return false;
+    claim->found = row->version > 0 ? ledger_marker_decode(row->value) : (struct ledger_marker){0};
+    claim->found_version = row->version;
+    claim->found_at = claim->link->page.as_of;
+    return true;
+}
+
+/* A refusal ends the run. */
+static bool commit(struct ledger_claim *claim, struct txn_command command) {
+    struct buf text = {0};
+    ASSERT(command.guard_count > 0 && slice_equal(command.guards->key, claim->span.start));
+    const struct txn_outcome *outcome = ledger_link_write(claim->link, command);
+    if (!outcome || outcome->result == TXN_DONE) return outcome != NULL;
+    if (outcome->result == TXN_REFUSED_GUARD || outcome->result == TXN_REFUSED_TOO_OLD)
+        buf_printf(&text,
+                   "another command has changed the ledger %.*s meanwhile; wait for that to end, "
+                   "and then run it again",
+                   LEDGER_SLICE(claim->ledger));
+    else
+        buf_printf(&text, "the cluster has refused a write to the ledger %.*s: %s",
+                   LEDGER_SLICE(claim->ledger), txn_result_text(outcome->result));
+    ledger_link_fail(claim->link, slice_from_buf(&text));
+    buf_done(&text);
+    return false;
+}
+
+/* ---- the marker ---- */
+
+static struct txn_guard own_marker(const struct ledger_claim *claim) {
+    ASSERT_CMP(claim->version, >, 0);
+    return (struct txn_guard){
+        .kind = TXN_GUARD_VERSION, .key = claim->span.start, .version = claim->version};
+}
+
+static bool write_marker(struct ledger_claim *claim, struct txn_command command,
+                         struct ledger_marker marker) {
+    const bool opens = marker.kind == LEDGER_MARKER_NONE;
+    struct txn_op op = {.kind = opens ? TXN_OP_DELETE : TXN_OP_PUT, .key = claim->span.start};
+    ASSERT_CMP(claim->batch.op_count, ==, 0);
+    if (!opens) op.value = ledger_marker_encode(&claim->arena, &marker);
+    command.op_count = 1;
+    command.ops = &op;
+    const bool is_done = commit(claim, command);
+    arena_reset(&claim->arena);
+    if (is_done) claim->version = opens ? 0 : claim->link->outcome.commit_ts;
+    return is_done;
+}
+
+/* A guard on the marker's absence would let a late write pass after another run has ended. */
+bool ledger_claim_take(struct ledger_claim *claim, struct ledger_marker marker, bool is_bare) {
+    struct arena *arena = &claim->arena;
+    struct txn_guard unchanged = {
+        .kind = TXN_GUARD_UNCHANGED, .key = claim->span.start, .version = claim->found_at};
+    if (is_bare) unchanged.end = ledger_section(arena, claim->ledger, LEDGER_ROW_DIRECTORY);
+    claim->link->report.has_begun = true;
+    if (!write_marker(claim, (struct txn_command){.guard_count = 1, .guards = &unchanged}, marker))
+        return false;
+    claim->stamp = claim->version;
+    return true;
+}
+
+bool ledger_claim_change(struct ledger_claim *claim, struct ledger_marker marker) {
+    struct txn_guard own = own_marker(claim);
+    return write_marker(claim, (struct txn_command){.guard_count = 1, .guards = &own}, marker);
+}
+
+bool ledger_claim_confirm_open(struct ledger_claim *claim) {
+    struct txn_guard absent = {.kind = TXN_GUARD_ABSENT, .key = claim->span.start};
+    return commit(claim, (struct txn_command){.guard_count = 1, .guards = &absent});
+}
+
+/* ---- other rows ---- */
+
+void ledger_claim_add(struct ledger_claim *claim, struct txn_op op) {
+    struct txn_command *batch = &claim->batch;
+    const uint32_t rows_max = claim->link->config.batch_rows;
+    ASSERT(op.key.len > claim->span.start.len && slice_has_prefix(op.key, claim->span.start));
+    ASSERT_CMP(batch->op_count, <, rows_max);
+    if (batch->op_count == 0) {
+        batch->ops = ARENA_NEW_ARRAY(&claim->arena, struct txn_op, rows_max);
+        batch->guards = ARENA_NEW_ARRAY(&claim->arena, struct txn_guard, rows_max + 1);
+        batch->guards[batch->guard_count++] = own_marker(claim);
+    }
+    op.key = arena_copy(&claim->arena, op.key);
+    op.value = arena_copy(&claim->arena, op.value);
+    batch->ops[batch->op_count++] = op;
+}
+
+bool ledger_claim_flush(struct ledger_claim *claim) {
+    if (claim->batch.op_count > 0 && !commit(claim, claim->batch)) return false;
+    claim->batch = (struct txn_command){0};
+    arena_reset(&claim->arena);
+    return true;
+}
+
+bool ledger_claim_make_room(struct ledger_claim *claim) {
+    return (claim->batch.op_count < claim->link->config.batch_rows &&
+            claim->arena.used_bytes < BATCH_BYTES) ||
+           ledger_claim_flush(claim);
+}
+
+/* Terms that cannot be read pass no guard as they are. A server of release 0.5.0 may still change
+ * terms that it has read before the pause, so their version is guarded. */
+static void stamp_terms(struct ledger_claim *claim, const struct range_row *row) {
+    struct txn_command *batch = &claim->batch;
+    struct ledger_terms terms;
+    if (!ledger_terms_decode(row->value, &terms)) return;
+    terms.copy = claim->stamp;
+    ledger_claim_add(claim, (struct txn_op){.kind = TXN_OP_PUT,
+                                            .key = row->key,
+                                            .value = ledger_terms_encode(&claim->arena, &terms)});
+    batch->guards[batch->guard_count++] =
+        (struct txn_guard){.kind = TXN_GUARD_VERSION,
+                           .key = batch->ops[batch->op_count - 1].key,
+                           .version = row->version};
+}
+
+/* It does not trust the directory, which may be damaged. */
+bool ledger_claim_fence(struct ledger_claim *claim, struct ledger_cursor *accounts) {
+    const size_t prefix_len = claim->span.start.len;
+    const struct range_row *row;
+    while (ledger_claim_make_room(claim) && ledger_cursor_peek(accounts, claim->link, &row)) {
+        if (!row) return ledger_claim_flush(claim);
+        accounts->taken++;
+        const uint8_t *slash = memchr(row->key.data + prefix_len, '/', row->key.len - prefix_len);
+        if (!slash) continue;
+        const struct slice group = slice_make(row->key.data, (size_t)(slash + 1 - row->key.data));
+        if (group.len == row->key.len) stamp_terms(claim, row);
+        if (accounts->taken == accounts->count)
+            ledger_cursor_skip(accounts, ledger_span_of(&claim->arena, group).end);
+    }
+    return false;
+}
+
+bool ledger_claim_erase(struct ledger_claim *claim, struct ledger_cursor *rows) {
+    const struct range_row *row;
+    while (ledger_claim_make_room(claim) && ledger_cursor_peek(rows, claim->link, &row)) {
+        if (!row) return ledger_claim_flush(claim);
+        rows->taken++;
+        ledger_claim_add(claim, (struct txn_op){.kind = TXN_OP_DELETE, .key = row->key});
+        claim->link->report.rows_deleted++;
+    }
+    return false;
+}
+
+void ledger_claim_done(struct ledger_claim *claim) {
+    arena_done(&claim->arena);
+    claim->arena = (struct arena){0};
+    claim->batch = (struct txn_command){0};
+}

@@ -1,0 +1,41 @@
+/* A run's claim on one ledger, and all writes under it. Functions that return a bool are polled, as
+ * in link.h. Private to ledger/copier/. */
+#ifndef FLOTILLA_LEDGER_COPIER_CLAIM_H
+#define FLOTILLA_LEDGER_COPIER_CLAIM_H
+
+#include "ledger/copier/link.h"
+#include "ledger/marker.h"
+
+/* Zeroed, but for the first three. */
+struct ledger_claim {
+    struct ledger_link *link;
+    struct slice ledger;
+    struct ledger_span span; /* of all its rows, which begin with the marker */
+    struct ledger_marker found;
+    uint64_t found_version;
+    uint64_t found_at; /* the snapshot of the last look */
+    uint64_t version;  /* of the marker that this run has written; 0: it has none */
+    uint64_t stamp;    /* of its first; the `copy` of all terms that it writes */
+    /* ---- the next write ---- */
+    struct arena arena;
+    struct txn_command batch;
+};
+
+bool ledger_claim_look(struct ledger_claim *claim); /* sets `found` */
+/* Replaces what it has found by this marker. With `is_bare`, no account may have changed since. */
+bool ledger_claim_take(struct ledger_claim *claim, struct ledger_marker marker, bool is_bare);
+bool ledger_claim_change(struct ledger_claim *claim, struct ledger_marker marker); /* NONE opens */
+/* Proves that the ledger has no marker. A look does not, since a standby's rows may be old. */
+bool ledger_claim_confirm_open(struct ledger_claim *claim);
+
+/* Adds a copy of a PUT or a DELETE to the next write, which must have room. */
+void ledger_claim_add(struct ledger_claim *claim, struct txn_op op);
+bool ledger_claim_make_room(struct ledger_claim *claim);
+bool ledger_claim_flush(struct ledger_claim *claim);
+
+/* Stamps all terms among the cursor's rows. After that, no guessed or earlier guard passes. */
+bool ledger_claim_fence(struct ledger_claim *claim, struct ledger_cursor *accounts);
+bool ledger_claim_erase(struct ledger_claim *claim, struct ledger_cursor *rows);
+void ledger_claim_done(struct ledger_claim *claim); /* frees its memory; it stays valid */
+
+#endif

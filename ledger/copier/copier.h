@@ -1,0 +1,95 @@
+/* Changes whole ledgers: pauses, resumes, drops, copies and repairs them. README.md has the
+ * invariants.
+ *
+ * The owner adds the ledgers, and polls the copier through its stages. It may free the copier at
+ * any time; a new one with the same task goes on from what the cluster holds. Failures that may
+ * pass are retried without limit. Threads: the port's. */
+#ifndef FLOTILLA_LEDGER_COPIER_COPIER_H
+#define FLOTILLA_LEDGER_COPIER_COPIER_H
+
+#include "ledger/copy.h"
+#include "router/claims/lock_set.h"
+
+enum ledger_task {
+    LEDGER_TASK_PAUSE,
+    LEDGER_TASK_RESUME,
+    LEDGER_TASK_DROP,
+    /* These have a source. */
+    LEDGER_TASK_IMPORT,
+    LEDGER_TASK_RESTORE,
+    LEDGER_TASK_GO_BACK,
+};
+
+enum ledger_read { LEDGER_READ_ROW, LEDGER_READ_END, LEDGER_READ_WAIT, LEDGER_READ_FAILED };
+
+/* The rows of whole ledgers at one moment, in the order of their keys. They have their keys at the
+ * target, and the versions that ledger_copy_source_take states. */
+struct ledger_source {
+    void *ctx;
+    void (*rewind)(void *ctx, struct slice ledger); /* to its first row */
+    /* The row is valid until the next call. END: that ledger has no more. WAIT: the owner will poll
+     * again. FAILED: a sentence is appended to `error`. */
+    enum ledger_read (*next)(void *ctx, struct buf *error, struct ledger_copy_row *ret_row);
+};
+
+/* What it points to is borrowed for the copier's life. */
+struct ledger_copier_config {
+    enum ledger_task task;
+    struct router_port port;
+    uint32_t cluster_version;
+    uint64_t entropy[2];
+
+    struct ledger_source source;
+    uint64_t moment;     /* of the source; 0: unknown */
+    bool may_repair;     /* a ledger may have books here */
+    bool must_repair;    /* it must have some */
+    bool accepts_damage; /* books may open although they are unsound, or lose transfers */
+    uint32_t left_out_count;
+    const struct slice *left_out; /* ids that a repair does not book again */
+
+    void *ctx;
+    /* Before a repair's first change, while the ledger is paused. It may block. False, with a
+     * sentence: the repair is called off. May be NULL. */
+    bool (*save)(void *ctx, struct buf *error);
+    void (*note)(void *ctx, const char *sentence); /* for the operator; may be NULL */
+
+    /* 0 for the defaults. */
+    uint64_t timeout_us; /* of a request: the port's */
+    uint32_t batch_rows; /* of a page or a write: 1,000 */
+};
+
+/* What the owner believes that an earlier run has done about a ledger. */
+enum ledger_earlier { LEDGER_EARLIER_UNKNOWN, LEDGER_EARLIER_BEGUN, LEDGER_EARLIER_WRITTEN };
+
+/* All ledgers pass one stage before any begins the next. */
+enum ledger_stage {
+    LEDGER_STAGE_JUDGE, /* changes nothing */
+    LEDGER_STAGE_WRITE, /* does all but open the new copies */
+    LEDGER_STAGE_OPEN,
+};
+
+struct ledger_copier_report {
+    uint64_t due_us;     /* poll again then, or after the port or the source has answered */
+    const char *trouble; /* why a request is being repeated, or NULL */
+    uint64_t answers;    /* that the port has given; it grows with any progress */
+    uint64_t rows_read, rows_written, rows_deleted, rows_kept;
+    uint64_t rebooked, left_out; /* transfers, their ends, and changes of accounts */
+    uint64_t unchanged;          /* ledgers that needed nothing */
+    bool has_begun;              /* a ledger may be paused by this run */
+    /* ---- after a failure ---- */
+    const char *error; /* NULL: there is none */
+    bool is_denied;
+    uint64_t begun_moment; /* of the unfinished restore that it has met, or 0 */
+};
+
+struct ledger_copier *ledger_copier_new(const struct ledger_copier_config *config);
+void ledger_copier_free(struct ledger_copier *copier); /* NULL is fine */
+/* Before the first poll. The name is copied. */
+void ledger_copier_add(struct ledger_copier *copier, struct slice ledger,
+                       enum ledger_earlier earlier);
+/* True: all stages up to that one are done. The owner flushes the port. */
+bool ledger_copier_poll(struct ledger_copier *copier, enum ledger_stage stage);
+/* Valid until the next poll. */
+const struct ledger_copier_report *ledger_copier_report(const struct ledger_copier *copier);
+
+#endif

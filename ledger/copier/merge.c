@@ -1,0 +1,144 @@
+#include "ledger/copier/merge.h"
+
+static const struct ledger_fate absent = {LEDGER_FATE_ABSENT};
+static const struct ledger_fate kept = {LEDGER_FATE_KEPT};
+
+static struct ledger_fate fate_of_value(const struct ledger_pair *pair, struct slice value) {
+    if (pair->present && (slice_equal(pair->present->value, value) ||
+                          (!pair->is_entry && slice_equal(ledger_pair_restated(pair), value))))
+        return kept;
+    return (struct ledger_fate){LEDGER_FATE_WRITTEN, value};
+}
+
+static struct ledger_fate plain_fate(const struct ledger_pair *pair) {
+    return pair->wanted ? fate_of_value(pair, pair->wanted->value) : absent;
+}
+
+/* ---- journals ---- */
+
+/* An entry that an add has left is also judged by versions: its row's, and the one that the next
+ * newer row names. Otherwise it must be marked as imported. */
+static bool entry_can_stay(const struct ledger_merge *merge, const struct ledger_pair *pair,
+                           const struct txn_journal_entry *present,
+                           const struct txn_journal_entry *wanted) {
+    if (present->sum != wanted->sum || wanted->origin == TXN_JOURNAL_OPENING) return false;
+    if (present->origin == TXN_JOURNAL_OPENING)
+        return present->delta == present->sum && present->previous == 0;
+    if (present->delta != wanted->delta || !slice_equal(present->note, wanted->note) ||
+        (wanted->previous == 0 && present->previous != 0))
+        return false;
+    return present->origin != TXN_JOURNAL_ADDED || (pair->present->version == pair->name.version &&
+                                                    merge->linked_version == pair->name.version);
+}
+
+static struct ledger_fate fate_of_entry(struct ledger_merge *merge,
+                                        const struct ledger_pair *pair) {
+    struct txn_journal_entry present;
+    struct txn_journal_entry wanted;
+    if (merge->is_archived) return pair->present ? kept : absent;
+    if (!pair->wanted || !txn_journal_value_decode(pair->wanted->value, &wanted))
+        return plain_fate(pair);
+    if (pair->present && txn_journal_value_decode(pair->present->value, &present) &&
+        entry_can_stay(merge, pair, &present, &wanted)) {
+        merge->is_archived = present.origin == TXN_JOURNAL_OPENING;
+        merge->linked_version = present.previous;
+        return kept;
+    }
+    merge->linked_version = wanted.previous;
+    return plain_fate(pair);
+}
+
+static struct ledger_fate fate_in_journal(struct ledger_merge *merge,
+                                          const struct ledger_pair *pair) {
+    const struct slice counter = txn_journal_counter_of(pair->bytes);
+    if (!slice_equal(counter, slice_from_buf(&merge->counter))) {
+        buf_assign(&merge->counter, counter);
+        merge->linked_version = 0;
+        merge->is_archived = false;
+    }
+    if (pair->is_entry) return fate_of_entry(merge, pair);
+    const struct ledger_fate fate = plain_fate(pair);
+    if (pair->present && fate.kind == LEDGER_FATE_KEPT)
+        merge->linked_version = pair->present->version;
+    return fate;
+}
+
+/* ---- ids ---- */
+
+static bool decode_decision(const struct ledger_pair *pair, struct ledger_decision *ret_decision) {
+    return pair->present && ledger_decision_decode(pair->present->value, ret_decision) &&
+           slice_equal(pair->key.hash, ledger_decision_hash(pair->scratch, ret_decision->subject,
+                                                            ret_decision->id));
+}
+
+bool ledger_pair_is_refusal(const struct ledger_pair *pair) {
+    struct ledger_decision decision;
+    struct ledger_record record;
+    if (pair->is_foreign) return false;
+    if (pair->key.row == LEDGER_ROW_DECISION)
+        return decode_decision(pair, &decision) && decision.result != LEDGER_DONE;
+    return pair->key.row == LEDGER_ROW_RECORD && ledger_pair_record(pair, &record) &&
+           record.decline.cause != LEDGER_CAUSE_NONE;
+}
+
+static bool was_redacted(const struct ledger_survey *survey, const struct ledger_pair *pair,
+                         const struct ledger_record *record) {
+    struct ledger_record present;
+    if (ledger_pair_record(pair, &present) && present.redacted) return true;
+    for (uint32_t i = 0; i < record->leg_count; i++) {
+        const struct ledger_surveyed_account *account =
+            ledger_survey_account(survey, record->legs[i].account);
+        if (account && account->redacted_up_to >= record->version) return true;
+    }
+    return false;
+}
+
+/* A later decline was a final answer, so it stays. */
+static struct ledger_fate fate_of_record(const struct ledger_survey *survey,
+                                         const struct ledger_pair *pair) {
+    struct ledger_record record;
+    if (!pair->wanted) {
+        const struct ledger_later *later = ledger_survey_transfer(survey, pair->key.hash);
+        return ledger_pair_is_refusal(pair) && !(later && later->is_left_out) ? kept : absent;
+    }
+    if (!ledger_record_decode(pair->scratch, pair->wanted->value, 0, &record) ||
+        record.data.len == 0 || !was_redacted(survey, pair, &record))
+        return plain_fate(pair);
+    record.data = SLICE_EMPTY;
+    record.redacted = true;
+    return fate_of_value(pair, ledger_record_encode(pair->scratch, &record));
+}
+
+/* ---- all rows ---- */
+
+static bool has_ended_later(const struct ledger_survey *survey, struct slice hash) {
+    const struct ledger_later *later = ledger_survey_transfer(survey, hash);
+    return later && (later->is_posted || later->ending.is_rebooked);
+}
+
+static bool has_stopped_counting(const struct ledger_survey *survey, struct slice id) {
+    const struct ledger_surveyed_account *account = ledger_survey_account(survey, id);
+    return account && !ledger_survey_terms(survey, account).counts_posted;
+}
+
+struct ledger_fate ledger_merge_take(struct ledger_merge *merge, const struct ledger_pair *pair) {
+    const struct ledger_survey *survey = merge->survey;
+    struct ledger_decision decision;
+    if (pair->is_foreign) return plain_fate(pair);
+    switch (pair->key.row) {
+    case LEDGER_ROW_AVAILABLE:
+    case LEDGER_ROW_HELD:
+        return fate_in_journal(merge, pair);
+    case LEDGER_ROW_PENDING:
+    case LEDGER_ROW_DEADLINE:
+        return has_ended_later(survey, pair->key.hash) ? absent : plain_fate(pair);
+    case LEDGER_ROW_POSTED:
+        return has_stopped_counting(survey, pair->key.account) ? absent : plain_fate(pair);
+    case LEDGER_ROW_DECISION:
+        return !pair->wanted && decode_decision(pair, &decision) ? kept : plain_fate(pair);
+    case LEDGER_ROW_RECORD:
+        return fate_of_record(survey, pair);
+    default:
+        return plain_fate(pair);
+    }
+}

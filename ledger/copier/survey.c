@@ -1,0 +1,334 @@
+#include "ledger/copier/survey.h"
+
+#include "base/memory.h"
+
+#define CHANGED_TERMS (LEDGER_CHANGED_STATE | LEDGER_CHANGED_FLOOR | LEDGER_CHANGED_CEILING)
+
+struct ledger_surveyed_account *ledger_survey_account(const struct ledger_survey *survey,
+                                                      struct slice id) {
+    struct bytesmap_node *node = bytesmap_get(&survey->accounts, id);
+    return node ? CONTAINER_OF(node, struct ledger_surveyed_account, node) : NULL;
+}
+
+struct ledger_later *ledger_survey_transfer(const struct ledger_survey *survey, struct slice hash) {
+    struct bytesmap_node *node = bytesmap_get(&survey->transfers, hash);
+    return node ? CONTAINER_OF(node, struct ledger_later, node) : NULL;
+}
+
+static struct ledger_surveyed_account *add_account(struct ledger_survey *survey, struct slice id) {
+    struct ledger_surveyed_account *account = ledger_survey_account(survey, id);
+    if (account) return account;
+    account = arena_alloc(&survey->arena, sizeof(*account));
+    *account = (struct ledger_surveyed_account){0};
+    bytesmap_put(&survey->accounts, &account->node, arena_copy(&survey->arena, id));
+    return account;
+}
+
+static struct ledger_later *add_transfer(struct ledger_survey *survey, struct slice id) {
+    const struct slice hash = ledger_hash(&survey->arena, id);
+    struct ledger_later *later = ledger_survey_transfer(survey, hash);
+    if (later) return later;
+    later = arena_alloc(&survey->arena, sizeof(*later));
+    *later = (struct ledger_later){.id = arena_copy(&survey->arena, id)};
+    bytesmap_put(&survey->transfers, &later->node, hash);
+    return later;
+}
+
+void ledger_survey_want(struct ledger_survey *survey, struct slice key, struct slice value) {
+    struct ledger_overlay *overlay = &survey->overlay;
+    MEMORY_RESERVE(overlay->rows, overlay->cap, overlay->count + 1);
+    overlay->rows[overlay->count++] = (struct ledger_copy_row){key, value};
+}
+
+/* Returns the copy of the value. */
+static struct slice want_copy(struct ledger_survey *survey, struct slice key, struct slice value) {
+    value = arena_copy(&survey->arena, value);
+    ledger_survey_want(survey, arena_copy(&survey->arena, key), value);
+    return value;
+}
+
+struct slice ledger_pair_restated(const struct ledger_pair *pair) {
+    const struct ledger_copy_row row = {pair->bytes, pair->present->value, pair->present->version};
+    return ledger_copy_value(pair->scratch, &row, 0);
+}
+
+bool ledger_pair_record(const struct ledger_pair *pair, struct ledger_record *ret_record) {
+    const struct range_row *row = pair->present;
+    return row && ledger_record_decode(pair->scratch, row->value, row->version, ret_record) &&
+           ret_record->version <= row->version &&
+           slice_equal(pair->key.hash, ledger_hash(pair->scratch, ret_record->id));
+}
+
+/* ---- accounts ---- */
+
+static struct ledger_terms terms_of(struct slice value) {
+    struct ledger_terms terms;
+    return ledger_terms_decode(value, &terms) ? terms : (struct ledger_terms){0};
+}
+
+static void take_terms(struct ledger_survey *survey, struct ledger_surveyed_account *account,
+                       const struct ledger_pair *pair) {
+    if (pair->wanted) account->explained = account->source = terms_of(pair->wanted->value);
+    if (pair->present) account->present = terms_of(pair->present->value);
+    survey->has_accounts |= pair->present != NULL;
+    survey->lacking_rows += !pair->present;
+}
+
+static void apply_change(struct ledger_terms *terms, const struct ledger_change_record *change) {
+    if (terms->state == 0) *terms = change->terms;
+    if (change->what & LEDGER_CHANGED_STATE) terms->state = change->terms.state;
+    if (change->what & LEDGER_CHANGED_FLOOR) terms->floor = change->terms.floor;
+    if (change->what & LEDGER_CHANGED_CEILING) {
+        terms->ceiling = change->terms.ceiling;
+        terms->counts_posted = change->terms.counts_posted;
+    }
+}
+
+static void take_change(struct ledger_survey *survey, struct ledger_surveyed_account *account,
+                        const struct ledger_pair *pair) {
+    const struct range_row *row = pair->present;
+    const bool is_opening = pair->key.place == 0;
+    struct ledger_change_record change;
+    if (pair->wanted) {
+        account->explained = account->source;
+        account->is_behind = !row || !slice_equal(ledger_pair_restated(pair), pair->wanted->value);
+        survey->lacking_rows += account->is_behind;
+        if (!account->is_behind || !is_opening) return;
+    }
+    if (!row || !ledger_change_decode(row->value, row->version, &change) ||
+        change.version > row->version || change.version < pair->key.place ||
+        is_opening != (change.what == LEDGER_CHANGED_OPENED))
+        return;
+    if (is_opening && account->source.state != 0) {
+        account->is_reopened = true;
+        return;
+    }
+    if (change.what & LEDGER_CHANGED_REDACTED) account->redacted_up_to = pair->key.place;
+    account->has_later_data |= (change.what & LEDGER_CHANGED_DATA) != 0;
+    if (account->is_left_out && (change.what & CHANGED_TERMS)) {
+        survey->left_out++;
+        return;
+    }
+    apply_change(&account->explained, &change);
+    want_copy(survey, pair->bytes, ledger_pair_restated(pair));
+    survey->later_changes++;
+}
+
+static bool keeps_data(const struct ledger_survey *survey,
+                       const struct ledger_surveyed_account *account,
+                       const struct ledger_pair *pair) {
+    if (!pair->present || pair->present->value.len > LEDGER_DATA_BYTES_MAX) return false;
+    if (!pair->wanted || account->has_later_data) return true;
+    return !survey->distrusts_accounts && !account->is_reopened &&
+           pair->present->version > pair->wanted->version;
+}
+
+static void take_data(struct ledger_survey *survey, struct ledger_surveyed_account *account,
+                      const struct ledger_pair *pair) {
+    struct slice data = SLICE_EMPTY;
+    if (account->explained.state == 0 && account->present.state == 0) return;
+    if (keeps_data(survey, account, pair))
+        data = pair->present->value;
+    else if (pair->wanted && account->redacted_up_to == 0)
+        data = pair->wanted->value;
+    if (!pair->wanted || !slice_equal(data, pair->wanted->value))
+        want_copy(survey, pair->bytes, data);
+    account->is_listed = true;
+}
+
+static void take_later_entry(struct ledger_survey *survey, struct ledger_surveyed_account *account,
+                             const struct ledger_pair *pair) {
+    struct txn_journal_entry entry;
+    struct ledger_note note;
+    if (!txn_journal_value_decode(pair->present->value, &entry)) return;
+    if (entry.origin == TXN_JOURNAL_OPENING && account->available.name.version == 0 &&
+        account->archived.name.version == 0)
+        account->archived = (struct ledger_journal_head){entry.sum, pair->name};
+    if (!ledger_note_decode(entry.note, &note)) return;
+    struct ledger_later *later = add_transfer(survey, note.transfer);
+    struct ledger_later_movement *movement =
+        note.kind >= LEDGER_VOID ? &later->ending : &later->booking;
+    struct ledger_position *position = arena_alloc(&survey->arena, sizeof(*position));
+    *position = (struct ledger_position){movement->positions, account, pair->name.position};
+    movement->positions = position;
+}
+
+static void take_journal_row(struct ledger_survey *survey, struct ledger_surveyed_account *account,
+                             const struct ledger_pair *pair) {
+    const bool is_available = pair->key.row == LEDGER_ROW_AVAILABLE;
+    struct ledger_journal_head *head = is_available ? &account->available : &account->held;
+    if (!pair->is_entry) {
+        if (pair->wanted && !txn_amount_parse(pair->wanted->value, &head->sum)) head->sum = 0;
+    } else if (pair->wanted) {
+        if (head->name.version == 0) head->name = pair->name;
+        survey->shared += pair->present && pair->name.version > 0;
+    } else if (is_available) {
+        take_later_entry(survey, account, pair);
+    }
+}
+
+/* ---- transfers ---- */
+
+static bool is_done(const struct ledger_record *record) {
+    return record->decline.cause == LEDGER_CAUSE_NONE;
+}
+
+/* The value states its version, and lasts as long as the survey. */
+static bool learn_record(struct ledger_survey *survey, struct ledger_later *later,
+                         struct slice value) {
+    if (!ledger_record_decode(&survey->arena, value, 0, &later->record)) return false;
+    const size_t bytes = (later->record.leg_count + 1) * sizeof(txn_amount);
+    later->reversed = memset(arena_alloc(&survey->arena, bytes), 0, bytes);
+    return true;
+}
+
+/* The source's outcome of an id is the first, so it stands. A second one can only have come about
+ * while the record was missing. */
+static void take_source_record(struct ledger_survey *survey, const struct ledger_pair *pair) {
+    struct ledger_later *later = ledger_survey_transfer(survey, pair->key.hash);
+    struct ledger_record first;
+    struct ledger_record present;
+    if (!ledger_record_decode(pair->scratch, pair->wanted->value, 0, &first)) return;
+    buf_assign(&survey->last_hash, pair->key.hash);
+    buf_assign(&survey->last_record, pair->wanted->value);
+    if (later) later->booking.is_in_source = is_done(&first);
+    const bool is_present = ledger_pair_record(pair, &present);
+    const bool is_alike = is_present && is_done(&first) == is_done(&present) &&
+                          memcmp(first.digest, present.digest, LEDGER_DIGEST_BYTES) == 0;
+    if (is_alike && first.version == present.version) {
+        survey->shared += is_done(&first);
+        return;
+    }
+    survey->lacking_rows++;
+    survey->lacking_transfers += is_done(&first);
+    if (is_present && is_done(&present) && !is_alike)
+        add_transfer(survey, present.id)->was_reused = true;
+}
+
+static void take_later_record(struct ledger_survey *survey, const struct ledger_pair *pair) {
+    struct ledger_later *later = ledger_survey_transfer(survey, pair->key.hash);
+    struct ledger_record record;
+    if (!ledger_pair_record(pair, &record)) return;
+    if (later && later->is_left_out) {
+        later->record.id = later->id;
+        survey->left_out++;
+        return;
+    }
+    if (!is_done(&record)) return;
+    later = add_transfer(survey, record.id);
+    later->booking.is_rebooked =
+        learn_record(survey, later, want_copy(survey, pair->bytes, ledger_pair_restated(pair)));
+    ASSERT(later->booking.is_rebooked);
+    if (record.kind == LEDGER_POSTING) add_transfer(survey, record.of)->is_posted = true;
+    if (record.kind == LEDGER_REVERSAL) add_transfer(survey, record.of)->is_reversed = true;
+    survey->has_reversals |= record.kind == LEDGER_REVERSAL;
+    survey->later_transfers++;
+}
+
+/* NULL: the end's transfer will have no record. */
+static struct ledger_later *find_ended(struct ledger_survey *survey,
+                                       const struct ledger_pair *pair) {
+    struct ledger_later *later = ledger_survey_transfer(survey, pair->key.hash);
+    struct ledger_record record;
+    if (later && later->booking.is_rebooked) return later;
+    if (!slice_equal(pair->key.hash, slice_from_buf(&survey->last_hash))) return NULL;
+    const struct slice value = arena_copy(&survey->arena, slice_from_buf(&survey->last_record));
+    if (!ledger_record_decode(pair->scratch, value, 0, &record)) return NULL;
+    later = add_transfer(survey, record.id);
+    return learn_record(survey, later, value) ? later : NULL;
+}
+
+/* The end that a later posting has made follows from the posting's record. */
+static void take_end(struct ledger_survey *survey, const struct ledger_pair *pair) {
+    struct ledger_later *later = ledger_survey_transfer(survey, pair->key.hash);
+    const struct range_row *row = pair->present;
+    struct ledger_end end;
+    if (pair->wanted) {
+        if (later) later->ending.is_in_source = true;
+        survey->lacking_rows += !row;
+        return;
+    }
+    if (!ledger_end_decode(row->value, row->version, &end) || end.kind == LEDGER_POSTING ||
+        end.version > row->version)
+        return;
+    later = find_ended(survey, pair);
+    if (!later || later->record.kind != LEDGER_PENDING || !is_done(&later->record)) return;
+    later->end = (struct ledger_end){end.kind, end.version};
+    later->ending.is_rebooked = !later->is_left_out;
+    survey->left_out += later->is_left_out;
+    survey->later_transfers += !later->is_left_out;
+}
+
+/* ---- passes ---- */
+
+void ledger_survey_begin(struct ledger_survey *survey) {
+    const struct ledger_copier_config *config = &survey->claim->link->config;
+    for (uint32_t i = 0; i < config->left_out_count; i++) {
+        struct ledger_key key;
+        if (ledger_key_decode(&survey->arena, config->left_out[i], &key) &&
+            key.row == LEDGER_ROW_TERMS && slice_equal(key.ledger, survey->claim->ledger))
+            add_account(survey, key.account)->is_left_out = true;
+        else
+            add_transfer(survey, config->left_out[i])->is_left_out = true;
+    }
+}
+
+void ledger_survey_take(struct ledger_survey *survey, const struct ledger_pair *pair) {
+    const struct slice id = pair->key.account;
+    if (pair->is_foreign) return;
+    switch (pair->key.row) {
+    case LEDGER_ROW_TERMS:
+        take_terms(survey, add_account(survey, id), pair);
+        break;
+    case LEDGER_ROW_AVAILABLE:
+    case LEDGER_ROW_HELD:
+        take_journal_row(survey, add_account(survey, id), pair);
+        break;
+    case LEDGER_ROW_CHANGE:
+        take_change(survey, add_account(survey, id), pair);
+        break;
+    case LEDGER_ROW_DIRECTORY:
+        take_data(survey, add_account(survey, id), pair);
+        break;
+    case LEDGER_ROW_DECISION:
+        survey->lacking_rows += !pair->present;
+        break;
+    case LEDGER_ROW_RECORD:
+        if (pair->wanted)
+            take_source_record(survey, pair);
+        else
+            take_later_record(survey, pair);
+        break;
+    case LEDGER_ROW_END:
+        take_end(survey, pair);
+        break;
+    case LEDGER_ROW_PENDING:
+    case LEDGER_ROW_POSTED:
+    case LEDGER_ROW_DEADLINE:
+    case LEDGER_ROW_REVERSED:
+    case LEDGER_ROW_REVERSAL:
+        break; /* these follow from the others */
+    }
+}
+
+/* A reversal's original may lie before it. */
+void ledger_survey_take_again(struct ledger_survey *survey, const struct ledger_pair *pair) {
+    if (pair->is_foreign || !pair->wanted || pair->key.row < LEDGER_ROW_RECORD) return;
+    struct ledger_later *later = ledger_survey_transfer(survey, pair->key.hash);
+    const struct slice value = pair->wanted->value;
+    if (!later || !later->is_reversed) return;
+    if (pair->key.row == LEDGER_ROW_RECORD)
+        later->is_reversed = learn_record(survey, later, arena_copy(&survey->arena, value));
+    if (pair->key.row == LEDGER_ROW_REVERSED && pair->key.leg < later->record.leg_count)
+        later->is_reversed = txn_amount_parse(value, &later->reversed[pair->key.leg]);
+}
+
+void ledger_survey_done(struct ledger_survey *survey) {
+    bytesmap_done(&survey->accounts);
+    bytesmap_done(&survey->transfers);
+    arena_done(&survey->arena);
+    memory_free(survey->overlay.rows);
+    buf_done(&survey->last_hash);
+    buf_done(&survey->last_record);
+    *survey = (struct ledger_survey){0};
+}

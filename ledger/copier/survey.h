@@ -1,0 +1,116 @@
+/* What has happened in a ledger since its source's moment. Something is *later* if the ledger has
+ * it and the source does not. Private to ledger/copier/.
+ *
+ * Memory grows with the accounts and the later transfers. */
+#ifndef FLOTILLA_LEDGER_COPIER_SURVEY_H
+#define FLOTILLA_LEDGER_COPIER_SURVEY_H
+
+#include "base/containers/list.h"
+#include "ledger/copier/walk.h"
+
+struct ledger_journal_head {
+    txn_amount sum;
+    struct txn_journal_name name; /* of the newest entry; zero: there is none */
+};
+
+/* Terms whose state is 0 are absent or unreadable. */
+struct ledger_surveyed_account {
+    struct bytesmap_node node; /* its key is the id */
+    struct ledger_terms source, present;
+    struct ledger_terms explained;              /* the source's, with the later changes */
+    struct ledger_journal_head available, held; /* the source's, until they are rebooked */
+    struct ledger_journal_head archived;        /* a later opening entry of `available` */
+    uint64_t redacted_up_to;                    /* the place of a later redaction */
+    bool is_left_out;                           /* the later changes of its terms are */
+    bool is_reopened;                           /* after a deletion */
+    bool is_behind;                             /* it lacks the source's last change */
+    bool has_later_data;
+    bool is_listed; /* in either directory */
+    bool has_moved; /* by a later transfer */
+};
+
+/* Where a later entry stands among those of its version. */
+struct ledger_position {
+    struct ledger_position *next;
+    const struct ledger_surveyed_account *account;
+    uint32_t position;
+};
+
+/* A transfer's own movement, or that of its void or expiry. */
+struct ledger_later_movement {
+    struct ledger_position *positions; /* not NULL: later entries tell of it */
+    bool is_in_source, is_rebooked;
+};
+
+/* A transfer that something later concerns. */
+struct ledger_later {
+    struct bytesmap_node node; /* its key is the hash */
+    struct slice id;
+    struct ledger_record record; /* without an id, it is unknown */
+    struct ledger_later_movement booking, ending;
+    struct ledger_end end; /* if its ending is rebooked */
+    bool is_posted;        /* by a later posting */
+    bool is_reversed;      /* by a later reversal */
+    txn_amount *reversed;  /* then for each leg, once the record is known */
+    bool is_left_out;
+    bool was_reused; /* the source has another transfer under its id */
+};
+
+/* Zeroed, but for the first two. */
+struct ledger_survey {
+    const struct ledger_claim *claim;
+    bool distrusts_accounts; /* their present terms and data may be of any moment */
+    struct arena arena;
+    struct bytesmap accounts, transfers;
+    struct ledger_overlay overlay;
+    uint64_t shared;            /* transfers and entries that both have */
+    uint64_t lacking_rows;      /* of the source, among those that no other row can replace */
+    uint64_t lacking_transfers; /* likewise, that were done */
+    uint64_t later_transfers, later_changes, left_out;
+    bool has_reversals;                /* so it needs the source's rows once more */
+    bool has_accounts;                 /* at present */
+    bool has_lost_archived;            /* the records do not add up to a later opening entry */
+    struct buf last_hash, last_record; /* of the source */
+};
+
+/* ---- survey.c ---- */
+
+void ledger_survey_begin(struct ledger_survey *survey);
+void ledger_survey_take(struct ledger_survey *survey, const struct ledger_pair *pair);
+void ledger_survey_take_again(struct ledger_survey *survey, const struct ledger_pair *pair);
+void ledger_survey_done(struct ledger_survey *survey);
+/* NULL: it knows none. */
+struct ledger_surveyed_account *ledger_survey_account(const struct ledger_survey *survey,
+                                                      struct slice id);
+struct ledger_later *ledger_survey_transfer(const struct ledger_survey *survey, struct slice hash);
+/* Adds a row to the overlay. Both slices must last as long as the survey. */
+void ledger_survey_want(struct ledger_survey *survey, struct slice key, struct slice value);
+/* False: the present row is no record that the ledger can have written under that key. */
+bool ledger_pair_record(const struct ledger_pair *pair, struct ledger_record *ret_record);
+/* The present value as a copy would write it. */
+struct slice ledger_pair_restated(const struct ledger_pair *pair);
+
+/* It was acknowledged, and cannot be booked again. */
+static inline bool ledger_movement_is_lost(const struct ledger_later_movement *movement) {
+    return movement->positions && !movement->is_in_source && !movement->is_rebooked;
+}
+
+#define LEDGER_EACH(node, map)                                        \
+    for (struct bytesmap_node *node = bytesmap_next(map, NULL); node; \
+         node = bytesmap_next(map, node))
+
+/* ---- rebook.c ---- */
+
+/* Completes the overlay with all rows that the later transfers and changes call for. */
+void ledger_survey_rebook(struct ledger_survey *survey);
+struct ledger_terms ledger_survey_terms(const struct ledger_survey *survey,
+                                        const struct ledger_surveyed_account *account);
+
+/* ---- losses.c ---- */
+
+/* Appends a sentence, if the repair lacks a consent, or one of the left-out ids is a mistake. */
+void ledger_survey_object(const struct ledger_survey *survey, bool is_continued, struct buf *out);
+/* Tells the operator what is left out, and which accounts need a look. */
+void ledger_survey_tell(const struct ledger_survey *survey);
+
+#endif

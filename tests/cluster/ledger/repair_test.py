@@ -1,0 +1,163 @@
+#!/usr/bin/python3
+"""The commands that pause, drop and repair a ledger. tests/ledger/copier_test.c has the rules."""
+
+# Takes about 5 s.
+
+import json
+import pathlib
+import unittest
+from typing import Any
+
+import cluster
+from histories import command, fill, flotilla, movements
+from ledger_rows import check, hash_of, prefix_of, prove
+
+
+class Repairs(unittest.TestCase):
+    servers: Any
+    db: flotilla.Client
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.servers = cls.enterClassContext(cluster.Cluster(nodes=1, ranges=1))
+        cls.db = cls.enterClassContext(flotilla.Client(cls.servers.router_address, timeout=60))
+
+    def filled(self, name: str) -> flotilla.Ledger:
+        fill(self.db.ledger(name))
+        return self.db.ledger(name)
+
+    def ledger(self, *words: Any, code: int = 0) -> str:
+        return command(self.servers, "ledger", *words, code=code)
+
+    def job(self, *words: Any, code: int = 0) -> str:
+        found, out, error = cluster.run([*words, "--placement", self.servers.placement_address])
+        self.assertEqual(found, code, error)
+        return str(out if code == 0 else error)
+
+    def expect_paused(self, causes: dict[str, str]) -> None:
+        def is_told() -> bool:
+            status = json.loads(self.job("admin", "status", "--json"))
+            told = {each["name"]: each["cause"] for each in status["paused_ledgers"]}
+            return bool(status["paused_ledgers_complete"]) and told == causes
+        cluster.wait_until(f"the status names {causes}", is_told)
+
+    def stop_halfway(self, name: str, key: bytes) -> None:
+        """Puts back the marker under which that row was written, and deletes the row."""
+        prefix = prefix_of(name)
+        row = self.db.get(prefix + key)
+        assert row
+        marker = self.db.get(prefix, at=row.version)
+        assert marker
+        self.db.write(flotilla.put(prefix, marker.value), flotilla.delete(prefix + key))
+
+    def test_the_status_finds_a_pause_among_many_ledgers(self) -> None:
+        self.db.write(*(flotilla.put(f"@ledger:tenant-{n}/d:ada", "") for n in range(300)))
+        shop = self.filled("zoo")
+        self.assertIn("no ledger zo", self.ledger("pause", "zo", code=1))
+        self.ledger("pause", "zoo")
+        self.expect_paused({"zoo": "paused"})
+        self.assertTrue(prove(self.servers, "zoo")["paused"])
+        with self.assertRaises(flotilla.Error):
+            shop.transfer("waits", {"ada": -1, "bob": 1}, timeout=0.2)
+        self.assertIsNone(shop.look_up("waits"))
+        for _ in range(2):
+            self.ledger("resume", "zoo")
+        self.expect_paused({})
+        shop.transfer("waits", {"ada": -1, "bob": 1})
+
+    def test_an_import_of_several_ledgers_refuses_all_or_goes_on(self) -> None:
+        shops = [self.filled(name) for name in ("move-a", "move-b")]
+        before = [movements(shop, "ada") for shop in shops]
+        file = self.servers.path("moved.jsonl")
+        self.ledger("pause", "move-a")
+        command(self.servers, "export", "--prefix", "@ledger:move", "--to", file)
+        self.ledger("drop", "move-a", code=1)
+        self.ledger("drop", "move-a", "--yes")
+        self.assertIn("move-b is here already", command(self.servers, "import", file, code=1))
+        self.assertEqual(list(self.db.scan(prefix_of("move-a"))), [])
+        self.ledger("drop", "move-b", "--yes")
+        command(self.servers, "import", file)
+        self.stop_halfway("move-b", b"d:ada")
+        self.assertIn("half copied", self.ledger("resume", "move-b", "--accept-damage", code=1))
+        command(self.servers, "import", file)
+        self.assertEqual([movements(shop, "ada") for shop in shops], before)
+        self.expect_paused({})
+
+    def test_going_back_keeps_later_calls_and_saves_the_damage(self) -> None:
+        shop, folder = self.filled("back"), pathlib.Path(self.servers.path("saved"))
+        sound_at = prove(self.servers, "back")["version"]
+        also = [flotilla.add("sold", 1)]
+        fare = shop.post("fare", "open", also=also)
+        before = movements(shop, "ada")
+        self.db.put("@ledger:back/a:ada/available", "7777777")
+        shop.transfer("theft", {"ada": -10**6, "world": 10**6})
+        go_back = ["go-back", "back", "--save", folder, "--leave-out", "theft"]
+        self.assertIn("theft is left out", self.ledger(*go_back, "--to", sound_at))
+        self.stop_halfway("back", b"a:ada/available")
+        self.expect_paused({"back": "go-back"})
+        self.ledger(*go_back, "--to", "-1s")
+        prove(self.servers, "back")
+        self.assertEqual(movements(shop, "ada"), before)
+        self.assertEqual(shop.post("fare", "open", also=also).version, fare.version)
+        self.assertEqual([row.value for row in self.db.scan("sold")], [b"1"])
+
+        _, damaged = sorted(folder.iterdir())
+        self.ledger("drop", "back", "--yes")
+        self.assertIn("damaged at the source", command(self.servers, "import", damaged, code=1))
+        command(self.servers, "import", damaged, "--accept-damage")
+        self.assertIsNotNone(shop.look_up("theft"))
+
+    def test_a_restore_keeps_its_moment_and_returns_no_spent_money(self) -> None:
+        shop = self.filled("old")
+        back_up = ["backup", "run", "--to", self.servers.path("backup"), "--keep-history"]
+        restore = ["restore", "--from", self.servers.path("backup"), "--prefix", "@ledger:old/"]
+        copy = [*restore, "--into", "@ledger:twin/", "--json"]
+        self.job(*back_up)
+        moment = json.loads(self.job(*copy))["version"]
+        self.stop_halfway("twin", b"d:ada")
+        shop.transfer("spent", {"ada": -9000, "bob": 9000})
+        self.job(*back_up)
+        self.assertEqual(json.loads(self.job(*copy))["version"], moment)
+        prove(self.servers, "twin")
+        self.assertIsNone(self.db.ledger("twin").look_up("spent"))
+
+        before = movements(shop, "ada")
+        for mode in "--overwrite", "--missing-only":
+            self.db.delete_span("@ledger:old/a:")
+            self.job(*restore, mode, "--at", moment)
+            self.assertEqual(movements(shop, "ada"), before)
+        self.db.delete_span("@ledger:old/t:")
+        self.assertIn(": spent.", self.job(*restore, "--overwrite", "--at", moment, code=1))
+        self.job(*restore, "--overwrite")
+        self.assertTrue(shop.transfer("spent", {"ada": -9000, "bob": 9000}).replayed)
+
+    def test_declines_alone_are_no_sound_ledger(self) -> None:
+        self.filled("emptied")
+        self.db.write(*(flotilla.delete(row.key) for row in self.db.scan(prefix_of("emptied"))
+                        if hash_of("declined").encode() not in row.key))
+        self.assertIn("no accounts", check(self.servers, "emptied")[0][0]["text"])
+
+
+class Safeguards(unittest.TestCase):
+    def test_the_copier_and_archives_need_no_consent(self) -> None:
+        with cluster.Cluster(nodes=1, ranges=1) as servers, flotilla.Client(
+                servers.router_address, timeout=60) as db:
+            servers.admin("settings", "set", "safeguards", "on", "--timeout-ms", 60000)
+            fill(db.ledger("shop"))
+            before = movements(db.ledger("shop"), "ada")
+            folder, file = pathlib.Path(servers.path("archive")), servers.path("shop.jsonl")
+            command(servers, "delete", "@ledger:shop/d:ada", code=2)
+            command(servers, "ledger", "archive", "shop", "--until", "now", "--to", folder)
+            archive, = folder.glob("*.jsonl")
+            command(servers, "ledger", "pause", "shop")
+            self.assertIn("paused", command(servers, "import", archive, code=1))
+            command(servers, "export", "--prefix", "@ledger:shop/", "--to", file)
+            command(servers, "ledger", "drop", "shop", "--yes")
+            for each in file, archive:
+                command(servers, "import", each)
+            self.assertEqual(movements(db.ledger("shop"), "ada"), before)
+
+
+if __name__ == "__main__":
+    cluster.need_binary()
+    unittest.main()

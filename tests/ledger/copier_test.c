@@ -1,0 +1,383 @@
+/* The copier over a real router and store: what it refuses, and what it leaves if it is killed. */
+#include <criterion/criterion.h>
+
+#include "base/prng.h"
+#include "ledger/marker.h"
+#include "tests/ledger/calls.h"
+#include "tests/ledger/snapshot.h"
+
+#define PREFIX SLICE_LITERAL(RIG_PREFIX)
+#define KILLED "killed"
+#define DONE "done"
+
+static struct ledger_snapshot past;
+static uint64_t runs, writes;
+static struct ledger_copier_report last;
+
+static void set_up(void) {
+    rig_start(RIG_MANY_RANGES);
+}
+
+static void tear_down(void) {
+    ledger_snapshot_clear(&past);
+    rig_stop();
+}
+
+TestSuite(ledger_copier, .init = set_up, .fini = tear_down);
+
+/* ---- the books ---- */
+
+/* Makes the calls between the semicolons, and joins their outcomes. */
+static const char *make(const char *calls) {
+    const char *outcomes = "";
+    for (char *rest = calls_format("%s", calls); rest && *rest;)
+        outcomes = calls_format("%s%s;", outcomes, calls_make_one(calls_take(&rest, ';'))->outcome);
+    return outcomes;
+}
+
+static void take_snapshot(void) {
+    const struct rig_rows all = rig_scan(PREFIX);
+    ledger_snapshot_clear(&past);
+    for (uint32_t i = 0; i < all.count; i++)
+        ledger_snapshot_add(&past, &all.rows[i]);
+}
+
+static void book_the_past(void) {
+    make("open bank EUR floor=none;open ada EUR data=Ada;open bob EUR ceiling=900;"
+         "transfer fund bank:-500 ada:500 data=secret;transfer sale ada:-50 bob:50;"
+         "reverse part of=sale ada:5 bob:-5;authorize ride ada:-20 bob:20 timeout=900000;"
+         "authorize tip ada:-3 bob:3");
+    take_snapshot();
+}
+
+static void book_later(void) {
+    const char *outcomes =
+        make("post fare of=ride ada:-15 bob:15;void tip;reverse more of=sale ada:7 bob:-7;"
+             "open cy EUR;transfer gift ada:-9 cy:9;reverse back of=gift ada:1 cy:-1;"
+             "authorize room ada:-30 cy:30 timeout=900000;freeze bob id=f;update ada ceiling=999;"
+             "update bob ceiling=none;redact ada;transfer much cy:-99 ada:99");
+    cr_assert_str_eq(strstr(outcomes, "declined"), "declined insufficient_funds cy;");
+}
+
+static void cut_word(char *text, const char *word) {
+    const size_t len = strlen(word);
+    for (char *found; (found = strstr(text, word)) != NULL;)
+        memmove(found, found + len, strlen(found + len) + 1);
+}
+
+/* What a client can learn. A copied entry shows "imported" in the place of its kind. */
+static const char *view(void) {
+    char *entries =
+        calls_format("%s", make("statement ada with-pending;statement bob;statement cy"));
+    cut_word(entries, "imported");
+    for (enum ledger_kind kind = LEDGER_TRANSFER; kind < LEDGER_OPENING; kind++)
+        cut_word(entries, ledger_kind_name(kind));
+    return calls_format(
+        "%s%s", entries,
+        make("accounts;terms ada;terms bob;terms cy;pending ada;look-up sale;look-up ride;"
+             "look-up tip;look-up gift;look-up fund;look-up much;changes bob"));
+}
+
+static struct slice key_of(const char *rest) {
+    return slice_from_text(calls_format(RIG_PREFIX "%s", rest));
+}
+
+static struct slice record_of(const char *id) {
+    const struct slice hash = ledger_hash(&rig.arena, slice_from_text(id));
+    return key_of(calls_format("t:%s/", arena_copy_text(&rig.arena, hash)));
+}
+
+static void erase(struct slice prefix) {
+    const struct rig_rows all = rig_scan(prefix);
+    for (uint32_t i = 0; i < all.count; i++)
+        rig_delete(all.rows[i].key);
+    rig_await();
+}
+
+static void forge(const char *rest, const char *value) {
+    rig_put(key_of(rest), slice_from_text(value));
+    rig_await();
+}
+
+/* ---- runs ---- */
+
+static void count_and_submit(void *ctx, const struct router_request *request, router_done_fn *done,
+                             void *done_ctx) {
+    writes += request->op == ROUTER_WRITE;
+    rig_port().submit(ctx, request, done, done_ctx);
+}
+
+/* DONE, its error, or KILLED while its last allowed write was under way. */
+static const char *run_until(struct ledger_copier_config config, uint64_t writes_max) {
+    const char *result = NULL;
+    config.port = rig_port();
+    config.port.submit = count_and_submit;
+    config.entropy[0] = ++runs;
+    config.source = ledger_snapshot_source(&past);
+    config.may_repair = config.task > LEDGER_TASK_IMPORT;
+    if (config.cluster_version == 0) config.cluster_version = CLUSTER_VERSION_NEWEST;
+    struct ledger_copier *copier = ledger_copier_new(&config);
+    ledger_copier_add(copier, SLICE_LITERAL(RIG_LEDGER), LEDGER_EARLIER_UNKNOWN);
+    for (writes = 0; !result; rig_await()) {
+        if (ledger_copier_poll(copier, LEDGER_STAGE_OPEN)) result = DONE;
+        last = *ledger_copier_report(copier);
+        if (last.error) result = calls_format("%s", last.error);
+        if (!result && writes == writes_max) result = KILLED;
+        if (result) ledger_copier_free(copier);
+    }
+    return result;
+}
+
+#define TASK(name, ...) ((struct ledger_copier_config){LEDGER_TASK_##name, __VA_ARGS__})
+
+static void succeed(struct ledger_copier_config config) {
+    const char *result = run_until(config, UINT64_MAX);
+    cr_assert_str_eq(result, DONE, "%s", result);
+}
+
+static void expect_refusal(struct ledger_copier_config config, const char *words) {
+    const char *result = run_until(config, UINT64_MAX);
+    cr_assert(strstr(result, words) && writes == 0, "%s", result);
+}
+
+static void expect(const char *found, const char *wanted) {
+    cr_assert_str_eq(found, wanted, "found\n%s\nand not\n%s", found, wanted);
+}
+
+static bool has_marker(void) {
+    const struct rig_rows all = rig_scan(PREFIX);
+    return all.count > 0 && slice_equal(all.rows->key, PREFIX);
+}
+
+/* ---- pauses ---- */
+
+/* The router has learnt the terms, so the first transfer reads nothing. */
+Test(ledger_copier, a_paused_ledger_decides_nothing_and_can_be_read) {
+    book_the_past();
+    make("authorize brief ada:-1 bob:1 timeout=500");
+    const char *before = view();
+    succeed(TASK(PAUSE));
+    expect(
+        make(
+            "transfer t bank:-1 ada:1;transfer u ada:-999 bob:999;void tip;freeze ada;open cy EUR"),
+        "unknown;unknown;unknown;unknown;unknown;");
+    rig_wait_ms(3000, true);
+    expect(view(), before);
+    cr_assert_eq(rig_check(), 0);
+    succeed(TASK(RESUME));
+    expect(make("transfer t bank:-1 ada:1"), "done;");
+    rig_wait_ms(3000, true);
+    expect(make("post late of=brief"), "declined expired;");
+}
+
+static void pause_before_unguessed_write(const struct router_request *request) {
+    if (request->op != ROUTER_WRITE ||
+        (request->command->guard_count > 0 && request->command->guards->presumed))
+        return;
+    rig_put(PREFIX, SLICE_LITERAL("paused"));
+}
+
+Test(ledger_copier, a_call_that_has_read_before_the_pause_writes_nothing) {
+    const char *const calls[] = {"transfer u ada:-999 bob:999", "void tip", "update ada data=x",
+                                 "archive ada until=sale copied=now"};
+    book_the_past();
+    const char *before = view();
+    rig.before_request = pause_before_unguessed_write;
+    for (size_t i = 0; i < COUNT_OF(calls); i++) {
+        expect(make(calls[i]), "unknown;");
+        succeed(TASK(RESUME));
+    }
+    expect(view(), before);
+}
+
+static void count_reads(const struct router_request *request) {
+    last.rows_read += request->op != ROUTER_WRITE;
+}
+
+Test(ledger_copier, old_and_new_accounts_are_guessed_after_a_resume) {
+    for (unsigned i = 0; i < 40; i++)
+        make(calls_format("open old%u EUR floor=none", i));
+    succeed(TASK(PAUSE));
+    succeed(TASK(RESUME));
+    for (unsigned i = 0; i < 30; i += 2)
+        make(calls_format("transfer t%u old%u:-1 old%u:1", i, i, i + 1));
+    make("open new EUR floor=none");
+    rig_forget();
+    make("transfer u old0:-1 old1:1");
+    last.rows_read = 0;
+    rig.before_request = count_reads;
+    expect(make("transfer v old39:-1 new:1"), "done;");
+    cr_assert_eq(last.rows_read, 0);
+}
+
+Test(ledger_copier, unsound_books_open_only_with_consent) {
+    book_the_past();
+    forge("a:ada/available", "7");
+    succeed(TASK(PAUSE));
+    take_snapshot();
+    expect_refusal(TASK(RESUME), "--accept-damage");
+    succeed(TASK(RESUME, .accepts_damage = true));
+    expect_refusal(TASK(GO_BACK), "would be damaged");
+    succeed(TASK(DROP));
+    expect_refusal(TASK(IMPORT), "damaged at the source");
+    succeed(TASK(IMPORT, .accepts_damage = true));
+    cr_assert(!has_marker() && rig_check() != 0);
+}
+
+/* ---- copies ---- */
+
+Test(ledger_copier, a_copy_and_a_drop_may_be_killed_at_every_write) {
+    book_the_past();
+    book_later();
+    take_snapshot();
+    const char *before = view();
+    bool was_killed = true;
+    for (uint64_t limit = 1; was_killed; limit++) {
+        was_killed = strcmp(run_until(TASK(DROP, .batch_rows = 9), limit), KILLED) == 0;
+        if (has_marker()) expect(make("transfer sale ada:-50 bob:50"), "unknown;");
+        succeed(TASK(DROP));
+        cr_assert_eq(rig_scan(PREFIX).count, 0);
+        run_until(TASK(IMPORT, .batch_rows = 9), limit);
+        if (has_marker()) {
+            expect(make("transfer sale ada:-50 bob:50"), "unknown;");
+            expect_refusal(TASK(RESUME, .accepts_damage = true), "half copied");
+            past.count--;
+            expect_refusal(TASK(RESTORE), "another source or moment");
+            past.count++;
+            succeed(TASK(IMPORT));
+        }
+        expect(view(), before);
+    }
+    expect_refusal(TASK(IMPORT), "nothing to do");
+}
+
+Test(ledger_copier, new_formats_are_not_copied_before_their_version) {
+    book_the_past();
+    succeed(TASK(DROP));
+    expect_refusal(TASK(IMPORT, .cluster_version = 8), "upgrade");
+}
+
+Test(ledger_copier, a_restore_undoes_what_clients_did_to_an_emptied_ledger) {
+    book_the_past();
+    book_later();
+    take_snapshot();
+    const char *before = view();
+    erase(PREFIX);
+    make("open bank EUR floor=none;open ada EUR;open bob EUR;transfer sale ada:-50 bob:50;"
+         "transfer fund bank:-500 ada:500 data=secret");
+    succeed(TASK(RESTORE));
+    expect(view(), before);
+}
+
+Test(ledger_copier, a_restore_keeps_sound_books_and_joins_no_two_histories) {
+    book_the_past();
+    book_later();
+    succeed(TASK(RESTORE));
+    cr_assert(last.unchanged == 1 && writes == 0);
+    erase(PREFIX);
+    make("open bank EUR floor=none;open ada EUR;transfer other bank:-1 ada:1");
+    expect_refusal(TASK(RESTORE), "another history");
+}
+
+/* ---- repairs ---- */
+
+/* Nothing else tells of what a later record, end or change says. */
+static bool is_irreplaceable(struct slice bytes) {
+    struct ledger_key key;
+    for (size_t i = 0; i < past.count; i++)
+        if (slice_equal(past.rows[i].key, bytes)) return false;
+    return ledger_key_decode(&rig.arena, bytes, &key) &&
+           (key.row == LEDGER_ROW_RECORD || key.row == LEDGER_ROW_END ||
+            key.row == LEDGER_ROW_CHANGE);
+}
+
+Test(ledger_copier, going_back_mends_any_rows_wherever_it_is_killed) {
+    struct prng prng;
+    prng_init(&prng, 94);
+    book_the_past();
+    book_later();
+    const char *before = view();
+    for (uint64_t round = 0; round < 24; round++) {
+        const struct rig_rows all = rig_scan(PREFIX);
+        for (uint32_t i = 0; i < all.count; i++) {
+            const struct range_row *row = &all.rows[i];
+            const uint64_t harm = is_irreplaceable(row->key) ? 3 : prng_below(&prng, 30 - round);
+            if (harm == 0) rig_delete(row->key);
+            if (harm == 1) rig_put(row->key, row->value);
+            if (harm == 2 && !slice_has_prefix(row->key, key_of("d:")))
+                rig_put(row->key, SLICE_LITERAL("7"));
+        }
+        forge("notes", "x");
+        run_until(TASK(GO_BACK, .batch_rows = 5), 1 + round / 3);
+        succeed(round % 2 ? TASK(GO_BACK) : TASK(RESTORE));
+        cr_assert_eq(rig_check(), 0);
+        expect(view(), before);
+    }
+}
+
+Test(ledger_copier, going_back_keeps_archives_imports_and_a_pause) {
+    book_the_past();
+    book_later();
+    expect(make("open x EUR state=importing;open y EUR state=importing;"
+                "import old x:-1 y:1 on=2020-01-01;archive ada until=gift copied=now"),
+           "done;done;done;done;");
+    const char *before = view();
+    succeed(TASK(PAUSE));
+    succeed(TASK(GO_BACK));
+    cr_assert(has_marker() && last.rows_written + last.rows_deleted == 0);
+    succeed(TASK(RESUME));
+    expect(view(), before);
+}
+
+Test(ledger_copier, a_later_transfer_is_lost_only_with_consent) {
+    const struct slice ids[] = {SLICE_LITERAL("gift"), SLICE_LITERAL("back"), SLICE_LITERAL("fare"),
+                                key_of("a:bob/"), SLICE_LITERAL("sale")};
+    book_the_past();
+    book_later();
+    expect_refusal(TASK(GO_BACK, .left_out_count = 1, .left_out = ids), "would be damaged");
+    expect_refusal(TASK(GO_BACK, .left_out_count = 5, .left_out = ids), "reverse it");
+    erase(record_of("fare"));
+    expect_refusal(TASK(GO_BACK), ": fare.");
+    expect_refusal(TASK(RESTORE), ": fare.");
+    succeed(TASK(GO_BACK, .left_out_count = 4, .left_out = ids));
+    expect(make("balance cy;void ride;transfer thawed bob:-1 ada:1"), "0;done;done;");
+}
+
+Test(ledger_copier, an_id_that_paid_twice_while_its_record_was_gone_counts_once) {
+    book_the_past();
+    const char *before = view();
+    erase(record_of("fund"));
+    expect(make("transfer fund bank:-500 ada:500 data=secret;balance bank"), "done;-1000;");
+    succeed(TASK(RESTORE));
+    expect(view(), before);
+}
+
+static bool fail_to_save(void *ctx, struct buf *error) {
+    buf_printf(error, "the disk is full");
+    return false;
+}
+
+Test(ledger_copier, a_repair_that_cannot_save_opens_the_ledger_as_it_was) {
+    book_the_past();
+    forge("notes", "x");
+    expect(run_until(TASK(GO_BACK, .save = fail_to_save), UINT64_MAX), "the disk is full");
+    cr_assert(!has_marker() && rig_scan(key_of("notes")).count == 1);
+}
+
+/* ---- markers ---- */
+
+Test(ledger_copier, a_marker_survives_its_text) {
+    struct prng prng;
+    prng_init(&prng, 94);
+    for (unsigned round = 0; round < 1000; round++) {
+        struct ledger_marker marker = {1 + round % LEDGER_MARKER_DROP, .stays_paused = round % 3};
+        if (round % 5) marker.source = prng_next(&prng);
+        if (round % 7) marker.moment = prng_next(&prng);
+        struct slice text = ledger_marker_encode(&rig.arena, &marker);
+        const struct ledger_marker read = ledger_marker_decode(text);
+        cr_assert(read.kind == marker.kind && read.source == marker.source &&
+                  read.moment == marker.moment && read.stays_paused == marker.stays_paused);
+        text.len--;
+        cr_assert_eq(ledger_marker_decode(text).kind, LEDGER_MARKER_UNKNOWN);
+    }
+}
