@@ -82,11 +82,19 @@ static uint64_t restore_id(const struct backup_restore *restore) {
     return restore->state.report.at_ts ^ id_mask(restore);
 }
 
+/* What the oracle must pass, by a margin. 0: it stays as it is. A standby gets its margin when it
+ * is promoted, and only if it needs one then. */
+static uint64_t above_ts(const struct backup_restore *restore) {
+    const uint64_t newest_ts = catalog_of(restore)->newest_ts;
+    const bool has_passed = restore->call.facts.now_ts > newest_ts;
+    return restore->state.config.is_of_standby && has_passed ? 0 : newest_ts;
+}
+
 /* True once it is answered. */
 static bool ask_placement(struct backup_restore *restore, enum control_op op) {
     const struct control_request request = {.op = op,
                                             .restore_id = restore_id(restore),
-                                            .above_ts = catalog_of(restore)->newest_ts,
+                                            .above_ts = above_ts(restore),
                                             .more_parts = op == CONTROL_RESTORE_FINISH &&
                                                           restore->pages.next_part > 0,
                                             .backup = slice_from_buf(&restore->pages.page)};

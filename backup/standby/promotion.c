@@ -51,11 +51,13 @@ enum step backup_promotion_close(struct backup_standby *standby) {
             call->facts.restoring
                 ? "the cluster has no whole copy yet; `flotilla standby follow` finishes it"
                 : "the cluster is not a standby; check --placement");
-    /* The oracle is above the moment already, and this gives it a margin. */
-    if (!has_asked(standby, (struct control_request){.op = CONTROL_PROMOTE,
-                                                     .restore_id = promotion_id(standby),
-                                                     .above_ts = standby->own.begun_ts}))
-        return CLOSE;
+    /* The oracle is above the moment already. It needs a margin for the timestamps that a lost
+     * primary may have used since, but a demoted one has served nothing after its last write. */
+    const bool needs_margin = !standby->own.is_planned || !standby->config.needs_switch;
+    const struct control_request promote = {.op = CONTROL_PROMOTE,
+                                            .restore_id = promotion_id(standby),
+                                            .above_ts = needs_margin ? standby->own.begun_ts : 0};
+    if (!has_asked(standby, promote)) return CLOSE;
     standby->own = call->role;
     standby->state.begun_ts = call->facts.now_ts;
     /* An older primary has handed over no feeds, and its watches may be past its last write. So may

@@ -262,6 +262,13 @@ static enum status encode_configuration(struct control_call *call) {
     return !status && call->backup.len > CONFIGURATION_BYTES_MAX ? STATUS_TOO_LARGE : status;
 }
 
+/* A request without `above_ts` follows no lost oracle: it begins a standby's first copy, or ends a
+ * planned switch. */
+static uint64_t margin_ts(const struct control_request *asked) {
+    const bool may_waive = asked->op == CONTROL_RESTORE_BEGIN || asked->role.is_planned;
+    return may_waive && asked->above_ts == 0 ? 1 : RESTORE_MARGIN_TS;
+}
+
 static void propose_phase(struct control_call *call) {
     const struct control_request *asked = &call->control.request;
     enum status status = asked->backup.len > 0 ? encode_configuration(call) : STATUS_OK;
@@ -270,7 +277,7 @@ static void propose_phase(struct control_call *call) {
                                       .backup = slice_from_buf(&call->backup),
                                       .role = asked->role};
     if (closes(asked) && asked->restore_id != CONTROL_RESTORE_AWAITED)
-        request.above_ts = max_u64(asked->above_ts, call->control.now_ts) + RESTORE_MARGIN_TS;
+        request.above_ts = max_u64(asked->above_ts, call->control.now_ts) + margin_ts(asked);
     if (asked->op == CONTROL_FOLLOW)
         request.above_ts = max_u64(asked->role.moment_ts, asked->role.begun_ts) + 1;
     if (asked->op == CONTROL_RESTORE_FINISH &&

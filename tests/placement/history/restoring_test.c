@@ -31,6 +31,13 @@ Test(placement_restoring, the_oracle_stays_above_the_lost_cluster) {
     cr_assert(reply.facts.restoring);
 }
 
+/* Entries would bear future dates after a switch that follows soon. */
+Test(placement_restoring, a_first_copy_needs_no_margin) {
+    const uint64_t before_ts = now_ts();
+    pass(CONTROL_RESTORE_BEGIN);
+    cr_assert_lt(now_ts(), before_ts + TS_OF_MS(5000));
+}
+
 Test(placement_restoring, only_the_same_restore_goes_on_and_none_begins_twice) {
     cr_assert_eq(ask(CONTROL_RESTORE_FINISH), STATUS_MISMATCH);
     pass(CONTROL_RESTORE_BEGIN);

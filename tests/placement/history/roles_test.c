@@ -194,7 +194,9 @@ static uint64_t hand_over_two_feeds(void) {
 
 static void promote(bool is_planned, bool continues) {
     const struct role_record role = {.owner = promoter.owner, .is_planned = is_planned};
+    const uint64_t before_ts = now_ts();
     cr_assert_eq(tell(CONTROL_PROMOTE, role), STATUS_OK);
+    cr_assert_eq(reply.facts.now_ts < before_ts + TS_OF_MS(10000), is_planned, "the margin");
     const struct control_request finish = {.restore_id = PROMOTION_ID,
                                            .above_ts = continues ? reply.facts.now_ts : 0};
     cr_assert_eq(ask(CONTROL_RESTORE_FINISH, finish), STATUS_OK);
