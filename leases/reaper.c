@@ -14,6 +14,7 @@
 
 struct lease_reaper {
     struct lease_env env;
+    const struct clock *clock; /* NULL: none */
     struct arena arena;
     struct router_interval timers; /* all of them */
     struct list_node spans;
@@ -98,6 +99,7 @@ static void look(struct lease_reaper *reaper, struct range_store *store, uint64_
         struct lease_span *span = span_of(link);
         span->records = range_store_has(store, FEATURE_RENEWALS_IN_MEMORY);
         span->opened_ts = range_store_opened_ts(store);
+        span->clock = reaper->clock;
         if (span->is_led)
             lease_span_look(span, store);
         else
@@ -159,6 +161,10 @@ struct lease_reaper *lease_reaper_new(const struct lease_env *env) {
     reaper->give_backs = lease_give_backs_new(env, given_back, reaper);
     list_init(&reaper->spans);
     return reaper;
+}
+
+void lease_reaper_set_clock(struct lease_reaper *reaper, const struct clock *clock) {
+    reaper->clock = clock;
 }
 
 void lease_reaper_free(struct lease_reaper *reaper) {

@@ -3,6 +3,7 @@
 #ifndef FLOTILLA_LEASES_REAPER_H
 #define FLOTILLA_LEASES_REAPER_H
 
+#include "base/clock.h"
 #include "base/telemetry/metrics.h"
 #include "leases/leases.h"
 
@@ -20,6 +21,8 @@ struct lease_reaper;
 struct range_store;
 
 struct lease_reaper *lease_reaper_new(const struct lease_env *env);
+/* Lets it notice an oracle that has leapt far ahead of the time of day. The clock is borrowed. */
+void lease_reaper_set_clock(struct lease_reaper *reaper, const struct clock *clock);
 /* Before router_free, and not from a router's callback. The memory goes with the last reply. */
 void lease_reaper_free(struct lease_reaper *reaper);
 /* Returns when the next turn is due. Not from a router's callback. The owner flushes the router. */

@@ -13,7 +13,8 @@
 
 /* So long a time without a stretch is an outage, after which the grace begins anew. */
 #define OUTAGE_TS (LEASE_GRACE_MS << MVCC_TS_COUNTER_BITS)
-#define BACKLOG_US UINT64_C(60000000) /* holds of an unavailable range may wait for ever */
+#define LEAD_MS_MAX (UINT64_C(48) * 3600000) /* beyond that, the wall clock counts as wrong */
+#define BACKLOG_US UINT64_C(60000000)        /* holds of an unavailable range may wait for ever */
 /* So many inherited leases get a checkpoint after any election, and the others only after two in
  * a row. Each checkpoint sends one renewal through the log. */
 #define PROMPT_CHECKPOINTS 4096U
@@ -23,6 +24,17 @@ _Static_assert(LEASE_STRETCHES_MAX == LEASE_GRACE_MS / LEASE_STRETCH_MS, "they c
 static bool needs_checkpoint(const struct lease_span *span, const struct lease_entry *entry) {
     return span->served.follows_another ||
            (entry->version <= span->inherited_ts && span->leases.count <= PROMPT_CHECKPOINTS);
+}
+
+/* The time of day, if the oracle has leapt further ahead than the grace makes up for, as after a
+ * restore of placement. Otherwise 0. */
+static uint64_t wall_ts_after_leap(const struct lease_span *span) {
+    if (!span->clock) return 0;
+    const uint64_t wall_ms = clock_wall_ms(span->clock);
+    const uint64_t oracle_ms = span->loaded_ts >> MVCC_TS_COUNTER_BITS;
+    const bool has_leapt =
+        oracle_ms > wall_ms + LEASE_GRACE_MS && oracle_ms < wall_ms + LEAD_MS_MAX;
+    return has_leapt ? wall_ms << MVCC_TS_COUNTER_BITS : 0;
 }
 
 /* A timer is due once leaders have served its whole time to live, or the grace behind its end by
@@ -42,6 +54,9 @@ uint64_t lease_span_wait_ms(const struct lease_span *span, const struct lease_ti
         if (lease_timer_left_ms(timer, renewed_ts, stretches->ts[i]) == 0)
             grace_ms -= LEASE_STRETCH_MS;
     }
+    const uint64_t wall_ts = wall_ts_after_leap(span);
+    if (wall_ts > 0)
+        return min_u64(whole_ms, lease_timer_left_ms(timer, renewed_ts, wall_ts) + LEASE_GRACE_MS);
     return min_u64(whole_ms, lease_timer_left_ms(timer, renewed_ts, span->loaded_ts) + grace_ms);
 }
 

@@ -93,6 +93,7 @@ struct lease_lateness {
 
 struct lease_span {
     struct lease_env env;
+    const struct clock *clock; /* the reaper's; NULL: none */
     enum lease_span_phase phase;
     uint32_t calls; /* under way, each with a pointer to the span */
     /* ---- reaper.c ---- */

@@ -239,6 +239,22 @@ Test(leases, a_leap_of_the_oracle_ends_nothing) {
     expect_end_between(2400, 4000);
 }
 
+static uint64_t read_wall_ms(void *ctx) {
+    return rig.client.env.now_us(rig.client.env.ctx) / 1000;
+}
+
+/* A restore of placement leaps by a minute, which is more than the next leader's grace. */
+Test(leases, nor_does_a_leap_before_an_election) {
+    static const struct clock clock = {.wall_ms = read_wall_ms};
+    lease_a(30000);
+    rig_run_ms(1500);
+    for (uint32_t i = 0; i < RIG_NODES; i++)
+        lease_reaper_set_clock(rig.reapers[i], &clock);
+    cluster_set_oracle(rig.cluster, (read_wall_ms(NULL) + 60000) << MVCC_TS_COUNTER_BITS);
+    cluster_crash(rig.cluster, cluster_leader(rig.cluster, RIG_LAST_RANGE));
+    expect_end_between(28400, 35000);
+}
+
 Test(leases, a_restore_renews_them_on_every_node) {
     lease_a(30000);
     for (uint64_t phase = 1; phase <= 2; phase++) {
