@@ -1,6 +1,7 @@
 /* Decides when the source's events go to the sink, and hands acknowledged marks to the position. */
 #include "backup/feed/feed.h"
 
+#include "backup/feed/ledger_review.h"
 #include "backup/feed/position.h"
 #include "backup/feed/source.h"
 #include "base/memory.h"
@@ -19,6 +20,7 @@ struct backup_feed {
     bool writing;
     struct backup_feed_batch batch; /* the one that the sink has, or had last */
     struct backup_events events;    /* of that batch */
+    struct backup_review *review;   /* likewise; NULL: it needs none */
     struct buf scan_key; /* where the scan goes on behind that batch, without the prefix */
     uint32_t ranges_left, batch_ranges_left; /* to scan: behind what the sink has, and that batch */
     uint64_t mark_due_us;
@@ -36,9 +38,15 @@ struct backup_feed *backup_feed_new(const struct backup_feed_config *config) {
     return feed;
 }
 
+/* The batch counts as being written, but the sink has yet to get it. */
+static bool is_reviewing(const struct backup_feed *feed) {
+    return feed->review && !feed->batch.verdicts;
+}
+
 void backup_feed_free(struct backup_feed *feed) {
     if (!feed) return;
-    if (feed->writing) feed->config.sink->cancel(feed->config.sink);
+    if (feed->writing && !is_reviewing(feed)) feed->config.sink->cancel(feed->config.sink);
+    backup_review_free(feed->review);
     backup_source_done(&feed->source);
     backup_position_done(&feed->position);
     backup_events_done(&feed->events);
@@ -57,6 +65,8 @@ static void end_on_failure(struct backup_feed *feed, enum status status, struct 
 static void on_written(void *ctx, enum status status, const char *error) {
     struct backup_feed *feed = ctx;
     feed->writing = false;
+    backup_review_free(feed->review);
+    feed->review = NULL;
     feed->event_bytes += feed->events.bytes - feed->events.count * sizeof(struct range_event);
     backup_events_done(&feed->events);
     if (status != STATUS_OK) {
@@ -88,7 +98,21 @@ static void write_batch(struct backup_feed *feed, bool with_mark) {
         .count = feed->events.count,
         .resolved_ts = with_mark ? feed->source.resolved_ts : 0};
     feed->writing = true;
-    feed->config.sink->write(feed->config.sink, &feed->batch, on_written, feed);
+    if (feed->config.is_of_ledger && feed->batch.count > 0)
+        feed->review = backup_review_new(&feed->config, &feed->batch, feed->source.start_ts);
+    else
+        feed->config.sink->write(feed->config.sink, &feed->batch, on_written, feed);
+}
+
+static uint64_t review_batch(struct backup_feed *feed, uint64_t now_us) {
+    const uint64_t due_us = backup_review_tick(feed->review, now_us);
+    const struct backup_review_report *report = backup_review_report(feed->review);
+    end_on_failure(feed, report->status, slice_from_buf(&report->text));
+    feed->source.denied |= report->denied;
+    feed->batch.verdicts = report->verdicts;
+    if (report->verdicts)
+        feed->config.sink->write(feed->config.sink, &feed->batch, on_written, feed);
+    return due_us;
 }
 
 static uint64_t deliver(struct backup_feed *feed, uint64_t now_us) {
@@ -137,6 +161,8 @@ uint64_t backup_feed_tick(struct backup_feed *feed, uint64_t now_us) {
         due_us = min_u64(due_us, deliver(feed, now_us));
         advance_phase(feed);
     }
+    if (feed->phase != ENDED && is_reviewing(feed))
+        due_us = min_u64(due_us, review_batch(feed, now_us));
     if (feed->phase == ENDED) return UINT64_MAX;
     /* An ordered feed has a mark in every batch, which is too many for placement's log. */
     const bool hurry = feed->phase == FINISHING || position->stored_ts < feed->timed_mark_ts;
@@ -149,6 +175,7 @@ void backup_feed_stop(struct backup_feed *feed) {
 
 struct backup_feed_report backup_feed_report(struct backup_feed *feed) {
     struct buf *text = feed->position.text.len > 0 ? &feed->position.text : &feed->source.text;
+    if (text->len == 0 && feed->review) text = &backup_review_report(feed->review)->text;
     if (feed->phase == ENDED) text = &feed->error;
     return (struct backup_feed_report){.started = feed->source.config != NULL,
                                        .resumed = feed->position.existed,

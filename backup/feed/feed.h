@@ -38,6 +38,7 @@ struct backup_feed_config {
     uint64_t mark_us;     /* between two marks */
     uint64_t retry_us;    /* the pause after a failed call */
     size_t batch_bytes;   /* a batch exceeds it by one reply or one transaction at most */
+    bool is_of_ledger;    /* the prefix is a ledger's, and batches have verdicts */
 };
 
 struct backup_feed_report {

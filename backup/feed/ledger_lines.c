@@ -89,9 +89,34 @@ static enum backup_ledger_row add_fields(cJSON *object, struct arena *arena,
     return is_told ? BACKUP_LEDGER_TOLD : BACKUP_LEDGER_FOREIGN;
 }
 
-enum backup_ledger_row backup_ledger_add_fields(cJSON *object, const struct range_event *event) {
+static bool is_marker(struct slice key) {
+    struct slice ledger;
+    return ledger_of_key(key, &ledger) && ledger.data + ledger.len + 1 == key.data + key.len;
+}
+
+/* A consumer that adds up the lines of a type then counts the row only once. */
+static void mark_as_restored(cJSON *object, struct slice key) {
+    const bool is_entry = txn_journal_counter_of(key).len < key.len;
+    cJSON_DeleteItemFromObject(object, "type");
+    json_add_text(object, "type", is_entry ? "restored_entry" : "restored_transfer");
+}
+
+enum backup_ledger_row backup_ledger_add_fields(cJSON *object, const struct range_event *event,
+                                                enum backup_verdict verdict) {
+    if (verdict == BACKUP_VERDICT_RAW) return BACKUP_LEDGER_FOREIGN;
+    if (verdict == BACKUP_VERDICT_REMOVED) {
+        json_add_text(object, "type", "removed_entry");
+        return BACKUP_LEDGER_TOLD;
+    }
+    if (is_marker(event->key)) {
+        json_add_text(object, "type", "pause");
+        if (!event->deleted) json_add_bytes(object, "marker", event->value, false);
+        return BACKUP_LEDGER_TOLD;
+    }
     struct arena arena = {.block_bytes = ARENA_BLOCK_BYTES};
     const enum backup_ledger_row row = add_fields(object, &arena, event);
+    if (row == BACKUP_LEDGER_TOLD && verdict == BACKUP_VERDICT_RESTORED)
+        mark_as_restored(object, event->key);
     arena_done(&arena);
     return row;
 }

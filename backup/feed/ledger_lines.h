@@ -11,6 +11,7 @@ enum backup_ledger_row {
     BACKUP_LEDGER_FOREIGN,  /* the ledger would not have made this change */
 };
 
-enum backup_ledger_row backup_ledger_add_fields(cJSON *object, const struct range_event *event);
+enum backup_ledger_row backup_ledger_add_fields(cJSON *object, const struct range_event *event,
+                                                enum backup_verdict verdict);
 
 #endif

@@ -12,12 +12,12 @@ static void add_version(cJSON *object, const char *name, uint64_t version) {
     json_add_text(object, name, digits);
 }
 
-void backup_line_of_event(struct buf *out, const struct range_event *event,
-                          struct backup_line_style style) {
+static void append_event(struct buf *out, const struct range_event *event,
+                         enum backup_verdict verdict, struct backup_line_style style) {
     cJSON *object = json_object();
     json_add_bytes(object, "key", event->key, style.hex);
     const enum backup_ledger_row row =
-        style.ledger ? backup_ledger_add_fields(object, event) : BACKUP_LEDGER_FOREIGN;
+        style.ledger ? backup_ledger_add_fields(object, event, verdict) : BACKUP_LEDGER_FOREIGN;
     if (row == BACKUP_LEDGER_INTERNAL && !style.raw) {
         cJSON_Delete(object);
         return;
@@ -33,6 +33,18 @@ void backup_line_of_event(struct buf *out, const struct range_event *event,
     json_print_take(out, object);
 }
 
+void backup_line_of_event(struct buf *out, const struct range_event *event,
+                          struct backup_line_style style) {
+    append_event(out, event, BACKUP_VERDICT_USUAL, style);
+}
+
+void backup_line_in_batch(struct buf *out, const struct backup_feed_batch *batch, size_t index,
+                          struct backup_line_style style) {
+    const enum backup_verdict verdict =
+        batch->verdicts ? batch->verdicts[index] : BACKUP_VERDICT_USUAL;
+    append_event(out, &batch->events[index], verdict, style);
+}
+
 void backup_line_of_mark(struct buf *out, uint64_t resolved_ts) {
     cJSON *object = json_object();
     add_version(object, "resolved", resolved_ts);
@@ -43,7 +55,7 @@ void backup_lines_of_batch(struct buf *out, const struct backup_feed_batch *batc
                            struct backup_line_style style) {
     for (size_t i = 0; i < batch->count; i++) {
         const size_t len = out->len;
-        backup_line_of_event(out, &batch->events[i], style);
+        backup_line_in_batch(out, batch, i, style);
         if (out->len > len) buf_append_byte(out, '\n');
     }
     if (batch->resolved_ts == 0) return;

@@ -15,8 +15,10 @@ struct backup_line_style {
     bool raw;      /* with `ledger`: the fields are only added, and no row or value is left out */
 };
 
-/* These two append no newline. The first appends nothing for a row that the style leaves out. */
+/* These three append no newline, and nothing for a row that the style leaves out. */
 void backup_line_of_event(struct buf *out, const struct range_event *event,
+                          struct backup_line_style style);
+void backup_line_in_batch(struct buf *out, const struct backup_feed_batch *batch, size_t index,
                           struct backup_line_style style);
 void backup_line_of_mark(struct buf *out, uint64_t resolved_ts);
 void backup_lines_of_batch(struct buf *out, const struct backup_feed_batch *batch,

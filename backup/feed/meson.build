@@ -3,6 +3,7 @@ backup_sources += files(
   'feed.c',
   'files.c',
   'ledger_lines.c',
+  'ledger_review.c',
   'lines.c',
   'owner.c',
   'position.c',

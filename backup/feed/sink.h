@@ -5,6 +5,15 @@
 #include "base/status.h"
 #include "range/protocol/watch_message.h"
 
+/* On a change in a ledger (ledger_review.h). */
+enum backup_verdict {
+    BACKUP_VERDICT_USUAL,
+    BACKUP_VERDICT_RESTORED, /* the ledger has had this entry or transfer before */
+    BACKUP_VERDICT_REMOVED,  /* a repair has deleted this entry, and no opening entry stands for it
+                              */
+    BACKUP_VERDICT_RAW,      /* the ledger has not written this balance */
+};
+
 struct backup_feed_batch {
     uint64_t feed_id;  /* the same for the same history, name and prefix */
     uint64_t local_id; /* what a feed of 0.4.0 takes for that, since it knows only this cluster */
@@ -12,7 +21,8 @@ struct backup_feed_batch {
     bool continues;    /* the sink is known to have taken an earlier batch */
     const struct range_event *events;
     size_t count;
-    uint64_t resolved_ts; /* the mark that follows the events; 0: none */
+    uint64_t resolved_ts;                /* the mark that follows the events; 0: none */
+    const enum backup_verdict *verdicts; /* one for each event; NULL: all are usual */
 };
 
 /* A failure ends the feed, so a sink repeats by itself whatever may pass. */

@@ -157,6 +157,7 @@ static bool configure(struct run *run, struct buf *error) {
                                               .lifetime_ms = options->expire_after_s * 1000,
                                               .new_sink = options->new_sink,
                                               .once = options->once,
+                                              .is_of_ledger = *options->ledger != 0,
                                               .eager = !writes_files(run),
                                               .mark_us = interval_ms(run) * 1000,
                                               .retry_us = RETRY_US,

@@ -202,7 +202,7 @@ static void attempt_write(struct kafka *kafka, const struct backup_feed_batch *b
                           const _Atomic bool *cancelled) {
     for (size_t i = 0; i < batch->count; i++) {
         const struct range_event *event = &batch->events[i];
-        backup_line_of_event(&kafka->line, event, kafka->config.style);
+        backup_line_in_batch(&kafka->line, batch, i, kafka->config.style);
         if (kafka->line.len > 0)
             produce(kafka, partition_of(kafka, event->key), event->key, cancelled);
     }
