@@ -8,8 +8,10 @@
 struct ledger_expirer;
 struct range_store;
 
-/* The port checks no permission. `seed` is as for ledger_memory_new. */
-struct ledger_expirer *ledger_expirer_new(const struct router_port *port, uint64_t seed);
+/* The port checks no permission. The clock is borrowed, and gives only the time of day. `seed` is
+ * as for ledger_memory_new. */
+struct ledger_expirer *ledger_expirer_new(const struct router_port *port, const struct clock *clock,
+                                          uint64_t seed);
 /* Not from a router's callback. The memory goes with the last reply. NULL is fine. */
 void ledger_expirer_free(struct ledger_expirer *expirer);
 /* Returns when the next turn is due. Not from a router's callback. The owner flushes the router. */

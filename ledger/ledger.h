@@ -4,6 +4,7 @@
 #ifndef FLOTILLA_LEDGER_LEDGER_H
 #define FLOTILLA_LEDGER_LEDGER_H
 
+#include "base/clock.h"
 #include "ledger/rows.h"
 #include "router/claims/lock_set.h"
 
@@ -21,8 +22,9 @@ struct ledger_env {
     /* Asks for ledger_call_resume after so long, or for ledger_call_cancel. It gets the `ctx` of
      * ledger_submit. NULL: no call waits for a moment that is ahead. */
     void (*pause)(void *ctx, struct ledger_call *call, uint64_t pause_us);
-    uint32_t cluster_version; /* it chooses the formats of rows */
-    struct slice user;        /* the caller, for the records; borrowed. Empty: nobody is named. */
+    uint32_t cluster_version;  /* it chooses the formats of rows */
+    struct slice user;         /* the caller, for the records; borrowed. Empty: nobody is named. */
+    const struct clock *clock; /* for the time of day. NULL: deadlines go by the oracle alone. */
 };
 
 void ledger_call_resume(struct ledger_call *call);

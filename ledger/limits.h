@@ -29,5 +29,7 @@ _Static_assert(LEDGER_OWN_STEPS_MAX + 6 * LEDGER_LEGS_MAX + 4 <= TXN_COMMAND_PAR
                "a transfer is one write");
 _Static_assert(LEDGER_IMPORT_TRANSFERS_MAX + 5 * LEDGER_IMPORT_LEGS_MAX <= TXN_COMMAND_PARTS_MAX,
                "an import is one write");
+/* A server's wall clock that is ahead of the oracle puts a deadline off by at most so much. */
+#define LEDGER_ORACLE_LAG_MS_MAX UINT64_C(86400000)
 
 #endif

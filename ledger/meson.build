@@ -1,6 +1,7 @@
 ledger_sources = files(
   'accounts.c',
   'archive.c',
+  'archiver.c',
   'balances.c',
   'booking.c',
   'call.c',
@@ -25,6 +26,7 @@ ledger_sources = files(
   'decision.c',
   'enums.c',
   'expirer.c',
+  'expirer_visit.c',
   'history.c',
   'import.c',
   'invariants.c',

@@ -17,6 +17,7 @@
  *                                     └─ the id has a record ─▶ read_facts
  *
  * A posting or a reversal first reads its original, which names the accounts. */
+#include "base/numbers.h"
 #include "ledger/booking.h"
 #include "ledger/judge.h"
 #include "ledger/validate.h"
@@ -179,6 +180,13 @@ static void on_booked(struct ledger_call *call, const struct router_reply *reply
     tell(call, &run->record);
 }
 
+/* From when a timeout counts. After an outage the oracle lags until its clock is confirmed, and
+ * then leaps. A deadline by its time alone could have passed by then. */
+static uint64_t timeout_start_ms(const struct ledger_call *call, uint64_t oracle_ms) {
+    const uint64_t wall_ms = call->env.clock ? clock_wall_ms(call->env.clock) + 1 : 0;
+    return max_u64(oracle_ms, min_u64(wall_ms, oracle_ms + LEDGER_ORACLE_LAG_MS_MAX));
+}
+
 /* `now_ms` is the oracle's time, or a little more. */
 static void book(struct ledger_call *call, uint64_t now_ms) {
     struct run *run = call->state;
@@ -187,7 +195,8 @@ static void book(struct ledger_call *call, uint64_t now_ms) {
     ASSERT(ledger_judge_states(record, run->terms).cause == LEDGER_CAUSE_NONE);
     for (uint32_t i = 0; i < record->leg_count; i++)
         record->legs[i].currency = slice_from_text(run->terms[i].currency);
-    if (run->asked->timeout_ms > 0) record->moment_ms = now_ms + run->asked->timeout_ms;
+    if (run->asked->timeout_ms > 0)
+        record->moment_ms = timeout_start_ms(call, now_ms) + run->asked->timeout_ms;
     record->of = run->original_id;
     run->booking = ledger_book_transfer(call, record, run->hash, run->terms,
                                         has_original(run) ? &run->original : NULL);

@@ -3,6 +3,7 @@
 #include "base/containers/hashmap.h"
 #include "base/containers/list.h"
 #include "base/memory.h"
+#include "ledger/marker.h"
 #include "ledger/rows.h"
 #include "txn/journal/entry.h"
 
@@ -76,8 +77,9 @@ static struct fact need_marker(struct backup_review *review) {
 /* ---- verdicts ---- */
 
 static bool is_of_repair(struct fact marker) {
-    return slice_has_prefix(marker.value, SLICE_LITERAL("repair")) ||
-           slice_has_prefix(marker.value, SLICE_LITERAL("go-back"));
+    if (marker.version == 0) return false;
+    const enum ledger_marker_kind kind = ledger_marker_decode(marker.value).kind;
+    return kind == LEDGER_MARKER_REPAIR || kind == LEDGER_MARKER_GO_BACK;
 }
 
 /* Of a row that a copy writes. A repair may come after the deletion has been forgotten. */

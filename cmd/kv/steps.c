@@ -1,7 +1,5 @@
 #include "cmd/kv/steps.h"
 
-#include "clients/c/retry.h"
-
 static uint64_t timeout_us(const struct kv_session *session) {
     return kv_session_options(session)->timeout_ms * 1000;
 }
@@ -29,34 +27,4 @@ int kv_ask_facts(struct kv_session *session, const char *command,
     if (status != STATUS_OK) common_complain(command, &error);
     buf_done(&error);
     return status == STATUS_OK ? CMD_OK : CMD_UNAVAILABLE;
-}
-
-struct decision {
-    const char *command;
-    int exit_code;
-    uint64_t commit_ts;
-};
-
-static void on_decided(void *ctx, const struct router_reply *reply) {
-    struct decision *decision = ctx;
-    if (reply->code == ROUTER_OK) {
-        if (reply->outcome->result == TXN_DONE) decision->commit_ts = reply->outcome->commit_ts;
-        return;
-    }
-    const size_t len = reply->advice_offset > 0 ? reply->advice_offset : reply->text.len;
-    common_complain_text(decision->command, "%.*s", (int)len, (const char *)reply->text.data);
-    decision->exit_code = kv_exit_code(reply->code);
-}
-
-int kv_decide(struct kv_session *session, const char *command, struct txn_command write,
-              uint64_t *ret_commit_ts) {
-    const struct library_request_id id = library_request_id_new();
-    struct decision decision = {command, CMD_OK};
-    write.request_id = slice_from_text(id.text);
-    library_write(kv_library(session), &(struct library_write){.command = &write,
-                                                               .timeout_us = timeout_us(session),
-                                                               .done = on_decided,
-                                                               .ctx = &decision});
-    *ret_commit_ts = decision.commit_ts;
-    return decision.exit_code;
 }

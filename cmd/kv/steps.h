@@ -16,9 +16,5 @@ struct kv_found {
 int kv_find(struct kv_session *session, struct slice key, struct kv_found *found);
 int kv_ask_facts(struct kv_session *session, const char *command,
                  struct kv_cluster_facts *ret_facts);
-/* Sends a write under a new request id until it is decided. The caller tells of a refusal, for
- * which the commit timestamp is 0. */
-int kv_decide(struct kv_session *session, const char *command, struct txn_command write,
-              uint64_t *ret_commit_ts);
 
 #endif

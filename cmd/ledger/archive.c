@@ -1,16 +1,16 @@
-/* `flotilla ledger archive`: its options, and the walk over the journals that they name. */
+/* `flotilla ledger archive`: its options, its messages, and a port for ledger/archiver.h. */
 #include <inttypes.h>
 
-#include "base/numbers.h"
+#include "clients/c/retry.h"
 #include "cmd/backup/job.h"
+#include "cmd/cli/progress.h"
 #include "cmd/kv/steps.h"
-#include "cmd/ledger/archiver.h"
+#include "cmd/ledger/archive_files.h"
 #include "cmd/ledger/group.h"
 #include "cmd/moment.h"
+#include "ledger/archiver.h"
 
 #define COMMAND "ledger archive"
-#define SCAN_ROWS_MIN 2U /* a counter, and its newest entry */
-#define SCAN_ROWS_MAX 1024U
 
 struct archive_options {
     struct kv_options kv;
@@ -57,119 +57,83 @@ static const struct config_table archive_table = {
     .operands_max = 1,
 };
 
-/* ---- the accounts of a ledger ---- */
+/* ---- the port, whose functions block, and say why they fail ---- */
 
-static int add_all_accounts(struct archiver *archiver) {
-    struct ledger_request list = {.op = LEDGER_LIST_ACCOUNTS, .limit = LEDGER_PAGE_MAX};
-    struct arena arena = {0};
-    int exit_code;
-    do {
-        const struct ledger_reply *page = ledger_ask(archiver->session, list);
-        const uint32_t count = page->account_count;
-        exit_code = ledger_complain(archiver->session, page);
-        arena_reset(&arena);
-        struct slice *ids = ARENA_NEW_ARRAY(&arena, struct slice, count + 1);
-        for (uint32_t i = 0; i < count; i++) /* the next call replaces the page */
-            ids[i] = arena_copy(&arena, page->accounts[i].id);
-        list.cursor = arena_copy(&arena, page->cursor);
-        for (uint32_t i = 0; exit_code == CMD_OK && i < count; i++)
-            exit_code = archiver_add_account(archiver, ids[i]);
-    } while (exit_code == CMD_OK && list.cursor.len > 0);
-    arena_done(&arena);
-    return exit_code;
-}
-
-/* Archives nothing, so that a missing permission or account shows before any file is written. */
-static int try_ledger(struct ledger_session *session, struct slice account) {
-    struct ledger_request list = {.op = LEDGER_LIST_ACCOUNTS, .limit = 1};
-    while (account.len == 0) {
-        const struct ledger_reply *page = ledger_ask(session, list);
-        if (page->result != LEDGER_DONE) return ledger_complain(session, page);
-        if (page->account_count > 0) account = arena_copy(&session->arena, page->accounts->id);
-        list.cursor = arena_copy(&session->arena, page->cursor);
-        if (account.len > 0 || list.cursor.len > 0) continue;
-        common_complain_text(COMMAND, "there is no ledger %s; for a counter's journal, give --key",
-                             session->options->operands.items[0].text);
-        return CMD_FAILED;
-    }
-    const struct ledger_request nothing = {
-        .op = LEDGER_ARCHIVE, .id = account, .until = 1, .copied_at = 1};
-    const int exit_code = ledger_complain(session, ledger_ask(session, nothing));
-    return exit_code == CMD_UNKNOWN ? CMD_UNAVAILABLE : exit_code;
-}
-
-/* ---- other journals ---- */
-
-/* Looks for the next journal, and goes on behind it. So it reads hardly any entries. */
-struct search {
-    struct buf start, end;
-    bool has_ended;
-    struct buf counter; /* empty: the last page had no entry */
-    bool has_skipped_ledger;
+struct archiving {
+    struct ledger_session *session;
+    const struct job_options *job;
+    struct archive_files files;
+    struct progress progress;
+    int exit_code;        /* of the last function */
+    router_done_fn *done; /* of the request under way */
+    void *done_ctx;
 };
 
-static bool on_keys(void *ctx, const struct router_reply *page) {
-    struct search *search = ctx;
-    struct txn_journal_name name;
-    struct slice part;
-    for (uint32_t i = 0; i < page->row_count; i++) {
-        const struct slice key = page->rows[i].key;
-        if (ledger_of_key(key, &part)) {
-            const size_t prefix_len = (size_t)(part.data - key.data) + part.len + 1;
-            search->has_ended =
-                !buf_assign_prefix_end(&search->start, slice_make(key.data, prefix_len));
-            search->has_skipped_ledger = true;
-            return false;
-        }
-        if (!txn_journal_key_parse(key, &part, &name)) continue;
-        buf_assign(&search->counter, part);
-        search->has_ended = !buf_assign_prefix_end(
-            &search->start, slice_make(key.data, part.len + TXN_JOURNAL_MARK_BYTES));
-        return false;
+static void on_reply(void *ctx, const struct router_reply *reply) {
+    struct archiving *archiving = ctx;
+    if (reply->code != ROUTER_OK) {
+        const size_t len = reply->advice_offset > 0 ? reply->advice_offset : reply->text.len;
+        common_complain_text(COMMAND, "%.*s", (int)len, (const char *)reply->text.data);
+        archiving->exit_code = kv_exit_code(reply->code);
     }
-    search->has_ended = !page->more;
-    if (page->more) buf_assign(&search->start, page->resume);
-    return false;
+    archiving->done(archiving->done_ctx, reply);
 }
 
-static bool has_keys_left(const struct search *search) {
-    return !search->has_ended &&
-           (search->end.len == 0 ||
-            slice_compare(slice_from_buf(&search->start), slice_from_buf(&search->end)) < 0);
+static void submit(void *ctx, const struct router_request *request, router_done_fn *done,
+                   void *done_ctx) {
+    struct archiving *archiving = ctx;
+    struct library_client *client = kv_library(archiving->session->kv);
+    const uint64_t timeout_us = archiving->session->options->timeout_ms * 1000;
+    archiving->done = done;
+    archiving->done_ctx = done_ctx;
+    if (request->op != ROUTER_WRITE) {
+        library_read(client, request, timeout_us, on_reply, archiving);
+        return;
+    }
+    const struct library_request_id id = library_request_id_new();
+    struct txn_command command = *request->command;
+    command.request_id = slice_from_text(id.text);
+    const struct library_write write = {
+        .command = &command, .timeout_us = timeout_us, .done = on_reply, .ctx = archiving};
+    library_write(client, &write);
 }
 
-static int add_journals_under(struct archiver *archiver, struct slice prefix) {
-    struct search search = {.start = buf_from_slice(prefix)};
-    uint64_t rows = SCAN_ROWS_MIN;
-    uint64_t journals = 0;
-    int exit_code = CMD_OK;
-    if (!buf_assign_prefix_end(&search.end, prefix)) buf_clear(&search.end);
-    while (exit_code == CMD_OK && has_keys_left(&search)) {
-        struct buf start = buf_from_slice(slice_from_buf(&search.start));
-        struct router_request scan = {.op = ROUTER_SCAN,
-                                      .at = RANGE_AT_NOW,
-                                      .keys_only = true,
-                                      .start = slice_from_buf(&start),
-                                      .end = slice_from_buf(&search.end)};
-        buf_clear(&search.counter);
-        exit_code = kv_scan(archiver->session->kv, &scan, rows, on_keys, &search);
-        buf_done(&start);
-        rows = search.counter.len > 0 ? SCAN_ROWS_MIN : min_u64(2 * rows, SCAN_ROWS_MAX);
-        if (exit_code != CMD_OK || search.counter.len == 0) continue;
-        journals++;
-        exit_code = archiver_add_journal(archiver, slice_from_buf(&search.counter));
-    }
-    if (search.has_skipped_ledger)
-        common_complain_text(COMMAND, "ledgers are left out; archive each by its name");
-    if (exit_code == CMD_OK && journals == 0) {
-        common_complain_text(COMMAND, "no journal lies there; check --key or --prefix");
-        exit_code = CMD_FAILED;
-    }
-    buf_done(&search.start);
-    buf_done(&search.end);
-    buf_done(&search.counter);
-    return exit_code;
+static void call(void *ctx, struct ledger_request *request, ledger_done_fn *done, void *done_ctx) {
+    struct archiving *archiving = ctx;
+    const struct ledger_reply *reply = ledger_ask(archiving->session, *request);
+    const int exit_code = ledger_complain(archiving->session, reply);
+    archiving->exit_code = exit_code == CMD_UNKNOWN ? CMD_UNAVAILABLE : exit_code;
+    done(done_ctx, reply);
 }
+
+static bool open_files(void *ctx, uint64_t run) {
+    struct archiving *archiving = ctx;
+    const struct job_options *job = archiving->job;
+    const struct backup_target_config target = {.url = job->url,
+                                                .s3_endpoint = job->s3_endpoint,
+                                                .s3_region = job->s3_region,
+                                                .s3_credentials_file = job->s3_credentials_file,
+                                                .s3_ca_file = job->s3_ca_file,
+                                                .writes = true};
+    archiving->exit_code = archive_files_open(&archiving->files, archiving->session, &target, run);
+    return archiving->exit_code == CMD_OK;
+}
+
+static uint64_t add_entry(void *ctx, struct slice counter,
+                          const struct router_statement_entry *entry) {
+    struct archiving *archiving = ctx;
+    archive_files_add(&archiving->files, counter, entry);
+    return archiving->files.text.len;
+}
+
+static void store_file(void *ctx, ledger_archiver_stored_fn *done, void *done_ctx) {
+    struct archiving *archiving = ctx;
+    archiving->progress.bytes += archiving->files.text.len;
+    archiving->exit_code = archive_files_store(&archiving->files);
+    done(done_ctx, archiving->exit_code == CMD_OK);
+}
+
+/* ---- the command ---- */
 
 static int try_cluster(struct kv_session *kv) {
     struct buf error = {0};
@@ -184,62 +148,85 @@ static int try_cluster(struct kv_session *kv) {
     return exit_code;
 }
 
-/* ---- the command ---- */
-
-static int open_archiver(struct archiver *archiver, const struct archive_options *options,
-                         struct slice readable_key) {
-    const struct job_options *job = &options->job;
-    const struct backup_target_config target = {.url = job->url,
-                                                .s3_endpoint = job->s3_endpoint,
-                                                .s3_region = job->s3_region,
-                                                .s3_credentials_file = job->s3_credentials_file,
-                                                .s3_ca_file = job->s3_ca_file,
-                                                .writes = true};
-    struct kv_found found = {0};
-    const int exit_code = kv_find(archiver->session->kv, readable_key, &found);
-    buf_done(&found.value);
-    if (exit_code != CMD_OK) return exit_code;
-    if (archiver->until == RANGE_AT_NOW) archiver->until = found.as_of;
-    if (archiver->until <= found.as_of)
-        return archive_files_open(&archiver->files, archiver->session, &target, found.as_of);
-    common_complain_text(COMMAND,
-                         "the cluster has only reached %s; give an earlier --until, or now",
-                         moment_format(found.as_of).text);
-    return CMD_USAGE;
+static int explain(const struct archiving *archiving, const struct ledger_archiver_report *report) {
+    const struct slice ledger = archiving->session->ledger;
+    struct buf text = {0};
+    int exit_code = CMD_FAILED;
+    switch (report->outcome) {
+    case LEDGER_ARCHIVER_RUNS:
+    case LEDGER_ARCHIVER_DONE:
+    case LEDGER_ARCHIVER_PORT_FAILED:
+        ASSERT((report->outcome == LEDGER_ARCHIVER_DONE) == (archiving->exit_code == CMD_OK));
+        return archiving->exit_code;
+    case LEDGER_ARCHIVER_NOT_FOUND:
+        if (ledger.len > 0)
+            buf_printf(&text, "there is no ledger %.*s; for a counter's journal, give --key",
+                       (int)ledger.len, (const char *)ledger.data);
+        else
+            buf_printf(&text, "no journal lies there; check --key or --prefix");
+        break;
+    case LEDGER_ARCHIVER_NOT_REACHED:
+        buf_printf(&text, "the cluster has only reached %s; give an earlier --until, or now",
+                   moment_format(report->run).text);
+        exit_code = CMD_USAGE;
+        break;
+    case LEDGER_ARCHIVER_INVALID:
+        buf_append(&text, slice_from_buf(&report->detail));
+        exit_code = CMD_USAGE;
+        break;
+    case LEDGER_ARCHIVER_CHANGED:
+        kv_append_word(&text, slice_from_buf(&report->detail), false);
+        buf_printf(&text, " has an entry that is newer than the copy");
+        break;
+    case LEDGER_ARCHIVER_OVERTAKEN:
+        buf_printf(&text, "other writes keep changing the old entries");
+        exit_code = CMD_UNAVAILABLE;
+        break;
+    }
+    common_complain(COMMAND, &text);
+    buf_done(&text);
+    return exit_code;
 }
 
-static int conclude(struct archiver *archiver, int exit_code) {
-    if (exit_code == CMD_OK) exit_code = archiver_flush(archiver);
-    if (exit_code == CMD_OK || archiver->progress.rows > 0) progress_finish(&archiver->progress);
-    if (archiver->marked > 0)
+static int conclude(struct archiving *archiving, const struct ledger_archiver_report *report) {
+    if (report->has_skipped_ledger)
+        common_complain_text(COMMAND, "ledgers are left out; archive each by its name");
+    const int exit_code = explain(archiving, report);
+    if (exit_code == CMD_OK || report->entries > 0) progress_finish(&archiving->progress);
+    if (report->marked > 0)
         common_complain_text(COMMAND,
                              "gaps and rewritten entries that only the files show from now on: "
                              "%" PRIu64,
-                             archiver->marked);
-    if (exit_code != CMD_OK && archiver->progress.bytes > 0)
+                             report->marked);
+    if (exit_code != CMD_OK && archiving->progress.bytes > 0)
         common_complain_text(COMMAND, "no entry is lost; run the same command again to go on");
     return exit_code;
 }
 
-/* `keys` is the prefix of the journals, unless the session has a ledger. */
+/* `prefix` is that of the journals, unless the session has a ledger. */
 static int archive(struct ledger_session *session, const struct archive_options *options,
-                   struct slice keys) {
-    struct archiver archiver = {.session = session, .file_bytes = options->file_bytes};
-    const struct slice account = slice_from_text(options->account);
-    const bool has_ledger = session->ledger.len > 0;
-    if (!kv_parse_moment(COMMAND, "--until", options->until, &archiver.until)) return CMD_USAGE;
-    progress_init(&archiver.progress, "archived");
-    int exit_code = has_ledger ? try_ledger(session, account) : try_cluster(session->kv);
-    if (exit_code == CMD_OK) exit_code = open_archiver(&archiver, options, keys);
+                   struct slice prefix) {
+    struct archiving archiving = {.session = session, .job = &options->job};
+    struct ledger_archiver_config config = {
+        .port = {&archiving, submit, call, open_files, add_entry, store_file},
+        .ledger = session->ledger,
+        .account = slice_from_text(options->account),
+        .prefix = prefix,
+        .file_bytes = options->file_bytes};
+    if (!kv_parse_moment(COMMAND, "--until", options->until, &config.until)) return CMD_USAGE;
+    int exit_code = session->ledger.len > 0 ? CMD_OK : try_cluster(session->kv);
     if (exit_code != CMD_OK) return exit_code;
-    if (!has_ledger)
-        exit_code = add_journals_under(&archiver, keys);
-    else if (account.len > 0)
-        exit_code = archiver_add_account(&archiver, account);
-    else
-        exit_code = add_all_accounts(&archiver);
-    exit_code = conclude(&archiver, exit_code);
-    archiver_done(&archiver);
+    struct ledger_archiver *archiver = ledger_archiver_new(&config);
+    const struct ledger_archiver_report *report = ledger_archiver_report(archiver);
+    progress_init(&archiving.progress, "archived");
+    while (ledger_archiver_step(archiver)) {
+        if (report->entries == archiving.progress.rows) continue;
+        archiving.progress.rows = report->entries;
+        progress_show(&archiving.progress);
+    }
+    exit_code = conclude(&archiving, report);
+    ledger_archiver_free(archiver);
+    archive_files_close(&archiving.files);
     return exit_code;
 }
 
@@ -252,7 +239,7 @@ static int archive_ledger(struct kv_session *kv, const struct archive_options *o
         return CMD_USAGE;
     }
     session.client = ledger_client_new(kv_loop(kv), options->kv.router);
-    const int exit_code = archive(&session, options, ledger_prefix(&session.arena, session.ledger));
+    const int exit_code = archive(&session, options, SLICE_EMPTY);
     ledger_client_free(session.client);
     arena_done(&session.arena);
     return exit_code;

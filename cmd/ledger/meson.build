@@ -2,7 +2,6 @@ cmd_sources += files(
   'account.c',
   'archive.c',
   'archive_files.c',
-  'archiver.c',
   'changes.c',
   'check.c',
   'decimal.c',

@@ -62,6 +62,7 @@ static void start_reaper(struct router_runtime *runtime) {
                                   .has_users = rpc_loop_tls(runtime->loop) != NULL};
     prng_init(&runtime->reaper_prng, prng_seed_from_system());
     runtime->reaper = lease_reaper_new(&env);
+    lease_reaper_set_clock(runtime->reaper, clock_system());
     runtime->reaper_timer.fire = turn_reaper;
     turn_reaper(&runtime->reaper_timer);
 }
@@ -94,7 +95,7 @@ static void submit_for_expirer(void *ctx, const struct router_request *request,
 
 static void start_expirer(struct router_runtime *runtime) {
     const struct router_port port = {runtime, submit_for_expirer, reaper_now_us};
-    runtime->expirer = ledger_expirer_new(&port, prng_seed_from_system());
+    runtime->expirer = ledger_expirer_new(&port, clock_system(), prng_seed_from_system());
     runtime->expirer_timer.fire = turn_expirer;
     turn_expirer(&runtime->expirer_timer);
 }

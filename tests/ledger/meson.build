@@ -10,8 +10,10 @@ test('ledger', executable('test_ledger',
   timeout: 300)
 
 test('ledger_rules', executable('test_ledger_rules',
+  'archive_test.c',
   'calls.c',
   'copier_test.c',
+  'expirer_test.c',
   'invariants_test.c',
   'outcomes.c',
   'rig.c',

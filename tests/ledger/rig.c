@@ -1,6 +1,7 @@
 #include "tests/ledger/rig.h"
 
 #include "base/access/access_change.h"
+#include "base/containers/heap.h"
 #include "ledger/check/check.h"
 #include "ledger/expirer.h"
 #include "tests/range/harness/solo.h"
@@ -15,6 +16,12 @@ static const char *const range_starts[] = {
 
 struct rig rig;
 
+struct hanging_write {
+    struct heap_node by_deadline;
+    router_done_fn *done;
+    void *ctx;
+};
+
 static struct state {
     struct router *router;
     struct range_session session;
@@ -22,6 +29,7 @@ static struct state {
     struct access_policy *policy;
     struct ledger_memory *memory;
     struct ledger_expirer *expirer;
+    struct heap hanging;
     uint64_t seed;
     uint32_t open; /* calls and raw requests */
     struct ledger_call *paused;
@@ -57,9 +65,19 @@ static void settle(void) {
     }
 }
 
+static void time_out_writes(uint64_t until_us) {
+    while (state.hanging.count > 0 && heap_min(&state.hanging)->key <= until_us) {
+        const struct hanging_write *write =
+            CONTAINER_OF(heap_pop(&state.hanging), struct hanging_write, by_deadline);
+        write->done(write->ctx,
+                    &(struct router_reply){ROUTER_TIMEOUT, .text = SLICE_LITERAL("timed out")});
+    }
+}
+
 static void tick(void) {
     struct ledger_call *paused = state.paused;
     solo_run_us(SOLO_TICK_US);
+    time_out_writes(solo.now_us);
     if (paused && state.resume_us <= solo.now_us) {
         state.paused = NULL;
         ledger_call_resume(paused);
@@ -106,6 +124,19 @@ static void submit(void *ctx, const struct router_request *request, router_done_
     router_submit_narrowed(state.router, request, solo.now_us, done, done_ctx);
 }
 
+static void submit_for_expirer(void *ctx, const struct router_request *request,
+                               router_done_fn *done, void *done_ctx) {
+    rig.expirer_requests++;
+    if (rig.unwritable.len == 0 || request->op != ROUTER_WRITE ||
+        !slice_has_prefix(request->command->ops->key, rig.unwritable)) {
+        submit(ctx, request, done, done_ctx);
+        return;
+    }
+    struct hanging_write *write = arena_alloc(&rig.arena, sizeof(*write));
+    *write = (struct hanging_write){.done = done, .ctx = done_ctx};
+    heap_push(&state.hanging, &write->by_deadline, request->deadline_us);
+}
+
 static void submit_for_call(void *ctx, const struct router_request *request, router_done_fn *done,
                             void *done_ctx) {
     const struct rig_call *call = ctx;
@@ -143,7 +174,8 @@ void rig_submit(struct rig_call *call) {
                                    .cluster_version = call->cluster_version > 0
                                                           ? call->cluster_version
                                                           : CLUSTER_VERSION_NEWEST,
-                                   .user = call->user};
+                                   .user = call->user,
+                                   .clock = solo.store->clock};
     call->request.deadline_us = solo.now_us + TIMEOUT_US;
     state.open++;
     ledger_submit(&env, &call->request, on_answer, call);
@@ -287,7 +319,8 @@ void rig_start(enum rig_layout layout) {
                              &(struct router_io){NULL, pass_requests, ignore_lack}),
         .session = {keep_replies, solo.session.retain, solo.session.release},
         .policy = access_policy_new(),
-        .expirer = ledger_expirer_new(&(struct router_port){NULL, submit, now_us}, 0)};
+        .expirer = ledger_expirer_new(&(struct router_port){NULL, submit_for_expirer, now_us},
+                                      solo.store->clock, 0)};
     router_set_cluster_version(state.router, CLUSTER_VERSION_NEWEST);
     router_set_near_node(state.router, 1);
     create_ranges(layout == RIG_ONE_RANGE ? 1 : COUNT_OF(range_starts));
@@ -299,6 +332,8 @@ void rig_start(enum rig_layout layout) {
 void rig_stop(void) {
     ledger_expirer_free(state.expirer);
     router_free(state.router);
+    time_out_writes(UINT64_MAX);
+    heap_done(&state.hanging);
     ledger_memory_free(state.memory);
     access_policy_unref(state.policy);
     solo_done();

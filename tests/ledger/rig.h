@@ -30,6 +30,8 @@ extern struct rig {
     struct arena arena; /* lives until rig_stop, as does all that these functions return */
     /* Sees each request of a call before the router does, and may call rig_put. May be NULL. */
     void (*before_request)(const struct router_request *request);
+    uint64_t expirer_requests; /* so far */
+    struct slice unwritable;   /* the expirer's writes under this prefix time out; empty: none */
 } rig;
 
 void rig_start(enum rig_layout layout);

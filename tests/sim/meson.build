@@ -27,6 +27,7 @@ sim_sources = sim_backup_sources + sim_etcd_sources + files(
   'journals/readers.c',
   'journals/writers.c',
   'ledger/answers.c',
+  'ledger/archiving.c',
   'ledger/books.c',
   'ledger/changes.c',
   'ledger/check.c',

@@ -142,6 +142,7 @@ static struct ledger_serving *serving_new(const struct route *route, struct rpc_
     arena_init(&serving->arena, ARENA_BLOCK_BYTES);
     serving->env =
         (struct ledger_env){route->service->memory, kv_access_port(&serving->caller), begin_pause};
+    serving->env.clock = clock_system();
     serving->env.cluster_version = router_cluster_version(backend->router);
     if (rpc_call_principal(call)->kind == PRINCIPAL_USER)
         serving->env.user = slice_from_text(rpc_call_principal(call)->name);

@@ -73,13 +73,17 @@ class LedgerFeed(unittest.TestCase):
         command(self.servers, "import", copy)
         self.expect_booked(self.fed("lost"), 0, 3)
 
-    def test_a_repair_tells_which_entries_it_leaves_out(self) -> None:
+    def test_going_back_books_nothing_anew_and_tells_what_it_leaves_out(self) -> None:
         self.book("mended")
-        entry = next(iter(self.db.scan(prefix=b"@ledger:mended/a:ada/available\0j")))
-        self.db.put("@ledger:mended/", f"go-back {1:016x} {1:016x}")
-        self.db.delete(entry.key)
-        self.db.delete("@ledger:mended/")
-        self.assertEqual(self.fed("mended"), {"pause": 2, "removed_entry": 1})
+        moment = self.db.put("tick", "").version
+        for transfer in "wrong", "right":
+            self.db.ledger("mended").transfer(transfer, {"bank": -1, "ada": 1})
+        self.expect_booked(self.fed("mended"), 2, 0)
+        command(self.servers, "ledger", "go-back", "mended", "--to", moment, "--leave-out", "wrong",
+                "--save", self.servers.path("saved"))
+        fed = self.fed("mended")
+        self.assertEqual((fed["transfer"], fed["entry"], fed["removed_entry"]), (0, 0, 2), fed)
+        self.assertGreater(fed["restored_entry"], 0)
 
     def test_imported_history_is_new(self) -> None:
         history = pathlib.Path(self.servers.path("history.csv"))

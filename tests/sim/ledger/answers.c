@@ -2,6 +2,7 @@
  * reply. Each `is_true_of_` function asks that of one moment. */
 #include <inttypes.h>
 
+#include "tests/sim/ledger/archiving.h"
 #include "tests/sim/ledger/history.h"
 
 #define RULE_ANSWERS "every answer of a ledger is true of its history"
@@ -18,6 +19,12 @@ static const struct history_state *subject_state(const struct trial *trial) {
 
 static bool is_of_call(const struct trial *trial, uint64_t ts) {
     return trial->call->asked_ts <= ts && ts <= trial->call->told_ts;
+}
+
+/* Up to which version the account's entries were archived when the call was answered. */
+static uint64_t archived_until(const struct trial *trial) {
+    return archiving_opening_at(&trial->history->accounts[trial->call->subject],
+                                trial->call->told_ts);
 }
 
 /* ---- accounts ---- */
@@ -82,7 +89,8 @@ static bool are_balances(const struct history_account *account,
 static bool is_true_of_balances(const struct trial *trial, const struct ledger_balances *balances) {
     const uint64_t until = trial->call->request.until;
     if (subject_state(trial)->terms.state == LEDGER_IMPORTING) return !balances->exact;
-    if (!balances->exact) return until > trial->call->asked_ts;
+    if (!balances->exact)
+        return until > trial->call->asked_ts || balances->at < archived_until(trial);
     return (until > 0 ? balances->at == until : is_of_call(trial, balances->at)) &&
            are_balances(&trial->history->accounts[trial->call->subject], balances);
 }
@@ -118,14 +126,29 @@ static bool same_entries(const struct books_entry *a, const struct books_entry *
            a->held_change == b->held_change && a->available == b->available && a->held == b->held;
 }
 
+/* A statement's oldest entry, if that is an opening entry. */
+static const struct books_entry *opening_of(const struct books_call *call) {
+    const struct books_statement *statement = &call->statement;
+    if (statement->count == 0) return NULL;
+    const struct books_entry *oldest =
+        &statement->entries[call->request.newest_first ? statement->count - 1 : 0];
+    return oldest->kind == LEDGER_OPENING ? oldest : NULL;
+}
+
 static bool has_all_entries(const struct trial *trial) {
     const struct ledger_request *request = &trial->call->request;
     const struct books_statement *statement = &trial->call->statement;
     const struct history_account *account = &trial->history->accounts[trial->call->subject];
     size_t shown = 0;
+    const struct books_entry *opening = opening_of(trial->call);
     for (size_t i = 0; i < account->entry_count; i++) {
         const struct books_entry *due =
             &account->entries[request->newest_first ? account->entry_count - 1 - i : i].entry;
+        if (opening && due->version <= opening->version) {
+            shown += due->version == opening->version && due->available == opening->available &&
+                     due->held == opening->held && request->after == 0;
+            continue;
+        }
         if (due->version <= request->after || due->version > statement->closing.at ||
             (due->posted_change == 0 && !request->with_pending))
             continue;
@@ -140,7 +163,8 @@ static bool is_true_of_statement(const struct trial *trial) {
     if (subject_state(trial)->terms.state == 0) return false;
     if (statement->is_inexact)
         return subject_state(trial)->terms.state == LEDGER_IMPORTING ||
-               trial->call->request.until > trial->call->asked_ts;
+               trial->call->request.until > trial->call->asked_ts ||
+               trial->call->request.after < archived_until(trial);
     return statement->closing.exact && is_true_of_balances(trial, &statement->closing) &&
            has_all_entries(trial);
 }

@@ -1,5 +1,6 @@
 /* Each call is repeated through any router until it is answered, as by a plain stub. */
 #include "base/numbers.h"
+#include "tests/sim/ledger/archiving.h"
 #include "tests/sim/ledger/history.h"
 #include "tests/sim/rules/rules.h"
 
@@ -32,10 +33,16 @@ struct router_port books_port(struct sim_router *router) {
     return (struct router_port){router, port_submit, port_now_us};
 }
 
+/* Servers and expirers have the true time of day, so only the oracle is wrong. */
+static uint64_t read_wall_ms(void *ctx) {
+    return sim_wall_ms(ctx);
+}
+
 static void reset_servers(struct books_server *servers, struct sim *sim) {
     for (uint32_t i = 0; i < SIM_ROUTERS; i++) {
         ledger_memory_free(servers[i].memory);
-        servers[i] = (struct books_server){.router = sim ? &sim->routers[i] : NULL};
+        servers[i] = (struct books_server){.router = sim ? &sim->routers[i] : NULL,
+                                           .clock = {.ctx = sim, .wall_ms = read_wall_ms}};
     }
 }
 
@@ -51,15 +58,55 @@ static struct ledger_env env_of(struct books_server *server, const struct books_
     return (struct ledger_env){.memory = server->memory,
                                .port = books_port(server->router),
                                .cluster_version = CLUSTER_VERSION_NEWEST,
-                               .user = user};
+                               .user = user,
+                               .clock = &server->clock};
 }
 
 /* ---- expirers. Simulated nodes have no routers, so each borrows one. ---- */
 
+/* It outlives its expirer, whose calls may go on. */
+struct expirer_port {
+    const struct books *books;
+    struct sim_router *router;
+};
+
+static void judge_expiry(const struct expirer_port *port, const struct txn_command *write) {
+    struct sim *sim = port->router->host.sim;
+    struct arena arena = {0};
+    struct ledger_key end;
+    bool is_due = false;
+    ASSERT(ledger_key_decode(&arena, write->ops->key, &end) && end.row == LEDGER_ROW_END);
+    for (uint32_t i = 0; i < port->books->content_count && !is_due; i++) {
+        const struct books_content *content = port->books->contents[i];
+        is_due = content->transfer.timeout_ms > 0 &&
+                 content->asked_ms + content->transfer.timeout_ms <= sim_wall_ms(sim) &&
+                 slice_equal(ledger_hash(&arena, content->transfer.id), end.hash);
+    }
+    arena_done(&arena);
+    if (!is_due)
+        sim_broken(sim, "a pending transfer never expires early", "%.*s", (int)write->ops->key.len,
+                   (const char *)write->ops->key.data);
+}
+
+static void submit_for_expirer(void *ctx, const struct router_request *request,
+                               router_done_fn *done, void *done_ctx) {
+    const struct expirer_port *port = ctx;
+    if (request->op == ROUTER_WRITE && request->command->op_count > 0)
+        judge_expiry(port, request->command);
+    port_submit(port->router, request, done, done_ctx);
+}
+
+static uint64_t expirer_now_us(void *ctx) {
+    return port_now_us(((const struct expirer_port *)ctx)->router);
+}
+
 static void start_expirer(struct site_job *job) {
-    const struct router_port port = books_port(job->home->control.router);
-    CONTAINER_OF(job, struct books_expirer, job)->expirer =
-        ledger_expirer_new(&port, prng_next(&job->site->sim->prng));
+    struct books_expirer *own = CONTAINER_OF(job, struct books_expirer, job);
+    struct expirer_port *ctx = arena_alloc(&own->books->arena, sizeof(*ctx));
+    *ctx = (struct expirer_port){own->books, job->home->control.router};
+    const struct router_port port = {ctx, submit_for_expirer, expirer_now_us};
+    own->expirer =
+        ledger_expirer_new(&port, &own->books->servers->clock, prng_next(&job->site->sim->prng));
 }
 
 static uint64_t tick_expirer(struct site_job *job, uint64_t host_us) {
@@ -238,9 +285,12 @@ void books_start(struct books *books, struct site *site) {
     reset_servers(books->servers, sim);
     for (uint32_t i = 0; i < sim->config.nodes; i++) {
         books->expirers[i] = (struct books_expirer){
-            .job = {&kind, .life_us = UINT64_C(6) * SIM_SECOND_US, .pause_us = 200000}, .node = i};
+            .job = {&kind, .life_us = UINT64_C(6) * SIM_SECOND_US, .pause_us = 200000},
+            .node = i,
+            .books = books};
         site_add(site, &books->expirers[i].job);
     }
+    archiving_start(books, site);
     books_open_accounts(books);
     books->timer = (struct sim_timer){.fire = act};
     sim_timer_start(sim, &books->timer, sim->now_us + OPENING_US);
@@ -348,6 +398,7 @@ void books_free(struct books *books) {
     for (size_t i = 0; i < books->call_count; i++)
         memory_free(books->calls[i]->statement.entries);
     history_free(books->history);
+    archiving_free(books->archiving);
     memory_free((void *)books->calls);
     arena_done(&books->arena);
     memory_free(books);

@@ -43,6 +43,7 @@ struct books_content {
     struct ledger_transfer transfer;
     bool is_declined;  /* a client has heard so */
     uint64_t asked_ts; /* the oracle's newest timestamp when it was made up */
+    uint64_t asked_ms; /* the true time of day then */
 };
 
 struct books_told_account {
@@ -106,12 +107,14 @@ struct books_server {
     struct sim_router *router;
     uint64_t incarnation;
     struct ledger_memory *memory;
+    struct clock clock;
 };
 
 struct books_expirer {
     struct site_job job;
     uint32_t node;
     struct ledger_expirer *expirer;
+    struct books *books;
 };
 
 struct books {
@@ -133,6 +136,7 @@ struct books {
     struct books_server servers[SIM_ROUTERS], standby_servers[SIM_ROUTERS];
     bool tries_standby;
     struct books_expirer expirers[SIM_NODES_MAX];
+    struct archiving *archiving; /* NULL: nothing is archived */
     /* ---- what the next requests depend on ---- */
     uint32_t guest;
     uint64_t import_ms, told_version;

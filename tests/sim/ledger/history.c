@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "storage/mvcc.h"
+#include "tests/sim/ledger/archiving.h"
 #include "tests/sim/rules/rules.h"
 
 static void keep_row(struct history *history, struct history_row row) {
@@ -64,6 +65,7 @@ struct history *history_new(const struct books *books) {
     for (size_t first = 0, end = 0; first < history->row_count; first = end) {
         while (end < history->row_count && history->rows[end].ts == history->rows[first].ts)
             end++;
+        if (archiving_replay(history, &history->rows[first], end - first)) continue;
         history_replay(history, &history->rows[first], end - first);
     }
     return history;

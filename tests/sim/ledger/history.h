@@ -23,7 +23,8 @@ struct history_state {
 struct history_entry {
     struct books_entry entry;
     uint64_t ts;
-    uint64_t date_ms; /* of an import */
+    uint64_t date_ms;     /* of an import */
+    uint64_t archived_ts; /* 0: it is not */
 };
 
 struct history_account {

@@ -90,14 +90,15 @@ void books_keep_page(struct books_call *call, const struct ledger_reply *page) {
     MEMORY_RESERVE(statement->entries, statement->cap, statement->count + page->entry_count);
     for (uint32_t i = 0; i < page->entry_count; i++) {
         const struct ledger_entry *entry = &page->entries[i];
-        statement->entries[statement->count++] =
-            (struct books_entry){.version = entry->version,
-                                 .id = books_number_of(call->books, entry->transfer),
-                                 .kind = entry->kind,
-                                 .imported = entry->imported,
-                                 .posted_change = entry->movement.posted,
-                                 .held_change = entry->movement.held,
-                                 .available = entry->available,
-                                 .held = entry->held};
+        statement->entries[statement->count++] = (struct books_entry){
+            .version = entry->version,
+            .id = entry->kind == LEDGER_OPENING ? BOOKS_NONE
+                                                : books_number_of(call->books, entry->transfer),
+            .kind = entry->kind,
+            .imported = entry->imported,
+            .posted_change = entry->movement.posted,
+            .held_change = entry->movement.held,
+            .available = entry->available,
+            .held = entry->held};
     }
 }

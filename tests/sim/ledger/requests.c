@@ -132,7 +132,8 @@ static struct books_content *content_new(struct books *books, enum ledger_kind k
                                       .of = BOOKS_NONE,
                                       .order = BOOKS_NONE,
                                       .transfer.kind = kind,
-                                      .asked_ts = books_newest_ts(books)};
+                                      .asked_ts = books_newest_ts(books),
+                                      .asked_ms = sim_wall_ms(books->sim)};
     return books->contents[number] = content;
 }
 

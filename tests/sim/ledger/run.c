@@ -4,6 +4,7 @@
 
 #include <inttypes.h>
 
+#include "base/numbers.h"
 #include "storage/mvcc.h"
 #include "tests/sim/backup/standby/followers.h"
 #include "tests/sim/backup/standby/switches.h"
@@ -91,6 +92,7 @@ static void finish(struct run *run) {
     stop_clients(run, false);
     uint64_t due_ms = sim->rules->last_timestamp >> MVCC_TS_COUNTER_BITS;
     if (!site_oracle_is_ahead(sim)) due_ms += 2 * LAST_TIMEOUT_MS; /* else its time stands still */
+    due_ms = min_u64(due_ms, sim_wall_ms(sim) + 2 * LAST_TIMEOUT_MS);
     books_leave_pending(run->books, LAST_TIMEOUT_MS);
     books_read_all(run->books);
     site_await(run->clock, all_are_answered, run, "everything can be read in the end");
