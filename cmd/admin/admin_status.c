@@ -373,14 +373,14 @@ static void ask_cluster(struct status_command *command) {
     name_blockers(command);
 }
 
-static void name_paused_ledgers(const struct status_command *command, struct buf *lines) {
+static void name_paused_ledgers(struct status_command *command, struct buf *lines) {
     struct rpc_client **nodes =
         (struct rpc_client **)memory_alloc((command->count + 1) * sizeof(*nodes));
     for (uint32_t i = 0; i < command->count; i++)
         nodes[i] = command->nodes[i].ok ? command->nodes[i].client : NULL;
     const struct admin_ledger_question question = {command->loop, nodes, command->count,
                                                    command->options.timeout_ms * 1000};
-    admin_report_paused_ledgers(&question, command->json, lines);
+    command->report.has_ledger = admin_report_paused_ledgers(&question, command->json, lines);
     memory_free((void *)nodes);
 }
 

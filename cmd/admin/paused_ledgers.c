@@ -19,6 +19,7 @@ struct search {
     bool has_ended;
     bool lacks_node; /* one does not answer, or is of release 0.5.0 */
     bool is_cut_short;
+    bool has_ledger;
 };
 
 struct asked {
@@ -40,6 +41,7 @@ static void on_page(void *ctx, const struct rpc_status *status, struct slice byt
         search->found[search->count++] = *page->ledgers[i];
     }
     search->lacks_node |= !page;
+    search->has_ledger |= page && page->has_ledger;
     if (page && page->next.len > 0)
         ask(asked, slice_make(page->next.data, page->next.len));
     else
@@ -84,7 +86,7 @@ static void add_ledger(const Flotilla__V1__PausedLedger *paused, cJSON *list, st
     buf_done(&advice);
 }
 
-void admin_report_paused_ledgers(const struct admin_ledger_question *question, cJSON *status,
+bool admin_report_paused_ledgers(const struct admin_ledger_question *question, cJSON *status,
                                  struct buf *lines) {
     struct search search = {question->loop, rpc_loop_now_us(question->loop) + question->timeout_us};
     struct asked *nodes = ARENA_NEW_ARRAY(&search.arena, struct asked, question->node_count + 1);
@@ -108,4 +110,5 @@ void admin_report_paused_ledgers(const struct admin_ledger_question *question, c
                           "--timeout-ms, or the permission read on @ledger:\n");
     memory_free(search.found);
     arena_done(&search.arena);
+    return search.has_ledger;
 }

@@ -15,8 +15,9 @@ struct admin_ledger_question {
     uint64_t timeout_us; /* of all pages */
 };
 
-/* Asks the nodes at once, completes `status`, and appends the same for people to `lines`. */
-void admin_report_paused_ledgers(const struct admin_ledger_question *question, cJSON *status,
+/* Asks the nodes at once, completes `status`, and appends the same for people to `lines`.
+ * Returns whether they have met any ledger, paused or not. */
+bool admin_report_paused_ledgers(const struct admin_ledger_question *question, cJSON *status,
                                  struct buf *lines);
 
 #endif

@@ -52,9 +52,9 @@ static bool on_row(void *ctx, struct slice key, uint64_t version, struct slice v
     struct arena *arena = finder->arena;
     struct slice name;
     go_on_at(finder, slice_make(arena_copy_text(arena, key), key.len + 1));
-    if (!ledger_of_key(key, &name) || key.len > ledger_prefix(arena, name).len ||
-        !leads(finder, key))
-        return false;
+    if (!ledger_of_key(key, &name)) return false;
+    finder->page->has_ledger = true;
+    if (key.len > ledger_prefix(arena, name).len || !leads(finder, key)) return false;
     const struct ledger_marker marker = ledger_marker_decode(value);
     Flotilla__V1__PausedLedger *paused = arena_alloc(arena, sizeof(*paused));
     flotilla__v1__paused_ledger__init(paused);

@@ -105,10 +105,17 @@ class Safeguards(unittest.TestCase):
         self.db.write(*(put(f"0/{number}", "") for number in range(1001)))
         self.refused(self.db.delete_span, everything=True)
         self.assertIn("nothing was deleted", command(self.servers, "delete-span", "0", "g", code=2))
-        self.assertIn("safeguards", self.ask_etcd("deleterange", key="\0", range_end="\0"))
-        self.assertEqual(self.db.delete_span(start="0", end="@ledger:shop/"), 1001)
+        self.assertEqual(len(list(self.db.scan("0/"))), 1001)
+        self.db.delete_span(start="0", end="@ledger:shop/")
         self.db.put("0/again", "")
         self.assertIn('"deleted":"1"', self.ask_etcd("deleterange", key="0", range_end="@ledger:s"))
+
+    def test_etcd_deletes_no_portion_before_a_ledger(self) -> None:
+        self.addCleanup(self.db.delete_span, "1/")
+        for number in range(65):  # a portion has 64 MiB
+            self.db.put(f"1/{number}", bytes(1 << 20))
+        self.assertIn("safeguards", self.ask_etcd("deleterange", key="\0", range_end="\0"))
+        self.assertTrue(self.value("1/0"))
 
     def test_neighbours_in_a_pipe_are_done(self) -> None:
         def write(number: int) -> None:
@@ -125,7 +132,10 @@ class Safeguards(unittest.TestCase):
         for said in self.run_raw_commands(2):
             self.assertIn(CONSENT, said)
         self.assertNotIn("warning", str(self.run_raw_commands(0, CONSENT)))
+        self.assertNotIn(ADVICE, str(self.servers.status()["notes"]))
         self.switch_off()
+        self.servers.wait_status("it is healthy, with advice", lambda status: status["healthy"]
+                                 and ADVICE in str(status["notes"]))
         for said in self.run_raw_commands(0):
             self.assertIn(ADVICE, said)
         self.assertEqual(command(self.servers, "put", "@ledgers", "1"), "")
@@ -165,7 +175,7 @@ class Safeguards(unittest.TestCase):
 
     def test_a_standby_follows_the_rows_and_the_setting(self) -> None:
         backup = Backup(self.servers.path("backup"))
-        agent = backup.agent(self.servers, "--continuous").launch()
+        agent = backup.agent(self.servers, "--continuous", "--interval", 500).launch()
         self.addCleanup(agent.kill)
         other = self.enterContext(cluster.Cluster(nodes=1, ranges=1,
                                                   placement_options=["--safeguards"]))
