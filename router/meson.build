@@ -3,6 +3,7 @@ router_sources = files(
   'bulk.c',
   'export.c',
   'record_gc.c',
+  'reply_text.c',
   'router.c',
   'span_check.c',
   'span_delete.c',

@@ -1,6 +1,7 @@
 #include "router/span_delete.h"
 
 #include "base/assert.h"
+#include "router/reply_text.h"
 
 _Static_assert(2 * ROUTER_PORTION_KEYS_MAX <= TXN_COMMAND_PARTS_MAX &&
                    2 * ROUTER_PORTION_KEYS_MAX * (TXN_KEY_BYTES_MAX + 32) <= TXN_COMMAND_BYTES_MAX,
@@ -117,7 +118,11 @@ static struct router_reply take_check(struct router_span_delete *deletion,
 struct router_reply router_span_delete_take(struct router_span_delete *deletion,
                                             const struct router_reply *reply) {
     if (deletion->check.state != ROUTER_SPAN_CHECK_OVER) return take_check(deletion, reply);
-    if (reply->code != ROUTER_OK) return without_advice(*reply);
+    if (reply->code != ROUTER_OK) {
+        struct router_reply failure = without_advice(*reply);
+        if (deletion->portions > 0) failure.text = router_failure_cause(reply);
+        return failure;
+    }
     struct router_reply taken = {.code = ROUTER_OK};
     if (deletion->portion.op_count == 0) {
         take_page(deletion, reply);

@@ -95,7 +95,8 @@ const char *txn_result_text(enum txn_result result) {
     case TXN_REFUSED_BOUND:
         return "the sum would leave the stated bounds";
     case TXN_REFUSED_REQUEST_ID_REUSED:
-        return "the request id or idempotency key was used before for a different request";
+        return "the request id or idempotency key was used before for a different request, which "
+               "may be done";
     case TXN_REFUSED_WRONG_RANGE:
         return "a key is no longer in this range";
     case TXN_REFUSED_WORK:
@@ -121,7 +122,8 @@ const char *txn_result_text(enum txn_result result) {
         return "a range begins between the key and its journal; find its start with `flotilla "
                "admin ranges`, and join the two with `flotilla admin range merge --hex`";
     case TXN_REFUSED_MISMATCH:
-        return "the idempotency key was used before for another request; this one was not done";
+        return "the idempotency key was used before for another request, which may be done; this "
+               "one was not";
     case TXN_REFUSED_HOLD_ENDED:
         return "the hold has ended, or never existed";
     }

@@ -1,6 +1,7 @@
 #include "clients/c/earlier_runs.h"
 
 #include "clients/c/retry.h"
+#include "router/reply_text.h"
 
 struct question {
     struct flotilla *db;
@@ -35,11 +36,11 @@ static void on_answer(void *ctx, const struct router_reply *reply) {
                                                    .replayed = true};
     } else if (runs->readable_key.len == 0 || (keyed && reply->outcome->replayed) ||
                reply->outcome->result == TXN_REFUSED_MISMATCH) {
-        view.outcome = (struct router_txn_outcome){
-            .state = ROUTER_TXN_REFUSED,
-            .replayed = keyed && reply->outcome->result != TXN_REFUSED_MISMATCH,
-            .refusal = reply->outcome->result,
-            .text = slice_from_text(txn_result_text(reply->outcome->result))};
+        view.outcome = (struct router_txn_outcome){.state = ROUTER_TXN_REFUSED,
+                                                   .replayed = keyed && reply->outcome->result !=
+                                                                            TXN_REFUSED_MISMATCH,
+                                                   .refusal = reply->outcome->result,
+                                                   .text = router_refusal_text(reply)};
     } else {
         return;
     }

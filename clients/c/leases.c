@@ -48,8 +48,7 @@ enum flotilla_code library_report_lease(struct flotilla *db, const struct lease_
     if (answer->result == LEASE_DONE || request->op == LEASE_HOLD_GET)
         return library_report_text(db, FLOTILLA_OK, SLICE_EMPTY);
     if (answer->result == LEASE_NOT_FOUND) return report_ended(db, request->op);
-    library_report_text(db, FLOTILLA_REFUSED,
-                        SLICE_LITERAL("another hold has this request id; choose a new one"));
+    library_report_text(db, FLOTILLA_REFUSED, SLICE_LITERAL("another hold has this request id"));
     db->reports.last.refusal = FLOTILLA_REFUSAL_REQUEST_ID_REUSED;
     return FLOTILLA_REFUSED;
 }

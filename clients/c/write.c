@@ -1,6 +1,7 @@
 /* Writes without a transaction. */
 #include "clients/c/internal.h"
 #include "clients/c/retry.h"
+#include "router/reply_text.h"
 #include "txn/safeguards.h"
 
 #define SAME_PRIORITY(name)                                                                       \
@@ -41,7 +42,7 @@ static struct router_txn_outcome outcome_of(const struct write *write,
                                        .refusal = decided->result,
                                        .steps_differed = told.steps_differed,
                                        .key = key,
-                                       .text = slice_from_text(txn_result_text(decided->result))};
+                                       .text = router_refusal_text(reply)};
 }
 
 static void report_numbers(struct flotilla *db, const txn_amount *amounts, size_t count) {

@@ -150,9 +150,9 @@ func invalid(format string, arguments ...any) error {
 var errLeaseEnded error = &RefusedError{Reason: ReasonEnded, text: "the lease is over or unknown"}
 
 var advice = map[Reason]string{
-	ReasonRequestIDReused: "; that request may be done, or Outcome has used the id up",
+	ReasonRequestIDReused: "; ask for its outcome, and note that Outcome also uses an id up",
 	ReasonMissing:         "; check its name, or create it first",
-	ReasonMismatch:        "; LookUp tells the key's outcome, and a new request needs a new key",
+	ReasonMismatch:        "; LookUp tells the key's outcome",
 	ReasonHoldEnded:       "; HoldStatus tells what became of it",
 }
 

@@ -54,7 +54,12 @@ func (e *DeclinedError) Unwrap() error { return &e.refusal }
 
 // A MismatchError means that the id belongs to another transfer, or to an account with other terms.
 // That one stands. It wraps a RefusedError with ReasonMismatch.
-type MismatchError struct{ refusal RefusedError }
+//
+// If the first transfer was done and this is the same payment, a new id would pay it twice.
+type MismatchError struct {
+	First   *Transfer // as it was decided; nil for an account, and in a batch or an import
+	refusal RefusedError
+}
 
 func (e *MismatchError) Error() string { return "flotilla: mismatch: " + e.refusal.text }
 func (e *MismatchError) Unwrap() error { return &e.refusal }
@@ -132,6 +137,15 @@ func declinedOf(answer *kv.TransferResponse, asked *kv.NewTransfer) error {
 	return e
 }
 
+func mismatchOf(answer *kv.TransferResponse) error {
+	e := &MismatchError{refusal: RefusedError{Reason: ReasonMismatch, text: answer.Text}}
+	if answer.Transfer != nil {
+		first := transferOf(answer.Transfer)
+		e.First = &first
+	}
+	return e
+}
+
 // errorOfResult returns nil if the answer says that the transfer is done.
 func errorOfResult(answer *kv.TransferResponse, asked *kv.NewTransfer) error {
 	switch answer.Result {
@@ -140,7 +154,7 @@ func errorOfResult(answer *kv.TransferResponse, asked *kv.NewTransfer) error {
 	case kv.LedgerResult_LEDGER_RESULT_DECLINED:
 		return declinedOf(answer, asked)
 	case kv.LedgerResult_LEDGER_RESULT_MISMATCH:
-		return &MismatchError{RefusedError{Reason: ReasonMismatch, text: answer.Text}}
+		return mismatchOf(answer)
 	case kv.LedgerResult_LEDGER_RESULT_NOT_FOUND:
 		return &failure{kind: ErrNotFound, text: answer.Text}
 	case kv.LedgerResult_LEDGER_RESULT_INVALID:

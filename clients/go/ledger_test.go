@@ -53,11 +53,12 @@ func declined(t *testing.T, err error, cause flotilla.Cause, id string) *flotill
 	return e
 }
 
-func mismatches(t *testing.T, err error) {
+func mismatches(t *testing.T, err error) *flotilla.MismatchError {
 	t.Helper()
 	var e *flotilla.MismatchError
 	fails(t, err, flotilla.ErrRefused)
 	equal(t, []any{errors.As(err, &e), flotilla.ReasonOf(err)}, "[true mismatch]")
+	return e
 }
 
 func TestAnIDKeepsItsOutcome(t *testing.T) {
@@ -68,7 +69,8 @@ func TestAnIDKeepsItsOutcome(t *testing.T) {
 	equal(t, []any{first.Replayed, again.Replayed}, "[false true]")
 	equal(t, again.Version, first.Version)
 	equal(t, []any{first.Kind, first.State, string(first.Data)}, "[transfer posted rent]")
-	mismatches(t, errorOf(l.Transfer(ctx, "t", move("ada", "bob", 301), note)))
+	other := mismatches(t, errorOf(l.Transfer(ctx, "t", move("ada", "bob", 301), note)))
+	equal(t, []any{other.First.State, other.First.Version == first.Version}, "[posted true]")
 
 	for _, replayed := range []bool{false, true} {
 		err := errorOf(l.Transfer(ctx, "much", move("ada", "bob", 701)))
@@ -294,7 +296,7 @@ func TestAStandbysRefusalDoesNotSpeakForAWholeBatch(t *testing.T) {
 			return &kv.RoleRequest{}, nil
 		}
 		equal(t, grpc.SetTrailer(call, metadata.Pairs("flotilla-reason", "STANDBY")), nil)
-		return nil, status.Error(codes.InvalidArgument, "it takes no writes")
+		return nil, status.Error(codes.Unavailable, "it takes no writes")
 	})).Ledger("any")
 	legs := move("ada", "bob", 1)
 	fails(t, errorOf(l.Transfer(ctx, "x", legs)), flotilla.ErrStandby)

@@ -232,8 +232,7 @@ func refusalOf(write *kv.WriteRequest, answer *kv.WriteResponse, key []byte) err
 		text:          answer.Text + advice[reason],
 	}
 	if reason == ReasonMismatch && len(write.GetScope()) > 0 {
-		e.text = answer.Text + "; LookUpInScope tells the key's outcome, " +
-			"and a new request needs a new key"
+		e.text = answer.Text + "; LookUpInScope tells the key's outcome"
 	}
 	if reason == ReasonBound && write != nil {
 		e.Number = decode(answer.WideNumber, answer.Number)

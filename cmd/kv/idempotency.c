@@ -40,8 +40,8 @@ void kv_add_result_json(cJSON *object, const struct router_once_reply *told) {
 const char *kv_refusal_text(const struct kv_session *session, enum txn_result result) {
     struct router_once once;
     if (result == TXN_REFUSED_REQUEST_ID_REUSED && kv_once(session, &once))
-        return "the idempotency key was used for another kind of request or another hold, so use a "
-               "new one";
+        return "the idempotency key was used for another kind of request or another hold, and that "
+               "request may be done";
     return txn_result_text(result);
 }
 

@@ -18,6 +18,7 @@
 #include "leases/ending.h"
 #include "program/output.h"
 #include "program/signals.h"
+#include "router/reply_text.h"
 #include "txn/refusal_name.h"
 
 #define PROBE_US 1000000u
@@ -427,6 +428,7 @@ struct write_ctx {
     bool keyed;
     const struct router_once_reply *told; /* of the answer; NULL: nothing */
     struct slice hold_key;                /* likewise: of a hold's step or give-back that refused */
+    struct slice refusal;                 /* likewise: why it was refused */
     int exit_code;
     bool met_standby;
 };
@@ -472,7 +474,7 @@ static void print_outcome_json(const struct write_ctx *write, const struct txn_o
             kv_add_amount_json(numbers, NULL, outcome->numbers[i]);
     } else {
         json_add_text(object, "refusal", txn_refusal_name(outcome->result));
-        json_add_text(object, "text", kv_refusal_text(write->session, outcome->result));
+        json_add_bytes(object, "text", write->refusal, false);
         json_add_u64(object, "index", outcome->index);
         json_add_bytes(object, "key", refused_key(write, outcome), write->session->options->hex);
         if (outcome->result == TXN_REFUSED_BOUND)
@@ -525,7 +527,7 @@ static void print_outcome(const struct write_ctx *write, const struct txn_outcom
         kv_append_word(&out, key, write->session->options->hex);
         buf_printf(&out, ": ");
     }
-    buf_printf(&out, "%s", kv_refusal_text(write->session, outcome->result));
+    buf_append(&out, write->refusal);
     if (outcome->result == TXN_REFUSED_BOUND) {
         buf_printf(&out, " (it holds ");
         txn_amount_append(&out, outcome->number);
@@ -555,7 +557,7 @@ static int say_undecided(const struct write_ctx *write, enum router_code code, c
     struct kv_session *session = write->session;
     /* An id that was given is that of an earlier attempt, as far as anybody here knows. */
     bool unknown = code == ROUTER_UNKNOWN || session->options->request_id[0] ||
-                   (write->keyed && code != ROUTER_INVALID);
+                   (write->keyed && (code != ROUTER_INVALID || write->met_standby));
     if (session->options->json) {
         cJSON *object = json_object();
         json_add_text(object, "outcome", unknown ? "unknown" : "not-done");
@@ -566,8 +568,8 @@ static int say_undecided(const struct write_ctx *write, enum router_code code, c
         kv_print_json_take(write->session, object);
     }
     if (unknown) {
-        const bool is_final =
-            code == ROUTER_DENIED || (code == ROUTER_INVALID && !write->met_standby);
+        const bool is_final = write->met_standby || code == ROUTER_DENIED ||
+                              (code == ROUTER_INVALID && !write->met_standby);
         common_complain_text(
             session->table->command,
             "unknown whether %s: %s. %s the same command again with %s "
@@ -586,6 +588,10 @@ static void write_done(void *ctx, const struct router_reply *reply) {
     if (reply->code == ROUTER_OK) {
         write->told = reply->once;
         write->hold_key = reply->hold_key;
+        write->refusal =
+            reply->outcome->result == TXN_REFUSED_MISMATCH
+                ? router_refusal_text(reply)
+                : slice_from_text(kv_refusal_text(write->session, reply->outcome->result));
         write->exit_code = say_decided(write, reply->outcome);
         return;
     }

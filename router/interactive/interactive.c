@@ -18,6 +18,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "router/interactive/write_buffer.h"
+#include "router/reply_text.h"
 #include "txn/reserved.h"
 
 #define ARENA_BLOCK_BYTES 4096u
@@ -649,7 +650,7 @@ static void end_refused(struct router_txn *txn, const struct router_reply *reply
     } else if (outcome->result == TXN_REFUSED_REQUEST_ID_REUSED) {
         buf_printf(
             &text,
-            "the request id is used up, by another write or by a status query; use a new one");
+            "the request id is used up, by a status query or by another write, which may be done");
     } else if (outcome->result == TXN_REFUSED_HOLD_ENDED && outcome->index < hold_end_count(txn)) {
         buf_printf(&text, "hold %016" PRIx64 " is not open; nothing was written",
                    (uint64_t)txn->hold_ends->list.items[outcome->index].id);
@@ -700,9 +701,9 @@ static void end_under_key(struct router_txn *txn, const struct router_reply *rep
                                                .steps_differed = told.steps_differed};
     if (outcome->result == TXN_REFUSED_REQUEST_ID_REUSED)
         buf_printf(&text,
-                   "the idempotency key was used for another kind of request; use a new one");
+                   "the idempotency key was used for another kind of request, which may be done");
     else if (outcome->result == TXN_REFUSED_MISMATCH)
-        buf_printf(&text, "%s", txn_result_text(outcome->result));
+        buf_append(&text, router_refusal_text(reply));
     else if (outcome->other_attempt)
         buf_printf(&text, "an earlier run under this idempotency key was refused: %s",
                    txn_result_text(outcome->result));

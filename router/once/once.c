@@ -30,6 +30,7 @@
 #include "router/coordinator/coordinator.h"
 #include "router/metrics.h"
 #include "router/once/record.h"
+#include "router/reply_text.h"
 #include "txn/status_probe.h"
 
 #define RUN_BLOCK_BYTES 512U
@@ -86,10 +87,14 @@ static void fail(struct run *run, const struct router_reply *failure) {
                                  .retry_after_us = failure->retry_after_us};
     if (!run->has_written && failure->reason == REASON_STANDBY) reply.reason = REASON_STANDBY;
     struct buf text = {0};
-    if (run->has_written) buf_printf(&text, "the idempotency key's outcome is not settled: ");
-    buf_append(&text, failure->advice_offset > 0
-                          ? slice_make(failure->text.data, failure->advice_offset)
-                          : failure->text);
+    if (run->has_written) {
+        buf_printf(&text, "the idempotency key's outcome is not settled: ");
+        buf_append(&text, router_failure_cause(failure));
+    } else {
+        buf_append(&text, failure->advice_offset > 0
+                              ? slice_make(failure->text.data, failure->advice_offset)
+                              : failure->text);
+    }
     if (reply.code != ROUTER_INVALID && reply.code != ROUTER_DENIED) {
         reply.advice_offset = (uint32_t)text.len;
         buf_printf(&text, ADVICE);
@@ -193,7 +198,11 @@ static void replay(struct run *run, const struct router_once_record *record, uin
         return;
     }
     if (!slice_equal(record->digest, run->own.digest)) {
-        answer(run, &(struct txn_outcome){.result = TXN_REFUSED_MISMATCH});
+        struct router_reply mismatch =
+            router_mismatch_reply(router_once_record_outcome(record, version).result);
+        mismatch.released = run->released;
+        mismatch.once = &run->told;
+        finish(run, &mismatch);
         return;
     }
     run->outcome = router_once_record_outcome(record, version);

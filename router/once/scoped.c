@@ -23,6 +23,7 @@
 #include "router/metrics.h"
 #include "router/once/once.h"
 #include "router/once/record.h"
+#include "router/reply_text.h"
 #include "txn/request_record.h"
 #include "txn/status_probe.h"
 
@@ -221,7 +222,8 @@ static void replay(struct run *run, const struct txn_request_record *record) {
     } else if (is_fence(record)) {
         answer(run, &(struct txn_outcome){.result = TXN_REFUSED_REQUEST_ID_REUSED}, false);
     } else if (difference >> DIGEST_SHIFT != 0) {
-        answer(run, &(struct txn_outcome){.result = TXN_REFUSED_MISMATCH}, false);
+        const struct router_reply mismatch = router_mismatch_reply(outcome.result);
+        finish(run, &mismatch);
     } else {
         answer(run, &outcome, (difference & STEPS_MASK) != 0);
     }

@@ -293,6 +293,7 @@ static void read_outcome(struct arena *arena, const Flotilla__V1__WriteResponse 
                                     .index = write->index};
     read_numbers(arena, write, outcome);
     reply->outcome = outcome;
+    if (outcome->result == TXN_REFUSED_MISMATCH) reply->text = slice_from_text(write->text);
     reply->released = write->released;
     reply->hold_key = rpc_slice_from_bytes(write->hold_key);
     if (write->result.len == 0 && !write->steps_differed) return;

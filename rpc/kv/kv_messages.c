@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/printable.h"
+#include "router/reply_text.h"
 #include "rpc/kv/kv_service.h"
 #include "rpc/kv/ledger/amounts.h"
 #include "txn/safeguards.h"
@@ -491,12 +492,13 @@ static void write_numbers(struct arena *arena, const struct txn_outcome *outcome
 }
 
 static Flotilla__V1__WriteResponse *write_outcome(struct arena *arena,
-                                                  const struct txn_outcome *outcome) {
+                                                  const struct router_reply *reply) {
+    const struct txn_outcome *outcome = reply->outcome;
     Flotilla__V1__WriteResponse *response =
         KV_NEW(arena, Flotilla__V1__WriteResponse, flotilla__v1__write_response);
     response->refusal = (Flotilla__V1__Refusal)outcome->result;
     if (outcome->result != TXN_DONE)
-        response->text = kv_printable(arena, slice_from_text(txn_result_text(outcome->result)));
+        response->text = kv_printable(arena, router_refusal_text(reply));
     response->replayed = outcome->replayed;
     response->other_attempt = outcome->other_attempt;
     response->version = outcome->commit_ts;
@@ -588,7 +590,7 @@ void kv_reply_to_proto(struct arena *arena, kv_request_case request_case,
         done = write_simple(arena, reply->outcome, ret_reply);
         break;
     case FLOTILLA__V1__PIPE_CALL__REQUEST_WRITE:
-        ret_reply->write = write_outcome(arena, reply->outcome);
+        ret_reply->write = write_outcome(arena, reply);
         if (reply->hold_key.len > 0) name_hold_key(arena, reply->hold_key, ret_reply->write);
         ret_reply->write->released = reply->released;
         ret_reply->write->anchor = rpc_bytes_from_slice(reply->anchor);

@@ -128,7 +128,7 @@ function call(
 
 function checkFound(answer: LeaseResponse): void {
   if (answer.result === "EXISTS") {
-    throw new Refused("another hold has this request id; choose a new one", "request_id_reused");
+    throw new Refused("another hold has this request id", "request_id_reused");
   }
   if (answer.result !== "NOT_FOUND") return;
   const state = stateOf(answer);

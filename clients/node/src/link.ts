@@ -44,7 +44,7 @@ export class Failure extends Error {
     private readonly reason = "", // the server's, as its trailers name it
   ) {
     super(text);
-    this.isFinal = FINAL.has(code);
+    this.isFinal = FINAL.has(code) || reason === "STANDBY";
     this.inDoubt = inDoubt && !this.isFinal;
   }
 

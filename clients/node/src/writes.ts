@@ -91,9 +91,9 @@ export interface HoldEndRequest {
 const LIFETIME = "; a step has no options: give { lease } to write(), or { ttlMs } to db.put()";
 const WIDE = "; give the add { wide: true } for 128";
 const WAYS_OUT: Partial<Record<Reason, string>> = {
-  request_id_reused: "; asking for its outcome also uses an id up, so take a new one",
+  request_id_reused: "; ask for its outcome, and note that asking also uses an id up",
   missing: "; check its spelling, or create it first",
-  mismatch: "; lookUp() tells what became of the other, and a new request needs a new key",
+  mismatch: "; lookUp() tells what became of the other",
   hold_ended: "; holdStatus() tells what became of it",
 };
 

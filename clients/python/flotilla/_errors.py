@@ -1,8 +1,11 @@
 """The three ways in which a call can fail: Refused, NotDone and Unknown."""
 
-from typing import Literal
+from typing import TYPE_CHECKING, Literal
 
 from ._ledger_enums import Cause
+
+if TYPE_CHECKING:
+    from ._ledger_values import Transfer
 
 HoldState = Literal["open", "confirmed", "released", "lapsed", "give_back_refused", "unknown"]
 
@@ -42,7 +45,12 @@ class Declined(Refused):
 
 
 class Mismatch(Refused):
-    """The id of a ledger's account or transfer belongs to other content, which stands."""
+    """The id of a ledger's account or transfer belongs to other content, which stands. If that
+    was done and this is the same payment, a new id would pay it twice.
+
+    `first` is that transfer, as it was decided. An account and an import have none."""
+
+    first: "Transfer | None" = None
 
     def __init__(self, text: str) -> None:
         super().__init__(text, "mismatch")
@@ -82,7 +90,8 @@ class Invalid(NotDone, ValueError):
 
 
 class Standby(Invalid):
-    """The cluster is a standby, which takes no writes."""
+    """The cluster is a standby, which takes no writes. Repeat the call at the primary, where an
+    earlier one may have been done."""
 
 
 class Ended(Invalid):

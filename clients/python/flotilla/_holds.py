@@ -60,7 +60,7 @@ def settled(request: kv.LeaseRequest, answer: kv.LeaseResponse) -> Written:
         if answer.result == kv.LeaseResponse.NOT_FOUND:
             raise Refused(f"the hold {ENDS.get(state, 'has ended, or never existed')}", "ended")
         if answer.result == kv.LeaseResponse.EXISTS:
-            raise Refused("another hold has this request id; choose a new one", "request_id_reused")
+            raise Refused("another hold has this request id", "request_id_reused")
         return written(request.write, answer.write, answer.refused_key)
     except Refused as error:
         error.state, error.steps_skipped = state, answer.steps_skipped

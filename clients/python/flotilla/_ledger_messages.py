@@ -7,7 +7,7 @@ from typing import Any, get_args
 
 from ._errors import Damaged, Declined, Denied, Error, Invalid, Mismatch, NotFound, quoted
 from ._ledger_enums import CAUSES, TRANSFER_KINDS, TransferKind
-from ._ledger_results import account_change_of
+from ._ledger_results import account_change_of, transfer_of
 from ._ledger_values import AccountChange, Legs, NewTransfer, TransferOutcome
 from ._values import COUNTER_BITS, to_bytes, to_moment, to_seconds, to_wide
 from ._writes import reason_of
@@ -124,6 +124,11 @@ def check(answer: pb.AccountResponse | pb.TransferResponse,
     if answer.result == pb.LEDGER_RESULT_DONE:
         return
     text = f"{quoted(asked.id.encode())}: {answer.text}" if asked else answer.text
+    if answer.result == pb.LEDGER_RESULT_MISMATCH:
+        mismatch = Mismatch(text)
+        if isinstance(answer, pb.TransferResponse) and answer.HasField("transfer"):
+            mismatch.first = transfer_of(answer.transfer)
+        raise mismatch
     if answer.result != pb.LEDGER_RESULT_DECLINED:
         raise error_of(answer.result, text)
     decline = answer.decline

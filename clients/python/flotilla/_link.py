@@ -37,7 +37,7 @@ class Failure(Exception):
                  reason: str = "") -> None:
         super().__init__(text)
         self.code, self.pause_s, self._reason = code, pause_s, reason
-        self.is_final = code in FINAL
+        self.is_final = code in FINAL or reason == "STANDBY"
         self.in_doubt = in_doubt and not self.is_final
 
     def not_done(self) -> NotDone:

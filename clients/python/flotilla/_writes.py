@@ -14,9 +14,9 @@ HoldEnd = kv.HoldEnd
 WIDE_ADVICE = "; give the add wide=True for 128"
 # The server's texts for the journal's refusals have their way out already.
 ADVICE = {
-    "request_id_reused": "; asking for its outcome also uses an id up, so take a new one",
+    "request_id_reused": "; ask for its outcome, and note that asking also uses an id up",
     "missing": "; check its name, or create it first",
-    "mismatch": "; look_up tells the key's outcome, and a new request needs a new key",
+    "mismatch": "; look_up tells the key's outcome",
     "hold_ended": "; hold_status tells what became of it"}
 
 

@@ -56,7 +56,8 @@ withBooks("an id keeps its outcome", async ({ books, amounts }) => {
     ["transfer", "posted", "rent", false]);
   assert.deepEqual(JSON.parse(JSON.stringify(first)).legs[0],
     { account: "ada", amount: "-300", currency: "EUR" });
-  await assert.rejects(pay(301), (e) => e instanceof Mismatch && e.reason === "mismatch");
+  await assert.rejects(pay(301),
+    (e) => e instanceof Mismatch && e.reason === "mismatch" && e.first.state === "posted");
   for (const replayed of [false, true]) {
     const error = await books.transfer("much", move("ada", "bob", 701)).catch((each) => each);
     assert.ok(error instanceof Declined && error instanceof Refused);
@@ -242,7 +243,7 @@ withBooks("a transfer whose answer is lost counts once", async ({ books, amounts
 test("a standby's refusal does not speak for a whole batch", async (t) => {
   const server = createServer().on("stream", (stream, headers) => stream.respond({
     "content-type": "application/grpc", "flotilla-reason": "STANDBY",
-    "grpc-status": headers[":path"].includes("Ledger") ? 3 : 12, // invalid, or unimplemented
+    "grpc-status": headers[":path"].includes("Ledger") ? 14 : 12, // unavailable, or unimplemented
   }, { endStream: true }));
   await once(server.listen(0, "127.0.0.1"), "listening");
   const db = new Client(`127.0.0.1:${server.address().port}`, { timeoutMs });

@@ -76,7 +76,8 @@ class Served(Case):
     def test_an_id_keeps_its_first_outcome(self) -> None:
         again = self.shop.transfer("deposit", {"ada": 5000, "bank": -5000})
         self.assertEqual((again.replayed, again.version), (True, self.deposit.version))
-        self.error(flotilla.Mismatch, self.shop.transfer, "deposit", CENT)
+        mismatch = self.error(flotilla.Mismatch, self.shop.transfer, "deposit", CENT)
+        self.assertEqual(mismatch.first, self.deposit)
         large = {"ada": -10**30, "seller": 10**30}
         self.assertFalse(self.error(flotilla.Declined, self.shop.transfer, "large", large).replayed)
         self.shop.transfer("lottery", {"bank": -10**30, "ada": 10**30})

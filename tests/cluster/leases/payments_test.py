@@ -65,7 +65,7 @@ class Payments(unittest.TestCase):
         self.shell("hold", "confirm", "17", "--idempotency-key", "typo", code=1)
         for key in sale, ("--idempotency-key", "typo"):
             self.assertRegex(self.shell("hold", "confirm", second, *key, code=1),
-                             "another hold, so use a new one; the hold is still open")
+                             "another hold, and that request may be done; the hold is still open")
         extended = json.loads(self.shell("hold", "extend", second, "2m", "--json"))
         self.assertEqual(extended["state"], "open")
         declined = "hold", "confirm", second, "--add", "purse -1 min 0", "--idempotency-key", "pay"

@@ -4,9 +4,11 @@ import type { Account__Output as AccountMessage } from "../generated/flotilla/v1
 import type { Decline__Output as DeclineMessage } from "../generated/flotilla/v1/Decline";
 import type { LedgerResult__Output as Result } from "../generated/flotilla/v1/LedgerResult";
 import type { NewTransfer as TransferMessage } from "../generated/flotilla/v1/NewTransfer";
+import type { TransferRecord__Output } from "../generated/flotilla/v1/TransferRecord";
 import { promised, wordOf } from "../wire";
 import {
-  accountOf, balancesOf, declineOf, type Account, type Balances, type Decline, type DeclineCause,
+  accountOf, balancesOf, declineOf, transferOf, type Account, type Balances, type Decline,
+  type DeclineCause, type Transfer,
 } from "./results";
 
 /**
@@ -24,12 +26,18 @@ export class Declined extends Refused implements Decline {
   }
 }
 
-/** The id belongs to another transfer, or to an account with other terms. That one stands. */
+/**
+ * The id belongs to another transfer, or to an account with other terms. That one stands. If it was
+ * done and this is the same payment, a new id would pay it twice.
+ */
 export class Mismatch extends Refused {
   declare private readonly mismatch: never;
+  /** That transfer, as it was decided. An account, a batch and an import have none. */
+  declare readonly first?: Transfer;
 
-  constructor(text: string) {
+  constructor(text: string, first?: Transfer) {
     super(text, "mismatch");
+    Object.defineProperty(this, "first", { value: first }); // hidden, as JSON takes no bigint
   }
 }
 
@@ -65,6 +73,7 @@ export interface Verdict {
   text: string;
   replayed?: boolean;
   decline?: DeclineMessage | null;
+  transfer?: TransferRecord__Output | null;
 }
 
 function declinedOf(text: string, message: DeclineMessage, asked?: TransferMessage): Declined {
@@ -84,7 +93,7 @@ export function errorOf(answer: Verdict, asked?: TransferMessage): FlotillaError
     case "LEDGER_RESULT_DECLINED":
       return Object.assign(declinedOf(text, promised(answer.decline), asked), { replayed });
     case "LEDGER_RESULT_MISMATCH":
-      return new Mismatch(text);
+      return new Mismatch(text, answer.transfer ? transferOf(answer.transfer) : undefined);
     case "LEDGER_RESULT_NOT_FOUND":
       return new NotFound(text);
     case "LEDGER_RESULT_INVALID":
