@@ -70,6 +70,7 @@ static void read_journal(struct ledger_call *call, size_t journal) {
 static void on_account(struct ledger_call *call, const struct router_reply *reply) {
     const struct ledger_request *request = call->request;
     struct ledger_terms terms;
+    call->read_again = ledger_archive_begin;
     if (reply->rows[0].version == 0) {
         ledger_call_lacks_account(call);
         return;
@@ -82,6 +83,7 @@ static void on_account(struct ledger_call *call, const struct router_reply *repl
                            "`copied_at` must be the version at which the entries were read, and "
                            "`until` a moment up to that");
     } else {
+        call->read_again = NULL; /* even a standby has all up to `copied_at` */
         (void)LEDGER_CALL_STATE(call, struct run); /* the steps find it in the call */
         read_journal(call, 0);
     }

@@ -7,6 +7,7 @@
 #include "base/numbers.h"
 #include "ledger/invariants.h"
 #include "ledger/marker.h"
+#include "router/reply_text.h"
 
 #define WRITES_MAX 16U
 #define OVERTAKEN_PAUSE_US 20000U
@@ -33,7 +34,7 @@ static void ask_for_primary(struct ledger_call *call) {
 
 void ledger_call_answer(struct ledger_call *call, enum ledger_result result) {
     ASSERT((result == LEDGER_DONE) == (call->reply.text.len == 0));
-    if (call->read_again && call->writes == 0 && result <= LEDGER_INVALID) {
+    if (call->read_again && !call->has_met_primary && result <= LEDGER_DENIED) {
         ask_for_primary(call);
         return;
     }
@@ -135,22 +136,23 @@ struct ledger_account *ledger_call_tell_account(struct ledger_call *call,
     return account;
 }
 
-/* The router's advice speaks of a request id, which the caller does not know. A standby's refusal
- * counts as a failure, so that a client with two clusters tries the other. */
+/* A standby cannot know what its primary has decided, so its refusal is no final answer. */
 static void fail(struct ledger_call *call, const struct router_reply *failure) {
-    struct slice text = failure->text;
-    if (failure->advice_offset > 0) text.len = failure->advice_offset;
-    call->reply = (struct ledger_reply){.failure = {.code = failure->code,
-                                                    .reason = failure->reason,
-                                                    .retry_after_us = failure->retry_after_us}};
-    if (failure->code == ROUTER_DENIED)
-        ledger_call_refuse(call, LEDGER_DENIED, "%.*s", LEDGER_TEXT(text));
-    else if (failure->code != ROUTER_INVALID)
-        ledger_call_refuse(call, LEDGER_FAILED, "%.*s; repeat the call", LEDGER_TEXT(text));
-    else if (failure->reason == REASON_STANDBY)
+    const struct slice text = router_failure_cause(failure);
+    const bool is_standby = failure->reason == REASON_STANDBY;
+    call->read_again = NULL;
+    call->reply =
+        (struct ledger_reply){.failure = {.code = is_standby ? ROUTER_UNAVAILABLE : failure->code,
+                                          .reason = failure->reason,
+                                          .retry_after_us = failure->retry_after_us}};
+    if (is_standby)
         ledger_call_refuse(call, LEDGER_FAILED, "%.*s", LEDGER_TEXT(text));
-    else
+    else if (failure->code == ROUTER_DENIED)
+        ledger_call_refuse(call, LEDGER_DENIED, "%.*s", LEDGER_TEXT(text));
+    else if (failure->code == ROUTER_INVALID)
         ledger_call_refuse(call, LEDGER_INVALID, "%.*s", LEDGER_TEXT(text));
+    else
+        ledger_call_refuse(call, LEDGER_FAILED, "%.*s; repeat the call", LEDGER_TEXT(text));
 }
 
 void ledger_call_cancel(struct ledger_call *call) {
@@ -191,8 +193,7 @@ static uint64_t now_us(const struct ledger_call *call) {
 static void on_reply(void *ctx, const struct router_reply *reply) {
     struct ledger_call *call = ctx;
     ledger_reply_fn *if_rejected = call->if_rejected;
-    const bool is_rejected = reply->code == ROUTER_DENIED ||
-                             (reply->code == ROUTER_INVALID && reply->reason != REASON_STANDBY);
+    const bool is_rejected = reply->code == ROUTER_DENIED || reply->code == ROUTER_INVALID;
     ASSERT(call->is_waiting);
     call->is_waiting = false;
     call->if_rejected = NULL;
@@ -210,7 +211,10 @@ static void on_reply(void *ctx, const struct router_reply *reply) {
                            "fewer at a time, or run `flotilla ledger check`");
         return;
     }
-    if (!reply->outcome) call->as_of = reply->as_of;
+    if (reply->outcome)
+        call->has_met_primary = true;
+    else
+        call->as_of = reply->as_of;
     ledger_memory_note_time(call->env.memory,
                             reply->outcome ? reply->outcome->commit_ts : reply->as_of,
                             call->asked_us);
@@ -345,8 +349,12 @@ static void on_journal(struct ledger_call *call, const struct router_reply *repl
         ledger_call_resume(call);
 }
 
-void ledger_call_resume(struct ledger_call *call) {
+static void read_more_of_journal(struct ledger_call *call) {
     send(call, router_statement_next(call->page), on_journal);
+}
+
+void ledger_call_resume(struct ledger_call *call) {
+    call->after_pause(call);
 }
 
 void ledger_call_read_journal(struct ledger_call *call, const struct router_statement_request *page,
@@ -355,6 +363,7 @@ void ledger_call_read_journal(struct ledger_call *call, const struct router_stat
     drop_page(call);
     call->page = arena_alloc(&call->arena, sizeof(*call->page));
     call->after_page = then;
+    call->after_pause = read_more_of_journal;
     if (router_statement_init(call->page, page, &error) == STATUS_OK)
         ledger_call_resume(call);
     else

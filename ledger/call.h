@@ -23,20 +23,25 @@ struct ledger_call {
     uint32_t key_count; /* of that request */
     uint32_t writes;    /* so far */
     bool is_admitted;
-    bool is_waiting; /* for the reply to a request */
+    bool is_waiting;      /* for the reply to a request */
+    bool has_met_primary; /* one of its writes was done or refused */
     /* A standby serves reads from the past. A call that is meant to write sets this if its answer
-     * may rest on rows that have changed since. Unless it has written, it then first makes sure
-     * that the cluster takes writes, and reads again with this step. */
+     * may rest on rows that have changed since. Unless it has met a primary, it then first makes
+     * sure that the cluster takes writes, and reads again with this step. */
     ledger_step_fn *read_again;
     ledger_reply_fn *then, *after_get, *after_scan, *after_write;
     uint32_t marker_guard; /* its index in the write under way, if call.c has added it */
-    /* Not NULL: it gets the next reply if that is DENIED or INVALID, but for a standby's refusal.
-     */
+    /* Not NULL: it gets the next reply if that is DENIED or INVALID, as a standby's refusal is. */
     ledger_reply_fn *if_rejected;
     struct router_request *scan;   /* to be sent once the marker has been read; NULL: none */
     struct router_statement *page; /* of a journal; NULL: none has been begun */
-    ledger_step_fn *after_page;
+    ledger_step_fn *after_page, *after_pause;
 };
+
+/* Its answer frees it. */
+struct ledger_call *ledger_call_new(const struct ledger_env *env,
+                                    const struct ledger_request *request, ledger_done_fn *done,
+                                    void *ctx);
 
 /* A zeroed `state` of that type. */
 #define LEDGER_CALL_STATE(call, type) \

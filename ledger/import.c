@@ -15,6 +15,7 @@
 #include "base/containers/list.h"
 #include "ledger/booking.h"
 #include "ledger/decision.h"
+#include "ledger/repeat.h"
 #include "ledger/validate.h"
 #include "storage/mvcc.h"
 #include "txn/journal/entry.h"
@@ -64,26 +65,6 @@ static struct ledger_reply refusal_take(struct arena *arena, enum ledger_result 
 static struct ledger_reply declined(struct arena *arena, struct ledger_decline decline) {
     return (struct ledger_reply){LEDGER_DECLINED, ledger_decline_text(arena, &decline),
                                  .decline = decline};
-}
-
-static struct ledger_reply judge_repeat(struct arena *arena, const struct item *item,
-                                        const struct ledger_history *first) {
-    const struct ledger_record *stored = &first->record;
-    uint8_t digest[LEDGER_DIGEST_BYTES];
-    struct buf text = {0};
-    ledger_digest(item->asked, digest);
-    if (memcmp(digest, stored->digest, LEDGER_DIGEST_BYTES) != 0 ||
-        (stored->imported && stored->moment_ms != item->asked->time_ms)) {
-        buf_printf(&text, "the id %.*s belongs to a transfer with other content or another date",
-                   LEDGER_TEXT(stored->id));
-        return refusal_take(arena, LEDGER_MISMATCH, &text);
-    }
-    struct ledger_reply reply = {.result = LEDGER_DONE};
-    if (stored->decline.cause != LEDGER_CAUSE_NONE) reply = declined(arena, stored->decline);
-    reply.replayed = true;
-    reply.transfer_count = 1;
-    reply.transfers = first;
-    return reply;
 }
 
 static enum ledger_cause objection_of(const struct account *account, const struct item *item,
@@ -287,7 +268,11 @@ static bool judge_item(struct ledger_call *call, uint32_t index, const struct ra
         !ledger_call_take_record(call, &rows[item->row], item->asked->id, &first->record))
         return false;
     if (first->record.id.len > 0) {
-        *outcome = judge_repeat(&call->arena, item, first);
+        *outcome = ledger_judge_repeat(&call->arena, item->asked, first);
+        if (outcome->result == LEDGER_MISMATCH && rows[item->row].version == 0)
+            *outcome = (struct ledger_reply){
+                LEDGER_MISMATCH, SLICE_LITERAL("an earlier transfer of this import has the same "
+                                               "id, and other content or another date")};
         return true;
     }
     *outcome = judge_new(call, item);

@@ -57,9 +57,9 @@ static bool has_features(const struct ledger_request *request, uint32_t version,
     return false;
 }
 
-void ledger_submit(const struct ledger_env *env, const struct ledger_request *request,
-                   ledger_done_fn *done, void *ctx) {
-    struct buf error = {0};
+struct ledger_call *ledger_call_new(const struct ledger_env *env,
+                                    const struct ledger_request *request, ledger_done_fn *done,
+                                    void *ctx) {
     struct ledger_call *call = MEMORY_NEW(struct ledger_call);
     *call = (struct ledger_call){.env = *env,
                                  .request = request,
@@ -70,6 +70,13 @@ void ledger_submit(const struct ledger_env *env, const struct ledger_request *re
     if (!feature_is_on(FEATURE_ACCOUNT_CHANGES, env->cluster_version) ||
         !ledger_id_is_valid(env->user))
         call->env.user = SLICE_EMPTY;
+    return call;
+}
+
+void ledger_submit(const struct ledger_env *env, const struct ledger_request *request,
+                   ledger_done_fn *done, void *ctx) {
+    struct buf error = {0};
+    struct ledger_call *call = ledger_call_new(env, request, done, ctx);
     if (ledger_validate_request(request, &error) &&
         has_features(request, env->cluster_version, &error))
         ops[request->op].begin(call);

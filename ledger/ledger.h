@@ -20,7 +20,7 @@ struct ledger_env {
     struct ledger_memory *memory;
     struct router_port port; /* it adds the caller's name, and checks the caller's permissions */
     /* Asks for ledger_call_resume after so long, or for ledger_call_cancel. It gets the `ctx` of
-     * ledger_submit. NULL: no call waits for a moment that is ahead. */
+     * ledger_submit. NULL: no call waits for a moment that is ahead, and no batch for a limit. */
     void (*pause)(void *ctx, struct ledger_call *call, uint64_t pause_us);
     uint32_t cluster_version;  /* it chooses the formats of rows */
     struct slice user;         /* the caller, for the records; borrowed. Empty: nobody is named. */
@@ -77,13 +77,13 @@ struct ledger_request {
     uint32_t transfer_count;
     const struct ledger_transfer *transfers;
     bool dry_run;
-    bool may_be_repeat; /* so a transfer reads its record first, and spares a write in vain */
     uint64_t after, until, copied_at;
     bool newest_first, with_pending;
     uint32_t limit;
     struct slice cursor;
     struct slice change_id;  /* empty: it has none */
     bool may_drop_change_id; /* for a client, if the cluster takes none */
+    bool is_probe;           /* for a client: it can change nothing, so it gets no change id */
 };
 
 struct ledger_balances {
@@ -134,6 +134,7 @@ struct ledger_reply {
     bool replayed;
     struct ledger_decline decline;
     struct router_reply failure; /* FAILED: its code, reason and retry_after_us */
+    bool awaits_seal;            /* FAILED: only because an account is importing */
     /* One after a call about an account, also of a statement, unless it is NOT_FOUND. */
     uint32_t account_count;
     const struct ledger_account *accounts; /* of a statement, the balances are the closing ones */

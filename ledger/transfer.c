@@ -8,6 +8,7 @@
  * 4. A refused write becomes a decline only if that read shows that the terms it has used were in
  *    force from before it was sent, and that the transfer still has the same legs. Otherwise the
  *    call writes again.
+ * 5. Nothing is declined while the id's record may still arrive (undecided.h).
  *
  *   begin ─ guesses ─────▶ book ─ done ──────────────────────────────▶ answer
  *     │                    ▲  │ refused
@@ -20,6 +21,8 @@
 #include "base/numbers.h"
 #include "ledger/booking.h"
 #include "ledger/judge.h"
+#include "ledger/repeat.h"
+#include "ledger/undecided.h"
 #include "ledger/validate.h"
 #include "storage/mvcc.h"
 
@@ -51,6 +54,7 @@ struct run {
     /* The answer unless the id has a record, since the write cannot be made. 0: there is none. */
     enum ledger_result rejection;
     struct slice rejection_text;
+    bool has_met_standby;
 };
 
 static void read_facts(struct ledger_call *call);
@@ -83,15 +87,9 @@ static void replay(struct ledger_call *call, const struct range_row *row) {
     const struct run *run = call->state;
     struct ledger_record stored;
     if (!ledger_call_take_record(call, row, run->asked->id, &stored)) return;
-    if (memcmp(stored.digest, run->record.digest, LEDGER_DIGEST_BYTES) == 0) {
-        call->reply.replayed = true;
-        tell(call, &stored);
-        return;
-    }
-    ledger_call_tell_record(call, &stored);
-    ledger_call_refuse(call, LEDGER_MISMATCH,
-                       "the id %.*s belongs to a transfer with other content; choose a new id",
-                       LEDGER_TEXT(stored.id));
+    const struct ledger_history *first = ledger_call_tell_record(call, &stored);
+    call->reply = ledger_judge_repeat(&call->arena, run->asked, first);
+    ledger_call_answer(call, call->reply.result);
 }
 
 static void on_decline_recorded(struct ledger_call *call, const struct router_reply *reply) {
@@ -107,6 +105,7 @@ static void on_decline_recorded(struct ledger_call *call, const struct router_re
 
 static void record_decline(struct ledger_call *call, struct ledger_decline decline) {
     struct run *run = call->state;
+    ASSERT(decline.cause != LEDGER_CAUSE_IMPORTING); /* invariant 5 */
     ASSERT(decline.cause != LEDGER_CAUSE_NONE);
     ASSERT(run->read || has_original(run)); /* invariant 3: either means that it has read */
     take_asked_legs(call);
@@ -156,7 +155,14 @@ static void reject_unless_booked(struct ledger_call *call, enum ledger_result re
     read_facts(call);
 }
 
+/* A standby may have the id's record. If it has none, it refuses the next write too. */
 static void on_rejected(struct ledger_call *call, const struct router_reply *reply) {
+    struct run *run = call->state;
+    if (reply->reason == REASON_STANDBY) {
+        run->has_met_standby = true;
+        read_facts(call);
+        return;
+    }
     reject_unless_booked(call, reply->code == ROUTER_DENIED ? LEDGER_DENIED : LEDGER_INVALID,
                          reply->text);
 }
@@ -205,7 +211,7 @@ static void book(struct ledger_call *call, uint64_t now_ms) {
                                     .leg_count = record->leg_count,
                                     .legs = record->legs,
                                     .terms = run->terms};
-    call->if_rejected = on_rejected;
+    if (!run->has_met_standby) call->if_rejected = on_rejected;
     ledger_call_write(call, run->booking.command, on_booked);
 }
 
@@ -255,28 +261,51 @@ static bool refusal_stands(const struct run *run, const struct range_row *rows) 
     return refusal->is_damage || refusal->decline.cause != LEDGER_CAUSE_NONE;
 }
 
+static void decline_for_first_account(struct ledger_call *call) {
+    const struct run *run = call->state;
+    record_decline(call,
+                   (struct ledger_decline){LEDGER_CAUSE_NO_ACCOUNT, run->record.legs->account});
+}
+
+static void decline_for_original(struct ledger_call *call) {
+    record_decline(call, (struct ledger_decline){.cause = LEDGER_CAUSE_NO_TRANSFER});
+}
+
 /* False: the call has gone on otherwise. */
 static bool take_terms(struct ledger_call *call, const struct range_row *rows) {
     struct run *run = call->state;
     const struct ledger_record *record = &run->record;
+    struct slice missing = SLICE_EMPTY;
+    bool is_live = false;
     run->terms = ARENA_NEW_ARRAY(&call->arena, struct ledger_terms, record->leg_count + 1);
     for (uint32_t i = 0; i < record->leg_count; i++) {
         const struct slice account = record->legs[i].account;
         const struct range_row *row = &rows[ledger_find_leg(run->read, account)];
         if (row->version == 0) {
-            record_decline(call, (struct ledger_decline){LEDGER_CAUSE_NO_ACCOUNT, account});
-            return false;
+            if (missing.len == 0) missing = account;
+            continue;
         }
         if (!ledger_call_take_terms(call, row, account, &run->terms[i])) return false;
         ledger_memory_note_terms(call->env.memory, call->request->ledger, account, &run->terms[i]);
+        if (run->terms[i].state == LEDGER_IMPORTING) {
+            ledger_call_await_seal(call, account);
+            return false;
+        }
+        is_live = true;
     }
-    return true;
+    if (missing.len == 0) return true;
+    if (is_live)
+        record_decline(call, (struct ledger_decline){LEDGER_CAUSE_NO_ACCOUNT, missing});
+    else
+        ledger_call_if_live(call, decline_for_first_account);
+    return false;
 }
 
 /* This answer takes no write, and a standby may lack the id's record. */
-static void refuse_unbalanced(struct ledger_call *call, struct buf *error) {
+static void refuse_at_primary(struct ledger_call *call, enum ledger_result result,
+                              struct slice text) {
     call->read_again = read_facts;
-    ledger_call_refuse(call, LEDGER_INVALID, "%s", buf_text(error));
+    ledger_call_refuse(call, result, "%.*s", LEDGER_TEXT(text));
 }
 
 static void judge_terms(struct ledger_call *call, const struct range_row *rows) {
@@ -287,7 +316,7 @@ static void judge_terms(struct ledger_call *call, const struct range_row *rows) 
     if (!take_terms(call, rows)) return;
     const struct ledger_decline decline = ledger_judge_states(record, run->terms);
     if (!ledger_validate_balance(record->legs, run->terms, record->leg_count, &error))
-        refuse_unbalanced(call, &error);
+        refuse_at_primary(call, LEDGER_INVALID, slice_from_buf(&error));
     else if (decline.cause != LEDGER_CAUSE_NONE)
         record_decline(call, decline);
     else if (!refusal_stands(run, rows))
@@ -356,12 +385,15 @@ static void judge_original(struct ledger_call *call, const struct range_row *row
     struct run *run = call->state;
     struct ledger_record *original = &run->original.record;
     const struct ledger_end *end;
-    const bool exists = rows[ORIGINAL_ROW].version > 0;
-    if (exists && !run->read &&
+    if (rows[ORIGINAL_ROW].version == 0) {
+        ledger_call_if_live(call, decline_for_original);
+        return;
+    }
+    if (!run->read &&
         !ledger_call_take_record(call, &rows[ORIGINAL_ROW], run->original_id, original))
         return;
-    if (!exists || original->decline.cause != LEDGER_CAUSE_NONE) {
-        record_decline(call, (struct ledger_decline){.cause = LEDGER_CAUSE_NO_TRANSFER});
+    if (original->decline.cause != LEDGER_CAUSE_NONE) {
+        decline_for_original(call);
         return;
     }
     if (!ledger_call_take_end(call, &rows[END_ROW], run->original_id, &end)) return;
@@ -381,7 +413,7 @@ static void on_facts(struct ledger_call *call, const struct router_reply *reply)
     if (reply->rows[OWN_ROW].version > 0)
         replay(call, &reply->rows[OWN_ROW]);
     else if (run->rejection != 0)
-        ledger_call_refuse(call, run->rejection, "%.*s", LEDGER_TEXT(run->rejection_text));
+        refuse_at_primary(call, run->rejection, run->rejection_text);
     else if (has_original(run))
         judge_original(call, reply->rows);
     else
@@ -422,7 +454,7 @@ void ledger_transfer_begin(struct ledger_call *call) {
     run->record.user = call->env.user;
     ledger_digest(asked, run->record.digest);
     take_asked_legs(call);
-    if (has_original(run) || call->request->may_be_repeat)
+    if (has_original(run))
         read_facts(call);
     else
         guess_or_read(call);

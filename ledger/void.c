@@ -2,6 +2,7 @@
 #include "ledger/booking.h"
 #include "ledger/decision.h"
 #include "ledger/judge.h"
+#include "ledger/undecided.h"
 #include "storage/mvcc.h"
 
 struct run {
@@ -46,14 +47,18 @@ static void store_decline(struct ledger_call *call) {
     ledger_decision_store(call, &decision, &absent, on_decline_stored);
 }
 
+static void decline_unknown_id(struct ledger_call *call) {
+    call->read_again = read_pending;
+    ledger_call_decline(call, (struct ledger_decline){.cause = LEDGER_CAUSE_NO_TRANSFER});
+}
+
 static void on_pending(struct ledger_call *call, const struct router_reply *reply) {
     struct run *run = call->state;
     struct ledger_record *pending = &run->pending.record;
     const struct slice id = call->request->id;
     const struct ledger_end *end;
     if (reply->rows[0].version == 0) {
-        call->read_again = read_pending;
-        ledger_call_decline(call, (struct ledger_decline){.cause = LEDGER_CAUSE_NO_TRANSFER});
+        ledger_call_if_live(call, decline_unknown_id);
         return;
     }
     if (!ledger_call_take_record(call, &reply->rows[0], id, pending) ||
@@ -82,7 +87,7 @@ static void on_pending_and_decision(struct ledger_call *call, const struct route
         if (ledger_decision_take(call, &reply->rows[2], &decision))
             ledger_decision_answer(call, &decision, true);
     } else if (reply->rows[0].version == 0) {
-        store_decline(call);
+        ledger_call_if_live(call, store_decline);
     } else {
         on_pending(call, reply);
     }

@@ -69,7 +69,7 @@ static void complain(const struct ledger_session *session, const struct ledger_r
                              "unknown whether an earlier run did it; this one did not: %.*s. %s "
                              "the same command again to find out; it is never done twice",
                              len, text,
-                             reply->result == LEDGER_DENIED ? "Correct that, and run" : "Run");
+                             reply->result == LEDGER_FAILED ? "Run" : "Correct that, and run");
     else if (reply->result == LEDGER_DECLINED)
         common_complain_text(session->command, "declined%s: %.*s%s",
                              kv_decided_by(reply->replayed, NULL), len, text,
@@ -82,7 +82,8 @@ int ledger_print_outcome(const struct ledger_session *session, const struct ledg
                          const char *done_text, bool is_of_id) {
     int exit_code = ledger_exit_code(reply);
     struct buf out = {0};
-    if (is_of_id && (exit_code == CMD_UNAVAILABLE || exit_code == CMD_DENIED))
+    if (is_of_id && (exit_code == CMD_UNAVAILABLE || exit_code == CMD_DENIED ||
+                     reply->failure.reason == REASON_STANDBY))
         exit_code = CMD_UNKNOWN;
     if (session->options->json)
         append_outcome_json(&out, reply, exit_code);

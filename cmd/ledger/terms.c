@@ -211,10 +211,13 @@ static int set_state(struct ledger_session *session, const struct terms_options 
 }
 
 static int set_states(struct ledger_session *session, void *target) {
-    int exit_code = CMD_OK;
-    for (size_t i = 1; exit_code == CMD_OK && i < session->options->operands.count; i++)
-        exit_code = set_state(session, target, ledger_operand(session, i));
-    return exit_code;
+    for (size_t i = 1; i < session->options->operands.count; i++) {
+        const int exit_code = set_state(session, target, ledger_operand(session, i));
+        /* These two say that nothing was changed, but the earlier accounts were. */
+        if (i > 1 && (exit_code == CMD_UNAVAILABLE || exit_code == CMD_DENIED)) return CMD_UNKNOWN;
+        if (exit_code != CMD_OK) return exit_code;
+    }
+    return CMD_OK;
 }
 
 static int run_terms(const struct command_args *args) {

@@ -118,6 +118,19 @@ struct legs {
     struct ledger_terms terms[LEDGER_LEGS_MAX]; /* unless --minor-units */
 };
 
+/* A standby, or a ledger that awaits its import or restore, may lack the accounts of a transfer
+ * that was paid. Such a ledger also fails to void an id that nobody has, which any other declines.
+ */
+static int refuse_account(struct ledger_session *session, const struct ledger_reply *lack) {
+    const struct ledger_reply missing = {LEDGER_NOT_FOUND, arena_copy(&session->arena, lack->text)};
+    const struct library_request_id unused = library_request_id_new();
+    const struct ledger_request probe = {
+        .op = LEDGER_VOID_TRANSFER, .id = slice_from_text(unused.text), .is_probe = true};
+    const struct ledger_reply *reply = ledger_ask(session, probe);
+    return ledger_print_outcome(session, reply->result == LEDGER_DECLINED ? &missing : reply, "",
+                                true);
+}
+
 /* An account's id may have a = too. */
 static int read_leg(struct ledger_session *session, const char *text, bool minor_units,
                     struct legs *legs) {
@@ -132,6 +145,7 @@ static int read_leg(struct ledger_session *session, const char *text, bool minor
     leg->account = slice_make(text, (size_t)(sign - text));
     if (terms) {
         const struct ledger_reply *found = ledger_ask_for_account(session, leg->account);
+        if (found->result == LEDGER_NOT_FOUND) return refuse_account(session, found);
         if (found->result != LEDGER_DONE) return ledger_print_outcome(session, found, "", true);
         *terms = found->accounts->terms;
     }

@@ -252,7 +252,8 @@ static struct call *odd_call(void) {
     return call;
 }
 
-/* Odd calls race with each other. Each gets a final answer, and the books stay sound. */
+/* Odd calls race with each other. Each gets a final answer or awaits a seal, and the books stay
+ * sound. */
 Test(ledger_invariants, no_request_trips_one) {
     for (uint64_t seed = 0; seed < seeds_of(REQUEST_SEEDS); seed++) {
         begin(seed);
@@ -262,7 +263,8 @@ Test(ledger_invariants, no_request_trips_one) {
                 calls[i] = odd_call();
             calls_make(calls, COUNT_OF(calls));
             for (size_t i = 0; i < COUNT_OF(calls); i++)
-                if (calls[i]->result == LEDGER_DAMAGED || calls[i]->result == LEDGER_FAILED)
+                if (calls[i]->result == LEDGER_DAMAGED ||
+                    (calls[i]->result == LEDGER_FAILED && !calls[i]->awaits_seal))
                     cr_assert_fail("seed %u, round %u: %s", (unsigned)seed, round,
                                    calls[i]->outcome);
         }

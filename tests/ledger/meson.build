@@ -11,6 +11,7 @@ test('ledger', executable('test_ledger',
 
 test('ledger_rules', executable('test_ledger_rules',
   'archive_test.c',
+  'batch_test.c',
   'calls.c',
   'copier_test.c',
   'expirer_test.c',

@@ -209,6 +209,7 @@ static void finish(struct answer *answer, struct call *call, const struct ledger
     note(&calls_seen.results, reply->result);
     call->result = reply->result;
     call->replayed = reply->replayed;
+    call->awaits_seal = reply->awaits_seal;
     call->outcome = out->len > 0 ? arena_copy_text(&rig.arena, slice_from_buf(out)) + 1 : "none";
     buf_done(out);
     buf_done(&answer->closing);

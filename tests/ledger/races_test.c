@@ -42,13 +42,26 @@ static struct router_reply get(const struct router_request *request) {
     return (struct router_reply){.row_count = request->key_count, .rows = found, .as_of = NOW};
 }
 
-/* A write changes no row. */
+/* Its first row. */
+static struct router_reply scan(const struct router_request *request) {
+    for (uint32_t row = 0; row < row_count; row++)
+        if (slice_has_prefix(rows[row].key, request->start))
+            return (struct router_reply){.row_count = 1, .rows = &rows[row], .as_of = NOW};
+    return (struct router_reply){.as_of = NOW};
+}
+
+/* A write changes no row. The caller may write nothing outside the ledger. */
 static void submit(void *ctx, const struct router_request *request, router_done_fn *done,
                    void *done_ctx) {
     struct txn_outcome outcome = {.result = TXN_DONE, .commit_ts = NOW + 1};
     struct router_reply reply = {.outcome = &outcome};
     if (request->op == ROUTER_GET)
         reply = get(request);
+    else if (request->op == ROUTER_SCAN)
+        reply = scan(request);
+    else if (request->command->op_count > 0 &&
+             !request->command->ops[request->command->op_count - 1].is_bookkeeping)
+        reply = (struct router_reply){ROUTER_DENIED, .text = TEXT("it needs `write`")};
     else if (is_standby)
         reply = (struct router_reply){ROUTER_INVALID, REASON_STANDBY, .text = TEXT("a standby")};
     else if (++writes == 1 && at_first_write)
@@ -77,6 +90,7 @@ static enum ledger_result call(struct ledger_request request) {
 
 static void open_account(struct slice id, struct slice terms) {
     put((struct ledger_key){LEDGER_ROW_TERMS, .account = id}, terms);
+    put((struct ledger_key){LEDGER_ROW_DIRECTORY, .account = id}, SLICE_EMPTY);
 }
 
 /* ---- standbys ---- */
@@ -84,6 +98,7 @@ static void open_account(struct slice id, struct slice terms) {
 static void expect_only_from_a_primary(struct ledger_request request, enum ledger_result result) {
     is_standby = true;
     cr_expect(call(request) == LEDGER_FAILED && told.failure.reason == REASON_STANDBY);
+    cr_expect_eq(told.failure.code, ROUTER_UNAVAILABLE);
     is_standby = false;
     cr_expect_eq(call(request), result);
     cr_expect_eq(writes, 1);
@@ -115,6 +130,19 @@ Test(ledger_races, a_standby_calls_no_transfer_unbalanced) {
     expect_only_from_a_primary(
         (struct ledger_request){LEDGER_MAKE_TRANSFER, .transfer_count = 1, .transfers = &mixed},
         LEDGER_INVALID);
+}
+
+/* The primary may have booked it while the caller still had the permission. */
+Test(ledger_races, a_standby_denies_no_step_of_a_transfer) {
+    const struct ledger_leg legs[] = {{TEXT("ada"), -1}, {TEXT("bob"), 1}};
+    const struct txn_op step = {TXN_OP_PUT, .key = TEXT("order")};
+    const struct ledger_transfer order = {TEXT("t"), .leg_count = 2, .legs = legs, .op_count = 1,
+                                          .ops = &step};
+    open_account(TEXT("ada"), TEXT("EUR 2 open 0 none"));
+    open_account(TEXT("bob"), TEXT("EUR 2 open 0 none"));
+    expect_only_from_a_primary(
+        (struct ledger_request){LEDGER_MAKE_TRANSFER, .transfer_count = 1, .transfers = &order},
+        LEDGER_DENIED);
 }
 
 /* ---- reversals ---- */

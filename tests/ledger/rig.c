@@ -2,6 +2,7 @@
 
 #include "base/access/access_change.h"
 #include "base/containers/heap.h"
+#include "ledger/batch.h"
 #include "ledger/check/check.h"
 #include "ledger/expirer.h"
 #include "tests/range/harness/solo.h"
@@ -142,6 +143,7 @@ static void submit_for_call(void *ctx, const struct router_request *request, rou
     const struct rig_call *call = ctx;
     struct router_request named = *request;
     named.user = call->user;
+    named.account = call->account;
     if (rig.before_request) rig.before_request(request);
     if (request->op != ROUTER_WRITE || call->loss == RIG_LOSES_NOTHING) {
         submit(NULL, &named, done, done_ctx);
@@ -178,7 +180,11 @@ void rig_submit(struct rig_call *call) {
                                    .clock = solo.store->clock};
     call->request.deadline_us = solo.now_us + TIMEOUT_US;
     state.open++;
-    ledger_submit(&env, &call->request, on_answer, call);
+    if (call->outcome)
+        ledger_submit_batch(&env, &call->request,
+                            (struct ledger_batch_events){call->outcome, on_answer}, call);
+    else
+        ledger_submit(&env, &call->request, on_answer, call);
 }
 
 void rig_forget(void) {

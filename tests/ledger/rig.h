@@ -19,6 +19,9 @@ struct rig_call {
     uint32_t cluster_version; /* that its server knows; 0: the newest */
     ledger_done_fn *done;
     void *ctx;
+    struct account *account; /* whose limits it counts against; NULL: none */
+    /* Not NULL: the call is a batch (ledger/batch.h). */
+    bool (*outcome)(void *ctx, uint32_t index, const struct ledger_reply *reply);
 };
 
 struct rig_rows {

@@ -197,7 +197,7 @@ static void repeat_transfers(struct table *table) {
     for (uint32_t i = 0; i < table->count; i++) {
         struct call *call = table->calls[i];
         if (!call || call->sent.request.transfer_count == 0 || !is_stored(call)) continue;
-        call->sent.request.may_be_repeat = i % 2 == 0;
+        if (i % 2 == 0) rig_forget();
         repeat_calls(table, i, i + 1, " (repeated after the table)");
     }
 }

@@ -2,8 +2,8 @@
  * each transfer is the outside world's. A read is one snapshot, and a write is atomic. A write that
  * is refused names any one of its reasons, since each range judges only its own part.
  *
- * Shape (-D): one of IDS, ENDS, REVERSALS and CEILINGS, which says what is asked; OPERATORS, who
- * each make so many CHANGES of the terms. Each other name is a broken variant. */
+ * Shape (-D): one of IDS, ENDS, REVERSALS, CEILINGS and IMPORTS, which says what is asked;
+ * OPERATORS, who each make so many CHANGES of the terms. Each other name is a broken variant. */
 
 #define CALLS 3 /* at most */
 #define CEILING 2
@@ -17,6 +17,7 @@
 #define OPEN 0
 #define FROZEN 1
 #define CLOSED 2
+#define IMPORTING 3
 
 /* Outcomes, as bits. */
 #define DONE 1
@@ -58,7 +59,7 @@ byte told[CALLS];     /* by id */
 #define FORGET(t) t.state = 0; t.overdraft = 0; t.ceiling = 0
 #define IS_OPEN_PENDING (kind[0] == PENDING && record[0] == DONE && !ended)
 #define AMOUNT(c) (kind[c] == REVERSAL && asked[c] == 0 -> reversed - ORIGINAL : asked[c])
-#define STATE_FORBIDS(t, amount) (t.state == CLOSED || (t.state == FROZEN && amount < 0))
+#define STATE_FORBIDS(t, amount) (t.state >= CLOSED || (t.state == FROZEN && amount < 0))
 #define LACKS(t, c, amount) (kind[c] != POSTING && amount < 0 && available + amount < -t.overdraft)
 #define PASSES(t, posted, amount) (t.ceiling == BOUNDED && amount > 0 && posted + amount > CEILING)
 #define ORIGINAL_FORBIDS(c) \
@@ -183,6 +184,9 @@ book:
     }
 read:
     atomic {
+#ifndef IMPORTING_DECLINES
+        record[id[me]] != 0 || terms.state != IMPORTING; /* rule 5: it is repeated until then */
+#endif
         if
         :: record[id[me]] != 0 -> answer(record[id[me]])
         :: else
@@ -254,7 +258,7 @@ proctype operator() {
     bool adds;
 end_round:
     atomic {
-        rounds < CHANGES && terms.state != CLOSED -> rounds++;
+        rounds < CHANGES && terms.state < CLOSED -> rounds++;
         COPY(wanted, terms);
         version = terms_version;
         if
@@ -300,6 +304,12 @@ end_round:
     }
 }
 
+/* It brings the history, in which the id 0 was paid, and then seals the account. */
+proctype importer() {
+    atomic { assert(record[0] == 0); record[0] = DONE; available++; terms_version++; after_write() }
+    atomic { terms.state = OPEN; terms_version++; after_write() }
+}
+
 #define ASK(c, its_id, its_kind, amount) id[c] = its_id; kind[c] = its_kind; asked[c] = amount
 
 init {
@@ -309,6 +319,13 @@ init {
         ASK(0, 0, PLAIN, -1);
         ASK(1, 0, PLAIN, -1);
         ASK(2, 2, PLAIN, 1);
+#endif
+#ifdef IMPORTS
+        ASK(0, 0, PLAIN, 1);
+        ASK(1, 0, PLAIN, 1);
+        ASK(2, 2, PLAIN, -1);
+        terms.state = IMPORTING;
+        run importer();
 #endif
 #ifdef ENDS
         ASK(0, 0, PENDING, -1);

@@ -172,10 +172,10 @@ def settle(servers: Servers, ledger: str = "shop") -> None:
     assert call(servers, f"transfer {ledger} deposit bank=-101.00 ada=100.00 frozen=1.00"
                 )[0]["replayed"]
     for cause, legs in (("frozen", "frozen=-1.00 bank=1.00"), ("closed", "bank=-1.00 closed=1.00"),
-                        ("over_ceiling", "bank=-97.71 fees/5%=97.71"),
-                        ("importing", "old-ada=-1.00 bank=1.00")):
+                        ("over_ceiling", "bank=-97.71 fees/5%=97.71")):
         declined, = call(servers, f"transfer {ledger} {cause} {legs}", code=1)
         assert declined["decline"]["cause"] == cause, declined
+    assert call(servers, f"account {ledger} old-ada", code=1)[0]["state"] == "importing"
     call(servers, f"post {ledger} captured --of dated ada=-6.00 seller=6.00")
     call(servers, f"void {ledger} undated")
     call(servers, f"reverse {ledger} rest --of order")

@@ -53,8 +53,11 @@ static void set_busy(const struct import_transfer *transfer, bool is_busy) {
 
 static const char *advice_for(const struct ledger_reply *outcome) {
     if (outcome->result == LEDGER_MISMATCH)
-        return "; give the flags of the earlier run, or --id-prefix if this is another transfer";
-    if (outcome->replayed) return "; a transfer with this id was declined, so choose another id";
+        return "; give the flags of the earlier run, or leave the row out. Under another id or "
+               "--id-prefix, a transfer that the ledger has would be booked twice";
+    if (outcome->replayed)
+        return "; a live transfer with this id was declined. Give this row alone another id, "
+               "unless its sender has paid again since";
     if (outcome->decline.cause == LEDGER_CAUSE_OUT_OF_ORDER)
         return "; import older files first, and files that interleave as one";
     if (outcome->decline.cause == LEDGER_CAUSE_NOT_IMPORTING)

@@ -38,6 +38,7 @@ bool ledger_request_changes(const struct ledger_request *request) {
 
 static bool takes_change_id(const struct ledger_request *request) {
     const enum ledger_op op = request->op;
+    if (request->is_probe) return false;
     return op == LEDGER_OPEN_ACCOUNT || op == LEDGER_UPDATE_ACCOUNT || op == LEDGER_VOID_TRANSFER ||
            op == LEDGER_REDACT || (op == LEDGER_IMPORT && !request->dry_run);
 }
@@ -95,9 +96,10 @@ static void take_response(const struct call *call, const struct rpc_unary_outcom
     buf_done(&error);
 }
 
-/* Every server would find the same damage. */
+/* Every server would find the same damage, and every server of a standby would refuse. */
 static bool is_final(void *ctx, const struct rpc_unary_outcome *outcome) {
-    return outcome->is_final || outcome->status.code == RPC_FAILED_PRECONDITION;
+    return outcome->is_final || outcome->status.code == RPC_FAILED_PRECONDITION ||
+           outcome->status.reason == REASON_STANDBY;
 }
 
 static enum ledger_result result_of(const struct rpc_unary_outcome *failure) {

@@ -11,7 +11,8 @@
  *   - FAILED has `failure.code` ROUTER_UNKNOWN if an attempt may have changed something, and
  *     otherwise ROUTER_UNAVAILABLE. After such an attempt, a call that ends INVALID, DENIED or
  *     DAMAGED is FAILED too.
- *   - `failure.reason` is that of the last attempt.
+ *   - `failure.reason` is that of the last attempt. A standby's refusal ends the call as INVALID,
+ *     with REASON_STANDBY.
  *   - A record has no digest, no `released` amounts, and a `moment_ms` only if it is pending.
  *   - The record of one outcome among several has only its version.
  *   - The account of a statement has only its currency, decimals and closing balances.

@@ -80,6 +80,7 @@ static struct rpc_status status_of(const struct ledger_reply *failure) {
     if (failure->result == LEDGER_DAMAGED)
         return (struct rpc_status){.code = RPC_FAILED_PRECONDITION};
     ASSERT_CMP(failure->result, ==, LEDGER_FAILED);
+    ASSERT_CMP(cause->code, !=, ROUTER_INVALID); /* a plain stub would take that for final */
     return (struct rpc_status){.code = kv_code_from_router(cause->code),
                                .reason =
                                    cause->reason != REASON_NONE ? cause->reason : REASON_OTHER,

@@ -12,16 +12,17 @@ struct ledger_serving {
     size_t charged_bytes;    /* for the arena */
     struct ledger_env env;
     struct ledger_request request;
-    struct ledger_call *paused; /* NULL: it is not */
-    struct rpc_timer timer;     /* ends the pause */
-    struct list_node link;      /* in the service's list, during the pause */
+    struct ledger_call *paused;        /* NULL: it is not */
+    struct rpc_timer timer;            /* ends the pause */
+    struct list_node link;             /* in the service's list, during the pause */
+    struct ledger_served_batch *batch; /* of batch.c; NULL: it is another call */
 };
 
 /* These answer the call, and free it. The second takes FAILED, INVALID, DENIED or DAMAGED. */
 void ledger_serving_reply(struct ledger_serving *serving, const ProtobufCMessage *response);
 void ledger_serving_fail(struct ledger_serving *serving, const struct ledger_reply *failure);
 
-/* batch.c: makes the transfers, and answers. `serving->request` has all but the transfer. */
+/* batch.c: makes the transfers, and answers. `serving->request` has all but the transfers. */
 void ledger_serve_batch(struct ledger_serving *serving,
                         const Flotilla__V1__TransferBatchRequest *asked);
 

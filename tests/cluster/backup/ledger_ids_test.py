@@ -9,6 +9,7 @@ import unittest
 from typing import Any
 
 import cluster
+import grpc
 import standbys
 from backups import PATIENCE_S
 from ledger_rows import prove
@@ -16,6 +17,7 @@ from sites import Sites
 
 sys.path.insert(0, f"{cluster.ROOT}/clients/python")
 import flotilla  # noqa: E402
+from flotilla.v1 import ledger_pb2 as pb  # noqa: E402
 
 ORDER = {"ada": -60, "seller": 60}
 
@@ -49,6 +51,22 @@ class Ids(Sites):
         self.assertEqual(shop.reverse("rest", "order").legs["ada"], 10)
         self.assertFalse(shop.post("posting", "open").replayed)
 
+    def assert_nothing_is_final(self, shop: flotilla.Ledger) -> None:
+        """At the standby, but for an outcome that it has."""
+        self.assertTrue(shop.transfer("order", ORDER).replayed)
+        legs = [pb.Leg(account=account, amount=str(amount)) for account, amount in ORDER.items()]
+        request = pb.TransferRequest(ledger="shop", transfer=pb.NewTransfer(id="new", legs=legs))
+        channel = self.enterContext(
+            grpc.insecure_channel(self.second.router_address, [("grpc.enable_http_proxy", 0)]))
+        call = channel.unary_unary("/flotilla.v1.Ledger/Transfer").future(
+            request.SerializeToString(), PATIENCE_S)
+        self.assertEqual(call.code(), grpc.StatusCode.UNAVAILABLE)
+        for words in (["ledger", "transfer", "shop", "new", "ada=-0.01", "seller=0.01"],
+                      ["ledger", "transfer", "shop", "new", "ada=-0.01", "newcomer=0.01"],
+                      ["put", "key", "value", "--idempotency-key", "new"]):
+            code, _, error = self.call(self.second, *words)
+            self.assertEqual((code, "is a standby" in error), (4, True), error)
+
     def test_after_a_switch(self) -> None:
         shop = self.shop_of(self.second)
         self.catch_up()
@@ -63,6 +81,7 @@ class Ids(Sites):
             self.assertRaises(flotilla.Standby, call)
         with self.assertRaisesRegex(flotilla.Error, "is a standby"):
             shop.batch([flotilla.NewTransfer("new", ORDER)])
+        self.assert_nothing_is_final(shop)
 
         brief = self.shop.authorize("brief", {"ada": -1, "seller": 1}, expires_in=1)
         standbys.switch(self.primary, self.backup)

@@ -109,7 +109,7 @@ class Import(unittest.TestCase):
     def test_made_up_ids_never_change_and_book_nothing_twice(self) -> None:
         rows = "date,from,to,amount\n2024-01-01 00:00,bank,ada,5.00\n"
         self.load(rows, *EUR, "--time-zone", "UTC")
-        self.assertIn("other content or another date",
+        self.assertIn("another date, which was done",
                       self.refusal(rows, "--time-zone", "EST5EDT"))
         self.assertEqual(self.load(rows, "--time-zone", "UTC", "--seal")["sealed"], 2)
         self.assertEqual(self.objects("entries", "ada")[0]["transfer"],

@@ -158,12 +158,23 @@ static void end_call(struct books_call *call, const struct ledger_reply *reply) 
                  (const char *)reply->text.data);
 }
 
+/* Clients soon give such a call up, so that imports can go on. In the end they seal the accounts,
+ * and it must then be answered. */
+static bool waits_for_seal(struct books *books) {
+    if (!books->is_stopping) return sim_chance(books->sim, 600);
+    books_seal_some_account(books);
+    return true;
+}
+
 static void on_reply(void *ctx, const struct ledger_reply *reply) {
     struct books_call *call = ctx;
     struct books *books = call->books;
     if (reply->result == LEDGER_FAILED) {
         if (call->is_for_standby) turn_to_primary(call);
-        send_later(call, RETRY_US);
+        if (!reply->awaits_seal || waits_for_seal(books))
+            send_later(call, RETRY_US);
+        else
+            books->open--;
         return;
     }
     if (reply->result >= LEDGER_DENIED ||

@@ -159,6 +159,7 @@ struct router_port books_port(struct sim_router *router);
 struct slice books_numbered(struct arena *arena, const char *prefix, uint32_t number);
 struct slice books_account_name(struct arena *arena, uint32_t account);
 void books_open_accounts(struct books *books);
+void books_seal_some_account(struct books *books);
 void books_ask_something(struct books *books);
 
 /* ---- replies.c ---- */

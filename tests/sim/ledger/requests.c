@@ -95,7 +95,8 @@ static void set_state(struct books *books, uint32_t account, enum ledger_state s
     books_begin(books, &call);
 }
 
-static void seal(struct books *books, uint32_t account) {
+void books_seal_some_account(struct books *books) {
+    const uint32_t account = draw(books, BOOKS_FIRST_IMPORTED, BOOKS_FIRST_GUEST);
     struct books_call call = account_call(books, LEDGER_UPDATE_ACCOUNT, account);
     call.request.change.seals = true;
     books_begin(books, &call);
@@ -333,7 +334,7 @@ static void import(struct books *books) {
     call.request.transfers = transfers;
     books_begin(books, &call);
     if (chance(books, 200)) books_begin(books, &call);
-    if (chance(books, 150)) seal(books, draw(books, BOOKS_FIRST_IMPORTED, BOOKS_FIRST_GUEST));
+    if (chance(books, 150)) books_seal_some_account(books);
     if (chance(books, 50))
         set_state(books, draw(books, BOOKS_FIRST_IMPORTED, BOOKS_FIRST_GUEST), LEDGER_FROZEN);
 }

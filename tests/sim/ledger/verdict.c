@@ -182,6 +182,7 @@ struct history_verdict history_verdict_at(const struct history *history,
 
 bool history_objects(const struct history *history, const struct books_content *content,
                      enum ledger_cause cause, uint32_t account, uint64_t from_ts, uint64_t to_ts) {
+    if (cause == LEDGER_CAUSE_IMPORTING) return false; /* it makes a transfer wait instead */
     for (uint64_t ts = from_ts; ts <= to_ts && ts < UINT64_MAX; ts = history_next_ts(history, ts))
         if (history_verdict_at(history, content, ts).causes[account] >> cause & 1) return true;
     return false;

@@ -1,0 +1,16 @@
+/* Calls that get no outcome yet, because the ledger may lack a part of its history. The id may have
+ * been paid in that part, so a decline could be untrue, and its record would keep the true one out.
+ * Such a call fails, stores nothing, and is repeated. Folder-private. */
+#ifndef FLOTILLA_LEDGER_UNDECIDED_H
+#define FLOTILLA_LEDGER_UNDECIDED_H
+
+#include "ledger/call.h"
+
+/* Fails the call, since the account is importing. */
+void ledger_call_await_seal(struct ledger_call *call, struct slice account);
+
+/* For a call that has found none of the rows that it names. Goes on if the ledger was live at the
+ * call's last read: one of its first accounts exists, and is not importing. Otherwise it fails. */
+void ledger_call_if_live(struct ledger_call *call, ledger_step_fn *then);
+
+#endif
