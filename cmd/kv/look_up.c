@@ -1,14 +1,16 @@
-/* `flotilla ledger look-up`: what has become of an idempotency key. */
+/* `flotilla ledger key-outcome`: what has become of an idempotency key. */
 #include <inttypes.h>
 
 #include "cmd/commands.h"
 #include "cmd/kv/kv.h"
+#include "cmd/kv/short_forms.h"
 #include "rpc/security/tls/tls.h"
 #include "txn/refusal_name.h"
 
 struct look_up_options {
     struct kv_options kv;
     char *owner;
+    const char *command;
 };
 
 static const struct config_option look_up_option_table[] = {
@@ -24,16 +26,16 @@ static const struct config_option look_up_option_table[] = {
 };
 
 static const struct config_table look_up_table = {
-    .command = "ledger look-up",
+    .command = "ledger key-outcome",
     .synopsis =
         "Prints the outcome under an idempotency key, without using the key up: done, "
         "refused, or none. A write with a scope is found only under that --scope, and that of "
         "another user only under that --owner. After none, a "
         "run that is under way may still be done. Exit "
         "codes: 0 done, 1 refused or none, 2 usage error, 3 timed out, 5 permission denied.",
-    .examples = "  flotilla ledger look-up pay-17\n"
-                "  flotilla ledger look-up pay-18 --scope account/ada\n"
-                "  flotilla ledger look-up pay-19 --owner shop\n",
+    .examples = "  flotilla ledger key-outcome pay-17\n"
+                "  flotilla ledger key-outcome pay-18 --scope account/ada\n"
+                "  flotilla ledger key-outcome pay-19 --owner shop\n",
     TABLE_OPTIONS(look_up_option_table),
     .operands = "IDEMPOTENCY_KEY",
     .operands_offset = offsetof(struct look_up_options, kv.operands),
@@ -41,7 +43,22 @@ static const struct config_table look_up_table = {
     .operands_max = 1,
 };
 
+const struct config_table kv_short_look_up_table = {
+    .command = "ledger look-up",
+    .synopsis =
+        "Prints a transfer. It is `flotilla ledger show`, and takes that command's options. "
+        "With one operand, it is the earlier name of `flotilla ledger key-outcome`, which "
+        "knows no transfers and has the options below.",
+    .examples = "  flotilla ledger look-up shop order-17\n",
+    TABLE_OPTIONS(look_up_option_table),
+    .operands = "LEDGER ID",
+    .operands_offset = offsetof(struct look_up_options, kv.operands),
+    .operands_min = 1,
+    .operands_max = 1,
+};
+
 struct look_up {
+    const char *command;
     struct kv_session *session;
     bool has_users, names_owner;
     bool done;
@@ -86,17 +103,21 @@ static void on_answer(void *ctx, const struct router_reply *reply) {
         buf_printf(&out, "none\n");
     (void)kv_print_take(look_up->session, &out); /* kv_main tells */
     if (leaves_out_others(look_up, reply))
-        common_complain_text(look_up_table.command,
+        common_complain_text(look_up->command,
                              "this covers only your own idempotency keys; an administrator can "
                              "look up those of another user with --owner USER");
     if (!reply->outcome && kv_session_scope(look_up->session).len == 0)
-        common_complain_text(look_up_table.command,
-                             "if the write had a scope, it is found only with --scope KEY");
+        common_complain_text(
+            look_up->command,
+            "if the write had a scope, it is found only with --scope KEY. This says "
+            "nothing about a ledger's transfer: for that, give `ledger look-up` the "
+            "ledger's name first");
 }
 
 static int run(struct kv_session *session, void *target) {
     const struct look_up_options *options = target;
-    struct look_up look_up = {.session = session,
+    struct look_up look_up = {.command = options->command,
+                              .session = session,
                               .has_users = rpc_loop_tls(kv_loop(session)) != NULL,
                               .names_owner = options->owner[0] != 0};
     const struct router_once once = {
@@ -109,11 +130,11 @@ static int run(struct kv_session *session, void *target) {
 }
 
 static int cmd_look_up(const struct command_args *args) {
-    struct look_up_options options = {0};
+    struct look_up_options options = {.command = args->table->command};
     return kv_main(args, &options, &options.kv, run);
 }
 
-const struct command command_look_up = {.name = "look-up",
+const struct command command_look_up = {.name = "key-outcome",
                                         .help = "print the outcome under an idempotency key",
                                         .run = cmd_look_up,
                                         .table = &look_up_table};

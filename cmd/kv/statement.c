@@ -1,10 +1,12 @@
-/* `flotilla ledger statement` and `flotilla ledger balance`: what the journal of a counter says. */
+/* `flotilla ledger counter-statement` and `flotilla ledger counter-balance`: what the journal of a
+ * counter says. */
 #include <inttypes.h>
 
 #include "base/numbers.h"
 #include "clients/c/retry.h"
 #include "cmd/commands.h"
 #include "cmd/kv/kv.h"
+#include "cmd/kv/short_forms.h"
 #include "cmd/moment.h"
 
 struct statement_options {
@@ -12,11 +14,12 @@ struct statement_options {
     char *after, *until, *cursor;
     uint64_t limit;
     bool newest_first;
+    const struct config_table *table;
 };
 
 #define OPTION(...) OPTION_OF(struct statement_options, __VA_ARGS__)
-#define KEY_OPERAND                                                                        \
-    .operands = "KEY", .operands_offset = offsetof(struct statement_options, kv.operands), \
+#define ONE_OPERAND(names)                                                                   \
+    .operands = (names), .operands_offset = offsetof(struct statement_options, kv.operands), \
     .operands_min = 1, .operands_max = 1
 
 static const struct config_option statement_option_table[] = {
@@ -34,7 +37,7 @@ static const struct config_option statement_option_table[] = {
 };
 
 static const struct config_table statement_table = {
-    .command = "ledger statement",
+    .command = "ledger counter-statement",
     .synopsis =
         "Prints the journal of a counter, oldest first; for an account, use `flotilla ledger "
         "entries`. "
@@ -48,10 +51,11 @@ static const struct config_table statement_table = {
         "counter does not exist, or the cluster has not reached --until. Exit codes: 0 done, 2 "
         "usage error, 3 timed out, 5 "
         "permission denied.",
-    .examples = "  flotilla ledger statement acct/ada --newest-first --limit 10\n"
-                "  flotilla ledger statement acct/ada --after '2026-11-01 00:00' --until -1d\n",
+    .examples =
+        "  flotilla ledger counter-statement acct/ada --newest-first --limit 10\n"
+        "  flotilla ledger counter-statement acct/ada --after '2026-11-01 00:00' --until -1d\n",
     TABLE_OPTIONS(statement_option_table),
-    KEY_OPERAND,
+    ONE_OPERAND("KEY"),
 };
 
 static const struct config_option balance_option_table[] = {
@@ -61,7 +65,7 @@ static const struct config_option balance_option_table[] = {
 };
 
 static const struct config_table balance_table = {
-    .command = "ledger balance",
+    .command = "ledger counter-balance",
     .synopsis =
         "Prints what a counter held at any past moment, by its journal; for an account, use "
         "`flotilla ledger account`. If the counter was "
@@ -71,9 +75,29 @@ static const struct config_table balance_table = {
         "entries of that time are archived, or "
         "the cluster has not reached the moment after up to 5 seconds, 2 usage error, 3 timed "
         "out, 5 permission denied.",
-    .examples = "  flotilla ledger balance acct/ada --at '2026-12-01 00:00 UTC'\n",
+    .examples = "  flotilla ledger counter-balance acct/ada --at '2026-12-01 00:00 UTC'\n",
     TABLE_OPTIONS(balance_option_table),
-    KEY_OPERAND,
+    ONE_OPERAND("KEY"),
+};
+
+const struct config_table kv_short_statement_table = {
+    .command = "ledger statement",
+    .synopsis = "Prints an account's statement. It is `flotilla ledger entries`, and takes that "
+                "command's options. With one operand, it is the earlier name of `flotilla ledger "
+                "counter-statement`, which knows no accounts and has the options below.",
+    .examples = "  flotilla ledger statement shop ada --newest-first --limit 10\n",
+    TABLE_OPTIONS(statement_option_table),
+    ONE_OPERAND("LEDGER ACCOUNT"),
+};
+
+const struct config_table kv_short_balance_table = {
+    .command = "ledger balance",
+    .synopsis = "Prints an account's balances. It is `flotilla ledger account`, and takes that "
+                "command's options. With one operand, it is the earlier name of `flotilla ledger "
+                "counter-balance`, which knows no accounts and has the options below.",
+    .examples = "  flotilla ledger balance shop ada\n",
+    TABLE_OPTIONS(balance_option_table),
+    ONE_OPERAND("LEDGER ACCOUNT"),
 };
 
 /* What the pages so far have told beside their entries. */
@@ -173,7 +197,9 @@ static void warn_of_missing(const struct reading *reading) {
     struct buf text = {0};
     buf_printf(&text, "there is no counter ");
     kv_append_word(&text, slice_from_buf(&reading->key), kv_session_options(reading->session)->hex);
-    buf_printf(&text, ": it never existed, or was deleted with its journal; check the key");
+    buf_printf(&text, ": it never existed, or was deleted with its journal; check the key. This "
+                      "says nothing about a ledger's account: for that, give `ledger balance` or "
+                      "`ledger statement` the ledger's name first");
     common_complain(reading->command, &text);
     buf_done(&text);
 }
@@ -258,38 +284,30 @@ static int print_balance(struct reading *reading) {
     return reading->closing.exact ? CMD_OK : CMD_FAILED;
 }
 
-static int run(struct kv_session *session, const struct statement_options *options,
-               const struct config_table *table) {
+static int run(struct kv_session *session, void *target) {
+    const struct statement_options *options = target;
+    const struct config_table *table = options->table;
     struct reading reading = {.session = session, .command = table->command};
     int exit_code = CMD_USAGE;
     if (kv_bytes(session, "the key", options->kv.operands.items[0].text, &reading.key))
-        exit_code =
-            table == &balance_table ? print_balance(&reading) : print_statement(&reading, options);
+        exit_code = table->options == balance_option_table ? print_balance(&reading)
+                                                           : print_statement(&reading, options);
     buf_done(&reading.key);
     buf_done(&reading.cursor);
     return exit_code;
 }
 
-static int run_statement(struct kv_session *session, void *target) {
-    return run(session, target, &statement_table);
-}
-
-static int run_balance(struct kv_session *session, void *target) {
-    return run(session, target, &balance_table);
-}
-
 static int cmd_journal(const struct command_args *args) {
-    struct statement_options options = {0};
-    return kv_main(args, &options, &options.kv,
-                   args->table == &balance_table ? run_balance : run_statement);
+    struct statement_options options = {.table = args->table};
+    return kv_main(args, &options, &options.kv, run);
 }
 
-const struct command command_statement = {.name = "statement",
+const struct command command_statement = {.name = "counter-statement",
                                           .help = "list the journal entries of a counter",
                                           .run = cmd_journal,
                                           .table = &statement_table};
 
-const struct command command_balance = {.name = "balance",
+const struct command command_balance = {.name = "counter-balance",
                                         .help = "print what a counter held at any past moment",
                                         .run = cmd_journal,
                                         .table = &balance_table};

@@ -25,7 +25,7 @@
         FLAG("delete", "'KEY': delete the key"),                                                   \
         FLAG("add",                                                                                \
              "'" WRITE_PARTS_ADD "': add to a number, within bounds; `wide` allows 128 bits, and " \
-             "`journal` or a note leaves an entry for `flotilla ledger statement`"),               \
+             "`journal` or a note leaves an entry for `flotilla ledger counter-statement`"),       \
         FLAG("max", "'KEY N': keep the greater of the key's number and N"),                        \
         FLAG("min", "'KEY N': keep the smaller of the key's number and N")
 

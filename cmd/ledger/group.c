@@ -9,8 +9,10 @@ static const struct command *const parts[] = {
     &command_ledger_seal,
     &command_ledger_close,
     &command_ledger_account,
+    &command_ledger_balance,
     &command_ledger_accounts,
     &command_ledger_entries,
+    &command_ledger_statement,
     &command_ledger_changes,
     &command_ledger_redact,
 
@@ -20,6 +22,7 @@ static const struct command *const parts[] = {
     &command_ledger_void,
     &command_ledger_reverse,
     &command_ledger_show,
+    &command_ledger_look_up,
     &command_ledger_pending,
 
     &command_ledger_check,

@@ -5,6 +5,8 @@
 #include "cmd/commands.h"
 
 extern const struct command command_ledger;
+extern const struct command command_ledger_balance, command_ledger_statement,
+    command_ledger_look_up;
 
 extern const struct command command_ledger_open, command_ledger_update, command_ledger_freeze,
     command_ledger_unfreeze, command_ledger_seal, command_ledger_close, command_ledger_account,

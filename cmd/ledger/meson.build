@@ -14,6 +14,7 @@ cmd_sources += files(
   'redact.c',
   'session.c',
   'show.c',
+  'synonyms.c',
   'terms.c',
   'transfer.c',
   'typed.c',

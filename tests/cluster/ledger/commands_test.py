@@ -88,6 +88,41 @@ class Commands(unittest.TestCase):
                          ("declined", True, {"cause": "insufficient_funds", "account": "ada"}))
         self.assertEqual(self.amounts("ada"), ("4000", "0", "4000"))
 
+    def test_a_mismatch_states_the_first_outcome(self) -> None:
+        other = ("ada=-1.00", "fees=1.00")
+        self.assertIn(f"which was done at version {self.funded}",
+                      self.ledger("transfer", "fund", *other, code=1))
+        self.ledger("transfer", "big", "ada=-99.00", "fees=99.00", code=1)
+        self.assertIn("which was declined (account ada: insufficient funds)",
+                      self.ledger("transfer", "big", *other, code=1))
+        for scope in (), ("--scope", "stock"):
+            for code, first, step in (0, "done", "stock 1"), (1, "refused", "stock -9 min 0"):
+                write = ("write", "--add", step, "--idempotency-key", first, *scope)
+                self.flotilla(*write, "--fingerprint", "a", code=code)
+                self.assertIn(f"another request, which was {first};",
+                              self.flotilla(*write, "--fingerprint", "b", code=1)[1])
+        reserve = ("hold", "reserve", "1h", "--add", "stock -1", "--idempotency-key", "hold")
+        self.flotilla(*reserve, "--fingerprint", "a")
+        self.assertIn("which may be done", self.flotilla(*reserve, "--fingerprint", "b", code=1)[1])
+
+    def test_a_ledger_without_accounts_calls_no_transfer_undone(self) -> None:
+        self.flotilla("ledger", "transfer", "emptied", "fund", "bank=-50.00", "ada=50.00",
+                      "--timeout-ms", "500", code=4)
+
+    def test_the_clients_words_serve_a_ledger(self) -> None:
+        moment = str(self.funded)
+        for word, same, *rest in (("balance", "account", "--at", moment, "ada"),
+                                  ("statement", "entries", "--csv", "ada", f"--until={moment}"),
+                                  ("look-up", "show", "--no-json", "--", "fund")):
+            self.assertEqual(self.ledger(word, *rest), self.ledger(same, *rest))
+        self.flotilla("write", "--add", "till 7 journal", "--idempotency-key", "till")
+        for word, same in (("balance", "counter-balance"), ("statement", "counter-statement"),
+                           ("look-up", "key-outcome")):
+            self.assertEqual(self.flotilla("ledger", word, *PATIENCE, "till")[0],
+                             self.flotilla("ledger", same, "till")[0])
+            self.assertIn("the ledger's name first",
+                          self.flotilla("ledger", word, "ada", code=int(word == "look-up"))[1])
+
     def test_finding_nothing_is_explained(self) -> None:
         self.ledger("transfer", "a\\b", "ada=-1.00", "fees=1.00")
         self.assertIn("a\\x5cb", self.ledger("entries", "fees"))
