@@ -258,6 +258,7 @@ struct placement_driver {
     struct placement_operator_waits operator_waits;
     struct placement_events events;
     struct placement_admin_waits admin_waits;
+    struct list_node attempts; /* the open ones of requests with an id (driver/once.c) */
     struct placement_range_ids range_ids;
     struct list_node waiters;
     uint32_t waiter_count;

@@ -119,6 +119,7 @@ rpc_sources = grpc_compat_sources + files(
   'placement/router_report.c',
   'placement/member_requests.c',
   'placement/member_service.c',
+  'placement/placement_change.c',
   'placement/placement_client.c',
   'placement/placement_control.c',
   'placement/placement_cursor.c',

@@ -48,11 +48,13 @@ static void ask_members(struct admin_asker *asker, const struct placement_admin_
     rpc_loop_wait(asker->loop, &asker->answered);
 }
 
-/* Members that answer and do not lead are probably electing: that is waited for. */
+/* Members that answer and do not lead are probably electing: that is waited for. So is an earlier
+ * attempt that is still under way. */
 bool admin_ask(struct admin_asker *asker, const struct placement_admin_request *request) {
     uint64_t deadline_us = rpc_loop_now_us(asker->loop) + asker->timeout_us;
     ask_members(asker, request);
-    while (asker->status == STATUS_NOT_LEADER && rpc_loop_now_us(asker->loop) < deadline_us) {
+    while ((asker->status == STATUS_NOT_LEADER || asker->status == STATUS_BUSY) &&
+           rpc_loop_now_us(asker->loop) < deadline_us) {
         rpc_loop_pause(asker->loop, ELECTION_PAUSE_US);
         ask_members(asker, request);
     }

@@ -292,18 +292,21 @@ static bool is_led(const struct members_command *command) {
     return command->leader == command->member;
 }
 
-/* Asks again until the leading member's list shows it: a new leader may not have heard of it. */
+/* Asks again until the leading member's list shows it: a new leader may not have heard of it. It
+ * ends only after a final answer, since an attempt without one could still take effect. */
 static int change(struct members_command *command, void (*ask)(struct members_command *command),
                   bool (*done)(const struct members_command *command)) {
+    bool is_settled = false;
     for (bool asked = false;; asked = true) {
-        if (read_list(command) == STATUS_OK && command->serves && done(command) && asked)
+        if (read_list(command) == STATUS_OK && command->serves && done(command) && is_settled)
             return print_list(command);
         ask(command);
         wait_answer(command);
         enum status status = command->asker.status;
-        bool passes = status == STATUS_OK || status == STATUS_NOT_LEADER ||
-                      status == STATUS_UNAVAILABLE || status == STATUS_BUSY ||
-                      status == STATUS_TIMEOUT;
+        is_settled = !control_may_pass(status);
+        bool passes = status == STATUS_OK || status == STATUS_UNKNOWN_OUTCOME ||
+                      status == STATUS_NOT_LEADER || status == STATUS_UNAVAILABLE ||
+                      status == STATUS_BUSY || status == STATUS_TIMEOUT;
         if (!passes && !(asked && status == STATUS_NOT_FOUND)) return complain(command);
         if (!pause_ends_in_time(command)) {
             if (status == STATUS_OK)

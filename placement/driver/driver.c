@@ -159,6 +159,7 @@ enum status placement_driver_open(const struct placement_config *config,
     driver->next_tick_us = now_us + config->tick_us;
     prng_init(&driver->prng, config->seed);
     list_init(&driver->waiters);
+    list_init(&driver->attempts);
     placement_state_init(&driver->state);
     placement_view_init(&driver->view, now_us);
     driver->timestamps.window_ms = config->timestamp_window_ms;
@@ -188,6 +189,7 @@ void placement_driver_free(struct placement_driver *driver) {
     placement_driver_fail_joins(driver, STATUS_SHUTDOWN);
     placement_driver_fail_admin(driver, STATUS_SHUTDOWN);
     placement_driver_fail_operators(driver, STATUS_SHUTDOWN);
+    ASSERT(list_empty(&driver->attempts));
     raft_free(driver->raft);
     storage_batch_free(driver->batch);
     storage_batch_free(driver->effects);

@@ -18,6 +18,7 @@ struct admin_call {
     const struct placement_admin_request *request;
     placement_admin_fn *done;
     void *ctx;
+    struct placement_request_id id;
 };
 
 static void refuse(const struct admin_call *call, enum status status) {
@@ -107,6 +108,22 @@ static void tell_changed(struct placement_driver *driver, const struct access_ch
          removed ? SLICE_EMPTY : name, 0, wait->done, wait->ctx);
 }
 
+void placement_driver_tell_again(struct placement_driver *driver,
+                                 const struct placement_admin_request *request, uint64_t subject,
+                                 placement_admin_fn *done, void *ctx) {
+    char node_id[24];
+    (void)snprintf(node_id, sizeof(node_id), "%" PRIu64, subject); /* fits */
+    if (request->what == PLACEMENT_ADMIN_ACCESS_CHANGE)
+        tell_changed(driver, &request->access,
+                     &(struct placement_admin_wait){.done = done, .ctx = ctx});
+    else if (request->what == PLACEMENT_ADMIN_NODE_SET)
+        tell(driver, request->what, subject ? slice_from_text(node_id) : request->node, 0, done,
+             ctx);
+    else
+        tell(driver, request->what, request->key, subject ? subject : request->operator_id, done,
+             ctx);
+}
+
 static void tell_page(const struct admin_call *call, enum access_row_kind kind) {
     struct buf lines = {0}, json = {0};
     struct placement_answer answer = {.lines = &lines, .json = json_object()};
@@ -166,10 +183,12 @@ static void propose_unchecked(const struct admin_call *call,
                               const struct placement_command *command) {
     struct placement_driver *driver = call->driver;
     struct placement_admin_waits *waits = &driver->admin_waits;
+    struct placement_command named = *command;
+    named.request_id = call->id;
     struct raft_log_id id;
     if (waits->count == PLACEMENT_ADMIN_WAITS_MAX) {
         refuse(call, STATUS_BUSY);
-    } else if (placement_driver_propose(driver, command, &id) != STATUS_OK) {
+    } else if (placement_driver_propose(driver, &named, &id) != STATUS_OK) {
         refuse(call, STATUS_UNAVAILABLE);
     } else {
         note_paused(driver, command, id);
@@ -624,10 +643,10 @@ void placement_driver_add_operators(struct placement_driver *driver) {
     }
 }
 
-void placement_driver_admin(struct placement_driver *driver,
-                            const struct placement_admin_request *request, uint64_t now_us,
-                            placement_admin_fn *done, void *ctx) {
-    const struct admin_call call = {driver, request, done, ctx};
+void placement_driver_run_admin(struct placement_driver *driver, struct placement_request_id id,
+                                const struct placement_admin_request *request, uint64_t now_us,
+                                placement_admin_fn *done, void *ctx) {
+    const struct admin_call call = {driver, request, done, ctx, id};
     if (!begin(&call, now_us)) return;
     switch (request->what) {
     case PLACEMENT_ADMIN_NODE_SET:
@@ -685,6 +704,13 @@ void placement_driver_admin(struct placement_driver *driver,
     refuse(&call, STATUS_INVALID);
 }
 
+void placement_driver_admin(struct placement_driver *driver,
+                            const struct placement_admin_request *request, uint64_t now_us,
+                            placement_admin_fn *done, void *ctx) {
+    placement_driver_run_admin(driver, (struct placement_request_id){0}, request, now_us, done,
+                               ctx);
+}
+
 void placement_driver_join_token(struct placement_driver *driver,
                                  const struct placement_join_token *token, uint64_t now_us,
                                  placement_admin_fn *done, void *ctx) {
@@ -720,7 +746,7 @@ void placement_driver_answer_admin(struct placement_driver *driver, struct raft_
     struct slice only = SLICE_EMPTY;
     char node_id[24];
     if (outcome->status || command->kind == PLACEMENT_JOIN_TOKEN ||
-        command->kind == PLACEMENT_CONTROL) {
+        command->kind == PLACEMENT_CONTROL || command->kind == PLACEMENT_ANSWER) {
         wait.done(wait.ctx, &(struct placement_admin_reply){.status = outcome->status,
                                                             .text = slice_from_buf(outcome->text)});
         return;

@@ -18,6 +18,7 @@
 
 struct control_call {
     struct placement_driver *driver;
+    struct placement_request_id id;
     struct buf bytes; /* of the request, which borrows from them */
     struct placement_control control;
     struct buf text, backup;
@@ -136,7 +137,8 @@ static void propose_take(struct control_call *call, const struct control_request
                          placement_admin_fn *applied) {
     struct placement_admin_waits *waits = &call->driver->admin_waits;
     const struct placement_command command = {.kind = PLACEMENT_CONTROL,
-                                              .control = {call->control.now_ts, *request}};
+                                              .control = {call->control.now_ts, *request},
+                                              .request_id = call->id};
     struct placement_admin_wait wait = {.done = applied, .ctx = call};
     if (waits->count == PLACEMENT_ADMIN_WAITS_MAX ||
         placement_driver_propose(call->driver, &command, &wait.id) != STATUS_OK)
@@ -361,14 +363,21 @@ static void stamped(void *ctx, enum status status, uint64_t first, uint32_t coun
         answer_take(call, answer_question(call));
 }
 
-void placement_driver_control(struct placement_driver *driver,
-                              const struct control_request *request, uint64_t now_us,
-                              control_done_fn *done, void *ctx) {
+void placement_driver_run_control(struct placement_driver *driver, struct placement_request_id id,
+                                  const struct control_request *request, uint64_t now_us,
+                                  control_done_fn *done, void *ctx) {
     struct control_call *call = MEMORY_NEW(struct control_call);
-    *call = (struct control_call){.driver = driver, .done = done, .ctx = ctx};
+    *call = (struct control_call){.driver = driver, .id = id, .done = done, .ctx = ctx};
     control_request_encode(&call->bytes, request);
     if (control_request_decode(slice_from_buf(&call->bytes), &call->control.request))
         answer_take(call, STATUS_INVALID);
     else
         placement_driver_timestamps(driver, 1, now_us, stamped, call);
+}
+
+void placement_driver_control(struct placement_driver *driver,
+                              const struct control_request *request, uint64_t now_us,
+                              control_done_fn *done, void *ctx) {
+    placement_driver_run_control(driver, (struct placement_request_id){0}, request, now_us, done,
+                                 ctx);
 }

@@ -41,6 +41,14 @@ enum status placement_driver_read_apply_state(struct placement_driver *driver, s
 /* driver_admin.c: what people ask of the leading member. Questions are answered at once; what
  * changes something goes through the log, and is answered when it is applied. */
 
+/* placement_driver_admin, with an id for the command that it may propose. */
+void placement_driver_run_admin(struct placement_driver *driver, struct placement_request_id id,
+                                const struct placement_admin_request *request, uint64_t now_us,
+                                placement_admin_fn *done, void *ctx);
+/* Answers at once with the present state of what the request has changed. NOT_FOUND: it is gone. */
+void placement_driver_tell_again(struct placement_driver *driver,
+                                 const struct placement_admin_request *request, uint64_t subject,
+                                 placement_admin_fn *done, void *ctx);
 void placement_driver_answer_admin(struct placement_driver *driver, struct raft_log_id applied,
                                    const struct placement_command *command,
                                    const struct placement_outcome *outcome);
@@ -49,8 +57,13 @@ void placement_driver_add_operators(struct placement_driver *driver);
 void placement_driver_fail_admin(struct placement_driver *driver, enum status status);
 void placement_driver_fail_operators(struct placement_driver *driver, enum status status);
 
-/* driver_control.c: what a command that was applied means to the member that serves. */
+/* driver_control.c */
 
+/* placement_driver_control, with an id for the command that it may propose. */
+void placement_driver_run_control(struct placement_driver *driver, struct placement_request_id id,
+                                  const struct control_request *request, uint64_t now_us,
+                                  control_done_fn *done, void *ctx);
+/* What a command that was applied means to the member that serves. */
 void placement_driver_follow_control(struct placement_driver *driver,
                                      const struct placement_control *control);
 

@@ -7,6 +7,7 @@
 /* On average no cluster has more than one new node, member or term a second, after a burst. */
 #define SKIPPED_AT_ONCE 1000u
 #define RANGE_IDS_PER_S (4u * PLACEMENT_RANGE_IDS_BATCH)
+#define ANSWERS_PER_S 1000000U
 #define AGE_MS_MAX (UINT64_C(10) * 365 * 86400 * 1000)
 
 static enum status check_empty(struct storage_engine *engine, struct buf *error) {
@@ -52,6 +53,8 @@ static void skip_ahead(struct placement_backup *backup, const struct placement_r
     state->book_version += skipped * PLACEMENT_NODES_MAX;
     state->members = (struct placement_members){.next_id = state->members.next_id + skipped};
     backup->term += skipped;
+    if (feature_is_on(FEATURE_ADMIN_REQUEST_IDS, state->range_version))
+        state->answers.forgotten += skipped * ANSWERS_PER_S;
     skip_history(state, skipped);
     placement_plaintext_restore(state, age_ms);
 }

@@ -8,7 +8,11 @@
 
 void placement_backup_encode(const struct placement_backup *backup, struct buf *out) {
     struct buf snapshot = {0};
-    placement_state_snapshot(&backup->state, &snapshot);
+    /* A restore forgets all answers, and only needs their count. */
+    struct placement_state state = backup->state;
+    state.answers =
+        (struct placement_answers){.forgotten = state.answers.forgotten + state.answers.count};
+    placement_state_snapshot(&state, &snapshot);
     buf_assign(out, MAGIC);
     encode_u8(out, VERSION);
     encode_u64(out, backup->term);

@@ -1,6 +1,7 @@
 /* Bytes of a command (varints are LEB128, fixed integers little-endian):
  *
  *   version u8 (3, or as marked) ‖ kind u8 ‖ body
+ *   10: version u8 ‖ kind u8 with the bit 0x80 ‖ request id (answers.h) ‖ body
  *
  *   FORM      cluster id u64 ‖ replication factor varint ‖ birth nodes varint ‖
  *             split keys varint count ‖ (varint length ‖ bytes)*
@@ -26,6 +27,7 @@
  *   8: RELOCATE     site u64
  *   9: RECALL       a copy of the role (role_copy.h)
  *   9: PLAINTEXT    expiry u64 (plaintext.h)
+ *   10: ANSWER      result (answers.h); it always has a request id
  *   6 and later: FINALIZE   cluster version varint, the one that has this version of commands
  *
  * Release d9f6cc8c wrote version 1. No release wrote version 2, and it is refused. */
@@ -37,6 +39,8 @@
 #define VERSION_COPIES PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_COPY_CHECKS))
 #define VERSION_RECALL PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_ROLE_COPIES))
 #define VERSION_PLAINTEXT PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_PLAINTEXT_REPORTS))
+#define VERSION_IDS PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_ADMIN_REQUEST_IDS))
+#define HAS_REQUEST_ID 0x80U
 
 static bool needs_ledgers(const struct placement_command *command) {
     if (command->kind == PLACEMENT_CONTROL) return command->control.request.hold.tenant.len > 0;
@@ -44,7 +48,7 @@ static bool needs_ledgers(const struct placement_command *command) {
                                                  command->access.permissions & ACCESS_APPEND);
 }
 
-uint32_t placement_command_version(const struct placement_command *command) {
+static uint32_t version_of_body(const struct placement_command *command) {
     if (command->kind == PLACEMENT_RELOCATE ||
         (command->kind == PLACEMENT_REGISTER && command->registration.predecessor))
         return VERSION_COPIES;
@@ -71,6 +75,11 @@ uint32_t placement_command_version(const struct placement_command *command) {
         (command->registration.name.len || command->registration.labels.len))
         first = false;
     return first ? PLACEMENT_COMMAND_VERSION_FIRST : PLACEMENT_COMMAND_VERSION_ADMIN;
+}
+
+uint32_t placement_command_version(const struct placement_command *command) {
+    const uint32_t version = version_of_body(command);
+    return command->request_id.client && version < VERSION_IDS ? VERSION_IDS : version;
 }
 
 static void encode_node_change(struct buf *out, const struct placement_node_change *change) {
@@ -106,10 +115,19 @@ static void encode_registration(struct buf *out, uint32_t version,
     if (version >= VERSION_COPIES) encode_u64(out, request->predecessor);
 }
 
-void placement_command_encode(struct buf *out, const struct placement_command *command) {
-    uint32_t version = placement_command_version(command);
-    encode_u8(out, (uint8_t)version);
-    encode_u8(out, (uint8_t)command->kind);
+static void encode_confirm(struct buf *out, const struct placement_command *command) {
+    encode_varint(out, command->confirm.node_id);
+    encode_varint(out, command->confirm.range_count);
+    buf_append(out, command->confirm.range_ids);
+}
+
+static void encode_join_token(struct buf *out, const struct placement_join_token_command *command) {
+    encode_varint(out, command->wall_ms);
+    placement_join_token_encode(out, &command->token);
+}
+
+static void encode_body(struct buf *out, uint32_t version,
+                        const struct placement_command *command) {
     switch (command->kind) {
     case PLACEMENT_FORM:
         encode_form(out, &command->form);
@@ -122,9 +140,7 @@ void placement_command_encode(struct buf *out, const struct placement_command *c
         buf_append(out, command->birth.node_ids);
         return;
     case PLACEMENT_CONFIRM:
-        encode_varint(out, command->confirm.node_id);
-        encode_varint(out, command->confirm.range_count);
-        buf_append(out, command->confirm.range_ids);
+        encode_confirm(out, command);
         return;
     case PLACEMENT_EXTEND:
         encode_u64(out, command->timestamp_bound);
@@ -153,8 +169,7 @@ void placement_command_encode(struct buf *out, const struct placement_command *c
         placement_rule_encode(out, &command->rule);
         return;
     case PLACEMENT_JOIN_TOKEN:
-        encode_varint(out, command->join_token.wall_ms);
-        placement_join_token_encode(out, &command->join_token.token);
+        encode_join_token(out, &command->join_token);
         return;
     case PLACEMENT_FINALIZE:
         encode_varint(out, command->cluster_version);
@@ -176,8 +191,20 @@ void placement_command_encode(struct buf *out, const struct placement_command *c
         encode_u64(out, command->control.now_ts);
         control_request_encode(out, &command->control.request);
         return;
+    case PLACEMENT_ANSWER:
+        placement_result_encode(out, command->result);
+        return;
     }
     ASSERT(!"unknown placement command");
+}
+
+void placement_command_encode(struct buf *out, const struct placement_command *command) {
+    const uint32_t version = placement_command_version(command);
+    const bool has_id = command->request_id.client != 0;
+    encode_u8(out, (uint8_t)version);
+    encode_u8(out, (uint8_t)(command->kind | (has_id ? HAS_REQUEST_ID : 0)));
+    if (has_id) placement_request_id_encode(out, command->request_id);
+    encode_body(out, version, command);
 }
 
 static struct slice left_of(const struct decoder *in) {
@@ -324,77 +351,90 @@ static void decode_recall(struct decoder *in, uint8_t version, struct placement_
         in->failed = true;
 }
 
+static void decode_body(struct decoder *in, uint8_t version, struct placement_command *command) {
+    switch (command->kind) {
+    case PLACEMENT_FORM:
+        decode_form(in, &command->form);
+        break;
+    case PLACEMENT_REGISTER:
+        decode_registration(in, version, &command->registration);
+        break;
+    case PLACEMENT_BIRTH:
+        if (version > 1) decode_birth(in, command);
+        break;
+    case PLACEMENT_CONFIRM:
+        decode_confirm(in, command);
+        break;
+    case PLACEMENT_EXTEND:
+        command->timestamp_bound = decode_u64(in);
+        break;
+    case PLACEMENT_SYNCED:
+        decode_synced(in, command);
+        break;
+    case PLACEMENT_RANGE_IDS:
+        decode_range_ids(in, command);
+        break;
+    case PLACEMENT_MEMBER:
+        placement_member_command_decode(in, &command->member);
+        break;
+    case PLACEMENT_ACCESS:
+        access_change_decode(in, &command->access);
+        break;
+    case PLACEMENT_NODE_SET:
+        decode_node_change(in, &command->node);
+        break;
+    case PLACEMENT_SETTING_SET:
+        decode_setting(in, command);
+        break;
+    case PLACEMENT_RULE_SET:
+        placement_rule_decode(in, &command->rule);
+        break;
+    case PLACEMENT_JOIN_TOKEN:
+        command->join_token.wall_ms = decode_varint(in);
+        placement_join_token_decode(in, &command->join_token.token);
+        break;
+    case PLACEMENT_FINALIZE:
+        decode_finalize(in, version, command);
+        break;
+    case PLACEMENT_RELOCATE:
+        command->site = decode_u64(in);
+        if (!command->site || version < VERSION_COPIES) in->failed = true;
+        break;
+    case PLACEMENT_RECALL:
+        decode_recall(in, version, command);
+        break;
+    case PLACEMENT_PLAINTEXT:
+        command->plaintext_expiry_ms = decode_u64(in);
+        if (version < VERSION_PLAINTEXT) in->failed = true;
+        break;
+    case PLACEMENT_PERMIT:
+        decode_permit(in, &command->permit);
+        break;
+    case PLACEMENT_CONTROL:
+        decode_control(in, &command->control);
+        break;
+    case PLACEMENT_ANSWER:
+        command->result = placement_result_decode(in);
+        if (!command->request_id.client) in->failed = true;
+        break;
+    default:
+        in->failed = true;
+    }
+}
+
 enum status placement_command_decode(struct slice bytes, struct placement_command *ret_command) {
     struct decoder in = decoder_make(bytes);
     struct placement_command command = {0};
     uint8_t version = decode_u8(&in);
     if (version == 2 || version > PLACEMENT_COMMAND_VERSION) return STATUS_UNSUPPORTED;
-    command.kind = (enum placement_command_kind)decode_u8(&in);
+    const uint8_t kind = decode_u8(&in);
+    command.kind = (enum placement_command_kind)(kind & ~HAS_REQUEST_ID);
     if (in.failed || version == 0) return STATUS_CORRUPTION;
-    switch (command.kind) {
-    case PLACEMENT_FORM:
-        decode_form(&in, &command.form);
-        break;
-    case PLACEMENT_REGISTER:
-        decode_registration(&in, version, &command.registration);
-        break;
-    case PLACEMENT_BIRTH:
-        if (version > 1) decode_birth(&in, &command);
-        break;
-    case PLACEMENT_CONFIRM:
-        decode_confirm(&in, &command);
-        break;
-    case PLACEMENT_EXTEND:
-        command.timestamp_bound = decode_u64(&in);
-        break;
-    case PLACEMENT_SYNCED:
-        decode_synced(&in, &command);
-        break;
-    case PLACEMENT_RANGE_IDS:
-        decode_range_ids(&in, &command);
-        break;
-    case PLACEMENT_MEMBER:
-        placement_member_command_decode(&in, &command.member);
-        break;
-    case PLACEMENT_ACCESS:
-        access_change_decode(&in, &command.access);
-        break;
-    case PLACEMENT_NODE_SET:
-        decode_node_change(&in, &command.node);
-        break;
-    case PLACEMENT_SETTING_SET:
-        decode_setting(&in, &command);
-        break;
-    case PLACEMENT_RULE_SET:
-        placement_rule_decode(&in, &command.rule);
-        break;
-    case PLACEMENT_JOIN_TOKEN:
-        command.join_token.wall_ms = decode_varint(&in);
-        placement_join_token_decode(&in, &command.join_token.token);
-        break;
-    case PLACEMENT_FINALIZE:
-        decode_finalize(&in, version, &command);
-        break;
-    case PLACEMENT_RELOCATE:
-        command.site = decode_u64(&in);
-        if (!command.site || version < VERSION_COPIES) return STATUS_CORRUPTION;
-        break;
-    case PLACEMENT_RECALL:
-        decode_recall(&in, version, &command);
-        break;
-    case PLACEMENT_PLAINTEXT:
-        command.plaintext_expiry_ms = decode_u64(&in);
-        if (version < VERSION_PLAINTEXT) return STATUS_CORRUPTION;
-        break;
-    case PLACEMENT_PERMIT:
-        decode_permit(&in, &command.permit);
-        break;
-    case PLACEMENT_CONTROL:
-        decode_control(&in, &command.control);
-        break;
-    default:
-        return STATUS_CORRUPTION;
+    if (kind & HAS_REQUEST_ID) {
+        if (version < VERSION_IDS) return STATUS_CORRUPTION;
+        command.request_id = placement_request_id_decode(&in);
     }
+    decode_body(&in, version, &command);
     if (!decoder_finished(&in)) return STATUS_CORRUPTION;
     *ret_command = command;
     return STATUS_OK;

@@ -4,6 +4,7 @@
 #define FLOTILLA_PLACEMENT_COMMAND_H
 
 #include "base/access/access_change.h"
+#include "placement/state/answers.h"
 #include "placement/state/cluster_version.h"
 #include "placement/state/history.h"
 #include "placement/state/join_tokens.h"
@@ -45,6 +46,7 @@ enum placement_command_kind {
     PLACEMENT_RELOCATE = 21, /* placement has moved: no recorded address is to be trusted */
     PLACEMENT_RECALL = 22,   /* a restored placement adopts a node's copy of the role */
     PLACEMENT_PLAINTEXT = 23, /* servers may accept plaintext again, or no longer */
+    PLACEMENT_ANSWER = 24,    /* only keeps the answer to a request with an id */
 };
 
 struct placement_form {
@@ -97,7 +99,9 @@ struct placement_command {
             struct slice key, value; /* value empty: as if it had never been set */
         } setting;
         struct placement_rule rule; /* replicas 0: the rule that begins there ends */
+        struct placement_result result; /* ANSWER */
     };
+    struct placement_request_id request_id; /* if it has one, applying keeps the answer */
 };
 
 /* The oldest version that has everything of it. */

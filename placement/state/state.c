@@ -40,6 +40,7 @@ void placement_state_done(struct placement_state *state) {
     buf_done(&state->split_keys);
     placement_options_done(&state->options);
     placement_history_done(&state->history);
+    placement_answers_done(&state->answers);
     *state = (struct placement_state){0};
 }
 
@@ -495,13 +496,8 @@ static void apply_join_token(struct placement_state *state, const struct placeme
     if (outcome->status == STATUS_OK) placement_put_join_tokens(state, batch);
 }
 
-void placement_state_apply(struct placement_state *state, const struct placement_command *command,
-                           struct storage_batch *batch, struct placement_outcome *outcome) {
-    outcome->status = STATUS_OK;
-    if (placement_command_version(command) > state->command_version) {
-        state->command_version = placement_command_version(command);
-        placement_put_options(state, batch);
-    }
+static void apply_body(struct placement_state *state, const struct placement_command *command,
+                       struct storage_batch *batch, struct placement_outcome *outcome) {
     switch (command->kind) {
     case PLACEMENT_FORM:
         apply_form(state, &command->form, batch, outcome);
@@ -565,8 +561,31 @@ void placement_state_apply(struct placement_state *state, const struct placement
     case PLACEMENT_CONTROL:
         apply_control(state, &command->control, batch, outcome);
         return;
+    case PLACEMENT_ANSWER:
+        return;
     }
     ASSERT(!"a decoded command has a known kind");
+}
+
+static void keep_answer(struct placement_state *state, const struct placement_command *command,
+                        struct storage_batch *batch, const struct placement_outcome *outcome) {
+    struct placement_result result = {.status = outcome->status, .subject = outcome->node_id};
+    if (outcome->status && outcome->text) result.text = slice_from_buf(outcome->text);
+    if (command->kind == PLACEMENT_ANSWER) result = command->result;
+    if (control_may_pass(result.status)) return; /* its sender asks again */
+    placement_answers_add(&state->answers, command->request_id, result);
+    placement_put_answer(state, batch);
+}
+
+void placement_state_apply(struct placement_state *state, const struct placement_command *command,
+                           struct storage_batch *batch, struct placement_outcome *outcome) {
+    outcome->status = STATUS_OK;
+    if (placement_command_version(command) > state->command_version) {
+        state->command_version = placement_command_version(command);
+        placement_put_options(state, batch);
+    }
+    apply_body(state, command, batch, outcome);
+    if (command->request_id.client) keep_answer(state, command, batch, outcome);
 }
 
 /* ---- invariants ---- */

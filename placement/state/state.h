@@ -19,6 +19,8 @@
  *   'j'                      join tokens, from the first one on
  *   'k'                      split keys, until birth
  *   'n' ‖ node id (8, BE)    a node
+ *   'q'                      how many answers are forgotten (answers.h), once one is
+ *   'q' ‖ number (8, BE)     an answer to a request with an id
  *   'r' ‖ range id (8, BE)   an initial range: descriptor and confirmed replicas
  *   'a'                      users and roles, from their first change on
  *   'a' ‖ index + 1 (8, BE)  in its place from cluster version 7 on: one part of them
@@ -78,6 +80,7 @@ struct placement_state {
     struct placement_option_set options;
     struct placement_join_tokens join_tokens;
     struct placement_history history;
+    struct placement_answers answers;
 };
 
 /* What the member that proposed a command tells whoever waits for it. */
@@ -94,7 +97,7 @@ void placement_state_done(struct placement_state *state);
 void placement_node_done(struct placement_node *node);
 
 /* Applies one command and puts the records it changed into `batch`. Deterministic. A refusal
- * changes nothing. */
+ * changes nothing but the kept answers. */
 void placement_state_apply(struct placement_state *state, const struct placement_command *command,
                            struct storage_batch *batch, struct placement_outcome *outcome);
 
@@ -180,6 +183,8 @@ void placement_put_split_keys(const struct placement_state *state, struct storag
 void placement_put_members(const struct placement_state *state, struct storage_batch *batch);
 void placement_put_history(const struct placement_state *state, struct storage_batch *batch);
 void placement_put_join_tokens(const struct placement_state *state, struct storage_batch *batch);
+/* The newest answer, in place of the one that was forgotten for it. */
+void placement_put_answer(const struct placement_state *state, struct storage_batch *batch);
 
 /* Reads the state back from the engine into an initialised, empty one. CORRUPTION, IO. */
 enum status placement_state_load(struct placement_state *state,

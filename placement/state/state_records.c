@@ -18,6 +18,8 @@
  *   options      command version varint ‖ settings and rules (options.h)
  *   join tokens  join_tokens.h
  *   history      history.h
+ *   forgotten    count of answers varint
+ *   answer       request id ‖ result (answers.h)
  *
  *   snapshot     version u8 = 1 ‖ (key, value: varint length ‖ bytes)* */
 #include "base/assert.h"
@@ -46,6 +48,7 @@ enum record_kind {
     RECORD_OPTIONS = 'o',
     RECORD_JOIN_TOKENS = 'j',
     RECORD_HISTORY = 'h',
+    RECORD_ANSWER = 'q',
 };
 
 static uint8_t newest_version(uint8_t kind) {
@@ -180,6 +183,24 @@ static void make_history(struct record *record, const struct placement_state *st
     placement_history_encode(&record->value, &state->history);
 }
 
+/* The count of forgotten answers, and the kept ones from the index `first` on. */
+static void emit_answers(const struct placement_answers *answers, uint32_t first,
+                         placement_record_fn *emit, void *ctx) {
+    struct record record = {0};
+    if (answers->forgotten > 0) {
+        begin_record(&record, RECORD_ANSWER, 0);
+        encode_varint(&record.value, answers->forgotten);
+        emit(ctx, slice_from_buf(&record.key), slice_from_buf(&record.value));
+    }
+    for (uint32_t i = first; i < answers->count; i++) {
+        begin_record(&record, RECORD_ANSWER, answers->forgotten + 1 + i);
+        placement_request_id_encode(&record.value, answers->items[i].id);
+        placement_result_encode(&record.value, answers->items[i].result);
+        emit(ctx, slice_from_buf(&record.key), slice_from_buf(&record.value));
+    }
+    record_done(&record);
+}
+
 void placement_state_records(const struct placement_state *state, placement_record_fn *emit,
                              void *ctx) {
     struct record record = {0};
@@ -214,6 +235,7 @@ void placement_state_records(const struct placement_state *state, placement_reco
         make_members(&record, state);
         emit(ctx, slice_from_buf(&record.key), slice_from_buf(&record.value));
     }
+    emit_answers(&state->answers, 0, emit, ctx);
     record_done(&record);
 }
 
@@ -286,6 +308,16 @@ void placement_put_history(const struct placement_state *state, struct storage_b
     struct record record = {0};
     make_history(&record, state);
     put_and_free(&record, batch);
+}
+
+void placement_put_answer(const struct placement_state *state, struct storage_batch *batch) {
+    const struct placement_answers *answers = &state->answers;
+    emit_answers(answers, answers->count - 1, put_record, batch);
+    if (answers->forgotten == 0) return;
+    struct record record = {0};
+    begin_record(&record, RECORD_ANSWER, answers->forgotten);
+    storage_batch_delete(batch, STORAGE_META, slice_from_buf(&record.key));
+    record_done(&record);
 }
 
 void placement_state_replace_records(const struct placement_state *state,
@@ -385,6 +417,23 @@ static void load_range(struct placement_state *state, struct decoder *in) {
     state->ranges[state->range_count++] = range;
 }
 
+static bool load_answer(struct placement_answers *answers, struct slice key, struct decoder *in) {
+    const uint64_t next = placement_answers_next(answers);
+    struct decoder number = decoder_make(key);
+    (void)decode_fixed(&number, RECORD_PREFIX.len + 1); /* the caller has checked these */
+    if (decoder_finished(&number)) {
+        answers->forgotten = decode_varint(in);
+        return decoder_finished(in) && next == 1 && answers->forgotten > 0;
+    }
+    const struct placement_request_id id = placement_request_id_decode(in);
+    const struct placement_result result = placement_result_decode(in);
+    if (decode_u64_be(&number) != next || !decoder_finished(&number) || !decoder_finished(in) ||
+        answers->count == PLACEMENT_ANSWERS_MAX)
+        return false;
+    placement_answers_add(answers, id, result);
+    return true;
+}
+
 static bool is_of_part(struct slice key) {
     return key.len > POLICY_KEY.len && slice_has_prefix(key, POLICY_KEY);
 }
@@ -431,6 +480,8 @@ static enum status load_record(struct placement_state *state, struct slice key,
         placement_history_decode(&in, &state->history);
         if (!decoder_finished(&in)) return STATUS_CORRUPTION;
         break;
+    case RECORD_ANSWER:
+        return load_answer(&state->answers, key, &in) ? STATUS_OK : STATUS_CORRUPTION;
     default:
         return STATUS_CORRUPTION;
     }

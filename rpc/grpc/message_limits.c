@@ -179,7 +179,9 @@
     X(status_request, SMALL_BYTES, 0, SLACK)                                                       \
     X(status_response, RPC_MESSAGE_BYTES_MAX, HEARTBEAT_ELEMENTS, HEARTBEAT_FIELDS)                \
     X(read_metrics_request, SMALL_BYTES, 0, SLACK)                                                 \
-    X(read_metrics_response, RPC_MESSAGE_BYTES_MAX, 0, SLACK)
+    X(read_metrics_response, RPC_MESSAGE_BYTES_MAX, 0, SLACK)                                      \
+    X(begin_change_request, SMALL_BYTES, 0, SLACK)                                                 \
+    X(begin_change_response, SMALL_BYTES, 0, SLACK)
 
 static const struct rpc_message_limits rows[] = {
 #define ROW(name, bytes, elements, fields) {V1(name), bytes, elements, fields},

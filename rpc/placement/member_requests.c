@@ -109,12 +109,12 @@ void member_serve_list(void *ctx, struct rpc_call *call, struct slice bytes) {
 
 /* ---- changes ---- */
 
-static void reply_change(struct member_service *service, struct rpc_call *call, enum status status,
-                         struct slice text) {
-    Flotilla__V1__ChangeMembersResponse response = FLOTILLA__V1__CHANGE_MEMBERS_RESPONSE__INIT;
-    response.outcome = placement_outcome_of(&service->arena, service->driver, status, text, 0);
-    rpc_call_reply_message(call, &response.base);
-}
+struct change_call {
+    struct placement_driver *driver;
+    struct rpc_call *call;
+    const char *action; /* for the audit log */
+    uint64_t member_id;
+};
 
 static void audit_change(const struct rpc_call *call, const char *action, uint64_t member_id,
                          enum status status) {
@@ -127,28 +127,43 @@ static void audit_change(const struct rpc_call *call, const char *action, uint64
     buf_done(&detail);
 }
 
+static void changed(void *ctx, const struct placement_admin_reply *reply) {
+    struct change_call *change = ctx;
+    struct arena arena;
+    arena_init(&arena, 1024);
+    Flotilla__V1__ChangeMembersResponse response = FLOTILLA__V1__CHANGE_MEMBERS_RESPONSE__INIT;
+    response.outcome = placement_outcome_of(&arena, change->driver, reply->status, reply->text, 0);
+    audit_change(change->call, change->action, change->member_id, reply->status);
+    rpc_call_reply_message(change->call, &response.base);
+    arena_done(&arena);
+    memory_free(change);
+}
+
+static void begin_change(struct member_service *service, struct rpc_call *call, const char *action,
+                         const Flotilla__V1__ChangeId *id,
+                         struct placement_member_request request) {
+    struct change_call *change = MEMORY_NEW(struct change_call);
+    *change = (struct change_call){service->driver, call, action, request.member_id};
+    placement_driver_member_once(service->driver, placement_request_id_from_proto(id), request,
+                                 clock_monotonic_us(service->clock), changed, change);
+}
+
 void member_serve_remove(void *ctx, struct rpc_call *call, struct slice bytes) {
     struct member_service *service = ctx;
     const Flotilla__V1__RemoveMemberRequest *message = rpc_call_unpack(
         call, &service->arena, &flotilla__v1__remove_member_request__descriptor, bytes);
-    struct slice text = SLICE_EMPTY;
     if (!message) return;
-    enum status status =
-        placement_driver_remove_member(service->driver, message->member_id, message->force,
-                                       clock_monotonic_us(service->clock), &text);
-    audit_change(call, message->force ? "members remove --force" : "members remove",
-                 message->member_id, status);
-    reply_change(service, call, status, text);
+    const struct placement_member_request request = {
+        .member_id = message->member_id, .removes = true, .force = message->force};
+    begin_change(service, call, message->force ? "members remove --force" : "members remove",
+                 message->id, request);
 }
 
 void member_serve_transfer(void *ctx, struct rpc_call *call, struct slice bytes) {
     struct member_service *service = ctx;
     const Flotilla__V1__TransferLeadRequest *message = rpc_call_unpack(
         call, &service->arena, &flotilla__v1__transfer_lead_request__descriptor, bytes);
-    struct slice text = SLICE_EMPTY;
     if (!message) return;
-    enum status status = placement_driver_transfer_lead(service->driver, message->member_id,
-                                                        clock_monotonic_us(service->clock), &text);
-    audit_change(call, "members transfer-leader", message->member_id, status);
-    reply_change(service, call, status, text);
+    begin_change(service, call, "members transfer-leader", message->id,
+                 (struct placement_member_request){.member_id = message->member_id});
 }

@@ -179,9 +179,9 @@ typedef void placement_status_fn(void *ctx, enum status status, struct slice tex
                                  struct slice json);
 void placement_client_status(struct placement_client *client, placement_status_fn *done, void *ctx);
 
-/* What people want (placement/admin.h). Asking twice does no harm, but a second change of users or
- * roles may be told EXISTS or NOT_FOUND. The text is the refusal, which says why, or the answer's
- * lines. */
+/* What people want (placement/admin.h). A change gets an id (placement/once.h), which it keeps if
+ * it is asked for again after no member has answered. The text is the refusal, which says why, or
+ * the answer's lines. */
 void placement_client_admin(struct placement_client *client,
                             const struct placement_admin_request *request,
                             placement_status_fn *done, void *ctx);

@@ -161,6 +161,12 @@ struct placement_roster {
     void *ctx;
 };
 
+struct placement_last_change {
+    struct placement_request_id id; /* `since` is 0 if placement takes none */
+    uint64_t checksum;              /* of its method and request */
+    bool is_in_doubt;               /* no member has answered it for good */
+};
+
 struct placement_client {
     struct rpc_loop *loop;
     struct rpc_client *members[PLACEMENT_CLIENT_MEMBERS_MAX];
@@ -171,6 +177,7 @@ struct placement_client {
     struct prng prng;
     bool closing;
     uint64_t answers; /* placement_client_answers */
+    struct placement_last_change last_change;
 
     /* Frees registration, heartbeats and oracle, when the members are gone. NULL: it has none. */
     void (*node_done)(struct placement_client *client);
@@ -211,6 +218,11 @@ void placement_client_call_packed(struct placement_client *client, const char *m
 void placement_client_call_within(struct placement_client *client, const char *method,
                                   struct slice request, uint32_t timeout_ms,
                                   placement_answer_fn *answer, void (*freed)(void *ctx), void *ctx);
+/* Likewise, for a request that takes an id; one at a time. If the last change is in doubt and is
+ * asked for again, it keeps its id. `freed` is not NULL. */
+void placement_client_change(struct placement_client *client, const char *method,
+                             const ProtobufCMessage *request, uint32_t timeout_ms,
+                             placement_answer_fn *answer, void (*freed)(void *ctx), void *ctx);
 void placement_client_pack(struct buf *out, const ProtobufCMessage *message); /* out is empty */
 /* Unpacks and reads the outcome. A response that cannot be read is CORRUPTION. Text borrows from
  * the arena or is static. */

@@ -60,12 +60,17 @@ void placement_client_control(struct placement_client *client,
     control_request_encode(&bytes, request);
     Flotilla__V1__ControlRequest message = FLOTILLA__V1__CONTROL_REQUEST__INIT;
     message.request = rpc_bytes_from_slice(slice_from_buf(&bytes));
-    struct buf packed = {0};
-    placement_client_pack(&packed, &message.base);
     bool large = request->op == CONTROL_BACKUP || bytes.len > LARGE_REQUEST_BYTES;
-    placement_client_call_within(client, PLACEMENT_METHOD("Control"), slice_from_buf(&packed),
-                                 large ? LARGE_TIMEOUT_MS : client->timeout_ms, on_answer, on_freed,
-                                 query);
-    buf_done(&packed);
+    const uint32_t timeout_ms = large ? LARGE_TIMEOUT_MS : client->timeout_ms;
+    if (placement_control_takes_id(request)) {
+        placement_client_change(client, PLACEMENT_METHOD("Control"), &message.base, timeout_ms,
+                                on_answer, on_freed, query);
+    } else {
+        struct buf packed = {0};
+        placement_client_pack(&packed, &message.base);
+        placement_client_call_within(client, PLACEMENT_METHOD("Control"), slice_from_buf(&packed),
+                                     timeout_ms, on_answer, on_freed, query);
+        buf_done(&packed);
+    }
     buf_done(&bytes);
 }

@@ -191,14 +191,15 @@ void placement_client_remove_member(struct placement_client *client, uint64_t me
     Flotilla__V1__RemoveMemberRequest request = FLOTILLA__V1__REMOVE_MEMBER_REQUEST__INIT;
     request.member_id = member_id;
     request.force = force;
-    placement_client_call(client, MEMBER_METHOD("Remove"), &request.base, on_changed, memory_free,
-                          question_new(NULL, done, ctx));
+    placement_client_change(client, MEMBER_METHOD("Remove"), &request.base, client->timeout_ms,
+                            on_changed, memory_free, question_new(NULL, done, ctx));
 }
 
 void placement_client_transfer_lead(struct placement_client *client, uint64_t member_id,
                                     placement_changed_fn *done, void *ctx) {
     Flotilla__V1__TransferLeadRequest request = FLOTILLA__V1__TRANSFER_LEAD_REQUEST__INIT;
     request.member_id = member_id;
-    placement_client_call(client, MEMBER_METHOD("TransferLead"), &request.base, on_changed,
-                          memory_free, question_new(NULL, done, ctx));
+    placement_client_change(client, MEMBER_METHOD("TransferLead"), &request.base,
+                            client->timeout_ms, on_changed, memory_free,
+                            question_new(NULL, done, ctx));
 }

@@ -11,15 +11,16 @@ _Static_assert(PLACEMENT_BOUND_BYTES_MAX == TXN_RESERVED_KEY_BYTES_MAX, "both ta
 _Static_assert(PLACEMENT_REPLICAS_MAX == RANGE_REPLICAS_MAX, "descriptors convert both ways");
 
 /* status, code in the proto */
-#define CODES(X)              \
-    X(OK, OK)                 \
-    X(INVALID, INVALID)       \
-    X(MISMATCH, MISMATCH)     \
-    X(EXISTS, EXISTS)         \
-    X(NOT_LEADER, NOT_LEADER) \
-    X(BUSY, BUSY)             \
-    X(TOO_LARGE, TOO_LARGE)   \
-    X(NOT_FOUND, NOT_FOUND)   \
+#define CODES(X)                        \
+    X(OK, OK)                           \
+    X(INVALID, INVALID)                 \
+    X(MISMATCH, MISMATCH)               \
+    X(EXISTS, EXISTS)                   \
+    X(NOT_LEADER, NOT_LEADER)           \
+    X(BUSY, BUSY)                       \
+    X(TOO_LARGE, TOO_LARGE)             \
+    X(NOT_FOUND, NOT_FOUND)             \
+    X(UNKNOWN_OUTCOME, UNKNOWN_OUTCOME) \
     X(UNAVAILABLE, UNAVAILABLE)
 
 Flotilla__V1__PlacementOutcome__Code placement_code_from_status(enum status status) {
@@ -44,6 +45,11 @@ enum status placement_status_from_code(Flotilla__V1__PlacementOutcome__Code code
     default:
         return STATUS_UNAVAILABLE;
     }
+}
+
+struct placement_request_id placement_request_id_from_proto(const Flotilla__V1__ChangeId *from) {
+    if (!from) return (struct placement_request_id){0};
+    return (struct placement_request_id){from->client, from->serial, from->since};
 }
 
 Flotilla__V1__PlacementOutcome *placement_outcome_to_proto(struct arena *arena, enum status status,

@@ -4,6 +4,7 @@
 #define FLOTILLA_RPC_PLACEMENT_MESSAGES_H
 
 #include "flotilla/v1/placement.pb-c.h"
+#include "placement/once.h"
 #include "placement/placement.h"
 #include "range/protocol/descriptor.h"
 #include "rpc/grpc/message.h"
@@ -26,6 +27,8 @@ enum status placement_read_members(struct arena *arena, struct slice response,
 Flotilla__V1__PlacementOutcome__Code placement_code_from_status(enum status status);
 /* A missing outcome is OK, as proto3 has it; an unknown code is UNAVAILABLE. */
 enum status placement_status_from_code(Flotilla__V1__PlacementOutcome__Code code);
+/* `from` may be NULL. */
+struct placement_request_id placement_request_id_from_proto(const Flotilla__V1__ChangeId *from);
 
 Flotilla__V1__PlacementDescriptor *
 placement_descriptor_to_proto(struct arena *arena, const struct placement_descriptor *from);

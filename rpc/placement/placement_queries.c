@@ -254,6 +254,10 @@ void placement_client_admin(struct placement_client *client,
     rule.leader_in = arena_copy_text(arena, asked->rule.leader_in);
     rule.followers_only = asked->rule.followers_only;
     if (asked->what == PLACEMENT_ADMIN_RULE_SET) request.rule = &rule;
-    placement_client_call(client, PLACEMENT_METHOD("Admin"), &request.base, on_admin, query_free,
-                          query);
+    if (placement_admin_takes_id(asked->what))
+        placement_client_change(client, PLACEMENT_METHOD("Admin"), &request.base,
+                                client->timeout_ms, on_admin, query_free, query);
+    else
+        placement_client_call(client, PLACEMENT_METHOD("Admin"), &request.base, on_admin,
+                              query_free, query);
 }

@@ -387,6 +387,25 @@ struct admin_call {
     struct admin_record record;
 };
 
+static void serve_begin_change(void *ctx, struct rpc_call *call, struct slice bytes) {
+    struct placement_service *service = ctx;
+    if (!rpc_call_unpack(call, &service->arena, &flotilla__v1__begin_change_request__descriptor,
+                         bytes))
+        return;
+    Flotilla__V1__BeginChangeResponse response = FLOTILLA__V1__BEGIN_CHANGE_RESPONSE__INIT;
+    enum status status =
+        placement_driver_begin_change(service->driver, now_us(service), &response.since);
+    struct slice text = status ? placement_driver_not_leader_text(service->driver) : SLICE_EMPTY;
+    response.outcome = placement_outcome_of(&service->arena, service->driver, status, text, 0);
+    rpc_call_reply_message(call, &response.base);
+}
+
+/* In the audit log, a repeated answer must not read as a second change. */
+static void mark_if_duplicate(struct admin_call *late, struct placement_request_id id) {
+    if (late->record.action && placement_driver_has_answered(late->driver, id))
+        buf_printf(&late->record.detail, "duplicate=1 ");
+}
+
 static void admin_done(void *ctx, const struct placement_admin_reply *reply) {
     struct admin_call *late = ctx;
     struct arena arena;
@@ -445,7 +464,9 @@ static void serve_admin(void *ctx, struct rpc_call *call, struct slice bytes) {
     if (!admin_guard_admit(rpc_server_policy(service->server), call, &request, &record)) return;
     struct admin_call *late = MEMORY_NEW(struct admin_call);
     *late = (struct admin_call){service->driver, call, record};
-    placement_driver_admin(service->driver, &request, now_us(service), admin_done, late);
+    const struct placement_request_id id = placement_request_id_from_proto(message->id);
+    if (placement_admin_takes_id(request.what)) mark_if_duplicate(late, id);
+    placement_driver_admin_once(service->driver, id, &request, now_us(service), admin_done, late);
 }
 
 /* ---- backups, feeds and restores ---- */
@@ -485,7 +506,10 @@ static void serve_control(void *ctx, struct rpc_call *call, struct slice bytes) 
         return;
     struct admin_call *late = MEMORY_NEW(struct admin_call);
     *late = (struct admin_call){service->driver, call, record};
-    placement_driver_control(service->driver, &request, now_us(service), control_done, late);
+    const struct placement_request_id id = placement_request_id_from_proto(message->id);
+    if (placement_control_takes_id(&request)) mark_if_duplicate(late, id);
+    placement_driver_control_once(service->driver, id, &request, now_us(service), control_done,
+                                  late);
 }
 
 /* ---- timestamps ---- */
@@ -636,6 +660,8 @@ static const struct rpc_method methods[] = {
     {RPC_METHOD(PLACEMENT_METHOD("Heartbeat"), RPC_ROLE_NODE), .unary = serve_heartbeat},
     {RPC_METHOD(PLACEMENT_METHOD("GetRanges"), RPC_ROLE_OBSERVER), .unary = serve_ranges},
     {RPC_METHOD(PLACEMENT_METHOD("Status"), RPC_ROLE_MONITOR), .unary = serve_status},
+    {RPC_METHOD(PLACEMENT_METHOD("BeginChange"), RPC_ROLE_AUTHENTICATED),
+     .unary = serve_begin_change, .bytes_max = RPC_SMALL_REQUEST_BYTES_MAX},
     {RPC_METHOD(PLACEMENT_METHOD("Admin"), RPC_ROLE_USER), .unary = serve_admin,
      .bytes_max = RPC_SMALL_REQUEST_BYTES_MAX},
     {RPC_METHOD(PLACEMENT_METHOD("Control"), RPC_ROLE_OBSERVER), .unary = serve_control},

@@ -54,7 +54,7 @@ endif
 
 test('placement_history', executable('test_placement_history',
   'history/codec_test.c', 'history/fixture.c', 'history/holds_test.c', 'history/restoring_test.c',
-  'history/role_copy_test.c', 'history/roles_test.c',
+  'history/once_test.c', 'history/role_copy_test.c', 'history/roles_test.c',
   'harness/calls.c', 'harness/group.c', 'harness/same_state.c',
   dependencies: [criterion_dep, placement_dep, backup_dep]), timeout: 300)
 

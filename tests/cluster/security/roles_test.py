@@ -59,6 +59,7 @@ ALLOWED = {
     "NodeConsole/Forward": {"placement"},
     "NodeConsole/Read": {"placement"},
     "Placement/Admin": USERS,
+    "Placement/BeginChange": KNOWN,
     "Placement/Console": MONITORS,
     "Placement/Control": ROUTERS | MONITORS,
     "Placement/CreateJoinToken": ADMINS,

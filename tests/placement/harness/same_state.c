@@ -136,6 +136,15 @@ void assert_same_state(const struct placement_state *a, const struct placement_s
     for (uint32_t i = 0; i < a->options.rule_count; i++)
         SAME_BYTES(options.rules[i].bytes);
     same_history(&a->history, &b->history);
+    SAME(answers.forgotten);
+    SAME(answers.count);
+    for (uint32_t i = 0; i < a->answers.count; i++) {
+        SAME(answers.items[i].id.client);
+        SAME(answers.items[i].id.serial);
+        SAME(answers.items[i].result.status);
+        SAME(answers.items[i].result.subject);
+        ASSERT(slice_equal(a->answers.items[i].result.text, b->answers.items[i].result.text));
+    }
     SAME(join_tokens.count);
     for (uint32_t i = 0; i < a->join_tokens.count; i++)
         same_token(&a->join_tokens.items[i], &b->join_tokens.items[i]);
