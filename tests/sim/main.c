@@ -43,7 +43,8 @@ static const char *const every_scenario[] = {
     "overdrawn",   "members",   "nights",  "backlogs",     "detours",   "splits",
     "merges",      "retention", "life",    "transactions", "workloads", "contention",
     "crashpoints", "commands",  "backup",  "breaks",       "etcd",      "overload",
-    "bulk",        "fitness",   "spikes",  "journals",     "standby",   "distance", "ledger"};
+    "bulk",        "fitness",   "spikes",  "journals",     "standby",   "distance", "ledger",
+    "duplicates"};
 
 struct arguments {
     uint64_t seeds, from, minutes, seconds, jobs;

@@ -21,6 +21,8 @@ sim_sources = sim_backup_sources + sim_etcd_sources + files(
   'clients/transactions.c',
   'clients/watchers.c',
   'clients/workloads.c',
+  'duplicates/calls.c',
+  'duplicates/run.c',
   'journals/bounds.c',
   'journals/journals.c',
   'journals/judge.c',
@@ -88,7 +90,7 @@ flotilla_sim = executable('flotilla_sim', 'main.c', link_whole: sim_lib, depende
 
 # A quick look in every test run. CI adds more seeds, and ./dev sim runs any number.
 test('simulated_clusters', flotilla_sim, timeout: 900, suite: 'program', priority: 3,
-  args: ['--scenario', 'all', '--seconds', '6', '--jobs', '1', '--seeds', sanitized or meson.is_cross_build() ? '24' : '37'])
+  args: ['--scenario', 'all', '--seconds', '6', '--jobs', '1', '--seeds', sanitized or meson.is_cross_build() ? '24' : '38'])
 
 idle_beats = executable('idle_beats', 'idle_beats.c',
   dependencies: [base_dep, memory_engine_dep, range_dep, single_threaded_dep],

@@ -205,6 +205,9 @@ static const struct scenario scenarios[] = {
     {.name = "distance",
      .what = "placement's answers take up to 800 ms, and no other fault",
      .programs = SIM_PROGRAMS_DISTANCE},
+    {.name = "duplicates",
+     .what = "attempts of all kinds of calls arrive after later calls",
+     .programs = SIM_PROGRAMS_DUPLICATES},
     {"oracle", "trouble at placement and with its clocks",
      BIT(PLACEMENT) | BIT(MOVE) | BIT(CLOCK) | BIT(PAUSE) | BIT(KILL) | BIT(SYNC_FAILURE) |
          BIT(DISK_FULL) | BIT(READ_ERROR),
@@ -545,6 +548,14 @@ static void choose_distance(struct sim *sim) {
     config->log_work_min = 0;
 }
 
+/* Request ids must outlast the run. */
+static void choose_duplicates(struct sim *sim) {
+    struct sim_config *config = &sim->config;
+    config->finalized_us = 0;
+    config->request_window_ms = TXN_REQUEST_WINDOW_MS;
+    config->attempt_life_ms = TXN_ATTEMPT_LIFE_MS;
+}
+
 static void choose_member_changes(struct sim *sim, const struct scenario *scenario) {
     struct sim_config *config = &sim->config;
     config->order_pause_us = prng_between(&sim->prng, 10000, 200000);
@@ -627,6 +638,7 @@ void sim_config_make(struct sim *sim) {
     if (scenario->programs == SIM_PROGRAMS_JOURNALS) choose_journals(sim);
     if (scenario->programs == SIM_PROGRAMS_BULK) choose_bulk(sim);
     if (scenario->programs == SIM_PROGRAMS_DISTANCE) choose_distance(sim);
+    if (scenario->programs == SIM_PROGRAMS_DUPLICATES) choose_duplicates(sim);
     if (scenario->plans) choose_fates(sim);
     if (scenario->commands) choose_commands(sim);
     if (scenario->spikes) sim_spikes_configure(sim);

@@ -22,6 +22,7 @@
 #include "tests/sim/clients/overload.h"
 #include "tests/sim/clients/programs.h"
 #include "tests/sim/clients/transactions.h"
+#include "tests/sim/duplicates/run.h"
 #include "tests/sim/etcd/etcd.h"
 #include "tests/sim/faults/copies.h"
 #include "tests/sim/faults/distance.h"
@@ -462,6 +463,8 @@ void sim_run(const struct sim_options *options, struct sim_result *ret_result) {
         ret_result->operations = sim_bulk_run(sim);
     else if (sim->config.programs == SIM_PROGRAMS_DISTANCE)
         ret_result->operations = sim_distance_run(sim);
+    else if (sim->config.programs == SIM_PROGRAMS_DUPLICATES)
+        ret_result->operations = sim_duplicates_run(sim);
     else
         run_phases(sim, ret_result);
     ret_result->trace_hash = sim->trace_hash;

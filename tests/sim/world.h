@@ -383,6 +383,7 @@ enum sim_programs_kind {
     SIM_PROGRAMS_BULK,     /* likewise, of bulk.c */
     SIM_PROGRAMS_DISTANCE, /* likewise, of faults/distance.c */
     SIM_PROGRAMS_OVERLOAD, /* likewise, of overload.c; each key begins a range */
+    SIM_PROGRAMS_DUPLICATES, /* likewise, of duplicates/ */
 };
 
 struct sim_config {

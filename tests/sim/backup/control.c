@@ -3,10 +3,12 @@
 #include <inttypes.h>
 
 #include "base/numbers.h"
-#include "placement/admin.h"
+#include "placement/driver.h"
+#include "placement/once.h"
 #include "tests/sim/rules/rules.h"
 
 #define TIMEOUT_US 300000u
+#define DUPLICATE_DELAY_US_MAX 5000000U
 #define PAUSED_US 20000u /* between two looks at a process that is paused */
 
 struct call {
@@ -25,6 +27,7 @@ struct letter {
     struct sim_control *control;
     struct sim_member *member;
     uint64_t serial;
+    struct placement_request_id id;
     uint64_t floor_ts; /* the newest timestamp when the request was made */
     struct buf bytes;
 };
@@ -109,7 +112,7 @@ static void check_present(const struct letter *letter, uint64_t now_ts) {
 static void on_reply(void *ctx, const struct control_reply *reply) {
     struct letter *letter = ctx;
     struct sim_host *host = &letter->member->host;
-    if (!host->up) {
+    if (!host->up || letter->serial == 0) {
         drop_letter(&letter->timer);
         return;
     }
@@ -128,8 +131,8 @@ static void serve(struct sim_host *host, void *ctx) {
     if (host->sim->options.verbose)
         sim_note(host->sim, "placement %u: control request %d, hold of kind %d at %" PRIu64,
                  host->number, (int)request.op, (int)request.hold.kind, request.hold.ts);
-    placement_driver_control(letter->member->driver, &request, sim_host_now_us(host), on_reply,
-                             letter);
+    placement_driver_control_once(letter->member->driver, letter->id, &request,
+                                  sim_host_now_us(host), on_reply, letter);
     buf_done(&bytes);
     sim_host_look_at_clock(host);
 }
@@ -144,6 +147,29 @@ static void request_arrives(struct sim *sim, struct sim_timer *timer) {
 }
 
 /* ---- the port ---- */
+
+/* In place of a round trip for BeginChange. A member that is behind makes the id older. */
+static struct placement_request_id id_of(const struct letter *letter) {
+    struct placement_request_id id = {letter->control->client, letter->serial};
+    if (!letter->member->host.up) return id;
+    const struct placement_state *state = &letter->member->driver->state;
+    id.since = placement_answers_next(&state->answers);
+    if (state->born && !feature_is_on(FEATURE_ADMIN_REQUEST_IDS, state->range_version))
+        id.client = 0;
+    return id;
+}
+
+/* No call waits for the duplicate's answer. */
+static void post_duplicate(struct sim *sim, const struct letter *letter) {
+    struct letter *copy = MEMORY_NEW(struct letter);
+    *copy = (struct letter){.timer = {.fire = request_arrives, .drop = drop_letter},
+                            .control = letter->control,
+                            .member = letter->member,
+                            .id = letter->id,
+                            .bytes = buf_from_slice(slice_from_buf(&letter->bytes))};
+    sim_timer_start(sim, &copy->timer,
+                    sim->now_us + prng_below(&sim->prng, DUPLICATE_DELAY_US_MAX));
+}
 
 static void begin_call(struct backup_control *port, const struct control_request *request,
                        control_done_fn *done, void *ctx) {
@@ -167,6 +193,8 @@ static void begin_call(struct backup_control *port, const struct control_request
                               .serial = call->serial,
                               .floor_ts = sim->rules->last_timestamp};
     control_request_encode(&letter->bytes, request);
+    letter->id = id_of(letter);
+    if (letter->id.client && sim->hurting && sim_chance(sim, 100)) post_duplicate(sim, letter);
     post(letter, &control->router->host, &letter->member->host);
 }
 
@@ -179,5 +207,6 @@ static void cancel(struct backup_control *port, void *ctx) {
 
 void sim_control_init(struct sim_control *control, struct sim_router *router) {
     *control = (struct sim_control){.port = {begin_call, cancel}, .router = router};
+    control->client = prng_next(&router->host.sim->prng) | 1;
     list_init(&control->calls);
 }
