@@ -9,9 +9,11 @@
 #include "tests/sim/backup/standby/followers.h"
 #include "tests/sim/backup/standby/switches.h"
 #include "tests/sim/ledger/books.h"
+#include "tests/sim/ledger/repairs.h"
 #include "tests/sim/rules/rules.h"
 
-#define PACE_US 2000U /* by so much the primary's time may be behind the standby's */
+#define PACE_US 2000U    /* by so much the primary's time may be behind the standby's */
+#define REPAIRS_EVERY 4U /* seeds */
 #define FIRST_CUTS_MAX 10U
 #define LAST_TIMEOUT_MS UINT64_C(1500) /* it ends while nothing else changes */
 #define EXPIRY_LOOKS 15U
@@ -275,16 +277,37 @@ static void run_with_standby(struct run *run, struct sim *sim, struct memory_obj
     memory_objects_free(read);
 }
 
-uint64_t sim_ledger_run(struct sim *sim) {
+/* ---- all ways ---- */
+
+static uint64_t run_with_repairs(struct run *run, struct sim *sim, struct memory_objects *target) {
+    open_first(run, sim, target);
+    struct repairs *repairs = repairs_new(&run->first);
+    hurt(sim);
+    repairs_run(repairs);
+    site_await(run->clock, is_at_rest, run, "a healed cluster comes to rest");
+    repairs_judge(repairs);
+    sim_rules_compare_content(sim);
+    site_close(run->site);
+    return repairs_free(repairs);
+}
+
+static uint64_t run_with_books(struct run *run, struct sim *sim, struct memory_objects *target) {
     static void (*const ways[])(struct run *, struct sim *, struct memory_objects *) = {
         run_one_cluster, run_with_restore, run_with_standby};
-    struct run *run = MEMORY_NEW(struct run);
-    struct memory_objects *target = memory_objects_new(prng_next(&sim->prng));
     run->books = books_new();
     ways[prng_below(&sim->prng, sizeof(ways) / sizeof(*ways))](run, sim, target);
     const uint64_t calls = books_call_count(run->books);
     books_free(run->books);
     agents_done(&run->agents);
+    return calls;
+}
+
+uint64_t sim_ledger_run(struct sim *sim) {
+    struct run *run = MEMORY_NEW(struct run);
+    struct memory_objects *target = memory_objects_new(prng_next(&sim->prng));
+    const uint64_t calls = sim->options.seed % REPAIRS_EVERY == 0
+                               ? run_with_repairs(run, sim, target)
+                               : run_with_books(run, sim, target);
     memory_objects_free(target);
     memory_free(run);
     return calls;
