@@ -3,7 +3,7 @@
 #include <inttypes.h>
 
 #include "base/numbers.h"
-#include "clients/c/client.h"
+#include "clients/c/retry.h"
 #include "cmd/moment.h"
 #include "txn/safeguards.h"
 
@@ -126,9 +126,25 @@ int import_history_finish(struct import_history *history) {
 
 /* ---- rows ---- */
 
+static void on_marker(void *ctx, const struct router_reply *reply) {
+    *(bool *)ctx = reply->code != ROUTER_DENIED;
+}
+
+/* A guard needs the permission `read`, but `write` is enough to bring an archive back. */
+static bool may_guard(struct import_history *history, struct slice marker) {
+    const struct router_request get = {.op = ROUTER_GET, .key_count = 1, .keys = &marker};
+    if (!slice_equal(marker, slice_from_buf(&history->last_marker))) {
+        buf_assign(&history->last_marker, marker);
+        library_read(kv_library(history->session), &get,
+                     kv_session_options(history->session)->timeout_ms * 1000, on_marker,
+                     &history->may_read_marker);
+    }
+    return history->may_read_marker;
+}
+
 /* An archive's entry returns without consent, but not while another command has the ledger paused.
  */
-static void admit_archived(const struct import_history *history, struct txn_command *write,
+static void admit_archived(struct import_history *history, struct txn_command *write,
                            struct txn_op *put) {
     struct slice name;
     if (!ledger_of_key(put->key, &name)) return;
@@ -136,7 +152,7 @@ static void admit_archived(const struct import_history *history, struct txn_comm
     if (feature_is_on(FEATURE_SAFEGUARDS, history->cluster.version) &&
         history->ledgers.check->passed)
         txn_op_consent(put);
-    if (export_ledgers_find(&history->ledgers, put->key) ||
+    if (export_ledgers_find(&history->ledgers, put->key) || !may_guard(history, marker) ||
         (write->guard_count > 0 && slice_equal(write->guards[write->guard_count - 1].key, marker)))
         return;
     write->guards[write->guard_count++] =
@@ -181,5 +197,6 @@ int import_history_prepare(struct import_history *history, struct txn_command *w
 
 void import_history_done(struct import_history *history) {
     ledger_copier_free(history->copying.copier);
+    buf_done(&history->last_marker);
     export_ledgers_done(&history->ledgers);
 }

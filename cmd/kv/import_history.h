@@ -18,6 +18,8 @@ struct import_history {
     struct kv_copying copying;
     uint64_t newest_moment;          /* of the export */
     struct kv_cluster_facts cluster; /* version 0: it has not been asked */
+    struct buf last_marker;          /* of the ledger whose archive is returning */
+    bool may_read_marker;
     bool has_begun;
     uint64_t rewritten; /* entries that arrive so */
 };
