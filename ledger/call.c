@@ -240,8 +240,8 @@ static void on_rows(struct ledger_call *call, const struct router_reply *reply) 
     struct buf text = {0};
     const struct range_row *row = &reply->rows[--asked.row_count];
     if (row->version > 0) marker = ledger_marker_decode(row->value);
-    if (marker.kind == LEDGER_MARKER_NONE || (ledger_marker_leaves_whole(marker.kind) &&
-                                              ledger_permission(call->request) == ACCESS_READ)) {
+    if (marker.kind == LEDGER_MARKER_NONE ||
+        (ledger_marker_leaves_whole(marker.kind) && call->only_reads)) {
         call->after_get(call, &asked);
         return;
     }

@@ -23,6 +23,7 @@ struct ledger_call {
     uint32_t key_count; /* of that request */
     uint32_t writes;    /* so far */
     bool is_admitted;
+    bool only_reads;
     bool is_waiting;      /* for the reply to a request */
     bool has_met_primary; /* one of its writes was done or refused */
     /* A standby serves reads from the past. A call that is meant to write sets this if its answer

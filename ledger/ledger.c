@@ -65,7 +65,8 @@ struct ledger_call *ledger_call_new(const struct ledger_env *env,
                                  .request = request,
                                  .done = done,
                                  .ctx = ctx,
-                                 .is_admitted = request->is_admitted};
+                                 .is_admitted = request->is_admitted,
+                                 .only_reads = ledger_permission(request) == ACCESS_READ};
     arena_init(&call->arena, ARENA_BLOCK_BYTES);
     if (!feature_is_on(FEATURE_ACCOUNT_CHANGES, env->cluster_version) ||
         !ledger_id_is_valid(env->user))

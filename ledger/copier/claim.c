@@ -1,6 +1,7 @@
 #include "ledger/copier/claim.h"
 
 #define BATCH_BYTES (1U << 20)
+#define STAMPS_PER_WRITE 32U /* or all that a page has; early writes stop the traffic sooner */
 
 bool ledger_claim_look(struct ledger_claim *claim) {
     const struct range_row *row = ledger_link_get(claim->link, claim->span.start);
@@ -121,11 +122,22 @@ static void stamp_terms(struct ledger_claim *claim, const struct range_row *row)
                            .version = row->version};
 }
 
+/* Under the marker no call changes terms, so any snapshot since then will do. That of the last
+ * write meets no newer transfer's lock, and never grows old. */
+static bool flush_stamps(struct ledger_claim *claim, struct ledger_cursor *accounts) {
+    const bool is_due =
+        accounts->taken == accounts->count && claim->batch.op_count >= STAMPS_PER_WRITE;
+    if (!(is_due ? ledger_claim_flush(claim) : ledger_claim_make_room(claim))) return false;
+    accounts->at = claim->link->outcome.commit_ts;
+    ASSERT_CMP(accounts->at, >=, claim->version);
+    return true;
+}
+
 /* It does not trust the directory, which may be damaged. */
 bool ledger_claim_fence(struct ledger_claim *claim, struct ledger_cursor *accounts) {
     const size_t prefix_len = claim->span.start.len;
     const struct range_row *row;
-    while (ledger_claim_make_room(claim) && ledger_cursor_peek(accounts, claim->link, &row)) {
+    while (flush_stamps(claim, accounts) && ledger_cursor_peek(accounts, claim->link, &row)) {
         if (!row) return ledger_claim_flush(claim);
         accounts->taken++;
         const uint8_t *slash = memchr(row->key.data + prefix_len, '/', row->key.len - prefix_len);

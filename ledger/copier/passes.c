@@ -136,7 +136,9 @@ enum ledger_step ledger_step_survey(struct ledger_copier *copier, struct ledger_
     }
     while ((read = ledger_walk_next(&copier->walk, &pair)) == LEDGER_READ_ROW) {
         ledger_survey_take(&copier->survey, &pair);
-        if (pair.present) ledger_proof_take(&copier->proof, pair.present);
+        /* Going back does not ask whether the present books are sound. */
+        if (pair.present && copier->link->config.task != LEDGER_TASK_GO_BACK)
+            ledger_proof_take(&copier->proof, pair.present);
     }
     return read == LEDGER_READ_END ? judge_books(copier, job) : job->step;
 }
