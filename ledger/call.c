@@ -160,7 +160,9 @@ void ledger_call_cancel(struct ledger_call *call) {
                                       .text = SLICE_LITERAL("the server has ended the call")});
 }
 
+/* Repeats that kept guessing would write in vain, and their locks would hold up the pause. */
 static void fail_as_paused(struct ledger_call *call, struct slice text) {
+    ledger_memory_forget(call->env.memory, call->request->ledger);
     fail(call, &(struct router_reply){.code = ROUTER_UNAVAILABLE, .text = text});
 }
 

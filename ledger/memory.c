@@ -96,6 +96,13 @@ uint64_t ledger_memory_usual_copy(const struct ledger_memory *memory, struct sli
     return usual->hash == hash ? usual->terms.copy : 0;
 }
 
+void ledger_memory_forget(struct ledger_memory *memory, struct slice ledger) {
+    if (!memory->tables) return;
+    const uint64_t hash = checksum64(ledger);
+    struct usual *usual = &memory->tables->usual[hash % LEDGER_SLOTS];
+    if (usual->hash == hash) *usual = (struct usual){0};
+}
+
 void ledger_memory_note_terms(struct ledger_memory *memory, struct slice ledger,
                               struct slice account, const struct ledger_terms *terms) {
     if (!memory->tables) memory->tables = MEMORY_NEW(struct tables);

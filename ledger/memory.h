@@ -25,6 +25,7 @@ bool ledger_memory_guess(const struct ledger_memory *memory, struct slice ledger
 /* The `copy` of the ledger's usual terms, or 0. A new account takes it, so that one guess fits the
  * accounts from before and after a pause. */
 uint64_t ledger_memory_usual_copy(const struct ledger_memory *memory, struct slice ledger);
+void ledger_memory_forget(struct ledger_memory *memory, struct slice ledger); /* its usual terms */
 /* The account had these terms a moment ago. */
 void ledger_memory_note_terms(struct ledger_memory *memory, struct slice ledger,
                               struct slice account, const struct ledger_terms *terms);

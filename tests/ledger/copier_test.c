@@ -190,6 +190,18 @@ Test(ledger_copier, a_call_that_has_read_before_the_pause_writes_nothing) {
     expect(view(), before);
 }
 
+static void forbid_writes(const struct router_request *request) {
+    cr_assert_neq(request->op, ROUTER_WRITE);
+}
+
+Test(ledger_copier, repeats_in_a_paused_ledger_only_read) {
+    make("open ada EUR floor=none;open bob EUR floor=none");
+    succeed(TASK(PAUSE));
+    make("transfer t ada:-1 bob:1");
+    rig.before_request = forbid_writes;
+    expect(make("transfer t ada:-1 bob:1"), "unknown;");
+}
+
 static void count_reads(const struct router_request *request) {
     last.rows_read += request->op != ROUTER_WRITE;
 }
