@@ -9,6 +9,7 @@
 #include "cmd/ledger/group.h"
 #include "cmd/moment.h"
 #include "ledger/archiver.h"
+#include "router/reply_text.h"
 
 #define COMMAND "ledger archive"
 
@@ -72,8 +73,8 @@ struct archiving {
 static void on_reply(void *ctx, const struct router_reply *reply) {
     struct archiving *archiving = ctx;
     if (reply->code != ROUTER_OK) {
-        const size_t len = reply->advice_offset > 0 ? reply->advice_offset : reply->text.len;
-        common_complain_text(COMMAND, "%.*s", (int)len, (const char *)reply->text.data);
+        const struct slice cause = router_failure_cause(reply);
+        common_complain_text(COMMAND, "%.*s", (int)cause.len, (const char *)cause.data);
         archiving->exit_code = kv_exit_code(reply->code);
     }
     archiving->done(archiving->done_ctx, reply);

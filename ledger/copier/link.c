@@ -5,6 +5,7 @@
 
 #include "base/memory.h"
 #include "base/numbers.h"
+#include "router/reply_text.h"
 #include "txn/safeguards.h"
 
 #define RETRY_US 50000U
@@ -66,8 +67,7 @@ static void keep_page(struct ledger_link *link, const struct router_reply *reply
 
 /* The router's advice speaks of a request id, which the operator does not know. */
 static void take_failure(struct ledger_link *link, const struct router_reply *reply) {
-    struct slice text = reply->text;
-    if (reply->advice_offset > 0) text.len = reply->advice_offset;
+    struct slice text = router_failure_cause(reply);
     if (reply->reason == REASON_COMPACTED)
         text = SLICE_LITERAL("reading the ledger has taken longer than the cluster retains its "
                              "history; pause the ledger, and run it again");
