@@ -66,12 +66,12 @@ static struct ledger_env env_of(struct books_server *server, const struct books_
 
 /* It outlives its expirer, whose calls may go on. */
 struct expirer_port {
-    const struct books *books;
+    struct books *books;
     struct sim_router *router;
 };
 
 static void judge_expiry(const struct expirer_port *port, const struct txn_command *write) {
-    struct sim *sim = port->router->host.sim;
+    const struct sim *sim = port->router->host.sim;
     struct arena arena = {0};
     struct ledger_key end;
     bool is_due = false;
@@ -83,9 +83,7 @@ static void judge_expiry(const struct expirer_port *port, const struct txn_comma
                  slice_equal(ledger_hash(&arena, content->transfer.id), end.hash);
     }
     arena_done(&arena);
-    if (!is_due)
-        sim_broken(sim, "a pending transfer never expires early", "%.*s", (int)write->ops->key.len,
-                   (const char *)write->ops->key.data);
+    if (!is_due) port->books->early_end = arena_copy(&port->books->arena, write->ops->key);
 }
 
 static void submit_for_expirer(void *ctx, const struct router_request *request,
@@ -339,6 +337,9 @@ void books_judge(struct books *books) {
     struct history *history = history_new(books);
     history_free(books->history);
     books->history = history;
+    if (books->early_end.len > 0)
+        sim_broken(books->sim, "a pending transfer never expires early", "%.*s",
+                   (int)books->early_end.len, (const char *)books->early_end.data);
     for (size_t i = books->first_call; i < books->call_count; i++)
         if (books->calls[i]->answer.result != 0) history_judge_answer(history, books->calls[i]);
     const uint64_t newest_ts = books_newest_ts(books);

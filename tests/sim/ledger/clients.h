@@ -136,6 +136,7 @@ struct books {
     struct books_server servers[SIM_ROUTERS], standby_servers[SIM_ROUTERS];
     bool tries_standby;
     struct books_expirer expirers[SIM_NODES_MAX];
+    struct slice early_end;      /* the key of one that they have sent too soon; empty: none */
     struct archiving *archiving; /* NULL: nothing is archived */
     /* ---- what the next requests depend on ---- */
     uint32_t guest;
