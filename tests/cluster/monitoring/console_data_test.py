@@ -98,6 +98,9 @@ class WithTls(unittest.TestCase):
         account = self.api("account", **ADA)
         self.assertEqual([account[name] for name in ("posted", "held", "floor", "ceiling", "data")],
                          ["15500", "4000", "0", None, "Ada Lovelace"])
+        changes = self.pages("changes", "changes", ledger="shop", id="kiosk", limit=1)
+        self.assertEqual([(each["what"], each["user"], each["ceiling"]) for each in changes],
+                         [(["opened"], "root", "1000000"), (["data"], "root", "1000000")])
         pending = self.api("pending", **ADA)["transfers"]
         self.assertEqual([(one["id"], one["amount"]) for one in pending], [("hotel-2", "-4000")])
         pending = self.pages("pending", "transfers", ledger="shop", id="seller", limit=1)

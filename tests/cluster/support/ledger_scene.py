@@ -22,6 +22,7 @@ def ledger_scene(db: flotilla.Client) -> None:
     shop.open("ada", "EUR", data="Ada Lovelace")
     for account in "seller", "fees", "kiosk":
         shop.open(account, "EUR", ceiling=10**6)
+    shop.update("kiosk", data="At the station")
     shop.transfer("deposit-1", {"bank": -25000, "ada": 25000})
     shop.batch(flotilla.NewTransfer(f"sale-{i}", {"bank": -1, "kiosk": 1}) for i in range(SALES))
     shop.transfer("order-17", {"ada": -10000, "seller": 9700, "fees": 300}, data='{"items": 3}')
