@@ -6,6 +6,7 @@ import subprocess
 import tempfile
 
 HEADER = "clients/c/flotilla.h"
+HANDED_OUT = "flotilla_report", "flotilla_event", "flotilla_transfer"  # singly, by a pointer
 
 
 def _declarations(tree):
@@ -43,7 +44,7 @@ def observe(tree):
 def _struct_checks(name, members):
     """By flotilla.h, a struct may grow if it begins with `size` or if the library hands it out."""
     old, new = f"struct old_{name}", f"struct {name}"
-    grows = members.startswith("size_t size;") or name in ("flotilla_report", "flotilla_event")
+    grows = members.startswith("size_t size;") or name in HANDED_OUT
     yield f"{old} {{ {members} }};"
     yield f'_Static_assert(sizeof({new}) {">=" if grows else "=="} sizeof({old}), "{new}: size");'
     for member in re.findall(r"(\w+)(?:\[\w+\])?[,;]", members):
