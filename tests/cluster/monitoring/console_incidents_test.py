@@ -202,6 +202,8 @@ class Incidents(unittest.TestCase):
                 ("key", {"key": "stock/cups"}, "This counter has no entries"),
                 ("key", {"key": "stock/cup"}, "No such key or counter"),
                 ("account", {"ledger": "shop", "id": "bob"}, "No such account"),
+                ("changes", {"ledger": "shop", "id": "bob"}, "No such account"),
+                ("changes", {"ledger": "shop", "id": "kiosk"}, "Opened.*unknown.*Data.*EUR"),
                 ("transfer", {"ledger": "shop", "id": "order-18"}, "Insufficient funds: ada"),
                 ("transfer", {"ledger": "shop", "id": "order-19"}, "No such transfer"),
                 ("ledger", {"ledger": "shops"}, "No such ledger"),
