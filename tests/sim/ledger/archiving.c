@@ -73,6 +73,12 @@ static void call(void *ctx, struct ledger_request *request, ledger_done_fn *done
     const struct ledger_env env = {.memory = archiving->memory,
                                    .cluster_version = CLUSTER_VERSION_NEWEST,
                                    .port = books_port(archiving->job.home->control.router)};
+    if (request->op == LEDGER_ARCHIVE) {
+        struct books_call again = {.books = archiving->books, .request = *request};
+        again.request.ledger = SLICE_LITERAL(BOOKS_NAME);
+        again.request.id = arena_copy(&archiving->books->arena, request->id);
+        books_maybe_duplicate(&again);
+    }
     request->deadline_us = env.port.now_us(env.port.ctx) + TIMEOUT_US;
     ledger_submit(&env, request, on_answer,
                   begin_errand((struct errand){archiving->books, NULL, done, done_ctx}));

@@ -207,8 +207,7 @@ static void deliver_duplicate(struct sim *sim, struct sim_timer *timer) {
     sim_router_settle(server->router);
 }
 
-/* The attempt arrives once more, at once or late, and nobody hears that answer. */
-static void maybe_duplicate(const struct books_call *call) {
+void books_maybe_duplicate(const struct books_call *call) {
     struct books *books = call->books;
     const uint32_t per_mille = call->request.change_id.len > 0 ? 500 : 50;
     if (books->duplicates == OPEN_MAX || !sim_chance(books->sim, per_mille)) return;
@@ -235,7 +234,7 @@ static void send_call(struct sim *sim, struct sim_timer *timer) {
     }
     const uint64_t patience_us = sim->hurting && sim_chance(sim, 150) ? 10000 : 2 * SIM_SECOND_US;
     const struct ledger_env env = env_of(server, call);
-    if (books_call_writes(call) && !call->is_for_standby) maybe_duplicate(call);
+    if (books_call_writes(call) && !call->is_for_standby) books_maybe_duplicate(call);
     call->request.deadline_us = port_now_us(server->router) + sim_around(sim, patience_us);
     ledger_submit(&env, &call->request, on_reply, call);
     sim_router_settle(server->router);

@@ -153,6 +153,8 @@ static inline bool books_call_writes(const struct books_call *call) {
 /* ---- books.c ---- */
 /* Sends a copy of what the call asks. */
 void books_begin(struct books *books, const struct books_call *call);
+/* The attempt may arrive once more, at once or late. Nobody hears that answer. */
+void books_maybe_duplicate(const struct books_call *call);
 uint64_t books_newest_ts(const struct books *books);
 struct router_port books_port(struct sim_router *router);
 
