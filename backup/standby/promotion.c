@@ -43,6 +43,14 @@ enum step backup_promotion_close_backup(struct backup_standby *standby) {
     return CONFIGURE;
 }
 
+/* An older primary has handed over no feeds, and its watches may be past its last write. So may
+ * those of one that was reopened by force, unless the operator vouches for the switch. */
+static bool is_seamless(struct backup_standby *standby) {
+    return standby->own.is_planned && standby->config.needs_switch &&
+           feature_is_on(FEATURE_SEAMLESS_SWITCHES, catalog_of(standby)->cluster_version) &&
+           feature_is_on(FEATURE_SEAMLESS_SWITCHES, standby->call.facts.cluster_version);
+}
+
 enum step backup_promotion_close(struct backup_standby *standby) {
     const struct backup_call *call = &standby->call;
     if (call->role.role != CLUSTER_STANDBY)
@@ -53,19 +61,14 @@ enum step backup_promotion_close(struct backup_standby *standby) {
                 : "the cluster is not a standby; check --placement");
     /* The oracle is above the moment already. It needs a margin for the timestamps that a lost
      * primary may have used since, but a demoted one has served nothing after its last write. */
-    const bool needs_margin = !standby->own.is_planned || !standby->config.needs_switch;
+    const bool needs_margin = !is_seamless(standby);
     const struct control_request promote = {.op = CONTROL_PROMOTE,
                                             .restore_id = promotion_id(standby),
                                             .above_ts = needs_margin ? standby->own.begun_ts : 0};
     if (!has_asked(standby, promote)) return CLOSE;
     standby->own = call->role;
     standby->state.begun_ts = call->facts.now_ts;
-    /* An older primary has handed over no feeds, and its watches may be past its last write. So may
-     * those of one that was reopened by force, unless the operator vouches for the switch. */
-    standby->report.continues_history =
-        call->role.is_planned && standby->config.needs_switch &&
-        feature_is_on(FEATURE_SEAMLESS_SWITCHES, catalog_of(standby)->cluster_version) &&
-        feature_is_on(FEATURE_SEAMLESS_SWITCHES, call->facts.cluster_version);
+    standby->report.continues_history = is_seamless(standby);
     return call->role.begun_ts > call->role.moment_ts ? FENCE : SEAL;
 }
 

@@ -87,7 +87,8 @@ enum control_op {
      * not merge ranges. BUSY until every live node has heard. Check that the cluster is empty
      * before, to spare one that is in use, and again afterwards. Raises the oracle well above
      * `above_ts` and the wall clock. `backup` is only checked. EXISTS: a restore with another id is
-     * under way, or this one has finished. */
+     * under way, or this one has finished. An `above_ts` of 0 waives the oracle's margin, here and
+     * in a planned PROMOTE. */
     CONTROL_RESTORE_BEGIN,
     /* Adopts users, roles, rules and settings from `backup` (empty: none), ends all holds, and
      * opens the cluster. MISMATCH: this restore has not begun. From cluster version 8 on, a planned
