@@ -31,6 +31,19 @@ static inline bool txn_command_consents(const struct txn_command *command) {
     return false;
 }
 
+/* Consent is no part of what was asked, so digests are taken of this. */
+static inline struct txn_command txn_command_without_consent(struct txn_command command,
+                                                             struct arena *arena) {
+    const struct txn_op *given = command.ops;
+    if (!txn_command_consents(&command)) return command;
+    command.ops = ARENA_NEW_ARRAY(arena, struct txn_op, command.op_count);
+    for (uint32_t i = 0; i < command.op_count; i++) {
+        command.ops[i] = given[i];
+        command.ops[i].may_damage_ledgers = false;
+    }
+    return command;
+}
+
 /* The first operation that the safeguards would refuse, or NULL. */
 static inline const struct txn_op *txn_ops_lacking_consent(const struct txn_op *ops,
                                                            uint32_t count) {

@@ -6,12 +6,7 @@
 /* A cluster without safeguards needs no consent, and cannot decode it. Nor is consent a part of
  * what was asked: with it or without, a repeat finds the record of its request id. */
 static void restate_consent(struct router_call *call, struct txn_command *command) {
-    struct txn_command plain = *command;
-    plain.ops = ARENA_NEW_ARRAY(&call->arena, struct txn_op, plain.op_count);
-    for (uint32_t i = 0; i < plain.op_count; i++) {
-        plain.ops[i] = command->ops[i];
-        plain.ops[i].may_damage_ledgers = false;
-    }
+    const struct txn_command plain = txn_command_without_consent(*command, &call->arena);
     if (!router_has(call->router, FEATURE_SAFEGUARDS))
         *command = plain;
     else if (!command->part)

@@ -31,6 +31,7 @@
 #include "router/metrics.h"
 #include "router/once/record.h"
 #include "router/reply_text.h"
+#include "txn/safeguards.h"
 #include "txn/status_probe.h"
 
 #define RUN_BLOCK_BYTES 512U
@@ -416,11 +417,11 @@ static struct slice digest_of(const struct router_once *once, const struct txn_c
 static struct run *run_new(struct router *router, const struct router_request *request) {
     const struct router_once *once = request->once;
     const struct txn_command *command = request->command;
-    const struct txn_command steps = steps_of(command);
     bool attempt = txn_command_is_attempt(command);
     struct run *run = MEMORY_NEW(struct run);
     struct arena *arena = &run->arena;
     arena_init(arena, RUN_BLOCK_BYTES);
+    const struct txn_command steps = txn_command_without_consent(steps_of(command), arena);
     run->router = router;
     run->request = (struct router_request){
         .user = arena_copy(arena, request->user),

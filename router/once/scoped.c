@@ -25,6 +25,7 @@
 #include "router/once/record.h"
 #include "router/reply_text.h"
 #include "txn/request_record.h"
+#include "txn/safeguards.h"
 #include "txn/status_probe.h"
 
 #define ID_BYTES 16U
@@ -118,14 +119,18 @@ static uint64_t digest_of(const struct router_once *once, const struct txn_comma
 
 /* It is neither 0 nor that of a provisional record (txn/attempt.c). */
 static uint64_t fingerprint_of(const struct router *router, const struct router_request *request) {
-    const struct txn_command *command = request->command;
-    const struct txn_command steps = {.guard_count = command->guard_count,
-                                      .guards = command->guards,
-                                      .op_count = command->op_count,
-                                      .ops = command->ops};
+    struct arena arena = {0};
+    const struct txn_command command = txn_command_without_consent(*request->command, &arena);
+    const struct txn_command steps = {.guard_count = command.guard_count,
+                                      .guards = command.guards,
+                                      .op_count = command.op_count,
+                                      .ops = command.ops};
     bool plaintext = router->config.plaintext && request->user.len == 0;
-    return digest_of(request->once, &steps) << DIGEST_SHIFT | (plaintext ? PLAINTEXT_BIT : 0) |
-           (1 + txn_command_fingerprint_of(&steps) % (STEPS_MASK - 1));
+    const uint64_t fingerprint = digest_of(request->once, &steps) << DIGEST_SHIFT |
+                                 (plaintext ? PLAINTEXT_BIT : 0) |
+                                 (1 + txn_command_fingerprint_of(&steps) % (STEPS_MASK - 1));
+    arena_done(&arena);
+    return fingerprint;
 }
 
 static bool is_fence(const struct txn_request_record *record) {

@@ -156,6 +156,16 @@ class Safeguards(unittest.TestCase):
             self.db.write(*steps["two"], may_damage_ledgers=True, **options)
         self.assertEqual(self.value(self.key), b"4")
 
+    def test_consent_is_no_part_of_the_steps_of_an_idempotency_key(self) -> None:
+        step = add(self.key, 1)
+        forms = [{"idempotency_key": "plain"}, {"idempotency_key": "scoped", "scope": self.key}]
+        self.switch_off()
+        first = [self.db.write(step, same_steps=True, **form).version for form in forms]
+        self.switch("on")
+        again = [self.db.write(step, same_steps=True, may_damage_ledgers=True, **form).version
+                 for form in forms]
+        self.assertEqual(again, first)
+
     def test_older_holds_and_leases_end(self) -> None:
         db, steps = self.db, [add(BALANCE, 1)]
         self.switch_off()
