@@ -32,12 +32,9 @@ static txn_amount posted_of(const struct ledger_checked_account *account) {
 
 /* ---- gaps ---- */
 
-/* The rule of router/statement.c. `older` is NULL at the beginning of the journal.
- *
- * Before cluster version 9, the first entry of a ledger that began anew named the deletion of the
- * old counter. So only its sum counts here: if older entries are gone, their transfers show it. */
+/* The rule of router/statement.c. `older` is NULL at the beginning of the journal. */
 static bool has_gap(const struct ledger_journal_link *link, const struct txn_journal_entry *older) {
-    if (!older) return link->sum != 0 || (link->newer.version == 0 && link->version != 0);
+    if (!older) return link->version != 0 || link->sum != 0;
     if (link->newer.position > 0 && link->newer.position != older->name.position + 1) return true;
     if (older->origin == TXN_JOURNAL_ADDED && link->version != older->name.version) return true;
     return link->sum != older->sum;
