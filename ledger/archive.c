@@ -83,7 +83,7 @@ static void on_account(struct ledger_call *call, const struct router_reply *repl
                            "`copied_at` must be the version at which the entries were read, and "
                            "`until` a moment up to that");
     } else {
-        call->read_again = NULL; /* even a standby has all up to `copied_at` */
+        call->read_again = NULL;                   /* even a standby has all up to `copied_at` */
         (void)LEDGER_CALL_STATE(call, struct run); /* the steps find it in the call */
         read_journal(call, 0);
     }

@@ -106,8 +106,9 @@ bool admin_report_paused_ledgers(const struct admin_ledger_question *question, c
     }
     json_add_bool(status, "paused_ledgers_complete", !search.lacks_node && !search.is_cut_short);
     if (search.is_cut_short)
-        buf_printf(lines, "not all ledgers were searched for pauses; that needs a longer "
-                          "--timeout-ms, or the permission read on @ledger:\n");
+        buf_printf(lines,
+                   "not all ledgers were searched for pauses; that needs every node to answer "
+                   "within --timeout-ms, and the permission read on @ledger:\n");
     memory_free(search.found);
     arena_done(&search.arena);
     return search.has_ledger;

@@ -39,12 +39,12 @@ enum placement_command_kind {
     PLACEMENT_JOIN_TOKEN = 17,
     PLACEMENT_SETTING_SET = 9,
     PLACEMENT_RULE_SET = 10,
-    PLACEMENT_ACCESS = 16,   /* a user or a role changes */
-    PLACEMENT_FINALIZE = 18, /* the cluster version rises, and older programs are refused */
-    PLACEMENT_PERMIT = 19,   /* ranges may forget more */
-    PLACEMENT_CONTROL = 20,  /* a history hold changes, or a restore begins or ends */
-    PLACEMENT_RELOCATE = 21, /* placement has moved: no recorded address is to be trusted */
-    PLACEMENT_RECALL = 22,   /* a restored placement adopts a node's copy of the role */
+    PLACEMENT_ACCESS = 16,    /* a user or a role changes */
+    PLACEMENT_FINALIZE = 18,  /* the cluster version rises, and older programs are refused */
+    PLACEMENT_PERMIT = 19,    /* ranges may forget more */
+    PLACEMENT_CONTROL = 20,   /* a history hold changes, or a restore begins or ends */
+    PLACEMENT_RELOCATE = 21,  /* placement has moved: no recorded address is to be trusted */
+    PLACEMENT_RECALL = 22,    /* a restored placement adopts a node's copy of the role */
     PLACEMENT_PLAINTEXT = 23, /* servers may accept plaintext again, or no longer */
     PLACEMENT_ANSWER = 24,    /* only keeps the answer to a request with an id */
 };
@@ -87,18 +87,18 @@ struct placement_command {
             uint32_t node_count;
             struct slice nodes; /* (node id varint ‖ synced sequence varint)*, ids ascending */
         } synced;
-        uint32_t range_id_count;  /* RANGE_IDS: 1..PLACEMENT_RANGE_IDS_BATCH */
-        uint32_t cluster_version; /* FINALIZE */
+        uint32_t range_id_count;      /* RANGE_IDS: 1..PLACEMENT_RANGE_IDS_BATCH */
+        uint32_t cluster_version;     /* FINALIZE */
         uint64_t plaintext_expiry_ms; /* PLAINTEXT: plaintext.h */
-        uint64_t site;            /* RELOCATE */
-        struct slice role_copy;   /* RECALL: role_copy.h, checked when decoded */
+        uint64_t site;                /* RELOCATE */
+        struct slice role_copy;       /* RECALL: role_copy.h, checked when decoded */
         struct placement_member_command member;
         struct placement_node_change node;
         struct access_change access;
         struct {
             struct slice key, value; /* value empty: as if it had never been set */
         } setting;
-        struct placement_rule rule; /* replicas 0: the rule that begins there ends */
+        struct placement_rule rule;     /* replicas 0: the rule that begins there ends */
         struct placement_result result; /* ANSWER */
     };
     struct placement_request_id request_id; /* if it has one, applying keeps the answer */

@@ -375,14 +375,14 @@ enum sim_programs_kind {
     SIM_PROGRAMS_NONE,
     SIM_PROGRAMS_WORKLOADS,
     SIM_PROGRAMS_CRASH_POINTS,
-    SIM_PROGRAMS_BACKUP,   /* their keys only, for the clients of backup/ */
-    SIM_PROGRAMS_BREAKS,   /* likewise */
-    SIM_PROGRAMS_STANDBY,  /* likewise */
-    SIM_PROGRAMS_ETCD,     /* likewise, of etcd/ */
-    SIM_PROGRAMS_JOURNALS, /* likewise, of journals/ */
-    SIM_PROGRAMS_BULK,     /* likewise, of bulk.c */
-    SIM_PROGRAMS_DISTANCE, /* likewise, of faults/distance.c */
-    SIM_PROGRAMS_OVERLOAD, /* likewise, of overload.c; each key begins a range */
+    SIM_PROGRAMS_BACKUP,     /* their keys only, for the clients of backup/ */
+    SIM_PROGRAMS_BREAKS,     /* likewise */
+    SIM_PROGRAMS_STANDBY,    /* likewise */
+    SIM_PROGRAMS_ETCD,       /* likewise, of etcd/ */
+    SIM_PROGRAMS_JOURNALS,   /* likewise, of journals/ */
+    SIM_PROGRAMS_BULK,       /* likewise, of bulk.c */
+    SIM_PROGRAMS_DISTANCE,   /* likewise, of faults/distance.c */
+    SIM_PROGRAMS_OVERLOAD,   /* likewise, of overload.c; each key begins a range */
     SIM_PROGRAMS_DUPLICATES, /* likewise, of duplicates/ */
 };
 

@@ -45,6 +45,8 @@ NOT_RUN = {"commands/reference_test.py":
 EXCUSES: list[Excuse] = [
     Excuse("tests/cluster/commands/export_test.py", ("test_files_as_people_save_them",),
            "it expects import to refuse UTF-16 with a byte order mark"),
+    Excuse("tests/cluster/leases/payments_test.py", ("test_a_key_that_is_used_again_is_explained",),
+           "it expects the advice to use a new key, which could pay twice"),
 ]
 
 
