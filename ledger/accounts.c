@@ -8,6 +8,7 @@
 #include "ledger/booking.h"
 #include "ledger/decision.h"
 #include "ledger/redact.h"
+#include "ledger/undecided.h"
 #include "ledger/validate.h"
 
 enum { TERMS, DATA, AVAILABLE, HELD, POSTED, ROWS };
@@ -307,6 +308,13 @@ static void replay(struct ledger_call *call, const struct range_row *row) {
     ledger_decision_answer(call, &decision, true);
 }
 
+static void refuse_unknown_account(struct ledger_call *call) {
+    const struct ledger_request *request = call->request;
+    change_nothing(
+        call, ledger_decision_refusal(call, LEDGER_NOT_FOUND, "the ledger %.*s has no account %.*s",
+                                      LEDGER_TEXT(request->ledger), LEDGER_TEXT(request->id)));
+}
+
 static void on_account(struct ledger_call *call, const struct router_reply *reply) {
     struct run *run = call->state;
     const struct slice id = call->request->id;
@@ -324,10 +332,10 @@ static void on_account(struct ledger_call *call, const struct router_reply *repl
         replay(call, decision);
     else if (exists)
         judge_change(call, &before, rows);
+    else if (ledger_call_has_id(call))
+        ledger_call_if_any_account(call, refuse_unknown_account);
     else
-        change_nothing(call, ledger_decision_refusal(
-                                 call, LEDGER_NOT_FOUND, "the ledger %.*s has no account %.*s",
-                                 LEDGER_TEXT(call->request->ledger), LEDGER_TEXT(id)));
+        refuse_unknown_account(call);
 }
 
 /* A freeze reads no amounts, so it does not wait for the account's payments twice. */

@@ -26,6 +26,7 @@ static void await_accounts(struct ledger_call *call) {
 struct sample {
     void *state;
     ledger_step_fn *then;
+    bool counts_importing;
     struct ledger_span directory; /* what is left of it */
     struct slice accounts[ACCOUNTS_SAMPLED];
 };
@@ -36,7 +37,7 @@ static void on_terms(struct ledger_call *call, const struct router_reply *reply)
     for (uint32_t i = 0; i < reply->row_count; i++) {
         struct ledger_terms terms;
         if (!ledger_terms_decode(reply->rows[i].value, &terms)) continue;
-        if (terms.state != LEDGER_IMPORTING) {
+        if (terms.state != LEDGER_IMPORTING || sample->counts_importing) {
             call->state = sample->state;
             sample->then(call);
             return;
@@ -70,11 +71,19 @@ static void on_directory(struct ledger_call *call, const struct router_reply *pa
     }
 }
 
-void ledger_call_if_live(struct ledger_call *call, ledger_step_fn *then) {
+static void take_sample(struct ledger_call *call, ledger_step_fn *then, bool counts_importing) {
     struct arena *arena = &call->arena;
     const struct slice section = ledger_section(arena, call->request->ledger, LEDGER_ROW_DIRECTORY);
     struct sample *sample = arena_alloc(arena, sizeof(*sample));
-    *sample = (struct sample){call->state, then, ledger_span_of(arena, section)};
+    *sample = (struct sample){call->state, then, counts_importing, ledger_span_of(arena, section)};
     call->state = sample;
     ledger_call_scan(call, call->as_of, sample->directory, ACCOUNTS_SAMPLED, on_directory);
+}
+
+void ledger_call_if_live(struct ledger_call *call, ledger_step_fn *then) {
+    take_sample(call, then, false);
+}
+
+void ledger_call_if_any_account(struct ledger_call *call, ledger_step_fn *then) {
+    take_sample(call, then, true);
 }

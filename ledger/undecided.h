@@ -12,5 +12,7 @@ void ledger_call_await_seal(struct ledger_call *call, struct slice account);
 /* For a call that has found none of the rows that it names. Goes on if the ledger was live at the
  * call's last read: one of its first accounts exists, and is not importing. Otherwise it fails. */
 void ledger_call_if_live(struct ledger_call *call, ledger_step_fn *then);
+/* Likewise, but an importing account will do: an import brings no changes of accounts. */
+void ledger_call_if_any_account(struct ledger_call *call, ledger_step_fn *then);
 
 #endif
