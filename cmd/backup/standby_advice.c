@@ -21,10 +21,10 @@ static void tell_what_is_lost(const struct backup_standby_report *report, struct
 void standby_advise_replaced(const struct backup_standby_report *report, struct buf *out) {
     buf_printf(out,
                "This is the old primary, and it refuses clients. The new primary is cluster "
-               "%016" PRIx64 ".\n",
+               "%016" PRIx64 ". ",
                report->successor);
     tell_what_is_lost(report, out);
-    buf_printf(out, "\nIf the new primary is not open yet, run `standby promote` there. Only if it "
+    buf_printf(out, " If the new primary is not open yet, run `standby promote` there. Only if it "
                     "will never open, go back to the old one: stop its backup, run `flotilla "
                     "standby switch --cancel --force`, and back it up to a new location");
 }
