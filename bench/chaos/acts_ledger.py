@@ -1,0 +1,68 @@
+"""The routine work of docs/ledger-operations.md."""
+
+import datetime
+
+import audit
+import customers
+import orders
+from orders import LEDGER, PREFIX, Outcome
+from rules import Rule
+from world import World, act
+
+HISTORY_ROWS = 40
+
+
+@act("ledger pause", "ledger resume")
+def pause(world: World) -> None:
+    operator, primary = world.operator, world.pair.primary
+    operator.must("ledger", "pause", LEDGER)
+    rows = primary.rows(PREFIX)
+
+    def is_named() -> bool:
+        lines = operator.once("admin", "status").text.splitlines()
+        return any("paused" in line and LEDGER in line for line in lines)
+    Rule.TRUTH.eventually("the status names the paused ledger", is_named, 1)
+    world.duplicates.deliver()
+    changed = rows ^ primary.rows(PREFIX)
+    Rule.TRUTH.require(not changed, f"the paused ledger has changed: {sorted(changed)[:5]}")
+    operator.must("ledger", "resume", LEDGER)
+
+
+@act("ledger archive", "import", weight=2)
+def archive(world: World) -> None:
+    """Then some or all of the entries come back."""
+    with world.crowd.only_repeating():
+        until = world.pair.now()
+        world.archived.update(*(outcome.posted for _, outcome in world.crowd.told))
+    target = world.pair.new_path("archive")
+    world.operator.must("ledger", "archive", LEDGER, "--until", until, "--to", target)
+    audit.after_act(world)
+    files = sorted(target.glob("*.jsonl"))
+    for file in world.random.sample(files, world.random.randint(1, len(files))):
+        world.operator.must("import", file)
+
+
+@act("ledger import", "ledger seal")
+def import_history(world: World) -> None:
+    source, saver = world.new_id("old-bank"), world.new_id("saver")
+    days = {f"{saver}.{number}": datetime.date(2024, 1, 1) + datetime.timedelta(number)
+            for number in range(HISTORY_ROWS)}
+    file = world.pair.new_path("history").with_suffix(".csv")
+    file.write_text("id,date,from,to,amount\n" + "".join(
+        f"{name},{day},{source},{saver},1.00\n" for name, day in days.items()))
+    for _ in range(world.random.randint(1, 2)):
+        world.operator.must("ledger", "import", LEDGER, file, "--currency", "EUR",
+                            "--outside", source)
+    world.operator.must("ledger", "seal", LEDGER, source, saver)
+    world.crowd.note(saver, Outcome(posted={name: {source: -100, saver: 100} for name in days},
+                                    terms={(saver, "state"): "open"}))
+
+
+@act("ledger redact")
+def redact(world: World) -> None:
+    """The transfer's id must still count."""
+    account, secret = world.random.choice(customers.NAMES), world.random.randbytes(8).hex()
+    world.crowd.place(orders.transfer(world.new_id("gift"), {orders.BANK: -1, account: 1}, secret))
+    redacted = world.operator.must("ledger", "redact", LEDGER, account)
+    left = [key for key, value, _ in world.pair.primary.rows(PREFIX) if secret.encode() in value]
+    Rule.TRUTH.require(not left, f"{left} still have the data, but {redacted}")

@@ -1,0 +1,139 @@
+"""Mistakes with a ledger's raw rows, and the manual's ways to bring rows back."""
+
+import audit
+import commands
+import customers
+import orders
+from orders import LEDGER, PREFIX
+from rules import Rule
+from world import World, act
+
+
+def damage(world: World, *words: object) -> None:
+    """With safeguards it takes consent. Either way, the books must not be called sound then."""
+    operator = world.operator
+    if world.safeguards:
+        refused = operator.once(*words)
+        Rule.ADVICE.require(refused.code != 0, f"in spite of the safeguards, {refused}")
+        audit.sound(world)
+        words += ("--may-damage-ledgers",)
+    operator.must(*words)
+    checked = operator.once("ledger", "check", LEDGER)
+    Rule.TRUTH.require(checked.code != 0, f"the books are damaged, but {checked}")
+    world.crowd.repeat_impatiently(world.pair.primary.for_clients.address)
+
+
+def delete_ledger(world: World, name: str = LEDGER) -> None:
+    if "ledger drop" in commands.of_program():
+        dropped = world.operator.must("ledger", "drop", name, "--yes")
+        left = world.pair.primary.rows(f"@ledger:{name}/")
+        Rule.TRUTH.require(not left, f"{len(left)} rows are left, but {dropped}")
+    else:
+        world.operator.must("delete-span", "--prefix", f"@ledger:{name}/")
+
+
+def restore(world: World, *flags: object) -> tuple[object, ...]:
+    return "restore", "--from", world.pair.backup.url, "--prefix", PREFIX, *flags
+
+
+@act("delete-span", "restore", weight=2)
+def undo_deletion(world: World) -> None:
+    """Of the whole ledger, or of a part. No new order falls between the backup and the mistake."""
+    part = world.random.choice(["", "", "a:bank/"])
+    with world.crowd.only_repeating():
+        moment = world.pair.backed_up()
+        damage(world, "delete-span", "--prefix", PREFIX + part)
+        world.operator.must(*restore(world, "--missing-only", "--at", moment))
+
+
+@act("restore", weight=2)
+def restore_over_live_ledger(world: World) -> None:
+    """Refused or not, it must undo nothing that has happened since."""
+    moment = world.pair.backed_up()
+    world.crowd.work()
+    world.operator.tries(*restore(world, "--at", moment, "--missing-only"))
+    with world.crowd.only_repeating():
+        world.operator.tries(*restore(world, "--at", moment, "--overwrite"))
+
+
+@act("export", "import")
+def import_over_live_ledger(world: World) -> None:
+    file = world.pair.new_path("export")
+    world.operator.must("export", "--prefix", PREFIX, "--to", file)
+    world.crowd.work()
+    with world.crowd.only_repeating():
+        world.operator.tries("import", file)
+
+
+@act("restore", weight=2)
+def restore_beside(world: World) -> None:
+    """Under another name. The backup grows between the run that is killed and the next."""
+    name, db = world.new_id("copy"), world.pair.primary.db
+    words = restore(world, "--into", f"@ledger:{name}/", "--missing-only")
+    world.pair.backed_up()
+    world.operator.once(*words, until=lambda: db.get(f"@ledger:{name}/a:bank/available"))
+    world.crowd.work()
+    world.pair.backed_up()
+    world.operator.tries(*words)  # it may refuse, if the first run has opened the copy
+    audit.sound(world, name)
+    delete_ledger(world, name)
+
+
+@act("ledger pause", "export", "ledger drop", "import", weight=2)
+def move_out_and_in(world: World) -> None:
+    file = world.pair.new_path("export")
+    world.operator.must("ledger", "pause", LEDGER)
+    world.operator.must("export", "--prefix", PREFIX, "--to", file)
+    delete_ledger(world)
+    world.crowd.repeat_impatiently(world.pair.primary.for_clients.address)
+    world.operator.tries("import", file)  # it may refuse, if a killed run has opened the copy
+
+
+def going_back(world: World) -> tuple[object, ...]:
+    """The command that will return to this moment."""
+    return ("ledger", "go-back", LEDGER, "--to", world.pair.now(),
+            "--save", world.pair.new_path("saved"))
+
+
+def forge_balance(world: World) -> None:
+    """The clients go on before and after, also on the wrong balance."""
+    world.crowd.work()
+    damage(world, "put", f"{PREFIX}a:{world.random.choice(customers.NAMES)}/available", 999_999)
+
+
+@act("put", "ledger go-back", weight=2)
+def go_back(world: World) -> None:
+    repair = going_back(world)
+    forge_balance(world)
+    world.operator.must(*repair)
+
+
+@act("put", "ledger go-back", "ledger resume", "ledger redact", "restore", weight=2)
+def meddle_with_repair(world: World) -> None:
+    """One repair is killed, and a colleague tries other commands before it runs again."""
+    others = [restore(world, "--overwrite", "--at", world.pair.backed_up()), going_back(world),
+              ("ledger", "resume", LEDGER),
+              ("ledger", "redact", LEDGER, orders.SELLER, "--timeout-ms", 1000)]
+    repair, db = going_back(world), world.pair.primary.db
+    forge_balance(world)
+    marker = world.random.choice([b"preparing", b"go-back"])
+    world.operator.once(*repair, until=lambda: (row := db.get(PREFIX)) and marker in row.value)
+    for words in world.random.sample(others, len(others)):
+        world.operator.once(*words)
+    world.operator.must(*repair)
+
+
+@act("ledger go-back")
+def leave_out(world: World) -> None:
+    """The operator consents to the loss of one transfer, and of no other."""
+    repair, mistake = going_back(world), world.new_id("mistake")
+    world.operator.must("ledger", "transfer", LEDGER, mistake, "bank=-1.00", "seller=1.00")
+    world.crowd.work()
+    world.operator.tries(*repair, "--leave-out", mistake)  # a killed run may have finished
+
+
+@act("put", "delete")
+def remove_foreign_key(world: World) -> None:
+    key = PREFIX + world.new_id("note")
+    damage(world, "put", key, "to do")
+    world.operator.must("delete", key, *(["--may-damage-ledgers"] if world.safeguards else []))

@@ -1,0 +1,80 @@
+"""What an act works with, and the list of acts."""
+
+import dataclasses
+import itertools
+import pathlib
+import random
+from collections.abc import Callable
+
+import customers
+import orders
+from crowd import Crowd
+from late_proxy import Duplicates
+from operating import Operator
+from sites import FEED, Pair
+
+OLD_BATCHES, BATCH = 12, 10  # for each customer, so that a copy of the ledger takes several writes
+
+
+class World:
+    def __init__(self, seed: int, directory: pathlib.Path, safeguards: bool,
+                 say: Callable[[str], None]) -> None:
+        self.safeguards, self.say = safeguards, say
+        self.random = random.Random(seed)
+        self.duplicates = Duplicates(seed)
+        self.pair = Pair(directory, self.duplicates)
+        self.crowd = Crowd(self.pair.new_client(), seed)
+        self.operator = Operator(self.pair, self.crowd, say)
+        self.archived: set[str] = set()  # transfers whose entries may have left the statements
+        self._numbers = itertools.count(1)
+
+    def start(self) -> None:
+        primary = self.pair.primary
+        primary.start_empty(self.pair.new_path(primary.name))
+        primary.servers.admin("settings", "set", "retention", "1h")
+        if self.safeguards:
+            primary.servers.admin("settings", "set", "safeguards", "on")
+        for account in orders.BANK, orders.SELLER, *customers.NAMES:
+            primary.db.ledger(orders.LEDGER).open(account, "EUR",
+                                                  floor=None if account == orders.BANK else 0)
+        self.pair.run_feed()
+        self.pair.set_up_standby()
+        for name in customers.NAMES * OLD_BATCHES:
+            self.crowd.place(orders.deposits(self.new_id("deposit"), name, BATCH, 1000))
+        self.crowd.start()
+        self.crowd.work()
+
+    def close(self) -> None:
+        self.crowd.stop()
+        self.pair.close()
+
+    def new_id(self, kind: str) -> str:
+        return f"{kind}-{next(self._numbers)}"
+
+    def replace_feed(self) -> None:
+        """docs/feeds.md, "Operating a feed"."""
+        self.pair.kill("feed")
+        self.operator.tries("feed", "drop", FEED, "--forget", "--yes")
+        self.pair.sink = self.pair.new_path("feed")
+        self.pair.run_feed()
+
+
+Play = Callable[[World], None]
+
+
+@dataclasses.dataclass
+class Act:
+    play: Play
+    commands: set[str]
+    weight: int
+
+
+ACTS: dict[str, Act] = {}
+
+
+def act(*commands: str, weight: int = 1) -> Callable[[Play], Play]:
+    """Registers an act, with the commands that it always runs. `weight` makes it likelier."""
+    def register(play: Play) -> Play:
+        ACTS[play.__name__] = Act(play, set(commands), weight)
+        return play
+    return register
