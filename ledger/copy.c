@@ -109,3 +109,66 @@ struct slice ledger_copy_value(struct arena *arena, const struct ledger_copy_row
     if (kind == LEDGER_COPY_ADDED) return imported_entry(arena, row->value);
     return kind == LEDGER_COPY_BOOKS ? books_value(arena, row, copy) : row->value;
 }
+
+/* ---- an entry that returns from a ledger's archive ---- */
+
+struct slice ledger_copy_witness(struct arena *arena, const struct ledger_copy_row *entry,
+                                 const struct ledger_copy_row *witnesses,
+                                 enum ledger_witness which) {
+    struct txn_journal_entry decoded;
+    struct txn_journal_name opening;
+    struct ledger_note note;
+    struct ledger_key key = {0};
+    struct slice counter;
+    if (!decode_entry(entry, &counter, &decoded)) return entry->key;
+    if (which == LEDGER_WITNESS_POINTER)
+        return txn_journal_key(arena, counter, TXN_JOURNAL_POINTER);
+    if (which == LEDGER_WITNESS_OPENING &&
+        txn_journal_name_parse(witnesses[LEDGER_WITNESS_POINTER].value, &opening))
+        return txn_journal_key(arena, counter, opening);
+    if (which != LEDGER_WITNESS_TRANSFER || !ledger_note_decode(decoded.note, &note) ||
+        !ledger_of_key(counter, &key.ledger))
+        return entry->key;
+    key.row = note.kind >= LEDGER_VOID ? LEDGER_ROW_END : LEDGER_ROW_RECORD;
+    key.hash = ledger_hash(arena, note.transfer);
+    return ledger_key_encode(arena, &key);
+}
+
+static bool was_booked(struct arena *arena, const struct txn_journal_entry *entry,
+                       const struct ledger_copy_row *transfer) {
+    struct ledger_note note;
+    struct ledger_record record;
+    struct ledger_end end;
+    if (transfer->version == 0 || !ledger_note_decode(entry->note, &note)) return false;
+    if (note.kind >= LEDGER_VOID)
+        return ledger_end_decode(transfer->value, transfer->version, &end) &&
+               end.version == entry->name.version;
+    return ledger_record_decode(arena, transfer->value, transfer->version, &record) &&
+           record.version == entry->name.version;
+}
+
+static bool decode_witness(const struct ledger_copy_row *row, struct txn_journal_entry *ret_entry) {
+    struct slice counter;
+    return row->version > 0 && decode_entry(row, &counter, ret_entry);
+}
+
+/* Files return in any order, so an entry's neighbours may be absent. Rows below an opening entry
+ * count for nothing yet, so a later file may replace them. */
+bool ledger_copy_fits(struct arena *arena, const struct ledger_copy_row *entry,
+                      const struct ledger_copy_row witnesses[LEDGER_WITNESSES]) {
+    const struct ledger_copy_row *named = &witnesses[LEDGER_WITNESS_OPENING];
+    struct txn_journal_entry returning;
+    struct txn_journal_entry stored;
+    struct txn_journal_entry opening;
+    struct slice counter;
+    if (!decode_entry(entry, &counter, &returning) ||
+        !was_booked(arena, &returning, &witnesses[LEDGER_WITNESS_TRANSFER]))
+        return false;
+    const bool is_below = slice_compare(entry->key, named->key) > 0;
+    if (!decode_witness(&witnesses[LEDGER_WITNESS_STORED], &stored)) return is_below;
+    if (is_below && decode_witness(named, &opening) && opening.origin == TXN_JOURNAL_OPENING)
+        return true;
+    if (stored.origin == TXN_JOURNAL_OPENING) return stored.sum == returning.sum;
+    return stored.sum == returning.sum && stored.delta == returning.delta &&
+           slice_equal(stored.note, returning.note);
+}

@@ -56,4 +56,23 @@ uint64_t ledger_copy_wait_ms(uint64_t moment, uint64_t now_ts);
 struct slice ledger_copy_value(struct arena *arena, const struct ledger_copy_row *row,
                                uint64_t copy);
 
+/* ---- an entry that returns from a ledger's archive ---- */
+
+/* The stored rows by which it is judged. */
+enum ledger_witness {
+    LEDGER_WITNESS_STORED,   /* under its own key */
+    LEDGER_WITNESS_POINTER,  /* of its journal; it outlasts the opening entry */
+    LEDGER_WITNESS_OPENING,  /* the row that the pointer names */
+    LEDGER_WITNESS_TRANSFER, /* the record or the end that has made it */
+    LEDGER_WITNESSES,
+};
+
+/* The key of a witness, given those before it. Where there can be none, it is the entry's own. */
+struct slice ledger_copy_witness(struct arena *arena, const struct ledger_copy_row *entry,
+                                 const struct ledger_copy_row *witnesses,
+                                 enum ledger_witness which);
+/* Whether the entry belongs to the books as they are. An absent witness has no value or version. */
+bool ledger_copy_fits(struct arena *arena, const struct ledger_copy_row *entry,
+                      const struct ledger_copy_row witnesses[LEDGER_WITNESSES]);
+
 #endif

@@ -239,7 +239,8 @@ static void batch_answered(void *ctx, const struct router_reply *reply) {
     struct slice why =
         decided ? slice_from_text(txn_result_text(reply->outcome->result)) : reply->text;
     if (decided && reply->outcome->result == TXN_REFUSED_GUARD)
-        why = SLICE_LITERAL("their ledger is paused; `flotilla admin status` says why");
+        why = SLICE_LITERAL(
+            "their ledger was paused meanwhile; `flotilla admin status` says if it still is");
     const char *outcome =
         unknown ? "unknown whether an earlier run imported them; this one did not" : "not done";
     if (reply->code == ROUTER_UNKNOWN) outcome = "unknown whether done";
@@ -264,7 +265,7 @@ static int write_batches(struct import *import, uint32_t count) {
         import->batch_exit_code = import_history_prepare(&import->history, &batch->command,
                                                          batch->origins, &batch->arena);
         kv_consent_if_given(import->session, &batch->command);
-        if (batch->command.op_count == 0) { /* the copier has taken all its rows */
+        if (batch->command.op_count == 0) { /* all its rows are the copier's, or left out */
             if (import->batch_exit_code == CMD_OK) import->progress.rows += batch->count;
             continue;
         }
@@ -475,6 +476,16 @@ static void say_what_is_imported(const struct import *import) {
     progress_finish(&left);
 }
 
+static void say_what_is_left_out(const struct import *import) {
+    common_complain_text(
+        "import",
+        "%s: %" PRIu64 " of %" PRIu64
+        " rows are left out, because they are entries that do not fit their ledger; any others are "
+        "imported. If a repair has rewritten those entries, the ledger needs none of them. If it "
+        "is deleted or damaged, restore it first",
+        import->name, import->history.misfits, import->progress.rows);
+}
+
 static int import_from(struct import *import, int fd) {
     struct stat file;
     row_reader_init(&import->reader, fd, &import->reading);
@@ -497,6 +508,9 @@ static int import_from(struct import *import, int fd) {
         common_complain_text("import", "%s has only %" PRIu64 " lines; check --from-line",
                              import->name, import->reader.lines.number);
         exit_code = CMD_USAGE;
+    } else if (import->history.misfits > 0) {
+        say_what_is_left_out(import);
+        exit_code = CMD_FAILED;
     } else {
         say_what_is_imported(import);
     }

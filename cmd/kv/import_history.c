@@ -5,11 +5,13 @@
 #include "base/numbers.h"
 #include "clients/c/retry.h"
 #include "cmd/moment.h"
+#include "txn/journal/entry.h"
 #include "txn/safeguards.h"
 
 #define COMMAND "import"
 #define PAUSE_MS_MIN 50U
 #define UNTOLD_WAIT_MS 1000U
+#define JUDGED_AT_ONCE 250U /* entries; their transfers' records must fit into one answer */
 
 void import_history_note(void *ctx, const struct row_reader *reader) {
     struct import_history *history = ctx;
@@ -124,40 +126,136 @@ int import_history_finish(struct import_history *history) {
     return exit_code;
 }
 
-/* ---- rows ---- */
+/* ---- archives of ledgers ---- */
 
-static void on_marker(void *ctx, const struct router_reply *reply) {
-    *(bool *)ctx = reply->code != ROUTER_DENIED;
-}
+/* Some entries of one ledger. */
+struct returning {
+    struct arena *arena;
+    struct slice marker;
+    uint32_t count;
+    struct ledger_copy_row entries[JUDGED_AT_ONCE];
+    struct ledger_copy_row witnesses[JUDGED_AT_ONCE][LEDGER_WITNESSES];
+    enum ledger_witness which; /* is being read */
+    uint64_t at;
+    bool is_paused;
+    int exit_code;
+};
 
-/* A guard needs the permission `read`, but `write` is enough to bring an archive back. */
-static bool may_guard(struct import_history *history, struct slice marker) {
-    const struct router_request get = {.op = ROUTER_GET, .key_count = 1, .keys = &marker};
-    if (!slice_equal(marker, slice_from_buf(&history->last_marker))) {
-        buf_assign(&history->last_marker, marker);
-        library_read(kv_library(history->session), &get,
-                     kv_session_options(history->session)->timeout_ms * 1000, on_marker,
-                     &history->may_read_marker);
-    }
-    return history->may_read_marker;
-}
-
-/* An archive's entry returns without consent, but not while another command has the ledger paused.
- */
-static void admit_archived(struct import_history *history, struct txn_command *write,
-                           struct txn_op *put) {
+/* Empty: the put is no entry of a ledger. */
+static struct slice marker_of_entry(const struct txn_op *put) {
+    const struct ledger_copy_row row = {put->key, put->value};
     struct slice name;
-    if (!ledger_of_key(put->key, &name)) return;
-    const struct slice marker = slice_make(put->key.data, sizeof(ACCESS_LEDGER_PREFIX) + name.len);
-    if (feature_is_on(FEATURE_SAFEGUARDS, history->cluster.version) &&
-        history->ledgers.check->passed)
-        txn_op_consent(put);
-    if (export_ledgers_find(&history->ledgers, put->key) || !may_guard(history, marker) ||
-        (write->guard_count > 0 && slice_equal(write->guards[write->guard_count - 1].key, marker)))
-        return;
-    write->guards[write->guard_count++] =
-        (struct txn_guard){.kind = TXN_GUARD_ABSENT, .key = marker};
+    if (!ledger_of_key(put->key, &name) || ledger_copy_kind_of(&row) == LEDGER_COPY_OTHER)
+        return SLICE_EMPTY;
+    return slice_make(put->key.data, sizeof(ACCESS_LEDGER_PREFIX) + name.len);
 }
+
+static void on_witnesses(void *ctx, const struct router_reply *reply) {
+    struct returning *group = ctx;
+    if (reply->code != ROUTER_OK) {
+        group->exit_code = kv_exit_code(reply->code);
+        if (reply->code != ROUTER_DENIED)
+            common_complain_text(COMMAND, "cannot compare entries with their ledger: %.*s",
+                                 (int)reply->text.len, (const char *)reply->text.data);
+        return;
+    }
+    ASSERT_CMP(reply->row_count, ==, group->count + 1);
+    group->at = reply->as_of;
+    group->is_paused = reply->rows[group->count].version > 0;
+    for (uint32_t i = 0; i < group->count; i++) {
+        struct ledger_copy_row *witness = &group->witnesses[i][group->which];
+        witness->value = arena_copy(group->arena, reply->rows[i].value);
+        witness->version = reply->rows[i].version;
+    }
+}
+
+static void read_witnesses(const struct import_history *history, struct returning *group) {
+    struct slice keys[JUDGED_AT_ONCE + 1];
+    keys[group->count] = group->marker;
+    for (; group->which < LEDGER_WITNESSES && group->exit_code == CMD_OK; group->which++) {
+        const struct router_request get = {.op = ROUTER_GET,
+                                           .read_mode = RANGE_READ_AT,
+                                           .at = group->at,
+                                           .key_count = group->count + 1,
+                                           .keys = keys};
+        for (uint32_t i = 0; i < group->count; i++) {
+            keys[i] = ledger_copy_witness(group->arena, &group->entries[i], group->witnesses[i],
+                                          group->which);
+            group->witnesses[i][group->which].key = keys[i];
+        }
+        library_read(kv_library(history->session), &get,
+                     kv_session_options(history->session)->timeout_ms * 1000, on_witnesses, group);
+    }
+}
+
+/* A file has a journal's oldest entries first, and the later sums include one that does not fit. */
+static bool fits(struct import_history *history, const struct returning *group, uint32_t i) {
+    const struct slice counter = txn_journal_counter_of(group->entries[i].key);
+    if (!slice_equal(counter, slice_from_buf(&history->misfit)) &&
+        ledger_copy_fits(group->arena, &group->entries[i], group->witnesses[i]))
+        return true;
+    buf_assign(&history->misfit, counter);
+    history->misfits++;
+    return false;
+}
+
+/* Appends the entries that fit, with consent, and a guard against a pause or a repair meanwhile.
+ * Those of a user who may not read the ledger stay raw writes. */
+static int admit_group(struct import_history *history, struct returning *group,
+                       struct txn_command *write) {
+    read_witnesses(history, group);
+    const bool is_read = group->exit_code == CMD_OK;
+    const bool is_judged = is_read && history->ledgers.check->passed &&
+                           !kv_session_options(history->session)->may_damage_ledgers;
+    if (!is_read && group->exit_code != CMD_DENIED) return group->exit_code;
+    if (group->is_paused && !export_ledgers_find(&history->ledgers, group->marker)) {
+        common_complain_text(
+            COMMAND, "%s has entries of a ledger that is paused; `flotilla admin status` says why",
+            history->name);
+        return CMD_FAILED;
+    }
+    if (is_read)
+        write->guards[write->guard_count++] = (struct txn_guard){
+            .kind = TXN_GUARD_UNCHANGED, .key = group->marker, .version = group->at};
+    for (uint32_t i = 0; i < group->count; i++) {
+        struct txn_op put = {TXN_OP_PUT, .key = group->entries[i].key,
+                             .value = group->entries[i].value};
+        if (is_judged && !fits(history, group, i)) continue;
+        if (is_judged && feature_is_on(FEATURE_SAFEGUARDS, history->cluster.version))
+            txn_op_consent(&put);
+        write->ops[write->op_count++] = put;
+    }
+    return CMD_OK;
+}
+
+static int admit_archived(struct import_history *history, struct txn_command *write,
+                          struct arena *arena) {
+    const struct txn_op *put = write->ops;
+    const struct txn_op *const end = put + write->op_count;
+    int exit_code = CMD_OK;
+    write->op_count = 0;
+    while (put < end && exit_code == CMD_OK) {
+        const struct slice marker = marker_of_entry(put);
+        if (marker.len == 0) {
+            write->ops[write->op_count++] = *put++;
+            continue;
+        }
+        struct returning group = {arena, marker, .at = RANGE_AT_NOW};
+        for (;
+             put < end && group.count < JUDGED_AT_ONCE && slice_equal(marker_of_entry(put), marker);
+             put++)
+            group.entries[group.count++] = (struct ledger_copy_row){put->key, put->value};
+        exit_code = admit_group(history, &group, write);
+    }
+    /* Each run's guards differ, so its write is another request. */
+    if (write->guard_count > 0) {
+        const struct library_request_id fresh = library_request_id_new();
+        write->request_id = arena_copy(arena, slice_from_text(fresh.text));
+    }
+    return exit_code;
+}
+
+/* ---- rows ---- */
 
 static int admit_row(struct import_history *history, const struct ledger_copy_row *row,
                      enum ledger_copy_kind kind) {
@@ -186,17 +284,16 @@ int import_history_prepare(struct import_history *history, struct txn_command *w
             continue;
         const enum ledger_copy_kind kind = ledger_copy_kind_of(&row);
         exit_code = admit_row(history, &row, kind);
-        if (kind != LEDGER_COPY_OTHER) admit_archived(history, write, &put);
         if (takes_moved_entries(history)) put.value = ledger_copy_value(arena, &row, 0);
         history->rewritten += kind == LEDGER_COPY_REWRITTEN ||
                               (kind == LEDGER_COPY_ADDED && !takes_moved_entries(history));
         write->ops[write->op_count++] = put;
     }
-    return exit_code;
+    return exit_code == CMD_OK ? admit_archived(history, write, arena) : exit_code;
 }
 
 void import_history_done(struct import_history *history) {
     ledger_copier_free(history->copying.copier);
-    buf_done(&history->last_marker);
+    buf_done(&history->misfit);
     export_ledgers_done(&history->ledgers);
 }

@@ -18,8 +18,8 @@ struct import_history {
     struct kv_copying copying;
     uint64_t newest_moment;          /* of the export */
     struct kv_cluster_facts cluster; /* version 0: it has not been asked */
-    struct buf last_marker;          /* of the ledger whose archive is returning */
-    bool may_read_marker;
+    struct buf misfit;               /* the counter of the last archived entry that was left out */
+    uint64_t misfits;
     bool has_begun;
     uint64_t rewritten; /* entries that arrive so */
 };
@@ -32,8 +32,8 @@ struct import_origin {
 /* Takes each row of an export while that is checked. */
 void import_history_note(void *ctx, const struct row_reader *reader);
 /* Before each write. The first call copies the ledgers, and all take their rows out of the write.
- * It changes the values of the other puts, and may add a guard for each. It waits if the rows are
- * ahead of the cluster's clock. */
+ * It changes the values of the other puts, and may add a guard for each. It takes out an archive's
+ * entries that do not fit their ledger. It waits if the rows are ahead of the cluster's clock. */
 int import_history_prepare(struct import_history *history, struct txn_command *write,
                            const struct import_origin *origins, struct arena *arena);
 bool import_history_has_written(const struct import_history *history); /* to a ledger, perhaps */

@@ -125,6 +125,33 @@ class Archive(unittest.TestCase):
             self.assertEqual(movements(shop, account)[:len(found)], found)
         prove(self.servers, "shop")
 
+    def test_only_entries_that_fit_their_ledger_come_back(self) -> None:
+        shop = self.db.ledger("mended")
+        fill(shop)
+        moment = prove(self.servers, "mended")["version"]
+        shop.transfer("wrong", {"ada": -7, "bob": 7})
+        shop.transfer("right", {"ada": -1, "bob": 1})
+        untouched = movements(shop, "world")
+        self.archive("mended")
+        stale, = self.directory.glob("*.jsonl")
+        command(self.servers, "ledger", "go-back", "mended", "--to", moment, "--leave-out", "wrong",
+                "--save", self.directory / "saved")
+        self.assertIn("do not fit", command(self.servers, "import", stale, code=1))
+        prove(self.servers, "mended")
+        self.assertEqual(movements(shop, "world"), untouched)
+
+        shop.transfer("last", {"ada": -1, "bob": 1})
+        before = movements(shop, "ada")
+        self.archive("mended")
+        for file in sorted(self.directory.glob("*.jsonl")):
+            command(self.servers, "import", file, code=int(file == stale))
+            prove(self.servers, "mended")
+        self.assertEqual(movements(shop, "ada"), before)
+
+        command(self.servers, "ledger", "drop", "mended", "--yes")
+        command(self.servers, "import", stale, code=1)
+        self.assertEqual(list(self.db.scan("@ledger:mended/")), [])
+
     def test_entries_stay_unless_their_file_reads_back(self) -> None:
         self.db.write(add("cloud/a", 1, note="rent"), add("cloud/b", 2, note="rent"))
         bucket = self.enterContext(Bucket())
