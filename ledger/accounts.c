@@ -237,13 +237,14 @@ static uint8_t differences(const struct ledger_terms *before, const struct ledge
     return what;
 }
 
-static void add_decision(struct ledger_call *call) {
+static void add_decision(struct ledger_call *call, uint8_t what) {
     struct run *run = call->state;
     if (run->is_first_of_two)
         run->guards[run->command.guard_count++] =
             ledger_guard_version(ledger_decision_key(call), 0);
     else
-        add_op(run, ledger_decision_insert(call, (struct ledger_decision){.result = LEDGER_DONE}));
+        add_op(run, ledger_decision_insert(
+                        call, (struct ledger_decision){.result = LEDGER_DONE, .index = what}));
 }
 
 static void write_change(struct ledger_call *call, const struct ledger_terms *before,
@@ -275,7 +276,7 @@ static void write_change(struct ledger_call *call, const struct ledger_terms *be
     add_guard(run, rows, TERMS);
     add_guard(run, rows, DATA);
     if (what != 0) add_history(call, what, call->as_of);
-    if (ledger_call_has_id(call)) add_decision(call);
+    if (ledger_call_has_id(call)) add_decision(call, what);
     ledger_call_tell_account(call, &run->terms, data);
     ledger_call_write(call, run->command, on_updated);
 }

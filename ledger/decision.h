@@ -15,6 +15,12 @@ static inline bool ledger_call_has_id(const struct ledger_call *call) {
     return call->request->change_id.len > 0;
 }
 
+/* The `index` of a change that is done has the `what` of its line in the account's history, or 0.
+ * So a repair can tell a lost change from one that had nothing to do. */
+static inline bool ledger_decision_has_history(const struct ledger_decision *decision) {
+    return decision->result == LEDGER_DONE && decision->subject.len > 0 && decision->index != 0;
+}
+
 struct slice ledger_decision_key(struct ledger_call *call);
 /* The decision needs only its result, decline, index and text. */
 struct txn_op ledger_decision_insert(struct ledger_call *call, struct ledger_decision decision);

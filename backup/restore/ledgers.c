@@ -87,6 +87,8 @@ static struct ledger_copier *copier_new(struct backup_ledgers *ledgers) {
         .may_repair = is_part || config->existing != BACKUP_EXISTING_REFUSE,
         .must_repair = is_part,
         .accepts_damage = config->accepts_damage,
+        .left_out_count = config->left_out_count,
+        .left_out = config->left_out,
         .note = config->note});
 }
 

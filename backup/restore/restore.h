@@ -53,6 +53,8 @@ struct backup_restore_config {
     enum backup_existing existing;
     /* For the ledgers under `into`, as in ledger_copier_config. The `ctx` of a note is NULL. */
     bool accepts_damage;
+    uint32_t left_out_count;
+    const struct slice *left_out;
     void (*note)(void *ctx, const char *sentence);
 
     /* 0 for the defaults. */

@@ -12,10 +12,12 @@
 #include "cmd/backup/uncovered.h"
 #include "cmd/kv/kv.h"
 #include "cmd/moment.h"
+#include "ledger/keys.h"
 
 struct restore_options {
     struct job_options job;
     char *at, *prefix, *into;
+    struct config_list leave_out;
     bool hex, overwrite, missing_only, accept_damage, share, json;
 };
 
@@ -36,6 +38,9 @@ static const struct config_option restore_options[] = {
         "with --prefix: write only the keys that do not exist, and leave the others as they are"),
     OPTION("accept-damage", CONFIG_BOOL, accept_damage, "false", "", 0, 0,
            "with --prefix: open a ledger although its books are unsound, or lose later transfers"),
+    OPTION("leave-out", CONFIG_LIST, leave_out, "", "", 0, 0,
+           "with the --prefix of one ledger: do not book the later transfer with this id again; an "
+           "account's key leaves out the later changes of its terms"),
     OPTION("hex", CONFIG_BOOL, hex, "false", "", 0, 0, "read --prefix and --into as hexadecimal"),
     OPTION("share", CONFIG_BOOL, share, "false", "", 0, 0,
            "divide the work with the same command on other machines, and skip the ranges that are "
@@ -245,6 +250,11 @@ static void note(void *ctx, const char *sentence) {
 }
 
 static int run_restore(struct run *run) {
+    const struct config_list *ids = &run->options->leave_out;
+    struct arena arena = {0};
+    struct slice *left_out = ARENA_NEW_ARRAY(&arena, struct slice, ids->count + 1);
+    for (size_t i = 0; i < ids->count; i++)
+        left_out[i] = slice_from_text(ids->items[i].text);
     struct backup_restore_config config = job_restore_config(run->job);
     config.at = (struct backup_window){run->at.first_ts, run->at.last_ts};
     config.shares = run->options->share;
@@ -252,19 +262,33 @@ static int run_restore(struct run *run) {
     config.into = slice_from_buf(&run->into);
     config.existing = existing_of(run->options);
     config.accepts_damage = run->options->accept_damage;
+    config.left_out_count = (uint32_t)ids->count;
+    config.left_out = left_out;
     config.note = note;
     run->restore = backup_restore_new(&config);
     restore_progress_init(&run->progress, restore_table.command, config.shares);
     job_run(run->job, tick, run);
     int exit_code = conclude(run, config.archive);
     backup_restore_free(run->restore);
+    arena_done(&arena);
     return exit_code;
+}
+
+/* Ids belong to one ledger. */
+static bool check_leave_out(const struct run *run) {
+    struct slice name;
+    if (run->options->leave_out.count == 0 ||
+        ledger_of_key(slice_from_buf(run->into.len > 0 ? &run->into : &run->prefix), &name))
+        return true;
+    buf_printf(&run->job->error, "--leave-out needs a prefix of the form @ledger:NAME/");
+    return false;
 }
 
 static int restore(struct job *job, void *values) {
     struct run run = {.job = job, .options = values};
     job->passes_damage = true;
-    int exit_code = parse_options(&run) ? job_open_target(job, false) : CMD_USAGE;
+    int exit_code =
+        parse_options(&run) && check_leave_out(&run) ? job_open_target(job, false) : CMD_USAGE;
     if (exit_code == CMD_OK) exit_code = job_connect(job);
     const struct slice destination = slice_from_buf(run.into.len > 0 ? &run.into : &run.prefix);
     if (exit_code == CMD_OK && destination.len > 0)

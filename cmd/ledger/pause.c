@@ -9,10 +9,14 @@
 
 struct pause_options {
     struct kv_options kv;
-    bool accept_damage, yes;
+    bool deleted, accept_damage, yes;
 };
 
-static const struct config_option pause_options[] = {LEDGER_OPTIONS(struct pause_options)};
+static const struct config_option pause_options[] = {
+    OPTION_OF(struct pause_options, "deleted", CONFIG_BOOL, deleted, "false", "", 0, 0,
+              "pause the ledger even if it has no rows, so that no program begins it anew"),
+    LEDGER_OPTIONS(struct pause_options),
+};
 
 static const struct config_table pause_table = {
     .command = "ledger pause",
@@ -109,7 +113,9 @@ static int run_task(struct ledger_session *session, struct ledger_copier_config 
 }
 
 static int pause_ledger(struct ledger_session *session, void *target) {
-    return run_task(session, (struct ledger_copier_config){LEDGER_TASK_PAUSE});
+    const struct pause_options *options = target;
+    return run_task(session, (struct ledger_copier_config){LEDGER_TASK_PAUSE,
+                                                           .may_be_empty = options->deleted});
 }
 
 static int resume_ledger(struct ledger_session *session, void *target) {

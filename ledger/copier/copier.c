@@ -87,8 +87,8 @@ static bool advance(struct ledger_copier *copier, struct ledger_job *job) {
 static void end_judging(struct ledger_copier *copier) {
     if (copier->existing.len == 0 || copier->continues) return;
     buf_printf(&copier->refusal,
-               "the ledger %.*s is here already, so its prefix is not empty. It is sound and has "
-               "all that the source has, so there is nothing to do for it",
+               "the ledger %.*s is here already, so its prefix is not empty. It has all "
+               "the source's accounts and transfers, so there is nothing to do for it",
                LEDGER_SLICE(copier->existing));
     ledger_link_fail(copier->link, slice_from_buf(&copier->refusal));
 }

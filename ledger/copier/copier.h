@@ -44,6 +44,7 @@ struct ledger_copier_config {
     bool may_repair;     /* a ledger may have books here */
     bool must_repair;    /* it must have some */
     bool accepts_damage; /* books may open although they are unsound, or lose transfers */
+    bool may_be_empty;   /* a pause takes a name that has no rows */
     uint32_t left_out_count;
     const struct slice *left_out; /* ids that a repair does not book again */
 

@@ -15,29 +15,33 @@ static bool has_something_to_leave_out(const struct ledger_later *later) {
     return later->record.id.len > 0 && !later->booking.is_in_source;
 }
 
-static void object_to_losses(const struct ledger_survey *survey, struct buf *out) {
-    const struct ledger_copier_config *config = &survey->claim->link->config;
-    struct buf ids = {0};
-    uint64_t count = 0;
-    LEDGER_EACH(node, &survey->transfers) {
-        const struct ledger_later *later = CONTAINER_OF(node, struct ledger_later, node);
-        if (is_lost(later) && !later->is_left_out && count++ < IDS_NAMED_MAX)
-            buf_printf(&ids, "%s%.*s", count > 1 ? ", " : "", LEDGER_SLICE(later->id));
-    }
-    if (count > IDS_NAMED_MAX) buf_printf(&ids, " and %" PRIu64 " more", count - IDS_NAMED_MAX);
-    if (count == 0 && survey->has_lost_archived && config->left_out_count == 0)
-        buf_printf(&ids, "some whose entries are archived");
-    if (ids.len > 0)
-        buf_printf(out,
-                   "the ledger %.*s has later transfers that cannot be booked again, since their "
-                   "records are gone or their ids are taken: %s. Choose a moment that has them, or "
-                   "consent to their loss with %s--accept-damage",
-                   LEDGER_SLICE(survey->claim->ledger), buf_text(&ids),
-                   config->task == LEDGER_TASK_GO_BACK ? "--leave-out ID or " : "");
-    buf_done(&ids);
+static bool has_lost_archived(const struct ledger_surveyed_account *account) {
+    return account->archived.name.version > 0 &&
+           (account->archived.sum != 0 || !account->knows_last_archived);
 }
 
-void ledger_survey_object(const struct ledger_survey *survey, bool is_continued, struct buf *out) {
+static bool has_partly_returned(const struct ledger_surveyed_account *account) {
+    for (size_t i = 0; i < sizeof(account->returned) / sizeof(*account->returned); i++)
+        if (account->returned[i].state == LEDGER_RETURNED_PART ||
+            account->returned[i].state == LEDGER_RETURNED_BROKEN)
+            return true;
+    return false;
+}
+
+/* ---- before the repair ---- */
+
+void ledger_survey_find_mistake(const struct ledger_survey *survey, bool is_continued,
+                                struct buf *out) {
+    LEDGER_EACH(node, &survey->accounts) {
+        const struct ledger_surveyed_account *account =
+            CONTAINER_OF(node, struct ledger_surveyed_account, node);
+        if (!account->is_left_out || account->has_lost_change ||
+            ledger_survey_terms(survey, account).state != 0)
+            continue;
+        buf_printf(out, "the ledger %.*s has no account %.*s; check --leave-out",
+                   LEDGER_SLICE(survey->claim->ledger), LEDGER_SLICE(node->key));
+        return;
+    }
     LEDGER_EACH(node, &survey->transfers) {
         const struct ledger_later *later = CONTAINER_OF(node, struct ledger_later, node);
         if (is_continued || !later->is_left_out || has_something_to_leave_out(later)) continue;
@@ -48,36 +52,115 @@ void ledger_survey_object(const struct ledger_survey *survey, bool is_continued,
                        : "check --leave-out, unless an earlier run has left it out already");
         return;
     }
-    if (!survey->claim->link->config.accepts_damage) object_to_losses(survey, out);
+}
+
+struct names {
+    struct buf text;
+    uint64_t count;
+};
+
+static void add_name(struct names *names, struct slice id) {
+    if (names->count++ < IDS_NAMED_MAX)
+        buf_printf(&names->text, "%s%.*s", names->count > 1 ? ", " : "", LEDGER_SLICE(id));
+}
+
+static void object_take(struct buf *out, const char *loss, struct names *names,
+                        const char *advice) {
+    if (names->count > IDS_NAMED_MAX)
+        buf_printf(&names->text, " and %" PRIu64 " more", names->count - IDS_NAMED_MAX);
+    if (names->count > 0) buf_printf(out, "%s: %s. %s. ", loss, buf_text(&names->text), advice);
+    buf_done(&names->text);
+}
+
+static void object_for_accounts(const struct ledger_survey *survey, struct buf *out) {
+    struct names archived = {0};
+    struct names changed = {0};
+    struct names returned = {0};
+    LEDGER_EACH(node, &survey->accounts) {
+        const struct ledger_surveyed_account *account =
+            CONTAINER_OF(node, struct ledger_surveyed_account, node);
+        if (has_lost_archived(account)) add_name(&archived, node->key);
+        if (account->has_lost_change && !account->is_left_out) add_name(&changed, node->key);
+        if (has_partly_returned(account)) add_name(&returned, node->key);
+    }
+    object_take(out,
+                "These accounts would lose later transfers whose records are gone and whose "
+                "entries are archived",
+                &archived, "Choose a moment that has them");
+    object_take(out, "These accounts would lose later changes, such as a freeze", &changed,
+                "Choose a moment that has them, or give each account's key to --leave-out");
+    object_take(out,
+                "These accounts have only a part of an archive back, and would return to their "
+                "opening entries",
+                &returned, "Import all its files first");
+}
+
+void ledger_survey_object(const struct ledger_survey *survey, struct buf *out) {
+    struct names lost = {0};
+    if (survey->has_other_history)
+        buf_printf(
+            out,
+            "It has another history than the source: each has transfers that the other lacks. If "
+            "it was deleted and has begun anew, old ids can pay again until this repair joins the "
+            "two. Only if it is a different ledger, choose another name with --into. ");
+    LEDGER_EACH(node, &survey->transfers) {
+        const struct ledger_later *later = CONTAINER_OF(node, struct ledger_later, node);
+        if (is_lost(later) && !later->is_left_out) add_name(&lost, later->id);
+    }
+    object_take(
+        out,
+        "These later transfers would be lost, since their records are gone or their ids are taken",
+        &lost, "Choose a moment that has them, or give each to --leave-out");
+    object_for_accounts(survey, out);
+}
+
+/* ---- as it begins ---- */
+
+static void tell(const struct ledger_survey *survey, const char *noun, struct slice id,
+                 const char *fate) {
+    ledger_link_note(survey->claim->link, "ledger %.*s: %s %.*s %s",
+                     LEDGER_SLICE(survey->claim->ledger), noun, LEDGER_SLICE(id), fate);
 }
 
 static void tell_of_account(const struct ledger_survey *survey,
                             const struct ledger_surveyed_account *account) {
-    const struct ledger_claim *claim = survey->claim;
+    const struct slice id = account->node.key;
     const struct ledger_terms terms = ledger_survey_terms(survey, account);
     const struct ledger_terms *explained = &account->explained;
+    if (account->has_lost_change)
+        tell(survey, "account", id, "loses later changes; a repeat of their ids is judged anew");
+    if (has_lost_archived(account))
+        tell(survey, "account", id, "loses later transfers, which only its archive names");
+    if (has_partly_returned(account)) tell(survey, "account", id, "returns to its opening entry");
     if (terms.state == 0) return;
     if (terms.state != explained->state || !ledger_bounds_equal(terms.floor, explained->floor) ||
         !ledger_bounds_equal(terms.ceiling, explained->ceiling))
-        ledger_link_note(claim->link,
-                         "ledger %.*s: account %.*s keeps a state or bounds that its history does "
-                         "not explain; make sure that they are right",
-                         LEDGER_SLICE(claim->ledger), LEDGER_SLICE(account->node.key));
+        tell(survey, "account", id,
+             "keeps a state or bounds that its history does not explain; make sure that they are "
+             "right");
     if (account->has_moved && terms.floor.is_set && account->available.sum < terms.floor.amount)
-        ledger_link_note(claim->link, "ledger %.*s: account %.*s ends below its floor",
-                         LEDGER_SLICE(claim->ledger), LEDGER_SLICE(account->node.key));
+        tell(survey, "account", id, "ends below its floor");
+}
+
+/* NULL: there is nothing to tell. */
+static const char *fate_of_transfer(const struct ledger_later *later) {
+    if (later->was_reused) return "has its first outcome again; the second is left out";
+    if (!is_lost(later) && !later->is_left_out) return NULL;
+    if (!has_something_to_leave_out(later))
+        return "has nothing to leave out; check the id, unless an earlier run has left it out";
+    if (later->booking.is_in_source || later->booking.is_rebooked) return "is pending again";
+    return "is left out; a repeat of its id is judged anew";
 }
 
 void ledger_survey_tell(const struct ledger_survey *survey) {
-    const struct ledger_claim *claim = survey->claim;
     LEDGER_EACH(node, &survey->transfers) {
         const struct ledger_later *later = CONTAINER_OF(node, struct ledger_later, node);
-        if (!is_lost(later) && !later->is_left_out) continue;
-        const char *fate = "is left out; a repeat of its id is judged anew";
-        if (later->booking.is_in_source || later->booking.is_rebooked) fate = "is pending again";
-        if (later->was_reused) fate = "has its first outcome again; the second is left out";
-        ledger_link_note(claim->link, "ledger %.*s: transfer %.*s %s", LEDGER_SLICE(claim->ledger),
-                         LEDGER_SLICE(later->id), fate);
+        const char *fate = fate_of_transfer(later);
+        if (fate) tell(survey, "transfer", later->id, fate);
+        if (later->was_doubled)
+            tell(
+                survey, "transfer", later->id,
+                "was booked twice, and now counts once; the second booking's `also` is not undone");
     }
     LEDGER_EACH(node, &survey->accounts) {
         tell_of_account(survey, CONTAINER_OF(node, struct ledger_surveyed_account, node));

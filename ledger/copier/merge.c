@@ -16,14 +16,30 @@ static struct ledger_fate plain_fate(const struct ledger_pair *pair) {
 
 /* ---- journals ---- */
 
+static bool has_all_returned(const struct ledger_merge *merge, const struct ledger_pair *pair) {
+    const struct ledger_surveyed_account *account =
+        ledger_survey_account(merge->survey, pair->key.account);
+    return account &&
+           account->returned[pair->key.row == LEDGER_ROW_HELD].state == LEDGER_RETURNED_ALL;
+}
+
+/* Then the archive's files no longer fit, even if the movements that are left out cancel. */
+static bool stands_for_left_out(const struct ledger_merge *merge, const struct ledger_pair *pair) {
+    const struct ledger_surveyed_account *account =
+        ledger_survey_account(merge->survey, pair->key.account);
+    return account && account->first_left_out > 0 && account->first_left_out <= pair->name.version;
+}
+
 /* An entry that an add has left is also judged by versions: its row's, and the one that the next
  * newer row names. Otherwise it must be marked as imported. */
 static bool entry_can_stay(const struct ledger_merge *merge, const struct ledger_pair *pair,
                            const struct txn_journal_entry *present,
                            const struct txn_journal_entry *wanted) {
-    if (present->sum != wanted->sum || wanted->origin == TXN_JOURNAL_OPENING) return false;
+    if (present->sum != wanted->sum) return false;
+    if (wanted->origin == TXN_JOURNAL_OPENING) return has_all_returned(merge, pair);
     if (present->origin == TXN_JOURNAL_OPENING)
-        return present->delta == present->sum && present->previous == 0;
+        return present->delta == present->sum && present->previous == 0 &&
+               !stands_for_left_out(merge, pair);
     if (present->delta != wanted->delta || !slice_equal(present->note, wanted->note) ||
         (wanted->previous == 0 && present->previous != 0))
         return false;
@@ -35,12 +51,16 @@ static struct ledger_fate fate_of_entry(struct ledger_merge *merge,
                                         const struct ledger_pair *pair) {
     struct txn_journal_entry present;
     struct txn_journal_entry wanted;
-    if (merge->is_archived) return pair->present ? kept : absent;
+    if (merge->keeps_rest) return pair->present ? kept : absent;
+    const bool is_present =
+        pair->present && txn_journal_value_decode(pair->present->value, &present);
+    if (merge->is_below_opening)
+        return is_present && present.origin == TXN_JOURNAL_IMPORTED ? kept : plain_fate(pair);
     if (!pair->wanted || !txn_journal_value_decode(pair->wanted->value, &wanted))
         return plain_fate(pair);
-    if (pair->present && txn_journal_value_decode(pair->present->value, &present) &&
-        entry_can_stay(merge, pair, &present, &wanted)) {
-        merge->is_archived = present.origin == TXN_JOURNAL_OPENING;
+    merge->is_below_opening = wanted.origin == TXN_JOURNAL_OPENING;
+    if (is_present && entry_can_stay(merge, pair, &present, &wanted)) {
+        merge->keeps_rest = present.origin == TXN_JOURNAL_OPENING || merge->is_below_opening;
         merge->linked_version = present.previous;
         return kept;
     }
@@ -54,7 +74,7 @@ static struct ledger_fate fate_in_journal(struct ledger_merge *merge,
     if (!slice_equal(counter, slice_from_buf(&merge->counter))) {
         buf_assign(&merge->counter, counter);
         merge->linked_version = 0;
-        merge->is_archived = false;
+        merge->keeps_rest = merge->is_below_opening = false;
     }
     if (pair->is_entry) return fate_of_entry(merge, pair);
     const struct ledger_fate fate = plain_fate(pair);
@@ -65,10 +85,16 @@ static struct ledger_fate fate_in_journal(struct ledger_merge *merge,
 
 /* ---- ids ---- */
 
-static bool decode_decision(const struct ledger_pair *pair, struct ledger_decision *ret_decision) {
-    return pair->present && ledger_decision_decode(pair->present->value, ret_decision) &&
-           slice_equal(pair->key.hash, ledger_decision_hash(pair->scratch, ret_decision->subject,
-                                                            ret_decision->id));
+/* An id must not replay as done once its change is lost. Nor must one that had found nothing to
+ * change, since it may rest on the lost one. */
+static struct ledger_fate fate_of_decision(const struct ledger_survey *survey,
+                                           const struct ledger_pair *pair) {
+    struct ledger_decision decision;
+    if (pair->wanted || !ledger_pair_decision(pair, &decision)) return plain_fate(pair);
+    if (decision.result != LEDGER_DONE || bytesmap_get(&survey->changes, pair->key.hash))
+        return kept;
+    const struct ledger_surveyed_account *account = ledger_survey_account(survey, decision.subject);
+    return account && account->has_lost_change ? absent : kept;
 }
 
 bool ledger_pair_is_refusal(const struct ledger_pair *pair) {
@@ -76,7 +102,7 @@ bool ledger_pair_is_refusal(const struct ledger_pair *pair) {
     struct ledger_record record;
     if (pair->is_foreign) return false;
     if (pair->key.row == LEDGER_ROW_DECISION)
-        return decode_decision(pair, &decision) && decision.result != LEDGER_DONE;
+        return ledger_pair_decision(pair, &decision) && decision.result != LEDGER_DONE;
     return pair->key.row == LEDGER_ROW_RECORD && ledger_pair_record(pair, &record) &&
            record.decline.cause != LEDGER_CAUSE_NONE;
 }
@@ -123,7 +149,6 @@ static bool has_stopped_counting(const struct ledger_survey *survey, struct slic
 
 struct ledger_fate ledger_merge_take(struct ledger_merge *merge, const struct ledger_pair *pair) {
     const struct ledger_survey *survey = merge->survey;
-    struct ledger_decision decision;
     if (pair->is_foreign) return plain_fate(pair);
     switch (pair->key.row) {
     case LEDGER_ROW_AVAILABLE:
@@ -135,7 +160,7 @@ struct ledger_fate ledger_merge_take(struct ledger_merge *merge, const struct le
     case LEDGER_ROW_POSTED:
         return has_stopped_counting(survey, pair->key.account) ? absent : plain_fate(pair);
     case LEDGER_ROW_DECISION:
-        return !pair->wanted && decode_decision(pair, &decision) ? kept : plain_fate(pair);
+        return fate_of_decision(survey, pair);
     case LEDGER_ROW_RECORD:
         return fate_of_record(survey, pair);
     default:

@@ -11,7 +11,8 @@ struct ledger_merge {
     /* ---- of the journal that is passing ---- */
     struct buf counter;
     uint64_t linked_version; /* that the last row expects of the next older entry */
-    bool is_archived;        /* the ledger has archived its remaining entries */
+    bool keeps_rest;       /* the ledger has archived its remaining entries, or brought them back */
+    bool is_below_opening; /* of the source */
 };
 
 struct ledger_fate {

@@ -46,6 +46,11 @@ static enum ledger_step judge_new_copy(struct ledger_copier *copier, struct ledg
         return ledger_step_refuse(copier, job,
                                   "the prefix is only a part of a ledger that the cluster lacks; "
                                   "restore all of it, with a prefix of the form @ledger:NAME/");
+    if (config->left_out_count > 0)
+        return ledger_step_refuse(
+            copier, job,
+            "the ledger %.*s has no books here, so --leave-out has nothing to leave out",
+            LEDGER_SLICE(ledger));
     if (!job->is_committed && job->earlier == LEDGER_EARLIER_BEGUN)
         return ledger_step_refuse(
             copier, job, "no copy of the ledger %.*s has begun here; leave out --from-line",
@@ -85,6 +90,7 @@ static enum ledger_step leave_unchanged(struct ledger_copier *copier,
     copier->link->report.unchanged++;
     copier->link->report.rows_kept += copier->walk.rows;
     if (!config->may_repair) copier->existing = job->claim.ledger;
+    if (copier->proof.is_unsound) ledger_step_tell_damage(copier, job);
     if (config->may_repair)
         ledger_link_note(copier->link,
                          "the ledger %.*s is sound and lacks nothing of that moment, so it stays "
@@ -105,22 +111,20 @@ static enum ledger_step refuse_books(struct ledger_copier *copier, const struct 
 
 static enum ledger_step judge_books(struct ledger_copier *copier, struct ledger_job *job) {
     const struct ledger_copier_config *config = &copier->link->config;
-    const struct ledger_survey *survey = &copier->survey;
+    struct ledger_survey *survey = &copier->survey;
     const bool goes_back = config->task == LEDGER_TASK_GO_BACK;
     if (fault_of_source(copier, job)) return refuse_source(copier, job);
     (void)ledger_proof_end(&copier->proof); /* the verdict is enough */
     const bool is_sound = !copier->proof.is_unsound;
-    if (!goes_back && is_sound && survey->lacking_rows == 0 && job->claim.version == 0 &&
-        job->claim.found.kind <= LEDGER_MARKER_PAUSED)
+    /* A copy that was stopped may have opened these books with the same consent. */
+    const bool may_stay = is_sound || (config->accepts_damage && !config->may_repair);
+    if (!goes_back && may_stay && config->left_out_count == 0 && survey->lacking_rows == 0 &&
+        job->claim.version == 0 && job->claim.found.kind <= LEDGER_MARKER_PAUSED)
         return leave_unchanged(copier, job);
     if (!config->may_repair) return refuse_books(copier, job);
-    if (!goes_back && survey->later_transfers > 0 && survey->lacking_transfers > 0 &&
-        (is_sound || survey->shared == 0) && !job->is_committed && survey->has_accounts)
-        return ledger_step_refuse(
-            copier, job,
-            "the ledger %.*s here has another history than the source's: "
-            "each has transfers that the other lacks. Choose another name with --into",
-            LEDGER_SLICE(job->claim.ledger));
+    survey->has_other_history =
+        !goes_back && survey->later_transfers > 0 && survey->lacking_transfers > 0 &&
+        (is_sound || survey->shared == 0) && !job->is_committed && survey->has_accounts;
     return survey->has_reversals ? LEDGER_STEP_ORIGINALS : LEDGER_STEP_REHEARSE;
 }
 
@@ -167,6 +171,28 @@ static void rehearse_pair(struct ledger_copier *copier, const struct ledger_pair
         ledger_proof_take(&copier->proof, pair->present);
 }
 
+/* One flag consents to losses and to damage, so the refusal tells of both. */
+static void object_to_repair(struct ledger_copier *copier, const struct ledger_job *job) {
+    struct buf reasons = {0};
+    ledger_survey_object(&copier->survey, &reasons);
+    if (copier->proof.is_unsound)
+        buf_printf(&reasons,
+                   "The books would be damaged afterwards (%s). Choose a moment at which they were "
+                   "sound%s. ",
+                   ledger_proof_finding(&copier->proof),
+                   copier->link->config.left_out_count > 0
+                       ? ", and leave out the postings and reversals of what is left out"
+                       : "");
+    else if (reasons.len > 0)
+        buf_printf(&reasons, "The books would be sound afterwards. ");
+    if (reasons.len > 0)
+        buf_printf(&copier->refusal,
+                   "the repair of the ledger %.*s needs consent. %sTo consent to all of this, give "
+                   "--accept-damage",
+                   LEDGER_SLICE(job->claim.ledger), buf_text(&reasons));
+    buf_done(&reasons);
+}
+
 /* Checks the rows that WRITE would leave. */
 enum ledger_step ledger_step_rehearse(struct ledger_copier *copier, struct ledger_job *job) {
     const enum ledger_step next =
@@ -174,7 +200,7 @@ enum ledger_step ledger_step_rehearse(struct ledger_copier *copier, struct ledge
     struct ledger_pair pair;
     if (ledger_step_begins(copier)) {
         ledger_survey_rebook(&copier->survey);
-        ledger_survey_object(&copier->survey, job->is_committed, &copier->refusal);
+        ledger_survey_find_mistake(&copier->survey, job->is_committed, &copier->refusal);
         if (copier->refusal.len > 0) return ledger_step_give_up(copier, job);
         if (copier->link->config.accepts_damage) return next;
         begin_walk(copier, job);
@@ -189,15 +215,8 @@ enum ledger_step ledger_step_rehearse(struct ledger_copier *copier, struct ledge
         else
             begin_walk(copier, job);
     }
-    if (!copier->proof.is_unsound) return next;
-    return ledger_step_refuse(
-        copier, job,
-        "the ledger %.*s would be damaged after this repair (%s); choose a moment at which it was "
-        "sound%s, or consent with --accept-damage",
-        LEDGER_SLICE(job->claim.ledger), ledger_proof_finding(&copier->proof),
-        copier->link->config.left_out_count > 0
-            ? ", leave out the postings and reversals of what is left out"
-            : "");
+    object_to_repair(copier, job);
+    return copier->refusal.len > 0 ? ledger_step_give_up(copier, job) : next;
 }
 
 /* ---- writing ---- */

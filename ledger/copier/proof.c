@@ -16,11 +16,13 @@ void ledger_proof_take(struct ledger_proof *proof, const struct range_row *row) 
         proof->check = ledger_check_new(&(struct ledger_check_config){.ledger = proof->ledger,
                                                                       .seed = proof->seed,
                                                                       .found = on_finding,
-                                                                      .ctx = &proof->finding});
+                                                                      .ctx = &proof->finding,
+                                                                      .needs_accounts = true});
     ledger_check_row(proof->check, row);
 }
 
 bool ledger_proof_end(struct ledger_proof *proof) {
+    if (!proof->check) buf_assign(&proof->finding, SLICE_LITERAL("it has no accounts"));
     const bool has_ended = !proof->check || ledger_check_end_pass(proof->check);
     proof->is_unsound = !has_ended || proof->finding.len > 0;
     return has_ended || proof->finding.len > 0;

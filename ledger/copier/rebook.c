@@ -149,9 +149,7 @@ static void rebook_move(struct ledger_survey *survey, const struct move *move) {
     enter(survey, move, LEDGER_ROW_AVAILABLE);
     if (move->note.held != 0) enter(survey, move, LEDGER_ROW_HELD);
     account->has_moved = true;
-    if (account->archived.name.version == move->name.version &&
-        account->archived.sum == account->available.sum)
-        account->archived = (struct ledger_journal_head){0}; /* the records account for it */
+    ledger_survey_explain(account, move->name.version, move->available);
 }
 
 /* ---- accounts ---- */
@@ -189,7 +187,6 @@ static void rebook_account(struct ledger_survey *survey,
                            const struct ledger_surveyed_account *account) {
     const struct ledger_terms terms = ledger_survey_terms(survey, account);
     const struct slice id = account->node.key;
-    survey->has_lost_archived |= account->archived.name.version > 0;
     if (account->has_moved)
         want_amount(survey, (struct ledger_key){LEDGER_ROW_AVAILABLE, .account = id},
                     account->available.sum);

@@ -106,9 +106,13 @@ enum ledger_step ledger_step_probe(struct ledger_copier *copier, struct ledger_j
     if (ledger_step_begins(copier))
         ledger_cursor_open(&copier->cursor, job->claim.span, RANGE_AT_NOW, 1);
     if (!ledger_cursor_peek(&copier->cursor, copier->link, &row)) return job->step;
+    if (copier->link->config.may_be_empty) return LEDGER_STEP_LOOK_AGAIN;
     if (!row && task_of(copier) != LEDGER_TASK_DROP)
-        return ledger_step_refuse(copier, job, "there is no ledger %.*s",
-                                  LEDGER_SLICE(job->claim.ledger));
+        return ledger_step_refuse(
+            copier, job, "there is no ledger %.*s%s", LEDGER_SLICE(job->claim.ledger),
+            task_of(copier) == LEDGER_TASK_PAUSE
+                ? "; if it was deleted, keep programs from beginning it anew with --deleted"
+                : "");
     if (!row || task_of(copier) == LEDGER_TASK_RESUME) return LEDGER_STEP_CONFIRM;
     return LEDGER_STEP_LOOK_AGAIN;
 }
@@ -211,13 +215,18 @@ enum ledger_step ledger_step_commit(struct ledger_copier *copier, struct ledger_
 
 /* ---- opening ---- */
 
+void ledger_step_tell_damage(struct ledger_copier *copier, const struct ledger_job *job) {
+    const struct slice ledger = job->claim.ledger;
+    ledger_link_note(
+        copier->link, "the ledger %.*s is damaged (%s); `flotilla ledger check %.*s` tells more",
+        LEDGER_SLICE(ledger), ledger_proof_finding(&copier->proof), LEDGER_SLICE(ledger));
+}
+
 static enum ledger_step judge_damage(struct ledger_copier *copier, const struct ledger_job *job) {
     const struct slice ledger = job->claim.ledger;
     const char *finding = ledger_proof_finding(&copier->proof);
     if (copier->link->config.accepts_damage) {
-        ledger_link_note(copier->link,
-                         "the ledger %.*s is damaged (%s); `flotilla ledger check %.*s` tells more",
-                         LEDGER_SLICE(ledger), finding, LEDGER_SLICE(ledger));
+        ledger_step_tell_damage(copier, job);
         return LEDGER_STEP_OPEN;
     }
     return ledger_step_refuse(

@@ -82,6 +82,7 @@ enum ledger_step ledger_step_refuse(struct ledger_copier *copier, const struct l
                                     const char *format, ...) __attribute__((format(printf, 3, 4)));
 enum ledger_step ledger_step_refuse_marker(struct ledger_copier *copier,
                                            const struct ledger_job *job);
+void ledger_step_tell_damage(struct ledger_copier *copier, const struct ledger_job *job);
 ledger_copier_step_fn ledger_step_look, ledger_step_probe, ledger_step_confirm,
     ledger_step_look_again, ledger_step_probe_again, ledger_step_claim, ledger_step_fence,
     ledger_step_erase, ledger_step_save, ledger_step_commit, ledger_step_check, ledger_step_open;

@@ -1,6 +1,8 @@
 #include "ledger/copier/survey.h"
 
 #include "base/memory.h"
+#include "base/numbers.h"
+#include "ledger/decision.h"
 
 #define CHANGED_TERMS (LEDGER_CHANGED_STATE | LEDGER_CHANGED_FLOOR | LEDGER_CHANGED_CEILING)
 
@@ -59,6 +61,12 @@ bool ledger_pair_record(const struct ledger_pair *pair, struct ledger_record *re
            slice_equal(pair->key.hash, ledger_hash(pair->scratch, ret_record->id));
 }
 
+bool ledger_pair_decision(const struct ledger_pair *pair, struct ledger_decision *ret_decision) {
+    return pair->present && ledger_decision_decode(pair->present->value, ret_decision) &&
+           slice_equal(pair->key.hash, ledger_decision_hash(pair->scratch, ret_decision->subject,
+                                                            ret_decision->id));
+}
+
 /* ---- accounts ---- */
 
 static struct ledger_terms terms_of(struct slice value) {
@@ -112,6 +120,18 @@ static void take_change(struct ledger_survey *survey, struct ledger_surveyed_acc
     apply_change(&account->explained, &change);
     want_copy(survey, pair->bytes, ledger_pair_restated(pair));
     survey->later_changes++;
+    const struct slice hash = ledger_decision_hash(&survey->arena, account->node.key, change.id);
+    if (!bytesmap_get(&survey->changes, hash))
+        bytesmap_put(&survey->changes, ARENA_NEW_ARRAY(&survey->arena, struct bytesmap_node, 1),
+                     hash);
+}
+
+static void take_decision(struct ledger_survey *survey, const struct ledger_pair *pair) {
+    struct ledger_decision decision;
+    survey->lacking_rows += !pair->present;
+    if (!pair->wanted && ledger_pair_decision(pair, &decision) &&
+        ledger_decision_has_history(&decision) && !bytesmap_get(&survey->changes, pair->key.hash))
+        add_account(survey, decision.subject)->has_lost_change = true;
 }
 
 static bool keeps_data(const struct ledger_survey *survey,
@@ -136,6 +156,45 @@ static void take_data(struct ledger_survey *survey, struct ledger_surveyed_accou
     account->is_listed = true;
 }
 
+/* ---- journals ---- */
+
+static txn_amount wrapping_subtract(txn_amount a, txn_amount b) {
+    txn_amount difference;
+    (void)__builtin_sub_overflow(a, b, &difference); /* a raw write may have made either */
+    return difference;
+}
+
+void ledger_survey_explain(struct ledger_surveyed_account *account, uint64_t version,
+                           txn_amount change) {
+    if (version > account->archived.name.version) return;
+    account->archived.sum = wrapping_subtract(account->archived.sum, change);
+    account->knows_last_archived |= version == account->archived.name.version;
+}
+
+static void follow_returned(struct ledger_returned *returned, const struct ledger_pair *pair) {
+    struct txn_journal_entry entry;
+    if (returned->state != LEDGER_RETURNED_PART || !pair->present) return;
+    if (!txn_journal_value_decode(pair->present->value, &entry) ||
+        entry.origin == TXN_JOURNAL_ADDED || entry.sum != returned->sum) {
+        returned->state = LEDGER_RETURNED_BROKEN;
+        return;
+    }
+    returned->sum = wrapping_subtract(entry.sum, entry.delta);
+    if (returned->sum == 0 && entry.previous == 0) returned->state = LEDGER_RETURNED_ALL;
+}
+
+static void take_source_opening(struct ledger_returned *returned, const struct ledger_pair *pair) {
+    struct txn_journal_entry entry;
+    if (!txn_journal_value_decode(pair->wanted->value, &entry) ||
+        entry.origin != TXN_JOURNAL_OPENING)
+        return;
+    *returned = (struct ledger_returned){LEDGER_RETURNED_NONE, entry.sum};
+    if (pair->present && txn_journal_value_decode(pair->present->value, &entry) &&
+        entry.origin == TXN_JOURNAL_IMPORTED && entry.sum == returned->sum)
+        returned->state = LEDGER_RETURNED_PART;
+    follow_returned(returned, pair);
+}
+
 static void take_later_entry(struct ledger_survey *survey, struct ledger_surveyed_account *account,
                              const struct ledger_pair *pair) {
     struct txn_journal_entry entry;
@@ -143,7 +202,8 @@ static void take_later_entry(struct ledger_survey *survey, struct ledger_surveye
     if (!txn_journal_value_decode(pair->present->value, &entry)) return;
     if (entry.origin == TXN_JOURNAL_OPENING && account->available.name.version == 0 &&
         account->archived.name.version == 0)
-        account->archived = (struct ledger_journal_head){entry.sum, pair->name};
+        account->archived = (struct ledger_journal_head){
+            wrapping_subtract(entry.sum, account->available.sum), pair->name};
     if (!ledger_note_decode(entry.note, &note)) return;
     struct ledger_later *later = add_transfer(survey, note.transfer);
     struct ledger_later_movement *movement =
@@ -151,15 +211,20 @@ static void take_later_entry(struct ledger_survey *survey, struct ledger_surveye
     struct ledger_position *position = arena_alloc(&survey->arena, sizeof(*position));
     *position = (struct ledger_position){movement->positions, account, pair->name.position};
     movement->positions = position;
+    movement->version = max_u64(movement->version, pair->name.version);
 }
 
 static void take_journal_row(struct ledger_survey *survey, struct ledger_surveyed_account *account,
                              const struct ledger_pair *pair) {
     const bool is_available = pair->key.row == LEDGER_ROW_AVAILABLE;
     struct ledger_journal_head *head = is_available ? &account->available : &account->held;
+    struct ledger_returned *returned = &account->returned[!is_available];
     if (!pair->is_entry) {
         if (pair->wanted && !txn_amount_parse(pair->wanted->value, &head->sum)) head->sum = 0;
+    } else if (returned->state != LEDGER_RETURNED_NO_OPENING) {
+        follow_returned(returned, pair);
     } else if (pair->wanted) {
+        take_source_opening(returned, pair);
         if (head->name.version == 0) head->name = pair->name;
         survey->shared += pair->present && pair->name.version > 0;
     } else if (is_available) {
@@ -192,10 +257,12 @@ static void take_source_record(struct ledger_survey *survey, const struct ledger
     buf_assign(&survey->last_hash, pair->key.hash);
     buf_assign(&survey->last_record, pair->wanted->value);
     if (later) later->booking.is_in_source = is_done(&first);
+    if (later) later->was_doubled = is_done(&first) && later->booking.version > first.version;
     const bool is_present = ledger_pair_record(pair, &present);
     const bool is_alike = is_present && is_done(&first) == is_done(&present) &&
                           memcmp(first.digest, present.digest, LEDGER_DIGEST_BYTES) == 0;
-    if (is_alike && first.version == present.version) {
+    const bool is_copy = pair->present && slice_equal(pair->present->value, pair->wanted->value);
+    if (is_copy || (is_alike && first.version == present.version)) {
         survey->shared += is_done(&first);
         return;
     }
@@ -205,12 +272,37 @@ static void take_source_record(struct ledger_survey *survey, const struct ledger
         add_transfer(survey, present.id)->was_reused = true;
 }
 
+static void leave_out_movement(const struct ledger_survey *survey,
+                               const struct ledger_record *record, enum ledger_kind kind,
+                               uint64_t version) {
+    for (uint32_t i = 0; i < record->leg_count; i++) {
+        const struct ledger_movement movement = ledger_movement_of(kind, &record->legs[i]);
+        struct ledger_surveyed_account *account =
+            ledger_survey_account(survey, record->legs[i].account);
+        if (!account || !ledger_movement_is_entered(movement)) continue;
+        ledger_survey_explain(account, version, movement.posted - movement.held);
+        if (account->first_left_out == 0 || version < account->first_left_out)
+            account->first_left_out = version;
+    }
+}
+
+static void drop_record(struct ledger_survey *survey, struct ledger_later *later,
+                        const struct range_row *row) {
+    struct ledger_record *record = arena_alloc(&survey->arena, sizeof(*record));
+    const bool is_record = ledger_record_decode(
+        &survey->arena, arena_copy(&survey->arena, row->value), row->version, record);
+    ASSERT(is_record);
+    later->dropped = record;
+    leave_out_movement(survey, record, record->kind, record->version);
+}
+
 static void take_later_record(struct ledger_survey *survey, const struct ledger_pair *pair) {
     struct ledger_later *later = ledger_survey_transfer(survey, pair->key.hash);
     struct ledger_record record;
     if (!ledger_pair_record(pair, &record)) return;
     if (later && later->is_left_out) {
         later->record.id = later->id;
+        if (is_done(&record)) drop_record(survey, later, pair->present);
         survey->left_out++;
         return;
     }
@@ -251,9 +343,12 @@ static void take_end(struct ledger_survey *survey, const struct ledger_pair *pai
     if (!ledger_end_decode(row->value, row->version, &end) || end.kind == LEDGER_POSTING ||
         end.version > row->version)
         return;
+    if (later && later->dropped && later->dropped->kind == LEDGER_PENDING)
+        leave_out_movement(survey, later->dropped, end.kind, end.version);
     later = find_ended(survey, pair);
     if (!later || later->record.kind != LEDGER_PENDING || !is_done(&later->record)) return;
     later->end = (struct ledger_end){end.kind, end.version};
+    if (later->is_left_out) leave_out_movement(survey, &later->record, end.kind, end.version);
     later->ending.is_rebooked = !later->is_left_out;
     survey->left_out += later->is_left_out;
     survey->later_transfers += !later->is_left_out;
@@ -291,7 +386,7 @@ void ledger_survey_take(struct ledger_survey *survey, const struct ledger_pair *
         take_data(survey, add_account(survey, id), pair);
         break;
     case LEDGER_ROW_DECISION:
-        survey->lacking_rows += !pair->present;
+        take_decision(survey, pair);
         break;
     case LEDGER_ROW_RECORD:
         if (pair->wanted)
@@ -326,6 +421,7 @@ void ledger_survey_take_again(struct ledger_survey *survey, const struct ledger_
 void ledger_survey_done(struct ledger_survey *survey) {
     bytesmap_done(&survey->accounts);
     bytesmap_done(&survey->transfers);
+    bytesmap_done(&survey->changes);
     arena_done(&survey->arena);
     memory_free(survey->overlay.rows);
     buf_done(&survey->last_hash);

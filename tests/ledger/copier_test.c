@@ -13,6 +13,7 @@
 static struct ledger_snapshot past;
 static uint64_t runs, writes;
 static struct ledger_copier_report last;
+static const char *notes; /* of the last run */
 
 static void set_up(void) {
     rig_start(RIG_MANY_RANGES);
@@ -107,11 +108,17 @@ static void count_and_submit(void *ctx, const struct router_request *request, ro
     rig_port().submit(ctx, request, done, done_ctx);
 }
 
+static void take_note(void *ctx, const char *sentence) {
+    notes = calls_format("%s%s\n", notes, sentence);
+}
+
 /* DONE, its error, or KILLED while its last allowed write was under way. */
 static const char *run_until(struct ledger_copier_config config, uint64_t writes_max) {
     const char *result = NULL;
     config.port = rig_port();
     config.port.submit = count_and_submit;
+    config.note = take_note;
+    notes = "";
     config.entropy[0] = ++runs;
     config.source = ledger_snapshot_source(&past);
     config.may_repair = config.task > LEDGER_TASK_IMPORT;
@@ -234,6 +241,30 @@ Test(ledger_copier, unsound_books_open_only_with_consent) {
     expect_refusal(TASK(IMPORT), "damaged at the source");
     succeed(TASK(IMPORT, .accepts_damage = true));
     cr_assert(!has_marker() && rig_check() != 0);
+    expect_refusal(TASK(IMPORT, .accepts_damage = true), "nothing to do");
+}
+
+Test(ledger_copier, a_ledger_without_accounts_is_not_sound) {
+    make("open ada EUR;open bob EUR;transfer much ada:-1 bob:1");
+    erase(key_of("a:"));
+    erase(key_of("d:"));
+    take_snapshot();
+    expect_refusal(TASK(RESTORE), "no accounts");
+    succeed(TASK(PAUSE));
+    expect_refusal(TASK(RESUME), "no accounts");
+}
+
+Test(ledger_copier, a_deleted_ledger_can_be_paused_until_it_is_restored) {
+    book_the_past();
+    const char *before = view();
+    erase(PREFIX);
+    expect_refusal(TASK(PAUSE), "--deleted");
+    succeed(TASK(PAUSE, .may_be_empty = true));
+    expect(make("open ada EUR"), "unknown;");
+    expect_refusal(TASK(RESUME), "no accounts");
+    succeed(TASK(RESTORE));
+    succeed(TASK(RESUME));
+    expect(view(), before);
 }
 
 /* ---- copies ---- */
@@ -281,7 +312,7 @@ Test(ledger_copier, a_restore_undoes_what_clients_did_to_an_emptied_ledger) {
     expect(view(), before);
 }
 
-Test(ledger_copier, a_restore_keeps_sound_books_and_joins_no_two_histories) {
+Test(ledger_copier, a_restore_keeps_sound_books_and_joins_two_histories_only_with_consent) {
     book_the_past();
     book_later();
     succeed(TASK(RESTORE));
@@ -289,6 +320,11 @@ Test(ledger_copier, a_restore_keeps_sound_books_and_joins_no_two_histories) {
     erase(PREFIX);
     make("open bank EUR floor=none;open ada EUR;transfer other bank:-1 ada:1");
     expect_refusal(TASK(RESTORE), "another history");
+    make("transfer fund bank:-500 ada:500 data=secret");
+    expect_refusal(TASK(RESTORE), "would be sound");
+    succeed(TASK(RESTORE, .accepts_damage = true));
+    cr_assert(strstr(notes, "fund was booked twice") && rig_check() == 0);
+    expect(make("transfer fund bank:-500 ada:500 data=secret;balance bank"), "done;-501;");
 }
 
 /* ---- repairs ---- */
@@ -362,6 +398,69 @@ Test(ledger_copier, an_id_that_paid_twice_while_its_record_was_gone_counts_once)
     expect(make("transfer fund bank:-500 ada:500 data=secret;balance bank"), "done;-1000;");
     succeed(TASK(RESTORE));
     expect(view(), before);
+}
+
+Test(ledger_copier, a_refusal_names_both_the_loss_and_the_damage) {
+    book_the_past();
+    book_later();
+    erase(record_of("gift"));
+    expect_refusal(TASK(RESTORE), ": gift.");
+    expect_refusal(TASK(RESTORE), "would be damaged");
+}
+
+Test(ledger_copier, leaving_out_archived_transfers_consents_to_no_other_loss) {
+    const struct slice ids[] = {SLICE_LITERAL("x"), SLICE_LITERAL("p"), SLICE_LITERAL("tip")};
+    const char *const mistakes = "transfer x ada:-1 bob:1;authorize p ada:-2 bob:2;void p;void tip";
+    const char *const archive = "archive ada until=now copied=now;archive bob until=now copied=now";
+    book_the_past();
+    const char *before = view();
+    make(mistakes);
+    expect(make(archive), "done;done;");
+    succeed(TASK(RESTORE, .left_out_count = 3, .left_out = ids));
+    expect(view(), before);
+    make("transfer lost ada:-4 bob:4");
+    make(mistakes);
+    make(archive);
+    erase(record_of("lost"));
+    expect_refusal(TASK(GO_BACK, .left_out_count = 3, .left_out = ids), "are archived");
+}
+
+Test(ledger_copier, a_lost_freeze_needs_consent_and_is_judged_anew) {
+    const struct slice keys[] = {key_of("a:ada/"), key_of("a:adda/")};
+    book_the_past();
+    make("unfreeze bob id=idle");
+    expect_refusal(TASK(GO_BACK, .left_out_count = 2, .left_out = keys), "no account adda");
+    for (uint64_t limit = 3; limit < 12; limit++) {
+        expect(make("freeze ada id=f"), "done;");
+        cr_assert(strstr(make("terms ada"), "frozen"));
+        erase(key_of("a:"));
+        expect_refusal(TASK(RESTORE), "a freeze: ada.");
+        run_until(TASK(RESTORE, .left_out_count = 1, .left_out = keys, .batch_rows = 4), limit);
+        succeed(TASK(RESTORE, .left_out_count = 1, .left_out = keys));
+    }
+}
+
+Test(ledger_copier, a_repair_keeps_entries_that_have_returned_from_an_archive) {
+    book_the_past();
+    const char *before = view();
+    const struct rig_rows old = rig_scan(key_of("a:ada/"));
+    expect(make("archive ada until=now copied=now"), "done;");
+    take_snapshot();
+    struct slice oldest = SLICE_EMPTY;
+    for (uint32_t i = 0; i < old.count; i++) {
+        const struct ledger_copy_row row = {old.rows[i].key, old.rows[i].value,
+                                            old.rows[i].version};
+        if (ledger_copy_kind_of(&row) != LEDGER_COPY_ADDED) continue;
+        rig_put(row.key, ledger_copy_value(&rig.arena, &row, 0));
+        oldest = row.key;
+    }
+    forge("a:ada/available", "7");
+    succeed(TASK(GO_BACK));
+    expect(view(), before);
+    erase(oldest);
+    expect_refusal(TASK(GO_BACK), "a part of an archive");
+    succeed(TASK(GO_BACK, .accepts_damage = true));
+    cr_assert(last.rows_deleted == 0 && rig_check() == 0);
 }
 
 static bool fail_to_save(void *ctx, struct buf *error) {

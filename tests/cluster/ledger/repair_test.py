@@ -83,6 +83,18 @@ class Repairs(unittest.TestCase):
         self.assertEqual([movements(shop, "ada") for shop in shops], before)
         self.expect_paused({})
 
+    def test_an_import_of_damaged_ledgers_goes_on_between_their_openings(self) -> None:
+        for name in "hurt-a", "hurt-b":
+            self.filled(name)
+        self.db.put("@ledger:hurt-a/a:ada/available", "7")
+        file = self.servers.path("hurt.jsonl")
+        command(self.servers, "export", "--prefix", "@ledger:hurt", "--to", file)
+        self.db.delete_span("@ledger:hurt")
+        command(self.servers, "import", file, "--accept-damage")
+        self.stop_halfway("hurt-b", b"d:ada")
+        self.assertIn("hurt-a is damaged", command(self.servers, "import", file, "--accept-damage"))
+        prove(self.servers, "hurt-b")
+
     def test_going_back_keeps_later_calls_and_saves_the_damage(self) -> None:
         shop, folder = self.filled("back"), pathlib.Path(self.servers.path("saved"))
         sound_at = prove(self.servers, "back")["version"]
@@ -128,6 +140,9 @@ class Repairs(unittest.TestCase):
             self.assertEqual(movements(shop, "ada"), before)
         self.db.delete_span("@ledger:old/t:")
         self.assertIn(": spent.", self.job(*restore, "--overwrite", "--at", moment, code=1))
+        self.job(*restore[:-1], "@ledger:", "--overwrite", "--leave-out", "spent", code=2)
+        self.job(*restore, "--overwrite", "--at", moment, "--leave-out", "spent")
+        self.assertEqual(movements(shop, "ada"), before[:-1])
         self.job(*restore, "--overwrite")
         self.assertTrue(shop.transfer("spent", {"ada": -9000, "bob": 9000}).replayed)
 
