@@ -140,11 +140,25 @@ static void end_pass(struct backup_prefix *prefix) {
     }
 }
 
+/* After the rehearsal, which has left its last key. A deleted ledger can still be paused. */
+static bool has_only_marker(const struct backup_prefix *prefix) {
+    struct slice name;
+    return !prefix->has_other_rows && prefix->ledgers.rows == 1 &&
+           ledger_of_key(slice_from_buf(&prefix->key), &name) &&
+           prefix->key.len == sizeof(ACCESS_LEDGER_PREFIX) + name.len;
+}
+
 /* Between the two readings. False: not yet. */
 static bool begin_writing(struct backup_prefix *prefix) {
     struct backup_restoring *state = prefix->state;
     if (state->report.over || !backup_history_begin(&prefix->history)) return false;
     if (!backup_ledgers_poll(&prefix->ledgers, LEDGER_STAGE_JUDGE)) return false;
+    if (has_only_marker(prefix)) {
+        backup_restoring_fail(state, STATUS_NOT_FOUND,
+                              "the ledger had no rows at that moment; if it was deleted, give --at "
+                              "with a moment before that");
+        return false;
+    }
     state->report.begun = true;
     if (prefix->has_other_rows)
         prefix->merge = backup_layers_read(prefix->layers, state->config.prefix);
