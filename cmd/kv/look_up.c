@@ -110,8 +110,8 @@ static void on_answer(void *ctx, const struct router_reply *reply) {
         common_complain_text(
             look_up->command,
             "if the write had a scope, it is found only with --scope KEY. This says "
-            "nothing about a ledger's transfer: for that, give `ledger look-up` the "
-            "ledger's name first");
+            "nothing about a ledger's transfer: for that, give both operands, as in "
+            "`ledger look-up LEDGER ID`");
 }
 
 static int run(struct kv_session *session, void *target) {

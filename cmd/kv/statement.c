@@ -198,8 +198,8 @@ static void warn_of_missing(const struct reading *reading) {
     buf_printf(&text, "there is no counter ");
     kv_append_word(&text, slice_from_buf(&reading->key), kv_session_options(reading->session)->hex);
     buf_printf(&text, ": it never existed, or was deleted with its journal; check the key. This "
-                      "says nothing about a ledger's account: for that, give `ledger balance` or "
-                      "`ledger statement` the ledger's name first");
+                      "says nothing about a ledger's account: for that, give both operands, as in "
+                      "`ledger balance LEDGER ACCOUNT` or `ledger statement LEDGER ACCOUNT`");
     common_complain(reading->command, &text);
     buf_done(&text);
 }

@@ -102,8 +102,13 @@ static void submit(void *ctx, const struct router_request *request, router_done_
 static void call(void *ctx, struct ledger_request *request, ledger_done_fn *done, void *done_ctx) {
     struct archiving *archiving = ctx;
     const struct ledger_reply *reply = ledger_ask(archiving->session, *request);
-    const int exit_code = ledger_complain(archiving->session, reply);
-    archiving->exit_code = exit_code == CMD_UNKNOWN ? CMD_UNAVAILABLE : exit_code;
+    if (ledger_exit_code(reply) == CMD_UNKNOWN) { /* the next run goes on either way */
+        common_complain_text(COMMAND, "not finished: %.*s", (int)reply->text.len,
+                             (const char *)reply->text.data);
+        archiving->exit_code = CMD_UNAVAILABLE;
+    } else {
+        archiving->exit_code = ledger_complain(archiving->session, reply);
+    }
     done(done_ctx, reply);
 }
 

@@ -225,7 +225,8 @@ static int print_result(struct run *run) {
         json_add_text(object, "saved", saved);
         json_print_take(&out, object);
     } else {
-        if (saved) buf_printf(&out, "saved the earlier rows in %s\n", saved);
+        buf_printf(&out, "saved the rows of that moment in %s\n", buf_text(&run->past_path));
+        if (saved) buf_printf(&out, "saved the rows as this repair found them in %s\n", saved);
         buf_printf(&out,
                    "went back to version %" PRIu64 "\nlater transfers and changes: %" PRIu64
                    " booked again, %" PRIu64 " left out\nrows: %" PRIu64 " written, %" PRIu64

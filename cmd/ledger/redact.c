@@ -46,7 +46,8 @@ static void print_result(const struct ledger_session *session, struct slice acco
                transfers);
     buf_printf(&out,
                "To take the old values out of the nodes' files, run `flotilla admin erase "
-               "--prefix " ACCESS_LEDGER_PREFIX "%.*s/`.\n",
+               "--prefix " ACCESS_LEDGER_PREFIX
+               "%.*s/ --wait-for-records`. That can take up to 30 hours.\n",
                (int)session->ledger.len, (const char *)session->ledger.data);
     (void)kv_print_take(session->kv, &out); /* kv_main tells */
 }

@@ -108,12 +108,29 @@ static int print_reply(struct ledger_session *session, const struct ledger_reply
     return exit_code;
 }
 
+/* A change that finds nothing to do counts as replayed too, but then the account agrees with it. */
+static bool is_superseded(const struct ledger_change *asked, const struct ledger_reply *reply) {
+    if (reply->result != LEDGER_DONE || !reply->replayed) return false;
+    const struct ledger_terms *terms = &reply->accounts->terms;
+    return (asked->terms.state != 0 && asked->terms.state != terms->state) ||
+           (asked->sets_floor && !ledger_bounds_equal(asked->terms.floor, terms->floor)) ||
+           (asked->sets_ceiling && !ledger_bounds_equal(asked->terms.ceiling, terms->ceiling)) ||
+           (asked->sets_data && !slice_equal(asked->data, reply->accounts->data));
+}
+
 static int change(struct ledger_session *session, const struct terms_options *options,
                   struct ledger_request request) {
     request.may_drop_change_id = !options->change_id[0];
     request.change_id = request.may_drop_change_id ? ledger_random_change_id(&session->arena)
                                                    : slice_from_text(options->change_id);
-    const int exit_code = print_reply(session, ledger_ask(session, request));
+    const struct ledger_reply *reply = ledger_ask(session, request);
+    const int exit_code = print_reply(session, reply);
+    if (options->change_id[0] && request.op == LEDGER_UPDATE_ACCOUNT &&
+        is_superseded(&request.change, reply))
+        common_complain_text(session->command,
+                             "the change %s was done before, and the account has changed since; to "
+                             "make it anew, give another --change-id",
+                             options->change_id);
     if (exit_code == CMD_UNKNOWN && request.may_drop_change_id &&
         request.op == LEDGER_UPDATE_ACCOUNT)
         common_complain_text(
@@ -210,9 +227,23 @@ static int set_state(struct ledger_session *session, const struct terms_options 
     return change(session, options, request);
 }
 
+static void warn_of_untried(const struct ledger_session *session, size_t first) {
+    const size_t count = session->options->operands.count;
+    struct buf text = {0};
+    if (first == count) return;
+    buf_printf(&text, "stopped there, and left these accounts as they were:");
+    for (size_t i = first; i < count; i++) {
+        buf_append_byte(&text, ' ');
+        kv_append_word(&text, ledger_operand(session, i), false);
+    }
+    common_complain(session->command, &text);
+    buf_done(&text);
+}
+
 static int set_states(struct ledger_session *session, void *target) {
     for (size_t i = 1; i < session->options->operands.count; i++) {
         const int exit_code = set_state(session, target, ledger_operand(session, i));
+        if (exit_code != CMD_OK) warn_of_untried(session, i + 1);
         /* These two say that nothing was changed, but the earlier accounts were. */
         if (i > 1 && (exit_code == CMD_UNAVAILABLE || exit_code == CMD_DENIED)) return CMD_UNKNOWN;
         if (exit_code != CMD_OK) return exit_code;

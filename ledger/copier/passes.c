@@ -16,6 +16,8 @@ static const char *fault_of_source(const struct ledger_copier *copier, struct le
     const struct ledger_walk *walk = &copier->walk;
     if (job->checksum == 0) job->checksum = walk->checksum;
     if (walk->checksum != job->checksum) return "has changed while it was read";
+    if (walk->rows == 0 && copier->link->config.task == LEDGER_TASK_RESTORE)
+        return "has no rows at that moment; choose another with --at";
     if (walk->rows == 0) return "has no rows at that moment; choose another";
     if (walk->newest_moment > job->claim.found_at) return "is ahead of this cluster's clock";
     return NULL;
@@ -249,9 +251,11 @@ enum ledger_step ledger_step_write(struct ledger_copier *copier, struct ledger_j
     if (fault_of_source(copier, job)) return refuse_source(copier, job);
     if (copier->link->config.task != LEDGER_TASK_IMPORT &&
         (job->is_new_copy || copier->survey.lacking_transfers > 0))
-        ledger_link_note(copier->link,
-                         "the ledger %.*s gets its transfers up to that moment. Any later ones "
-                         "that have left no row here are lost, and a repeat would book them anew",
-                         LEDGER_SLICE(job->claim.ledger));
+        ledger_link_note(
+            copier->link,
+            "the ledger %.*s gets its transfers up to that moment. Any later ones "
+            "that have left no row here are lost, and a repeat would book them anew. "
+            "Data that was redacted since may be back; redact those accounts once more",
+            LEDGER_SLICE(job->claim.ledger));
     return LEDGER_STEP_CHECK;
 }

@@ -229,6 +229,12 @@ static enum ledger_step judge_damage(struct ledger_copier *copier, const struct 
         ledger_step_tell_damage(copier, job);
         return LEDGER_STEP_OPEN;
     }
+    if (task_of(copier) == LEDGER_TASK_RESUME && !copier->proof.check)
+        return ledger_step_refuse(
+            copier, job,
+            "the ledger %.*s has no accounts, and stays paused. If it was deleted, repair it with "
+            "go-back or a restore. If the name was mistyped, 'ledger drop' removes the pause",
+            LEDGER_SLICE(ledger));
     return ledger_step_refuse(
         copier, job, "the ledger %.*s is damaged (%s), and stays paused; %s", LEDGER_SLICE(ledger),
         finding,

@@ -120,7 +120,7 @@ class Commands(unittest.TestCase):
                            ("look-up", "key-outcome")):
             self.assertEqual(self.flotilla("ledger", word, *PATIENCE, "till")[0],
                              self.flotilla("ledger", same, "till")[0])
-            self.assertIn("the ledger's name first",
+            self.assertIn(f"`ledger {word} LEDGER ",
                           self.flotilla("ledger", word, "ada", code=int(word == "look-up"))[1])
 
     def test_finding_nothing_is_explained(self) -> None:
@@ -184,6 +184,19 @@ class Commands(unittest.TestCase):
         self.ledger("seal", "old")
         self.assertEqual([told["state"] for told in self.objects("accounts")],
                          ["open", "open", "closed", "open", "frozen"])
+
+    def test_changes_that_are_not_made_are_named(self) -> None:
+        self.assertIn("as they were: bank\n", self.ledger("freeze", "fees", "adda", "bank", code=1))
+        freeze = "ledger", "freeze", self.name, "fees", "--change-id", "c1"
+        self.assertNotIn("done before", self.flotilla(*freeze)[1])
+        self.ledger("unfreeze", "fees")
+        self.assertIn("c1 was done before", self.flotilla(*freeze)[1])
+
+    def test_a_raw_write_shows_in_the_statement_and_the_check(self) -> None:
+        self.flotilla("put", f"@ledger:{self.name}/a:ada/available", "99999")
+        self.assertIn("999.99", self.ledger("account", "ada"))
+        self.assertIn("not exact", self.ledger("entries", "ada", code=1))
+        self.ledger("check", code=1)
 
     def test_pending_transfers_and_reversals(self) -> None:
         self.ledger("authorize", "ride", "ada=-30.00", "seller=30.00", "fees=0", "--expires-in",

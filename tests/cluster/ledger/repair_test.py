@@ -146,6 +146,32 @@ class Repairs(unittest.TestCase):
         self.job(*restore, "--overwrite")
         self.assertTrue(shop.transfer("spent", {"ada": -9000, "bob": 9000}).replayed)
 
+    def test_a_deleted_ledger_is_told_its_ways_back(self) -> None:
+        self.filled("gone")
+        folder, backup = pathlib.Path(self.servers.path("gone")), self.servers.path("too-late")
+        sound_at = prove(self.servers, "gone")["version"]
+        router = "--router", self.servers.router_address, "--timeout-ms", "60000"
+        self.assertIn("--wait-for-records",
+                      cluster.run(["ledger", "redact", "gone", "ada", *router])[1])
+        self.db.delete_span("@ledger:gone/")
+        self.ledger("pause", "gone", "--deleted")
+        self.assertIn("ledger drop", self.ledger("resume", "gone", code=1))
+        self.job("backup", "run", "--to", backup)
+        self.assertIn("give --at", self.job("restore", "--from", backup, "--prefix",
+                                            "@ledger:gone/", "--missing-only", code=1))
+        code, out, error = cluster.run(
+            ["ledger", "go-back", "gone", "--to", sound_at, "--save", folder, *router])
+        self.assertEqual(code, 0, error)
+        self.assertIn("redacted since may be back", error)
+        past, present = sorted(folder.iterdir())
+        self.assertIn(f"of that moment in {past}", out)
+        self.assertIn(f"found them in {present}", out)
+        code, _, error = cluster.run(
+            ["ledger", "archive", "gone", "--until", "now", "--to", folder, *router[:-1], "500"])
+        self.assertEqual(code, 3, error)
+        self.assertNotIn("unknown whether", error)
+        self.ledger("resume", "gone")
+
     def test_declines_alone_are_no_sound_ledger(self) -> None:
         self.filled("emptied")
         self.db.write(*(flotilla.delete(row.key) for row in self.db.scan(prefix_of("emptied"))
