@@ -261,14 +261,19 @@ static bool refusal_stands(const struct run *run, const struct range_row *rows) 
     return refusal->is_damage || refusal->decline.cause != LEDGER_CAUSE_NONE;
 }
 
-static void decline_for_first_account(struct ledger_call *call) {
+static void on_live(struct ledger_call *call) {
     const struct run *run = call->state;
-    record_decline(call,
-                   (struct ledger_decline){LEDGER_CAUSE_NO_ACCOUNT, run->record.legs->account});
+    record_decline(call, run->record.decline);
 }
 
-static void decline_for_original(struct ledger_call *call) {
-    record_decline(call, (struct ledger_decline){.cause = LEDGER_CAUSE_NO_TRANSFER});
+/* Invariant 5, for a cause that rests on no account's terms. */
+static void decline_if_live(struct ledger_call *call, struct ledger_decline decline) {
+    struct run *run = call->state;
+    run->record.decline = decline;
+    if (decline.cause == LEDGER_CAUSE_NO_ACCOUNT || decline.cause == LEDGER_CAUSE_NO_TRANSFER)
+        ledger_call_if_live(call, on_live);
+    else
+        ledger_call_if_any_account(call, on_live); /* an import changes no original */
 }
 
 /* False: the call has gone on otherwise. */
@@ -297,7 +302,7 @@ static bool take_terms(struct ledger_call *call, const struct range_row *rows) {
     if (is_live)
         record_decline(call, (struct ledger_decline){LEDGER_CAUSE_NO_ACCOUNT, missing});
     else
-        ledger_call_if_live(call, decline_for_first_account);
+        decline_if_live(call, (struct ledger_decline){LEDGER_CAUSE_NO_ACCOUNT, missing});
     return false;
 }
 
@@ -338,7 +343,7 @@ static void judge_terms(struct ledger_call *call, const struct range_row *rows) 
 /* False: the call has gone on otherwise. */
 static bool passes(struct ledger_call *call, struct ledger_decline decline) {
     if (decline.cause == LEDGER_CAUSE_NONE) return true;
-    record_decline(call, decline);
+    decline_if_live(call, decline);
     return false;
 }
 
@@ -373,7 +378,7 @@ static void judge_reversal(struct ledger_call *call, const struct range_row *ter
 static void follow_to_posting(struct ledger_call *call, const struct ledger_end *end) {
     struct run *run = call->state;
     if (!end || end->kind != LEDGER_POSTING || !slice_equal(run->original_id, run->asked->of)) {
-        record_decline(call, (struct ledger_decline){.cause = LEDGER_CAUSE_NOT_POSTED});
+        decline_if_live(call, (struct ledger_decline){.cause = LEDGER_CAUSE_NOT_POSTED});
         return;
     }
     run->original_id = end->posting;
@@ -386,14 +391,14 @@ static void judge_original(struct ledger_call *call, const struct range_row *row
     struct ledger_record *original = &run->original.record;
     const struct ledger_end *end;
     if (rows[ORIGINAL_ROW].version == 0) {
-        ledger_call_if_live(call, decline_for_original);
+        decline_if_live(call, (struct ledger_decline){.cause = LEDGER_CAUSE_NO_TRANSFER});
         return;
     }
     if (!run->read &&
         !ledger_call_take_record(call, &rows[ORIGINAL_ROW], run->original_id, original))
         return;
     if (original->decline.cause != LEDGER_CAUSE_NONE) {
-        decline_for_original(call);
+        record_decline(call, (struct ledger_decline){.cause = LEDGER_CAUSE_NO_TRANSFER});
         return;
     }
     if (!ledger_call_take_end(call, &rows[END_ROW], run->original_id, &end)) return;
