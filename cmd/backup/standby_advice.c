@@ -38,6 +38,9 @@ static const char *at_primary(enum backup_task task, const struct backup_standby
         report->own.status == STATUS_CORRUPTION)
         return ". The cluster refuses clients; if no standby was promoted, cancel with --force "
                "instead of --from";
+    if (report->is_demoted && task == BACKUP_SWITCH)
+        return ". The cluster refuses clients; run the command again to finish the switch, or add "
+               "--cancel to reopen it";
     if (report->is_demoted) return ". The cluster refuses clients; finish the switch, or cancel it";
     const bool has_waited = !report->own.over || report->own.status == STATUS_NOT_FOUND ||
                             report->own.status == STATUS_COMPACTED;
