@@ -62,7 +62,7 @@ static void on_reply(void *ctx, const struct ledger_reply *reply) {
     struct router_reply answer = {.code = ROUTER_INVALID, .text = reply->text};
     if (reply->result == LEDGER_DONE) answer.code = ROUTER_OK;
     if (reply->result == LEDGER_FAILED) answer.code = reply->failure.code;
-    if (reply->decline.cause == LEDGER_CAUSE_NO_ACCOUNT)
+    if (reply->decline.cause == LEDGER_CAUSE_NO_ACCOUNT || reply->result == LEDGER_NOT_FOUND)
         answer.text = SLICE_LITERAL("an account does not exist; leave out --no-open");
     memory_free(ctx);
     caller.done(caller.ctx, &answer);
@@ -194,4 +194,18 @@ static void request_deposit(void *ctx, const struct bench_op *op,
 
 struct bench_workload transfers_deposits(struct transfers *transfers) {
     return (struct bench_workload){transfers, next_deposit, request_deposit, NULL, judge, ignore};
+}
+
+static bool next_probe(void *ctx, struct bench_op *op) {
+    return op->sequence == 0;
+}
+
+static void request_probe(void *ctx, const struct bench_op *op,
+                          struct router_request *ret_request) {
+    struct ledger_request *request = begin_request(ctx, LEDGER_GET_ACCOUNT);
+    request->id = account_id(ctx, 1);
+}
+
+struct bench_workload transfers_probe(struct transfers *transfers) {
+    return (struct bench_workload){transfers, next_probe, request_probe, NULL, judge, ignore};
 }

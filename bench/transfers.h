@@ -23,6 +23,8 @@ struct bench_workload transfers_workload(struct transfers *transfers);
 /* These two come first, in this order. Repeating them changes nothing. */
 struct bench_workload transfers_openings(struct transfers *transfers);
 struct bench_workload transfers_deposits(struct transfers *transfers);
+/* In their place. It fails if the ledger has no accounts, where a transfer would wait for them. */
+struct bench_workload transfers_probe(struct transfers *transfers);
 
 /* The ID of the payment that an entry's note names. Empty: it is no note of a ledger. */
 struct slice transfers_id_of_note(struct slice note);

@@ -156,6 +156,8 @@ static bool measure(struct load_run *run, const struct payments_options *options
     if (uses_ledger) run->target = transfers_target(&transfers);
     if (options->opens && config.form != PAYMENTS_RESERVATION)
         open_accounts(run, &transfers, error);
+    else if (uses_ledger)
+        run_opening(run, transfers_probe(&transfers), 1, error);
     if (!uses_ledger) run->target = payments_target(payments);
     if (error->len == 0) {
         const struct bench_workload workload =

@@ -34,8 +34,8 @@ class Forms(unittest.TestCase):
             code, out, errors = self.bench("--form", form)
             self.assertEqual((code, json.loads(out)["acked"]), (0, COUNT), errors)
             self.assertIn(f"verified {COUNT} payments", errors)
-        # One was declined, two were deposits, and each posting has a record of its own.
-        self.assertEqual(prove(self.servers, "bench")["transfers"], 3 + 4 * COUNT)
+        # Two were deposits, and each posting has a record of its own.
+        self.assertEqual(prove(self.servers, "bench")["transfers"], 2 + 4 * COUNT)
 
 
 if __name__ == "__main__":
