@@ -29,36 +29,6 @@ static uint32_t part_weight(const struct etcd_job *job) {
     return job->call.limits.part_weight > 0 ? job->call.limits.part_weight : ETCD_PART_WEIGHT;
 }
 
-/* ---- the safeguards ---- */
-
-static void check_on(struct etcd_job *job);
-
-static void on_checked(void *ctx, const struct router_reply *reply) {
-    struct etcd_job *job = ctx;
-    if (reply->code != ROUTER_OK) {
-        etcd_job_fail_router(job, reply->code, etcd_failure_text(reply));
-        return;
-    }
-    router_span_check_take(&job->span_check, reply);
-    check_on(job);
-}
-
-static void check_on(struct etcd_job *job) {
-    if (job->span_check.state == ROUTER_SPAN_CHECK_OVER)
-        job->then(job);
-    else
-        etcd_job_ask(job, router_span_check_next(&job->span_check), on_checked, job);
-}
-
-void etcd_deletion_check(struct etcd_job *job, struct etcd_span span, etcd_job_fn *then) {
-    uint64_t nonce[2] = {prng_next(job->call.caller.prng)};
-    nonce[1] = prng_next(job->call.caller.prng);
-    router_span_check_init(&job->span_check, span.key,
-                           etcd_span_is_open(span) ? SLICE_EMPTY : span.end, nonce);
-    job->then = then;
-    check_on(job);
-}
-
 /* ---- the scan ---- */
 
 void etcd_deletion_begin(struct etcd_job *job, struct etcd_read *read) {

@@ -200,9 +200,6 @@ void etcd_step_answer(struct etcd_job *job, struct etcd_step *step);
 
 /* Before the read of an interval to delete. From cluster version 6, that read weighs its rows. */
 void etcd_deletion_begin(struct etcd_job *job, struct etcd_read *read);
-/* Fails a DeleteRange that the safeguards refuse, before it fences a ledger or deletes a portion.
- */
-void etcd_deletion_check(struct etcd_job *job, struct etcd_span span, etcd_job_fn *then);
 /* For each row of such a read. False: its event does not fit, and the row is not kept. */
 bool etcd_deletion_admit(struct etcd_job *job, const struct range_row *row);
 /* For each row that is kept. `key` is a copy of its key that lasts as long as the attempt. */

@@ -282,13 +282,43 @@ static bool may_hope(const struct etcd_job *job) {
     return writes;
 }
 
+/* ---- the safeguards ---- */
+
+static void check_on(struct etcd_job *job);
+
+static void on_checked(void *ctx, const struct router_reply *reply) {
+    struct etcd_job *job = ctx;
+    if (reply->code != ROUTER_OK) {
+        etcd_job_fail_router(job, reply->code, etcd_failure_text(reply));
+        return;
+    }
+    router_span_check_take(&job->span_check, reply);
+    check_on(job);
+}
+
+static void check_on(struct etcd_job *job) {
+    if (job->span_check.state == ROUTER_SPAN_CHECK_OVER)
+        decide(job);
+    else
+        etcd_job_ask(job, router_span_check_next(&job->span_check), on_checked, job);
+}
+
+/* Fails a DeleteRange that they refuse, before it fences a ledger or deletes a portion. */
+static void check_safeguards(struct etcd_job *job, struct etcd_span span) {
+    uint64_t nonce[2] = {prng_next(job->call.caller.prng)};
+    nonce[1] = prng_next(job->call.caller.prng);
+    router_span_check_init(&job->span_check, span.key,
+                           etcd_span_is_open(span) ? SLICE_EMPTY : span.end, nonce);
+    check_on(job);
+}
+
 void etcd_txn_run(struct etcd_job *job) {
     reset(job);
     job->attempt.hopes = may_hope(job);
     if (job->txn == &job->bare.txn) {
         const struct etcd_step step = etcd_step_of(&job->bare.op, false);
         if (step.deletion && step.read.span.end.len > 0) {
-            etcd_deletion_check(job, step.read.span, decide);
+            check_safeguards(job, step.read.span);
             return;
         }
     }
