@@ -136,7 +136,7 @@ Test(range_hostile, entries_that_cannot_be_applied_are_not_taken) {
     struct buf falling = entry_of((const uint64_t[]){UINT64_C(1) << 61, UINT64_C(1) << 60}, 2);
     struct buf cut = entry_of((const uint64_t[]){UINT64_C(1) << 61}, 1);
     struct buf unknown_op = entry_of((const uint64_t[]){UINT64_C(1) << 61}, 1);
-    unknown_op.data[unknown_op.len - cluster_key(1, "k").len - 4] ^= 0x20;
+    unknown_op.data[unknown_op.len - cluster_key(1, "k").len - 4] ^= 0x10;
     const struct {
         enum raft_entry_kind kind;
         struct slice bytes;
