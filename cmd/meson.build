@@ -28,7 +28,6 @@ cmd_sources = files(
   'admin/erase/command.c',
   'admin/erase/report.c',
   'admin/erase/steps.c',
-  'admin/paused_ledgers.c',
   'admin/print.c',
   'admin/safeguards.c',
   'admin/way_out.c',

@@ -113,6 +113,7 @@ rpc_sources = grpc_compat_sources + files(
   'node/node_sessions.c',
   'node/node_status.c',
   'node/paused_ledgers.c',
+  'node/paused_report.c',
   'node/node_lag.c',
   'placement/console_service.c',
   'placement/gateway_report.c',

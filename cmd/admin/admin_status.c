@@ -18,7 +18,6 @@
 #include "base/memory.h"
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
-#include "cmd/admin/paused_ledgers.h"
 #include "cmd/admin/way_out.h"
 #include "cmd/commands.h"
 #include "placement/report/health.h"
@@ -28,6 +27,7 @@
 #include "rpc/link/other_protocol.h"
 #include "rpc/link/protocol_probe.h"
 #include "rpc/node/blockers.h"
+#include "rpc/node/paused_report.h"
 #include "rpc/placement/placement_client.h"
 
 /* A node on the loop thread's way answers in milliseconds; a frozen one would take for ever. */
@@ -378,9 +378,9 @@ static void name_paused_ledgers(struct status_command *command, struct buf *line
         (struct rpc_client **)memory_alloc((command->count + 1) * sizeof(*nodes));
     for (uint32_t i = 0; i < command->count; i++)
         nodes[i] = command->nodes[i].ok ? command->nodes[i].client : NULL;
-    const struct admin_ledger_question question = {command->loop, nodes, command->count,
-                                                   command->options.timeout_ms * 1000};
-    command->report.has_ledger = admin_report_paused_ledgers(&question, command->json, lines);
+    const struct rpc_ledger_question question = {command->loop, nodes, command->count,
+                                                 command->options.timeout_ms * 1000};
+    command->report.has_ledger = rpc_node_report_paused_ledgers(&question, command->json, lines);
     memory_free((void *)nodes);
 }
 

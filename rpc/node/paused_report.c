@@ -1,4 +1,4 @@
-#include "cmd/admin/paused_ledgers.h"
+#include "rpc/node/paused_report.h"
 
 #include <stdlib.h>
 
@@ -86,8 +86,8 @@ static void add_ledger(const Flotilla__V1__PausedLedger *paused, cJSON *list, st
     buf_done(&advice);
 }
 
-bool admin_report_paused_ledgers(const struct admin_ledger_question *question, cJSON *status,
-                                 struct buf *lines) {
+bool rpc_node_report_paused_ledgers(const struct rpc_ledger_question *question, cJSON *status,
+                                    struct buf *lines) {
     struct search search = {question->loop, rpc_loop_now_us(question->loop) + question->timeout_us};
     struct asked *nodes = ARENA_NEW_ARRAY(&search.arena, struct asked, question->node_count + 1);
     cJSON *list = json_add_array(status, "paused_ledgers");

@@ -2,13 +2,13 @@
  *
  * In JSON: paused_ledgers: [{name (null: the user may not read it), cause, version, advice}], and
  * paused_ledgers_complete, which is false unless every node has told all of its own. */
-#ifndef FLOTILLA_CMD_ADMIN_PAUSED_LEDGERS_H
-#define FLOTILLA_CMD_ADMIN_PAUSED_LEDGERS_H
+#ifndef FLOTILLA_RPC_NODE_PAUSED_REPORT_H
+#define FLOTILLA_RPC_NODE_PAUSED_REPORT_H
 
 #include "base/json.h"
 #include "rpc/grpc/client.h"
 
-struct admin_ledger_question {
+struct rpc_ledger_question {
     struct rpc_loop *loop;
     struct rpc_client *const *nodes; /* NULL for one that does not answer */
     uint32_t node_count;
@@ -17,7 +17,7 @@ struct admin_ledger_question {
 
 /* Asks the nodes at once, completes `status`, and appends the same for people to `lines`.
  * Returns whether they have met any ledger, paused or not. */
-bool admin_report_paused_ledgers(const struct admin_ledger_question *question, cJSON *status,
-                                 struct buf *lines);
+bool rpc_node_report_paused_ledgers(const struct rpc_ledger_question *question, cJSON *status,
+                                    struct buf *lines);
 
 #endif
