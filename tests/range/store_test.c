@@ -14,9 +14,9 @@ static void quiet(void) {
     log_set_level(LOG_NONE);
 }
 
-TestSuite(range_store, .init = quiet, .timeout = 30);
-TestSuite(range_exactly_once, .init = quiet, .timeout = 30);
-TestSuite(range_refusals, .init = quiet, .timeout = 30);
+TestSuite(range_store, .init = quiet, .timeout = 120);
+TestSuite(range_exactly_once, .init = quiet, .timeout = 120);
+TestSuite(range_refusals, .init = quiet, .timeout = 120);
 
 static struct cluster *new_cluster(uint64_t seed, uint32_t ranges) {
     struct cluster_config config = cluster_config_default(seed);

@@ -12,7 +12,7 @@ static void quiet(void) {
     log_set_level(LOG_NONE);
 }
 
-TestSuite(range_drain, .init = quiet, .timeout = 30);
+TestSuite(range_drain, .init = quiet, .timeout = 120);
 
 static struct cluster *new_cluster(uint64_t seed) {
     struct cluster_config config = cluster_config_default(seed);

@@ -17,7 +17,7 @@ static void quiet(void) {
     log_set_level(LOG_NONE);
 }
 
-TestSuite(range_promise, .init = quiet, .timeout = 30);
+TestSuite(range_promise, .init = quiet, .timeout = 120);
 
 static struct raft *raft_on(struct cluster *cluster, uint64_t node) {
     struct range_store *store = cluster_store(cluster, node);

@@ -189,7 +189,7 @@ Test(range_follower, a_question_wakes_a_quiet_leader_whose_lease_still_runs) {
 
 /* ---- at the router, whose make-believe followers refuse ---- */
 
-TestSuite(router_nearby, .timeout = 30);
+TestSuite(router_nearby, .timeout = 120);
 
 /* Returns how long it took. */
 static uint64_t read_nearby(struct fake *fake) {

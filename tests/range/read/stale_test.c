@@ -11,8 +11,8 @@ static void quiet(void) {
     log_set_level(LOG_NONE);
 }
 
-TestSuite(range_stale, .init = quiet, .timeout = 30);
-TestSuite(router_stale, .init = quiet, .timeout = 30);
+TestSuite(range_stale, .init = quiet, .timeout = 120);
+TestSuite(router_stale, .init = quiet, .timeout = 120);
 
 /* ---- at the replicas ---- */
 

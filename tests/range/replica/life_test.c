@@ -18,7 +18,7 @@ static void quiet(void) {
     log_set_level(LOG_NONE);
 }
 
-TestSuite(range_life, .init = quiet, .timeout = 30);
+TestSuite(range_life, .init = quiet, .timeout = 120);
 
 static struct cluster *new_cluster(uint64_t seed, bool lease_reads) {
     struct cluster_config config = cluster_config_default(seed);

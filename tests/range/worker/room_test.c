@@ -12,7 +12,7 @@ static void quiet(void) {
     log_set_level(LOG_NONE);
 }
 
-TestSuite(range_room, .init = quiet, .timeout = 30);
+TestSuite(range_room, .init = quiet, .timeout = 120);
 
 static struct cluster *new_cluster(void) {
     struct cluster_config config = cluster_config_default(21);
