@@ -82,7 +82,7 @@ struct slice ledger_decline_text(struct arena *arena, const struct ledger_declin
         [LEDGER_CAUSE_NOT_EMPTY] = "it cannot close while it has a balance or a held amount",
         [LEDGER_CAUSE_NOT_IMPORTING] = "only an account that was opened for an import takes one",
         [LEDGER_CAUSE_OUT_OF_ORDER] = "it already has an entry with a later date",
-        [LEDGER_CAUSE_WITHHELD] = "it was not imported, since another transfer was refused",
+        [LEDGER_CAUSE_WITHHELD] = "a repair of the ledger has left it out",
     };
     _Static_assert(sizeof(texts) / sizeof(*texts) == LEDGER_CAUSE_LAST + 1, "a cause lacks a text");
     struct buf text = {0};

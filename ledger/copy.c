@@ -144,7 +144,7 @@ static bool was_booked(struct arena *arena, const struct txn_journal_entry *entr
         return ledger_end_decode(transfer->value, transfer->version, &end) &&
                end.version == entry->name.version;
     return ledger_record_decode(arena, transfer->value, transfer->version, &record) &&
-           record.version == entry->name.version;
+           record.version == entry->name.version && record.decline.cause == LEDGER_CAUSE_NONE;
 }
 
 static bool decode_witness(const struct ledger_copy_row *row, struct txn_journal_entry *ret_entry) {

@@ -90,7 +90,7 @@ enum ledger_cause {
     LEDGER_CAUSE_NOT_IMPORTING = 18,
     /* Of an import: the account already has an entry with a later date. */
     LEDGER_CAUSE_OUT_OF_ORDER = 19,
-    /* Of an import: nothing is wrong with this transfer, but another was refused. */
+    /* A repair has left it out. Of an import: this transfer is fine, but another was refused. */
     LEDGER_CAUSE_WITHHELD = 20,
 };
 #define LEDGER_CAUSE_LAST LEDGER_CAUSE_WITHHELD

@@ -283,10 +283,12 @@ static bool judge_item(struct ledger_call *call, uint32_t index, const struct ra
 /* Invariant 3. The second copy of a new transfer has been judged as a repeat of the first. */
 static void withhold_new(struct ledger_call *call, const struct range_row *rows) {
     const struct run *run = call->state;
-    const struct ledger_decline withheld = {.cause = LEDGER_CAUSE_WITHHELD};
+    const struct ledger_reply withheld = {
+        LEDGER_DECLINED, SLICE_LITERAL("it was not imported, since another transfer was refused"),
+        .decline.cause = LEDGER_CAUSE_WITHHELD};
     for (uint32_t i = 0; i < call->request->transfer_count; i++)
         if (run->outcomes[i].result == LEDGER_DONE && rows[run->items[i].row].version == 0)
-            run->outcomes[i] = declined(&call->arena, withheld);
+            run->outcomes[i] = withheld;
 }
 
 static void judge_all(struct ledger_call *call, const struct range_row *rows) {

@@ -129,7 +129,7 @@ def leave_out(world: World) -> None:
     repair, mistake = going_back(world), world.new_id("mistake")
     world.operator.must("ledger", "transfer", LEDGER, mistake, "bank=-1.00", "seller=1.00")
     world.crowd.work()
-    world.operator.tries(*repair, "--leave-out", mistake)  # a killed run may have finished
+    world.operator.must(*repair, "--leave-out", mistake)
 
 
 @act("put", "delete")

@@ -138,10 +138,10 @@ def counted_entries(lines: list[dict[str, Any]]) -> list[dict[str, Any]]:
         kind = line.get("type")
         if kind == "entry" or (kind == "restored_entry" and key not in counted):
             counted[key].append(line)
+        elif line.get("deleted") or line.get("state") == "declined":
+            transfers.pop(key, None)
         elif kind in ("transfer", "restored_transfer"):
             transfers[key] = line["transfer"]
-        elif line.get("deleted"):
-            transfers.pop(key, None)
     standing = set(transfers.values())
     return [line for each in counted.values() for line in each if line["transfer"] in standing]
 

@@ -507,7 +507,7 @@ enum flotilla_cause {
     FLOTILLA_CAUSE_NOT_IMPORTING = 18,
     /* Of an import: the account already has an entry with a later date. */
     FLOTILLA_CAUSE_OUT_OF_ORDER = 19,
-    /* Of an import: nothing is wrong with this transfer, but another was refused. */
+    /* A repair has left it out. Of an import: this transfer is fine, but another was refused. */
     FLOTILLA_CAUSE_WITHHELD = 20,
 };
 

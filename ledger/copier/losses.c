@@ -128,7 +128,9 @@ static void tell_of_account(const struct ledger_survey *survey,
     const struct ledger_terms terms = ledger_survey_terms(survey, account);
     const struct ledger_terms *explained = &account->explained;
     if (account->has_lost_change)
-        tell(survey, "account", id, "loses later changes; a repeat of their ids is judged anew");
+        tell(survey, "account", id,
+             account->is_left_out ? "loses later changes; a repeat of their ids is declined"
+                                  : "loses later changes; a repeat of their ids is judged anew");
     if (has_lost_archived(account))
         tell(survey, "account", id, "loses later transfers, which only its archive names");
     if (has_partly_returned(account)) tell(survey, "account", id, "returns to its opening entry");
@@ -148,7 +150,9 @@ static const char *fate_of_transfer(const struct ledger_later *later) {
     if (!is_lost(later) && !later->is_left_out) return NULL;
     if (!has_something_to_leave_out(later))
         return "has nothing to leave out; check the id, unless an earlier run has left it out";
-    if (later->booking.is_in_source || later->booking.is_rebooked) return "is pending again";
+    if (later->booking.is_in_source || later->booking.is_rebooked)
+        return "is pending again; a repeat of its void would end it";
+    if (later->is_withheld) return "is left out; a repeat of its id is declined";
     return "is left out; a repeat of its id is judged anew";
 }
 

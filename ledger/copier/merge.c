@@ -1,5 +1,7 @@
 #include "ledger/copier/merge.h"
 
+#include "ledger/call.h"
+
 static const struct ledger_fate absent = {LEDGER_FATE_ABSENT};
 static const struct ledger_fate kept = {LEDGER_FATE_KEPT};
 
@@ -85,6 +87,26 @@ static struct ledger_fate fate_in_journal(struct ledger_merge *merge,
 
 /* ---- ids ---- */
 
+/* What the operator leaves out becomes a decline, or a late repeat would bring it back. */
+static const struct ledger_decline withheld = {.cause = LEDGER_CAUSE_WITHHELD};
+
+static struct ledger_fate withhold_decision(const struct ledger_pair *pair,
+                                            struct ledger_decision decision) {
+    decision.result = LEDGER_DECLINED;
+    decision.decline = withheld;
+    decision.index = 0;
+    decision.text = ledger_decline_text(pair->scratch, &withheld);
+    return fate_of_value(pair, ledger_decision_encode(pair->scratch, &decision));
+}
+
+static struct ledger_fate withhold_record(const struct ledger_pair *pair) {
+    struct ledger_record record;
+    if (!ledger_pair_record(pair, &record)) return absent;
+    record.decline = withheld;
+    record.moment_ms = 0;
+    return fate_of_value(pair, ledger_record_encode(pair->scratch, &record));
+}
+
 /* An id must not replay as done once its change is lost. Nor must one that had found nothing to
  * change, since it may rest on the lost one. */
 static struct ledger_fate fate_of_decision(const struct ledger_survey *survey,
@@ -94,7 +116,8 @@ static struct ledger_fate fate_of_decision(const struct ledger_survey *survey,
     if (decision.result != LEDGER_DONE || bytesmap_get(&survey->changes, pair->key.hash))
         return kept;
     const struct ledger_surveyed_account *account = ledger_survey_account(survey, decision.subject);
-    return account && account->has_lost_change ? absent : kept;
+    if (!account || !account->has_lost_change) return kept;
+    return account->is_left_out ? withhold_decision(pair, decision) : absent;
 }
 
 bool ledger_pair_is_refusal(const struct ledger_pair *pair) {
@@ -125,6 +148,7 @@ static struct ledger_fate fate_of_record(const struct ledger_survey *survey,
     struct ledger_record record;
     if (!pair->wanted) {
         const struct ledger_later *later = ledger_survey_transfer(survey, pair->key.hash);
+        if (later && later->is_withheld) return withhold_record(pair);
         return ledger_pair_is_refusal(pair) && !(later && later->is_left_out) ? kept : absent;
     }
     if (!ledger_record_decode(pair->scratch, pair->wanted->value, 0, &record) ||

@@ -302,6 +302,9 @@ static void take_later_record(struct ledger_survey *survey, const struct ledger_
     if (!ledger_pair_record(pair, &record)) return;
     if (later && later->is_left_out) {
         later->record.id = later->id;
+        /* Leaving out any other decline frees its id, and imported history has no declines. */
+        later->is_withheld =
+            is_done(&record) ? !record.imported : record.decline.cause == LEDGER_CAUSE_WITHHELD;
         if (is_done(&record)) drop_record(survey, later, pair->present);
         survey->left_out++;
         return;

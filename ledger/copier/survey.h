@@ -71,6 +71,7 @@ struct ledger_later {
     bool is_reversed;      /* by a later reversal */
     txn_amount *reversed;  /* then for each leg, once the record is known */
     bool is_left_out;
+    bool is_withheld;              /* and so its record becomes a decline, or has become one */
     bool was_reused;               /* the source has another transfer under its id */
     bool was_doubled;              /* it was booked a second time */
     struct ledger_record *dropped; /* the later record, if it was done and is left out */

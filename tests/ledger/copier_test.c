@@ -391,6 +391,20 @@ Test(ledger_copier, a_later_transfer_is_lost_only_with_consent) {
     expect(make("balance cy;void ride;transfer thawed bob:-1 ada:1"), "0;done;done;");
 }
 
+Test(ledger_copier, no_repeat_brings_back_what_is_left_out) {
+    const struct slice ids[] = {SLICE_LITERAL("x"), SLICE_LITERAL("p"), key_of("a:ada/")};
+    const char *const mistakes =
+        "transfer x ada:-1 bob:1;authorize p ada:-2 bob:2;freeze ada id=f;freeze ada id=idle";
+    book_the_past();
+    const char *before = view();
+    expect(make(mistakes), "done;done;done;done;");
+    for (int run = 0; run < 2; run++) {
+        succeed(TASK(GO_BACK, .left_out_count = 3, .left_out = ids));
+        cr_assert_null(strstr(make(mistakes), "done"));
+        expect(view(), before);
+    }
+}
+
 Test(ledger_copier, an_id_that_paid_twice_while_its_record_was_gone_counts_once) {
     book_the_past();
     const char *before = view();
@@ -418,6 +432,8 @@ Test(ledger_copier, leaving_out_archived_transfers_consents_to_no_other_loss) {
     expect(make(archive), "done;done;");
     succeed(TASK(RESTORE, .left_out_count = 3, .left_out = ids));
     expect(view(), before);
+    erase(record_of("x"));
+    erase(record_of("p"));
     make("transfer lost ada:-4 bob:4");
     make(mistakes);
     make(archive);
@@ -435,8 +451,8 @@ Test(ledger_copier, a_lost_freeze_needs_consent_and_is_judged_anew) {
         cr_assert(strstr(make("terms ada"), "frozen"));
         erase(key_of("a:"));
         expect_refusal(TASK(RESTORE), "a freeze: ada.");
-        run_until(TASK(RESTORE, .left_out_count = 1, .left_out = keys, .batch_rows = 4), limit);
-        succeed(TASK(RESTORE, .left_out_count = 1, .left_out = keys));
+        run_until(TASK(RESTORE, .accepts_damage = true, .batch_rows = 4), limit);
+        succeed(TASK(RESTORE, .accepts_damage = true));
     }
 }
 

@@ -233,7 +233,7 @@ const (
 	Decline_NOT_IMPORTING Decline_Cause = 18
 	// Of an import: the account already has an entry with a later date.
 	Decline_OUT_OF_ORDER Decline_Cause = 19
-	// Of an import: nothing is wrong with this transfer, but another was refused.
+	// A repair has left it out. Of an import: this transfer is fine, but another was refused.
 	Decline_WITHHELD Decline_Cause = 20
 )
 

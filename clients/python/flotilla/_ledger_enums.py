@@ -89,6 +89,6 @@ CAUSES: dict[int, Any] = {
     18: "not_importing",
     # Of an import: the account already has an entry with a later date.
     19: "out_of_order",
-    # Of an import: nothing is wrong with this transfer, but another was refused.
+    # A repair has left it out. Of an import: this transfer is fine, but another was refused.
     20: "withheld",
 }

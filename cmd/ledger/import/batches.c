@@ -112,7 +112,8 @@ static void take_write(const struct batch *batch, const struct ledger_reply *out
         return;
     }
     for (uint32_t i = 0; i < batch->count; i++)
-        if (outcomes[i].result != LEDGER_DONE && outcomes[i].decline.cause != LEDGER_CAUSE_WITHHELD)
+        if (outcomes[i].result != LEDGER_DONE &&
+            (outcomes[i].decline.cause != LEDGER_CAUSE_WITHHELD || outcomes[i].replayed))
             refuse(job, &batch->items[i], &outcomes[i]);
     if (job->refused == refused)
         job->written += batch->count;

@@ -109,6 +109,8 @@ class Repairs(unittest.TestCase):
         self.expect_paused({"back": "go-back"})
         self.ledger(*go_back, "--to", "-1s")
         prove(self.servers, "back")
+        with self.assertRaisesRegex(flotilla.Declined, "a repair of the ledger has left it out"):
+            shop.transfer("theft", {"ada": -10**6, "world": 10**6})
         self.assertEqual(movements(shop, "ada"), before)
         self.assertEqual(shop.post("fare", "open", also=also).version, fare.version)
         self.assertEqual([row.value for row in self.db.scan("sold")], [b"1"])

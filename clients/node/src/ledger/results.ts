@@ -45,7 +45,7 @@ export type DeclineCause =
   | "not_importing"
   // Of an import: the account already has an entry with a later date.
   | "out_of_order"
-  // Of an import: nothing is wrong with this transfer, but another was refused.
+  // A repair has left it out. Of an import: this transfer is fine, but another was refused.
   | "withheld"
   | "other";
 
