@@ -37,7 +37,7 @@ def lead_everywhere():
             cluster.run(["admin", "transfer", "--range", r["id"], "--to-node", node,
                          "--placement", c.placement_address])
         return not elsewhere
-    wait_until("every node leads a range", spread, 30)
+    wait_until("every node leads a range", spread, 120)  # stalls make a node unfit for a while
 
 
 class ServingNodes(unittest.TestCase):

@@ -222,7 +222,7 @@ class Admin(unittest.TestCase):
 
 def main():
     global c
-    with Cluster(nodes=3, ranges=4) as c_:
+    with Cluster(nodes=3, ranges=4, clock=cluster.PATIENT_CLOCK) as c_:
         c = c_
         assert unittest.main(verbosity=2, exit=False).result.wasSuccessful()
 

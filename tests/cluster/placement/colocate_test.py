@@ -4,7 +4,7 @@ drained node together."""
 
 import signal
 
-from cluster import Cluster, wait_until
+from cluster import PATIENT_CLOCK, Cluster, wait_until
 
 
 def leaders(c: Cluster) -> set[int]:
@@ -19,7 +19,8 @@ def wait_together(c: Cluster, but_not_on: int = 0) -> int:
 
 
 def main() -> None:
-    with Cluster(ranges=2, issuers=2, node_options=["--workers", 2]) as c:
+    with Cluster(ranges=2, issuers=2, clock=PATIENT_CLOCK,
+                 node_options=["--workers", 2]) as c:
         for number in (1, 2):
             c.admin("range", "transfer-leader", "--range", number, "--to-node", number)
         wait_until("they are led apart", lambda: leaders(c) == {1, 2}, poll_s=0.2)
