@@ -89,7 +89,16 @@
     X(ADMIN_REQUEST_IDS, 9, "ids of administrative requests")                              \
     X(PAUSED_LEDGERS, 9, "pauses and repairs of ledgers")                                  \
     X(REDACTIONS, 9, "removals of users' data from ledgers")                               \
-    X(SAFEGUARDS, 9, "safeguards")
+    X(SAFEGUARDS, 9, "safeguards")                                                         \
+    X(TIMED_PAUSES, 9, "pauses of schedulers with a duration")                             \
+    X(LONG_WAITS, 9, "writes that sleep until their turn")                                 \
+    X(DRILLS, 9, "promotions for drills, and lasting reopenings")                          \
+    X(FOLLOWER_VERSIONS, 9, "reports of a standby's version")                              \
+    X(UPTIME_HOLDS, 9, "history holds that do not count outages")                          \
+    X(BACKUP_PLACES, 9, "records of where a backup is")                                    \
+    X(SLICED_ERASURES, 9, "erasures in slices, and of stored results")                     \
+    X(ROUTER_REPORTS, 9, "reports of routers' starts, stops and certificates")             \
+    X(RESTORED_PLACEMENT, 9, "what nodes tell a restored placement")
 
 #define FEATURE_ENUMERATOR(name, version, what) FEATURE_##name,
 enum feature { FEATURES(FEATURE_ENUMERATOR) };
