@@ -72,11 +72,13 @@ export function encode<Request>(method: Method<Request, unknown>, request: Reque
   throw new Failure(Code.INVALID_ARGUMENT, "the request has more than 10 MiB; split it");
 }
 
-export async function within<T>(timeoutMs: number, work: Promise<T>, address: string): Promise<T> {
+export async function within<T>(
+  timeoutMs: number, work: Promise<T>, address: string, remark = "",
+): Promise<T> {
   let timer: NodeJS.Timeout | undefined;
   const expiry = new Promise<never>((_, reject) => {
     timer = setTimeout(() => {
-      reject(new Failure(Code.DEADLINE_EXCEEDED, `${address}: no answer came in time`));
+      reject(new Failure(Code.DEADLINE_EXCEEDED, `${address}: no answer came in time${remark}`));
     }, timerMs(timeoutMs));
   });
   try {

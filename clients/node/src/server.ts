@@ -89,6 +89,7 @@ export class Server {
   private current?: Link;
   private currentPipe?: Pipe;
   private connecting?: Promise<Link>;
+  private earlier = ""; // why the last connection has failed, for a call that ends in the next
   private readonly draining = new Set<Link>();
   private ageMs = AGE_MS_MIN;
   readonly #identity: Identity; // hidden from console.log
@@ -109,8 +110,19 @@ export class Server {
   /** A link that has answered. So a write to a server that is down is never in doubt. */
   link(timeoutMs: number): Link | Promise<Link> {
     if (!this.connecting && this.current?.isUsable()) return this.current;
-    this.connecting ??= this.connect().finally(() => (this.connecting = undefined));
-    return within(timeoutMs, this.connecting, this.address);
+    this.connecting ??= this.reconnect().finally(() => (this.connecting = undefined));
+    return within(timeoutMs, this.connecting, this.address, this.earlier);
+  }
+
+  private async reconnect(): Promise<Link> {
+    try {
+      const link = await this.connect();
+      this.earlier = "";
+      return link;
+    } catch (error) {
+      if (error instanceof Failure) this.earlier = `; before that, ${error.message}`;
+      throw error;
+    }
   }
 
   pipe(link: Link): Pipe {

@@ -102,6 +102,7 @@ class Server:
         self._link: Link | None = None
         self._pipe: Pipe | None = None
         self._connecting: asyncio.Task[Link | Failure] | None = None
+        self._earlier = ""  # why the last connection has failed, for a call that ends in the next
 
     async def link(self, timeout_s: float) -> Link:
         """A link that has answered. So a write to a server that is down is never in doubt."""
@@ -112,9 +113,12 @@ class Server:
         task = self._connecting
         await asyncio.wait([task], timeout=timeout_s)
         if not task.done() or task.cancelled():
-            raise Failure(Code.UNAVAILABLE, f"{self.address}: no connection was made in time")
+            raise Failure(Code.UNAVAILABLE,
+                          f"{self.address}: no connection was made in time{self._earlier}")
         if isinstance(result := task.result(), Failure):
+            self._earlier = f"; before that, {result}"
             raise Failure(result.code, str(result), pause_s=result.pause_s)
+        self._earlier = ""
         return result
 
     def pipe(self, link: Link) -> Pipe:
