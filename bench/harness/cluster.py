@@ -388,6 +388,13 @@ class Cluster:
         assert code == 0, f"admin {arguments} exited with {code}: {err}"
         return json.loads(out)
 
+    def wait_granted(self, user: str, prefix: str) -> None:
+        """Until the router and all nodes have heard that the user may read there."""
+        for server in *self.nodes, self.router:
+            scan = ["scan", "--prefix", prefix, "--router", f"127.0.0.1:{server.port}",
+                    "--certs-dir", self.certs(user)]
+            wait_until(f"{server.name} knows the grant", lambda words=scan: run(words)[0] == 0)
+
     def leading_member(self):
         """The process that leads placement, once all that run vote."""
         def found():

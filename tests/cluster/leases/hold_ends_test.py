@@ -30,6 +30,7 @@ class HoldEnds(unittest.TestCase):
         cls.c.admin("role", "add", "ada")
         cls.c.admin("user", "grant", "ada", "ada")
         cls.c.admin("role", "grant", "ada", "read,write", "ada/")
+        cls.c.wait_granted("ada", "ada/")
         cls.kv, services = cluster.generated_client(cls.c.directory)
         cls.store, cls.ada = (
             services.KeyValueStub(cls.enterClassContext(

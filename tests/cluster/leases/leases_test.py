@@ -23,6 +23,7 @@ class Leases(unittest.TestCase):
         cls.c.admin("role", "add", "ada")
         cls.c.admin("user", "grant", "ada", "ada")
         cls.c.admin("role", "grant", "ada", "read,write", "ada/")
+        cls.c.wait_granted("ada", "ada/")
 
     def where(self, user="root"):
         return ["--router", self.c.router_address, "--timeout-ms", "60000",

@@ -20,6 +20,7 @@ class Payments(unittest.TestCase):
         cls.c.admin("user", "grant", "ada", "ada")
         cls.c.admin("role", "grant", "ada", "read,write", "shop/")
         cls.c.admin("role", "grant", "ada", "read,write", "ada/")
+        cls.c.wait_granted("ada", "ada/")
 
     def run_as(self, user, *words):
         return run([*words, "--router", self.c.router_address, "--timeout-ms", "60000",

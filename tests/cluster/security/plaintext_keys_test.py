@@ -34,6 +34,7 @@ class Looks(unittest.TestCase):
         c.admin("role", "grant", "payer", "read,write", "till")
         c.admin("user", "add", "ada")
         c.admin("user", "grant", "ada", "payer")
+        c.wait_granted("ada", "till")
         for server in c.router, node:
             wait_until(f"{server.name} has a lease", lambda s=server: self.skips_the_look(s))
 
