@@ -1,6 +1,7 @@
 #include "placement/plan/follow.h"
 
 #include "base/assert.h"
+#include "placement/plan/exposure.h"
 #include "placement/plan/target.h"
 
 void plan_follow_add_moves(const struct plan_view *view, const struct plan_range *follows,
@@ -36,6 +37,7 @@ bool plan_follow_keeps_isolation(const struct plan_view *view, const struct plan
     for (uint32_t i = 0; i < operator_->step_count; i++) {
         uint32_t to = plan_node_index(view, operator_->steps[i].to);
         uint32_t from = plan_node_index(view, operator_->steps[i].from), before = 0, after = 0;
+        if (plan_move_exposes(view, &now, to, from)) return false;
         for (uint32_t j = 0; j < now.replica_count; j++) {
             const struct plan_node *other = &view->nodes[now.replicas[j].node];
             if (now.replicas[j].node == from) {

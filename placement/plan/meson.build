@@ -2,6 +2,7 @@
 # base/ only.
 plan_sources = files(
   'balance.c',
+  'exposure.c',
   'fitness.c',
   'follow.c',
   'heat.c',

@@ -55,6 +55,8 @@ struct planner {
     uint64_t eligibility;     /* a hash of which nodes and ranges the last round could use */
     bool mass_loss;           /* loss.c */
     uint64_t several_lost_ms; /* when more than one node was missing last */
+    /* Where rules.c goes on, so that a rule that cannot be met holds up no other. */
+    uint32_t next_ruled_range;
 };
 
 /* ---- operators.c ---- */

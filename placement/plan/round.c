@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "placement/plan/exposure.h"
 
 /* Of a hot key's load: what its transfer has to gain. */
 #define HOT_KEY_MARGIN 0.25
@@ -250,6 +251,7 @@ void plan_round_begin(struct plan_round *round, struct planner *planner,
     plan_heats_update(&planner->heats, view);
     *round = (struct plan_round){.planner = planner, .view = view, .heats = planner->heats.rows};
     round->tallies = memory_zalloc((view->node_count + 1) * sizeof(round->tallies[0]));
+    round->has_missing_labels = plan_has_missing_labels(view);
     round->busy = memory_zalloc(view->range_count + 1);
     round->held = memory_zalloc(view->range_count + 1);
     for (uint32_t i = 0; i < view->node_count; i++)

@@ -44,6 +44,7 @@ struct plan_round {
     uint32_t held_count;
     uint32_t moves, transfers; /* under way in the cluster */
     bool throttled;            /* some node is */
+    bool has_missing_labels;   /* exposure.h */
     uint32_t searches;         /* for a node that failed: each costs time, so they are limited */
     uint32_t lookahead_seats;  /* that searches for cascades have looked at; limited too */
     /* Ranges by the nodes that they are on: seats[seat_starts[n]] to seats[seat_starts[n + 1]]. */

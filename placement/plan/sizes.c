@@ -10,8 +10,6 @@
 #define RANGES_PER_WORKER 2U
 #define AVERAGE_FULLNESS 0.75
 #define HALF_FULL_PART_MIN 0.6
-/* A node needs room for a range's snapshot beside its old rows, and for the log meanwhile. */
-#define RANGES_PER_DISK_MIN 16U
 
 /* A node that has been down since placement's leader changed counts like the average one. */
 uint32_t plan_ranges_wanted(const struct plan_view *view) {
@@ -31,8 +29,23 @@ static uint64_t largest_bytes(const struct plan_view *view) {
     uint64_t bytes = PLAN_RANGE_BYTES_MAX;
     for (uint32_t i = 0; i < view->node_count; i++)
         if (view->nodes[i].capacity_bytes > 0 && view->nodes[i].state != PLAN_NODE_REMOVING)
-            bytes = min_u64(bytes, view->nodes[i].capacity_bytes / RANGES_PER_DISK_MIN);
+            bytes = min_u64(bytes, view->nodes[i].capacity_bytes / PLAN_RANGES_PER_DISK_MIN);
     return bytes;
+}
+
+/* One small disk stops the growth. But the size falls only for disks that the cluster depends on,
+ * or a node that is started on the wrong volume would split every range many times. */
+static bool depends_on_small_disks(const struct plan_view *view, uint64_t range_bytes) {
+    uint32_t small = 0;
+    uint32_t others = 0;
+    for (uint32_t i = 0; i < view->node_count; i++) {
+        if (view->nodes[i].state == PLAN_NODE_REMOVING) continue;
+        if (plan_is_disk_too_small(view->nodes[i].capacity_bytes, range_bytes))
+            small++;
+        else
+            others++;
+    }
+    return small > others || (small > 0 && others < view->rules[0].replicas);
 }
 
 /* No range counts as more than one, or one that cannot split would keep the others from it. */
@@ -61,7 +74,8 @@ uint64_t plan_choose_range_bytes(const struct plan_view *view, uint64_t last_byt
     while (2 * bytes <= most_bytes && count_full(view, bytes) > AVERAGE_FULLNESS * wanted)
         bytes *= 2;
     while (bytes > PLAN_RANGE_BYTES_MIN &&
-           count_half_full(view, bytes) < HALF_FULL_PART_MIN * wanted)
+           (depends_on_small_disks(view, bytes) ||
+            count_half_full(view, bytes) < HALF_FULL_PART_MIN * wanted))
         bytes /= 2;
     return bytes;
 }

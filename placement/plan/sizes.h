@@ -9,6 +9,13 @@
 
 #define PLAN_RANGE_BYTES_MIN (UINT64_C(128) << 20) /* the default of the setting range-size */
 #define PLAN_RANGE_BYTES_MAX (UINT64_C(4) << 30)
+/* A node needs room for a range's snapshot beside its old rows, and for the log meanwhile. */
+#define PLAN_RANGES_PER_DISK_MIN 16U
+
+/* A capacity of 0 is not known. */
+static inline bool plan_is_disk_too_small(uint64_t capacity_bytes, uint64_t range_bytes) {
+    return capacity_bytes > 0 && capacity_bytes / PLAN_RANGES_PER_DISK_MIN < range_bytes;
+}
 
 /* Two for each worker of the nodes that are not being removed. 0: no node has told its workers. */
 uint32_t plan_ranges_wanted(const struct plan_view *view);

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "placement/plan/exposure.h"
 #include "placement/plan/imbalance.h"
 
 /* A disk that is fuller gets nothing more. */
@@ -53,20 +54,43 @@ static bool has_room(const struct plan_round *round, uint32_t node, uint64_t byt
            used + round->tallies[node].reserve_bytes <= (1 - RESERVE_MARGIN_FRACTION) * capacity;
 }
 
-bool plan_may_take(const struct plan_round *round, uint32_t range, uint32_t node, uint32_t from,
-                   struct plan_obstacles *obstacles) {
-    const struct plan_range *row = &round->view->ranges[range];
+/* The replica on `from` works, and may stay there. */
+static bool is_optional(const struct plan_round *round, const struct plan_wish *wish) {
+    return !wish->crowded && plan_node_answers(round, wish->from);
+}
+
+static bool may_take(const struct plan_round *round, const struct plan_wish *wish, uint32_t node,
+                     struct plan_obstacles *obstacles) {
+    const struct plan_range *row = &round->view->ranges[wish->range];
     const struct plan_replica *replica = plan_replica_at(row, node);
     uint32_t *obstacle = NULL;
     if (replica && replica->role != PLAN_LEARNER) return false;
     if (!round->tallies[node].takes)
         obstacle = &obstacles->away;
-    else if (!plan_rule_allows(round->view, row, node, from))
+    else if (!wish->ignores_rule && !plan_rule_allows(round->view, row, node, wish->from))
         obstacle = &obstacles->elsewhere;
     else if (!has_room(round, node, row->bytes + row->log_bytes))
         obstacle = &obstacles->full;
+    else if (round->has_missing_labels && is_optional(round, wish) &&
+             plan_move_exposes(round->view, row, node, wish->from))
+        obstacle = &obstacles->crowded;
     if (obstacle) ++*obstacle;
     return !obstacle;
+}
+
+bool plan_may_take(const struct plan_round *round, uint32_t range, uint32_t node, uint32_t from,
+                   struct plan_obstacles *obstacles) {
+    return may_take(round, &(struct plan_wish){.range = range, .from = from}, node, obstacles);
+}
+
+/* The isolation. Where a replica has to go somewhere, the exposure counts before it. */
+static uint64_t rank_isolation(const struct plan_round *round, const struct plan_wish *wish,
+                               uint32_t node) {
+    const struct plan_view *view = round->view;
+    uint64_t exposure = 0;
+    if (round->has_missing_labels && !is_optional(round, wish))
+        exposure = plan_exposure(view, &view->ranges[wish->range], node, wish->from);
+    return exposure << 32 | plan_isolation(round, wish->range, node, wish->from);
 }
 
 /* 1: as much as the node is due, with the range. */
@@ -93,16 +117,16 @@ uint32_t plan_target_for(struct plan_round *round, const struct plan_wish *wish,
                          struct plan_obstacles *ret_obstacles) {
     struct plan_obstacles obstacles = {0};
     uint32_t range = wish->range, from = wish->from;
-    uint32_t best = PLAN_NOWHERE, best_isolation = UINT32_MAX, busy = 0;
+    uint32_t best = PLAN_NOWHERE, busy = 0;
+    uint64_t best_isolation = UINT64_MAX;
     double best_fullness = 0;
     plan_count_peers(round);
-    if (!wish->crowded && plan_node_answers(round, from))
-        best_isolation = plan_isolation(round, range, from, from);
+    if (is_optional(round, wish)) best_isolation = plan_isolation(round, range, from, from);
     for (uint32_t node = 0; node < round->view->node_count; node++) {
         if (wish->level && round->view->nodes[node].places[wish->level - 1] != wish->place)
             continue;
-        if (!plan_may_take(round, range, node, from, &obstacles)) continue;
-        uint32_t isolation = plan_isolation(round, range, node, from);
+        if (!may_take(round, wish, node, &obstacles)) continue;
+        uint64_t isolation = rank_isolation(round, wish, node);
         if (isolation > best_isolation) {
             obstacles.crowded++;
             continue;

@@ -19,7 +19,7 @@ struct plan_obstacles {
     uint32_t away, full, elsewhere, crowded, busy; /* nodes, by the first obstacle of each */
 };
 /* Whether the node could have the replica that is on `from`, if nothing else were under way; false
- * without an obstacle: it has one. */
+ * without an obstacle: it has one. A move that raises the exposure counts as crowded. */
 bool plan_may_take(const struct plan_round *round, uint32_t range, uint32_t node, uint32_t from,
                    struct plan_obstacles *obstacles);
 /* The node with most room, of those where the range is isolated best; peers of its other replicas
@@ -32,6 +32,7 @@ struct plan_wish {
     uint32_t range, from;
     uint32_t level, place; /* a place of a level that counts from 1; level 0: anywhere */
     bool crowded;          /* isolation may get worse */
+    bool ignores_rule;     /* the node need not be where the rule wants the replicas */
 };
 uint32_t plan_target_for(struct plan_round *round, const struct plan_wish *wish,
                          struct plan_obstacles *ret_obstacles);

@@ -21,13 +21,30 @@ const struct plan_replica *plan_replica_at(const struct plan_range *range, uint3
     return NULL;
 }
 
-uint32_t plan_shared_places(const struct plan_node *a, const struct plan_node *b, uint32_t levels) {
+uint32_t plan_surely_shared_places(const struct plan_node *a, const struct plan_node *b,
+                                   uint32_t levels) {
     uint32_t cost = 0, weight = 1;
     for (uint32_t i = 1; i < levels; i++)
         weight *= ISOLATION_BASE;
     for (uint32_t i = 0; i < levels && a->places[i] == b->places[i]; i++) {
         cost += weight;
         weight /= ISOLATION_BASE;
+    }
+    return cost;
+}
+
+uint32_t plan_shared_places(const struct plan_node *a, const struct plan_node *b, uint32_t levels) {
+    uint32_t cost = 0;
+    bool are_apart = false;
+    bool is_label_missing = false;
+    for (uint32_t i = 0; i < levels; i++) {
+        cost *= ISOLATION_BASE;
+        if (a->places[i] == b->places[i])
+            cost += !are_apart && (!is_label_missing || a->places[i] != 0);
+        else if (a->places[i] == 0 || b->places[i] == 0)
+            is_label_missing = true;
+        else
+            are_apart = true;
     }
     return cost;
 }
@@ -48,6 +65,25 @@ bool plan_rule_allows(const struct plan_view *view, const struct plan_range *ran
         if (plan_is_in(&view->nodes[other], rule->leader_level, rule->leader_place)) return false;
     }
     return plan_is_in(&view->nodes[node], rule->leader_level, rule->leader_place);
+}
+
+uint32_t plan_rule_shortage(const struct plan_view *view, const struct plan_rule *rule) {
+    uint32_t lacking = rule->replicas - rule->followers_only;
+    for (uint32_t i = 0; i < view->node_count && lacking > 0; i++)
+        lacking -= view->nodes[i].state != PLAN_NODE_REMOVING &&
+                   plan_is_in(&view->nodes[i], rule->replicas_level, rule->replicas_place);
+    return lacking;
+}
+
+bool plan_is_outside_rule(const struct plan_view *view, const struct plan_range *range) {
+    for (uint32_t i = 0; i < range->replica_count; i++) {
+        const uint32_t node = range->replicas[i].node;
+        if (node == PLAN_NOWHERE || range->replicas[i].role != PLAN_VOTER) continue;
+        /* A forgotten node has no labels in the view, and may have been inside. */
+        if (!view->nodes[node].alive && view->nodes[node].state == PLAN_NODE_REMOVING) continue;
+        if (!plan_rule_allows(view, range, node, node)) return true;
+    }
+    return false;
 }
 
 static bool answers(const struct plan_node *node) {

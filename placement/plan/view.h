@@ -9,14 +9,24 @@ uint32_t plan_node_index(const struct plan_view *view, uint64_t node_id);
 /* NULL: it has no replica there. */
 const struct plan_replica *plan_replica_at(const struct plan_range *range, uint32_t node);
 
-/* How much two nodes share of the first `levels` levels. */
+/* How much two nodes share of the first `levels` levels. A label that only one of them has does not
+ * hide that their narrower labels are the same. */
 uint32_t plan_shared_places(const struct plan_node *a, const struct plan_node *b, uint32_t levels);
+/* The same without those narrower labels. By this measure, places form a tree. */
+uint32_t plan_surely_shared_places(const struct plan_node *a, const struct plan_node *b,
+                                   uint32_t levels);
 /* Levels count from 1; every node is in level 0. */
 bool plan_is_in(const struct plan_node *node, uint32_t level, uint32_t place);
 /* Whether the range's rule allows a replica on `node` in place of the one on `from`, which may be
  * the same node, or PLAN_NOWHERE. */
 bool plan_rule_allows(const struct plan_view *view, const struct plan_range *range, uint32_t node,
                       uint32_t from);
+
+/* How many nodes the cluster lacks in the place of the rule's replicas. Those that are down count.
+ */
+uint32_t plan_rule_shortage(const struct plan_view *view, const struct plan_rule *rule);
+/* Whether the range has a voter where its rule allows none. */
+bool plan_is_outside_rule(const struct plan_view *view, const struct plan_range *range);
 
 /* How many nodes the range would lack for its rule without `leaving`, an index into the view's
  * nodes. 0 also if that node neither has nor could take one of its voters. Full and slow disks are

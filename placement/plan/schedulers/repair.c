@@ -24,12 +24,24 @@ static bool is_lost(const struct plan_round *round, uint32_t node) {
     return row->unfit || (!row->alive && row->silent_ms >= round->view->settings.replace_after_ms);
 }
 
+/* A rule that the range does not meet anyway, as after a typing error, blocks no repair. Data that
+ * lies wholly within its rule's place never leaves it. */
+static uint32_t find_target(struct plan_round *round, uint32_t range, uint32_t lost,
+                            struct plan_obstacles *ret_obstacles) {
+    const uint32_t to = plan_target(round, range, lost, ret_obstacles);
+    if (to != PLAN_NOWHERE || ret_obstacles->busy > 0 ||
+        !plan_is_outside_rule(round->view, &round->view->ranges[range]))
+        return to;
+    const struct plan_wish wish = {.range = range, .from = lost, .ignores_rule = true};
+    return plan_target_for(round, &wish, ret_obstacles);
+}
+
 static void replace(struct plan_round *round, uint32_t range, uint32_t lost) {
     const struct plan_view *view = round->view;
     const struct plan_range *row = &view->ranges[range];
     struct plan_obstacles obstacles;
     uint64_t node_id = lost == PLAN_NOWHERE ? 0 : view->nodes[lost].node_id;
-    uint32_t to = plan_target(round, range, lost, &obstacles);
+    uint32_t to = find_target(round, range, lost, &obstacles);
     if (to != PLAN_NOWHERE) {
         const struct plan_node *node = &view->nodes[lost];
         if (node->unfit)
@@ -50,7 +62,7 @@ static void replace(struct plan_round *round, uint32_t range, uint32_t lost) {
 
 static void add(struct plan_round *round, uint32_t range, uint32_t voters, uint32_t wanted) {
     struct plan_obstacles obstacles;
-    uint32_t to = plan_target(round, range, PLAN_NOWHERE, &obstacles);
+    uint32_t to = find_target(round, range, PLAN_NOWHERE, &obstacles);
     if (to != PLAN_NOWHERE) {
         (void)plan_move(round, PLAN_REPAIR, range, to, PLAN_NOWHERE,
                         "it has only %" PRIu32 " of %" PRIu32 " replicas", voters, wanted);

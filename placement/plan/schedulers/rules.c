@@ -33,8 +33,8 @@ static uint32_t least_crowding(const struct plan_round *round, const struct plan
                               : plan_is_in(row, rule->replicas_level, rule->replicas_place);
             bool out = !round->tallies[node].takes || !wanted;
             for (uint32_t i = 0; i < count && !out; i++) {
-                cost += plan_shared_places(&view->nodes[node], &view->nodes[taken[i]],
-                                           rule->spread_over);
+                cost += plan_surely_shared_places(&view->nodes[node], &view->nodes[taken[i]],
+                                                  rule->spread_over);
                 out = taken[i] == node;
             }
             if (out || cost >= best_cost) continue;
@@ -56,7 +56,8 @@ static void tell_unplaced(struct plan_round *round, uint32_t range,
     plan_problem(round->planner, 0, round->view->ranges[range].range_id, "%s: %.100s", what, why);
 }
 
-/* A replica outside of the place that the rule names. */
+/* A replica outside of the place that the rule names. Isolation is given up only for a rule that
+ * has enough nodes to be met. */
 static bool move_home(struct plan_round *round, uint32_t range) {
     const struct plan_range *row = &round->view->ranges[range];
     const struct plan_rule *rule = &round->view->rules[row->rule];
@@ -65,7 +66,8 @@ static bool move_home(struct plan_round *round, uint32_t range) {
         uint32_t node = row->replicas[i].node;
         if (plan_rule_allows(round->view, row, node, node)) continue;
         struct plan_obstacles obstacles;
-        struct plan_wish wish = {.range = range, .from = node, .crowded = true};
+        struct plan_wish wish = {
+            .range = range, .from = node, .crowded = plan_rule_shortage(round->view, rule) == 0};
         uint32_t to = plan_target_for(round, &wish, &obstacles);
         if (to == PLAN_NOWHERE)
             tell_unplaced(round, range, &obstacles, "a replica is not where its rule requires");
@@ -76,6 +78,21 @@ static bool move_home(struct plan_round *round, uint32_t range) {
         return true;
     }
     return false;
+}
+
+/* False: no node is better for the replica on `from`. */
+static bool isolate(struct plan_round *round, uint32_t range, uint32_t from) {
+    struct plan_obstacles obstacles;
+    uint32_t to = plan_target(round, range, from, &obstacles);
+    if (to == PLAN_NOWHERE) return false;
+    if (plan_isolation(round, range, to, from) >= plan_isolation(round, range, from, from)) {
+        round->searches++;
+        return false;
+    }
+    (void)plan_move(round, PLAN_RULES, range, to, from,
+                    "node %" PRIu64 " shares a location with another replica",
+                    round->view->nodes[from].node_id);
+    return true;
 }
 
 /* Two replicas share a place that they need not share: the one that shares most moves, the leader's
@@ -91,17 +108,12 @@ static bool move_apart(struct plan_round *round, uint32_t range, uint32_t least)
         worst = node;
         worst_cost = cost;
     }
-    struct plan_obstacles obstacles;
-    uint32_t to = plan_target(round, range, worst, &obstacles);
-    if (to == PLAN_NOWHERE) return false;
-    if (plan_isolation(round, range, to, worst) >= worst_cost) {
-        round->searches++;
-        return false;
-    }
-    (void)plan_move(round, PLAN_RULES, range, to, worst,
-                    "node %" PRIu64 " shares a location with another replica",
-                    round->view->nodes[worst].node_id);
-    return true;
+    if (isolate(round, range, worst)) return true;
+    /* Its move may be barred by the exposure, while that of another is not. */
+    for (uint32_t i = 0; round->has_missing_labels && i < row->replica_count; i++)
+        if (row->replicas[i].node != worst && isolate(round, range, row->replicas[i].node))
+            return true;
+    return false;
 }
 
 /* Led elsewhere than the rule wants: handed over, or given a replica there first. */
@@ -154,9 +166,15 @@ void plan_rules(struct plan_round *round) {
     uint32_t *least = memory_alloc(view->rule_count * sizeof(least[0]));
     for (uint32_t i = 0; i < view->rule_count; i++)
         least[i] = least_crowding(round, &view->rules[i]);
-    for (uint32_t i = 0; i < view->range_count; i++) {
+    const uint32_t first = round->planner->next_ruled_range;
+    round->planner->next_ruled_range = 0;
+    for (uint32_t turn = 0; turn < view->range_count; turn++) {
+        const uint32_t i = (first + turn) % view->range_count;
         const struct plan_rule *rule = &view->rules[view->ranges[i].rule];
-        if (round->searches >= SEARCHES_MAX) break;
+        if (round->searches >= SEARCHES_MAX) {
+            round->planner->next_ruled_range = i;
+            break;
+        }
         if (view->ranges[i].border.len > 0 && plan_range_healthy(round, i))
             split_at_border(round, i);
         if (rule->spread_over == 0 && rule->replicas_level == 0 && rule->leader_level == 0)

@@ -89,6 +89,18 @@ Test(plan_sizes, a_small_disk_stops_the_growth) {
     cr_assert_eq(chosen_mib(128), 1024);
 }
 
+/* One node on the wrong volume must not split every range. */
+Test(plan_sizes, the_size_falls_only_for_small_disks_that_are_needed) {
+    set_bytes(3 * GIB);
+    cluster.nodes[2].capacity_bytes = GIB;
+    cr_assert_eq(chosen_mib(4096), 4096);
+    cluster.nodes[3].capacity_bytes = 20 * GIB;
+    cr_assert_eq(chosen_mib(4096), 1024);
+    cr_assert_eq(chosen_mib(1024), 1024);
+    cluster.nodes[0].state = PLAN_NODE_REMOVING;
+    cr_assert_eq(chosen_mib(1024), 128);
+}
+
 Test(plan_sizes, busy_ranges_merge_in_steps_down_to_the_wanted_number) {
     cr_assert_eq(run_for(9), RANGES);
     cr_assert_geq(run_for(10), RANGES / 2, "a range rests between two merges");
