@@ -28,6 +28,7 @@ cmd_sources = files(
   'admin/erase/command.c',
   'admin/erase/report.c',
   'admin/erase/steps.c',
+  'admin/notes.c',
   'admin/print.c',
   'admin/safeguards.c',
   'admin/way_out.c',

@@ -4,6 +4,7 @@
 #include "base/numbers.h"
 #include "base/telemetry/process.h"
 #include "console/contention.h"
+#include "placement/report/outlook.h"
 #include "placement/report/status_print.h"
 #include "placement/state/members.h"
 #include "program/common.h"
@@ -163,6 +164,9 @@ static void take_status(struct placement_driver *driver, uint64_t now_us,
     placement_driver_status(driver, now_us, &told);
     cJSON_Delete(status->json);
     status->json = placement_status_json(&told);
+    struct buf lines = {0};
+    placement_add_outlook(driver, &told, &lines, status->json);
+    buf_done(&lines);
     placement_report_decode_status(&status->report, status->json);
     json_add_u64(status->json, "range_count", told.range_count);
 }
@@ -240,6 +244,9 @@ void console_add_overview(const struct console_status *status, cJSON *object) {
                                         NULL};
     json_add_text(object, "version", common_version());
     refer_to(status->json, names, object);
+    static const char *const survival[] = {"known", "summary", "risks", NULL};
+    refer_to(cJSON_GetObjectItemCaseSensitive(status->json, "survival"), survival,
+             json_add_object(object, "survival"));
 }
 
 void console_add_nodes(const struct console_status *status, uint64_t node_id,

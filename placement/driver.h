@@ -23,6 +23,7 @@
 #include "placement/service/promise.h"
 #include "placement/state/state.h"
 #include "placement/view/survey.h"
+#include "placement/view/survival.h"
 #include "placement/view/view.h"
 #include "raft/host/host.h"
 
@@ -118,7 +119,7 @@ struct placement_admin_waits {
     struct placement_admin_wait items[PLACEMENT_ADMIN_WAITS_MAX]; /* ascending by id.index */
     /* The last proposal that sets which schedulers are paused, and what it sets. */
     struct raft_log_id paused_id;
-    uint32_t paused;
+    struct placement_pauses pauses;
 };
 
 /* A person's operator that waits for a round, which shows the newest nodes and ranges. */
@@ -172,8 +173,9 @@ struct placement_counts {
 /* Of the leading member (service/census.c). */
 struct placement_census {
     struct placement_counts last, next; /* whole; under way */
-    struct buf cursor;                  /* the key at which `next` goes on */
-    uint64_t next_us;                   /* of the next slice */
+    struct placement_survival last_survival, next_survival;
+    struct buf cursor; /* the key at which `next` goes on */
+    uint64_t next_us;  /* of the next slice */
 };
 
 /* The member that the lead is about to go to (service/writers.c). */

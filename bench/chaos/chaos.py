@@ -22,6 +22,7 @@ sys.path += [str(ROOT / path)
 
 import acts_cluster  # noqa: E402, F401
 import acts_ledger  # noqa: E402, F401
+import acts_placement  # noqa: E402, F401
 import acts_repair  # noqa: E402, F401
 import acts_shell  # noqa: E402, F401
 import acts_standby  # noqa: E402, F401

@@ -47,7 +47,7 @@ EXCUSED = {
         names("admin unsafe-recover"),
     "It only decides where replicas go. `replace_node` moves all of a node's, and forgets it.":
         names("""admin range scatter|add-replica|remove-replica, admin operators add|cancel,
-                 admin rules set, admin schedulers pause|resume, admin node label|forget"""),
+                 admin rules set, admin node forget"""),
     "It changes only the name under which a node is listed.": names("admin node rename"),
     "The clients here use no leases, locks or interactive transactions.":
         names("lease grant|keep-alive|revoke, lock|elect|txn, admin activity"),

@@ -13,6 +13,7 @@
 #include "base/prng.h"
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
+#include "cmd/admin/notes.h"
 #include "cmd/admin/print.h"
 #include "cmd/commands.h"
 #include "program/common.h"
@@ -107,7 +108,7 @@ static void poll_replica(struct check *check, uint32_t at) {
 /* True: another attempt would tell no more. A replica that was sent a snapshot instead of the
  * entry, or a leader that has changed, needs one. */
 static bool try_once(struct check *check, const struct router_range *range, uint64_t patience_us,
-                     uint64_t deadline_us) {
+                     uint64_t deadline_us, struct admin_wait *wait) {
     struct attempt *attempt = &check->attempt;
     range_descriptor_done(&attempt->descriptor);
     *attempt = (struct attempt){.check_id = prng_seed_from_system()};
@@ -126,6 +127,8 @@ static bool try_once(struct check *check, const struct router_range *range, uint
         for (uint32_t i = 0; i < attempt->descriptor.replica_count; i++) {
             if (is_settled(&attempt->answers[i])) continue;
             settled = false;
+            admin_note_wait(wait, "node %" PRIu64 " has given no checksum of range %" PRIu64 " yet",
+                            attempt->descriptor.replicas[i].node_id, request.range_id);
             running = running || attempt->answers[i].state == RANGE_CHECKSUM_RUNNING;
         }
         uint64_t now_us = rpc_loop_now_us(check->session.loop);
@@ -156,13 +159,14 @@ static const struct router_range *find_range(const struct check *check, struct s
 static bool check_range(struct check *check, struct slice key) {
     struct maintenance *session = &check->session;
     uint64_t deadline_us = rpc_loop_now_us(session->loop) + check->options.timeout_s * 1000000;
+    struct admin_wait wait = {.command = "admin check", .loop = session->loop};
     for (uint64_t patience_us = PATIENCE_US;;) {
         const struct router_range *range = find_range(check, key);
         if (!range)
             return maintenance_fail(
                 session, "there is no range %" PRIu64 ": `flotilla admin ranges` lists them",
                 check->options.range);
-        if (!try_once(check, range, patience_us, deadline_us))
+        if (!try_once(check, range, patience_us, deadline_us, &wait))
             patience_us *= 2;
         else if (check->options.range || range_descriptor_contains(&check->attempt.descriptor, key))
             return true;

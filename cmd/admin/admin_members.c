@@ -9,6 +9,7 @@
 
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
+#include "cmd/admin/notes.h"
 #include "cmd/admin/print.h"
 #include "cmd/commands.h"
 #include "program/common.h"
@@ -292,11 +293,29 @@ static bool is_led(const struct members_command *command) {
     return command->leader == command->member;
 }
 
+static void say_wait(const struct members_command *command, struct buf *text) {
+    const cJSON *member;
+    buf_printf(text, "the change has begun but is not finished yet");
+    if (!command->serves) {
+        buf_printf(text, "; no member leads");
+        return;
+    }
+    cJSON_ArrayForEach(member, admin_item(command->json, "members")) {
+        const uint64_t id = admin_number(member, "id");
+        if (!cJSON_IsTrue(admin_item(member, "alive")))
+            buf_printf(text, "; member %" PRIu64 " is silent", id);
+        else if (!admin_item(member, "behind_entries") ||
+                 admin_number(member, "behind_entries") > PLACEMENT_MEMBER_LAG_MAX)
+            buf_printf(text, "; member %" PRIu64 " is catching up", id);
+    }
+}
+
 /* Asks again until the leading member's list shows it: a new leader may not have heard of it. It
  * ends only after a final answer, since an attempt without one could still take effect. */
 static int change(struct members_command *command, void (*ask)(struct members_command *command),
                   bool (*done)(const struct members_command *command)) {
     bool is_settled = false;
+    struct admin_wait wait = {.command = command->table->command, .loop = command->asker.loop};
     for (bool asked = false;; asked = true) {
         if (read_list(command) == STATUS_OK && command->serves && done(command) && is_settled)
             return print_list(command);
@@ -308,11 +327,9 @@ static int change(struct members_command *command, void (*ask)(struct members_co
                       status == STATUS_NOT_LEADER || status == STATUS_UNAVAILABLE ||
                       status == STATUS_BUSY || status == STATUS_TIMEOUT;
         if (!passes && !(asked && status == STATUS_NOT_FOUND)) return complain(command);
-        if (!pause_ends_in_time(command)) {
-            if (status == STATUS_OK)
-                buf_printf(&command->asker.text, "the change has begun but is not finished yet");
-            return complain(command);
-        }
+        if (status == STATUS_OK) say_wait(command, &command->asker.text);
+        if (!pause_ends_in_time(command)) return complain(command);
+        admin_note_wait(&wait, "%s", buf_text(&command->asker.text));
     }
 }
 

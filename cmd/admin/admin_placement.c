@@ -10,6 +10,7 @@
 #include "base/numbers.h"
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
+#include "cmd/admin/notes.h"
 #include "cmd/admin/print.h"
 #include "cmd/admin/safeguards.h"
 #include "cmd/admin/way_out.h"
@@ -27,7 +28,7 @@
 struct ask_options {
     struct common_options common;
     char *placement, *start, *end, *spread_over, *to, *from, *key;
-    char *replicas_in, *followers_in, *leader_in;
+    char *replicas_in, *followers_in, *leader_in, *duration;
     uint64_t timeout_ms, timeout_s, replicas, range;
     bool json, wait, watch, yes, force;
     struct config_list operands;
@@ -67,6 +68,10 @@ static const struct config_option drain_options[] = {
 static const struct config_option forget_options[] = {CONFIRM_OPTION(struct ask_options), SHARED};
 static const struct config_option decommission_options[] = {CONFIRM_OPTION(struct ask_options),
                                                             FORCE_CROWDING, TIMEOUT, SHARED};
+static const struct config_option pause_options[] = {
+    OPTION("for", CONFIG_DURATION, duration, "", "", 0, 0,
+           "resume automatically after this long, such as 30m; if empty, stay paused"),
+    SHARED};
 static const struct config_option scatter_options[] = {RANGE, WAIT, SHARED};
 
 static const struct config_option operator_options[] = {
@@ -128,6 +133,7 @@ struct session {
     char node_id[24]; /* of the operand NODE: its name may change or go */
     struct buf told;  /* the last line of progress */
     struct buf value; /* of the request, if it was respelled */
+    struct buf key;   /* of the request, if it has a duration */
 };
 
 static struct placement_admin_request request_of(const struct session *session) {
@@ -162,17 +168,23 @@ static struct placement_admin_request request_of(const struct session *session) 
 
 enum progress { UNDER_WAY, REACHED, FAILED };
 
-/* "node 2: leaders 3, replicas 7", and a line for each range that is stuck. */
-static enum progress judge_node(const struct placement_report_node *node, enum goal goal,
+static void print_causes(const struct placement_report_problem *causes, size_t count,
+                         struct buf *out) {
+    for (size_t i = 0; i < count; i++) {
+        buf_printf(out, NEXT_LINE);
+        if (causes[i].range) buf_printf(out, "range %" PRIu64 " ", causes[i].range);
+        buf_printf(out, "%s", causes[i].text);
+    }
+}
+
+/* "node 2: leaders 3, replicas 7", and lines for ranges that are stuck or wait. */
+static enum progress judge_node(const struct placement_report *answer, enum goal goal,
                                 struct buf *out) {
+    const struct placement_report_node *node = placement_report_subject(answer);
     buf_printf(out, "node %" PRIu64 ": leaders %" PRIu64 ", replicas %" PRIu64, node->id,
                node->leaders, node->replicas);
-    for (size_t i = 0; i < node->problem_count; i++) {
-        const struct placement_report_problem *problem = &node->problems[i];
-        buf_printf(out, NEXT_LINE);
-        if (problem->range) buf_printf(out, "range %" PRIu64 " ", problem->range);
-        buf_printf(out, "%s", problem->text);
-    }
+    print_causes(node->problems, node->problem_count, out);
+    print_causes(answer->waits, answer->wait_count, out);
     if (placement_report_node_is(node, PLACEMENT_NODE_UP)) {
         buf_printf(out, "; the node was undrained meanwhile: run the command again to continue");
         return FAILED;
@@ -214,6 +226,8 @@ static enum progress judge_operator(const cJSON *operator_, struct buf *out) {
     const char *outcome = admin_text(operator_, "outcome");
     buf_printf(out, "operator %" PRIu64 ": step %" PRIu64 " of %d", admin_number(operator_, "id"),
                admin_number(operator_, "step"), cJSON_GetArraySize(admin_item(operator_, "steps")));
+    if (admin_item(operator_, "waits_for"))
+        buf_printf(out, ", waits for %s", admin_text(operator_, "waits_for"));
     if (!outcome[0]) return UNDER_WAY;
     if (strcmp(outcome, "finished") == 0) return REACHED;
     buf_printf(out, ", %s: %s", outcome, admin_text(operator_, "why"));
@@ -245,7 +259,7 @@ static enum progress judge(struct session *session) {
     } else if (is_incomplete(answer)) {
         buf_printf(&line, "placement does not know yet which nodes have which replicas");
     } else {
-        progress = judge_node(placement_report_subject(answer), goal, &line);
+        progress = judge_node(answer, goal, &line);
         bool stops = goal == LEADS_NOTHING && !session->options.force;
         if (progress == REACHED && stops) progress = judge_quorum(answer, &line);
         if (progress == REACHED && stops) progress = judge_lag(&session->asker, answer, &line);
@@ -408,14 +422,43 @@ static void respell_value(struct session *session, struct placement_admin_reques
     request->value = slice_from_buf(&session->value);
 }
 
+static void add_duration(struct session *session, struct placement_admin_request *request) {
+    const char *duration = session->options.duration;
+    if (!duration || !duration[0]) return;
+    buf_assign(&session->key, request->key);
+    buf_printf(&session->key, "%c%s", PLACEMENT_PAUSE_SEPARATOR, duration);
+    request->key = slice_from_buf(&session->key);
+}
+
+/* A placement that knows no durations would blame the scheduler's name. */
+static bool refuses_duration(struct session *session) {
+    struct admin_asker *asker = &session->asker;
+    const struct placement_admin_request list = {.what = PLACEMENT_ADMIN_SCHEDULERS};
+    if (session->key.len == 0 || !admin_ask(asker, &list) ||
+        cJSON_HasObjectItem(admin_first(asker->json, "schedulers"), "resumes_in_ms"))
+        return false;
+    common_complain_text(asker->command, "placement runs an older release, which knows no --for: "
+                                         "finish the upgrade, or pause without it");
+    return true;
+}
+
+static bool concerns_locations(const struct placement_admin_request *request) {
+    if (request->what == PLACEMENT_ADMIN_NODE_SET)
+        return slice_equal(request->key, SLICE_LITERAL("labels"));
+    if (request->what == PLACEMENT_ADMIN_SETTING_SET)
+        return slice_equal(request->key, SLICE_LITERAL("levels"));
+    return request->what == PLACEMENT_ADMIN_RULE_SET || request->what == PLACEMENT_ADMIN_RULES;
+}
+
 static int carry_out(struct session *session) {
     const struct ask_options *options = &session->options;
     const struct ask *asked = session->ask;
     struct admin_asker *asker = &session->asker;
     struct placement_admin_request request = request_of(session);
     respell_value(session, &request);
+    add_duration(session, &request);
     if (!find_nodes(session, &request)) return CMD_FAILED;
-    if (refuses_removal(session)) return CMD_FAILED;
+    if (refuses_removal(session) || refuses_duration(session)) return CMD_FAILED;
     if (asked->goal == FORGOTTEN || asked->table.options == forget_options) {
         const struct placement_report_node *node = placement_report_subject(&session->answer);
         if (placement_report_node_is(node, PLACEMENT_NODE_GONE)) return print(session);
@@ -442,6 +485,7 @@ static int carry_out(struct session *session) {
     if ((asked->goal == FORGOTTEN || options->wait) && wait_for_goal(session) != CMD_OK)
         return CMD_FAILED;
     const int exit_code = print(session);
+    if (!options->json && concerns_locations(&request)) admin_note_locations(asker, NULL);
     if (asked->what == PLACEMENT_ADMIN_SETTING_SET &&
         slice_equal(request.key, SLICE_LITERAL(SETTING_SAFEGUARDS)))
         admin_await_safeguards(asker, slice_equal(request.value, SLICE_LITERAL("on")));
@@ -466,6 +510,7 @@ static int run(const struct command_args *args) {
     placement_report_done(&session.answer);
     buf_done(&session.told);
     buf_done(&session.value);
+    buf_done(&session.key);
     config_free_values(&asked->table, options);
     return exit_code;
 }
@@ -642,19 +687,19 @@ static const struct ask ask_schedulers = {
                     "  flotilla admin schedulers list\n")},
     .what = PLACEMENT_ADMIN_SCHEDULERS,
 };
-#define SCHEDULER(command_, value_, synopsis_, examples_)                                        \
-    {                                                                                            \
-        .table = {TABLE(command_, plain_options, synopsis_, examples_), OPERANDS("NAME", 1, 1)}, \
-        .what = PLACEMENT_ADMIN_SCHEDULER_SET, .slots = {TO_KEY}, .value = value_                \
+#define SCHEDULER(command_, options_, value_, synopsis_, examples_)                         \
+    {                                                                                       \
+        .table = {TABLE(command_, options_, synopsis_, examples_), OPERANDS("NAME", 1, 1)}, \
+        .what = PLACEMENT_ADMIN_SCHEDULER_SET, .slots = {TO_KEY}, .value = value_           \
     }
 static const struct ask ask_pause =
-    SCHEDULER("admin schedulers pause", "paused",
+    SCHEDULER("admin schedulers pause", pause_options, "paused",
               "Stops one scheduler, or all, from starting operators. Those in progress continue.",
               "  flotilla admin schedulers pause balance-replicas\n"
-              "  flotilla admin schedulers pause all\n");
+              "  flotilla admin schedulers pause all --for 30m\n");
 static const struct ask ask_resume =
-    SCHEDULER("admin schedulers resume", "running", "Resumes one paused scheduler, or all.",
-              "  flotilla admin schedulers resume all\n");
+    SCHEDULER("admin schedulers resume", plain_options, "running",
+              "Resumes one paused scheduler, or all.", "  flotilla admin schedulers resume all\n");
 
 COMMAND(schedulers, "list", "list the schedulers, and which are paused");
 COMMAND(pause, "pause", "stop one scheduler, or all, from starting operators");

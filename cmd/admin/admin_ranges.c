@@ -10,6 +10,7 @@
 #include "base/table.h"
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
+#include "cmd/admin/notes.h"
 #include "cmd/commands.h"
 #include "cmd/kv/kv.h"
 #include "program/common.h"
@@ -64,8 +65,10 @@ static const struct config_table hot_table = {
 
 static const struct config_table check_table = {
     .command = "admin rules check",
-    .synopsis = "Lists the ranges that violate their rule in the number of live voters, their "
-                "locations or the leader's location. Exits with 0 only if there are none.",
+    .synopsis =
+        "Lists the ranges that violate their rule in the number of live voters, their "
+        "locations or the leader's location. Exits with 0 only if there are none. Also notes "
+        "labels and rules that have no effect or cannot be met.",
     .examples = "  flotilla admin rules check\n",
     TABLE_OPTIONS(check_options),
 };
@@ -217,18 +220,20 @@ static void print_table(const struct listing *listing, size_t shown) {
     buf_done(&notes);
 }
 
-static void print_rows(const struct listing *listing) {
+static void print_rows(struct listing *listing) {
     const struct ranges_options *options = &listing->options;
     size_t shown =
         options->limit && options->limit < listing->count ? options->limit : listing->count;
     if (!options->json) {
         print_table(listing, shown);
+        if (listing->table == &check_table) admin_note_locations(&listing->asker, NULL);
         return;
     }
     cJSON *json = json_object(), *list = json_add_array(json, "ranges");
     for (size_t i = 0; i < shown; i++)
         ASSERT(cJSON_AddItemReferenceToArray(list, listing->rows[i].range));
     json_add_u64(json, "total", listing->total);
+    if (listing->table == &check_table) admin_note_locations(&listing->asker, json);
     common_print_json_take(json);
 }
 

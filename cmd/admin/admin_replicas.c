@@ -12,6 +12,7 @@
 #include "cmd/admin/admin_ask.h"
 #include "cmd/admin/print.h"
 #include "cmd/commands.h"
+#include "placement/plan/plan.h"
 #include "program/common.h"
 #include "program/dial.h"
 #include "range/replica_goal.h"
@@ -147,7 +148,8 @@ struct session {
     struct range_descriptor descriptor;
     struct range_replica_progress progress[RANGE_REPLICAS_MAX];
     /* ---- progress ---- */
-    char told[256];
+    char told[512];
+    struct buf obstacle; /* that placement knows of; empty: none */
     uint32_t steps;
     uint64_t pause_us;
     uint64_t unsafe_since_us;  /* 0: the last look was not */
@@ -234,6 +236,7 @@ static bool look(struct session *session) {
         if (code == ROUTER_OK) return true;
         if (code == ROUTER_INVALID || code == ROUTER_DENIED || time_left_us(session) == 0)
             return false;
+        if (session->table != &list_table) tell(session, "waits for its leader to answer");
         pause_longer(session);
     }
 }
@@ -413,9 +416,20 @@ static bool keep_operator(struct session *session) {
     }
     const cJSON *operator_ = admin_first(asker->json, "operators");
     const char *outcome = admin_text(operator_, "outcome");
+    buf_clear(&session->obstacle);
+    if (cJSON_IsTrue(admin_item(operator_, "blocked")))
+        buf_printf(&session->obstacle, "waits for %s", admin_text(operator_, "waits_for"));
     session->operator_id = outcome[0] ? 0 : admin_number(operator_, "id");
     buf_assign(&session->text, slice_from_text(admin_text(operator_, "why")));
     return strcmp(outcome, "refused") != 0 && strcmp(outcome, "cancelled") != 0;
+}
+
+static void tell_step(struct session *session, const char *step) {
+    struct buf line = {0};
+    buf_printf(&line, "%s", step);
+    if (session->obstacle.len > 0) buf_printf(&line, "; %s", buf_text(&session->obstacle));
+    tell(session, buf_text(&line));
+    buf_done(&line);
 }
 
 static int run_change(struct session *session) {
@@ -442,9 +456,11 @@ static int run_change(struct session *session) {
             return fail(session, step.text, false);
         if ((session->operator_id || !unsafe) && !keep_operator(session))
             return fail(session, buf_text(&session->text), false);
-        if (session->operator_id && session->asker.status == STATUS_OK) tell(session, step.text);
+        if (session->operator_id && session->asker.status == STATUS_OK)
+            tell_step(session, step.text);
         pause_for(session, LOOK_US);
     } while (time_left_us(session) > 0 && look(session));
+    if (session->obstacle.len > 0) buf_assign(&session->text, slice_from_buf(&session->obstacle));
     if (session->asker.status) buf_assign(&session->text, slice_from_buf(&session->asker.text));
     return fail_late(session, step.text);
 }
@@ -470,8 +486,22 @@ static int run_list(struct session *session) {
 
 /* ---- the leadership ---- */
 
+/* An unfit node refuses the lead, or hands it on at once. By placement's last answer about it. */
+static void find_unfitness(struct session *session) {
+    struct placement_report answer = {0};
+    placement_report_decode_nodes(&answer, session->asker.json);
+    const struct placement_report_node *node = placement_report_subject(&answer);
+    for (enum plan_ailment ailment = PLAN_FIT + 1; ailment < PLAN_AILMENTS; ailment++) {
+        const struct plan_ailment_words *words = plan_ailment_words(ailment);
+        if (strcmp(node->unfit, words->name) == 0)
+            buf_printf(&session->obstacle, "waits for node %" PRIu64 ", which is unfit: %s",
+                       node->id, words->what);
+    }
+    placement_report_done(&answer);
+}
+
 /* Why the node cannot lead, or has not come to. */
-static int fail_transfer(const struct session *session, const char *told) {
+static int fail_transfer(struct session *session, const char *told) {
     uint64_t to_node = session->goal.to;
     const struct range_replica_ref *to = range_descriptor_on_node(&session->descriptor, to_node);
     const struct range_replica_progress *progress =
@@ -480,6 +510,11 @@ static int fail_transfer(const struct session *session, const char *told) {
     if (!to || to->role != RANGE_VOTER)
         (void)snprintf(why, sizeof(why),
                        "node %" PRIu64 " has no voting replica, so it cannot lead", to_node);
+    else if (session->obstacle.len > 0)
+        (void)snprintf(why, sizeof(why),
+                       "node %" PRIu64 " still leads: node %" PRIu64
+                       " did not take over; a transfer %s",
+                       session->now.leader_node, to_node, buf_text(&session->obstacle));
     else
         (void)snprintf(
             why, sizeof(why), "node %" PRIu64 " still leads: node %" PRIu64 " %s%s%s%s",
@@ -495,6 +530,7 @@ static int fail_transfer(const struct session *session, const char *told) {
 static int run_transfer(struct session *session) {
     struct router_request request = {.op = ROUTER_TRANSFER, .to_node = session->goal.to};
     bool asked = false;
+    find_unfitness(session);
     while (look(session)) {
         const struct range_replica_ref *to =
             range_descriptor_on_node(&session->descriptor, session->goal.to);
@@ -511,9 +547,11 @@ static int run_transfer(struct session *session) {
         const struct range_replica_progress *progress =
             range_replica_progress_of(&session->now, to);
         if (asked && progress && !progress->active) {
+            tell(session, "waits for the new leader's node, which does not answer");
             pause_longer(session);
             continue;
         }
+        if (session->obstacle.len > 0) tell(session, buf_text(&session->obstacle));
         asked = true;
         enum router_code code = ask(session, &request);
         if (code == ROUTER_INVALID || code == ROUTER_DENIED)
@@ -577,6 +615,7 @@ static int run(const struct command_args *args) {
     admin_asker_done(&session.asker);
     range_descriptor_done(&session.descriptor);
     buf_done(&session.text);
+    buf_done(&session.obstacle);
     config_free_values(table, options);
     return exit_code;
 }

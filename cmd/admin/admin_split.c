@@ -2,6 +2,7 @@
 
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
+#include "cmd/admin/notes.h"
 #include "cmd/commands.h"
 #include "cmd/kv/kv.h"
 #include "program/common.h"
@@ -120,6 +121,7 @@ static bool ask(struct split *split, bool reading) {
 /* Asking again is safe: what is so already is what was wanted. The router judges that by its cache,
  * and placement's map may be a heartbeat old. A linearizable read of the key corrects it first. */
 static int ask_until_done(struct split *split) {
+    struct admin_wait wait = {.command = split->table->command, .loop = split->loop};
     for (;;) {
         if (ask(split, true) && ask(split, false)) break;
         uint64_t now_us = rpc_loop_now_us(split->loop);
@@ -128,6 +130,7 @@ static int ask_until_done(struct split *split) {
             common_complain(split->table->command, &split->text);
             return CMD_FAILED;
         }
+        admin_note_wait(&wait, "%s", buf_text(&split->text));
         rpc_loop_pause(split->loop, PAUSE_US);
     }
     if (split->found_no_bound)

@@ -44,6 +44,11 @@ function health({ healthy, findings, problems, notes = [] }) {
     notes.map(finding)));
 }
 
+// An older leader of placement does not tell it.
+const survives = ({ survival }) => survival && card("What the cluster survives", null,
+  h("ul.survival", h("li", h("strong", format.sentence(survival.summary))),
+    survival.risks.map((risk) => h("li", badge("warn", "At risk"), " ", format.sentence(risk)))));
+
 const LASTING_WAIT_MS = 1000;
 
 // A client that keeps others waiting is no fault of the cluster, but it is why calls are slow.
@@ -160,7 +165,7 @@ export default {
     unavailableData(cluster.availability),
     h("div.verdicts", health(cluster), inTheWay(contention),
       cluster.insecure && insecure()),
-    load && [tiles(cluster), charts(load)],
+    load && [tiles(cluster), survives(cluster), charts(load)],
     cluster.holds?.length > 0 && holds(cluster),
     members(cluster),
   ],

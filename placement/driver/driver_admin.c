@@ -4,6 +4,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/assert.h"
+#include "base/config/quantity.h"
 #include "placement/report/admin_access.h"
 #include "placement/report/admin_print.h"
 #include "placement/report/admin_ranges.h"
@@ -167,18 +169,6 @@ static void tell_backup(const struct admin_call *call) {
 
 /* ---- what changes something ---- */
 
-static void note_paused(struct placement_driver *driver, const struct placement_command *command,
-                        struct raft_log_id id) {
-    struct placement_admin_waits *waits = &driver->admin_waits;
-    if (command->kind != PLACEMENT_SETTING_SET ||
-        !slice_equal(command->setting.key, SLICE_LITERAL("paused")))
-        return;
-    waits->paused_id = id;
-    waits->paused = driver->config.settings.paused;
-    if (command->setting.value.len) /* it was checked */
-        (void)placement_parse_schedulers(command->setting.value, &waits->paused);
-}
-
 static void propose_unchecked(const struct admin_call *call,
                               const struct placement_command *command) {
     struct placement_driver *driver = call->driver;
@@ -191,7 +181,7 @@ static void propose_unchecked(const struct admin_call *call,
     } else if (placement_driver_propose(driver, &named, &id) != STATUS_OK) {
         refuse(call, STATUS_UNAVAILABLE);
     } else {
-        note_paused(driver, command, id);
+        placement_driver_note_pauses(driver, command, id);
         waits->items[waits->count++] = (struct placement_admin_wait){
             .id = id, .what = call->request->what, .done = call->done, .ctx = call->ctx};
     }
@@ -402,28 +392,56 @@ static void change_access(const struct admin_call *call) {
         refuse(call, STATUS_INVALID);
 }
 
-/* Pausing is a setting like others; this changes one name of its list. */
+/* Takes a duration off `names`, if they have one. False: `driver->text` says what is wrong. */
+static bool read_pause_end(struct placement_driver *driver, struct slice *names,
+                           uint64_t *ret_until_ms) {
+    const uint8_t *separator =
+        names->len > 0 ? memchr(names->data, PLACEMENT_PAUSE_SEPARATOR, names->len) : NULL;
+    *ret_until_ms = 0;
+    if (!separator) return true;
+    const size_t len = (size_t)(separator - names->data);
+    uint64_t ms;
+    if (quantity_parse_ms(slice_make(separator + 1, names->len - len - 1), &ms))
+        return true; /* it is refused as a name */
+    if (ms < 1000 || ms > SETTING_YEAR_MS) {
+        buf_printf(&driver->text, "--for must be a time from 1s to 365d");
+        return false;
+    }
+    names->len = len;
+    *ret_until_ms = placement_driver_wall_ms(driver) + ms;
+    return feature_check(FEATURE_TIMED_PAUSES, driver->state.range_version, &driver->text) ==
+           STATUS_OK;
+}
+
+/* Pausing is a setting like others; this changes some names of its list. */
 static void set_scheduler(const struct admin_call *call) {
     struct placement_driver *driver = call->driver;
-    const struct placement_admin_request *request = call->request;
-    bool pause = slice_equal(request->value, SLICE_LITERAL("paused"));
-    struct placement_settings settings;
-    struct buf names = {0};
+    struct slice names = call->request->key;
+    uint64_t until_ms;
     uint32_t chosen;
-    if (!placement_parse_schedulers(request->key, &chosen) || !chosen) {
-        buf_printf(&driver->text, "paused must be ");
-        placement_settings_say(setting_named(SLICE_LITERAL("paused")), &driver->text);
+    if (!read_pause_end(driver, &names, &until_ms)) {
         refuse(call, STATUS_INVALID);
         return;
     }
-    placement_settings_read(&driver->state.options, &driver->config.settings, &settings);
-    /* What this leader has proposed before is applied before, or neither is. */
-    if (driver->admin_waits.paused_id.term == driver->serving_term)
-        settings.values.paused = driver->admin_waits.paused;
-    uint32_t paused = pause ? settings.values.paused | chosen : settings.values.paused & ~chosen;
-    placement_schedulers_print(paused, &names);
-    set_setting(call, SLICE_LITERAL("paused"), slice_from_buf(&names));
-    buf_done(&names);
+    if (!placement_parse_schedulers(names, &chosen) || !chosen) {
+        buf_printf(&driver->text, "paused must be ");
+        placement_settings_say(setting_named(PLACEMENT_PAUSED_KEY), &driver->text);
+        refuse(call, STATUS_INVALID);
+        return;
+    }
+    struct placement_pauses pauses = placement_driver_proposed_pauses(driver);
+    if (slice_equal(call->request->value, SLICE_LITERAL("paused")))
+        placement_pauses_add(&pauses, chosen, until_ms);
+    else
+        placement_pauses_remove(&pauses, chosen);
+    struct buf value = {0};
+    placement_pauses_encode(&pauses, &value);
+    ASSERT_CMP(value.len, <=, PLACEMENT_SETTING_BYTES_MAX);
+    struct placement_command command = {.kind = PLACEMENT_SETTING_SET};
+    command.setting.key = PLACEMENT_PAUSED_KEY;
+    command.setting.value = slice_from_buf(&value);
+    propose(call, &command);
+    buf_done(&value);
 }
 
 static bool is_level(const struct placement_settings *settings, struct slice name) {

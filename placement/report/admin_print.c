@@ -3,15 +3,16 @@
  *   nodes       {nodes: [as in status], complete (the counts are: every node has reported)};
  *               a forgotten one has id, name, state only; of one node also quorum_needs,
  *               isolation_needs and ranges_without_leader (counts of its ranges),
- *               the fields of majority.h, and, if too few nodes would
+ *               the fields of majority.h and waits.h, and, if too few nodes would
  *               remain without it, shortage: {range (the worst off), replicas, by_rule, nodes (that
  *               could hold one), nodes_away (others that are down, drained or being removed)}
  *   operators   {operators: [{id, range, scheduler, reason, step, steps: [{kind, to_node, from_node
- *               (0: none)}], ms, outcome (null: under way), why}], total}
- *   schedulers  {schedulers: [{name, paused}]}
+ *               (0: none)}], ms, outcome (null: under way), why, and while under way waits_for and
+ *               blocked (by more than its own work)}], total}
+ *   schedulers  {schedulers: [{name, paused, resumes_in_ms (null: not by itself)}]}
  *   settings    {settings: [{key, value (null: not set), default, help, allowed, read_by}]}
  *   rules       {rules: [{start, end, replicas, spread_over, replicas_in, followers_in,
- *               leader_in}]}
+ *               leader_in}], advice (advice.h)}
  *
  * Keys of ranges are text in which any byte but printable ASCII, and the backslash, is \xHH. */
 #include "placement/report/admin_print.h"
@@ -19,13 +20,17 @@
 #include <inttypes.h>
 
 #include "base/config/quantity.h"
+#include "base/numbers.h"
 #include "base/table.h"
 #include "placement/driver.h"
 #include "placement/plan/view.h"
 #include "placement/report/admin_ranges.h"
+#include "placement/report/advice.h"
 #include "placement/report/inspect.h"
 #include "placement/report/majority.h"
 #include "placement/report/status_print.h"
+#include "placement/report/waits.h"
+#include "placement/service/service.h"
 
 /* Of those that ended, when all are asked for. */
 #define ENDED_SHOWN 20u
@@ -128,6 +133,7 @@ void placement_answer_nodes(struct placement_driver *driver, struct slice only,
     if (node) {
         json_add_u64(answer->json, "ranges_without_leader", count_unled(&status, node->node_id));
         add_shortage(driver, node->node_id, answer->json);
+        placement_add_node_waits(driver, &status, node, answer->json);
         placement_majority_add_json(&status, node->node_id, answer->json);
     }
     if (only.len) {
@@ -157,9 +163,9 @@ static void print_step(const struct plan_step *step, struct buf *lines) {
     if (step->to) buf_printf(lines, " %s node %" PRIu64, step->from ? "to" : "on", step->to);
 }
 
-static void answer_operator(const struct placement_driver *driver,
-                            const struct plan_operator *operator_, const struct plan_ended *ended,
-                            cJSON *list, struct buf *lines) {
+static cJSON *answer_operator(const struct placement_driver *driver,
+                              const struct plan_operator *operator_, const struct plan_ended *ended,
+                              cJSON *list, struct buf *lines) {
     uint64_t now_ms = ended ? ended->ended_ms : driver->now_us / 1000;
     uint64_t ms = now_ms > operator_->began_ms ? now_ms - operator_->began_ms : 0;
     cJSON *object = json_add_object(list, NULL);
@@ -192,6 +198,16 @@ static void answer_operator(const struct placement_driver *driver,
         buf_printf(lines, "step %u of %u, for %" PRIu64 ".%01" PRIu64 " s\n", operator_->at + 1,
                    operator_->step_count, ms / 1000, ms % 1000 / 100);
     }
+    return object;
+}
+
+static void answer_wait(const struct placement_driver *driver,
+                        const struct plan_operator *operator_, cJSON *object, struct buf *lines) {
+    struct buf text = {0};
+    json_add_bool(object, "blocked", placement_say_operator_wait(driver, operator_, &text));
+    json_add_text(object, "waits_for", buf_text(&text));
+    buf_printf(lines, "  waits for %s\n", buf_text(&text));
+    buf_done(&text);
 }
 
 void placement_answer_operators(struct placement_driver *driver, uint64_t operator_id,
@@ -203,9 +219,11 @@ void placement_answer_operators(struct placement_driver *driver, uint64_t operat
     cJSON *list = json_add_array(answer->json, "operators");
     json_add_u64(answer->json, "total", planner_operator_count(planner));
     if (!operator_id) buf_printf(answer->lines, "%u under way\n", planner_operator_count(planner));
-    while ((operator_ = planner_next(planner, &cursor)))
-        if (!operator_id || operator_->operator_id == operator_id)
-            answer_operator(driver, operator_, NULL, list, answer->lines);
+    while ((operator_ = planner_next(planner, &cursor))) {
+        if (operator_id && operator_->operator_id != operator_id) continue;
+        cJSON *object = answer_operator(driver, operator_, NULL, list, answer->lines);
+        answer_wait(driver, operator_, object, answer->lines);
+    }
     cursor = 0;
     while ((ended = planner_ended(planner, &cursor)))
         if (operator_id ? ended->operator_.operator_id == operator_id : cursor <= ENDED_SHOWN)
@@ -233,16 +251,21 @@ void placement_inspect_operators(const struct placement_driver *driver, struct p
 /* ---- schedulers and settings ---- */
 
 void placement_answer_schedulers(struct placement_driver *driver, struct placement_answer *answer) {
-    struct placement_settings settings;
+    const struct placement_pauses pauses = placement_driver_pauses(driver);
+    const uint64_t now_ms = placement_driver_wall_ms(driver);
     cJSON *list = json_add_array(answer->json, "schedulers");
-    placement_settings_read(&driver->state.options, &driver->config.settings, &settings);
     for (int i = PLAN_BY_HAND + 1; i < PLAN_SCHEDULERS; i++) {
-        bool paused = settings.values.paused >> i & 1;
+        bool paused = pauses.schedulers >> i & 1;
+        const uint64_t until_ms = pauses.until_ms[i];
         const char *name = plan_scheduler_name((enum plan_scheduler)i);
         cJSON *object = json_add_object(list, NULL);
         json_add_text(object, "name", name);
         json_add_bool(object, "paused", paused);
-        buf_printf(answer->lines, "%-17s %s\n", name, paused ? "paused" : "running");
+        json_add_known(object, "resumes_in_ms",
+                       until_ms ? until_ms - min_u64(now_ms, until_ms) : UINT64_MAX);
+        buf_printf(answer->lines, "%-17s %s", name, paused ? "paused" : "running");
+        placement_pause_say_rest(until_ms, now_ms, answer->lines);
+        buf_append_byte(answer->lines, '\n');
     }
 }
 
@@ -251,6 +274,13 @@ static void answer_setting(struct placement_driver *driver, const struct setting
     struct slice value =
         placement_options_get(&driver->state.options, slice_from_text(setting->name));
     struct buf fallback = {0}, allowed = {0};
+    struct buf names = {0};
+    /* Without the ends of pauses, so that the value can be set again. */
+    if (setting->kind == SETTING_SCHEDULERS && value.len > 0 &&
+        memchr(value.data, '@', value.len)) {
+        placement_schedulers_print(placement_driver_pauses(driver).schedulers, &names);
+        value = slice_from_buf(&names);
+    }
     if (setting->flag)
         buf_printf(&fallback, "as --%s says", setting->flag);
     else if (strcmp(setting->name, SETTING_RANGE_SIZE) == 0)
@@ -274,6 +304,7 @@ static void answer_setting(struct placement_driver *driver, const struct setting
     buf_printf(lines, "%s  %s\n", value.len ? "" : " (default)", setting->help);
     buf_done(&fallback);
     buf_done(&allowed);
+    buf_done(&names);
 }
 
 void placement_answer_settings(struct placement_driver *driver, struct slice only,
@@ -316,6 +347,7 @@ void placement_answer_rules(struct placement_driver *driver, struct placement_an
         print_word("led in", rule->leader_in, answer->lines);
         buf_printf(answer->lines, "\n");
     }
+    placement_advise_on_locations(driver, json_add_array(answer->json, "advice"));
     buf_printf(answer->lines, "everything else: %u replicas\n", driver->state.replication_factor);
     uint32_t most = placement_options_replicas_max(options, driver->state.replication_factor);
     if (most != driver->state.replication_factor)

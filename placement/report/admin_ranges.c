@@ -8,6 +8,7 @@
 #include "placement/report/admin_ranges.h"
 
 #include "base/prng.h"
+#include "placement/plan/exposure.h"
 #include "placement/plan/view.h"
 #include "placement/report/majority.h"
 #include "placement/report/status_print.h"
@@ -74,7 +75,8 @@ static bool has_better_place(const struct plan_view *view, const struct plan_ran
                              const struct plan_replica *replica) {
     uint32_t now = crowding(view, range, replica, replica->node);
     for (uint32_t node = 0; now > 0 && node < view->node_count; node++)
-        if (may_take(view, range, replica, node) && crowding(view, range, replica, node) < now)
+        if (may_take(view, range, replica, node) && crowding(view, range, replica, node) < now &&
+            !plan_move_exposes(view, range, node, replica->node))
             return true;
     return false;
 }
@@ -278,7 +280,8 @@ static uint32_t draw_node(const struct plan_view *view, const struct plan_range 
     uint32_t chosen = replica->node, candidates = 1;
     uint32_t now = crowding(view, range, replica, replica->node);
     for (uint32_t node = 0; node < view->node_count; node++) {
-        if (!may_take(view, range, replica, node) || crowding(view, range, replica, node) > now)
+        if (!may_take(view, range, replica, node) || crowding(view, range, replica, node) > now ||
+            plan_move_exposes(view, range, node, replica->node))
             continue;
         if (prng_below(prng, ++candidates) == 0) chosen = node;
     }

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/config/quantity.h"
 #include "base/memory.h"
 #include "base/numbers.h"
 #include "placement/oracle/timestamps.h"
@@ -226,8 +227,29 @@ static void judge_majority(struct verdict *verdict, const struct placement_repor
     buf_done(&advice);
 }
 
+static void advise_on_repair(const struct placement_report *status, struct buf *advice) {
+    if (lacks_majority(status)) {
+        buf_printf(advice, "repair needs a majority: follow the advice on that first");
+    } else if (status->repair_paused) {
+        buf_printf(advice, "repair is paused: start any nodes that are down, or run `flotilla "
+                           "admin schedulers resume repair`");
+    } else if (status->problems_total > 0) {
+        buf_printf(advice, "start or add nodes; the PROBLEM lines of `flotilla admin status` say "
+                           "what may block the repair");
+    } else {
+        buf_printf(advice, "start or add nodes, or wait for repair");
+        if (status->replace_after_ms.known && status->missing_node_count > 0) {
+            buf_printf(advice, ", which begins when a node has been silent for ");
+            quantity_append_ms(advice, status->replace_after_ms.value);
+        }
+        buf_printf(advice, ": `flotilla admin ranges --problems`");
+    }
+}
+
 static void judge_counts(struct verdict *verdict, const struct placement_report *status) {
     const struct placement_report_alarms *alarms = &status->alarms_ms;
+    struct buf repair = {0};
+    advise_on_repair(status, &repair);
     const struct {
         uint64_t count;
         struct placement_figure alarm_ms;
@@ -239,9 +261,7 @@ static void judge_counts(struct verdict *verdict, const struct placement_report 
         {status->ranges_under_replicated, alarms->ranges_under_replicated,
          lacks_majority(status) ? "ranges are under-replicated, counting those without a majority"
                                 : "ranges are under-replicated",
-         lacks_majority(status)
-             ? "repair needs a majority: follow the advice on that first"
-             : "start or add nodes, or wait for repair: `flotilla admin ranges --problems`"},
+         buf_text(&repair)},
         {status->members.behind, UNKNOWN_TIME, "members of placement are not caught up",
          "stop no other member, and wait: `flotilla admin members list`"},
         {status->problems_total, alarms->problems_total, "problems are blocking placement",
@@ -258,6 +278,7 @@ static void judge_counts(struct verdict *verdict, const struct placement_report 
         (void)snprintf(what, sizeof(what), "%" PRIu64 " %s", count, counts[i].what); /* it fits */
         if (count) find(verdict, NULL, what, since(status, counts[i].alarm_ms), counts[i].advice);
     }
+    buf_done(&repair);
 }
 
 static void judge_damage(struct verdict *verdict, const struct placement_report *status) {
@@ -355,6 +376,13 @@ static void note_stalls(struct verdict *verdict, const struct placement_report_n
     for (size_t i = 0; i < node->stall_count; i++) {
         const struct placement_report_stall *stall = &node->stalls[i];
         if (!stall->unhealthy) note(verdict, node, stall->what, advice_on(node, stall));
+    }
+}
+
+static void note_advice(struct verdict *verdict, const struct placement_report *status) {
+    for (size_t i = 0; i < status->advice_count; i++) {
+        const struct placement_report_advice *item = &status->advice[i];
+        note(verdict, placement_report_find_node(status, item->node), item->what, item->advice);
     }
 }
 
@@ -624,6 +652,7 @@ void placement_health_judge(struct placement_health *health, const struct placem
         note_drained(&verdict, &status->nodes[i]);
         note_stalls(&verdict, &status->nodes[i]);
     }
+    note_advice(&verdict, status);
     health->healthy = health->findings.count == 0;
     placement_health_done(&last);
 }

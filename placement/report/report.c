@@ -83,6 +83,14 @@ static const struct placement_field last_range_fields[] = {
 static const struct placement_shape last_range_shape =
     PLACEMENT_SHAPE(struct placement_report_last_range, last_range_fields);
 
+static const struct placement_field advice_fields[] = {
+    {PLACEMENT_VALUE(struct placement_report_advice, node)},
+    {PLACEMENT_VALUE(struct placement_report_advice, what)},
+    {PLACEMENT_VALUE(struct placement_report_advice, advice)},
+};
+static const struct placement_shape advice_shape =
+    PLACEMENT_SHAPE(struct placement_report_advice, advice_fields);
+
 static const struct placement_field alarms_fields[] = {
     {PLACEMENT_VALUE(struct placement_report_alarms, ranges_without_leader)},
     {PLACEMENT_VALUE(struct placement_report_alarms, ranges_under_replicated)},
@@ -110,6 +118,9 @@ static const struct placement_field status_fields[] = {
     {PLACEMENT_VALUE(struct placement_report, problems_total), .required = true},
     {PLACEMENT_VALUE(struct placement_report, clock_ahead_ms), .required = true},
     {PLACEMENT_VALUE(struct placement_report, clock_unconfirmed)},
+    {PLACEMENT_VALUE(struct placement_report, repair_paused)},
+    {PLACEMENT_VALUE(struct placement_report, replace_after_ms)},
+    {PLACEMENT_LIST(struct placement_report, advice, advice_count, advice_shape)},
     {PLACEMENT_VALUE(struct placement_report, timestamp_lead_ms)},
     {PLACEMENT_VALUE(struct placement_report, timestamps_throttled)},
     {PLACEMENT_VALUE(struct placement_report, spread_leases)},
@@ -152,6 +163,7 @@ static const struct placement_field nodes_fields[] = {
     {PLACEMENT_LIST(struct placement_report, missing_nodes, missing_node_count,
                     placement_u64_shape)},
     {PLACEMENT_OBJECT(struct placement_report, shortage, shortage_shape)},
+    {PLACEMENT_LIST(struct placement_report, waits, wait_count, problem_shape)},
 };
 const struct placement_shape placement_report_nodes_shape =
     PLACEMENT_SHAPE(struct placement_report, nodes_fields);

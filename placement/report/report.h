@@ -83,6 +83,11 @@ struct placement_report_shortage {
     bool by_rule;
 };
 
+struct placement_report_advice {
+    uint64_t node;
+    const char *what, *advice;
+};
+
 struct placement_report_members {
     uint64_t silent, voting, behind;
 };
@@ -113,6 +118,10 @@ struct placement_report {
     uint64_t replication_factor, replicas_max;
     uint64_t ranges_under_replicated, problems_total, clock_ahead_ms;
     bool clock_unconfirmed;
+    bool repair_paused;
+    struct placement_figure replace_after_ms;
+    const struct placement_report_advice *advice;
+    size_t advice_count;
     uint64_t timestamp_lead_ms;
     bool timestamps_throttled;
     bool spread_leases;
@@ -134,6 +143,8 @@ struct placement_report {
     struct placement_flag complete;
     uint64_t quorum_needs, isolation_needs;
     struct placement_report_shortage shortage;
+    const struct placement_report_problem *waits;
+    size_t wait_count;
 
     /* What the reader adds to a status, with the functions below. */
     struct placement_report_members members;

@@ -2,6 +2,8 @@
  * requests for timestamps wait. The leader counts them again and again, a slice in each turn. */
 #include "base/memory.h"
 #include "placement/service/service.h"
+#include "raft/membership/configuration.h"
+#include "raft/membership/id_set.h"
 
 /* A cluster with so many slices of ranges is counted on demand, in about a millisecond. */
 #define SLICES_AT_ONCE 8U
@@ -20,8 +22,79 @@ static void counts_done(struct placement_counts *counts) {
 void placement_census_done(struct placement_census *census) {
     counts_done(&census->last);
     counts_done(&census->next);
+    placement_survival_done(&census->last_survival);
+    placement_survival_done(&census->next_survival);
     buf_done(&census->cursor);
     *census = (struct placement_census){0};
+}
+
+/* ---- what the cluster survives ---- */
+
+static enum placement_role role_of_member(const struct raft_conf_state *conf, uint64_t member_id) {
+    const bool is_incoming = raft_id_set_has(&conf->voters, member_id);
+    if (raft_id_set_has(&conf->voters_outgoing, member_id))
+        return is_incoming ? PLACEMENT_VOTER : PLACEMENT_VOTER_OUTGOING;
+    if (!is_incoming) return PLACEMENT_LEARNER;
+    return conf->voters_outgoing.count > 0 ? PLACEMENT_VOTER_INCOMING : PLACEMENT_VOTER;
+}
+
+/* In the memory of the answer under way. A node that is late is not counted on. */
+static struct placement_servers list_servers(struct placement_driver *driver,
+                                             const struct placement_status *status) {
+    struct raft_id_set members;
+    raft_conf_state_members(&driver->conf, &members);
+    struct placement_settings *settings = arena_alloc(&driver->answer, sizeof(*settings));
+    placement_settings_read(&driver->state.options, &driver->config.settings, settings);
+    struct placement_server *items = ARENA_NEW_ARRAY(&driver->answer, struct placement_server,
+                                                     status->node_count + members.count);
+    for (uint32_t i = 0; i < status->node_count; i++) {
+        const struct placement_node_status *node = &status->nodes[i];
+        items[i] = (struct placement_server){.id = node->node_id,
+                                             .is_live = node->alive && !node->set_back,
+                                             .address = node->address,
+                                             .labels = node->labels};
+    }
+    for (uint32_t i = 0; i < members.count; i++)
+        items[status->node_count + i] = (struct placement_server){
+            .id = members.ids[i],
+            .is_live = placement_driver_hears_member(driver, members.ids[i]),
+            .address = placement_driver_member_address(driver, members.ids[i]),
+            .role = role_of_member(&driver->conf, members.ids[i])};
+    return (struct placement_servers){items, status->node_count, members.count, settings};
+}
+
+/* Leaders tell descriptors. Of a range that has none, this member may know an old one only. So it
+ * does of keys that were split off into a range that has not reported. */
+static bool is_described(const struct placement_view *view,
+                         const struct placement_range_entry *entry) {
+    const struct placement_descriptor *descriptor = entry->descriptor;
+    if (!entry->leader_node)
+        return entry->leader_term != 0 && !placement_view_changed_since(view, descriptor);
+    return descriptor->epoch.span_version >=
+           placement_view_range(view, descriptor->range_id)->epoch.span_version;
+}
+
+static void count_survival(const struct placement_view *view,
+                           const struct placement_range_entry *entry,
+                           struct placement_survival *survival) {
+    placement_survival_count(survival, entry->descriptor);
+    survival->ranges_unknown += !is_described(view, entry);
+}
+
+const struct placement_survival *placement_driver_survival(struct placement_driver *driver,
+                                                           const struct placement_status *status) {
+    struct placement_survival *survival = &driver->census.last_survival;
+    if (!status->serves || !status->complete) return NULL;
+    const struct placement_servers servers = list_servers(driver, status);
+    if (!are_many(driver, status->range_count)) {
+        placement_survival_begin(survival, &servers);
+        for (uint32_t i = 0; i < status->range_count; i++)
+            count_survival(&driver->view, &status->ranges[i], survival);
+    } else if (!driver->census.last.status.complete ||
+               survival->fingerprint != placement_servers_fingerprint(&servers)) {
+        return NULL;
+    }
+    return survival->ranges_unknown == 0 ? survival : NULL;
 }
 
 /* ---- counting ---- */
@@ -32,6 +105,8 @@ static void begin(struct placement_driver *driver) {
     counts->nodes = memory_zalloc((counts->status.node_count + 1) * sizeof(nodes[0]));
     for (uint32_t i = 0; i < counts->status.node_count; i++)
         counts->nodes[i] = nodes[i];
+    const struct placement_servers servers = list_servers(driver, &counts->status);
+    placement_survival_begin(&driver->census.next_survival, &servers);
     buf_clear(&driver->census.cursor);
 }
 
@@ -58,6 +133,7 @@ static bool count_more(struct placement_driver *driver) {
         struct placement_range_entry entry = placement_view_entry(&driver->view, at, driver->now_us,
                                                                   driver->config.silence_ms * 1000);
         placement_status_count(driver, &entry, &counts->status, counts->nodes);
+        count_survival(&driver->view, &entry, &driver->census.next_survival);
         if (is_endangered(counts, entry.descriptor))
             encode_u64(&counts->endangered, entry.descriptor->range_id);
     }
@@ -77,6 +153,9 @@ void placement_driver_take_census(struct placement_driver *driver) {
     counts_done(&census->last);
     census->last = census->next;
     census->next = (struct placement_counts){0};
+    const struct placement_survival spare = census->last_survival;
+    census->last_survival = census->next_survival;
+    census->next_survival = spare;
     census->next_us = driver->now_us + CENSUS_PAUSE_US;
 }
 

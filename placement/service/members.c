@@ -44,6 +44,10 @@ static bool is_heard(const struct placement_driver *driver, uint64_t member_id,
            (heard && driver->now_us - heard->heard_us < within_us);
 }
 
+bool placement_driver_hears_member(const struct placement_driver *driver, uint64_t member_id) {
+    return is_heard(driver, member_id, HEARD_US);
+}
+
 bool placement_driver_misses_member(const struct placement_driver *driver) {
     const struct placement_members *members = &driver->state.members;
     for (uint32_t i = 0; i < members->count; i++)

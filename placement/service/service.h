@@ -157,11 +157,26 @@ void placement_driver_add_orders(struct placement_driver *driver, uint64_t node_
 void placement_driver_take_refusals(struct placement_driver *driver,
                                     const struct placement_heartbeat_request *request);
 
+/* pauses.c: the pauses of schedulers, and their ends. */
+
+struct placement_pauses placement_driver_pauses(const struct placement_driver *driver);
+/* With the changes that are on their way through the log. */
+struct placement_pauses placement_driver_proposed_pauses(const struct placement_driver *driver);
+/* After each proposal that may change them. */
+void placement_driver_note_pauses(struct placement_driver *driver,
+                                  const struct placement_command *command, struct raft_log_id id);
+/* Proposes to end those whose time is over. */
+void placement_driver_end_pauses(struct placement_driver *driver);
+
 /* census.c: counts over all ranges, taken in slices while there are many. */
 
 void placement_driver_take_census(struct placement_driver *driver);
 uint64_t placement_driver_census_next_us(const struct placement_driver *driver);
 void placement_census_done(struct placement_census *census);
+/* For a status that was made just now; borrowed until the driver's next call. NULL: it is not
+ * known, or was counted before a server came, went or got other labels. */
+const struct placement_survival *placement_driver_survival(struct placement_driver *driver,
+                                                           const struct placement_status *status);
 
 /* released_map.c: both rewrite their argument for an asker of release 0.2.0, into the arena. */
 void placement_released_query(struct arena *arena, struct placement_ranges_query *query);
@@ -209,6 +224,7 @@ void placement_driver_hear_member(struct placement_driver *driver, uint64_t memb
                                   uint64_t wall_ms);
 const struct placement_heard_clock *
 placement_driver_member_clock(const struct placement_driver *driver, uint64_t member_id);
+bool placement_driver_hears_member(const struct placement_driver *driver, uint64_t member_id);
 bool placement_driver_misses_member(const struct placement_driver *driver); /* one is silent */
 /* Records an operator's choice: the lead stays with that member. Fails as raft_propose does. */
 enum status placement_driver_keep_lead(struct placement_driver *driver,

@@ -5,29 +5,6 @@
 #include "base/config/quantity.h"
 #include "base/numbers.h"
 
-static enum plan_scheduler scheduler_named(struct slice name) {
-    for (int i = PLAN_BY_HAND + 1; i < PLAN_SCHEDULERS; i++) {
-        enum plan_scheduler scheduler = (enum plan_scheduler)i;
-        if (slice_equal(name, slice_from_text(plan_scheduler_name(scheduler)))) return scheduler;
-    }
-    return PLAN_SCHEDULERS;
-}
-
-bool placement_parse_schedulers(struct slice text, uint32_t *ret_paused) {
-    *ret_paused = 0;
-    if (slice_equal(text, SLICE_LITERAL("none"))) return true;
-    for (int i = PLAN_BY_HAND + 1; i < PLAN_SCHEDULERS; i++)
-        *ret_paused |= 1u << i;
-    if (slice_equal(text, SLICE_LITERAL("all"))) return true;
-    *ret_paused = 0;
-    while (text.len) {
-        enum plan_scheduler scheduler = scheduler_named(slice_next_item(&text));
-        if (scheduler == PLAN_SCHEDULERS) return false;
-        *ret_paused |= 1u << scheduler;
-    }
-    return true;
-}
-
 struct slice placement_settings_chosen_size(const struct placement_option_set *options) {
     struct slice chosen = placement_options_get(options, PLACEMENT_CHOSEN_SIZE_KEY);
     if (chosen.len > 0) return chosen;
@@ -43,8 +20,8 @@ void placement_settings_read(const struct placement_option_set *options,
     for (uint32_t i = 0; i < options->setting_count; i++)
         settings_set(&settings.values, slice_from_buf(&options->settings[i].key),
                      slice_from_buf(&options->settings[i].value));
-    struct slice paused = placement_options_get(options, SLICE_LITERAL("paused"));
-    if (paused.len) (void)placement_parse_schedulers(paused, &settings.values.paused);
+    struct slice paused = placement_options_get(options, PLACEMENT_PAUSED_KEY);
+    settings.values.paused = placement_pauses_decode(paused, defaults->paused).schedulers;
     struct slice levels = placement_options_get(options, SLICE_LITERAL("levels"));
     if (!levels.len) levels = slice_from_text(setting_named(SLICE_LITERAL("levels"))->fallback);
     for (uint32_t i = 0; i < settings.values.levels; i++)
@@ -100,15 +77,6 @@ void placement_settings_say(const struct setting_row *setting, struct buf *text)
     for (int i = PLAN_BY_HAND + 1; i < PLAN_SCHEDULERS; i++)
         buf_printf(text, "%s%s", i == PLAN_BY_HAND + 1 ? ": " : ", ",
                    plan_scheduler_name((enum plan_scheduler)i));
-}
-
-void placement_schedulers_print(uint32_t paused, struct buf *out) {
-    size_t before = out->len;
-    for (int i = PLAN_BY_HAND + 1; i < PLAN_SCHEDULERS; i++)
-        if (paused >> i & 1)
-            buf_printf(out, "%s%s", out->len > before ? "," : "",
-                       plan_scheduler_name((enum plan_scheduler)i));
-    if (out->len == before) buf_printf(out, "none");
 }
 
 enum status placement_settings_check(struct slice key, struct slice value, struct buf *text) {

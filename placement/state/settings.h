@@ -5,6 +5,7 @@
 
 #include "placement/plan/plan.h"
 #include "placement/state/options.h"
+#include "placement/state/pauses.h"
 
 /* Not among the settings for people: the size that placement has chosen (plan/sizes.h). It takes
  * the place of the default of range-size. */
@@ -14,11 +15,6 @@ struct placement_settings {
     struct cluster_settings values;
     struct slice levels[PLAN_LEVELS_MAX]; /* `values.levels` keys of labels, the widest first */
 };
-
-/* "all", "none", or names of schedulers, comma-separated. */
-bool placement_parse_schedulers(struct slice text, uint32_t *ret_paused);
-/* As placement_parse_schedulers reads it. */
-void placement_schedulers_print(uint32_t paused, struct buf *out);
 
 /* `defaults` count where nothing is set. The levels borrow from the options. */
 void placement_settings_read(const struct placement_option_set *options,

@@ -295,7 +295,7 @@ void placement_survey_begin(struct placement_survey *survey, const struct placem
     survey->silence_us = silence_us;
     survey->registered = state->node_count;
     survey->epoch_changes = view->epoch_changes;
-    survey->found = (struct placement_findings){0};
+    survey->found = (struct placement_survey_findings){0};
     survey->view = (struct plan_view){.now_ms = now_us / 1000, .settings = settings->values};
     survey->view.merge_bytes_set =
         placement_options_get(&state->options, SLICE_LITERAL("merge-below")).len > 0;

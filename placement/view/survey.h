@@ -15,7 +15,7 @@
 #include "placement/view/view.h"
 
 /* What the ranges of one survey have shown so far. */
-struct placement_findings {
+struct placement_survey_findings {
     bool unknown; /* the newest descriptor or the leader of a range */
     bool unled, under_replicated, orphans;
     uint64_t current; /* replicas on living nodes that have their range's newest epoch */
@@ -32,7 +32,7 @@ struct placement_survey {
     uint32_t registered;    /* nodes of the state when it began */
     uint64_t epoch_changes; /* of the view when it began */
     struct buf cursor;      /* the key at which it goes on */
-    struct placement_findings found;
+    struct placement_survey_findings found;
     uint64_t number;       /* of surveys taken */
     bool settled;          /* every range was known once */
     uint64_t reported_us;  /* since when all nodes have reported; 0: they have not */

@@ -59,8 +59,10 @@ struct placement_heartbeats {
     struct rpc_task beat; /* placement_client_beat, from any thread */
     uint64_t next_us;     /* when the next regular one is due */
     uint64_t answered_us; /* when the last one was; 0: none was */
-    uint64_t sent_us;     /* when the last one left */
-    uint64_t took_us;     /* of the last one that was answered; at most the timeout of a call */
+    /* The range size that the disk was last compared with. */
+    uint64_t judged_range_bytes;
+    uint64_t sent_us; /* when the last one left */
+    uint64_t took_us; /* of the last one that was answered; at most the timeout of a call */
     uint64_t address_book_version;
     uint32_t leaders_told;   /* to notice changes between beats */
     uint64_t orders_ended;   /* likewise: range_store_orders_ended */

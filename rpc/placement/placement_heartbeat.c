@@ -12,6 +12,7 @@
 #include "base/memory.h"
 #include "base/numbers.h"
 #include "placement/forgotten.h"
+#include "placement/plan/sizes.h"
 #include "range/activity.h"
 #include "range/fitness.h"
 #include "rpc/placement/placement_client_internal.h"
@@ -178,12 +179,24 @@ static void forget_gone(struct placement_heartbeats *heartbeats, struct report_l
     }
 }
 
-static void add_disk(const struct placement_heartbeats *heartbeats,
+static void warn_of_small_disk(struct placement_heartbeats *heartbeats, uint64_t disk_bytes) {
+    const uint64_t range_bytes = range_store_settings(heartbeats->node.store).range_bytes;
+    if (heartbeats->answered_us == 0 || range_bytes == heartbeats->judged_range_bytes) return;
+    heartbeats->judged_range_bytes = range_bytes;
+    if (plan_is_disk_too_small(disk_bytes, range_bytes))
+        log_warn("disk_too_small",
+                 "disk_bytes=%" PRIu64 " range_bytes=%" PRIu64 " needed_bytes=%" PRIu64
+                 " advice=\"enlarge the disk, or lower the setting " SETTING_RANGE_SIZE "\"",
+                 disk_bytes, range_bytes, PLAN_RANGES_PER_DISK_MIN * range_bytes);
+}
+
+static void add_disk(struct placement_heartbeats *heartbeats,
                      Flotilla__V1__HeartbeatRequest *request) {
     struct disk_space disk;
     if (!heartbeats->data_directory || disk_space_read(heartbeats->data_directory, &disk)) return;
     request->capacity_bytes = disk.total_bytes;
     request->available_bytes = disk.free_bytes;
+    warn_of_small_disk(heartbeats, disk.total_bytes);
 }
 
 static void add_history(const struct range_store *store, Flotilla__V1__HeartbeatRequest *request) {

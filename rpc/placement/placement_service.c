@@ -4,6 +4,8 @@
 #include "base/containers/list.h"
 #include "base/memory.h"
 #include "placement/admin.h"
+#include "placement/report/outlook.h"
+#include "placement/report/status_print.h"
 #include "placement/state/members.h"
 #include "rpc/limits.h"
 #include "rpc/link/other_protocol.h"
@@ -366,7 +368,9 @@ static void serve_status(void *ctx, struct rpc_call *call, struct slice bytes) {
     Flotilla__V1__PlacementStatusResponse response = FLOTILLA__V1__PLACEMENT_STATUS_RESPONSE__INIT;
     placement_driver_summary(service->driver, now_us(service), &status);
     placement_status_print(&status, &text);
-    placement_status_print_json(&status, &json);
+    cJSON *object = placement_status_json(&status);
+    placement_add_outlook(service->driver, &status, &text, object);
+    json_print_take(&json, object);
     response.outcome =
         placement_outcome_of(&service->arena, service->driver, STATUS_OK, SLICE_EMPTY, 0);
     if (status.leader_member != status.member_id) /* who knows more */

@@ -1,6 +1,7 @@
 /* Any bytes as an entry of placement's log, and as a snapshot of its state: either refused, or the
  * same bytes again when written back, and safe to apply. */
 #include "base/assert.h"
+#include "placement/state/pauses.h"
 #include "placement/state/state.h"
 #include "tests/memory_engine/memory_engine.h"
 
@@ -25,6 +26,17 @@ static void check_command(struct placement_state *state, struct storage_batch *b
     buf_done(&text);
 }
 
+/* Any bytes may come as the value of the setting `paused`. */
+static void check_pauses(struct slice value) {
+    const struct placement_pauses pauses = placement_pauses_decode(value, 0);
+    struct buf text = {0};
+    placement_pauses_encode(&pauses, &text);
+    const struct placement_pauses again = placement_pauses_decode(slice_from_buf(&text), 0);
+    ASSERT_CMP(again.schedulers, ==, pauses.schedulers);
+    ASSERT(memcmp(again.until_ms, pauses.until_ms, sizeof(again.until_ms)) == 0);
+    buf_done(&text);
+}
+
 /* The input is a list of commands, each behind its length, or a snapshot behind a 0. */
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct decoder in = decoder_make(slice_make(data, size));
@@ -32,6 +44,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct storage_batch *batch = storage_batch_new(engine);
     struct placement_state state;
     placement_state_init(&state);
+    check_pauses(slice_make(data, size));
     if (size && data[0] == 0) {
         if (!placement_state_restore(&state, slice_make(data + 1, size - 1)))
             placement_state_check(&state);

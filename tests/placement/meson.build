@@ -13,6 +13,7 @@ test_sources = files(
   'driver/joining_test.c',
   'driver/leadership_test.c',
   'driver/lease_test.c',
+  'driver/pauses_test.c',
   'driver/plaintext_test.c',
   'driver/range_ids_test.c',
   'driver/recovery_test.c',
@@ -32,6 +33,7 @@ test_sources = files(
   'report/access_test.c',
   'report/admin_lists_test.c',
   'report/inspect_test.c',
+  'report/outlook_test.c',
   'report/report_test.c',
   'report/reports_test.c',
   'report/status_test.c',
@@ -46,6 +48,7 @@ test_sources = files(
   'view/gateways_test.c',
   'view/spans_test.c',
   'view/survey_test.c',
+  'view/survival_test.c',
   'view/view_test.c',
 )
 if test_sources.length() > 0
@@ -62,6 +65,7 @@ test('placement_history', executable('test_placement_history',
 plan_test_sources = files(
   'plan/plan_balance_test.c',
   'plan/plan_colocate_test.c',
+  'plan/plan_doubts_test.c',
   'plan/plan_drain_test.c',
   'plan/plan_fixture.c',
   'plan/plan_cases.c', 'plan/plan_choices_test.c', 'plan/plan_history_test.c', 'plan/plan_round_test.c',

@@ -14,6 +14,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "placement/driver.h"
+#include "placement/report/outlook.h"
 #include "tests/placement/harness/group.h"
 
 #define RANGES_PER_NODE 100U
@@ -166,6 +167,11 @@ static void watch(struct world *world) {
     while (map.more);
     double began_ms = thread_ms();
     placement_driver_summary(world->driver, world->group.now_us, &status);
+    struct buf lines = {0};
+    cJSON *json = json_object();
+    placement_add_outlook(world->driver, &status, &lines, json);
+    cJSON_Delete(json);
+    buf_done(&lines);
     note_pause(world, STATUS, began_ms);
 }
 

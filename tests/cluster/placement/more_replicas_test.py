@@ -14,7 +14,7 @@ def ignored(member: cluster.Process) -> str:
 class MoreReplicas(unittest.TestCase):
     def test_a_rule_protects_idempotency_keys_and_holds(self) -> None:
         with Cluster(nodes=3, replication=1, split_keys="") as c:
-            self.assertEqual(c.status()["notes"], [])
+            self.assertEqual([n for n in c.status()["notes"] if "paused" not in n["what"]], [])
             first = c.nodes[c.leader_of("")[1]]
             for scheduler in ("repair", "rules"):
                 c.admin("schedulers", "resume", scheduler)

@@ -65,7 +65,7 @@ class Retiring(unittest.TestCase):
         wait_until("a drain is healthy", lambda: self.attempt("status", "--check")[0] == 0, 30, 0.2)
         self.assertRegex(self.admin("status"), "NOTE: node 4 .* is drained")
         self.follow(c.status()["notes"][0]["advice"])
-        self.assertEqual(c.status()["notes"], [])
+        self.assertEqual([n for n in c.status()["notes"] if "paused" not in n["what"]], [])
 
         retired = c.nodes[c.index_of(3)]
         self.admin("node", "decommission", 3, "--yes")

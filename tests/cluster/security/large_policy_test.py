@@ -57,7 +57,7 @@ class LargePolicy(unittest.TestCase):
 
         c.admin("settings", "set", "large-policy", "on")
         self.assertFalse(any(refusals))
-        self.assertEqual(c.status()["notes"], [])
+        self.assertEqual([n for n in c.status()["notes"] if "paused" not in n["what"]], [])
         self.assertEqual(router.GetPolicy(self.messages.GetPolicyRequest(), 30).policy, ONLY_ROOT)
         listed = c.admin("role", "list")
         self.assertEqual(list(listed), ["roles"])

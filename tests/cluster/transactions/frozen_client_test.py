@@ -99,7 +99,7 @@ class FrozenClient(unittest.TestCase):
         self.assertTrue(is_connected(frozen), "only the end of its connection has freed the lock")
         self.put(b"hot")
 
-        status = self.cluster.wait_status("status names the lock", lambda s: s["notes"])
+        status = self.cluster.wait_status("status names the lock", lambda s: s["notes"][0]["node"])
         self.assertIn("lock for update", status["notes"][0]["what"])
         self.assertEqual(status["nodes"][0]["stalls"][0]["cause"], "update_lock")
         self.assertTrue(status["healthy"], status["findings"])

@@ -5,6 +5,7 @@
 #include <criterion/criterion.h>
 
 #include "base/log.h"
+#include "placement/driver.h"
 #include "placement/plan/plan.h"
 #include "placement/report/admin_print.h"
 #include "placement/report/health.h"
@@ -123,7 +124,13 @@ static cJSON *full_status(void) {
                                             .nodes = nodes,
                                             .problem_count = 1,
                                             .problems = &problem};
-    return placement_status_json(&status);
+    cJSON *full = placement_status_json(&status);
+    /* outlook_test.c reads these from their printer, which needs a driver. */
+    json_add_bool(full, "repair_paused", true);
+    json_add_u64(full, "replace_after_ms", 1);
+    cJSON_AddItemToObject(full, "advice",
+                          cJSON_Parse("[{\"node\":1,\"what\":\"a\",\"advice\":\"b\"}]"));
+    return full;
 }
 
 Test(placement_report, the_status_has_every_name_that_is_decoded) {
@@ -153,6 +160,8 @@ Test(placement_report, the_answer_about_a_node_has_every_name_that_is_decoded) {
     group_init(&group, 1, 1, NULL);
     group_reset(&group, 3, 3, 1);
     group_give_birth(&group, 3);
+    group_wait_leader(&group)->driver->state.nodes[0].state =
+        PLACEMENT_NODE_REMOVING; /* it waits */
     json = json_object();
     placement_answer_nodes(group_wait_leader(&group)->driver, SLICE_LITERAL("1"),
                            &(struct placement_answer){&text, json});

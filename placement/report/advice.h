@@ -1,0 +1,16 @@
+/* Advice for which placement needs its own state. It travels as `advice: [{node (0: none in
+ * particular), what, advice}]`, and readers show each item as a note (health.h). So it changes
+ * neither health nor an exit code. Each function appends a bounded number of items to `list`. */
+#ifndef FLOTILLA_PLACEMENT_REPORT_ADVICE_H
+#define FLOTILLA_PLACEMENT_REPORT_ADVICE_H
+
+#include "base/json.h"
+
+struct placement_driver;
+
+/* Labels, levels and rules that have no effect, or cannot be met. */
+void placement_advise_on_locations(struct placement_driver *driver, cJSON *list);
+void placement_advise_on_disks(struct placement_driver *driver, cJSON *list);
+void placement_advise_on_pauses(struct placement_driver *driver, cJSON *list);
+
+#endif

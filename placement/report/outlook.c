@@ -1,0 +1,21 @@
+#include "placement/report/outlook.h"
+
+#include "placement/report/advice.h"
+#include "placement/report/survival_print.h"
+#include "placement/service/service.h"
+
+void placement_add_outlook(struct placement_driver *driver, const struct placement_status *status,
+                           struct buf *lines, cJSON *json) {
+    struct placement_settings settings;
+    placement_settings_read(&driver->state.options, &driver->config.settings, &settings);
+    json_add_bool(json, "repair_paused", settings.values.paused >> PLAN_REPAIR & 1);
+    json_add_u64(json, "replace_after_ms", settings.values.replace_after_ms);
+    buf_append_byte(lines, '\n');
+    placement_answer_survival(placement_driver_survival(driver, status),
+                              &(struct placement_answer){lines, json});
+    cJSON *list = json_add_array(json, "advice");
+    if (!status->serves) return;
+    placement_advise_on_locations(driver, list);
+    placement_advise_on_disks(driver, list);
+    placement_advise_on_pauses(driver, list);
+}
