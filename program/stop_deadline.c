@@ -29,7 +29,8 @@ _Static_assert(STOP_DEADLINE_PATIENCE_US < DEADLINE_US, "there is time for last 
 static struct {
     const char *command;      /* NULL: it was not started */
     int pending_fd, taken_fd; /* readable: SIGTERM is pending; another thread has taken it */
-    atomic_bool is_running, is_suspended;
+    atomic_bool is_running, is_suspended, is_renewed;
+    _Atomic uint32_t extra_us;
     pthread_mutex_t mutex; /* of the next two */
     void (*give_up)(void *ctx);
     void *ctx;
@@ -57,8 +58,9 @@ static void end_patience(void) {
 }
 
 static void await_deadline(void) {
-    for (uint32_t waited_us = 0; waited_us < DEADLINE_US;) {
+    for (uint32_t waited_us = 0; waited_us < DEADLINE_US + atomic_load(&deadline.extra_us);) {
         (void)usleep(PAUSE_US); /* no signal reaches this thread */
+        if (atomic_exchange(&deadline.is_renewed, false)) waited_us = 0;
         waited_us = atomic_load(&deadline.is_suspended) ? 0 : waited_us + PAUSE_US;
         if (waited_us == STOP_DEADLINE_PATIENCE_US) end_patience();
     }
@@ -135,6 +137,11 @@ bool stop_deadline_is_running(void) {
 
 void stop_deadline_suspend(bool is_suspended) {
     atomic_store(&deadline.is_suspended, is_suspended);
+}
+
+void stop_deadline_renew(uint32_t extra_us) {
+    atomic_store(&deadline.is_renewed, true);
+    atomic_store(&deadline.extra_us, extra_us);
 }
 
 void stop_deadline_on_patience_over(void (*give_up)(void *ctx), void *ctx) {

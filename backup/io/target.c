@@ -17,6 +17,7 @@ struct target {
     struct backup_objects objects;
     struct backup_store *store;
     struct backup_blocking *blocking;
+    _Atomic uint64_t progress;
 };
 
 struct call {
@@ -29,6 +30,7 @@ struct call {
 static void run_call(struct backup_blocking_call *blocking, uint32_t thread_idx) {
     struct call *call = CONTAINER_OF(blocking, struct call, request.call);
     call->status = call->store->perform(call->store, &call->request, thread_idx);
+    if (call->status == STATUS_OK) ++*call->request.progress;
 }
 
 static void complete_call(struct backup_blocking_call *blocking) {
@@ -58,6 +60,7 @@ static void submit(struct backup_objects *self, const char *name,
     *call = (struct call){.request = *request, .store = target->store, .cb = cb};
     call->request.call =
         (struct backup_blocking_call){.run = run_call, .done = complete_call, .owner = ctx};
+    call->request.progress = &target->progress;
     copy_name(call->request.name, name);
     backup_blocking_submit(target->blocking, &call->request.call);
 }
@@ -162,6 +165,10 @@ enum status backup_target_open(struct rpc_loop *loop, const struct backup_target
     target->blocking = backup_blocking_new(loop, BACKUP_BLOCKING_THREADS_MAX);
     *ret_objects = &target->objects;
     return STATUS_OK;
+}
+
+uint64_t backup_target_progress(struct backup_objects *objects) {
+    return CONTAINER_OF(objects, struct target, objects)->progress;
 }
 
 void backup_target_close(struct backup_objects *objects) {

@@ -19,6 +19,8 @@ struct backup_target_config {
  * The URL of a target that has opened holds no credentials; print no other. */
 enum status backup_target_open(struct rpc_loop *loop, const struct backup_target_config *config,
                                struct buf *error, struct backup_objects **ret_objects) MUST_CHECK;
+/* A number that rises with each call that succeeds, and during an upload. */
+uint64_t backup_target_progress(struct backup_objects *objects);
 /* Cancels what is under way, without callbacks. Before the loop is freed. NULL is fine. */
 void backup_target_close(struct backup_objects *objects);
 

@@ -87,7 +87,8 @@ struct run {
     struct buf prefix, sink_name, sink_id;
     struct backup_feed_config config;
     struct backup_feed *feed;
-    struct progress progress; /* of the scan */
+    const struct backup_writer *writer; /* of the sink, unless that is files */
+    struct progress progress;           /* of the scan */
     bool announced, told_of_wait;
     uint64_t signalled_us; /* 0: no signal has come */
 };
@@ -198,6 +199,7 @@ static int open_sink(struct run *run) {
     } else if (backup_output_open(style, &job->error, &writer) != STATUS_OK) {
         return CMD_USAGE;
     }
+    run->writer = writer;
     run->config.sink = backup_threaded_sink_new(job->loop, writer);
     return CMD_OK;
 }
@@ -219,11 +221,12 @@ static struct slice name_sink(const struct backup_url *url, struct buf *name) {
 
 /* A failing target is not waited for after a signal, since the next run repeats the changes. */
 static bool gives_up(struct run *run, uint64_t now_us) {
+    if (job_is_out_of_time(run->job, run->writer ? run->writer->progress : 0)) return true;
     if (run->signalled_us == 0 || now_us < run->signalled_us + QUIET_STOP_US) return false;
     if (job_target_is_failing(run->job)) return true;
     if (!run->told_of_wait) job_tell_of_wait(run->job, "to deliver the last changes");
     run->told_of_wait = true;
-    return now_us >= run->signalled_us + job_stop_patience_us();
+    return false;
 }
 
 static uint64_t tick(void *ctx, uint64_t now_us) {
@@ -243,9 +246,9 @@ static uint64_t tick(void *ctx, uint64_t now_us) {
     run->progress.bytes = report.event_bytes;
     progress_note_left(&run->progress, report.ranges_left);
     if (report.scanning) progress_show(&run->progress);
-    if (report.ended || run->job->signals > 1 || gives_up(run, now_us)) return JOB_DONE;
+    if (report.ended || gives_up(run, now_us)) return JOB_DONE;
     job_warn_of_retry(run->job, report.text);
-    return run->signalled_us ? min_u64(due_us, run->signalled_us + job_stop_patience_us()) : due_us;
+    return due_us;
 }
 
 static int conclude(const struct run *run) {

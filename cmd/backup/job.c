@@ -23,7 +23,8 @@
 #include "program/signals.h"
 #include "program/stop_deadline.h"
 
-#define STOP_US 20000000U /* after SIGINT */
+#define STOP_US 20000000U /* after a signal */
+#define STILL_US 5000000U /* after SIGTERM, without progress */
 #define PATIENCE_US 30000000u
 #define WARN_EVERY_US 30000000u
 #define RECOVERED_US 3000000u /* without a retry */
@@ -45,6 +46,7 @@ struct running_job {
     bool answered;        /* placement has sent a map, or has refused the user */
     uint64_t warn_at_us;  /* 0: the user knows of no trouble */
     uint64_t troubled_us; /* when there last was some */
+    uint64_t signalled_us, advanced_us, progress; /* of job_is_out_of_time */
 };
 
 static struct running_job *running_of(struct job *job) {
@@ -113,14 +115,24 @@ static void caught(void *ctx, uint32_t number) {
     _exit(CMD_FAILED);
 }
 
-uint64_t job_stop_patience_us(void) {
-    return stop_deadline_is_running() ? STOP_DEADLINE_PATIENCE_US : STOP_US;
+bool job_is_out_of_time(struct job *job, uint64_t progress) {
+    struct running_job *running = running_of(job);
+    const uint64_t now_us = rpc_loop_now_us(job->loop);
+    if (running->target) progress += backup_target_progress(running->target);
+    if (!running->signalled_us || progress != running->progress) {
+        running->progress = progress;
+        running->advanced_us = now_us;
+        stop_deadline_renew(STILL_US);
+    }
+    if (job->signals == 0) return false;
+    if (!running->signalled_us) running->signalled_us = now_us;
+    const bool is_stuck = stop_deadline_is_running() && now_us >= running->advanced_us + STILL_US;
+    return job->signals > 1 || is_stuck || now_us >= running->signalled_us + STOP_US;
 }
 
 void job_tell_of_wait(const struct job *job, const char *purpose) {
-    if (!stop_deadline_is_running())
-        common_complain_text(job->command, "waiting up to %u s %s; a second signal stops at once",
-                             STOP_US / 1000000, purpose);
+    common_complain_text(job->command, "waiting up to %u s %s; a second signal stops at once",
+                         STOP_US / 1000000, purpose);
 }
 
 static void tell_of_hangup(void) {

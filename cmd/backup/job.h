@@ -92,9 +92,10 @@ struct backup_archive *job_archive_new(const struct job *job);
 /* The ports of a restore, which are the job's. The archive is NULL without an open target. */
 struct backup_restore_config job_restore_config(struct job *job);
 
-/* How long after the first signal a job may go on, to store its last changes. */
-uint64_t job_stop_patience_us(void);
-/* Says that it does, unless the wait is too short to mention. `purpose`: "for the target". */
+/* For each tick of a job that stores its last changes after a signal. It has 20 seconds for that,
+ * but after SIGTERM only while it advances: while `progress` changes, or the target works. */
+bool job_is_out_of_time(struct job *job, uint64_t progress);
+/* Tells the user of that time. `purpose`: "for the target". */
 void job_tell_of_wait(const struct job *job, const char *purpose);
 
 /* For a job that runs as a service: signals_ignore_hangups. Call it before job_main. */

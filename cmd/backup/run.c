@@ -3,7 +3,6 @@
 #include <stdio.h>
 
 #include "backup/agent/agent.h"
-#include "base/numbers.h"
 #include "base/telemetry/log_output.h"
 #include "cmd/backup/job.h"
 #include "cmd/backup/standby.h"
@@ -51,8 +50,8 @@ static const struct config_table run_table = {
         "Backs up a running cluster: its keys, request records, users and settings. The first run "
         "copies everything. A later run to the same place adds only the changes, provided that the "
         "cluster still has their history. An interrupted run goes on where it stopped. With "
-        "--continuous, every moment after the first copy can be restored. Ctrl-C stores the last "
-        "changes and ends the command; SIGTERM leaves it only a second for that.",
+        "--continuous, every moment after the first copy can be restored. After Ctrl-C or SIGTERM, "
+        "it has 20 seconds to store the last changes.",
     .examples =
         "  flotilla backup run --to /mnt/backups/ledger\n"
         "  flotilla backup run --to /mnt/backups/ledger --keep-history --rate-limit 20MiB\n"
@@ -69,8 +68,8 @@ struct run {
     struct progress progress;
     uint64_t told_ts; /* the last moment that was printed */
     bool told_new, told_gap, told_continues, told_of_others;
-    uint64_t well_us;    /* when the cluster last gave no trouble */
-    uint64_t stop_by_us; /* 0: no signal has come */
+    uint64_t well_us; /* when the cluster last gave no trouble */
+    bool is_stopping;
 };
 
 static const char *kind_of(const struct run *run, const struct backup_agent_report *report) {
@@ -139,7 +138,7 @@ static void tell_news(struct run *run, const struct backup_agent_report *report)
 
 static bool gives_up(struct run *run, const struct backup_agent_report *report, uint64_t now_us) {
     if (!report->trouble) run->well_us = now_us;
-    if (run->job->signals > 1 || (run->stop_by_us && now_us >= run->stop_by_us))
+    if (job_is_out_of_time(run->job, report->rows))
         buf_printf(&run->job->error, "stopped before everything was stored");
     else if (now_us - run->well_us > run->job->patience_us)
         buf_printf(&run->job->error, "%s", report->trouble);
@@ -151,16 +150,15 @@ static bool gives_up(struct run *run, const struct backup_agent_report *report, 
 
 static uint64_t tick(void *ctx, uint64_t now_us) {
     struct run *run = ctx;
-    if (run->job->signals > 0 && !run->stop_by_us) {
-        run->stop_by_us = now_us + job_stop_patience_us();
+    if (run->job->signals > 0 && !run->is_stopping) {
+        run->is_stopping = true;
         backup_agent_stop(run->agent);
         if (job_target_is_failing(run->job)) job_tell_of_wait(run->job, "for the target");
     }
     uint64_t due_us = backup_agent_tick(run->agent, now_us);
     struct backup_agent_report report = backup_agent_report(run->agent);
     tell_news(run, &report);
-    if (report.over || gives_up(run, &report, now_us)) return JOB_DONE;
-    return run->stop_by_us ? min_u64(due_us, run->stop_by_us) : due_us;
+    return report.over || gives_up(run, &report, now_us) ? JOB_DONE : due_us;
 }
 
 static int conclude(const struct run *run) {

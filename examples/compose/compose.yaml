@@ -97,7 +97,7 @@ services:
   backup:
     <<: *container
     restart: unless-stopped
-    stop_signal: SIGINT # gives it 20 seconds to store the last changes; SIGTERM gives it one
+    stop_signal: SIGINT # gives it 20 seconds to store the last changes, even through a stall
     stop_grace_period: 60s
     depends_on:
       placement-0: &healthy {condition: service_healthy}

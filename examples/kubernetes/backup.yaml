@@ -37,7 +37,7 @@ spec:
             - |
               while sleep 3600; do flotilla backup prune --from "$TARGET" --keep 7d; done &
               flotilla backup run --to "$TARGET" --continuous &
-              # SIGINT gives it 20 seconds to store the last changes; SIGTERM gives it one.
+              # SIGINT gives it 20 seconds to store the last changes, even through a stall.
               trap 'kill -INT $!; wait $!; exit $?' TERM
               wait $!
           env:

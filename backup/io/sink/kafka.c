@@ -80,6 +80,7 @@ static uint8_t *first_message(struct kafka *kafka, int32_t partition) {
 static void on_delivery(rd_kafka_t *producer, const rd_kafka_message_t *message, void *ctx) {
     struct kafka *kafka = ctx;
     kafka->unacknowledged--;
+    if (!message->err) kafka->writer.progress++;
     if (message->err || message->offset == RD_KAFKA_OFFSET_INVALID)
         note_failure(kafka, message->err ? message->err : UNCONFIRMED,
                      slice_make(message->key, message->key_len), message->len);

@@ -32,8 +32,7 @@ static size_t chunk_len(struct slice rest) {
     return newline ? (size_t)(newline - rest.data) + 1 : PIPE_BUF;
 }
 
-static int write_lines(const struct output *output, struct slice rest,
-                       const _Atomic bool *cancelled) {
+static int write_lines(struct output *output, struct slice rest, const _Atomic bool *cancelled) {
     while (rest.len > 0) {
         if (*cancelled) return ECANCELED;
         struct pollfd room = {.fd = STDOUT_FILENO, .events = POLLOUT};
@@ -41,7 +40,9 @@ static int write_lines(const struct output *output, struct slice rest,
         const ssize_t written =
             write(STDOUT_FILENO, rest.data, S_ISREG(output->type) ? rest.len : chunk_len(rest));
         if (written < 0 && errno != EINTR && errno != EAGAIN) return errno;
-        if (written > 0) rest = slice_make(rest.data + written, rest.len - (size_t)written);
+        if (written <= 0) continue;
+        output->writer.progress++;
+        rest = slice_make(rest.data + written, rest.len - (size_t)written);
     }
     return 0;
 }
@@ -51,11 +52,15 @@ static bool await_hangup(int timeout_ms) {
 }
 
 /* What is left in a pipe or socket is lost with its reader. No event tells that it is empty. */
-static int await_reader(bool is_socket, const _Atomic bool *cancelled) {
+static int await_reader(struct output *output, const _Atomic bool *cancelled) {
+    const bool is_socket = S_ISSOCK(output->type);
     bool reader_left = false;
+    int unread_before = 0;
     for (int pause_ms = 1; !*cancelled; pause_ms += pause_ms < BACKUP_WRITER_POLL_MS) {
         int unread = 0;
         if (ioctl(STDOUT_FILENO, is_socket ? SIOCOUTQ : FIONREAD, &unread) != 0) return errno;
+        if (unread < unread_before) output->writer.progress++;
+        unread_before = unread;
         /* A socket also becomes empty when its reader hangs up. */
         if (unread == 0) return is_socket && await_hangup(0) ? EPIPE : 0;
         if (reader_left) return EPIPE;
@@ -64,9 +69,8 @@ static int await_reader(bool is_socket, const _Atomic bool *cancelled) {
     return ECANCELED;
 }
 
-static int settle(const struct output *output, const _Atomic bool *cancelled) {
-    if (S_ISFIFO(output->type) || S_ISSOCK(output->type))
-        return await_reader(S_ISSOCK(output->type), cancelled);
+static int settle(struct output *output, const _Atomic bool *cancelled) {
+    if (S_ISFIFO(output->type) || S_ISSOCK(output->type)) return await_reader(output, cancelled);
     if (!S_ISREG(output->type)) return 0;
     struct stat file;
     if (fdatasync(STDOUT_FILENO) != 0 || fstat(STDOUT_FILENO, &file) != 0) return errno;

@@ -13,6 +13,7 @@ struct backup_writer {
     enum status (*write)(struct backup_writer *self, const struct backup_feed_batch *batch,
                          const _Atomic bool *cancelled, struct buf *error);
     void (*close)(struct backup_writer *self);
+    _Atomic uint64_t progress; /* rises whenever the receiver takes a part of a batch */
 };
 
 /* The sink owns the writer. Both are for the loop's thread. */

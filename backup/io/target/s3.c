@@ -34,6 +34,7 @@ struct attempt {
 static enum status send_message(struct attempt *attempt, struct backup_s3_message message) {
     message.credentials = &attempt->credentials;
     message.cancelled = &attempt->request->call.cancelled;
+    message.progress = attempt->request->progress;
     attempt->cause = BACKUP_S3_CAUSE_OTHER;
     buf_clear(&attempt->error);
     return backup_s3_http_send(attempt->s3->http, attempt->thread_idx, &message, &attempt->error,

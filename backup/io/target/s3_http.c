@@ -53,6 +53,7 @@ struct exchange {
     struct buf md5; /* of an upload, in hexadecimal */
     CURL *handle;
     struct curl_slist *headers;
+    curl_off_t sent_bytes;
     CURLcode result; /* the first failure */
     char why[CURL_ERROR_SIZE];
 };
@@ -215,7 +216,9 @@ static size_t on_bytes(char *bytes, size_t size, size_t count, void *ctx) {
 
 static int on_progress(void *ctx, curl_off_t to_receive, curl_off_t received, curl_off_t to_send,
                        curl_off_t sent) {
-    const struct exchange *exchange = ctx;
+    struct exchange *exchange = ctx;
+    if (sent > exchange->sent_bytes && exchange->message->progress) ++*exchange->message->progress;
+    exchange->sent_bytes = sent;
     return *exchange->message->cancelled;
 }
 

@@ -22,6 +22,7 @@ struct backup_s3_message {
     struct backup_extent extent;                     /* GET of an object */
     const struct backup_s3_credentials *credentials; /* NULL: not signed */
     const _Atomic bool *cancelled;
+    _Atomic uint64_t *progress; /* rises while the body is sent; may be NULL */
 };
 
 struct backup_s3_answer {

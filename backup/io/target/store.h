@@ -16,6 +16,7 @@ struct backup_request {
     struct backup_extent extent;       /* get */
 
     /* The store writes the rest. */
+    _Atomic uint64_t *progress; /* it raises this during a long transfer; may be NULL */
     struct buf error, received;
     char **names;
     size_t name_count, name_cap;

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """SIGTERM ends every long command, whatever that waits for, and its work can be resumed."""
 
-# Takes about 10 s.
+# Takes about 30 s.
 
 import contextlib
 import fcntl
@@ -164,6 +164,37 @@ class Sigterm(unittest.TestCase):
             self.expect_ends([self.launch_at_store(line) for line in AT_A_SLOW_STORE])
         self.finish(f"backup run --to {STORE} {PLACEMENT}")
         self.finish(f"backup verify --from {STORE}")
+
+    def test_a_backup_keeps_its_time_through_a_pause_of_the_store(self) -> None:
+        store = "s3://b/paused --s3-endpoint {endpoint}"
+        agent = self.launch(f"backup run --continuous --interval 1s --to {store} {PLACEMENT}",
+                            stdout=subprocess.PIPE)
+        assert agent.stdout and b"restorable" in agent.stdout.readline()
+        with self.store.lock:
+            version = json.loads(self.finish(f"put last write --json {ROUTER}"))["version"]
+            agent.terminate()
+            with self.assertRaises(subprocess.TimeoutExpired):
+                agent.wait(2)
+        self.assertEqual(agent.wait(PATIENCE_S), 0)
+        window, = json.loads(self.finish(f"backup list --json --from {store}"))["windows"]
+        self.assertGreaterEqual(int(window["last_version"]), int(version))
+
+    def test_a_feed_keeps_its_time_while_a_slow_reader_reads(self) -> None:
+        """The one transaction takes longer than a feed may stand still."""
+        self.finish(f"feed run slow --ordered --prefix slow/ --once --to - {PLACEMENT}")
+        puts = " ".join(f"--put 'slow/{number} {'v' * 2000}'" for number in range(70))
+        self.finish(f"write {puts} {ROUTER}")
+        feed = self.launch(f"feed run slow --ordered --prefix slow/ --to - {PLACEMENT}",
+                           stdout=subprocess.PIPE)
+        assert feed.stdout
+        changes = (line for line in feed.stdout if "key" in json.loads(line))
+        next(changes)
+        feed.terminate()
+        count = 1
+        for _ in changes:
+            count += 1
+            time.sleep(PAUSE_S)
+        self.assertEqual((feed.wait(PATIENCE_S), count), (0, 70))
 
     def test_a_frozen_cluster(self) -> None:
         backup = Backup(self.c.path("running"))
