@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "base/numbers.h"
 #include "base/printable.h"
+#include "cmd/backup/recorded.h"
 #include "leases/leases.h"
 
 #define NAMED_MAX 100U
@@ -20,6 +21,7 @@ struct give_back {
 struct search {
     struct job *job;
     struct slice prefix;
+    uint64_t after_ts;    /* earlier holds do no harm */
     uint64_t deadline_us; /* 0: the default of each request */
     bool answered, more;
     enum router_code code;
@@ -59,6 +61,7 @@ static void on_listed(void *ctx, const struct lease_reply *reply) {
     for (uint32_t i = 0; i < reply->count; i++) {
         const struct lease_info *hold = &reply->list[i];
         search->last_hold = hold->id;
+        if (hold->renewed_ts <= search->after_ts) continue;
         for (uint32_t j = 0; j < hold->add_count; j++) {
             if (!slice_has_prefix(hold->adds[j].key, search->prefix)) continue;
             MEMORY_RESERVE(search->found, search->cap, search->count + 1);
@@ -128,7 +131,21 @@ static void name_holds(const struct search *search) {
                              count - NAMED_MAX);
 }
 
-static int conclude(struct search *search, bool missing_only) {
+static int check_safeguards(const struct search *search) {
+    struct job *job = search->job;
+    bool are_on = false;
+    const int exit_code = recorded_safeguards(job, &are_on);
+    if (exit_code != CMD_OK || !are_on) return exit_code;
+    buf_printf(&job->error,
+               "the restored values may still include amounts that open holds have taken since, "
+               "which would then count twice. Nothing was changed. Stop the clients of these keys, "
+               "and restore when their holds have been released or have lapsed. To correct the "
+               "keys yourself instead, run it again with --ignore-holds");
+    return search->code == ROUTER_DENIED ? CMD_DENIED : CMD_FAILED;
+}
+
+static int conclude(struct search *search, const struct give_backs_restore *restore) {
+    const bool missing_only = restore->missing_only;
     struct job *job = search->job;
     if (job->signals > 0) {
         job_close(job); /* while the callbacks still have their search */
@@ -147,18 +164,22 @@ static int conclude(struct search *search, bool missing_only) {
                    "them with the value that it should have before the give-back (a restore with "
                    "--into shows the backup's), and run this command again");
         return CMD_FAILED;
-    } else if (search->count > 0 && !missing_only) {
+    }
+    if (missing_only || (search->count == 0 && search->code == ROUTER_OK)) return CMD_OK;
+    const int exit_code = restore->ignores_holds ? CMD_OK : check_safeguards(search);
+    if (exit_code == CMD_OK && search->count > 0)
         common_complain_text(job->command, "an amount that was reserved after the restored moment "
                                            "will count twice; correct these keys afterwards");
-    }
-    return CMD_OK;
+    return exit_code;
 }
 
-int give_backs_check(struct job *job, struct slice prefix, bool missing_only) {
-    struct search search = {.job = job, .prefix = prefix};
+int give_backs_check(struct job *job, const struct give_backs_restore *restore) {
+    const bool missing_only = restore->missing_only;
+    struct search search = {.job = job, .prefix = restore->prefix};
+    if (!missing_only) search.after_ts = restore->moment_ts;
     if (missing_only) search.deadline_us = rpc_loop_now_us(job->loop) + job->patience_us;
     if (list_holds(&search) && missing_only) read_keys(&search);
-    const int exit_code = conclude(&search, missing_only);
+    const int exit_code = conclude(&search, restore);
     memory_free(search.found);
     arena_done(&search.keys);
     buf_done(&search.failure);

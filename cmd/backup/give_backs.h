@@ -5,9 +5,15 @@
 
 #include "cmd/backup/job.h"
 
-/* Names the holds that give back to keys with the prefix. With `missing_only`, it refuses if such a
- * key is missing. Returns CMD_OK, or the exit code with a sentence in the job's error. Call it
- * outside of job_run. */
-int give_backs_check(struct job *job, struct slice prefix, bool missing_only) MUST_CHECK;
+struct give_backs_restore {
+    struct slice prefix; /* that is written */
+    uint64_t moment_ts;  /* the values lack the amounts of the holds up to here; 0: not known */
+    bool missing_only, ignores_holds;
+};
+
+/* Names the holds whose amounts may count twice, and refuses if the cluster has safeguards. With
+ * `missing_only`, it always refuses, but only if their keys are missing. Returns CMD_OK, or the
+ * exit code with a sentence in the job's error. Call it outside of job_run. */
+int give_backs_check(struct job *job, const struct give_backs_restore *restore) MUST_CHECK;
 
 #endif

@@ -299,7 +299,8 @@ static bool expand_directory(char **location, struct buf *error) {
 
 int job_main(const struct command_args *args, void *values, struct job_options *options,
              int (*body)(struct job *job, void *values)) {
-    bool has_cluster = config_find_option(args->table, SLICE_LITERAL("placement")) != NULL;
+    bool has_cluster = !options->skips_cluster &&
+                       config_find_option(args->table, SLICE_LITERAL("placement")) != NULL;
     int exit_code = common_load(args->table, args, values, has_cluster ? &options->common : NULL);
     if (exit_code != COMMON_GO_ON) return exit_code;
     struct running_job running = {.job = {.command = args->table->command,

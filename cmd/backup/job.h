@@ -11,6 +11,7 @@
 /* The field `job` of a command's options. What the command's table lacks stays NULL. */
 struct job_options {
     struct common_options common;
+    bool skips_cluster; /* set before job_main: the options of the connection have no effect */
     char *placement;
     uint64_t timeout_ms;
     uint64_t retry_for_s;
@@ -28,12 +29,14 @@ struct job_options {
                "merge a long chain of increments here instead of in TMPDIR or /var/tmp")
 
 /* For a command that talks to a cluster. */
-#define JOB_CLUSTER_OPTIONS(type)                                                           \
-    JOB_OPTION(type, "placement", CONFIG_ADDRESSES, placement, "127.0.0.1:7001",            \
-               "addresses of placement's members, comma-separated"),                        \
-        OPTION_OF(type, "timeout-ms", CONFIG_U64, job.timeout_ms, "10000", "ms", 1, 600000, \
-                  "give up if the cluster does not answer within this time at the start"),  \
-        SECURITY_OPTIONS(offsetof(type, job.common.security)),                              \
+#define JOB_CLUSTER_OPTIONS(type)                                                \
+    JOB_OPTION(type, "placement", CONFIG_ADDRESSES, placement, "127.0.0.1:7001", \
+               "addresses of placement's members, comma-separated"),             \
+        JOB_CONNECTION_OPTIONS(type)
+#define JOB_CONNECTION_OPTIONS(type)                                                    \
+    OPTION_OF(type, "timeout-ms", CONFIG_U64, job.timeout_ms, "10000", "ms", 1, 600000, \
+              "give up if the cluster does not answer within this time at the start"),  \
+        SECURITY_OPTIONS(offsetof(type, job.common.security)),                          \
         LOG_LEVEL_OPTION(offsetof(type, job.common.log_level), "error", "the lowest level to log")
 
 #define JOB_S3_OPTIONS(type)                                                                   \

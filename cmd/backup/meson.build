@@ -8,6 +8,7 @@ cmd_sources += files(
   'list.c',
   'lost_writes.c',
   'prune.c',
+  'recorded.c',
   'restore.c',
   'restore_progress.c',
   'run.c',

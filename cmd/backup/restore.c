@@ -8,8 +8,10 @@
 #include "base/printable.h"
 #include "cmd/backup/give_backs.h"
 #include "cmd/backup/job.h"
+#include "cmd/backup/recorded.h"
 #include "cmd/backup/restore_progress.h"
 #include "cmd/backup/uncovered.h"
+#include "cmd/backup/upkeep.h"
 #include "cmd/kv/kv.h"
 #include "cmd/moment.h"
 #include "ledger/keys.h"
@@ -18,7 +20,7 @@ struct restore_options {
     struct job_options job;
     char *at, *prefix, *into;
     struct config_list leave_out;
-    bool hex, overwrite, missing_only, accept_damage, share, json;
+    bool hex, overwrite, missing_only, accept_damage, ignore_holds, share, json;
 };
 
 #define OPTION(...) OPTION_OF(struct restore_options, __VA_ARGS__)
@@ -38,6 +40,9 @@ static const struct config_option restore_options[] = {
         "with --prefix: write only the keys that do not exist, and leave the others as they are"),
     OPTION("accept-damage", CONFIG_BOOL, accept_damage, "false", "", 0, 0,
            "with --prefix: open a ledger although its books are unsound, or lose later transfers"),
+    OPTION("ignore-holds", CONFIG_BOOL, ignore_holds, "false", "", 0, 0,
+           "with --prefix: despite the setting safeguards, restore keys that later holds will give "
+           "back to"),
     OPTION("leave-out", CONFIG_LIST, leave_out, "", "", 0, 0,
            "with the --prefix of one ledger: do not book the later transfer with this id again; an "
            "account's key leaves out the later changes of its terms"),
@@ -227,6 +232,56 @@ static int conclude(struct run *run, struct backup_archive *archive) {
     return CMD_OK;
 }
 
+/* ---- before a prefix is written ---- */
+
+/* Without --at, the user means the newest moment that was ever stored. */
+static int check_newest(struct job *job, const struct backup_catalog *catalog,
+                        uint64_t recorded_ts) {
+    struct buf loss = {0};
+    if (!recorded_is_lost(recorded_ts, catalog, &loss)) return CMD_OK;
+    bool refuses = false;
+    const int exit_code = recorded_safeguards(job, &refuses);
+    if (refuses)
+        buf_printf(
+            &job->error,
+            "%s. Nothing was changed. Put them back, or choose the older moment with --at %" PRIu64,
+            buf_text(&loss), backup_catalog_newest_moment(catalog));
+    else
+        common_complain(job->command, &loss);
+    buf_done(&loss);
+    return refuses ? CMD_FAILED : exit_code;
+}
+
+static int check_against(const struct run *run, struct backup_archive *archive,
+                         const struct buf *holds) {
+    const struct backup_catalog *catalog = backup_archive_catalog(archive);
+    const uint64_t recorded_ts = recorded_moment(holds, catalog);
+    const bool takes_newest = run->at.last_ts == 0;
+    struct give_backs_restore restore = {
+        .prefix = slice_from_buf(run->into.len > 0 ? &run->into : &run->prefix),
+        .missing_only = run->options->missing_only,
+        .ignores_holds = run->options->ignore_holds};
+    if (recorded_ts && run->into.len == 0) /* they are the same keys, of the same cluster */
+        restore.moment_ts = takes_newest ? backup_catalog_newest_moment(catalog) : run->at.first_ts;
+    int exit_code = CMD_OK;
+    if (takes_newest && !backup_archive_may_hide_newer(archive)) /* which the restore refuses */
+        exit_code = check_newest(run->job, catalog, recorded_ts);
+    return exit_code == CMD_OK ? give_backs_check(run->job, &restore) : exit_code;
+}
+
+static int check_live_cluster(const struct run *run, struct backup_archive *archive) {
+    struct buf holds = {0};
+    struct upkeep opening = {run->job, archive};
+    int exit_code = recorded_ask(run->job, &holds);
+    if (exit_code == CMD_OK) {
+        backup_archive_open(archive, upkeep_answer, &opening);
+        exit_code = upkeep_wait(&opening);
+    }
+    if (exit_code == CMD_OK) exit_code = check_against(run, archive, &holds);
+    buf_done(&holds);
+    return exit_code;
+}
+
 /* ---- running ---- */
 
 static uint64_t tick(void *ctx, uint64_t now_us) {
@@ -250,12 +305,14 @@ static void note(void *ctx, const char *sentence) {
 }
 
 static int run_restore(struct run *run) {
+    struct backup_restore_config config = job_restore_config(run->job);
+    int exit_code = run->prefix.len > 0 ? check_live_cluster(run, config.archive) : CMD_OK;
+    if (exit_code != CMD_OK) return exit_code;
     const struct config_list *ids = &run->options->leave_out;
     struct arena arena = {0};
     struct slice *left_out = ARENA_NEW_ARRAY(&arena, struct slice, ids->count + 1);
     for (size_t i = 0; i < ids->count; i++)
         left_out[i] = slice_from_text(ids->items[i].text);
-    struct backup_restore_config config = job_restore_config(run->job);
     config.at = (struct backup_window){run->at.first_ts, run->at.last_ts};
     config.shares = run->options->share;
     config.prefix = slice_from_buf(&run->prefix);
@@ -268,7 +325,7 @@ static int run_restore(struct run *run) {
     run->restore = backup_restore_new(&config);
     restore_progress_init(&run->progress, restore_table.command, config.shares);
     job_run(run->job, tick, run);
-    int exit_code = conclude(run, config.archive);
+    exit_code = conclude(run, config.archive);
     backup_restore_free(run->restore);
     arena_done(&arena);
     return exit_code;
@@ -290,9 +347,6 @@ static int restore(struct job *job, void *values) {
     int exit_code =
         parse_options(&run) && check_leave_out(&run) ? job_open_target(job, false) : CMD_USAGE;
     if (exit_code == CMD_OK) exit_code = job_connect(job);
-    const struct slice destination = slice_from_buf(run.into.len > 0 ? &run.into : &run.prefix);
-    if (exit_code == CMD_OK && destination.len > 0)
-        exit_code = give_backs_check(job, destination, run.options->missing_only);
     if (exit_code == CMD_OK) exit_code = run_restore(&run);
     buf_done(&run.prefix);
     buf_done(&run.into);

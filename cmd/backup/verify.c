@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/printable.h"
+#include "cmd/backup/recorded.h"
 #include "cmd/backup/upkeep.h"
 #include "cmd/cli/progress.h"
 #include "cmd/moment.h"
@@ -15,15 +16,23 @@ struct verify_options {
 struct verify_run {
     struct backup_verify found;
     struct progress progress;
+    struct buf holds; /* of the cluster, if it is asked */
 };
 
-static const struct config_option option_table[] = {UPKEEP_OPTIONS(struct verify_options)};
+static const struct config_option option_table[] = {
+    UPKEEP_OPTIONS(struct verify_options),
+    JOB_OPTION(struct verify_options, "placement", CONFIG_ADDRESSES, placement, "",
+               "ask this cluster whether the backup lacks its newest files; only as a flag"),
+    JOB_CONNECTION_OPTIONS(struct verify_options),
+};
 
 static const struct config_table verify_table = {
     .command = "backup verify",
-    .synopsis = "Reads every byte of a backup, and names the objects that are damaged or missing. "
-                "It needs no cluster, and may run while the backup grows. Exit codes: 0 intact, 1 "
-                "damaged, unreadable or without a restorable moment, 2 usage error.",
+    .synopsis =
+        "Reads every byte of a backup, and names the objects that are damaged or missing. "
+        "It may run while the backup grows. It needs no cluster, but only with --placement "
+        "can it notice that the newest files are missing. Exit codes: 0 intact, 1 damaged, "
+        "unreadable or without a restorable moment, 2 usage error, 3 the cluster is unavailable.",
     .examples = "  flotilla backup verify --from /mnt/backups/ledger --key-file backup.key\n",
     TABLE_OPTIONS(option_table),
 };
@@ -56,6 +65,19 @@ static void print_json(const struct backup_verify *found, bool ok, uint64_t newe
     common_print_json_take(object);
 }
 
+static bool has_newest_files(const struct upkeep *upkeep, const struct verify_run *run) {
+    const struct backup_catalog *catalog = backup_archive_catalog(upkeep->archive);
+    struct buf *error = &upkeep->job->error;
+    const uint64_t recorded_ts = recorded_moment(&run->holds, catalog);
+    if (recorded_ts == 0)
+        buf_printf(error, "the backup's files are intact, but this cluster has no record of it; "
+                          "check --placement, or leave it out");
+    else if (recorded_is_lost(recorded_ts, catalog, error))
+        buf_printf(error, ". The other files are intact. Put the missing ones back, or restart the "
+                          "backup with --accept-loss");
+    return error->len == 0;
+}
+
 static int verify(struct upkeep *upkeep, struct verify_run *run, bool json) {
     backup_archive_verify(upkeep->archive, &run->found, upkeep_answer, upkeep);
     int exit_code = upkeep_wait(upkeep);
@@ -72,11 +94,13 @@ static int verify(struct upkeep *upkeep, struct verify_run *run, bool json) {
     if (run->found.spared_ts > 0)
         buf_printf(&upkeep->job->error, ". The moment %s (--at %" PRIu64 ") can still be restored",
                    moment_format(run->found.spared_ts).text, run->found.spared_ts);
-    bool ok = newest_ts > 0;
+    const bool is_alone = upkeep->job->options->skips_cluster;
+    bool ok = newest_ts > 0 && (is_alone || has_newest_files(upkeep, run));
     if (json)
         print_json(&run->found, ok, newest_ts);
     else if (ok)
-        printf("the backup is intact; its newest moment is %s\n", moment_format(newest_ts).text);
+        printf("the backup is intact; its newest moment is %s\n%s", moment_format(newest_ts).text,
+               is_alone ? "to check that no newer files are missing, add --placement\n" : "");
     return ok ? CMD_OK : CMD_FAILED;
 }
 
@@ -86,15 +110,26 @@ static int run_verify(struct job *job, void *values) {
     progress_init(&run.progress, "verified");
     struct upkeep upkeep = {job, .each_turn = show_progress, .ctx = &run};
     job->passes_damage = true;
-    int exit_code = upkeep_open(&upkeep);
+    int exit_code = options->job.skips_cluster ? CMD_OK : job_connect(job);
+    if (job->control) exit_code = recorded_ask(job, &run.holds);
+    if (exit_code == CMD_OK) exit_code = upkeep_open(&upkeep);
     if (exit_code == CMD_OK) exit_code = verify(&upkeep, &run, options->json);
     backup_archive_free(upkeep.archive);
     buf_done(&run.found.problems);
+    buf_done(&run.holds);
     return exit_code;
 }
 
+/* A variable or a shared file may name a cluster that is lost, which is when verifying matters. */
+static bool has_placement_flag(const struct command_args *args) {
+    for (size_t i = 0; i < args->count; i++)
+        if (slice_has_prefix(slice_from_text(args->words[i]), SLICE_LITERAL("--placement")))
+            return true;
+    return false;
+}
+
 static int cmd_verify(const struct command_args *args) {
-    struct verify_options options = {0};
+    struct verify_options options = {.job.skips_cluster = !has_placement_flag(args)};
     return job_main(args, &options, &options.job, run_verify);
 }
 
