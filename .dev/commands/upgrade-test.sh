@@ -25,6 +25,8 @@ continued
          From 019a49df on: a cluster rolls forward and back with leases and holds open. Each binary
          continues the other's backups and feeds, and restores the backups. The released agent must
          stop at a backup that the promotion of a standby has closed.
+pair     From ${releases[0]}: a primary finalizes before its standby only by force. The follower then
+         waits, and goes on once the standby is finalized.
 own-tests
          From ${releases[0]}: its own tests of clients and commands run, unchanged, against this
          tree. tests/upgrade/own_tests.py lists the cases that must fail, with their reasons.

@@ -4,6 +4,7 @@
 #include "backup/agent/follow.h"
 #include "backup/agent/keeper.h"
 #include "backup/agent/pass.h"
+#include "backup/agent/preflight.h"
 #include "base/assert.h"
 #include "base/control/features.h"
 #include "base/memory.h"
@@ -19,6 +20,7 @@ _Static_assert(2 * PIECE_BYTES + RANGE_REPLY_BYTES_MAX <= BACKUP_PIECE_BYTES_MAX
                "a piece of changes has room for the answers that were under way");
 
 enum phase {
+    CHECKING,  /* whether it may claim the archive */
     STARTING,  /* until the archive is claimed and the history is held */
     BRIDGING,  /* a single full run first stores the changes that were held for it */
     LEVELLING, /* brings all chains to `start_ts`; a single run also takes its bases there */
@@ -30,6 +32,7 @@ struct backup_agent {
     struct agent_state state;
     enum phase phase;
     bool stopping;
+    struct agent_preflight preflight;
     struct agent_batches batches;
     struct agent_keeper keeper;
     struct agent_pass pass;
@@ -46,7 +49,8 @@ struct backup_agent *backup_agent_new(const struct backup_agent_config *config) 
     if (!own->base_age_ms) own->base_age_ms = BASE_AGE_MS;
     if (!own->retry_us) own->retry_us = RETRY_US;
     own->piece_bytes = limit_or_max(own->piece_bytes, PIECE_BYTES);
-    agent->batches.state = &agent->state;
+    agent->phase = config->place ? CHECKING : STARTING;
+    agent->preflight.state = agent->batches.state = &agent->state;
     agent->keeper.batches = agent->pass.batches = &agent->batches;
     return agent;
 }
@@ -61,18 +65,27 @@ static void stop_reading(struct backup_agent *agent) {
 void backup_agent_free(struct backup_agent *agent) {
     if (!agent) return;
     stop_reading(agent);
+    agent_preflight_done(&agent->preflight);
     agent_keeper_done(&agent->keeper);
     agent_batches_done(&agent->batches);
     buf_done(&agent->state.error);
     memory_free(agent);
 }
 
+static uint64_t sound_ts(const struct backup_agent *agent) {
+    return backup_archive_catalog(agent->state.config.archive)->sound_ts;
+}
+
 static void start(struct backup_agent *agent) {
     if (!agent->keeper.start_ts) return;
     bool bridges = agent_is_single_full(&agent->state);
-    const struct agent_goal goal = {.bases = !agent->state.config.continuous && !bridges,
+    const bool takes_bases = !agent->state.config.continuous && !bridges;
+    const struct agent_goal goal = {.bases = takes_bases,
                                     .increments = true,
                                     .reach_ts = agent->keeper.held_ts,
+                                    .spans_damage = agent->keeper.spans_damage,
+                                    .renewed_ts = takes_bases ? sound_ts(agent) : 0,
+                                    .overdue_ts = UINT64_MAX,
                                     .level_ts = agent->keeper.start_ts};
     agent_pass_start(&agent->pass, &goal);
     agent->phase = bridges ? BRIDGING : LEVELLING;
@@ -128,7 +141,7 @@ static void level(struct backup_agent *agent) {
 static void start_bases(struct backup_agent *agent, uint64_t cut_ts) {
     const struct backup_agent_config *config = &agent->state.config;
     uint64_t age = min_u64(cut_ts, config->base_age_ms << MVCC_TS_COUNTER_BITS);
-    uint64_t lowest_ts = config->full ? agent->keeper.start_ts : 0;
+    uint64_t lowest_ts = config->full ? agent->keeper.start_ts : sound_ts(agent);
     const struct agent_goal goal = {.bases = true,
                                     .reach_ts = agent->keeper.start_ts,
                                     .renewed_ts = max_u64(lowest_ts, cut_ts - age / 2),
@@ -164,11 +177,20 @@ static void end(struct backup_agent *agent) {
     agent->state.report.over = true;
 }
 
+static void check(struct backup_agent *agent) {
+    if (agent->stopping)
+        end(agent);
+    else if (agent_preflight_poll(&agent->preflight))
+        agent->phase = STARTING;
+}
+
 uint64_t backup_agent_tick(struct backup_agent *agent, uint64_t now_us) {
     struct agent_state *state = &agent->state;
     state->now_us = now_us;
     state->due_us = UINT64_MAX;
     state->report.trouble = NULL;
+    if (agent->phase == CHECKING && !state->report.over) check(agent);
+    if (agent->phase == CHECKING) return state->due_us;
     if (state->report.over || (agent->stopping && agent->phase != FOLLOWING)) stop_reading(agent);
     if (state->config.shares && state->report.moment_ts) {
         stop_reading(agent);

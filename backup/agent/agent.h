@@ -19,6 +19,10 @@ struct backup_agent_config {
     struct router *router;
     struct backup_control *control;
     struct backup_archive *archive; /* not yet claimed; a failure of it ends the agent */
+    /* A hash of the target's location, which the cluster records. With 0 it records nothing, and
+     * the agent claims the archive without the checks of preflight.h. */
+    uint64_t place;
+    bool accepts_loss, takes_over; /* consents to what those checks find */
     bool continuous;
     bool full;   /* takes a new base of all keys, after the changes that were held */
     bool shares; /* takes that base together with other agents; needs `full`, not `continuous` */
@@ -39,10 +43,12 @@ struct backup_agent_report {
     enum status status;
     bool denied; /* a permission is missing */
     bool broken; /* COMPACTED by a break in the history: a new agent goes on with a full copy */
-    bool is_replaced;    /* LOCKED: the promotion of a standby has closed this cluster's backup */
-    const char *error;   /* a sentence, unless the status is OK */
-    const char *trouble; /* why a call to the cluster is being repeated; else NULL */
-    uint64_t moment_ts;  /* the newest moment that this run has made restorable; 0: none */
+    bool is_replaced;     /* LOCKED: the promotion of a standby has closed this cluster's backup */
+    const char *error;    /* a sentence, unless the status is OK */
+    const char *trouble;  /* why a call to the cluster is being repeated; else NULL */
+    const char *warnings; /* a line for each finding before the claim; or NULL */
+    bool awaits_continuous; /* a single run leaves its work to the continuous backup */
+    uint64_t moment_ts;     /* the newest moment that this run has made restorable; 0: none */
     uint64_t gap_ts;     /* not 0: the changes after this were forgotten, so it takes a new base */
     uint64_t history_ts; /* not 0: this run follows a break, which was noticed then */
     bool continues;      /* a full copy that another run has begun */

@@ -9,7 +9,6 @@
 
 #define STALLED_US 20000000U
 #define EMPTY_CUTS_BEFORE_REST 10U
-#define REST_CUTS_MAX 20U /* the longest pause, in usual ones */
 
 /* The changes in (after_ts, until_ts]. */
 struct interval {
@@ -138,7 +137,7 @@ static void count_empty_cut(struct agent_follow *follow) {
         follow->empty_cuts++;
         return;
     }
-    const uint64_t most_us = min_u64(REST_CUTS_MAX * usual_us, BACKUP_AGENT_REST_US_MAX);
+    const uint64_t most_us = agent_longest_pause_us(follow->state);
     follow->rest_us = min_u64(2 * max_u64(follow->rest_us, usual_us), most_us);
 }
 

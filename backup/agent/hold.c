@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/control/backup_note.h"
 #include "base/numbers.h"
 
 struct backup_hold_name backup_hold_name(const struct backup_catalog *catalog) {
@@ -21,8 +22,7 @@ const struct history_hold *backup_hold_find(const struct backup_catalog *catalog
 }
 
 bool backup_hold_knows(const struct history_hold *hold, const struct backup_catalog *catalog) {
-    struct decoder note = decoder_make(hold->note);
-    return decode_u64_be(&note) >= catalog->newest_ts;
+    return backup_note_decode(hold->note).ts >= catalog->newest_ts;
 }
 
 struct control_request backup_hold_break(const struct history_hold *hold, uint64_t now_ts) {
@@ -34,8 +34,7 @@ struct control_request backup_hold_break(const struct history_hold *hold, uint64
 /* A run that is complete releases its hold at or below the note of its last manifest. */
 bool backup_hold_is_broken(const struct history_hold *hold) {
     if (!hold || hold->state != HISTORY_HOLD_RELEASED) return false;
-    struct decoder note = decoder_make(hold->note);
-    return hold->ts > decode_u64_be(&note);
+    return hold->ts > backup_note_decode(hold->note).ts;
 }
 
 uint64_t backup_hold_continuable_ts(const struct backup_catalog *catalog,

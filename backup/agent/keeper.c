@@ -3,6 +3,7 @@
 #include "backup/agent/hold.h"
 #include "backup/archive/runs.h"
 #include "base/assert.h"
+#include "base/control/backup_note.h"
 #include "base/memory.h"
 #include "base/numbers.h"
 #include "storage/mvcc.h"
@@ -10,6 +11,7 @@
 /* A daily run must be able to finish before the hold of the last one ends. */
 #define KEPT_HISTORY_MS (36ULL * 3600 * 1000)
 #define CUTS_PER_LISTENING 4U
+#define CENSUS_US 2000000U /* between two, at least */
 
 #define HOLD_LOST "the backup's history hold has expired or was dropped"
 #define HISTORY_BROKEN "an unsafe recovery has broken the cluster's history"
@@ -43,6 +45,10 @@ static void choose_held_ts(struct agent_keeper *keeper, const struct history_hol
     /* Without a permitted point, only the present is granted. That hold then sets the point. */
     if (keeper->shared_ts && keeper->facts.permitted_ts) keeper->held_ts = keeper->shared_ts;
     if (agent_is_single_full(state) && hold && hold->state == HISTORY_HOLD_RELEASED) return;
+    /* A standby may have read the manifest before it was damaged, and must not meet a gap. */
+    keeper->spans_damage = state->config.continuous && catalog_of(keeper)->sound_ts && hold &&
+                           hold->state == HISTORY_HOLD_ACTIVE && lowest_ts == hold->ts;
+    if (keeper->spans_damage) keeper->held_ts = lowest_ts;
     struct backup_chains chains = backup_catalog_chains(catalog_of(keeper), UINT64_MAX);
     for (size_t i = 0; i < chains.count; i++) {
         const struct backup_chain *chain = &chains.items[i];
@@ -159,6 +165,13 @@ static enum agent_step take_hold(struct agent_keeper *keeper, const struct contr
     return keeper->step == AGENT_REGAIN ? AGENT_MOVE : AGENT_IDLE;
 }
 
+static bool is_census_due(const struct agent_keeper *keeper) {
+    const struct agent_state *state = state_of(keeper);
+    return state->config.continuous && state->config.place &&
+           keeper->facts.cluster_version < CLUSTER_VERSION_NEWEST &&
+           state->now_us >= keeper->census_at_us;
+}
+
 static enum agent_step after_success(struct agent_keeper *keeper,
                                      const struct control_reply *reply) {
     keeper->facts = reply->facts;
@@ -184,7 +197,7 @@ static enum agent_step after_success(struct agent_keeper *keeper,
         else if (reply->backup.len > 0)
             keeper->addition_bytes_max = CONTROL_ADDITIONS_BYTES_MAX;
         keeper->digest = reply->digest;
-        return AGENT_ANNOUNCE;
+        return is_census_due(keeper) ? AGENT_CENSUS : AGENT_ANNOUNCE;
     case AGENT_ANNOUNCE:
         return AGENT_APPEND;
     case AGENT_STAMP:
@@ -254,6 +267,17 @@ static struct history_hold hold_of(const struct agent_keeper *keeper) {
                                  .generation = keeper->generation};
 }
 
+static void encode_note(const struct agent_keeper *keeper, struct buf *out) {
+    const struct agent_state *state = state_of(keeper);
+    const bool goes_on = state->config.continuous && !keeper->stamp_ts;
+    const struct backup_note note = {.ts = keeper->facts.now_ts,
+                                     .place = state->config.place,
+                                     .pause_ms = goes_on ? agent_longest_pause_us(state) / 1000 : 0,
+                                     .followed_version = keeper->census.version,
+                                     .standby_id = keeper->census.cluster_id};
+    backup_note_encode(out, &note);
+}
+
 static void call_placement(struct agent_keeper *keeper) {
     static const enum control_op ops[] = {
         [AGENT_FACTS] = CONTROL_FACTS,      [AGENT_SURVEY] = CONTROL_LIST,
@@ -267,7 +291,7 @@ static void call_placement(struct agent_keeper *keeper) {
         .op = ops[keeper->step], .hold = hold_of(keeper), .digest = keeper->digest};
     struct buf note = {0};
     if (keeper->step == AGENT_PLACEMENT) request.addition_bytes_max = keeper->addition_bytes_max;
-    if (keeper->step == AGENT_ANNOUNCE) encode_u64_be(&note, keeper->facts.now_ts);
+    if (keeper->step == AGENT_ANNOUNCE) encode_note(keeper, &note);
     request.hold.note = slice_from_buf(&note);
     if (keeper->step == AGENT_MARK_BREAK)
         request = backup_hold_break(&request.hold, keeper->facts.now_ts);
@@ -323,7 +347,8 @@ static void on_manifest(void *ctx, enum status status, const char *error) {
         agent_fail(state, status, slice_from_text(error));
         return;
     }
-    keeper->moment_ts = backup_catalog_newest_moment(catalog_of(keeper));
+    if (!catalog_of(keeper)->sound_ts)
+        keeper->moment_ts = backup_catalog_newest_moment(catalog_of(keeper));
     keeper->look_at_us = state->now_us + state->config.retry_us;
     if (keeper->step == AGENT_APPEND) {
         agent_batches_note_listed(keeper->batches, keeper->batch_count);
@@ -345,6 +370,22 @@ static void on_listened(void *ctx, enum status status, const char *error) {
     keeper->calling = false;
     keeper->listen_at_us = state->now_us + (CUTS_PER_LISTENING * state->config.cut_us);
     keeper->step = AGENT_IDLE;
+}
+
+/* A failure must not end the backup. Without any census, the upgrade's status says so. */
+static void on_counted(void *ctx, enum status status, const char *error) {
+    struct agent_keeper *keeper = ctx;
+    keeper->calling = false;
+    keeper->census_at_us = state_of(keeper)->now_us + CENSUS_US;
+    keeper->step = AGENT_ANNOUNCE;
+}
+
+static void take_census(struct agent_keeper *keeper) {
+    const struct agent_state *state = state_of(keeper);
+    const uint64_t silence_ms = BACKUP_STANDBY_SILENCE_MS + agent_longest_pause_us(state) / 1000;
+    const uint64_t silence_ts = min_u64(keeper->moment_ts, silence_ms << MVCC_TS_COUNTER_BITS);
+    backup_archive_take_census(state->config.archive, keeper->moment_ts - silence_ts,
+                               &keeper->census, on_counted, keeper);
 }
 
 static void claim(struct agent_keeper *keeper) {
@@ -402,6 +443,8 @@ void agent_keeper_tick(struct agent_keeper *keeper) {
         claim(keeper);
     else if (keeper->step == AGENT_LOOK)
         backup_archive_open(state->config.archive, on_manifest, keeper);
+    else if (keeper->step == AGENT_CENSUS)
+        take_census(keeper);
     else if (keeper->step == AGENT_LISTEN)
         backup_archive_hear_roll_call(state->config.archive, &keeper->roll_call, on_listened,
                                       keeper);

@@ -1,7 +1,7 @@
 /* Keeps the archive and the history hold in step, by one call at a time.
  *
  *   start        FACTS, CLAIM, SURVEY, perhaps PROBE, ACQUIRE
- *   a manifest   CHECK, PLACEMENT, ANNOUNCE, APPEND, MOVE
+ *   a manifest   CHECK, PLACEMENT, during an upgrade CENSUS, ANNOUNCE, APPEND, MOVE
  *   hold taken   PROBE, REGAIN, and the manifest from its beginning
  *   waiting      LOOK, for the manifests of agents that share the claim
  *   resting      LISTEN, for the roll call of a switch
@@ -33,6 +33,7 @@ enum agent_step {
     AGENT_IDLE,
     AGENT_CHECK,
     AGENT_PLACEMENT,
+    AGENT_CENSUS,
     AGENT_ANNOUNCE,
     AGENT_APPEND,
     AGENT_MOVE,
@@ -60,12 +61,14 @@ struct agent_keeper {
     uint64_t start_ts; /* the hold keeps its history; 0 until that is granted */
     uint64_t full_ts;  /* a full run renews the bases below this */
     uint64_t held_ts;
-    uint64_t stamp_ts;                 /* issued after `wants_stamp` was set */
+    bool spans_damage; /* the changes after `held_ts` are stored although their chains are broken */
+    uint64_t stamp_ts; /* issued after `wants_stamp` was set */
     struct backup_roll_call roll_call; /* as last heard */
 
     enum agent_step step;
     bool calling;
-    uint64_t call_at_us, list_at_us, look_at_us, listen_at_us;
+    uint64_t call_at_us, list_at_us, look_at_us, listen_at_us, census_at_us;
+    struct backup_census census; /* the last one */
     struct buf trouble;
     struct control_facts facts; /* of the last reply */
     struct buf name;            /* these five are of the hold */

@@ -5,6 +5,7 @@ backup_sources += files(
   'hold.c',
   'keeper.c',
   'pass.c',
+  'preflight.c',
   'scan.c',
   'spans.c',
   'state.c',

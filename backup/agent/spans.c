@@ -9,6 +9,8 @@
 
 /* The `after_ts` of the piece that the chain lacks, or NOTHING. */
 static uint64_t lack_of(const struct agent_goal *goal, const struct backup_chain *chain) {
+    if (goal->spans_damage && (!chain->base_ts || chain->reach_ts < goal->reach_ts))
+        return goal->reach_ts;
     if (!chain->base_ts || chain->reach_ts < goal->reach_ts || chain->base_ts < goal->renewed_ts)
         return goal->bases ? 0 : NOTHING;
     return goal->increments && chain->reach_ts < goal->level_ts ? chain->reach_ts : NOTHING;

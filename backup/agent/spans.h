@@ -7,6 +7,7 @@
 struct agent_goal {
     bool bases;          /* for chains that are broken or old */
     bool increments;     /* for the others */
+    bool spans_damage;   /* in place of bases, broken chains get the changes after `reach_ts` */
     uint64_t reach_ts;   /* a chain that ends below this is broken; above 0 */
     uint64_t renewed_ts; /* a chain that starts below this is old */
     /* If some chain starts below this, `renewed_ts` counts. Otherwise no chain is old. */

@@ -2,6 +2,13 @@
 
 #include "base/numbers.h"
 
+#define REST_CUTS_MAX 20U /* the longest pause, in usual ones */
+
+uint64_t agent_longest_pause_us(const struct agent_state *state) {
+    const uint64_t usual_us = state->config.cut_us;
+    return max_u64(usual_us, min_u64(REST_CUTS_MAX * usual_us, BACKUP_AGENT_REST_US_MAX));
+}
+
 void agent_wake_at(struct agent_state *state, uint64_t at_us) {
     state->due_us = min_u64(state->due_us, max_u64(at_us, state->now_us));
 }

@@ -19,6 +19,7 @@ static inline bool agent_is_single_full(const struct agent_state *state) {
     return state->config.full && !state->config.continuous;
 }
 
+uint64_t agent_longest_pause_us(const struct agent_state *state); /* between two cuts */
 void agent_wake_at(struct agent_state *state, uint64_t at_us);
 /* Whether `at_us` has come. If not, the next tick is due by then. */
 bool agent_is_due(struct agent_state *state, uint64_t at_us);

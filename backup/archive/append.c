@@ -63,6 +63,22 @@ static void fail_too_large(struct backup_archive *archive) {
                         "the backup has too many pieces; prune it, or back up to a new location");
 }
 
+/* All keys have been copied anew since a damaged manifest, and that gives a moment. */
+static bool is_mended(const struct backup_catalog *catalog) {
+    if (!catalog->sound_ts) return false;
+    struct backup_chains chains =
+        backup_catalog_chains(catalog, backup_catalog_newest_moment(catalog));
+    const uint64_t base_ts = backup_chains_oldest_base(&chains);
+    backup_chains_done(&chains);
+    return base_ts >= catalog->sound_ts;
+}
+
+static bool is_summary_due(const struct backup_archive *archive, const struct backup_head *next) {
+    if (next->first != archive->head.first) return true;
+    if (archive->catalog.sound_ts) return is_mended(&archive->catalog);
+    return next->number - next->summary >= archive->config.summary_every;
+}
+
 /* The head of `manifest` is the last one with the caller's changes. */
 static void put_next(struct backup_archive *archive, struct backup_manifest manifest,
                      backup_step_fn *then) {
@@ -70,9 +86,7 @@ static void put_next(struct backup_archive *archive, struct backup_manifest mani
     ASSERT(archive->damage.len == 0);
     head->number++;
     memcpy(head->previous, archive->head_sha256, sizeof head->previous);
-    if (head->first != archive->head.first ||
-        head->number - head->summary >= archive->config.summary_every)
-        summarize(&archive->catalog, &manifest);
+    if (is_summary_due(archive, head)) summarize(&archive->catalog, &manifest);
     bool needs_placement = head->summary == head->number;
     for (size_t i = 0; i < manifest.piece_count; i++) {
         const struct backup_coverage *coverage = &manifest.pieces[i].coverage;
@@ -127,7 +141,8 @@ static void try_claim(struct backup_archive *archive) {
     const struct claim *claim = archive->operation.state;
     const struct backup_claim *asked = &claim->asked;
     struct backup_head head = archive->head;
-    bool resumes = asked->full_ts && backup_catalog_oldest_base(&archive->catalog) < head.full_ts;
+    bool resumes = asked->full_ts && head.full_ts >= archive->catalog.sound_ts &&
+                   backup_catalog_oldest_base(&archive->catalog) < head.full_ts;
     bool joins = resumes && asked->shares && head.shared_ts && head.shared_ts != asked->refused_ts;
     if (head.number == 0)
         head = (struct backup_head){
@@ -197,6 +212,14 @@ static bool has_changes(const struct backup_manifest *manifest) {
     return false;
 }
 
+static backup_step_fn try_append;
+
+/* The addition is stored, whoever has got the summary's number. */
+static void after_summary(struct backup_archive *archive) {
+    archive->stored = true;
+    try_append(archive);
+}
+
 static void try_append(struct backup_archive *archive) {
     const struct append *append = archive->operation.state;
     if (archive->head.claim_id != append->claim_id) {
@@ -205,6 +228,8 @@ static void try_append(struct backup_archive *archive) {
         /* Only writers that share the claim can have got so far ahead. */
         backup_archive_fail(archive, STATUS_LOCKED,
                             "the other processes have finished this backup without this one");
+    } else if (archive->stored && is_mended(&archive->catalog)) {
+        backup_archive_amend(archive, &archive->head, after_summary);
     } else if (archive->stored) {
         archive->claim_id = append->claim_id;
         backup_archive_succeed(archive);

@@ -42,6 +42,18 @@ void backup_archive_free(struct backup_archive *archive);
 /* Reads the catalog, or brings it up to date. An empty target is OK, with `last_manifest` 0. */
 void backup_archive_open(struct backup_archive *archive, backup_done_cb *cb, void *ctx);
 
+/* Zeroed is ready for use. The caller frees `text`. */
+struct backup_passed_damage {
+    struct buf text;       /* what is wrong with a manifest; empty: nothing */
+    uint64_t newest_count; /* so many manifests at the end of the chain are damaged */
+};
+
+/* Opens the backup for a claim, also past damaged manifests: see the catalog's `sound_ts`. `passed`
+ * is borrowed until the callback, and changes only if there is damage. */
+void backup_archive_open_to_write(struct backup_archive *archive,
+                                  struct backup_passed_damage *passed, backup_done_cb *cb,
+                                  void *ctx);
+
 /* Lives as long as the archive, and changes with its operations. */
 const struct backup_catalog *backup_archive_catalog(const struct backup_archive *archive);
 

@@ -58,6 +58,9 @@ struct backup_catalog {
     /* The cluster's present when a continuous backup last stored pieces, which may be far behind
      * it. A standby compares its clock with this. 0: not known. */
     uint64_t stored_ts;
+    /* Not 0: a writer has passed a damaged manifest, so only bases from here on give new moments.
+     * It stores no summary until all keys have one, and so the next writer finds the same. */
+    uint64_t sound_ts;
     struct backup_handover handover;
     struct backup_run *runs;
     size_t run_count, run_cap;

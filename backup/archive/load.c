@@ -20,13 +20,15 @@ static void on_bad_manifest(struct backup_archive *archive) {
     if (status == STATUS_CORRUPTION && ++archive->load.attempts < ATTEMPTS_MAX) {
         backup_walk_stop(&archive->walk);
         list_after(archive, backup_manifest_name(archive->load.newest).text);
-    } else if (archive->config.passes_damage && backup_is_damage(status)) {
+    } else if ((archive->config.passes_damage && backup_is_damage(status)) ||
+               (archive->load.passed && status == STATUS_CORRUPTION)) {
         backup_archive_load_remains(archive);
     } else if (status == STATUS_CORRUPTION || status == STATUS_IO) {
-        backup_archive_fail(archive, status,
-                            "%s; put back a good copy, or start a backup in a new target. "
-                            "`flotilla backup verify` names the newest moment that is left",
-                            buf_text(&archive->walk.error));
+        backup_archive_fail(
+            archive, status,
+            "%s; put back a good copy, or restart the backup, which then copies all keys anew. "
+            "`flotilla backup verify` names the newest moment that is left",
+            buf_text(&archive->walk.error));
     } else {
         backup_archive_fail_walk(archive);
     }
@@ -170,6 +172,7 @@ void backup_archive_load(struct backup_archive *archive, backup_step_fn *then) {
     const struct backup_head *head = &archive->head;
     /* The manifest before the last tells a writer that nobody has emptied the target under it. */
     uint64_t expected = head->number > head->first ? head->number - 1 : head->number;
+    if (archive->catalog.sound_ts) expected = head->number; /* that one may be the damage */
     archive->load = (struct backup_load){.then = then, .expected = expected};
     struct backup_name after = {""};
     if (expected) after = backup_manifest_name(expected - 1);
@@ -179,4 +182,11 @@ void backup_archive_load(struct backup_archive *archive, backup_step_fn *then) {
 void backup_archive_open(struct backup_archive *archive, backup_done_cb *cb, void *ctx) {
     backup_archive_begin(archive, (struct backup_operation){cb, ctx});
     backup_archive_load(archive, backup_archive_succeed);
+}
+
+void backup_archive_open_to_write(struct backup_archive *archive,
+                                  struct backup_passed_damage *passed, backup_done_cb *cb,
+                                  void *ctx) {
+    backup_archive_open(archive, cb, ctx);
+    archive->load.passed = passed;
 }

@@ -210,7 +210,8 @@ enum status backup_manifest_open(struct backup_sealer *sealer, struct slice obje
     decode_fixed(&in, MAGIC.len);
     uint8_t format = decode_u8(&in);
     if (format < FORMAT || format > FORMAT_OF_VERSION_8)
-        return refuse(STATUS_UNSUPPORTED, "has a newer format; use a newer flotilla", ret_why);
+        return refuse(STATUS_UNSUPPORTED,
+                      "has a newer format; restart this command with a newer flotilla", ret_why);
     if (decode_u8(&in) != sealer->encrypts)
         return refuse(STATUS_MISMATCH,
                       sealer->encrypts ? "is not encrypted; leave out --key-file for this backup"

@@ -58,7 +58,10 @@ static void adopt_head(struct backup_archive *archive, const struct backup_manif
     archive->catalog.run_count = archive->open_run_idx = 0;
     archive->catalog.last_manifest = 0;
     backup_catalog_done(&archive->stretch);
-    backup_archive_walk(archive, archive->head.first, archive->head.number, on_arrived);
+    if (archive->load.passed)
+        backup_archive_load_past_damage(archive);
+    else
+        backup_archive_walk(archive, archive->head.first, archive->head.number, on_arrived);
 }
 
 static void on_candidate_arrived(void *ctx) {

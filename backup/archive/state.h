@@ -28,6 +28,8 @@ struct backup_load {
     uint64_t stride;   /* of the search past a long listing */
     bool overshot;
     uint32_t attempts;
+    struct backup_passed_damage *passed; /* NULL unless it opens to write */
+    bool follows_damage;                 /* the walk's last manifest was damaged */
 };
 
 struct backup_archive {
@@ -76,6 +78,9 @@ void backup_archive_load(struct backup_archive *archive, backup_step_fn *then);
 
 /* remains.c: completes a load whose walk has just met a damaged manifest. */
 void backup_archive_load_remains(struct backup_archive *archive);
+
+/* mend.c: the same for a writer, once remains.c has found the newest intact head. */
+void backup_archive_load_past_damage(struct backup_archive *archive);
 
 /* append.c: tries once to store a manifest without pieces, and loads the catalog. `head` is the
  * last one with the caller's changes. */

@@ -38,7 +38,7 @@ static void fail_unless_pruned(struct backup_archive *archive) {
     backup_archive_fail(
         archive, STATUS_CORRUPTION,
         "%" PRIu64
-        " %s damaged or missing; put back a good copy, or start a backup in a new target",
+        " %s damaged or missing; put back a good copy, or restart the backup with --full",
         count, count == 1 ? "object is" : "objects are");
 }
 

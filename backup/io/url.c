@@ -1,6 +1,7 @@
 #include "backup/io/url.h"
 
 #include <ctype.h>
+#include <stdlib.h>
 #include <strings.h>
 
 #define S3_PATH_BYTES_MAX 800 /* S3's keys have at most 1,024, with our names */
@@ -109,4 +110,14 @@ const char *backup_url_parse_endpoint(const char *text, struct slice *ret_host) 
                "https://s3.REGION.amazonaws.com";
     *ret_host = url.host;
     return NULL;
+}
+
+void backup_url_name(const struct backup_url *url, struct buf *name) {
+    if (url->kind == BACKUP_URL_S3)
+        buf_printf(name, "s3://%.*s/", (int)url->host.len, url->host.data);
+    if (url->kind == BACKUP_URL_KAFKA) buf_printf(name, "kafka:");
+    buf_append(name, url->path);
+    char *resolved = url->kind == BACKUP_URL_DIRECTORY ? realpath(buf_text(name), NULL) : NULL;
+    if (resolved) buf_assign(name, slice_from_text(resolved));
+    free(resolved);
 }

@@ -23,6 +23,10 @@ const char *backup_url_parse(const char *text, struct backup_url *ret_url);
 /* http[s]://HOST[:PORT][/]. `ret_host` includes the port. */
 const char *backup_url_parse_endpoint(const char *text, struct slice *ret_host);
 
+/* Fills an empty buffer with a name that is the same for each spelling of a location that exists.
+ * Brokers come and go, so their addresses do not count. */
+void backup_url_name(const struct backup_url *url, struct buf *name);
+
 /* Whether the text has only ASCII letters, digits and characters of `others`. */
 bool backup_url_is_plain(struct slice text, const char *others);
 /* Appends a value of a query or a form, with percent escapes. */

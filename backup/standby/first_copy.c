@@ -54,10 +54,12 @@ enum step backup_first_copy_step(struct backup_standby *standby) {
     struct backup_restore_report *copy = copies ? &standby->report.copy : &closing;
     if (copies) standby->report.activity = BACKUP_COPYING;
     if (!has_restored(standby, copy)) return standby->step;
-    /* Another follower may have begun, or even finished, since this one asked. */
-    const bool asks_again = (copy->status == STATUS_EXISTS || copy->status == STATUS_INVALID ||
-                             copy->status == STATUS_MISMATCH) &&
-                            standby->refused_copies++ < REFUSED_COPIES_MAX;
+    /* Another follower may have begun, or even finished, since this one asked. So may an
+     * upgrade of the primary. */
+    const bool asks_again =
+        (copy->status == STATUS_EXISTS || copy->status == STATUS_INVALID ||
+         copy->status == STATUS_MISMATCH || copy->status == STATUS_UNSUPPORTED) &&
+        standby->refused_copies++ < REFUSED_COPIES_MAX;
     if (copy->status != STATUS_OK && !asks_again) return refuse(standby, copy->status, copy->error);
     backup_restore_free(standby->copy); /* with its scratch file */
     standby->copy = NULL;

@@ -1,6 +1,7 @@
 backup_sources += files(
   'first_copy.c',
   'increment.c',
+  'outdated.c',
   'pace.c',
   'promotion.c',
   'standby.c',

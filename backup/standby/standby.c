@@ -62,6 +62,8 @@ static struct follower_report own_report(const struct backup_standby *standby) {
     struct follower_report report = backup_pace_report(&standby->pace, now_us);
     if (now_us - standby->advanced_us > (uint64_t)standby->config.beat_us * STALLED_BEATS_MIN)
         report.stall = stall_of(standby);
+    else if (standby->is_outdated)
+        report.stall = slice_from_buf(&standby->state.error);
     return report;
 }
 
@@ -77,6 +79,7 @@ static enum step step_ask(struct backup_standby *standby) {
     if (!has_asked(standby, (struct control_request){.op = CONTROL_ROLE})) return ASK;
     if (call->role.beats != standby->own.beats) standby->missed_beats = 0;
     standby->own = call->role;
+    if (!standby->bookmark_ts) standby->bookmark_ts = call->role.moment_ts;
     standby->own.owner = call->facts.now_ts;
     if (promotes(standby) && (!standby->state.config.archive || is_being_promoted(call)))
         standby->own.owner |= ROLE_OWNER_PROMOTES;
@@ -118,6 +121,10 @@ static enum step step_open(struct backup_standby *standby) {
     if (is_standby && !is_followed)
         return refuse(standby, STATUS_MISMATCH,
                       "this standby follows another backup; check --from");
+    const bool needs_rows =
+        is_standby ? !call->facts.restoring : !promotes(standby) && !is_promoted(call);
+    if (needs_rows && backup_outdated_refuses(standby)) return OPEN;
+    standby->is_outdated = false;
     if (promotes(standby)) return backup_promotion_begin(standby);
     if ((is_followed && is_promoted(call)) || is_being_promoted(call)) return OVER;
     if (!is_standby) return backup_first_copy_begin(standby);
@@ -138,6 +145,16 @@ static enum step step_spare(struct backup_standby *standby) {
     return ASK;
 }
 
+static uint32_t own_version(const struct backup_standby *standby) {
+    return min_u64(standby->call.facts.cluster_version, CLUSTER_VERSION_NEWEST);
+}
+
+/* The primary waits for a new version before it finalizes. Only a new moment gives a new name. */
+static bool is_bookmark_due(const struct backup_standby *standby) {
+    const bool is_upgraded = own_version(standby) != standby->bookmark_version;
+    return standby->own.moment_ts > standby->bookmark_ts + (is_upgraded ? 0 : BOOKMARK_STEP_TS);
+}
+
 /* RESERVE removes no bookmark, since another process may have begun to follow meanwhile. */
 static enum step step_bookmark(struct backup_standby *standby) {
     struct backup_call *call = &standby->call;
@@ -146,9 +163,10 @@ static enum step step_bookmark(struct backup_standby *standby) {
         reserves ? backup_catalog_newest_moment(catalog_of(standby)) : standby->own.moment_ts;
     if (backup_call_begins(call))
         backup_archive_set_bookmark(standby->state.config.archive, call->facts.cluster_id, ts,
-                                    !reserves, backup_call_answer, call);
+                                    own_version(standby), !reserves, backup_call_answer, call);
     if (!backup_call_succeeded(call)) return standby->step;
     standby->bookmark_ts = ts;
+    standby->bookmark_version = own_version(standby);
     return reserves ? COPY : CONFIGURE;
 }
 
@@ -220,9 +238,7 @@ static enum step step_plan(struct backup_standby *standby) {
     }
     if (!backup_call_succeeded(call)) return PLAN;
     note_look(standby);
-    if (catalog_of(standby)->cluster_version > call->facts.cluster_version)
-        return refuse(standby, STATUS_UNSUPPORTED,
-                      "the primary has a newer cluster version; upgrade the standby first");
+    if (backup_outdated_refuses(standby)) return PLAN;
     if (catches_up(standby) && standby->own.moment_ts >= standby->goal_ts) return CLOSE_BACKUP;
     if (standby->next.ts <= standby->own.moment_ts) return after_last_increment(standby);
     standby->has_new_plan = true;
@@ -264,7 +280,7 @@ static enum step step_answer(struct backup_standby *standby) {
     }
     if (!backup_call_succeeded(call)) return ANSWER;
     if (standby->roll_call.is_answered) standby->pace.rest_us = 0; /* a switch may follow */
-    return standby->own.moment_ts > standby->bookmark_ts + BOOKMARK_STEP_TS ? BOOKMARK : CONFIGURE;
+    return is_bookmark_due(standby) ? BOOKMARK : CONFIGURE;
 }
 
 static enum step step_wait(struct backup_standby *standby) {
@@ -345,12 +361,16 @@ static enum step after_failure(struct backup_standby *standby) {
         has_taken_over && standby->step != CLOSE_BACKUP && is_owner(standby, call);
     standby->is_careful |= goes_closer;
     failure->over = failure->damaged = false;
-    if (!is_done && !is_overtaken && !goes_closer) return has_stopped ? STOP : OVER;
+    standby->is_outdated = backup_outdated_waits(standby);
+    if (!is_done && !is_overtaken && !goes_closer && !standby->is_outdated)
+        return has_stopped ? STOP : OVER;
     failure->status = STATUS_OK;
     if (is_done) return OVER;
-    if (!is_overtaken) return PLAN;
+    if (!is_overtaken && !standby->is_outdated) return PLAN;
     forget_ownership(standby);
-    return ASK;
+    if (!standby->is_outdated) return ASK;
+    standby->own.owner = 0;
+    return OUTDATED;
 }
 
 static backup_standby_step_fn *const standby_steps[OVER] = {[ASK] = step_ask,
@@ -360,6 +380,7 @@ static backup_standby_step_fn *const standby_steps[OVER] = {[ASK] = step_ask,
                                                             [RESERVE] = step_bookmark,
                                                             [COPY] = backup_first_copy_step,
                                                             [SPARE] = step_spare,
+                                                            [OUTDATED] = backup_outdated_step,
                                                             [CLOSE_BACKUP] =
                                                                 backup_promotion_close_backup,
                                                             [CONFIGURE] = step_configure,

@@ -3,6 +3,7 @@
  *   a new cluster    ASK SHUT OPEN RESERVE COPY, and then increments
  *   a restart        ASK OPEN SPARE ASK OPEN, and then increments; likewise when it is overtaken
  *   an increment     CONFIGURE PLAN BEGIN APPLY PUBLISH ANSWER BOOKMARK, or with nothing new, WAIT
+ *   a newer primary  ASK OPEN OUTDATED, again and again
  *   a promotion      ASK OPEN, increments, CLOSE_BACKUP, increments, CLOSE SEAL FINISH
  *   a forced one     ASK CLOSE, after half an increment FENCE UNDO, and then SEAL FINISH
  *
@@ -53,6 +54,7 @@ static const struct row at_standby[OVER] = {
     [RESERVE] = {STARTING, TO(COPY)},
     [COPY] = {STARTING, TO(ASK) | TO(CONFIGURE)},
     [SPARE] = {STARTING, TO(ASK) | TO(OVER)},
+    [OUTDATED] = {STARTING, TO(ASK)},
     [CLOSE_BACKUP] = {TAKING_OVER, TO(CONFIGURE)},
     [CONFIGURE] = {TAKING_OVER, TO(PLAN) | TO(WAIT)},
     [PLAN] = {FOLLOWING, TO(BEGIN) | TO(PUBLISH) | TO(WAIT) | TO(CLOSE_BACKUP) | TO(CLOSE)},
@@ -71,9 +73,9 @@ static const struct row at_standby[OVER] = {
 };
 
 static const uint64_t after_failure[] = {
-    [STARTING] = TO(OVER),
-    [TAKING_OVER] = TO(OVER) | TO(STOP) | TO(ASK),
-    [FOLLOWING] = TO(OVER) | TO(STOP) | TO(ASK) | TO(PLAN),
+    [STARTING] = TO(OVER) | TO(OUTDATED),
+    [TAKING_OVER] = TO(OVER) | TO(STOP) | TO(ASK) | TO(OUTDATED),
+    [FOLLOWING] = TO(OVER) | TO(STOP) | TO(ASK) | TO(PLAN) | TO(OUTDATED),
     [STOPPING] = TO(OVER),
     [OPENING] = TO(OVER),
 };

@@ -28,6 +28,7 @@ enum step {
     RESERVE,
     COPY,
     SPARE,
+    OUTDATED,
     CLOSE_BACKUP,
     CONFIGURE,
     PLAN,
@@ -85,6 +86,8 @@ struct backup_standby {
     struct backup_increment *increment;
     bool is_careful; /* it has met damage, and takes one manifest at a time to get close to it */
     uint64_t bookmark_ts;
+    uint32_t bookmark_version;
+    bool is_outdated; /* when it last read the backup; the state's error says how */
 };
 
 typedef enum step backup_standby_step_fn(struct backup_standby *standby);
@@ -103,6 +106,12 @@ enum step backup_promotion_begin(struct backup_standby *standby);
 enum step backup_promotion_after_last_increment(struct backup_standby *standby);
 backup_standby_step_fn backup_promotion_close_backup, backup_promotion_close,
     backup_promotion_finish;
+
+/* ---- outdated.c ---- */
+/* True: the backup has a newer cluster version than the standby, which has failed the step. */
+bool backup_outdated_refuses(struct backup_standby *standby);
+bool backup_outdated_waits(const struct backup_standby *standby); /* after a failure */
+backup_standby_step_fn backup_outdated_step;
 
 /* ---- steps.c ---- */
 enum stage backup_standby_stage(const struct backup_standby *standby);

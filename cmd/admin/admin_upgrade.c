@@ -15,15 +15,21 @@ struct upgrade_options {
     struct common_options common;
     char *placement;
     uint64_t timeout_ms;
-    bool json;
+    bool json, force;
 };
 
-static const struct config_option option_list[] = {
-    ADMIN_JSON(struct upgrade_options),
-    OPTION_OF(struct upgrade_options, "timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, 600000,
-              "how long to wait for placement"),
-    ADMIN_PLACEMENT(struct upgrade_options),
-    COMMON_OPTIONS(struct upgrade_options),
+#define UPGRADE_OPTIONS                                                                          \
+    ADMIN_JSON(struct upgrade_options),                                                          \
+        OPTION_OF(struct upgrade_options, "timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, \
+                  600000, "how long to wait for placement"),                                     \
+        ADMIN_PLACEMENT(struct upgrade_options), COMMON_OPTIONS(struct upgrade_options)
+
+static const struct config_option status_options[] = {UPGRADE_OPTIONS};
+
+static const struct config_option finalize_options[] = {
+    OPTION_OF(struct upgrade_options, "force", CONFIG_BOOL, force, "false", "", 0, 0,
+              "finalize although a standby is behind; it stands still until it is upgraded"),
+    UPGRADE_OPTIONS,
 };
 
 static const struct config_table status_table = {
@@ -32,16 +38,16 @@ static const struct config_table status_table = {
                 "member supports, and whether the upgrade can be finalized.",
     .examples = "  flotilla admin upgrade status\n"
                 "  flotilla admin upgrade status --json\n",
-    TABLE_OPTIONS(option_list),
+    TABLE_OPTIONS(status_options),
 };
 
 static const struct config_table finalize_table = {
     .command = "admin upgrade finalize",
     .synopsis = "Lets the cluster use the formats of the new binary. This cannot be undone: "
                 "afterwards no node or placement member can start with the old binary. It is "
-                "refused while one of them is old or unreachable.",
+                "refused while one of them is old or unreachable, or a standby is not upgraded.",
     .examples = "  flotilla admin upgrade finalize\n",
-    TABLE_OPTIONS(option_list),
+    TABLE_OPTIONS(finalize_options),
 };
 
 /* ---- while an old member leads ---- */
@@ -114,8 +120,9 @@ static void ask_old_leader(struct admin_asker *asker, bool finalizes) {
 
 /* ---- the commands ---- */
 
-static int ask(struct admin_asker *asker, enum placement_admin_what what, bool json) {
-    const struct placement_admin_request request = {.what = what};
+static int ask(struct admin_asker *asker, enum placement_admin_what what,
+               const struct upgrade_options *options) {
+    const struct placement_admin_request request = {.what = what, .force = options->force};
     uint64_t deadline_us = rpc_loop_now_us(asker->loop) + asker->timeout_us;
     while (!admin_ask(asker, &request) && asker->status == STATUS_BUSY &&
            rpc_loop_now_us(asker->loop) < deadline_us)
@@ -131,7 +138,7 @@ static int ask(struct admin_asker *asker, enum placement_admin_what what, bool j
                              "this program supports cluster version %u, but the leading member of "
                              "placement does not; to get there, upgrade the servers first",
                              CLUSTER_VERSION_NEWEST);
-    admin_print_answer(asker, json);
+    admin_print_answer(asker, options->json);
     return CMD_OK;
 }
 
@@ -144,7 +151,7 @@ static int run(const struct command_args *args) {
     int exit_code = common_load(table, args, &options, &options.common);
     if (exit_code != COMMON_GO_ON) return exit_code;
     exit_code = admin_asker_init(&asker, table->command, options.placement, options.timeout_ms)
-                    ? ask(&asker, what, options.json)
+                    ? ask(&asker, what, &options)
                     : CMD_USAGE;
     admin_asker_done(&asker);
     config_free_values(table, &options);

@@ -1,6 +1,5 @@
 /* `flotilla feed run`: a feed on real ports, and what it tells the user. */
 #include <inttypes.h>
-#include <stdlib.h>
 
 #include "backup/feed/feed.h"
 #include "backup/feed/files.h"
@@ -204,15 +203,8 @@ static int open_sink(struct run *run) {
     return CMD_OK;
 }
 
-/* The same for each spelling of a sink. Brokers come and go, so their addresses do not count. */
 static struct slice name_sink(const struct backup_url *url, struct buf *name) {
-    if (url->kind == BACKUP_URL_S3)
-        buf_printf(name, "s3://%.*s/", (int)url->host.len, url->host.data);
-    if (url->kind == BACKUP_URL_KAFKA) buf_printf(name, "kafka:");
-    buf_append(name, url->path);
-    char *resolved = url->kind == BACKUP_URL_DIRECTORY ? realpath(buf_text(name), NULL) : NULL;
-    if (resolved) buf_assign(name, slice_from_text(resolved));
-    free(resolved);
+    backup_url_name(url, name);
     const size_t len = min_u64(name->len, BACKUP_FEED_SINK_BYTES_MAX);
     return slice_make(name->data + name->len - len, len);
 }

@@ -3,6 +3,8 @@
 #include <stdio.h>
 
 #include "backup/agent/agent.h"
+#include "backup/io/url.h"
+#include "base/assert.h"
 #include "base/telemetry/log_output.h"
 #include "cmd/backup/job.h"
 #include "cmd/backup/standby.h"
@@ -11,7 +13,7 @@
 
 struct run_options {
     struct job_options job;
-    bool continuous, full, share, keep_history, json;
+    bool continuous, full, share, keep_history, accept_loss, take_over, json;
     uint64_t interval_ms, base_every_s, rate_limit;
 };
 
@@ -29,6 +31,10 @@ static const struct config_option run_options[] = {
     OPTION("keep-history", CONFIG_BOOL, keep_history, "false", "", 0, 0,
            "have the cluster keep its history for up to 36 hours after this run, so that the next "
            "one can be incremental"),
+    OPTION("accept-loss", CONFIG_BOOL, accept_loss, "false", "", 0, 0,
+           "go on although the target has lost its backup, or the newest files of that"),
+    OPTION("take-over", CONFIG_BOOL, take_over, "false", "", 0, 0,
+           "without --continuous: end a continuous backup to the same target"),
     OPTION("interval", CONFIG_U64, interval_ms, "10000", "ms", 100, 3600000,
            "how often to store the changes, or the progress of a copy"),
     OPTION("full-every", CONFIG_U64, base_every_s, "86400", "s", 1, 366 * 86400ull,
@@ -67,7 +73,7 @@ struct run {
     struct backup_agent *agent;
     struct progress progress;
     uint64_t told_ts; /* the last moment that was printed */
-    bool told_new, told_gap, told_continues, told_of_others;
+    bool told_new, told_gap, told_continues, told_of_others, told_warnings, told_of_continuous;
     uint64_t well_us; /* when the cluster last gave no trouble */
     bool is_stopping;
 };
@@ -99,7 +105,20 @@ static void print_moment(struct run *run, const struct backup_agent_report *repo
     run->told_ts = report->moment_ts;
 }
 
+static void tell_findings(struct run *run, const struct backup_agent_report *report) {
+    if (report->awaits_continuous && !run->told_of_continuous)
+        job_inform(run_table.command,
+                   "waiting for the next moment of the continuous backup to this "
+                   "target; if that has crashed, --take-over spares the wait");
+    run->told_of_continuous |= report->awaits_continuous;
+    if (!report->warnings || run->told_warnings) return;
+    run->told_warnings = true;
+    for (const char *line = report->warnings; *line; line += strcspn(line, "\n") + 1)
+        common_complain_text(run_table.command, "%.*s", (int)strcspn(line, "\n"), line);
+}
+
 static void tell_news(struct run *run, const struct backup_agent_report *report) {
+    tell_findings(run, report);
     if (report->continues && !run->told_continues)
         job_inform(run_table.command, "continuing the full copy that another run began");
     if (report->awaits_others && !run->told_of_others)
@@ -130,7 +149,8 @@ static void tell_news(struct run *run, const struct backup_agent_report *report)
     run->progress.bytes = report->row_bytes;
     run->progress.parts = report->spans_done;
     run->progress.total_parts = report->span_count;
-    if (!report->moment_ts && !report->awaits_others) progress_show(&run->progress);
+    if (!report->moment_ts && !report->awaits_others && !report->awaits_continuous)
+        progress_show(&run->progress);
     if (report->moment_ts == run->told_ts) return;
     if (!run->told_ts) progress_finish(&run->progress);
     if (!run->told_ts || run->options->json || report->over) print_moment(run, report);
@@ -169,11 +189,24 @@ static int conclude(const struct run *run) {
     return report.denied ? CMD_DENIED : CMD_FAILED;
 }
 
+static uint64_t place_of(const char *location) {
+    struct backup_url url;
+    struct buf name = {0};
+    ASSERT(backup_url_parse(location, &url) == NULL); /* the target is open */
+    backup_url_name(&url, &name);
+    const uint64_t place = checksum64(slice_from_buf(&name)) | 1U;
+    buf_done(&name);
+    return place;
+}
+
 /* Returns an exit code, or COMMON_GO_ON if the cluster has begun a new history. */
 static int copy_history(struct job *job, const struct run_options *options) {
     const struct backup_agent_config config = {.router = job->router,
                                                .control = job->control,
                                                .archive = job_archive_new(job),
+                                               .place = place_of(options->job.url),
+                                               .accepts_loss = options->accept_loss,
+                                               .takes_over = options->take_over,
                                                .continuous = options->continuous,
                                                .full = options->full || options->share,
                                                .shares = options->share,

@@ -68,7 +68,7 @@ static const char *after_stop(enum backup_task task, const struct backup_standby
 static const char *at_standby(enum backup_task task, bool may_force,
                               const struct backup_standby_report *report) {
     const enum status status = report->own.status;
-    if (status == STATUS_LOCKED) return "";
+    if (status == STATUS_LOCKED || status == STATUS_UNSUPPORTED) return "";
     if (!report->own.over) return "; run the command again to go on";
     if (report->has_stopped) return after_stop(task, report);
     return may_force && report->role.moment_ts && status != STATUS_MISMATCH

@@ -65,7 +65,7 @@ void uncovered_explain(struct job *job, struct backup_archive *archive, uint64_t
     if (next > 0) suggest_moment(error, "before", windows.items[next - 1].last_ts);
     if (next < windows.count)
         suggest_moment(error, "after", windows.items[next].first_ts);
-    else if (!backup_archive_damage(archive)) /* which would refuse a run */
+    else if (!backup_archive_damage(archive)) /* after which a run leaves a gap */
         advise(job, catalog, ts);
     buf_printf(error, ". `flotilla backup list` shows all that can be restored");
     memory_free(windows.items);

@@ -1,5 +1,7 @@
 /* The leading member's view of an upgrade, and its decision to finalize. */
+#include "base/control/backup_note.h"
 #include "placement/driver/internal.h"
+#include "placement/report/status_print.h"
 #include "placement/report/upgrade.h"
 #include "placement/service/service.h"
 #include "raft/membership/configuration.h"
@@ -37,6 +39,25 @@ static struct placement_upgrade_process member_process(struct placement_driver *
     return process;
 }
 
+/* The two sites never talk, so the agents pass on what they find at their targets. */
+static void survey_standbys(struct placement_upgrade *upgrade,
+                            const struct placement_holds *holds) {
+    const uint32_t target = placement_upgrade_target(upgrade);
+    if (upgrade->cluster_version == target) return;
+    for (uint32_t i = 0; i < holds->count; i++) {
+        const struct history_hold *hold = &holds->items[i];
+        const struct backup_note note = backup_note_decode(hold->note);
+        if (hold->kind != HISTORY_HOLD_CONTINUOUS_BACKUP ||
+            placement_holds_age_ms(holds, note.ts) > BACKUP_STANDBY_SILENCE_MS + note.pause_ms)
+            continue;
+        if (note.followed_version >= target) continue;
+        if (note.standby_id)
+            upgrade->standby_behind = note.standby_id;
+        else
+            upgrade->may_have_standby = true;
+    }
+}
+
 /* The result borrows from the driver until its next answer. */
 static struct placement_upgrade survey_upgrade(struct placement_driver *driver) {
     struct placement_status status;
@@ -60,10 +81,13 @@ static struct placement_upgrade survey_upgrade(struct placement_driver *driver) 
             .heard = node->alive,
         };
     }
-    return (struct placement_upgrade){.cluster_version = status.range_version,
-                                      .newest_version = CLUSTER_VERSION_NEWEST,
-                                      .count = count,
-                                      .processes = processes};
+    struct placement_upgrade upgrade = {.cluster_version = status.range_version,
+                                        .newest_version = CLUSTER_VERSION_NEWEST,
+                                        .count = count,
+                                        .processes = processes};
+    const struct placement_holds holds = placement_status_holds(&status);
+    survey_standbys(&upgrade, &holds);
+    return upgrade;
 }
 
 void placement_answer_upgrade(struct placement_driver *driver, struct placement_answer *answer) {
@@ -76,11 +100,15 @@ static bool some_process_starts(const struct placement_driver *driver) {
     return driver->waiter_count > 0 || driver->membership.join_count > 0;
 }
 
-enum status placement_driver_prepare_finalize(struct placement_driver *driver,
+enum status placement_driver_prepare_finalize(struct placement_driver *driver, bool leaves_standby,
                                               struct placement_command *ret_command) {
     const struct placement_upgrade upgrade = survey_upgrade(driver);
     if (upgrade.cluster_version == placement_upgrade_target(&upgrade)) return STATUS_EXISTS;
     if (placement_upgrade_refuses(&upgrade, &driver->text)) return STATUS_INVALID;
+    if (upgrade.standby_behind && !leaves_standby) {
+        placement_upgrade_explain_standby(&upgrade, &driver->text);
+        return STATUS_INVALID;
+    }
     if (some_process_starts(driver)) {
         buf_printf(&driver->text, "a node or a placement member is starting; ask again");
         return STATUS_BUSY;

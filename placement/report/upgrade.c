@@ -50,11 +50,25 @@ bool placement_upgrade_refuses(const struct placement_upgrade *upgrade, struct b
     return count > 0;
 }
 
-static bool is_ready(const struct placement_upgrade *upgrade) {
+void placement_upgrade_explain_standby(const struct placement_upgrade *upgrade, struct buf *out) {
+    buf_printf(out,
+               "the standby, cluster %016" PRIx64 ", is not ready for version %u. Restart its "
+               "servers and its follower with the new binary, and finalize it first; this cluster "
+               "hears of that within three intervals of its backup, or a minute. If the standby "
+               "is gone for good, or may stand still until it is upgraded, run `flotilla admin "
+               "upgrade finalize --force`",
+               upgrade->standby_behind, placement_upgrade_target(upgrade));
+}
+
+static bool are_servers_ready(const struct placement_upgrade *upgrade) {
     uint32_t target = placement_upgrade_target(upgrade);
     for (uint32_t i = 0; i < upgrade->count; i++)
         if (obstacle(&upgrade->processes[i], target)) return false;
     return !is_finalized(upgrade);
+}
+
+static bool is_ready(const struct placement_upgrade *upgrade) {
+    return are_servers_ready(upgrade) && !upgrade->standby_behind;
 }
 
 static void print_process(const struct placement_upgrade_process *process, uint32_t target,
@@ -78,10 +92,17 @@ void placement_upgrade_print(const struct placement_upgrade *upgrade, struct buf
                    upgrade->cluster_version, target);
     for (uint32_t i = 0; i < upgrade->count; i++)
         print_process(&upgrade->processes[i], target, lines);
+    if (upgrade->may_have_standby)
+        buf_printf(lines, "a continuous backup does not tell whether a standby is behind: restart "
+                          "it with the new binary, and let it read standby/ at its target\n");
+    if (upgrade->standby_behind) {
+        placement_upgrade_explain_standby(upgrade, lines);
+        buf_printf(lines, "\n");
+    }
     if (is_ready(upgrade))
         buf_printf(lines, "ready for `flotilla admin upgrade finalize`; until then, every process "
                           "can go back to the old binary\n");
-    else if (!is_finalized(upgrade))
+    else if (!is_finalized(upgrade) && !are_servers_ready(upgrade))
         buf_printf(lines,
                    "not ready: every node and member must run the new binary and be heard\n");
 }
@@ -104,6 +125,10 @@ void placement_upgrade_add_json(const struct placement_upgrade *upgrade, cJSON *
     json_add_bool(object, "ready", is_ready(upgrade));
     json_add_u64(object, "cluster_version", upgrade->cluster_version);
     json_add_u64(object, "newest_version", placement_upgrade_target(upgrade));
+    struct buf id = {0};
+    if (upgrade->standby_behind) buf_printf(&id, "%016" PRIx64, upgrade->standby_behind);
+    json_add_escaped_or_null(object, "standby_behind", slice_from_buf(&id));
+    buf_done(&id);
     cJSON *members = json_add_array(object, "members"), *nodes = json_add_array(object, "nodes");
     for (uint32_t i = 0; i < upgrade->count; i++)
         add_process(&upgrade->processes[i], upgrade->processes[i].member ? members : nodes);

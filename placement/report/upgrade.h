@@ -3,7 +3,8 @@
  * JSON, one object:
  *   finalized (no process understands more than the cluster uses), ready (finalizing would
  * succeed), cluster_version, newest_version (that any process understands), members, nodes: [{id,
- * name, address, program (null: not known), newest_version, heard}] */
+ * name, address, program (null: not known), newest_version, heard}], standby_behind (a cluster's
+ * id, or null) */
 #ifndef FLOTILLA_PLACEMENT_UPGRADE_H
 #define FLOTILLA_PLACEMENT_UPGRADE_H
 
@@ -23,6 +24,8 @@ struct placement_upgrade {
     uint32_t newest_version; /* of the program that judges */
     uint32_t count;
     const struct placement_upgrade_process *processes; /* borrowed */
+    uint64_t standby_behind; /* the id of a live standby that cannot follow the target; or 0 */
+    bool may_have_standby;   /* a continuous backup runs, and does not tell of its standbys */
 };
 
 struct placement_driver;
@@ -35,6 +38,8 @@ uint32_t placement_upgrade_target(const struct placement_upgrade *upgrade);
 /* Whether a process is older than the target, or unheard. Then `out` gets their names and the way
  * out. */
 bool placement_upgrade_refuses(const struct placement_upgrade *upgrade, struct buf *out);
+/* Appends what to do about `standby_behind`. */
+void placement_upgrade_explain_standby(const struct placement_upgrade *upgrade, struct buf *out);
 void placement_upgrade_print(const struct placement_upgrade *upgrade, struct buf *lines);
 void placement_upgrade_add_json(const struct placement_upgrade *upgrade, cJSON *object);
 

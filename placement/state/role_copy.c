@@ -1,6 +1,7 @@
 #include "placement/state/role_copy.h"
 
 #include "base/assert.h"
+#include "base/control/backup_note.h"
 #include "base/numbers.h"
 #include "storage/mvcc.h"
 
@@ -16,8 +17,7 @@
 
 /* A backup's note is above the timestamps of all its manifests (backup/agent/keeper.h). */
 static uint64_t noted_ts(const struct history_hold *hold) {
-    struct decoder note = decoder_make(hold->note);
-    return decode_u64_be(&note);
+    return backup_note_decode(hold->note).ts;
 }
 
 /* A running agent announces further manifests before the node hears again. Without them in the
@@ -25,7 +25,9 @@ static uint64_t noted_ts(const struct history_hold *hold) {
 static void encode_hold(struct buf *out, struct history_hold hold, uint64_t until_ts) {
     struct buf note = {0};
     if (hold.state == HISTORY_HOLD_ACTIVE && noted_ts(&hold) + AGENT_SILENCE_TS > until_ts) {
-        encode_u64_be(&note, max_u64(noted_ts(&hold), until_ts));
+        struct backup_note raised = backup_note_decode(hold.note);
+        raised.ts = max_u64(raised.ts, until_ts);
+        backup_note_encode(&note, &raised);
         hold.note = slice_from_buf(&note);
     }
     history_hold_encode(out, &hold);

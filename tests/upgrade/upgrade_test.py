@@ -23,6 +23,7 @@ from cluster import Cluster, Process, run, wait_until
 from continued import Continued
 from engines import engines
 from metrics import metric
+from pair_order import pair
 from own_tests import RELEASE as LAST_RELEASE, own_tests
 from spread import spread
 
@@ -520,7 +521,7 @@ SCENARIOS = {"rolling": lambda options: Rolling(options).run(),
              "contended": lambda options: Contended(options).run(),
              "continued": lambda options: Continued(options).run(),
              "bounds": lambda options: Bounds(options).run(), "own-tests": own_tests,
-             "engines": engines, "spread": spread, "backups": backups, "cold": cold}
+             "engines": engines, "spread": spread, "backups": backups, "cold": cold, "pair": pair}
 
 
 def trials(arguments):
@@ -536,6 +537,7 @@ def trials(arguments):
         if options.version == 7:  # it has journals, and looks beyond a bound in their heads
             yield "bounds", commit, options
         if commit == LAST_RELEASE:
+            yield "pair", commit, options
             yield "own-tests", commit, options
         if arguments.engines and options.version >= 6:
             yield "engines", commit, options

@@ -1,7 +1,9 @@
-/* A standby's bookmark is an object whose name says all (names.h). An older one is removed only
- * when a listing shows a later one, so a prune always finds one, also where listings trail. */
+/* A standby's bookmark is an object whose name has its id and its moment (names.h). An older one is
+ * removed only when a listing shows a later one, so a prune always finds one, also where listings
+ * trail. It contains a newline, and from the standby's cluster version 9 on, a version u32. */
 #include "backup/archive/following/following.h"
 #include "backup/archive/state.h"
+#include "base/control/features.h"
 #include "base/memory.h"
 
 /* The usual listing has the new bookmark and one old one. */
@@ -9,6 +11,7 @@ struct marking {
     struct backup_bookmark kept;    /* the standby's lowest bookmark that stays */
     struct backup_bookmark removed; /* the last one so far */
     bool lists_again;
+    struct buf contents;
 };
 
 static backup_object_cb on_changed;
@@ -47,13 +50,19 @@ static void on_changed(void *ctx, const struct backup_object_result *result) {
         backup_archive_succeed(archive);
 }
 
+static void marking_done(void *state) {
+    buf_done(&((struct marking *)state)->contents);
+}
+
 void backup_archive_set_bookmark(struct backup_archive *archive, uint64_t cluster_id, uint64_t ts,
-                                 bool replaces, backup_done_cb *cb, void *ctx) {
+                                 uint32_t version, bool replaces, backup_done_cb *cb, void *ctx) {
     const struct backup_name name = backup_bookmark_name((struct backup_bookmark){cluster_id, ts});
     struct marking *marking = MEMORY_NEW(struct marking);
     *marking = (struct marking){
         .kept = {cluster_id, replaces ? ts : 0}, .removed = {cluster_id}, .lists_again = replaces};
-    backup_archive_begin(archive, (struct backup_operation){cb, ctx, marking});
-    archive->config.objects->put(archive->config.objects, name.text, SLICE_LITERAL("\n"),
-                                 on_changed, archive);
+    encode_u8(&marking->contents, '\n');
+    if (feature_is_on(FEATURE_FOLLOWER_VERSIONS, version)) encode_u32(&marking->contents, version);
+    backup_archive_begin(archive, (struct backup_operation){cb, ctx, marking, marking_done});
+    archive->config.objects->put(archive->config.objects, name.text,
+                                 slice_from_buf(&marking->contents), on_changed, archive);
 }

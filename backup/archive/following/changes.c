@@ -61,7 +61,9 @@ static void conclude(struct backup_archive *archive) {
     const struct planning *planning = archive->operation.state;
     const uint64_t ts = planning->position->ts;
     const bool is_stuck = !has_advanced(planning);
-    if (is_stuck && backup_archive_may_hide_newer(archive))
+    const bool has_all =
+        archive->head.number == archive->catalog.last_manifest && ts >= archive->catalog.newest_ts;
+    if (is_stuck && !has_all && backup_archive_may_hide_newer(archive))
         backup_archive_fail(archive, STATUS_CORRUPTION, "%s", backup_archive_damage(archive));
     else if (is_stuck && archive->catalog.history_ts > ts)
         backup_archive_fail(archive, STATUS_NOT_FOUND,

@@ -23,9 +23,20 @@ void backup_archive_plan_changes(struct backup_archive *archive, struct backup_p
                                  backup_done_cb *cb, void *ctx);
 
 /* Notes at the target that the standby with this cluster id needs the backup from `ts` on, which
- * pruning respects. With `replaces` it needs nothing older. */
+ * pruning respects. With `replaces` it needs nothing older. `version` is the newest cluster version
+ * that both the standby and its follower have. */
 void backup_archive_set_bookmark(struct backup_archive *archive, uint64_t cluster_id, uint64_t ts,
-                                 bool replaces, backup_done_cb *cb, void *ctx);
+                                 uint32_t version, bool replaces, backup_done_cb *cb, void *ctx);
+
+struct backup_census {
+    uint32_t version;    /* the newest cluster version that all standbys can follow */
+    uint64_t cluster_id; /* of one that can follow no newer one; 0: none is behind this program */
+};
+
+/* Of the standbys with a bookmark from `since_ts` on. `ret_census` is borrowed, and set just before
+ * a callback with OK. */
+void backup_archive_take_census(struct backup_archive *archive, uint64_t since_ts,
+                                struct backup_census *ret_census, backup_done_cb *cb, void *ctx);
 
 /* A roll call finds out whether a standby follows, and is near. Zeroed except `ts` is ready for
  * use. */

@@ -9,6 +9,7 @@
 #include "backup/archive/runs.h"
 #include "backup/retrying.h"
 #include "base/assert.h"
+#include "base/control/backup_note.h"
 #include "base/memory.h"
 #include "base/numbers.h"
 #include "storage/mvcc.h"
@@ -567,5 +568,121 @@ Test(backup_agent, leaves_no_gap_and_no_wrong_moment_after_kills_and_faults) {
             expect_restorable(
                 prng_between(&source.prng, windows.items[0].first_ts, windows.items[0].last_ts));
         memory_free(windows.items);
+    }
+}
+
+/* ---- before the claim ---- */
+
+#define PLACE 5U
+
+static void follow_with_second(void) {
+    start(&second,
+          (struct backup_agent_config){.place = PLACE, .continuous = true, .cut_us = 20000});
+    expect_to_catch_up(&second);
+}
+
+Test(backup_agent, a_single_run_takes_its_moment_from_a_resting_continuous_backup) {
+    source.cluster_version = 8;
+    follow_with_second();
+    rest_for(15000);
+    const uint64_t ts = source.last_ts;
+    START(.place = PLACE);
+    expect_end(STATUS_OK);
+    cr_assert(first.report.moment_ts >= ts && first.report.rows == 0);
+    expect_to_catch_up(&second);
+}
+
+Test(backup_agent, a_single_run_replaces_a_crashed_backup_and_leaves_it_no_gap) {
+    follow_with_second();
+    kill_process(&second);
+    START(.place = PLACE);
+    UNTIL(first.report.awaits_continuous);
+    expect_end(STATUS_OK);
+    write_for(200);
+    follow_with_second();
+    cr_assert_eq(second.report.gap_ts, 0);
+}
+
+Test(backup_agent, nobody_waits_for_a_backup_that_has_stopped_and_a_restart_never_waits) {
+    const uint64_t began_us = source.now_us;
+    follow_with_second();
+    follow_with_second();
+    backup_agent_stop(second.agent);
+    UNTIL(second.report.over);
+    START(.place = PLACE);
+    expect_end(STATUS_OK);
+    cr_assert_lt(source.now_us - began_us, 2000000);
+    cr_assert(!first.report.warnings && source.hold.state == HISTORY_HOLD_RELEASED);
+}
+
+static void damage_manifest(uint64_t number, bool is_removed) {
+    if (is_removed)
+        memory_objects_erase(store, backup_manifest_name(number).text);
+    else
+        memory_objects_find(store, backup_manifest_name(number).text)->data[20] ^= 1;
+}
+
+/* Whichever manifest it is, a claim too, and wherever the runs after it are killed. */
+Test(backup_agent, goes_on_after_any_damaged_manifest_and_claims_no_lost_moment) {
+    for (uint64_t seed = 1; seed <= 60; seed++) {
+        tear_down();
+        set_up_from(seed);
+        use_many_ranges();
+        follow_with_second();
+        follow_with_second();
+        const uint64_t count = backup_archive_catalog(second.archive)->last_manifest;
+        kill_process(&second);
+        damage_manifest(1 + prng_below(&source.prng, count), seed % 2);
+        for (int run = 0; run < 3; run++) {
+            const uint64_t kind = prng_below(&source.prng, 4);
+            START(.place = PLACE, .accepts_loss = true, .takes_over = true, .keeps_history = true,
+                  .continuous = kind < 2, .full = kind == 3);
+            write_for(prng_below(&source.prng, 40));
+            if (first.report.moment_ts) expect_restorable(first.report.moment_ts);
+        }
+        UNTIL(first.report.moment_ts);
+        expect_restorable(first.report.moment_ts);
+    }
+}
+
+Test(backup_agent, passes_a_damaged_last_manifest_only_if_that_was_an_agents) {
+    START(.place = PLACE);
+    expect_end(STATUS_OK);
+    damage_manifest(manifests(), false);
+    source.hold.progress_ts = 0;
+    START(.place = PLACE);
+    expect_end(STATUS_MISMATCH);
+    START(.place = PLACE, .accepts_loss = true);
+    expect_end(STATUS_OK);
+    follow_with_second();
+    expect_to_catch_up(&second);
+    UNTIL(source.hold.progress_ts == second.report.moment_ts);
+    damage_manifest(backup_archive_catalog(second.archive)->last_manifest, false);
+    follow_with_second();
+    cr_assert_not_null(second.report.warnings);
+}
+
+Test(backup_agent, tells_of_an_old_standby_until_that_has_long_been_silent) {
+    source.cluster_version = 8;
+    const struct backup_name name =
+        backup_bookmark_name((struct backup_bookmark){3, source.last_ts});
+    memory_objects_set(store, name.text, SLICE_LITERAL("\n"));
+    follow_with_second();
+    cr_assert_eq(backup_note_decode(source.hold.note).standby_id, 3);
+    source.now_us += BACKUP_STANDBY_SILENCE_MS * 1000;
+    UNTIL(backup_note_decode(source.hold.note).standby_id == 0);
+}
+
+Test(backup_agent, a_note_is_read_whole_or_as_its_timestamp_whatever_follows_it) {
+    for (size_t len = sizeof(uint64_t); len <= 40; len++) {
+        struct buf bytes = {0}, again = {0};
+        while (bytes.len < len)
+            encode_u8(&bytes, prng_between(&source.prng, 1, 255));
+        const struct backup_note note = backup_note_decode(slice_from_buf(&bytes));
+        backup_note_encode(&again, &note);
+        cr_assert_eq(again.len, len < 32 ? sizeof(uint64_t) : 32);
+        cr_assert(slice_has_prefix(slice_from_buf(&bytes), slice_from_buf(&again)));
+        buf_done(&bytes);
+        buf_done(&again);
     }
 }

@@ -70,6 +70,7 @@ static enum status apply(const struct control_request *request) {
         hold->generation += hold->owner != asked->owner;
         if (ts > hold->ts || hold->state != HISTORY_HOLD_ACTIVE) hold->moved_ts = next_ts();
         hold->owner = asked->owner;
+        hold->kind = asked->kind;
         hold->lifetime_ms = asked->lifetime_ms;
         hold->state = HISTORY_HOLD_ACTIVE;
         hold->ts = ts;
@@ -81,8 +82,9 @@ static enum status apply(const struct control_request *request) {
     if (asked->ts > hold->ts) hold->moved_ts = next_ts();
     hold->ts = max_u64(hold->ts, asked->ts);
     hold->progress_ts = max_u64(hold->progress_ts, asked->progress_ts);
-    if (asked->note.len > 0) memcpy(source.note, asked->note.data, sizeof source.note);
-    hold->note = slice_make(source.note, sizeof source.note);
+    if (asked->note.len > 0)
+        hold->note =
+            slice_make(memcpy(source.note, asked->note.data, asked->note.len), asked->note.len);
     if (request->op == CONTROL_RELEASE) hold->state = HISTORY_HOLD_RELEASED;
     return STATUS_OK;
 }

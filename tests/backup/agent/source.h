@@ -24,7 +24,7 @@ extern struct source {
     struct range_export_row rows[SOURCE_ROWS_MAX]; /* oldest first */
     size_t row_count;
     struct history_hold hold; /* generation 0: none */
-    uint8_t note[sizeof(uint64_t)];
+    uint8_t note[HISTORY_HOLD_NOTE_BYTES_MAX];
     bool stalled[SOURCE_RANGES]; /* watches hear nothing of the keys with this remainder */
     uint64_t forgotten_ts;       /* exports of earlier changes fail, whatever is held */
     bool users_change;           /* all the time, in a large policy */

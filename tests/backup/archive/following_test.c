@@ -1,6 +1,7 @@
 /* What a standby and its switch keep at the target: a handover, roll calls and bookmarks. */
 #include "backup/archive/following/following.h"
 #include "backup/archive/names.h"
+#include "base/control/features.h"
 #include "tests/backup/archive/fixture.h"
 
 #define STANDBY_ID 5
@@ -108,11 +109,11 @@ static size_t listed_bookmarks(void) {
 Test(backup_following, a_bookmark_stays_until_a_listing_has_the_next) {
     struct backup_archive *archive = new_archive();
     store->faults.unlisted_puts = 1;
-    MUST(backup_archive_set_bookmark, archive, STANDBY_ID, 10, true);
-    MUST(backup_archive_set_bookmark, archive, STANDBY_ID, 20, true);
+    MUST(backup_archive_set_bookmark, archive, STANDBY_ID, 10, 8, true);
+    MUST(backup_archive_set_bookmark, archive, STANDBY_ID, 20, 8, true);
     cr_assert_eq(listed_bookmarks(), 2);
     store->faults.unlisted_puts = 0;
-    MUST(backup_archive_set_bookmark, archive, STANDBY_ID, 30, true);
+    MUST(backup_archive_set_bookmark, archive, STANDBY_ID, 30, 8, true);
     cr_assert_eq(listed_bookmarks(), 1);
 }
 
@@ -163,7 +164,7 @@ Test(backup_following, a_manifest_keeps_each_field_of_its_tail) {
 }
 
 static void set_bookmark(uint64_t ts, bool replaces) {
-    MUST(backup_archive_set_bookmark, new_archive(), STANDBY_ID, ts, replaces);
+    MUST(backup_archive_set_bookmark, new_archive(), STANDBY_ID, ts, 8, replaces);
 }
 
 Test(backup_following, a_prune_keeps_what_the_oldest_bookmark_needs_up_to_its_bound) {
@@ -186,4 +187,25 @@ Test(backup_following, a_prune_keeps_what_the_oldest_bookmark_needs_up_to_its_bo
     set_bookmark(40, true);
     prune(40);
     expect_windows("40-40");
+}
+
+static uint64_t standby_behind(uint64_t since_ts) {
+    struct backup_census census = {0};
+    MUST(backup_archive_take_census, new_archive(), since_ts, &census);
+    cr_assert_eq(census.version, census.cluster_id ? 8 : CLUSTER_VERSION_NEWEST);
+    return census.cluster_id;
+}
+
+Test(backup_following, a_census_goes_by_the_newest_bookmark_of_each_live_standby) {
+    store->faults.page_names = 1;
+    cr_assert_eq(standby_behind(0), 0);
+    set_bookmark(10, true);
+    MUST(backup_archive_set_bookmark, new_archive(), STANDBY_ID + 1, 30, CLUSTER_VERSION_NEWEST,
+         true);
+    cr_assert_eq(standby_behind(10), STANDBY_ID);
+    cr_assert_eq(standby_behind(11), 0, "it is gone");
+    MUST(backup_archive_set_bookmark, new_archive(), STANDBY_ID, 20, CLUSTER_VERSION_NEWEST, false);
+    cr_assert_eq(standby_behind(0), 0);
+    store->faults.unreadable = BACKUP_BOOKMARK_FOLDER;
+    cr_assert_neq(standby_behind(0), 0);
 }

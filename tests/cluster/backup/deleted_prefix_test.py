@@ -141,11 +141,12 @@ class DeletedPrefix(unittest.TestCase):
             self.restore("m", "--into", f"m{index}/", *at)
             value = values[max(version for version in values if version <= spared)]
             self.assertEqual(self.client("get", f"m{index}/1")[0].strip(), value)
-        self.assertEqual(backup.agent(self.c).launch().wait(PATIENCE_S), 1)
         self.assertEqual(cluster.run(["backup", "prune", "--from", backup.url, "--keep=0s"])[0], 1)
         with cluster.Cluster(nodes=1, ranges=1) as new:
             backup.command("restore", "--placement", new.placement_address, *at)
             self.assertEqual(stored_rows(new)[b"m/1"][0].decode(), value)
+        self.back_up("m", "--accept-loss").command("backup", "prune", "--keep=0s")
+        self.assertGreater(int(backup.command("backup", "verify")["newest_version"]), newest)
 
 
 if __name__ == "__main__":

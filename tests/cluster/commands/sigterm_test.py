@@ -209,7 +209,7 @@ class Sigterm(unittest.TestCase):
                 frozen.callback(server.resume)
             self.expect_ends([agent.child, holder, *(
                 self.launch_and_wait(line, has_begun) for line in AT_A_FROZEN_CLUSTER)])
-        self.assertEqual(backup.agent(self.c).launch().wait(PATIENCE_S), 0)
+        self.assertEqual(backup.agent(self.c, "--take-over").launch().wait(PATIENCE_S), 0)
 
     def test_a_lock_is_kept_until_its_command_has_stopped(self) -> None:
         script = ("trap 'echo stopping; read line; exit 7' TERM; echo ready; "

@@ -77,6 +77,8 @@ static uint64_t tick_agent(struct site_job *job, uint64_t host_us) {
         !agents->has_sharers)
         sim_broken(sim, "a backup holds the history that it needs", "a gap after %" PRIu64 ": %s",
                    report.gap_ts, report.error ? report.error : "it takes a new base");
+    if (report.warnings)
+        sim_broken(sim, "a backup sees no break where there is none", "%s", report.warnings);
     if (report.over) judge_end(runner, &report);
     job->over = report.over;
     return due_us;
@@ -128,6 +130,8 @@ static void choose_config(struct agents *agents, struct site *site) {
     agents->has_sharers = sim_chance(sim, 300);
     config->keeps_history = agents->continuous_per_mille == 1000 || sim_chance(sim, 750);
     config->cut_us = prng_between(&sim->prng, 50000, 600000);
+    config->place = 1;
+    config->takes_over = true; /* rivals are there to test the fencing */
     config->retry_us = 30000;
     config->piece_bytes = site_some_size(site, 300, 5000);
     config->page_bytes = site_some_size(site, 1, 1500);

@@ -1,0 +1,149 @@
+#!/usr/bin/python3
+"""A backup notices what its target has lost, and each refusal has a way out."""
+
+import json
+import pathlib
+import shutil
+import unittest
+from typing import Any
+
+import cluster
+from backups import PATIENCE_S, Backup
+from standbys import Standby
+
+
+class Losses(unittest.TestCase):
+    c: Any
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.c = cls.enterClassContext(cluster.Cluster(nodes=1, ranges=1, secure=False))
+
+    def setUp(self) -> None:
+        self.target = pathlib.Path(self.c.path(self.id().rpartition(".")[2]))
+        self.backup = Backup(str(self.target))
+        self.set_safeguards("on")
+
+    def set_safeguards(self, value: str) -> None:
+        self.c.admin("settings", "set", "safeguards", value)
+
+    def client(self, *words: object) -> str:
+        code, out, err = cluster.run([*words, "--router", self.c.router_address])
+        self.assertEqual(code, 0, err)
+        return str(out).strip()
+
+    def put(self, key: str = "row/1") -> int:
+        return int(json.loads(self.client("put", key, 100, "--json"))["version"])
+
+    def job(self, *words: object, code: int = 0) -> str:
+        """Returns its complaints."""
+        place = "--to" if "run" in words else "--from"
+        result = cluster.run([*words, place, self.target, "--placement", self.c.placement_address],
+                             PATIENCE_S)
+        self.assertEqual(result[0], code, result)
+        return str(result[2])
+
+    def back_up(self, *options: str, code: int = 0) -> str:
+        return self.job("backup", "run", "--keep-history", *options, code=code)
+
+    def launch(self, process: Any) -> Any:
+        self.addCleanup(lambda: process.child and process.kill())
+        return process.launch()
+
+    def continuous(self) -> Any:
+        agent = self.launch(self.backup.agent(self.c, "--continuous", "--interval", "200ms"))
+        self.backup.wait_restorable(agent, self.put())
+        return agent
+
+    def manifests(self) -> list[pathlib.Path]:
+        return sorted(self.target.glob("manifest/0*"))
+
+    def test_an_empty_target_begins_no_backup_in_silence(self) -> None:
+        self.back_up()
+        away = self.target.rename(self.c.path("unmounted"))
+        self.assertIn("Mount its volume", self.back_up("--continuous", code=1))
+        away.rename(self.target)  # which fails unless that is still empty
+        self.assertNotIn("empty", self.back_up())
+        shutil.rmtree(self.target)
+        self.back_up("--accept-loss")
+        self.back_up()
+        shutil.rmtree(self.target)
+        self.set_safeguards("off")
+        self.assertIn("not mounted", self.back_up())
+
+    def test_a_moved_backup_goes_on_and_frees_its_old_place(self) -> None:
+        self.back_up()
+        old, self.target = self.target, self.target.rename(self.c.path("moved"))
+        self.assertNotIn("a new backup", self.back_up())
+        self.target = old
+        self.assertIn("a new backup", self.back_up())
+
+    def test_the_cluster_knows_of_missing_newest_files(self) -> None:
+        self.put()
+        self.back_up()
+        kept = len(self.manifests())
+        self.back_up()
+        self.job("backup", "verify")
+        for manifest in self.manifests()[kept:]:
+            manifest.unlink()
+        restore = "restore", "--prefix", "row/", "--overwrite"
+        for words in ("backup", "verify"), ("backup", "run"), restore:
+            self.assertIn("lacks its newest files", self.job(*words, code=1))
+        self.job(*restore, "--at", self.backup.newest())
+        self.set_safeguards("off")
+        self.assertIn("lacks its newest files", self.job(*restore))
+        self.set_safeguards("on")
+        self.back_up("--accept-loss")
+        self.job("backup", "verify")
+        self.c.admin("holds", "drop", self.backup.command("backup", "list")["hold"], "--yes")
+        self.assertIn("no record", self.job("backup", "verify", code=1))
+        self.assertTrue(self.backup.command("backup", "verify")["ok"])
+
+    def test_a_single_run_ends_the_continuous_one_only_with_consent(self) -> None:
+        agent = self.continuous()
+        version = self.put()
+        self.back_up()
+        self.assertGreaterEqual(self.backup.newest(), version)
+        self.backup.wait_restorable(agent, self.put())
+        self.assertIn("--take-over", self.back_up("--full", code=1))
+        self.back_up("--full", "--take-over")
+        self.assertEqual(agent.wait(PATIENCE_S), 1)
+        self.set_safeguards("off")
+        self.continuous()
+        self.assertIn("start it again", self.back_up("--full"))
+
+    def test_a_backup_and_its_standby_outlive_a_damaged_manifest(self) -> None:
+        agent = self.continuous()
+        second = self.enterContext(cluster.Cluster(nodes=1, ranges=1, secure=False))
+        standby = Standby(second, self.backup)
+        follower = self.launch(standby.follower())
+        for index in -3, -1:
+            for _ in range(3):
+                standby.wait_moment(follower, self.put())
+            self.assertEqual(agent.stop(PATIENCE_S), 0)
+            standby.wait_moment(follower, self.backup.newest())
+            self.manifests()[index].write_text("damaged")
+            self.put(f"meanwhile/{index}")
+            agent = self.continuous()
+            self.job("restore", "--prefix", f"meanwhile/{index}", "--into", f"copy/{index}")
+        standby.wait_moment(follower, self.put())
+        rows = cluster.run(["scan", "--prefix", "meanwhile/", "--router", second.router_address])
+        self.assertEqual(rows[1].count("meanwhile/"), 2, rows)
+
+    def test_a_later_hold_keeps_its_key_from_being_restored(self) -> None:
+        self.put("stock/a")
+        earlier = self.client("hold", "reserve", "10m", "--add", "stock/a -1")
+        self.back_up()
+        later = self.client("hold", "reserve", "10m", "--add", "stock/a -10")
+        restore = "restore", "--prefix", "stock/", "--overwrite"
+        self.assertIn(later, self.job(*restore, code=1))
+        self.client("hold", "release", later)
+        self.job(*restore)
+        self.client("hold", "release", earlier)
+        self.assertEqual(self.client("get", "stock/a"), "100")
+        self.client("hold", "reserve", "10m", "--add", "stock/a -10")
+        self.assertIn("count twice", self.job(*restore, "--ignore-holds"))
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
