@@ -70,6 +70,7 @@ placement_sources = files(
   'state/pauses.c',
   'state/plaintext.c',
   'state/policy.c',
+  'state/reopenings.c',
   'state/restoring.c',
   'state/role_copy.c',
   'state/roles.c',

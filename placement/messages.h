@@ -437,6 +437,7 @@ struct placement_status {
     struct role_record role;
     uint64_t successor;            /* as in cluster_phase */
     bool awaits_copy;              /* `restoring`, but no copy has begun */
+    bool is_drill;                 /* it was promoted for a drill, or is being */
     uint64_t standby_lag_ms;       /* of its moment behind the primary's present */
     struct slice standby_stall;    /* why no follower advances it; empty: one does */
     uint64_t node_with_newer_role; /* which a restored placement has not adopted; 0: none */

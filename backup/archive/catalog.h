@@ -61,6 +61,7 @@ struct backup_catalog {
     /* Not 0: a writer has passed a damaged manifest, so only bases from here on give new moments.
      * It stores no summary until all keys have one, and so the next writer finds the same. */
     uint64_t sound_ts;
+    uint64_t gap_ms; /* about the longest of the last few steps of `stored_ts`; 0: none was read */
     struct backup_handover handover;
     struct backup_run *runs;
     size_t run_count, run_cap;

@@ -5,6 +5,8 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/numbers.h"
+#include "storage/mvcc.h"
 
 #define BLOCK_BYTES (64u << 10)
 #define SUMMARY_EVERY 256
@@ -86,6 +88,13 @@ void backup_archive_random(struct backup_archive *archive, void *bytes, size_t l
     memcpy(bytes, hash, len);
 }
 
+/* A long gap fades over several manifests, since those of a full copy come in between. */
+static void note_gap(struct backup_catalog *catalog, uint64_t stored_ts) {
+    if (catalog->stored_ts == 0 || stored_ts <= catalog->stored_ts) return;
+    catalog->gap_ms =
+        max_u64((stored_ts - catalog->stored_ts) >> MVCC_TS_COUNTER_BITS, catalog->gap_ms * 3 / 4);
+}
+
 void backup_archive_apply(struct backup_archive *archive, const struct backup_manifest *manifest) {
     struct backup_catalog *catalog = &archive->catalog;
     const struct backup_head *head = &manifest->head;
@@ -106,6 +115,7 @@ void backup_archive_apply(struct backup_archive *archive, const struct backup_ma
     catalog->history_ts = head->history_ts;
     catalog->full_ts = head->full_ts;
     catalog->shared_ts = head->shared_ts;
+    note_gap(catalog, head->stored_ts);
     catalog->stored_ts = head->stored_ts;
     catalog->handover = head->handover;
     control_backup_follow(&catalog->placement, manifest->placement);

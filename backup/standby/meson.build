@@ -1,4 +1,5 @@
 backup_sources += files(
+  'consent.c',
   'first_copy.c',
   'increment.c',
   'outdated.c',

@@ -33,15 +33,6 @@ static bool is_owner(const struct backup_standby *standby, const struct backup_c
     return call->role.role == CLUSTER_STANDBY && call->role.owner == standby->own.owner;
 }
 
-static bool is_promoted(const struct backup_call *call) {
-    return call->role.role == CLUSTER_PRIMARY && call->role.promoted_ts > 0;
-}
-
-static bool is_being_promoted(const struct backup_call *call) {
-    return call->role.role == CLUSTER_STANDBY &&
-           (call->facts.restoring || call->role.owner & ROLE_OWNER_PROMOTES);
-}
-
 /* ---- what it reports of itself ---- */
 
 static struct slice stall_of(const struct backup_standby *standby) {
@@ -88,6 +79,7 @@ static enum step step_ask(struct backup_standby *standby) {
         return refuse(standby, STATUS_EXISTS,
                       "this cluster is a primary that has switched over, and may be the only "
                       "whole copy. `flotilla standby switch` here says when it may be emptied");
+    if (promotes(standby) && !backup_promotion_check(standby)) return ASK;
     if (standby->config.needs_switch && !call->role.is_planned &&
         (is_promoted(call) || call->facts.restoring))
         return refuse(standby, STATUS_NOT_FOUND,
@@ -126,7 +118,8 @@ static enum step step_open(struct backup_standby *standby) {
     if (needs_rows && backup_outdated_refuses(standby)) return OPEN;
     standby->is_outdated = false;
     if (promotes(standby)) return backup_promotion_begin(standby);
-    if ((is_followed && is_promoted(call)) || is_being_promoted(call)) return OVER;
+    if ((is_followed && is_promoted(call)) || is_being_promoted(call) || is_drilled(call))
+        return OVER;
     if (!is_standby) return backup_first_copy_begin(standby);
     return standby->missed_beats < MISSED_BEATS_MAX ? SPARE : CONFIGURE;
 }
@@ -239,7 +232,8 @@ static enum step step_plan(struct backup_standby *standby) {
     if (!backup_call_succeeded(call)) return PLAN;
     note_look(standby);
     if (backup_outdated_refuses(standby)) return PLAN;
-    if (catches_up(standby) && standby->own.moment_ts >= standby->goal_ts) return CLOSE_BACKUP;
+    if (catches_up(standby) && standby->own.moment_ts >= standby->goal_ts)
+        return backup_promotion_after_catching_up(standby);
     if (standby->next.ts <= standby->own.moment_ts) return after_last_increment(standby);
     standby->has_new_plan = true;
     backup_pace_note_increment(&standby->pace, standby->own.moment_ts, standby->next.ts,
@@ -337,6 +331,7 @@ static void beat(struct backup_standby *standby) {
         return;
     }
     standby->call.role = call->role;
+    standby->call.facts.restore_id = call->facts.restore_id;
     if (backup_call_succeeded(call))
         (void)refuse(standby, STATUS_LOCKED, "another process has taken over this promotion");
 }
@@ -349,8 +344,9 @@ static enum step after_failure(struct backup_standby *standby) {
     const enum stage stage = backup_standby_stage(standby);
     const bool has_taken_over = stage == TAKING_OVER || stage == FOLLOWING;
     const bool follows = has_taken_over && !promotes(standby);
-    const bool is_done =
-        (stage != STARTING && is_promoted(call)) || (follows && is_being_promoted(call));
+    const bool is_as_asked = !promotes(standby) || is_drilled(call) == standby->config.is_drill;
+    const bool is_done = (stage != STARTING && is_promoted(call) && is_as_asked) ||
+                         (follows && is_being_promoted(call));
     /* A promotion takes the standby back from a follower, but two must not do so forever. */
     const bool is_overtaken = has_taken_over && failure->status == STATUS_LOCKED &&
                               !is_owner(standby, call) &&
@@ -381,6 +377,7 @@ static backup_standby_step_fn *const standby_steps[OVER] = {[ASK] = step_ask,
                                                             [COPY] = backup_first_copy_step,
                                                             [SPARE] = step_spare,
                                                             [OUTDATED] = backup_outdated_step,
+                                                            [OBSERVE] = backup_consent_observe,
                                                             [CLOSE_BACKUP] =
                                                                 backup_promotion_close_backup,
                                                             [CONFIGURE] = step_configure,

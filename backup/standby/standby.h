@@ -24,9 +24,11 @@ struct backup_standby_config {
      * a cancellation is forced. */
     struct backup_restore_config restore;
     enum backup_task task;
-    bool needs_switch;   /* a promotion is refused unless the primary has finished a switch */
-    bool abandons_feeds; /* a switch goes on although some feeds cannot */
-    uint64_t successor;  /* STEP_DOWN without an archive: the cluster that has replaced this one */
+    bool needs_switch;     /* a promotion is refused unless the primary has finished a switch */
+    bool is_drill;         /* a promotion only reads the backup, and its cluster leaves the pair */
+    bool replaces_primary; /* a promotion does not look whether the primary is alive */
+    bool abandons_feeds;   /* a switch goes on although some feeds cannot */
+    uint64_t successor; /* STEP_DOWN without an archive: the cluster that has replaced this one */
     const struct backup_retrying *target; /* a follower tells placement its trouble; may be NULL */
     /* 0 for the defaults. */
     uint32_t poll_us;    /* between looks at the target, unless the backup rests: 100 ms */
@@ -45,6 +47,14 @@ enum backup_activity {
     BACKUP_UNDOING, /* a forced promotion removes half an increment */
 };
 
+/* What a promotion has seen of the primary that it would close. */
+enum backup_primary {
+    BACKUP_PRIMARY_UNSEEN,
+    BACKUP_PRIMARY_MAY_LIVE,   /* its backup's moments are too far apart to wait for one */
+    BACKUP_PRIMARY_LIVES,      /* the promotion goes on after a pause */
+    BACKUP_PRIMARY_IS_GUARDED, /* it lives and has safeguards, so the promotion is refused */
+};
+
 /* Valid until the next turn. */
 struct backup_standby_report {
     enum backup_activity activity;
@@ -55,6 +65,8 @@ struct backup_standby_report {
     struct role_record role;           /* as placement last told it */
     bool is_demoted;                   /* the primary of a switch refuses clients, or may */
     bool has_closed_backup;            /* a promotion is past its step of no return */
+    uint64_t observation_us; /* for so long it waits for a sign of the primary; 0: it does not */
+    enum backup_primary primary;
     /* A primary that is replaced: the cluster whose promotion has closed the backup, or 0. */
     uint64_t successor;
     bool is_closed_by_hand;  /* only placement names the successor, so the backup tells nothing */
@@ -63,10 +75,12 @@ struct backup_standby_report {
     bool continues_history;     /* feeds and watches go on after this switch or promotion */
     uint64_t cluster_id;
     /* ---- when it is over ---- */
-    bool has_stopped;  /* the standby cannot go on, and its status says why */
-    bool has_reopened; /* a cluster that awaited its first copy */
-    bool was_promoted; /* before this promotion began */
-    uint64_t last_ts;  /* of a switch: the backup has this moment, and the cluster no later write */
+    bool has_stopped;   /* the standby cannot go on, and its status says why */
+    bool has_reopened;  /* a cluster that awaited its first copy */
+    bool is_overridden; /* by a reopening, so the successor's promotion has closed nothing */
+    bool overrides;     /* this reopening has overridden a promotion */
+    bool was_promoted;  /* before this promotion began */
+    uint64_t last_ts; /* of a switch: the backup has this moment, and the cluster no later write */
 };
 
 struct backup_standby *backup_standby_new(const struct backup_standby_config *config);

@@ -5,6 +5,8 @@
  *   an increment     CONFIGURE PLAN BEGIN APPLY PUBLISH ANSWER BOOKMARK, or with nothing new, WAIT
  *   a newer primary  ASK OPEN OUTDATED, again and again
  *   a promotion      ASK OPEN, increments, CLOSE_BACKUP, increments, CLOSE SEAL FINISH
+ *   its start        ASK OPEN OBSERVE, unless the primary has switched or the operator consents
+ *   a drill          ASK OPEN, increments, CLOSE SEAL FINISH
  *   a forced one     ASK CLOSE, after half an increment FENCE UNDO, and then SEAL FINISH
  *
  *   a switch         ASK OPEN CALL PROVE HEAR FEEDS DEMOTE ROUSE AWAIT MARK
@@ -17,7 +19,8 @@
  * 2. Only a cancellation reinstates, and only the proof of a promotion, or the operator's word,
  *    replaces.
  * 3. A promotion closes the backup only when the standby has reached its goal, or it is closed.
- * 4. A promotion with a backup opens the cluster only when it has closed that backup. */
+ * 4. A promotion with a backup opens the cluster only when it has closed that backup.
+ * 5. A drill is the exception: it never closes the backup. */
 #include "backup/standby/steps.h"
 
 #include "base/assert.h"
@@ -49,12 +52,13 @@ static const struct row at_standby[OVER] = {
     [ASK] = {STARTING, TO(SHUT) | TO(OPEN) | TO(CLOSE) | TO(OVER)},
     [SHUT] = {STARTING, TO(ASK)},
     [OPEN] = {STARTING, TO(RESERVE) | TO(COPY) | TO(SPARE) | TO(CONFIGURE) | TO(CLOSE_BACKUP) |
-                            TO(CLOSE) | TO(REOPEN) | TO(OVER)},
+                            TO(OBSERVE) | TO(CLOSE) | TO(REOPEN) | TO(OVER)},
     [REOPEN] = {STARTING, 0},
     [RESERVE] = {STARTING, TO(COPY)},
     [COPY] = {STARTING, TO(ASK) | TO(CONFIGURE)},
     [SPARE] = {STARTING, TO(ASK) | TO(OVER)},
     [OUTDATED] = {STARTING, TO(ASK)},
+    [OBSERVE] = {STARTING, TO(ASK)},
     [CLOSE_BACKUP] = {TAKING_OVER, TO(CONFIGURE)},
     [CONFIGURE] = {TAKING_OVER, TO(PLAN) | TO(WAIT)},
     [PLAN] = {FOLLOWING, TO(BEGIN) | TO(PUBLISH) | TO(WAIT) | TO(CLOSE_BACKUP) | TO(CLOSE)},
@@ -95,8 +99,9 @@ static bool may_enter(const struct backup_standby *standby, enum step next) {
     if (next == REPLACE)
         return standby->config.successor || catalog_of(standby)->handover.closed_by != 0;
     if (next == CLOSE_BACKUP)
-        return promotes(standby) && standby->own.moment_ts >= standby->goal_ts;
-    if (next == CLOSE && standby->step == PLAN)
+        return promotes(standby) && !standby->config.is_drill &&
+               standby->own.moment_ts >= standby->goal_ts;
+    if (next == CLOSE && standby->step == PLAN && !standby->config.is_drill)
         return catalog_of(standby)->handover.closed_by == standby->call.facts.cluster_id;
     return true;
 }

@@ -29,6 +29,7 @@ enum step {
     COPY,
     SPARE,
     OUTDATED,
+    OBSERVE,
     CLOSE_BACKUP,
     CONFIGURE,
     PLAN,
@@ -76,6 +77,8 @@ struct backup_standby {
     uint32_t refused_copies, lost_takeovers;
     bool is_shut;     /* it has seen that the cluster is closed, and had no data then */
     uint64_t goal_ts; /* a promotion closes the backup only when the standby has this moment */
+    uint64_t observed_ts, observe_until_us; /* a later moment by then shows a live primary */
+    bool has_warned_clients;                /* a drill has begun its pause before it opens */
     struct backup_restore *copy;
     uint64_t restore_id; /* of that copy, until the cluster is a standby */
     struct backup_pages pages;
@@ -101,7 +104,14 @@ backup_standby_step_fn backup_first_copy_reopen;
 bool backup_first_copy_must_shut(const struct backup_standby *standby);
 enum step backup_first_copy_begin(struct backup_standby *standby);
 
+/* ---- consent.c ---- */
+bool backup_consent_begin(struct backup_standby *standby); /* false: OBSERVE is not needed */
+backup_standby_step_fn backup_consent_observe;
+
 /* ---- promotion.c ---- */
+/* Whether placement's last answer lets this promotion go on. If not, it has failed. */
+bool backup_promotion_check(struct backup_standby *standby);
+enum step backup_promotion_after_catching_up(struct backup_standby *standby);
 enum step backup_promotion_begin(struct backup_standby *standby);
 enum step backup_promotion_after_last_increment(struct backup_standby *standby);
 backup_standby_step_fn backup_promotion_close_backup, backup_promotion_close,
@@ -124,6 +134,19 @@ static inline bool is_at_primary(const struct backup_standby *standby) {
 
 static inline bool promotes(const struct backup_standby *standby) {
     return standby->config.task == BACKUP_PROMOTE;
+}
+
+static inline bool is_drilled(const struct backup_call *call) {
+    return call->facts.restore_id == CONTROL_RESTORE_DRILL;
+}
+
+static inline bool is_promoted(const struct backup_call *call) {
+    return call->role.role == CLUSTER_PRIMARY && (call->role.promoted_ts > 0 || is_drilled(call));
+}
+
+static inline bool is_being_promoted(const struct backup_call *call) {
+    return call->role.role == CLUSTER_STANDBY &&
+           (call->facts.restoring || call->role.owner & ROLE_OWNER_PROMOTES);
 }
 
 /* Until a promotion has closed the backup, it is a follower like any other, and can be given up. */

@@ -13,9 +13,6 @@
 /* A follower looks for a call every 50 polls at least, and may have to answer an old one first. */
 #define UNANSWERED_POLLS_MAX 150U
 
-/* Stands for the backup of a cluster that is closed without one. */
-#define NO_BACKUP_ID UINT64_MAX
-
 /* The operator says that a forced promotion has replaced the cluster. */
 static enum step begin_closing(struct backup_standby *standby) {
     const struct control_facts *facts = &standby->call.facts;
@@ -24,7 +21,7 @@ static enum step begin_closing(struct backup_standby *standby) {
                       "this cluster is the successor itself; give the old primary's --placement");
     standby->report.successor = standby->config.successor;
     standby->own.owner = facts->now_ts;
-    if (!standby->own.backup_id) standby->own.backup_id = NO_BACKUP_ID;
+    standby->own.backup_id = CONTROL_UNNAMED_BACKUP;
     return REPLACE;
 }
 
@@ -44,6 +41,8 @@ static enum step step_ask(struct backup_standby *standby) {
         feature_is_on(FEATURE_SEAMLESS_SWITCHES, call->facts.cluster_version);
     if (standby->state.config.archive) return OPEN;
     if (standby->config.successor) return begin_closing(standby);
+    standby->report.overrides = call->successor && call->role.backup_id != CONTROL_UNNAMED_BACKUP &&
+                                feature_is_on(FEATURE_DRILLS, call->facts.cluster_version);
     return standby->report.is_demoted ? REINSTATE : OVER;
 }
 
@@ -197,6 +196,7 @@ static enum step step_replace(struct backup_standby *standby) {
     if (!is_done) {
         if (!backup_call_ask(call, &demote)) return REPLACE;
         if (call->status == STATUS_MISMATCH) return ASK;
+        standby->report.is_overridden = call->status == STATUS_EXISTS;
         if (!backup_call_succeeded(call)) return REPLACE;
         /* It may have been open since this run asked. */
         if (standby->report.last_ts && call->role.owner != standby->own.owner) return ASK;

@@ -98,7 +98,8 @@ enum control_op {
     /* Opens the cluster as it is. Only for a restore that has imported nothing. */
     CONTROL_RESTORE_CANCEL,
     /* ---- since cluster version 7; their requests and replies have a `role` ---- */
-    /* Only asks for it. The reply also has the hold of a continuous backup, if there is one. */
+    /* Only asks for it. The reply also has the hold of a continuous backup, if there is one. After
+     * a drill it has neither that, nor a backup's id, nor the time of the promotion. */
     CONTROL_ROLE,
     /* Records how far a standby is, and raises the oracle above that. Users, roles and some
      * settings become those of `backup` (empty: they stay). With `restore_id`, it first ends that
@@ -111,7 +112,8 @@ enum control_op {
     /* Demotes a primary, for the switch `owner` through the backup `backup_id`. No write gets a
      * timestamp after this. BUSY until every live node has heard. MISMATCH: it has another role,
      * or has changed its role since `owner`. With a `successor`, a demoted cluster notes that too,
-     * and takes `owner` unless it has a higher one. */
+     * and takes `owner` unless it has a higher one. EXISTS: a reopening has overridden the
+     * promotion of that successor. */
     CONTROL_DEMOTE,
     /* Undoes the demotion `owner`. BUSY and MISMATCH as above. */
     CONTROL_REINSTATE,
@@ -120,6 +122,10 @@ enum control_op {
 /* The id of a restore that only closes an empty cluster. Any other may begin in its place. Since
  * cluster version 8. */
 #define CONTROL_RESTORE_AWAITED (UINT64_C(1) << 62)
+/* The id of a promotion for a drill. The cluster keeps it for good. Since cluster version 9. */
+#define CONTROL_RESTORE_DRILL (CONTROL_RESTORE_AWAITED + 1)
+/* The `backup_id` of a role that names no particular backup. A DEMOTE with it closes by hand. */
+#define CONTROL_UNNAMED_BACKUP UINT64_MAX
 
 static inline bool control_op_is_of_role(enum control_op op) {
     return op >= CONTROL_ROLE;
@@ -129,8 +135,9 @@ struct control_request {
     enum control_op op;
     struct history_hold hold;
     union {
-        uint64_t digest;     /* BACKUP; 0: none is known */
-        uint64_t more_parts; /* RESTORE_FINISH, FOLLOW: 1 if another page of `backup` follows */
+        uint64_t digest;       /* BACKUP; 0: none is known */
+        uint64_t more_parts;   /* RESTORE_FINISH, FOLLOW: 1 if another page of `backup` follows */
+        uint64_t is_delegated; /* ROLE, DEMOTE: placement sets 1 if the caller lacks admin */
     };
     union {
         uint64_t restore_id; /* RESTORE_*: not 0, and the same for the same backup and moment */

@@ -4,10 +4,13 @@ import grpc
 
 import audit
 import cluster
+import commands
+import flotilla
 import orders
 from flotilla.v1 import ledger_pb2 as pb
 from messages import Message
 from rules import Rule
+from sites import MARK
 from world import World, act
 
 REPEATABLE = {"UNAVAILABLE", "DEADLINE_EXCEEDED", "RESOURCE_EXHAUSTED", "CANCELLED", "UNKNOWN"}
@@ -122,6 +125,76 @@ def take_over_by_force(world: World) -> None:
     successor = promoted.objects()[-1]["cluster_id"]
     world.operator.must("standby", "close", "--successor", successor, at=world.pair.second)
     reconcile(world, promoted, lost)
+
+
+def require_new_client_served(world: World) -> None:
+    """By the primary."""
+    pair, value = world.pair, world.new_id("visit")
+    with pair.new_client() as db:
+        def is_served() -> bool:
+            try:
+                db.put(MARK, value)
+            except flotilla.Error:
+                return False
+            return True
+        Rule.ONE_PRIMARY.eventually("a new client of the pair is served", is_served)
+    Rule.ONE_PRIMARY.require([row.value for row in pair.primary.db.scan(MARK)] == [value.encode()],
+                             "a new client has written to the wrong cluster")
+
+
+@act("standby promote")
+def drill(world: World) -> None:
+    pair = world.pair
+    if not commands.has_flag("standby promote", "drill"):  # an earlier release
+        world.operator.once("standby", "promote", "--help")
+        return
+    source = world.random.choice([[], ["--from", pair.backup.url]])
+    world.operator.must("standby", "promote", "--drill", *source, at=pair.second)
+    Rule.ADVICE.eventually("the drill takes writes", pair.second.takes_writes)
+    Rule.TRUTH.require("left its pair" in str(pair.second.servers.admin("status")),
+                       "the status hides the drill")
+    world.crowd.work()
+    require_new_client_served(world)
+    pair.backed_up()
+    pair.set_up_standby()
+
+
+@act("standby promote", "standby switch")
+def promote_by_mistake(world: World) -> None:
+    """The primary is reopened, and then its old backup starts again."""
+    pair, operator, agent = world.pair, world.operator, world.pair.agents["backup"]
+    promotion = "standby", "promote", "--from", pair.backup.url
+    said = operator.once(*promotion, at=pair.second)
+    if world.safeguards:
+        Rule.ONE_PRIMARY.require(said.code != 0, f"the primary is alive, but {said}")
+        pair.followed()
+        operator.must(*promotion, "--replace-primary", at=pair.second)
+    else:
+        Rule.TRUTH.require(said.code == 0 and "will close it" in said.text, f"no warning: {said}")
+    Rule.ONE_PRIMARY.eventually("the backup ends", lambda: not agent.running())
+    Rule.ONE_PRIMARY.require(not pair.primary.takes_writes(), "both clusters take writes")
+    operator.must("standby", "switch", "--cancel", "--force")
+    agent.wait()
+    agent.launch()
+    Rule.ONE_PRIMARY.eventually("the old backup ends again", lambda: not agent.running())
+    world.duplicates.deliver()
+    require_new_client_served(world)
+    pair.run_feed()
+    pair.set_up_standby()
+
+
+@act("admin holds drop")
+def lose_second_site(world: World) -> None:
+    """The backup's process was there too, so its hold is dropped, as an alert advises."""
+    pair = world.pair
+    pair.kill("backup", "follower")
+    pair.second.lose_power()
+    for hold in pair.primary.servers.admin("holds", "list")["holds"]:
+        if hold["name"].startswith("backup/"):
+            world.operator.tries("admin", "holds", "drop", hold["name"], "--yes")
+    world.crowd.work()
+    require_new_client_served(world)
+    pair.set_up_standby()
 
 
 @act("restore")

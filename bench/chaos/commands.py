@@ -51,8 +51,6 @@ EXCUSED = {
     "It changes only the name under which a node is listed.": names("admin node rename"),
     "The clients here use no leases, locks or interactive transactions.":
         names("lease grant|keep-alive|revoke, lock|elect|txn, admin activity"),
-    "A known fault: without the backup's hold, clients of a pair may refuse the healthy primary.":
-        names("admin holds drop"),
 }
 
 

@@ -98,7 +98,7 @@ def promotion_s(original: str) -> float:
             standby.wait_moment(follower, timeout_s=costs.STEP_S_MAX)
             costs.wait_rested(servers)
             began = time.monotonic()
-            standby.promote()
+            standby.promote("--replace-primary")
             fleet.flotilla("put", "opened", "", "--router", servers.router_address)
             return time.monotonic() - began
 

@@ -14,11 +14,13 @@
 #include "cmd/moment.h"
 
 #define QUIET_US (BACKUP_AGENT_REST_US_MAX + 5000000U)
+#define CLOSING_WARNING \
+    "this promotion will close it. For a test, press Ctrl-C now, and add --drill"
 
 struct options {
     struct job_options job;
     enum backup_task task;
-    bool planned, cancel, force, abandon_feeds, json;
+    bool planned, cancel, force, drill, replace_primary, abandon_feeds, json;
     char *successor;
 };
 
@@ -77,6 +79,10 @@ static const struct config_option promote_options[] = {
     FLAG(planned, "change nothing unless the primary has finished `standby switch`"),
     FLAG(force,
          "in place of --from, if the backup is lost or damaged: open at the last whole moment"),
+    FLAG(drill, "open this cluster for tests, and leave the backup and the primary alone; --from "
+                "is optional"),
+    OPTION_OF(struct options, "replace-primary", CONFIG_BOOL, replace_primary, "false", "", 0, 0,
+              "close the primary even if it is alive, and do not wait to see whether it is"),
     JOB_TEMP_DIR_OPTION(struct options),
     JOB_RETRY_OPTION(struct options,
                      "give up when the backup's location or the cluster fails for this long"),
@@ -89,12 +95,14 @@ static const struct config_table promote_table = {
     .synopsis =
         "Makes a standby the primary. It catches up, closes the backup so that no agent can add to "
         "it, applies the rest, and opens the cluster for writes. Unless the old primary "
-        "has switched over, make sure first that its clients cannot reach it. An "
+        "has switched over, make sure first that its clients cannot reach it. If the backup still "
+        "advances, the command warns, or refuses if the primary has the setting safeguards. An "
         "interrupted promotion goes on when you run it again.",
     .examples =
         "  flotilla standby promote --from s3://backups/ledger --placement west1:7001 --planned\n"
         "  flotilla standby promote --from s3://backups/ledger --placement west1:7001\n"
-        "  flotilla standby promote --force --placement west1:7001\n",
+        "  flotilla standby promote --force --placement west1:7001\n"
+        "  flotilla standby promote --drill --placement staging1:7001\n",
     TABLE_OPTIONS(promote_options),
 };
 
@@ -112,7 +120,7 @@ static const struct config_table close_table = {
         "Closes an old primary after `standby promote --force`, of which it cannot know. It "
         "refuses clients from then on, and names the new primary. It keeps its data, so "
         "that `standby lost-writes` can list what the new primary lacks. `standby switch "
-        "--cancel --force` opens it again.",
+        "--cancel --force` opens it again. Both need the permission admin.",
     .examples = "  flotilla standby close --successor 5f3a9c0e71b2d846 --placement east1:7001\n",
     TABLE_OPTIONS(close_options),
 };
@@ -130,10 +138,12 @@ struct run {
 
 /* ---- while it runs ---- */
 
-static void add_promotion(cJSON *object, const struct backup_standby_report *report) {
+static void add_promotion(cJSON *object, const struct run *run) {
+    const struct backup_standby_report *report = &run->report;
     char id[24];
     (void)snprintf(id, sizeof id, "%016" PRIx64, report->cluster_id); /* it fits */
     json_add_bool(object, "planned", report->role.is_planned);
+    json_add_bool(object, "drill", run->options->drill);
     json_add_text(object, "cluster_id", id);
 }
 
@@ -144,7 +154,7 @@ static void print_moment(const struct run *run, const char *text) {
         upkeep_add_moment(object, "moment", report->role.moment_ts);
         json_add_u64(object, "rows", report->own.keys);
         json_add_u64(object, "row_bytes", report->own.row_bytes);
-        if (run->options->task == BACKUP_PROMOTE) add_promotion(object, report);
+        if (run->options->task == BACKUP_PROMOTE) add_promotion(object, run);
         common_print_json_take(object);
     } else {
         printf("%s %s (version %" PRIu64 ")\n", text, moment_format(report->role.moment_ts).text,
@@ -174,6 +184,23 @@ static void tell_progress(struct run *run, enum backup_activity before) {
     run->told_ts = report->role.moment_ts;
 }
 
+static void tell_of_primary(const struct run *run, const struct backup_standby_report *before) {
+    const struct backup_standby_report *report = &run->report;
+    const char *command = run->job->command;
+    if (report->observation_us != before->observation_us)
+        job_inform(command,
+                   "waiting up to %.0f s to see whether the backup still advances; "
+                   "--replace-primary skips this",
+                   (double)report->observation_us / 1e6);
+    if (report->primary == before->primary) return;
+    if (report->primary == BACKUP_PRIMARY_MAY_LIVE)
+        common_complain_text(command, "warning: the backup's next moment may take longer than "
+                                      "that. If the primary is alive, " CLOSING_WARNING);
+    if (report->primary == BACKUP_PRIMARY_LIVES)
+        common_complain_text(command, "warning: the backup still advances, so its primary is "
+                                      "alive, and " CLOSING_WARNING);
+}
+
 static uint64_t tick(void *ctx, uint64_t now_us) {
     struct run *run = ctx;
     const struct backup_standby_report before = run->report;
@@ -181,6 +208,7 @@ static uint64_t tick(void *ctx, uint64_t now_us) {
     const uint64_t due_us = backup_standby_tick(run->standby, now_us);
     run->report = backup_standby_report(run->standby);
     tell_progress(run, before.activity);
+    tell_of_primary(run, &before);
     run->trouble = own->trouble;
     if (run->report.activity == BACKUP_AWAITS_MOMENT)
         run->trouble = "the backup stands still, as if no `flotilla backup run --continuous` were "
@@ -209,9 +237,20 @@ static void print_what_is_kept(const struct run *run) {
     puts("now back up this cluster: its data to a new location, and its placement");
 }
 
+static void print_drill(const struct run *run) {
+    print_moment(run, "promoted for a drill; the cluster is open, as of");
+    if (run->options->json) return;
+    puts("it has left the pair, whose clients avoid it; the primary and its backup are untouched\n"
+         "it can no longer take over; to make it a standby again, empty it and set it up anew");
+}
+
 static void print_promotion(const struct run *run) {
     const char *command = run->job->command;
     if (run->report.was_promoted) job_inform(command, "it was promoted before");
+    if (run->options->drill) {
+        print_drill(run);
+        return;
+    }
     print_moment(run, "promoted; the cluster is open, as of");
     if (!run->options->json) print_what_is_kept(run);
     if (!run->options->force || run->report.was_promoted) return;
@@ -238,6 +277,16 @@ static void warn_of_feeds(const struct run *run) {
     buf_done(&warning);
 }
 
+static void print_reopening(const struct backup_standby_report *report) {
+    puts("if a standby is open, the two now take different writes");
+    if (report->overrides)
+        puts("that promotion will not close this cluster again; back it up to a new location");
+    else
+        puts("run --cancel again with --from as soon as a lost backup is back. If a promotion has "
+             "closed that backup, this closes the cluster, as the backup's next run would; then "
+             "reopen it once more, and back it up to a new location");
+}
+
 static void print_switch(const struct options *options,
                          const struct backup_standby_report *report) {
     if (options->json) {
@@ -251,10 +300,7 @@ static void print_switch(const struct options *options,
     } else if (options->cancel) {
         puts(report->is_demoted ? "the switch is cancelled, and the cluster serves clients again"
                                 : "no switch is under way");
-        if (options->force)
-            puts("if a standby is open, the two now take different writes\n"
-                 "run --cancel again with --from as soon as a lost backup is back; if a promotion "
-                 "has closed it, back up to a new location instead");
+        if (options->force) print_reopening(report);
     } else if (options->task == BACKUP_STEP_DOWN) {
         puts("the cluster refuses clients. " STANDBY_LOST_WRITES_ADVICE "\nIf you have closed the "
              "wrong cluster, open it again with `flotilla standby switch --cancel --force`");
@@ -281,7 +327,10 @@ static int conclude(const struct run *run) {
         if (report->has_stopped)
             buf_printf(error, ". The standby stays at %s",
                        moment_format(report->role.moment_ts).text);
-        standby_advise(task, run->options->planned, run->options->force, report, error);
+        if (run->options->drill)
+            standby_advise_drill(run->options->job.url[0] != 0, report, error);
+        else
+            standby_advise(task, run->options->planned, run->options->force, report, error);
         return report->own.denied ? CMD_DENIED : CMD_FAILED;
     }
     if (task == BACKUP_PROMOTE) print_promotion(run);
@@ -301,6 +350,12 @@ void standby_step_down(struct job *job) {
     if (run.report.own.over && run.report.own.status == STATUS_OK && run.report.successor) {
         buf_printf(&job->error, ". ");
         standby_advise_replaced(&run.report, &job->error);
+    } else if (run.report.is_overridden) {
+        buf_clear(&job->error);
+        buf_printf(&job->error,
+                   "the promotion of a standby has closed this backup, but %s. Back it up to a new "
+                   "location",
+                   run.report.own.error);
     } else {
         buf_printf(&job->error,
                    ". This cluster could not be closed to clients (%s); do that with `flotilla "
@@ -327,6 +382,9 @@ static const char *usage_problem(const struct options *options) {
                                      : "give the new primary's id with --successor: the 16 digits "
                                        "that `flotilla admin status` prints there";
     const bool has_target = options->job.url[0] != 0;
+    if (options->drill && (options->planned || options->replace_primary))
+        return "a drill replaces no primary; leave out --planned and --replace-primary";
+    if (options->drill && !options->force) return NULL;
     const bool may_force = options->task == BACKUP_PROMOTE ? !options->planned : options->cancel;
     if (options->force ? may_force && !has_target : has_target) return NULL;
     if (options->task == BACKUP_PROMOTE)
@@ -348,15 +406,17 @@ static int run_task(struct job *job, void *values) {
         job->patience_us = UINT64_MAX;
         if (log_output_start(&job->error) != STATUS_OK) return CMD_FAILED;
     }
-    const bool has_target = !options->force && options->task != BACKUP_STEP_DOWN;
+    const bool has_target = options->task != BACKUP_STEP_DOWN && options->job.url[0] != 0;
     int exit_code = has_target ? job_open_target(job, false) : CMD_OK;
-    if (exit_code != CMD_OK && options->task == BACKUP_PROMOTE)
+    if (exit_code != CMD_OK && options->task == BACKUP_PROMOTE && !options->drill)
         buf_printf(&job->error, ". %s", STANDBY_FORCE_ADVICE);
     if (exit_code == CMD_OK) exit_code = job_connect(job);
     if (exit_code != CMD_OK) return exit_code;
     const struct backup_standby_config config = {.restore = job_restore_config(job),
                                                  .task = options->task,
                                                  .needs_switch = options->planned,
+                                                 .is_drill = options->drill,
+                                                 .replaces_primary = options->replace_primary,
                                                  .abandons_feeds = options->abandon_feeds,
                                                  .successor = successor_of(options),
                                                  .target = job_retrying_target(job)};

@@ -69,6 +69,10 @@ static const char *at_standby(enum backup_task task, bool may_force,
                               const struct backup_standby_report *report) {
     const enum status status = report->own.status;
     if (status == STATUS_LOCKED || status == STATUS_UNSUPPORTED) return "";
+    if (report->primary == BACKUP_PRIMARY_IS_GUARDED)
+        return ". To open this cluster for tests, add --drill. To move without a loss, begin with "
+               "`standby switch` at the primary. To close the primary and lose its last writes, "
+               "add --replace-primary. Once its backup has stopped, no flag is needed";
     if (!report->own.over) return "; run the command again to go on";
     if (report->has_stopped) return after_stop(task, report);
     return may_force && report->role.moment_ts && status != STATUS_MISMATCH
@@ -76,11 +80,30 @@ static const char *at_standby(enum backup_task task, bool may_force,
                : "";
 }
 
+void standby_advise_drill(bool has_target, const struct backup_standby_report *report,
+                          struct buf *out) {
+    const enum status status = report->own.status;
+    if (!report->own.over)
+        buf_printf(out, "; run the command again to go on");
+    else if (has_target && status != STATUS_LOCKED && status != STATUS_MISMATCH)
+        buf_printf(out, ". Without --from, a drill opens the cluster at the moment that it has");
+}
+
+static void advise_overridden(const struct backup_standby_report *report, struct buf *out) {
+    buf_printf(out,
+               ". This backup is closed; give the cluster's present one with --from. The promoted "
+               "cluster lacks the writes after version %" PRIu64 ". If it is to be the primary "
+               "after all, close this one with `standby close --successor %016" PRIx64 "`",
+               report->lacks_after_ts, report->successor);
+}
+
 void standby_advise(enum backup_task task, bool is_planned, bool is_forced,
                     const struct backup_standby_report *report, struct buf *out) {
     if (task == BACKUP_FOLLOW || task == BACKUP_PROMOTE) {
         const bool may_force = task == BACKUP_PROMOTE && !is_planned && !is_forced;
         buf_printf(out, "%s", at_standby(task, may_force, report));
+    } else if (report->is_overridden) {
+        advise_overridden(report, out);
     } else if (report->successor && report->own.status == STATUS_LOCKED) {
         buf_printf(out, ". ");
         standby_advise_replaced(report, out);

@@ -16,6 +16,9 @@
 /* Appends to the reason of a failure. */
 void standby_advise(enum backup_task task, bool is_planned, bool is_forced,
                     const struct backup_standby_report *report, struct buf *out);
+/* The same for a drill. */
+void standby_advise_drill(bool has_target, const struct backup_standby_report *report,
+                          struct buf *out);
 /* Appends sentences on a primary that is closed, and has a successor. */
 void standby_advise_replaced(const struct backup_standby_report *report, struct buf *out);
 

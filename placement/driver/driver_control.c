@@ -10,6 +10,7 @@
 #include "placement/state/backup.h"
 #include "placement/state/configuration.h"
 #include "placement/state/policy.h"
+#include "placement/state/roles.h"
 
 /* By so much the lost oracle may have been ahead of both its last backup and this clock. The time
  * in timestamps stands still for as long, and dead routers' locks do not run out meanwhile. */
@@ -28,6 +29,19 @@ struct control_call {
     void *ctx;
 };
 
+/* Released programs act on the answer to ROLE. Routers take a drill for an emptied cluster, so that
+ * the pair's clients avoid it. `standby close` repeats the backup's id, which must not let it pass
+ * for that backup's agent. */
+static struct role_record told_role(const struct control_call *call) {
+    const struct placement_history *history = &call->driver->state.history;
+    const struct control_request *asked = &call->control.request;
+    struct role_record role = history->role;
+    if (asked->op != CONTROL_ROLE || role.role != CLUSTER_PRIMARY) return role;
+    if (asked->is_delegated && role.backup_id) role.backup_id = CONTROL_UNNAMED_BACKUP;
+    if (history->restore_id == CONTROL_RESTORE_DRILL) role.backup_id = role.promoted_ts = 0;
+    return role;
+}
+
 static void answer_take(struct control_call *call, enum status status) {
     const struct placement_state *state = &call->driver->state;
     if (status && call->text.len == 0) buf_printf(&call->text, "%s", status_text(status));
@@ -43,7 +57,7 @@ static void answer_take(struct control_call *call, enum status status) {
         .restoring = placement_history_restoring(&state->history),
     };
     call->reply.has_role = control_op_is_of_role(call->control.request.op);
-    call->reply.role = state->history.role;
+    call->reply.role = told_role(call);
     call->done(call->ctx, &call->reply);
     buf_done(&call->bytes);
     buf_done(&call->text);
@@ -113,11 +127,9 @@ static void list_holds(struct control_call *call) {
 
 static void name_continuous_backup(struct control_call *call) {
     const struct placement_history *history = &call->driver->state.history;
-    for (uint32_t i = 0; i < history->hold_count; i++) {
-        if (history->holds[i].kind != HISTORY_HOLD_CONTINUOUS_BACKUP) continue;
-        call->reply.holds = &history->holds[i];
-        call->reply.hold_count = 1;
-    }
+    if (history->restore_id == CONTROL_RESTORE_DRILL) return; /* see told_role */
+    call->reply.holds = placement_role_backup_hold(history);
+    call->reply.hold_count = call->reply.holds != NULL;
 }
 
 static enum status answer_question(struct control_call *call) {
@@ -285,12 +297,20 @@ static void propose_phase(struct control_call *call) {
     if (asked->op == CONTROL_RESTORE_FINISH &&
         feature_is_on(FEATURE_SEAMLESS_SWITCHES, call->driver->state.range_version))
         request.above_ts = min_u64(asked->above_ts, call->control.now_ts);
-    request.more_parts =
-        asked->more_parts && feature_is_on(FEATURE_POLICY_PARTS, call->driver->state.range_version);
+    request.more_parts = asked->op != CONTROL_DEMOTE && asked->more_parts &&
+                         feature_is_on(FEATURE_POLICY_PARTS, call->driver->state.range_version);
     if (status != STATUS_OK)
         answer_take(call, status);
     else
         propose_take(call, &request, phase_changed);
+}
+
+/* Placement cannot see whether a backup is closed, but it knows whether there was one to follow. */
+static bool is_baseless_closing(const struct control_call *call) {
+    const struct placement_state *state = &call->driver->state;
+    const struct control_request *asked = &call->control.request;
+    return asked->op == CONTROL_DEMOTE && asked->is_delegated && !state->history.role.backup_id &&
+           feature_is_on(FEATURE_DRILLS, state->range_version);
 }
 
 static void change_phase(struct control_call *call) {
@@ -305,6 +325,10 @@ static void change_phase(struct control_call *call) {
         (asked->op == CONTROL_DEMOTE && asked->role.owner > call->control.now_ts) ||
         highest_ts >> PLACEMENT_TIMESTAMP_COUNTER_BITS >= PLACEMENT_WALL_MS_MAX) {
         buf_printf(&call->text, "the request has no id, or an impossible timestamp");
+        answer_take(call, STATUS_INVALID);
+    } else if (is_baseless_closing(call)) {
+        buf_printf(&call->text, "the cluster has never had a continuous backup, so closing it "
+                                "needs the permission admin");
         answer_take(call, STATUS_INVALID);
     } else if (is_in_phase(call)) {
         answer_take(call, check_nodes_heard(call));

@@ -494,8 +494,15 @@ static void note_standby(struct verdict *verdict, const struct placement_report 
     struct buf what = {0};
     buf_printf(&what, "this is a standby, %.1f s behind", (double)standby->lag_ms / 1000);
     note(verdict, NULL, buf_text(&what),
-         "it serves reads; `flotilla standby promote` opens it for writes");
+         "it serves reads; `flotilla standby promote` opens it for writes, and closes its primary "
+         "unless you add --drill");
     buf_done(&what);
+}
+
+static void note_drill(struct verdict *verdict, const struct placement_report *status) {
+    if (!status->drill) return;
+    note(verdict, NULL, "this cluster has left its pair for a drill, and cannot take over",
+         "the pair's clients avoid it; to make it a standby again, empty it and set it up anew");
 }
 
 static void note_safeguards(struct verdict *verdict, const struct placement_report *status) {
@@ -643,6 +650,7 @@ void placement_health_judge(struct placement_health *health, const struct placem
     judge_role(&verdict, status);
     judge_members(&verdict, status);
     note_standby(&verdict, status);
+    note_drill(&verdict, status);
     note_few_members(&verdict, status);
     note_full_policy(&verdict, status);
     note_last_range(&verdict, status);

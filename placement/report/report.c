@@ -136,6 +136,7 @@ static const struct placement_field status_fields[] = {
     {PLACEMENT_VALUE(struct placement_report, successor)},
     {PLACEMENT_VALUE(struct placement_report, restoring)},
     {PLACEMENT_VALUE(struct placement_report, awaits_copy)},
+    {PLACEMENT_VALUE(struct placement_report, drill)},
     {PLACEMENT_VALUE(struct placement_report, node_with_newer_role)},
     {PLACEMENT_OBJECT(struct placement_report, standby, standby_shape)},
     {PLACEMENT_LIST(struct placement_report, nodes, node_count, node_shape), .required = true},

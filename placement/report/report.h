@@ -135,7 +135,7 @@ struct placement_report {
     size_t hold_count;
     uint64_t policy_bytes, policy_bytes_max;
     const char *role, *successor;
-    bool restoring, awaits_copy;
+    bool restoring, awaits_copy, drill;
     uint64_t node_with_newer_role;
     struct placement_report_standby standby;
 

@@ -24,7 +24,7 @@
  *   policy_bytes, policy_bytes_max (of users and roles)
  *   role (primary, standby, demoted),
  *   standby: null or {moment_version, lag_ms, stopped (or null), stalled (or null)}
- *   successor (null, or the id of the cluster that has replaced this one), awaits_copy,
+ *   successor (null, or the id of the cluster that has replaced this one), awaits_copy, drill,
  *   node_with_newer_role (0: none has a role that a restored placement lacks),
  *   timestamp_lead_ms (over the leader's wall clock),
  *   timestamps_throttled (requests have waited for the clock in the last seconds),
@@ -321,6 +321,7 @@ void placement_status_add_node(const struct placement_status *status,
 static void add_role(const struct placement_status *status, cJSON *object) {
     json_add_text(object, "role", cluster_role_name(status->role.role));
     json_add_bool(object, "awaits_copy", status->awaits_copy);
+    json_add_bool(object, "drill", status->is_drill);
     json_add_u64(object, "node_with_newer_role", status->node_with_newer_role);
     char successor[24];
     snprintf(successor, sizeof(successor), "%016" PRIx64, status->successor);

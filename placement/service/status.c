@@ -259,6 +259,7 @@ struct placement_node_status *placement_status_begin(struct placement_driver *dr
     status.counted_ms = placement_driver_timestamp_ms(driver);
     status.restoring = placement_history_restoring(&state->history);
     status.awaits_copy = state->history.restore_id == CONTROL_RESTORE_AWAITED;
+    status.is_drill = state->history.restore_id == CONTROL_RESTORE_DRILL;
     status.role = state->history.role;
     status.successor = state->history.successor;
     status.node_with_newer_role = placement_driver_node_with_newer_role(driver);

@@ -361,8 +361,10 @@ void placement_history_encode(struct buf *out, const struct placement_history *h
     for (uint32_t i = 0; i < history->hold_count; i++)
         history_hold_encode(out, &history->holds[i]);
     if (history->role.backup_id) role_record_encode(out, &history->role);
-    if (history->successor || history->origin_shift) encode_u64(out, history->successor);
-    if (history->origin_shift) encode_u64(out, history->origin_shift);
+    const bool has_shift = history->origin_shift || history->reopenings.count > 0;
+    if (history->successor || has_shift) encode_u64(out, history->successor);
+    if (has_shift) encode_u64(out, history->origin_shift);
+    placement_reopenings_encode(out, &history->reopenings);
 }
 
 void placement_history_decode(struct decoder *in, struct placement_history *history) {
@@ -385,7 +387,10 @@ void placement_history_decode(struct decoder *in, struct placement_history *hist
         history->successor = decode_u64(in);
         const bool has_shift = decoder_left(in) > 0;
         if (has_shift) history->origin_shift = decode_u64(in);
-        if (!(has_shift ? history->origin_shift : history->successor)) in->failed = true;
+        if (decoder_left(in) > 0)
+            placement_reopenings_decode(in, &history->reopenings);
+        else if (!(has_shift ? history->origin_shift : history->successor))
+            in->failed = true;
     }
     if (!placement_history_valid(history)) in->failed = true;
 }
@@ -400,5 +405,6 @@ bool placement_history_valid(const struct placement_history *history) {
     if (history->role.begun_ts < history->role.moment_ts) return false;
     if (history->successor && history->role.role != CLUSTER_DEMOTED) return false;
     if (history->origin_shift && !history->role.backup_id) return false;
+    if (history->reopenings.count > 0 && !history->role.backup_id) return false;
     return allowed_by_holds(history, UINT64_MAX) >= history->permitted_ts;
 }

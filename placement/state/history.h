@@ -11,6 +11,7 @@
 
 #include "base/control/control.h"
 #include "base/control/features.h"
+#include "placement/state/reopenings.h"
 
 /* A scan's hold lasts so long after its last page, whose answer may have been lost. */
 #define PLACEMENT_SCAN_END_MS 30000U
@@ -28,6 +29,7 @@ struct placement_history {
     /* The cluster's id, exclusive-or that of the cluster where its history began, which planned
      * switches have handed on. So a copy with a new identity gets a new origin. Likewise. */
     uint64_t origin_shift;
+    struct placement_reopenings reopenings;
     struct history_hold *holds; /* ascending by name; it owns their names and notes */
     uint32_t hold_count, hold_cap;
 };
@@ -120,8 +122,8 @@ enum status placement_history_apply(struct placement_history *history,
                                     struct buf *why) MUST_CHECK;
 
 /* permitted ts, last generation, restore phase, restore id, count: varints ‖ hold* ‖
- * a role record, if it names a backup ‖ successor u64 ‖ origin shift u64; the last two without
- * those at the end that are 0 */
+ * a role record, if it names a backup ‖ successor u64 ‖ origin shift u64 ‖ reopenings; the last
+ * three without those at the end that are 0 or empty */
 void placement_history_encode(struct buf *out, const struct placement_history *history);
 /* Into an empty one. A failure sticks to the decoder. */
 void placement_history_decode(struct decoder *in, struct placement_history *history);

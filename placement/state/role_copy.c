@@ -6,6 +6,7 @@
 #include "storage/mvcc.h"
 
 #define VERSION 1U
+#define VERSION_WITH_REOPENINGS 2U
 #define TS_OF_MS(ms) ((uint64_t)(ms) << MVCC_TS_COUNTER_BITS)
 /* An agent that has announced no manifest for so long is taken to have stopped. */
 #define AGENT_SILENCE_TS TS_OF_MS(120000)
@@ -59,12 +60,14 @@ void placement_role_copy_encode(struct buf *out, const struct placement_history 
     role.begun_ts = role.moment_ts;
     role_record_set_trouble(&role, SLICE_EMPTY);
     cluster_phase_encode(out, placement_history_phase(history, CLUSTER_VERSION_NEWEST));
-    encode_u8(out, VERSION);
+    encode_u8(out, history->reopenings.count > 0 ? VERSION_WITH_REOPENINGS : VERSION);
     encode_varint(out, history->restore_id);
-    encode_varint(out, history->restore_phase > 0 || hold_count > 0 ? history->permitted_ts : 0);
+    const bool has_history = history->restore_phase > 0 || hold_count > 0 || role.backup_id;
+    encode_varint(out, has_history ? history->permitted_ts : 0);
     encode_varint(out, history->origin_shift);
     encode_varint(out, ahead_ts);
     role_record_encode(out, &role);
+    placement_reopenings_encode(out, &history->reopenings);
     for (uint32_t i = 0; i < hold_count; i++)
         encode_hold(out, *holds[i], until_ts);
 }
@@ -79,7 +82,8 @@ static uint64_t highest_ts(const struct placement_role_copy *copy) {
 
 static bool is_sound(const struct placement_role_copy *copy) {
     const struct role_record *role = &copy->role;
-    const bool has_role = role->role != CLUSTER_PRIMARY || copy->origin_shift;
+    const bool has_role =
+        role->role != CLUSTER_PRIMARY || copy->origin_shift || copy->reopenings.count > 0;
     return copy->phase.role == role->role && role->begun_ts >= role->moment_ts &&
            (role->backup_id || !has_role) &&
            (!copy->phase.successor || role->role == CLUSTER_DEMOTED) &&
@@ -90,12 +94,14 @@ static bool is_sound(const struct placement_role_copy *copy) {
 bool placement_role_copy_decode(struct slice bytes, struct placement_role_copy *ret_copy) {
     struct decoder in = decoder_make(bytes);
     struct placement_role_copy copy = {.phase = cluster_phase_decode(&in)};
-    if (decode_u8(&in) != VERSION) return false;
+    const uint8_t version = decode_u8(&in);
+    if (version != VERSION && version != VERSION_WITH_REOPENINGS) return false;
     copy.restore_id = decode_varint(&in);
     copy.permitted_ts = decode_varint(&in);
     copy.origin_shift = decode_varint(&in);
     copy.ahead_ts = decode_varint(&in);
     role_record_decode(&in, &copy.role);
+    if (version == VERSION_WITH_REOPENINGS) placement_reopenings_decode(&in, &copy.reopenings);
     while (!in.failed && decoder_left(&in) > 0 && copy.hold_count < PLACEMENT_ROLE_COPY_HOLDS_MAX) {
         struct history_hold *hold = &copy.holds[copy.hold_count++];
         if (!history_hold_decode(&in, hold) || hold->kind != HISTORY_HOLD_CONTINUOUS_BACKUP)
@@ -123,6 +129,7 @@ static void adopt_role(struct placement_history *history, const struct placement
     history->role = copy->role;
     history->successor = copy->phase.successor;
     history->origin_shift = copy->origin_shift;
+    history->reopenings = copy->reopenings;
 }
 
 /* Once a follower has spoken, it may be applying older increments again, which must reach their
@@ -165,6 +172,10 @@ void placement_role_copy_adopt(struct placement_state *state,
     if (history->role.role == CLUSTER_STANDBY && history->role.moment_ts != before.moment_ts)
         history->role.begun_ts = state->timestamp_bound;
     history->role.begun_ts = max_u64(history->role.begun_ts, before.begun_ts);
+    /* A cluster's first continuous backup does not raise its phase. */
+    if (!history->role.backup_id && copy->permitted_ts > 0 &&
+        feature_is_on(FEATURE_DRILLS, state->range_version))
+        history->role.backup_id = copy->role.backup_id;
     adopt_holds(state, copy);
     ASSERT(placement_history_valid(history));
 }

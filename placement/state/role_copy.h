@@ -2,9 +2,9 @@
  * placement may be older than the last switch or promotion, and than the hold of the continuous
  * backup. So a node brings its copy when it registers, and the newer one wins.
  *
- *   phase (base/control/role.h) ‖ version u8 (1) ‖
+ *   phase (base/control/role.h) ‖ version u8 (1, or 2 with reopenings) ‖
  *   restore id, permitted ts, origin shift, ahead ts: varints ‖
- *   role record ‖ the holds of continuous backups (base/control/control.c)
+ *   role record ‖ reopenings ‖ the holds of continuous backups (base/control/control.c)
  *
  * A node reads only the phase. */
 #ifndef FLOTILLA_PLACEMENT_STATE_ROLE_COPY_H
@@ -20,6 +20,7 @@ struct placement_role_copy {
     uint64_t
         ahead_ts; /* the oracle, while it is well ahead of the clock as after a restore; or 0 */
     struct role_record role;
+    struct placement_reopenings reopenings;
     uint32_t hold_count;
     struct history_hold holds[PLACEMENT_ROLE_COPY_HOLDS_MAX]; /* they borrow from the bytes */
 };

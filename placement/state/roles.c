@@ -1,5 +1,7 @@
 #include "placement/state/roles.h"
 
+#include <inttypes.h>
+
 #include "base/assert.h"
 #include "base/numbers.h"
 #include "placement/state/configuration.h"
@@ -71,11 +73,19 @@ static enum status follow(struct placement_state *state, const struct placement_
     return status;
 }
 
+static bool is_late_drill(const struct placement_history *history,
+                          const struct control_request *request) {
+    return request->restore_id == CONTROL_RESTORE_DRILL &&
+           history->restore_id != CONTROL_RESTORE_DRILL &&
+           history->role.owner & ROLE_OWNER_PROMOTES;
+}
+
 static enum status promote(struct placement_state *state, const struct placement_control *control,
                            struct buf *why) {
     if (state->history.role.role != CLUSTER_STANDBY)
         return refuse(STATUS_MISMATCH, "the cluster is not a standby", why);
-    if (control->request.role.owner < state->history.role.owner)
+    if (control->request.role.owner < state->history.role.owner ||
+        is_late_drill(&state->history, &control->request))
         return refuse(STATUS_LOCKED, "another process has taken over this promotion", why);
     state->history.role.owner = control->request.role.owner;
     state->history.role.is_planned |= control->request.role.is_planned;
@@ -84,6 +94,19 @@ static enum status promote(struct placement_state *state, const struct placement
 }
 
 /* ---- a primary ---- */
+
+const struct history_hold *placement_role_backup_hold(const struct placement_history *history) {
+    for (uint32_t i = history->hold_count; i-- > 0;)
+        if (history->holds[i].kind == HISTORY_HOLD_CONTINUOUS_BACKUP) return &history->holds[i];
+    return NULL;
+}
+
+void placement_role_note_backup(struct placement_state *state) {
+    struct placement_history *history = &state->history;
+    if (feature_is_on(FEATURE_DRILLS, state->range_version) && !history->role.backup_id &&
+        placement_role_backup_hold(history))
+        history->role.backup_id = CONTROL_UNNAMED_BACKUP;
+}
 
 /* A phase that is a timestamp gives every lease and hold its whole time again. */
 static void change_role(struct placement_history *history, enum cluster_role role,
@@ -102,6 +125,14 @@ static enum status demote(struct placement_state *state, const struct placement_
     const uint64_t successor =
         feature_is_on(FEATURE_CLOSED_SITES, state->range_version) ? control->request.successor : 0;
     if (placement_history_is_demoted_for(history, asked->owner, successor)) return STATUS_OK;
+    if (placement_reopenings_has(&history->reopenings,
+                                 (struct placement_promotion){asked->backup_id, successor})) {
+        buf_printf(why,
+                   "this cluster was reopened after the promotion of cluster %016" PRIx64
+                   ", so that promotion does not close it again",
+                   successor);
+        return STATUS_EXISTS;
+    }
     const bool may_demote = own->role == CLUSTER_DEMOTED
                                 ? successor && asked->owner >= own->owner
                                 : own->role == CLUSTER_PRIMARY &&
@@ -110,20 +141,35 @@ static enum status demote(struct placement_state *state, const struct placement_
     if (!may_demote)
         return refuse(STATUS_MISMATCH,
                       "the cluster's role has changed meanwhile; see `flotilla admin status`", why);
-    own->backup_id = asked->backup_id;
+    const bool keeps_proof = feature_is_on(FEATURE_DRILLS, state->range_version) &&
+                             asked->backup_id == CONTROL_UNNAMED_BACKUP && successor &&
+                             successor == history->successor;
+    if (!keeps_proof) own->backup_id = asked->backup_id;
     own->owner = asked->owner;
     history->successor = successor;
     change_role(history, CLUSTER_DEMOTED, control->now_ts);
     return STATUS_OK;
 }
 
-static enum status reinstate(struct placement_history *history,
-                             const struct placement_control *control, struct buf *why) {
+/* Only a closed backup proves a promotion. A successor that was named by hand may still be a
+ * standby, whose real promotion must close this cluster. */
+static void override_promotion(struct placement_history *history) {
+    const struct placement_promotion promotion = {history->role.backup_id, history->successor};
+    if (promotion.successor && promotion.backup_id != CONTROL_UNNAMED_BACKUP)
+        placement_reopenings_add(&history->reopenings, promotion);
+    history->role.backup_id = CONTROL_UNNAMED_BACKUP;
+}
+
+static enum status reinstate(struct placement_state *state, const struct placement_control *control,
+                             struct buf *why) {
+    struct placement_history *history = &state->history;
     const struct role_record *own = &history->role;
     if (own->role == CLUSTER_STANDBY || own->owner != control->request.role.owner)
         return refuse(STATUS_MISMATCH,
                       "another switch or a promotion has come first; see `flotilla admin status`",
                       why);
+    if (own->role == CLUSTER_DEMOTED && feature_is_on(FEATURE_DRILLS, state->range_version))
+        override_promotion(history);
     history->successor = 0;
     if (own->role == CLUSTER_DEMOTED) change_role(history, CLUSTER_PRIMARY, control->now_ts);
     return STATUS_OK;
@@ -134,7 +180,7 @@ static enum status apply(struct placement_state *state, const struct placement_c
     if (control->request.op == CONTROL_FOLLOW) return follow(state, control, why);
     if (control->request.op == CONTROL_PROMOTE) return promote(state, control, why);
     if (control->request.op == CONTROL_DEMOTE) return demote(state, control, why);
-    return reinstate(&state->history, control, why);
+    return reinstate(state, control, why);
 }
 
 /* Those of roles.h. */
@@ -151,6 +197,7 @@ static void assert_invariants(const struct placement_history *before,
     if (own->role != old->role || after->successor != before->successor)
         ASSERT_CMP(after->restore_phase, >, before->restore_phase);
     ASSERT(!after->successor || own->role == CLUSTER_DEMOTED);
+    ASSERT(own->backup_id || !old->backup_id);
 }
 
 enum status placement_apply_role(struct placement_state *state,

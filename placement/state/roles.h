@@ -8,7 +8,11 @@
  * 2. Neither changes once the promotion has closed the cluster.
  * 3. Each change of the role or the successor raises the phase, so that no late answer can undo it
  *    at a node.
- * 4. Only a demoted cluster has a successor. */
+ * 4. Only a demoted cluster has a successor.
+ * 5. No promotion that a reopening has overridden closes the cluster again.
+ * 6. A drill never takes over from a real promotion, which may have closed the backup.
+ * 7. From cluster version 9 on, the role has a `backup_id` once the cluster has had a continuous
+ *    backup. Routers tell such a primary from an emptied one by that, whatever becomes of holds. */
 #ifndef FLOTILLA_PLACEMENT_STATE_ROLES_H
 #define FLOTILLA_PLACEMENT_STATE_ROLES_H
 
@@ -18,5 +22,11 @@
 enum status placement_apply_role(struct placement_state *state,
                                  const struct placement_control *control,
                                  struct buf *why) MUST_CHECK;
+
+/* The hold of a continuous backup, in any state; NULL: there is none. */
+const struct history_hold *placement_role_backup_hold(const struct placement_history *history);
+/* Keeps invariant 7. Call it when holds or the cluster version have changed, and store the history.
+ */
+void placement_role_note_backup(struct placement_state *state);
 
 #endif

@@ -415,6 +415,8 @@ static void apply_finalize(struct placement_state *state, uint32_t version,
     if (version <= state->range_version) return;
     bool was_in_parts = placement_policy_is_in_parts(state);
     state->range_version = version;
+    placement_role_note_backup(state);
+    placement_put_history(state, batch);
     if (state->policy && placement_policy_is_in_parts(state) && !was_in_parts) {
         placement_renumber_policy(state);
         placement_put_policy(state, 0, batch);
@@ -464,6 +466,7 @@ static void apply_control(struct placement_state *state, const struct placement_
         outcome->status = placement_apply_restore(state, control, why);
     buf_done(&unwanted);
     if (outcome->status != STATUS_OK) return;
+    placement_role_note_backup(state);
     placement_put_history(state, batch);
     if (placement_control_is_of_hold(control)) return;
     placement_plaintext_postpone(state, control->now_ts);

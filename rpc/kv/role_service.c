@@ -17,8 +17,8 @@ struct role_service {
     size_t waiting_count, waiting_cap;
 };
 
-/* A standby needs a continuous backup, so a primary that has one has such a hold. Released programs
- * of placement do not name it. */
+/* A standby needs a continuous backup, so a primary that has one has such a hold. From cluster
+ * version 9 on, its role also keeps a backup's id when the hold is gone. */
 static bool is_unproven(const struct control_reply *reply) {
     return reply->status == STATUS_OK &&
            feature_is_on(FEATURE_CLOSED_SITES, reply->facts.cluster_version) &&
@@ -30,9 +30,10 @@ static bool is_unproven(const struct control_reply *reply) {
 static void on_role(void *ctx, const struct control_reply *reply) {
     struct role_service *service = ctx;
     const bool is_known = reply->status == STATUS_OK || reply->status == STATUS_UNSUPPORTED;
-    service->answer.promoted_at = reply->role.promoted_ts;
+    service->answer.drill = reply->facts.restore_id == CONTROL_RESTORE_DRILL;
+    service->answer.promoted_at = service->answer.drill ? 0 : reply->role.promoted_ts;
     service->answer.switched = reply->role.role == CLUSTER_PRIMARY && reply->role.is_planned;
-    service->answer.unproven = is_unproven(reply);
+    service->answer.unproven = service->answer.drill || is_unproven(reply);
     service->answer.cluster_version = reply->facts.cluster_version;
     service->answer.reached = reply->facts.now_ts;
     if (is_known) service->kept_until_us = rpc_loop_now_us(service->loop) + KEPT_US;

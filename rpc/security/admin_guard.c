@@ -216,9 +216,15 @@ bool admin_guard_admit_control(const struct access_policy *policy, struct rpc_ca
     if (request->op == CONTROL_ROLE && caller->kind != PRINCIPAL_USER) return true;
     struct admin_command command = controls[request->op].command;
     enum access_permission also = controls[request->op].also;
-    /* The agent is the one who learns of a promotion. */
-    if (request->op == CONTROL_DEMOTE && request->successor) also = ACCESS_BACKUP;
+    if (request->op == CONTROL_DEMOTE && request->successor) {
+        if (request->role.backup_id == CONTROL_UNNAMED_BACKUP)
+            command.name = "standby close";
+        else
+            also = ACCESS_BACKUP; /* the agent is the one who learns of a promotion */
+    }
     bool is_admin = has(policy, caller, ACCESS_ADMIN);
+    if (request->op == CONTROL_ROLE || request->op == CONTROL_DEMOTE)
+        request->is_delegated = !is_admin;
     bool of_cluster =
         has(policy, caller, command.needs) || (also && (is_admin || has(policy, caller, also)));
     request->hold.tenant = of_cluster ? SLICE_EMPTY : slice_from_text(caller->name);

@@ -62,7 +62,7 @@ class ReplacedPrimary(Pair, Sites):
     def lose_a_write(self):
         self.agent.stop(number=signal.SIGINT)
         self.transfer(self.primary, "lost")
-        self.standby.promote(*self.access(self.second))
+        self.standby.promote("--replace-primary", *self.access(self.second))
         self.successor = self.second.status()["cluster_id"]
 
     def check_closed(self):

@@ -47,6 +47,18 @@ Test(placement_role_copy, the_later_phase_wins) {
     cr_assert_gt(state.timestamp_bound, NOW_TS);
 }
 
+Test(placement_role_copy, a_past_backup_and_a_reopening_come_back) {
+    const struct placement_promotion promotion = {9, 7};
+    struct placement_history lost = {.permitted_ts = 5, .role.backup_id = CONTROL_UNNAMED_BACKUP};
+    state.range_version = feature_version(FEATURE_DRILLS);
+    adopt(&lost);
+    cr_assert_eq(state.history.role.backup_id, CONTROL_UNNAMED_BACKUP);
+    lost.restore_phase = NOW_TS;
+    placement_reopenings_add(&lost.reopenings, promotion);
+    adopt(&lost);
+    cr_assert(placement_reopenings_has(&state.history.reopenings, promotion));
+}
+
 Test(placement_role_copy, the_moment_rises_until_a_follower_has_spoken) {
     const struct placement_history copies[] = {standby_at(20), standby_at(30), standby_at(40)};
     adopt(&copies[1]);
@@ -94,6 +106,7 @@ Test(placement_role_copy, damaged_bytes_are_refused_or_harmless) {
     for (int i = 0; i < 5000; i++) {
         struct buf bytes = {0};
         struct placement_role_copy copy;
+        lost.reopenings.count = (uint32_t)prng_below(&prng, 3);
         placement_role_copy_encode(&bytes, &lost, NOW_TS, 0);
         bytes.data[prng_below(&prng, bytes.len)] = (uint8_t)prng_below(&prng, 160);
         if (placement_role_copy_decode(slice_from_buf(&bytes), &copy))

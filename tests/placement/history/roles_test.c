@@ -23,7 +23,7 @@ TestSuite(placement_roles, .init = begin, .fini = fixture_end);
 /* Asks again until the nodes have heard. */
 static enum status ask(enum control_op op, struct control_request request) {
     request.op = op;
-    request.role.backup_id = BACKUP_ID;
+    if (!request.role.backup_id) request.role.backup_id = BACKUP_ID;
     for (int i = 0; i < 3 && control(request) == STATUS_BUSY; i++)
         beat_for_ms(200);
     return reply.status;
@@ -154,6 +154,94 @@ Test(placement_roles, a_copy_takes_the_place_of_an_awaited_one_and_never_the_rev
     cr_assert_eq(ask(CONTROL_RESTORE_BEGIN, awaited), STATUS_EXISTS);
     cr_assert_eq(ask(CONTROL_RESTORE_CANCEL, awaited), STATUS_MISMATCH);
     become_standby();
+}
+
+/* ---- drills, reopenings, and who may close ---- */
+
+static void finalize_drills(void) {
+    commit_command((struct placement_command){.kind = PLACEMENT_FINALIZE,
+                                              .cluster_version = feature_version(FEATURE_DRILLS)});
+}
+
+static enum status close_for(struct placement_promotion promotion, bool is_delegated) {
+    return ask(CONTROL_DEMOTE, (struct control_request){
+                                   .is_delegated = is_delegated,
+                                   .successor = promotion.successor,
+                                   .role = {.backup_id = promotion.backup_id, .owner = now_ts()}});
+}
+
+static void close_and_reopen(struct placement_promotion promotion) {
+    cr_assert_eq(close_for(promotion, false), STATUS_OK);
+    cr_assert_eq(tell(CONTROL_REINSTATE, reply.role), STATUS_OK);
+}
+
+Test(placement_roles, reopenings_last_and_override_no_other_promotion) {
+    const struct placement_promotion first = {BACKUP_ID, 5};
+    const struct placement_promotion by_hand = {CONTROL_UNNAMED_BACKUP, 5};
+    finalize();
+    close_and_reopen(first); /* it is not recorded yet */
+    finalize_drills();
+    close_and_reopen(by_hand); /* which proves no promotion */
+    cr_assert_eq(close_for(first, false), STATUS_OK);
+    close_and_reopen(by_hand);
+    for (uint64_t i = 1; i < PLACEMENT_REOPENINGS_MAX; i++)
+        close_and_reopen((struct placement_promotion){BACKUP_ID, 5 + i});
+    assert_state_is_stored(&driver->state, driver->engine);
+    crash_all();
+    cr_assert_eq(close_for(first, false), STATUS_EXISTS);
+    cr_assert_eq(reply.role.role, CLUSTER_PRIMARY);
+    close_and_reopen(by_hand);
+    const struct placement_promotion last = {BACKUP_ID + 1, 99};
+    close_and_reopen(last);
+    cr_assert_eq(close_for(last, false), STATUS_EXISTS);
+}
+
+static struct history_hold begin_continuous_backup(void) {
+    const struct history_hold hold = {
+        .name = TEXT("backup/1"), .kind = HISTORY_HOLD_CONTINUOUS_BACKUP, .owner = 1};
+    cr_assert_eq(on_hold(CONTROL_ACQUIRE, hold), STATUS_OK);
+    return hold;
+}
+
+Test(placement_roles, an_agent_closes_only_a_cluster_that_has_had_a_continuous_backup) {
+    const struct placement_promotion promotion = {BACKUP_ID, 5};
+    finalize_drills();
+    cr_assert_eq(close_for(promotion, true), STATUS_INVALID);
+    cr_assert_eq(on_hold(CONTROL_DROP, begin_continuous_backup()), STATUS_OK);
+    cr_assert_eq(close_for(promotion, true), STATUS_OK);
+}
+
+Test(placement_roles, a_backup_from_before_the_upgrade_is_remembered) {
+    finalize();
+    const struct history_hold hold = begin_continuous_backup();
+    cr_assert_eq(driver->state.history.role.backup_id, 0);
+    finalize_drills();
+    assert_state_is_stored(&driver->state, driver->engine);
+    cr_assert_eq(on_hold(CONTROL_DROP, hold), STATUS_OK);
+    cr_assert_eq(tell(CONTROL_ROLE, (struct role_record){0}), STATUS_OK);
+    cr_assert(reply.role.backup_id && reply.hold_count == 0);
+}
+
+static enum status drill(enum control_op op) {
+    return ask(op, (struct control_request){.restore_id = CONTROL_RESTORE_DRILL,
+                                            .role.owner = promoter.owner + 1});
+}
+
+Test(placement_roles, a_drill_takes_over_from_no_real_promotion) {
+    finalize_drills();
+    become_standby();
+    cr_assert_eq(tell(CONTROL_FOLLOW, promoter), STATUS_OK);
+    cr_assert_eq(drill(CONTROL_PROMOTE), STATUS_LOCKED);
+}
+
+Test(placement_roles, released_routers_take_a_drill_for_an_emptied_cluster) {
+    finalize_drills();
+    become_standby();
+    cr_assert_eq(drill(CONTROL_PROMOTE), STATUS_OK);
+    cr_assert_eq(drill(CONTROL_RESTORE_FINISH), STATUS_OK);
+    (void)begin_continuous_backup();
+    cr_assert_eq(tell(CONTROL_ROLE, (struct role_record){0}), STATUS_OK);
+    cr_assert(!reply.role.backup_id && !reply.role.promoted_ts && reply.hold_count == 0);
 }
 
 /* ---- feeds across a switch ---- */

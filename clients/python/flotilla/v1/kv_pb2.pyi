@@ -641,18 +641,20 @@ class RoleRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class RoleResponse(_message.Message):
-    __slots__ = ["cluster_version", "promoted_at", "reached", "switched", "unproven"]
+    __slots__ = ["cluster_version", "drill", "promoted_at", "reached", "switched", "unproven"]
     CLUSTER_VERSION_FIELD_NUMBER: _ClassVar[int]
+    DRILL_FIELD_NUMBER: _ClassVar[int]
     PROMOTED_AT_FIELD_NUMBER: _ClassVar[int]
     REACHED_FIELD_NUMBER: _ClassVar[int]
     SWITCHED_FIELD_NUMBER: _ClassVar[int]
     UNPROVEN_FIELD_NUMBER: _ClassVar[int]
     cluster_version: int
+    drill: bool
     promoted_at: int
     reached: int
     switched: bool
     unproven: bool
-    def __init__(self, promoted_at: _Optional[int] = ..., switched: bool = ..., unproven: bool = ..., cluster_version: _Optional[int] = ..., reached: _Optional[int] = ...) -> None: ...
+    def __init__(self, promoted_at: _Optional[int] = ..., switched: bool = ..., unproven: bool = ..., cluster_version: _Optional[int] = ..., reached: _Optional[int] = ..., drill: bool = ...) -> None: ...
 
 class Row(_message.Message):
     __slots__ = ["key", "value", "version"]

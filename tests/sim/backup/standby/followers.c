@@ -24,7 +24,8 @@ static void start_process(struct site_job *job) {
     config.needs_switch = process->promotes && all->promotion == PROMOTION_PLANNED;
     if (process->promotes && all->promotion == PROMOTION_FORCED) config.restore.archive = NULL;
     process->needs_switch = config.needs_switch;
-    all->may_lose |= !config.restore.archive;
+    config.is_drill = process->promotes && all->is_drill;
+    all->may_lose |= !config.restore.archive || config.is_drill;
     config.target = job->retrying;
     process->rows = 0;
     process->standby = backup_standby_new(&config);
@@ -106,6 +107,8 @@ static void judge_promotion(struct follower *process, const struct backup_standb
     if (all->promotion == PROMOTION_PLANNED && !report->role.is_planned)
         sim_broken(sim, "a planned promotion follows a switch", "at %" PRIu64,
                    report->role.moment_ts);
+    if (all->is_drill && (report->has_closed_backup || report->role.is_planned))
+        sim_broken(sim, "a drill replaces no primary", "at %" PRIu64, report->role.moment_ts);
     all->promoted_ts = report->role.moment_ts;
     all->is_planned |= report->role.is_planned;
     process->job.retired = true;
@@ -256,6 +259,7 @@ void followers_start(struct followers *followers, struct site *site, const struc
 void followers_promote(struct followers *followers) {
     struct sim *sim = followers->site->sim;
     followers->awaits_increment = sim_chance(sim, 750);
+    followers->config.replaces_primary = followers->awaits_increment; /* or it would miss that */
     sim_timer_start(sim, &followers->takeover,
                     sim->now_us + (followers->awaits_increment ? TAKEOVER_US_MAX : 0));
 }

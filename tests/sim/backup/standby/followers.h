@@ -32,6 +32,7 @@ struct followers {
     struct buf echoed; /* the entry that comes again next */
     /* ---- set by the owner ---- */
     enum promotion promotion;
+    bool is_drill;
     bool is_damaged; /* a piece is, or was */
     /* ---- what has happened ---- */
     struct cluster_phase phase; /* as of followers_look; it keeps the last moment */
@@ -39,7 +40,7 @@ struct followers {
     bool has_rivals;       /* a process may be overtaken by another one */
     bool awaits_increment; /* the promotion begins in the midst of the next one */
     bool has_stopped;      /* a follower has told placement that it cannot go on */
-    bool may_lose;         /* a forced promotion has run */
+    bool may_lose;         /* a forced promotion or a drill has run */
     bool may_continue;     /* a promotion has set out to continue the primary's history */
     bool has_undone, is_planned;
     uint64_t published_ts; /* the newest moment that a process has reported */

@@ -237,6 +237,8 @@ static bool all_are_answered(void *ctx) {
 static void promote(struct run *run) {
     struct sim *sim = run->standby.sim;
     struct followers *followers = &run->followers;
+    followers->is_drill = followers->promotion != PROMOTION_PLANNED && sim_chance(sim, 200);
+    if (followers->is_drill) sim_note(sim, "the promotion is a drill");
     followers_promote(followers);
     suffer_until(run, is_promoted, "a promotion completes");
     sim->night_ms = run->primary.sim->night_ms; /* or time would stand still for locks */

@@ -26,7 +26,7 @@ static void start_runner(struct site_job *job) {
     const bool cancels = runner == &all->canceller;
     const struct backup_standby_config config = {
         .restore = {.control = job->control,
-                    .archive = all->is_forcing ? NULL : job->archive,
+                    .archive = cancels && all->is_forcing ? NULL : job->archive,
                     .retry_us = 25000},
         .task = cancels ? BACKUP_CANCEL_SWITCH : BACKUP_SWITCH,
         .abandons_feeds = all->has_met_late_feed,
@@ -50,6 +50,9 @@ static void take_success(struct switches_runner *runner,
         if (!all->is_contested && !all->is_standing &&
             all->silence_count < SWITCHES_SILENCES_MAX - 1)
             begin_silence(all, report->last_ts, "a primary commits nothing after its switch");
+    } else if (report->overrides) {
+        all->switcher.job.retired = false; /* it meets the closed backup again */
+        site_hasten(&all->switcher.job, AIM_US);
     } else if (report->is_demoted && !all->is_forcing) {
         all->site->sim->life.switches_cancelled++;
         runner->job.retired = --all->cancels_left == 0;
@@ -72,6 +75,11 @@ static void take_defeat(struct switches_runner *runner) {
     runner->job.retired = true;
 }
 
+static void judge_after_reopening(struct sim *sim, const struct backup_standby_report *report) {
+    if (report->is_demoted)
+        sim_broken(sim, "an overridden promotion closes no cluster", "%s", report->own.error);
+}
+
 static uint64_t tick_runner(struct site_job *job, uint64_t host_us) {
     struct switches_runner *runner = CONTAINER_OF(job, struct switches_runner, job);
     const uint64_t due_us = backup_standby_tick(runner->switching, host_us);
@@ -82,7 +90,9 @@ static uint64_t tick_runner(struct site_job *job, uint64_t host_us) {
     if (!report.own.over) return due_us;
     sim_note(job->site->sim, "%s: %s %s, last_ts=%" PRIu64, job->kind->name, status_name(status),
              report.own.error, report.last_ts);
-    if (status == STATUS_OK)
+    if (runner->all->is_forcing && runner == &runner->all->switcher)
+        judge_after_reopening(job->site->sim, &report);
+    else if (status == STATUS_OK)
         take_success(runner, &report);
     else if (status == STATUS_LOCKED)
         take_replacement(runner->all);
