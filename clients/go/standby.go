@@ -15,6 +15,7 @@ const (
 	doubtUnproven = "the one in use has no continuous backup, so it may have been emptied, and " +
 		"the other is silent or was promoted"
 	doubtSilent = "the one in use is silent, and the other was promoted without a planned switch"
+	doubtDrill  = "the one in use has left the pair for a drill"
 )
 
 // switches asks the cluster in use, and then the other one, round after round.
@@ -22,10 +23,11 @@ type switches struct {
 	client     *Client
 	addresses  [2][]string
 	askers     [2]*cluster
-	used       int    // the index of the cluster in use
-	promotedAt uint64 // of the cluster in use, as last heard
-	patience   time.Duration
-	doubt      string // why the other may be the primary; empty: it is not
+	used       int              // the index of the cluster in use
+	promotedAt uint64           // of the cluster in use, as last heard
+	patience   [2]time.Duration // for an answer of each cluster
+	isDrill    bool             // as the cluster in use has last said
+	doubt      string           // why the other may be the primary; empty: it is not
 	// The other has last said that it was never promoted.
 	isOtherHarmless bool
 }
@@ -33,7 +35,7 @@ type switches struct {
 // newSwitches withholds the client's cluster until one of the two has answered.
 func (c *Client) newSwitches() *switches {
 	s := &switches{client: c, addresses: [2][]string{c.config.Addresses, c.config.Standby},
-		patience: rolePeriod}
+		patience: [2]time.Duration{rolePeriod, rolePeriod}}
 	for i, addresses := range s.addresses {
 		s.askers[i] = c.newCluster(addresses, false)
 	}
@@ -52,20 +54,31 @@ func (s *switches) follow(hasAsked func()) {
 	}
 }
 
+// ask asks one cluster for its role. A question that runs out of time costs a new connection. So
+// the next one gets twice as long as this one took, and that patience falls only slowly.
+func (s *switches) ask(index int) (*kv.RoleResponse, *failure) {
+	began := time.Now()
+	role, f := s.askers[index].role(s.patience[index])
+	least := greater(s.patience[index]*7/8, rolePeriod)
+	s.patience[index] = lesser(greater(2*time.Since(began), least), patienceMax)
+	return role, f
+}
+
 // askOwn asks the cluster in use for its role, and returns nil if it is silent. A cluster that
 // refuses this client counts as proven, so that the client's calls reach it and get its refusal.
 func (s *switches) askOwn() *kv.RoleResponse {
-	own, f := s.askers[s.used].role(s.patience)
+	own, f := s.ask(s.used)
 	if f != nil && f.kind == nil {
 		if s.doubt != "" {
 			s.setDoubt(f.text)
-			s.patience = lesser(2*s.patience, patienceMax)
 		}
 		return nil
 	}
-	s.patience = rolePeriod
+	s.isDrill = own.Drill
 	s.promotedAt = greater(s.promotedAt, own.PromotedAt)
-	if !own.Unproven {
+	if own.Drill {
+		s.setDoubt(doubtDrill)
+	} else if !own.Unproven {
 		s.setDoubt("")
 	} else if !s.isOtherHarmless {
 		s.setDoubt(doubtUnproven)
@@ -76,7 +89,7 @@ func (s *switches) askOwn() *kv.RoleResponse {
 // askOther asks the cluster that is not in use, and moves to it after a planned switch. own is the
 // result of askOwn in this round.
 func (s *switches) askOther(own *kv.RoleResponse) {
-	other, f := s.askers[1-s.used].role(s.patience)
+	other, f := s.ask(1 - s.used)
 	isNewer := f == nil && other.PromotedAt > s.promotedAt
 	s.isOtherHarmless = f == nil && other.PromotedAt == 0
 	switch {
@@ -84,8 +97,10 @@ func (s *switches) askOther(own *kv.RoleResponse) {
 		s.used = 1 - s.used
 		s.promotedAt = other.PromotedAt
 		s.doubt = ""
-		s.patience = rolePeriod
+		s.isDrill = false
 		s.dialAnew()
+	case s.isDrill:
+		s.setDoubt(doubtDrill)
 	case s.isOtherHarmless:
 		s.setDoubt("")
 	case own == nil && isNewer && s.doubt == "":
@@ -97,9 +112,6 @@ func (s *switches) askOther(own *kv.RoleResponse) {
 
 // setDoubt withholds the client's cluster for this reason, or releases it if the reason is empty.
 func (s *switches) setDoubt(doubt string) {
-	if doubt == "" {
-		s.patience = rolePeriod
-	}
 	if doubt != s.doubt {
 		s.doubt = doubt
 		s.dialAnew()

@@ -10,14 +10,16 @@ const PATIENCE_MS_MAX = 8000;
 const UNPROVEN = "the one in use has no continuous backup, so it may have been emptied, and the "
   + "other is silent or was promoted";
 const SILENT = "the one in use is silent, and the other was promoted without a planned switch";
+const DRILL = "the one in use has left the pair for a drill";
 
-interface Role { switched: boolean; unproven: boolean; promotedAt: bigint }
+interface Role { switched: boolean; unproven: boolean; drill: boolean; promotedAt: bigint }
 
 /** A round asks the cluster in use, and then the other one. */
 export class Switches {
   private used = 0;
   private promotedAt = 0n; // of the cluster in use, as last heard
-  private patienceMs = PERIOD_MS;
+  private patienceMs = [PERIOD_MS, PERIOD_MS]; // for an answer of each cluster
+  private isDrill = false; // as the cluster in use has last said
   private otherMayLead = true; // unless it has last said that it was never promoted
   private doubt?: string = "neither has answered"; // why the other may be the primary
   private closed = false;
@@ -50,24 +52,22 @@ export class Switches {
 
   /** One that refuses this client tells its calls so itself, and counts as proven. */
   private async askOwn(): Promise<"silent" | "unproven" | "proven"> {
-    const own = await this.roleOf(this.clusters[this.used]);
+    const own = await this.askCluster(this.used);
     if (own instanceof Failure) {
       if (own.isFinal) this.endDoubt();
-      if (this.doubt !== undefined) {
-        this.doubt = own.message;
-        this.patienceMs = Math.min(2 * this.patienceMs, PATIENCE_MS_MAX);
-      }
+      if (this.doubt !== undefined) this.doubt = own.message;
       return own.isFinal ? "proven" : "silent";
     }
-    this.patienceMs = PERIOD_MS;
+    this.isDrill = own.drill;
     if (own.promotedAt > this.promotedAt) this.promotedAt = own.promotedAt;
-    if (!own.unproven) this.endDoubt();
+    if (own.drill) this.beginDoubt(DRILL);
+    else if (!own.unproven) this.endDoubt();
     else if (this.otherMayLead) this.beginDoubt(UNPROVEN);
     return own.unproven ? "unproven" : "proven";
   }
 
   private async askOther(own: "silent" | "unproven" | "proven"): Promise<void> {
-    const other = await this.roleOf(this.clusters[1 - this.used]);
+    const other = await this.askCluster(1 - this.used);
     const role = other instanceof Failure ? undefined : other;
     if (this.closed) return;
     const isNewer = role !== undefined && role.promotedAt > this.promotedAt;
@@ -76,6 +76,8 @@ export class Switches {
       [this.used, this.promotedAt] = [1 - this.used, role.promotedAt];
       this.endDoubt();
       this.move(this.used);
+    } else if (this.isDrill) {
+      this.beginDoubt(DRILL);
     } else if (!this.otherMayLead) {
       this.endDoubt();
     } else if (own === "silent" && isNewer) {
@@ -92,17 +94,26 @@ export class Switches {
 
   private endDoubt(): void {
     this.doubt = undefined;
-    this.patienceMs = PERIOD_MS;
+    this.isDrill = false;
   }
 
-  private async roleOf(servers: Server[]): Promise<Role | Failure> {
+  /** The next question gets twice as long as this one took, and that patience falls only slowly. */
+  private async askCluster(index: number): Promise<Role | Failure> {
+    const [patienceMs, began] = [this.patienceMs[index], performance.now()];
+    const answer = await this.roleOf(this.clusters[index], patienceMs);
+    const wantedMs = Math.max(2 * (performance.now() - began), patienceMs * 7 / 8, PERIOD_MS);
+    this.patienceMs[index] = Math.min(Math.ceil(wantedMs), PATIENCE_MS_MAX);
+    return answer;
+  }
+
+  private async roleOf(servers: Server[], patienceMs: number): Promise<Role | Failure> {
     let failure = new Failure(Code.UNAVAILABLE, "the client is closed");
     for (let left = servers.length; left > 0 && !this.closed; left--) {
       try {
-        const link = await servers[0].link(this.patienceMs);
-        const { switched, unproven, promotedAt } = await link.call(
-          KEY_VALUE.Role, {}, this.patienceMs);
-        return { switched, unproven, promotedAt: BigInt(promotedAt) };
+        const link = await servers[0].link(patienceMs);
+        const { switched, unproven, drill, promotedAt } = await link.call(
+          KEY_VALUE.Role, {}, patienceMs);
+        return { switched, unproven, drill, promotedAt: BigInt(promotedAt) };
       } catch (error) {
         failure = asFailure(error);
         servers.push(...servers.splice(0, 1));

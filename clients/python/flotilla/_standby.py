@@ -1,6 +1,7 @@
 """Follows planned switches between two clusters (docs/clients.md, "A standby")."""
 
 import asyncio
+import time
 from collections.abc import Awaitable, Callable
 
 from ._link import KEY_VALUE, Code, Failure
@@ -12,6 +13,7 @@ PATIENCE_S_MAX = 8.0
 UNPROVEN = ("the one in use has no continuous backup, so it may have been emptied, and the other "
             "is silent or was promoted")
 SILENT = "the one in use is silent, and the other was promoted without a planned switch"
+DRILL = "the one in use has left the pair for a drill"
 
 
 async def role_of(servers: list[Server], timeout_s: float) -> kv.RoleResponse | Failure:
@@ -37,7 +39,8 @@ class Switches:
         self._clusters, self._move, self._asked = clusters, move, asked
         self._used = 0
         self._promoted_at = 0  # of the cluster in use, as last heard
-        self._patience_s = PERIOD_S
+        self._patience_s = [PERIOD_S, PERIOD_S]  # for an answer of each cluster
+        self._is_drill = False  # as the cluster in use has last said
         self._other_may_lead = True  # unless it has last said that it was never promoted
         self._doubt: str | None = "neither has answered"  # why the other may be the primary
 
@@ -58,34 +61,46 @@ class Switches:
             for server in self._clusters[0] + self._clusters[1]:
                 await server.close()
 
+    async def _ask(self, cluster: int) -> kv.RoleResponse | Failure:
+        """A question that runs out of time costs a new connection. So the next one gets twice as
+        long as this one took, and that patience falls only slowly."""
+        patience_s, began = self._patience_s[cluster], time.monotonic()
+        answer = await role_of(self._clusters[cluster], patience_s)
+        wanted_s = max(2 * (time.monotonic() - began), patience_s * 7 / 8, PERIOD_S)
+        self._patience_s[cluster] = min(wanted_s, PATIENCE_S_MAX)
+        return answer
+
     async def _ask_own(self) -> kv.RoleResponse | None:
         """None: it is silent. One that refuses this client tells its calls so itself."""
-        own = await role_of(self._clusters[self._used], self._patience_s)
+        own = await self._ask(self._used)
         if isinstance(own, Failure) and not own.is_final:
             if self._doubt:
                 self._doubt = str(own)
-                self._patience_s = min(2 * self._patience_s, PATIENCE_S_MAX)
             return None
         role = kv.RoleResponse() if isinstance(own, Failure) else own
-        self._patience_s = PERIOD_S
+        self._is_drill = role.drill
         self._promoted_at = max(self._promoted_at, role.promoted_at)
-        if not role.unproven:
+        if role.drill:
+            await self._begin_doubt(DRILL)
+        elif not role.unproven:
             self._doubt = None
         elif self._other_may_lead:
             await self._begin_doubt(UNPROVEN)
         return role
 
     async def _ask_other(self, own: kv.RoleResponse | None) -> None:
-        answer = await role_of(self._clusters[1 - self._used], self._patience_s)
+        answer = await self._ask(1 - self._used)
         other = None if isinstance(answer, Failure) else answer
         is_newer = other is not None and other.promoted_at > self._promoted_at
         self._other_may_lead = other is None or other.promoted_at > 0
         if other and other.switched and is_newer:
             self._used, self._promoted_at = 1 - self._used, other.promoted_at
-            self._doubt, self._patience_s = None, PERIOD_S
+            self._doubt, self._is_drill = None, False
             await self._move(self._used)
+        elif self._is_drill:
+            await self._begin_doubt(DRILL)
         elif not self._other_may_lead:
-            self._doubt, self._patience_s = None, PERIOD_S
+            self._doubt = None
         elif own is None and is_newer:
             await self._begin_doubt(SILENT)  # it may come back emptied
         elif own and own.unproven:

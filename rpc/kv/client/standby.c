@@ -2,7 +2,8 @@
  *
  * 1. One question is under way at most. A round hears the cluster in use first, then the other.
  * 2. `promoted_at` never falls, so the client never returns to a cluster of an earlier promotion.
- * 3. The patience for an answer stays between PERIOD_US and PATIENCE_US_MAX. */
+ * 3. The patience for an answer stays between PERIOD_US and PATIENCE_US_MAX. It follows how long
+ *    that cluster takes, since a question that runs out of time costs a new connection. */
 #include "rpc/kv/client/standby.h"
 
 #include "base/assert.h"
@@ -21,6 +22,7 @@
 struct role {
     bool has_answered, is_unproven, has_switched;
     uint64_t promoted_at;
+    bool is_drill;
 };
 
 /* A round asks the cluster in use, and then the other one. */
@@ -37,16 +39,30 @@ struct kv_standby {
     bool has_doubt;         /* the other one may be the primary instead */
     bool is_other_harmless; /* it has last said that it was never promoted */
     struct role own;        /* in this round */
-    uint64_t patience_us;
-    bool is_asking;  /* a question is under way */
-    bool asks_other; /* that question, or the next, goes to the cluster that is not in use */
-    bool has_asked;  /* a whole round is over */
-    bool has_chosen; /* an address has been published */
+    bool is_own_drill;      /* as the cluster in use has last said */
+    uint64_t patience_us[2];
+    uint64_t asked_us; /* when the last question was sent */
+    bool is_asking;    /* a question is under way */
+    bool asks_other;   /* that question, or the next, goes to the cluster that is not in use */
+    bool has_asked;    /* a whole round is over */
+    bool has_chosen;   /* an address has been published */
     bool closing;
 };
 
+static unsigned asked_idx(const struct kv_standby *standby) {
+    return standby->asks_other ? !standby->used : standby->used;
+}
+
 static struct rpc_failover *asked(const struct kv_standby *standby) {
-    return standby->clusters[standby->asks_other ? !standby->used : standby->used];
+    return standby->clusters[asked_idx(standby)];
+}
+
+/* Twice as long as the last question took. It falls only slowly. */
+static void adapt_patience(struct kv_standby *standby) {
+    uint64_t *patience_us = &standby->patience_us[asked_idx(standby)];
+    const uint64_t took_us = rpc_loop_now_us(standby->loop) - standby->asked_us;
+    const uint64_t least_us = max_u64(*patience_us * 7 / 8, PERIOD_US);
+    *patience_us = min_u64(max_u64(2 * took_us, least_us), PATIENCE_US_MAX);
 }
 
 static void publish(struct kv_standby *standby) {
@@ -62,7 +78,8 @@ static void hear_own(struct kv_standby *standby, struct role own) {
     standby->own = own;
     standby->promoted_at = max_u64(standby->promoted_at, own.promoted_at);
     if (own.has_answered && !own.is_unproven) standby->has_doubt = false;
-    if (own.is_unproven && !standby->is_other_harmless) standby->has_doubt = true;
+    if (own.has_answered) standby->is_own_drill = own.is_drill;
+    if (own.is_drill || (own.is_unproven && !standby->is_other_harmless)) standby->has_doubt = true;
 }
 
 static void hear_other(struct kv_standby *standby, struct role other) {
@@ -71,15 +88,12 @@ static void hear_other(struct kv_standby *standby, struct role other) {
     if (other.has_switched && is_newer) {
         standby->used = !standby->used;
         standby->promoted_at = other.promoted_at;
-        standby->has_doubt = false;
+        standby->has_doubt = standby->is_own_drill = false;
     } else if (standby->is_other_harmless) {
-        standby->has_doubt = false;
+        standby->has_doubt = standby->is_own_drill;
     } else if (standby->own.is_unproven || (!standby->own.has_answered && is_newer)) {
         standby->has_doubt = true; /* a silent one may come back emptied */
     }
-    const bool may_be_slow = standby->has_doubt && !standby->own.has_answered;
-    standby->patience_us =
-        may_be_slow ? min_u64(2 * standby->patience_us, PATIENCE_US_MAX) : PERIOD_US;
     standby->has_asked = true;
 }
 
@@ -90,8 +104,6 @@ static void hear(struct kv_standby *standby, struct role role) {
     else
         hear_own(standby, role);
     ASSERT_CMP(standby->promoted_at, >=, promoted_before); /* invariant 2 */
-    ASSERT_CMP(standby->patience_us, >=, PERIOD_US);       /* invariant 3 */
-    ASSERT_CMP(standby->patience_us, <=, PATIENCE_US_MAX);
     publish(standby);
     standby->asks_other = !standby->asks_other;
     rpc_timer_start(standby->loop, &standby->timer,
@@ -109,13 +121,15 @@ static void on_answer(void *ctx, const struct rpc_status *ended, struct slice by
     if (standby->closing) return;
     ASSERT(standby->is_asking); /* invariant 1 */
     standby->is_asking = false;
+    adapt_patience(standby);
     struct rpc_status status = *ended;
     struct arena arena = {.block_bytes = 256};
     const Flotilla__V1__RoleResponse *role =
         rpc_response_unpack(&status, &arena, &flotilla__v1__role_response__descriptor, bytes);
     if (role) {
         rpc_failover_taken(asked(standby));
-        hear(standby, (struct role){true, role->unproven, role->switched, role->promoted_at});
+        hear(standby,
+             (struct role){true, role->unproven, role->switched, role->promoted_at, role->drill});
     } else if (rpc_failover_end(asked(standby), &status) == RPC_FAILOVER_NEXT) {
         rpc_timer_start(standby->loop, &standby->timer, 0);
     } else {
@@ -126,10 +140,11 @@ static void on_answer(void *ctx, const struct rpc_status *ended, struct slice by
 
 static void ask(struct rpc_timer *timer) {
     struct kv_standby *standby = CONTAINER_OF(timer, struct kv_standby, timer);
-    const struct rpc_call_options options = {.timeout_us = standby->patience_us,
+    const struct rpc_call_options options = {.timeout_us = standby->patience_us[asked_idx(standby)],
                                              .unexplained = true};
     ASSERT(!standby->is_asking); /* invariant 1 */
     standby->is_asking = true;
+    standby->asked_us = rpc_loop_now_us(standby->loop);
     rpc_client_call(rpc_failover_begin(asked(standby)), KV_METHOD("Role"), SLICE_EMPTY, &options,
                     on_answer, standby);
 }
@@ -142,7 +157,7 @@ struct kv_standby *kv_standby_new(const char *const addresses[2], bool needs_cho
                                    .timer.fire = ask,
                                    .current = RPC_NO_PRIMARY_ADDRESS,
                                    .has_doubt = true,
-                                   .patience_us = PERIOD_US};
+                                   .patience_us = {PERIOD_US, PERIOD_US}};
     rpc_loop_take_tls(standby->loop, rpc_tls_copy(rpc_loop_tls(owner)));
     for (unsigned i = 0; i < 2; i++) {
         standby->addresses[i] = addresses[i];
