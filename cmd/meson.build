@@ -27,7 +27,6 @@ cmd_sources = files(
   'admin/erase/ask.c',
   'admin/erase/command.c',
   'admin/erase/report.c',
-  'admin/erase/steps.c',
   'admin/notes.c',
   'admin/print.c',
   'admin/safeguards.c',

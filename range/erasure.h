@@ -36,6 +36,9 @@ bool range_erasure_in_key(struct slice key, struct slice prefix);
 bool range_erasure_in_bounds(const struct range_descriptor *descriptor, struct slice prefix);
 /* Whether the range has keys with the prefix. */
 bool range_erasure_overlaps(const struct range_descriptor *descriptor, struct slice prefix);
+/* Whether the row is the record of an idempotency key (router/once/record.h) that has a result, or
+ * is of an unknown format. Nothing tells whose data a result has. */
+bool range_erasure_has_result(struct slice key, struct slice value);
 
 /* ---- bytes (formats/erasure_codec.c). Pure; the only error is CORRUPTION. ---- */
 void range_erasure_result_encode(struct buf *out, const struct storage_erase_result *result);

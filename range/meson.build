@@ -25,6 +25,8 @@ range_sources = files(
   'disk/log_read.c',
   'disk/pool.c',
   'disk/syncer.c',
+  'eraser/eraser.c',
+  'eraser/findings.c',
   'formats/entry.c',
   'formats/erasure_codec.c',
   'formats/forgotten.c',

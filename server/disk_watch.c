@@ -10,8 +10,7 @@
  * flushes and compactions of what is there. Deletions stop short of that, since their space comes
  * back only if the ranges go on. */
 static enum range_room judge(const struct disk_watch *watch, const struct disk_space *space) {
-    uint64_t reserve = space->total_bytes / DISK_WATCH_RESERVE_DIVISOR;
-    if (reserve > watch->reserve_bytes) reserve = watch->reserve_bytes;
+    const uint64_t reserve = disk_space_reserve(space, watch->reserve_bytes);
     if (space->free_bytes < reserve / 2) return RANGE_ROOM_NONE;
     if (space->free_bytes < reserve / 8 * 5) return RANGE_ROOM_TIGHT;
     return space->free_bytes < reserve ? RANGE_ROOM_SCARCE : RANGE_ROOM_ROOMY;

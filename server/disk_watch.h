@@ -15,8 +15,6 @@
 /* Of the disk, free; each is logged once when it is passed. */
 #define DISK_WATCH_WARN_PERCENT 10u
 #define DISK_WATCH_WARN_AGAIN_PERCENT 5u
-/* The reserve is at most so much of a disk: small disks keep most of themselves. */
-#define DISK_WATCH_RESERVE_DIVISOR 4u
 
 struct disk_watch {
     struct rpc_timer timer;

@@ -413,6 +413,7 @@ static enum status open_directory(void *ctx, struct buf *error) {
         .key_filter_bytes = process->daemon.budget.key_filter_bytes,
         .compaction_threads = process->daemon.budget.compaction_threads,
         .min_free_bytes = options->min_free_bytes,
+        .reserve_free_bytes = options->reserve_free_bytes,
         .before_conversion = cold_upgrade_check_placement,
         .conversion_ctx = options->placement,
     };

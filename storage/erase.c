@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/codec.h"
 #include "base/numbers.h"
 #include "storage/engine_impl.h"
 #include "storage/mvcc.h"
@@ -16,6 +17,7 @@ struct search {
     const _Atomic bool *stopping;
     struct storage_erase_result *result;
     struct buf escaped; /* the prefix as it stands in the keys of rows */
+    struct buf decoded; /* room for a user key */
     bool reserved;      /* the span that is being read is that of the reserved keys */
     struct storage_forget_judge judge;
     /* Of the user key whose versions are being read, newest first. */
@@ -62,6 +64,20 @@ static enum storage_erase_count judge_history(struct search *search, uint64_t en
     return STORAGE_ERASE_HISTORY;
 }
 
+/* Of a reserved row. One whose key has the prefix is counted for that, since its sweep names it. */
+static bool is_opaque(struct search *search, struct slice key, struct slice row) {
+    const struct storage_erasure *erasure = search->erasure;
+    if (!erasure->is_opaque || mvcc_version_of(key) > erasure->ts || mvcc_row_is_deletion(row) ||
+        contains(key, slice_from_buf(&search->escaped)))
+        return false;
+    struct decoder in = decoder_make(row);
+    (void)decode_u8(&in);                                /* the kind */
+    if (mvcc_row_has_note(row)) (void)decode_bytes(&in); /* which is no part of the value */
+    return mvcc_decode_key(&key, &search->decoded) == STATUS_OK &&
+           erasure->is_opaque(slice_from_buf(&search->decoded),
+                              decode_fixed(&in, decoder_left(&in)));
+}
+
 static void count_version(struct search *search, struct slice key, struct slice value) {
     if (key.len <= MVCC_VERSION_BYTES) return; /* damage is for readers to find */
     const struct slice user_key = slice_make(key.data, key.len - MVCC_VERSION_BYTES);
@@ -74,10 +90,13 @@ static void count_version(struct search *search, struct slice key, struct slice 
         search->newest_ts = search->previous_ts;
         search->deleted = mvcc_row_is_deletion(value);
     }
-    if (search->reserved && !has_prefix_anywhere(search, key, value)) return;
+    const bool opaque = search->reserved && is_opaque(search, key, value);
+    if (search->reserved && !opaque && !has_prefix_anywhere(search, key, value)) return;
     enum storage_erase_count count;
     if (forgettable)
         count = STORAGE_ERASE_FORGETTABLE;
+    else if (opaque)
+        count = STORAGE_ERASE_RECORDS;
     else if (search->deleted)
         count = judge_history(search, search->newest_ts);
     else if (newest)
@@ -142,13 +161,14 @@ static enum status read_family(struct search *search, enum storage_family family
     return status;
 }
 
-enum status storage_erase_search(struct storage_engine *engine, struct storage_forget_map *map,
-                                 const struct storage_erasure *erasure,
-                                 const _Atomic bool *stopping,
-                                 struct storage_erase_result *result) {
-    struct search search = {
-        .engine = engine, .map = map, .erasure = erasure, .stopping = stopping, .result = result};
-    *result = (struct storage_erase_result){.phase = result->phase};
+static enum status count_rows(const struct storage_erase_host *host,
+                              const struct storage_erasure *erasure,
+                              struct storage_erase_result *result) {
+    struct search search = {.engine = host->engine,
+                            .map = host->map,
+                            .erasure = erasure,
+                            .stopping = host->stopping,
+                            .result = result};
     mvcc_encode_key(&search.escaped, erasure->prefix);
     search.escaped.len -= KEY_END_BYTES;
     /* In the order in which data moves: from a lock to a version, and from its note to a record. */
@@ -157,6 +177,32 @@ enum status storage_erase_search(struct storage_engine *engine, struct storage_f
     if (status == STATUS_OK) status = read_family(&search, STORAGE_DATA, count_version);
     if (status == STATUS_OK) status = read_family(&search, STORAGE_META, count_record);
     buf_done(&search.escaped);
+    buf_done(&search.decoded);
     buf_done(&search.key);
+    return status;
+}
+
+/* A row that became forgettable during the purge may have left a deletion with its key. So the
+ * first search counts, and the second only shows what the compactions have missed. */
+static enum status purge(const struct storage_erase_host *host,
+                         const struct storage_erasure *erasure,
+                         struct storage_erase_result *result) {
+    struct storage_erase_result after = {0};
+    enum status status = host->purge(host->engine, erasure);
+    if (status == STATUS_OK) status = count_rows(host, erasure, &after);
+    result->counts[STORAGE_ERASE_FORGETTABLE] = 0;
+    for (unsigned i = 0; i < STORAGE_ERASE_COUNTS; i++)
+        result->counts[i] = max_u64(result->counts[i], after.counts[i]);
+    return status;
+}
+
+enum status storage_erase_run(const struct storage_erase_host *host,
+                              const struct storage_erasure *erasure,
+                              struct storage_erase_result *result) {
+    *result = (struct storage_erase_result){.phase = STORAGE_ERASE_FAILED};
+    enum status status = count_rows(host, erasure, result);
+    if (status == STATUS_OK && erasure->purges) status = purge(host, erasure, result);
+    if (status == STATUS_OK) result->phase = STORAGE_ERASE_DONE;
+    if (status == STATUS_NO_SPACE) result->phase = STORAGE_ERASE_NO_ROOM;
     return status;
 }

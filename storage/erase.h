@@ -20,6 +20,9 @@ struct storage_erasure {
     struct slice reserved_start;
     uint64_t ts; /* what was deleted or overwritten up to this timestamp is to go */
     bool purges;
+    /* Whether a reserved key's value may have data of the prefix without naming it. Such a row
+     * counts as a record if it was written up to `ts`. NULL: none may. */
+    bool (*is_opaque)(struct slice key, struct slice value);
 };
 
 /* Never renumbered, like the phases: both are sent to other processes. */
@@ -29,7 +32,7 @@ enum storage_erase_count {
     STORAGE_ERASE_LATER,       /* rows that were written or replaced after `ts` */
     STORAGE_ERASE_HISTORY,     /* rows that wait for the safe point, or for a sweep */
     STORAGE_ERASE_NOTED,       /* old versions that stay for the request record in their note */
-    STORAGE_ERASE_RECORDS,     /* records of requests and transactions */
+    STORAGE_ERASE_RECORDS,     /* records of requests and transactions, and opaque rows */
     STORAGE_ERASE_LOCKS,       /* rows of `lock` in which the prefix occurs */
     STORAGE_ERASE_FORGETTABLE, /* rows that the next compaction may drop */
     STORAGE_ERASE_COUNTS,
@@ -40,7 +43,8 @@ enum storage_erase_phase {
     STORAGE_ERASE_WORKING,
     STORAGE_ERASE_WAITING, /* for a reader of old files, or for a staged installation */
     STORAGE_ERASE_DONE,
-    STORAGE_ERASE_FAILED, /* the engine could not read or write */
+    STORAGE_ERASE_FAILED,  /* the engine could not read or write */
+    STORAGE_ERASE_NO_ROOM, /* the disk is too full to rewrite the files; since cluster version 9 */
 };
 
 struct storage_erase_result {
@@ -62,11 +66,18 @@ struct storage_erase_result storage_erase_result(struct storage_engine *engine, 
  * deleted spans that begin with it. */
 void storage_erase_bounds(enum storage_family family, struct slice prefix, struct buf *ret_begin,
                           struct buf *ret_end);
-/* Replaces the counts and `newest_ts`. SHUTDOWN: `stopping` was set. Other errors are the
- * engine's. */
-enum status storage_erase_search(struct storage_engine *engine, struct storage_forget_map *map,
-                                 const struct storage_erasure *erasure,
-                                 const _Atomic bool *stopping,
-                                 struct storage_erase_result *result) MUST_CHECK;
+
+struct storage_erase_host {
+    struct storage_engine *engine;
+    struct storage_forget_map *map;
+    const _Atomic bool *stopping;
+    enum status (*purge)(struct storage_engine *engine, const struct storage_erasure *erasure);
+};
+
+/* A whole search or purge, which replaces the result even if it fails. SHUTDOWN: `stopping` was
+ * set. Other errors are the engine's. */
+enum status storage_erase_run(const struct storage_erase_host *host,
+                              const struct storage_erasure *erasure,
+                              struct storage_erase_result *result) MUST_CHECK;
 
 #endif

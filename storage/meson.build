@@ -27,6 +27,7 @@ subdir('patches')
 storage_rocksdb_sources = files(
   'rocksdb/key_filter.c',
   'rocksdb/rocksdb_absent.c',
+  'rocksdb/rocksdb_compact.c',
   'rocksdb/rocksdb_directory.c',
   'rocksdb/rocksdb_engine.c',
   'rocksdb/rocksdb_erase.c',

@@ -3,7 +3,12 @@
 
 #include "base/memory.h"
 #include "range/erasure.h"
+#include "txn/command.h"
 #include "txn/reserved.h"
+
+#define ONCE_LETTER 'k'
+#define ONCE_FORMAT 1U
+#define ONCE_FIXED_BYTES 11U /* flags, kind, steps and refusal */
 
 bool range_erasure_in_key(struct slice key, struct slice prefix) {
     if (!txn_key_is_reserved(key)) return slice_has_prefix(key, prefix);
@@ -21,6 +26,18 @@ bool range_erasure_overlaps(const struct range_descriptor *descriptor, struct sl
            slice_has_prefix(slice_from_buf(&descriptor->start), prefix);
 }
 
+bool range_erasure_has_result(struct slice key, struct slice value) {
+    if (!txn_key_is_reserved(key) || txn_reserved_name(key).data[0] != ONCE_LETTER) return false;
+    struct decoder in = decoder_make(value);
+    if (decode_u8(&in) != ONCE_FORMAT) return true;
+    (void)decode_fixed(&in, ONCE_FIXED_BYTES);
+    (void)decode_varint(&in);     /* the index */
+    (void)txn_amount_decode(&in); /* the number */
+    (void)decode_bytes(&in);      /* the request id */
+    (void)decode_bytes(&in);      /* the label */
+    return decode_bytes(&in).len > 0 || in.failed;
+}
+
 void range_erasure_result_encode(struct buf *out, const struct storage_erase_result *result) {
     encode_u8(out, (uint8_t)result->phase);
     for (unsigned i = 0; i < STORAGE_ERASE_COUNTS; i++)
@@ -36,7 +53,7 @@ enum status range_erasure_result_decode(struct slice reply,
     for (unsigned i = 0; i < STORAGE_ERASE_COUNTS; i++)
         result.counts[i] = decode_varint(&in);
     result.newest_ts = decode_varint(&in);
-    if (!decoder_finished(&in) || phase > STORAGE_ERASE_FAILED) return STATUS_CORRUPTION;
+    if (!decoder_finished(&in) || phase > STORAGE_ERASE_NO_ROOM) return STATUS_CORRUPTION;
     result.phase = (enum storage_erase_phase)phase;
     *ret_result = result;
     return STATUS_OK;

@@ -53,7 +53,9 @@ enum status range_erase_list(struct range_store *store, struct slice prefix, str
 }
 
 void range_erase_result(struct range_store *store, uint64_t id, struct buf *reply) {
-    const struct storage_erase_result result = storage_erase_result(store->engine, id);
+    struct storage_erase_result result = storage_erase_result(store->engine, id);
+    if (result.phase == STORAGE_ERASE_NO_ROOM && !range_store_has(store, FEATURE_SLICED_ERASURES))
+        result.phase = STORAGE_ERASE_FAILED;
     range_erasure_result_encode(reply, &result);
 }
 
@@ -63,7 +65,8 @@ enum status range_erase_begin(struct range_store *store, const struct range_main
                                             .prefix = request->start,
                                             .reserved_start = txn_reserved_start(),
                                             .ts = request->erase_ts,
-                                            .purges = request->kind == RANGE_MAINTAIN_ERASE_PURGE};
+                                            .purges = request->kind == RANGE_MAINTAIN_ERASE_PURGE,
+                                            .is_opaque = range_erasure_has_result};
     enum status status = storage_erase_begin(store->engine, &erasure);
     if (status != STATUS_OK && status != STATUS_BUSY) {
         buf_printf(reply, "its engine cannot erase: %s", status_text(status));

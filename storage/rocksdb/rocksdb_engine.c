@@ -196,6 +196,7 @@ static void release(struct storage_rocksdb *engine) {
     buf_done(&engine->failure_text);
     ASSERT(pthread_mutex_destroy(&engine->mutex) == 0);
     ASSERT(pthread_mutex_destroy(&engine->key_form_mutex) == 0);
+    ASSERT(pthread_mutex_destroy(&engine->compacting.turn) == 0);
     memory_free(engine->directory);
     memory_free(engine);
 }
@@ -227,6 +228,7 @@ enum status storage_rocksdb_open_hooked(const struct storage_rocksdb_config *con
     engine->directory = memory_copy_text(config->directory);
     ASSERT(pthread_mutex_init(&engine->mutex, NULL) == 0);
     ASSERT(pthread_mutex_init(&engine->key_form_mutex, NULL) == 0);
+    ASSERT(pthread_mutex_init(&engine->compacting.turn, NULL) == 0);
     ASSERT(pthread_mutex_init(&engine->synced_record.mutex, NULL) == 0);
     engine->synced_record.fd = -1;
     storage_forget_map_init(&engine->forget_map);

@@ -20,6 +20,7 @@ struct storage_rocksdb_config {
     uint64_t key_filter_bytes;        /* of the filter of absent keys; 0: 2 MiB */
     uint32_t compaction_threads;      /* 0: one */
     uint64_t min_free_bytes;          /* refuse to open below; 0: no check */
+    uint64_t reserve_free_bytes;      /* for disk_space_reserve; an erasure leaves that alone */
     const char *way_out_when_damaged; /* for the error text; NULL: that of a node */
     bool read_only_check; /* for tools: read everything, verify every checksum, change nothing,
                            *close; ret_engine becomes NULL */

@@ -20,35 +20,20 @@ void storage_rocksdb_erasing_done(struct storage_rocksdb *engine) {
     ASSERT(pthread_mutex_destroy(&erasing->mutex) == 0);
 }
 
-static enum status search(struct storage_rocksdb *engine, struct storage_erase_result *result) {
-    return storage_erase_search(&engine->base, &engine->forget_map, &engine->erasing.erasure,
-                                &engine->erasing.stopping, result);
-}
-
-/* A row that became forgettable during the purge may have left a deletion with its key. So the
- * first search counts, and the second only shows what the compactions have missed. */
-static enum status search_and_purge(struct storage_rocksdb *engine,
-                                    struct storage_erase_result *result) {
-    struct storage_erase_result after = {0};
-    enum status status = search(engine, result);
-    if (status != STATUS_OK || !engine->erasing.erasure.purges) return status;
-    status = storage_rocksdb_purge(engine, &engine->erasing.erasure);
-    if (status == STATUS_OK) status = search(engine, &after);
-    result->counts[STORAGE_ERASE_FORGETTABLE] = 0;
-    for (unsigned i = 0; i < STORAGE_ERASE_COUNTS; i++)
-        if (after.counts[i] > result->counts[i]) result->counts[i] = after.counts[i];
-    return status;
+static enum status purge(struct storage_engine *base, const struct storage_erasure *erasure) {
+    return storage_rocksdb_purge(storage_rocksdb_of(base), erasure);
 }
 
 static void *run(void *ctx) {
     struct storage_rocksdb *engine = ctx;
     struct storage_rocksdb_erasing *erasing = &engine->erasing;
     struct storage_erase_result result = {0};
-    enum status status = search_and_purge(engine, &result);
-    result.phase = status == STATUS_OK ? STORAGE_ERASE_DONE : STORAGE_ERASE_FAILED;
+    const struct storage_erase_host host = {&engine->base, &engine->forget_map, &erasing->stopping,
+                                            purge};
+    const enum status status = storage_erase_run(&host, &erasing->erasure, &result);
     if (status != STATUS_OK && status != STATUS_SHUTDOWN)
-        log_warn("storage_erase_failed", "reason=\"%s\" advice=\"check the disk\"",
-                 status_text(status));
+        log_warn("storage_erase_failed",
+                 "reason=\"%s\" advice=\"check the disk and its free space\"", status_text(status));
     mutex_lock(&erasing->mutex);
     erasing->results[erasing->newest].result = result;
     mutex_unlock(&erasing->mutex);

@@ -6,6 +6,7 @@
 #include <rocksdb/c.h>
 #include <stdatomic.h>
 
+#include "storage/disk_space.h"
 #include "storage/engine_impl.h"
 #include "storage/erase.h"
 #include "storage/forget.h"
@@ -52,6 +53,14 @@ struct storage_rocksdb_synced {
     uint64_t life_sequence; /* the last number before that log's records */
     uint64_t sequence;      /* everything up to here is synced */
     bool dirty;             /* the file has changed since it was synced */
+};
+
+/* Manual compactions (rocksdb_compact.c). Only tests change the fields after the open. */
+struct storage_rocksdb_compacting {
+    pthread_mutex_t turn;                      /* held by the one that is under way */
+    uint64_t slice_bytes_min, slice_bytes_max; /* the latter also bounds automatic compactions */
+    uint64_t reserve_bytes;
+    enum status (*read_space)(const char *directory, struct disk_space *ret_space);
 };
 
 #define STORAGE_ROCKSDB_RECLAIMS_MAX 1024u
@@ -155,6 +164,7 @@ struct storage_rocksdb {
 
     struct storage_rocksdb_synced synced_record;
     struct storage_forget_map forget_map; /* has a lock of its own; outlives the database */
+    struct storage_rocksdb_compacting compacting;
     struct storage_rocksdb_reclaiming reclaiming;
     struct storage_rocksdb_erasing erasing;
     uint64_t manifest_bytes_max; /* beyond this size, RocksDB begins a new MANIFEST */
@@ -390,6 +400,20 @@ enum status storage_rocksdb_spans_flush(struct storage_rocksdb *engine,
 void storage_rocksdb_forget_configure(struct storage_rocksdb *engine, enum storage_family family);
 void storage_rocksdb_set_safe_point(struct storage_engine *engine, struct slice start,
                                     struct slice end, struct storage_safe_point point);
+
+/* ---- rocksdb_compact.c ---- */
+
+enum storage_rocksdb_purpose { STORAGE_ROCKSDB_TO_RECLAIM, STORAGE_ROCKSDB_TO_ERASE };
+
+/* Compacts a span in its stored form, and waits for that. NO_SPACE: a slice did not fit, and its
+ * room is free again; the earlier slices stay done. BUSY: no thread could be had. A compaction that
+ * fails in another way shows at the next write. */
+enum status storage_rocksdb_compact(struct storage_rocksdb *engine, const struct storage_span *span,
+                                    enum storage_rocksdb_purpose purpose) MUST_CHECK;
+/* NO_SPACE: an erasure may not take any more of the disk. */
+enum status storage_rocksdb_check_room_to_erase(struct storage_rocksdb *engine) MUST_CHECK;
+/* Deletes the files that RocksDB has lost track of. */
+enum status storage_rocksdb_delete_forgotten_files(struct storage_rocksdb *engine) MUST_CHECK;
 
 /* ---- rocksdb_reclaim.c ---- */
 

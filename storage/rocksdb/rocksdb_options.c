@@ -11,6 +11,9 @@
 #define WRITE_BUFFER_BYTES_DEFAULT (32 * MIB)
 #define TABLE_BYTES_MAX (16 * MIB) /* in the first two levels */
 #define TABLE_BYTES_MIN MIB
+#define SLICE_TABLES_MIN 3U
+#define SLICE_TABLES_MAX 25U /* RocksDB's default */
+#define SLICES_PER_DISK 32U
 /* An open table has a reader, and pins the top of its index and filter in the block cache. */
 #define CACHE_BYTES_PER_OPEN_TABLE (32u << 10)
 #define OPEN_TABLES_IN_ANY_CACHE 3072u
@@ -202,6 +205,24 @@ static uint64_t manifest_bytes_max(const char *directory) {
                    MANIFEST_BYTES_MAX);
 }
 
+/* A compaction must fit into the reserve, which is small on a small disk. */
+static void set_slices(struct storage_rocksdb *engine, const struct storage_rocksdb_config *config,
+                       uint64_t buffer_bytes) {
+    struct storage_rocksdb_compacting *compacting = &engine->compacting;
+    const uint64_t table = table_bytes(buffer_bytes);
+    uint64_t bytes = SLICE_TABLES_MAX * table;
+    struct disk_space space;
+    if (disk_space_read(config->directory, &space) == STATUS_OK)
+        bytes = min_u64(bytes, space.total_bytes / SLICES_PER_DISK);
+    compacting->slice_bytes_min = table;
+    compacting->slice_bytes_max = max_u64(bytes, SLICE_TABLES_MIN * table);
+    compacting->reserve_bytes = config->reserve_free_bytes;
+    compacting->read_space = disk_space_read;
+    for (unsigned family = 0; family < STORAGE_ROCKSDB_FAMILY_COUNT; family++)
+        rocksdb_options_set_max_compaction_bytes(engine->family_options[family],
+                                                 compacting->slice_bytes_max);
+}
+
 static void set_database_options(rocksdb_options_t *options, uint64_t buffer_bytes) {
     rocksdb_options_set_create_if_missing(options, 1);
     rocksdb_options_set_create_missing_column_families(options, 1);
@@ -241,6 +262,7 @@ void storage_rocksdb_make_options(struct storage_rocksdb *engine,
     rocksdb_options_set_max_background_compactions(
         engine->options, config->compaction_threads ? (int)config->compaction_threads : 1);
     make_families(engine, buffer_bytes);
+    set_slices(engine, config, buffer_bytes);
 
     engine->buffered = rocksdb_writeoptions_create();
     engine->synced = rocksdb_writeoptions_create();

@@ -19,14 +19,11 @@
 
 #include "base/memory.h"
 #include "base/numbers.h"
-#include "storage/metrics.h"
 #include "storage/rocksdb/rocksdb_internal.h"
 
 #define LOOK_NS 20000000
 #define COMPACTIONS_MAX 4U /* of one span */
-/* RocksDB's kForce. kForceOptimized would skip a table that a compaction from before the purge
- * finishes during it. */
-#define BOTTOMMOST_ALWAYS 2
+#define ROOM_LOOKS 50U     /* of pause after one that has found no room */
 #define PADDING_KEY_BYTES (512U << 10)
 
 /* Paths of files that are to go. */
@@ -200,16 +197,16 @@ static void find_last_level(struct storage_rocksdb *engine, const struct storage
     rocksdb_livefiles_destroy(live);
 }
 
-static void compact(struct storage_rocksdb *engine, unsigned family, struct slice begin,
-                    struct slice end) {
-    rocksdb_compactoptions_t *options = rocksdb_compactoptions_create();
-    rocksdb_compactoptions_set_exclusive_manual_compaction(options, 0); /* others go on */
-    rocksdb_compactoptions_set_bottommost_level_compaction(options, BOTTOMMOST_ALWAYS);
-    rocksdb_compact_range_cf_opt(engine->db, engine->families[family], options,
-                                 begin.len > 0 ? (const char *)begin.data : NULL, begin.len,
-                                 end.len > 0 ? (const char *)end.data : NULL, end.len);
-    rocksdb_compactoptions_destroy(options);
-    metric_add(&metric_storage_reclaims_total, 1);
+/* An automatic compaction, or another program, may have taken the room only for a moment. */
+static enum status compact(struct storage_rocksdb *engine, const struct storage_span *span) {
+    enum status status = storage_rocksdb_compact(engine, span, STORAGE_ROCKSDB_TO_ERASE);
+    if (status != STATUS_NO_SPACE) return status;
+    status = STATUS_OK;
+    for (unsigned look = 0; look < ROOM_LOOKS && status == STATUS_OK; look++)
+        status = pause_briefly(engine);
+    atomic_store(&engine->erasing.waits, false);
+    if (status != STATUS_OK) return status;
+    return storage_rocksdb_compact(engine, span, STORAGE_ROCKSDB_TO_ERASE);
 }
 
 static bool any_is_live(struct storage_rocksdb *engine, const struct files *tables) {
@@ -227,12 +224,14 @@ static enum status rewrite(struct storage_rocksdb *engine, const struct storage_
     for (unsigned pass = 0; pass < COMPACTIONS_MAX; pass++) {
         struct last_level last = {0};
         find_last_level(engine, span, &last);
-        compact(engine, span->family, slice_from_buf(&last.begin), slice_from_buf(&last.end));
+        const struct storage_span widened = {span->family, slice_from_buf(&last.begin),
+                                             slice_from_buf(&last.end)};
+        enum status status = compact(engine, &widened);
         const bool done = (last.level > 0 || pass > 0) && !any_is_live(engine, &last.tables);
         files_done(&last.tables);
         buf_done(&last.begin);
         buf_done(&last.end);
-        enum status status = failure(engine);
+        if (status == STATUS_OK) status = failure(engine);
         if (done || status != STATUS_OK) return status;
     }
     return STATUS_IO;
@@ -279,11 +278,13 @@ static enum status rewrite_tables(struct storage_rocksdb *engine,
 /* Deletes a key that the engine's own family never has, and writes that out as a table. This also
  * begins a new write-ahead log, and reports a compaction that has failed. */
 static enum status flush_padding(struct storage_rocksdb *engine, size_t key_bytes) {
+    enum status status = storage_rocksdb_check_room_to_erase(engine);
+    if (status != STATUS_OK) return status;
     char *key = memory_zalloc(key_bytes);
     rocksdb_writebatch_t *batch = rocksdb_writebatch_create();
     rocksdb_writebatch_delete_cf(batch, engine->families[STORAGE_ROCKSDB_OWN_FAMILY], key,
                                  key_bytes);
-    enum status status = storage_rocksdb_write_native(engine, batch, STORAGE_SYNCED);
+    status = storage_rocksdb_write_native(engine, batch, STORAGE_SYNCED);
     rocksdb_writebatch_destroy(batch);
     memory_free(key);
     if (status != STATUS_OK) return status;
@@ -319,25 +320,6 @@ static enum status replace_manifest(struct storage_rocksdb *engine) {
     return status;
 }
 
-/* RocksDB loses track of a log from which an open has recovered nothing. It finds that file only
- * when it lists the directory: every six hours, or when deletions are enabled again. The function
- * for that has a parameter more in 7.8 than in 9.10. */
-static enum status delete_forgotten_files(struct storage_rocksdb *engine) {
-    typedef void older_fn(rocksdb_t *, unsigned char, char **);
-    typedef void newer_fn(rocksdb_t *, char **);
-    older_fn *older = _Generic(&rocksdb_enable_file_deletions, older_fn *
-                               : &rocksdb_enable_file_deletions, newer_fn *
-                               : NULL);
-    newer_fn *newer = _Generic(&rocksdb_enable_file_deletions, newer_fn *
-                               : &rocksdb_enable_file_deletions, older_fn *
-                               : NULL);
-    char *error = NULL;
-    rocksdb_disable_file_deletions(engine->db, &error);
-    if (!error && older) older(engine->db, 0, &error);
-    if (!error && newer) newer(engine->db, &error);
-    return storage_rocksdb_take_error(engine, error);
-}
-
 enum status storage_rocksdb_purge(struct storage_rocksdb *engine,
                                   const struct storage_erasure *erasure) {
     struct files old = {0};
@@ -347,7 +329,7 @@ enum status storage_rocksdb_purge(struct storage_rocksdb *engine,
     if (status == STATUS_OK) status = flush_all(engine);
     if (status == STATUS_OK) status = rewrite_tables(engine, erasure);
     if (status == STATUS_OK) status = replace_manifest(engine);
-    if (status == STATUS_OK) status = delete_forgotten_files(engine);
+    if (status == STATUS_OK) status = storage_rocksdb_delete_forgotten_files(engine);
     if (status == STATUS_OK) status = files_list(&old, engine->directory, "+([0-9]).sst");
     if (status == STATUS_OK) status = await_gone(engine, &old);
     if (status == STATUS_OK && storage_rocksdb_directory_sync(engine->directory) < 0)

@@ -22,8 +22,7 @@
 #define TIDY_REST_FACTOR 20u /* times as long as it took, where the logs are large */
 #define WORTH_BYTES (UINT64_C(4) << 20)
 #define FIRST_TIDY_BYTES (16 * WORTH_BYTES)
-/* RocksDB's kForceOptimized: the last level is rewritten too, but only once. */
-#define BOTTOMMOST_ONCE 3
+#define NO_ROOM_REST_US (5 * (uint64_t)US_PER_S)
 
 static uint64_t now_us(void) {
     return clock_monotonic_us(clock_system());
@@ -100,24 +99,26 @@ void storage_rocksdb_reclaim_deleted(struct storage_rocksdb *engine,
 
 /* ---- the work ---- */
 
-/* What fails shows as any failed compaction does. */
-static void compact(struct storage_rocksdb *engine, const struct storage_span *span) {
-    rocksdb_compactoptions_t *options = rocksdb_compactoptions_create();
-    rocksdb_compactoptions_set_exclusive_manual_compaction(options, 0); /* others go on */
-    rocksdb_compactoptions_set_bottommost_level_compaction(options, BOTTOMMOST_ONCE);
-    rocksdb_compact_range_cf_opt(
-        engine->db, engine->families[span->family], options,
-        span->begin.len > 0 ? (const char *)span->begin.data : NULL, span->begin.len,
-        span->end.len > 0 ? (const char *)span->end.data : NULL, span->end.len);
-    rocksdb_compactoptions_destroy(options);
-    metric_add(&metric_storage_reclaims_total, 1);
+static bool compact(struct storage_rocksdb *engine, const struct storage_span *span) {
+    const enum status status = storage_rocksdb_compact(engine, span, STORAGE_ROCKSDB_TO_RECLAIM);
+    if (status != STATUS_OK)
+        log_warn("storage_reclaim_postponed", "reason=\"%s\" advice=\"free some disk space\"",
+                 status_text(status));
+    return status == STATUS_OK;
 }
 
-static void reclaim(struct storage_rocksdb *engine, const struct storage_rocksdb_reclaim *queued) {
+/* Returns how long to rest. A span that finds no room goes behind the others, which may make some.
+ */
+static uint64_t reclaim(struct storage_rocksdb *engine,
+                        const struct storage_rocksdb_reclaim *queued) {
     const struct storage_span span = {queued->family, slice_from_buf(&queued->begin),
                                       slice_from_buf(&queued->end)};
-    if (queued->asked || storage_rocksdb_stored_bytes(engine, &span) >= WORTH_BYTES)
-        compact(engine, &span);
+    const uint64_t began_us = now_us();
+    const bool pays = queued->asked || storage_rocksdb_stored_bytes(engine, &span) >= WORTH_BYTES;
+    if (!pays || compact(engine, &span)) return now_us() - began_us;
+    if (enqueue(&engine->reclaiming, &span, queued->asked) != STATUS_OK)
+        metric_add(&metric_storage_reclaims_skipped_total, 1);
+    return NO_ROOM_REST_US + (now_us() - began_us);
 }
 
 static uint64_t table_bytes(struct storage_rocksdb *engine, enum storage_family family) {
@@ -133,8 +134,8 @@ static void compact_fleeting(struct storage_rocksdb *engine, uint64_t written_by
     if (*owed_bytes > 0) return;
     for (size_t i = 0; i < sizeof(fleeting) / sizeof(fleeting[0]); i++) {
         if (table_bytes(engine, fleeting[i]) < WORTH_BYTES) continue;
-        compact(engine, &(struct storage_span){.family = fleeting[i]});
-        *owed_bytes += table_bytes(engine, fleeting[i]);
+        if (compact(engine, &(struct storage_span){.family = fleeting[i]}))
+            *owed_bytes += table_bytes(engine, fleeting[i]);
     }
 }
 
@@ -184,9 +185,9 @@ static void *run(void *ctx) {
             struct storage_rocksdb_reclaim span = queue->spans[0];
             memmove(&queue->spans[0], &queue->spans[1], --queue->count * sizeof(span));
             mutex_unlock(&queue->mutex);
-            reclaim(engine, &span);
+            const uint64_t rest_us = reclaim(engine, &span);
             reclaim_done(&span);
-            rested_us = now_us() + (now_us() - began_us);
+            rested_us = now_us() + rest_us;
             mutex_lock(&queue->mutex);
         } else {
             wait_until(queue, queue->count > 0 ? min_u64(tidy_us, rested_us) : tidy_us);

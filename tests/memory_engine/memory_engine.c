@@ -139,6 +139,7 @@ void memory_engine_crash(struct storage_engine *base, size_t keep_writes) {
     }
     engine->sequence = engine->synced = survives;
     engine->stale_after_prune = 0;
+    engine->forgetting.erasure_id = 0;
     /* The process that comes back has a disk that works, until it is told otherwise. */
     engine->fault = engine->write_failure = STATUS_OK;
     engine->failed = false;
@@ -287,6 +288,8 @@ static const struct storage_ops memory_engine_ops = {
     .table_drop = memory_kept_drop,
     .set_safe_point = memory_set_safe_point,
     .reclaim = memory_reclaim,
+    .erase_begin = memory_erase_begin,
+    .erase_result = memory_erase_result,
     .approximate_bytes = memory_approximate_bytes,
     .synced_sequence = memory_synced_sequence,
 };

@@ -95,3 +95,36 @@ enum status memory_reclaim(struct storage_engine *base, const struct storage_spa
     memory_unlock(engine);
     return busy ? STATUS_BUSY : STATUS_OK;
 }
+
+/* ---- erasures, which are over when they have begun ---- */
+
+static enum status purge(struct storage_engine *base, const struct storage_erasure *erasure) {
+    struct memory_engine *engine = memory_engine_of(base);
+    memory_lock(engine);
+    enum status status = memory_sync(engine);
+    memory_unlock(engine);
+    if (status == STATUS_OK) status = memory_reclaim(base, &(struct storage_span){STORAGE_DATA});
+    if (status == STATUS_OK) status = memory_reclaim(base, &(struct storage_span){STORAGE_META});
+    return status;
+}
+
+enum status memory_erase_begin(struct storage_engine *base, const struct storage_erasure *erasure) {
+    struct memory_engine *engine = memory_engine_of(base);
+    const _Atomic bool stopping = false;
+    const struct storage_erase_host host = {base, &engine->forgetting.map, &stopping, purge};
+    struct storage_erase_result result;
+    if (storage_erase_run(&host, erasure, &result) == STATUS_BUSY) return STATUS_BUSY;
+    memory_lock(engine);
+    engine->forgetting.erasure_id = erasure->id;
+    engine->forgetting.erased = result;
+    memory_unlock(engine);
+    return STATUS_OK;
+}
+
+void memory_erase_result(struct storage_engine *base, uint64_t id,
+                         struct storage_erase_result *ret_result) {
+    struct memory_engine *engine = memory_engine_of(base);
+    memory_lock(engine);
+    if (engine->forgetting.erasure_id == id) *ret_result = engine->forgetting.erased;
+    memory_unlock(engine);
+}

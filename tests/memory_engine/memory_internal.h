@@ -9,6 +9,7 @@
 #include "base/containers/list.h"
 #include "base/prng.h"
 #include "storage/engine_impl.h"
+#include "storage/erase.h"
 #include "storage/forget.h"
 #include "tests/memory_engine/memory_engine.h"
 #include "tests/memory_engine/memory_table.h"
@@ -29,6 +30,8 @@ struct memory_forgetting {
     /* These keep what they see, as those of the real engine do. */
     size_t open_iterators[STORAGE_FAMILY_COUNT];
     struct buf from[STORAGE_FAMILY_COUNT]; /* where the next look begins */
+    uint64_t erasure_id; /* of the last search or purge; 0: none since the last crash */
+    struct storage_erase_result erased;
 };
 
 /* memory_engine_set_cache */
@@ -154,6 +157,9 @@ void memory_forget_now_and_then(struct memory_engine *engine);
 void memory_set_safe_point(struct storage_engine *base, struct slice start, struct slice end,
                            struct storage_safe_point point);
 enum status memory_reclaim(struct storage_engine *base, const struct storage_span *span);
+enum status memory_erase_begin(struct storage_engine *base, const struct storage_erasure *erasure);
+void memory_erase_result(struct storage_engine *base, uint64_t id,
+                         struct storage_erase_result *ret_result);
 
 /* memory_ingest.c */
 enum status memory_ingest_new(struct storage_engine *base, struct storage_ingest **ret_ingest);

@@ -3,6 +3,7 @@
 #include <criterion/criterion.h>
 
 #include "base/prng.h"
+#include "range/erasure.h"
 #include "range/store.h"
 #include "router/metrics.h"
 #include "router/once/once.h"
@@ -52,6 +53,8 @@ Test(router_once, a_record_comes_back_whole_or_not_at_all) {
         struct router_once_record out;
         struct slice bytes = router_once_record_encode(&arena, &in);
         cr_assert(router_once_record_decode(bytes, &out));
+        cr_assert_eq(range_erasure_has_result(router_once_row_key(&arena, S(""), S("x")), bytes),
+                     in.result.len > 0);
         cr_assert(out.plaintext == in.plaintext && out.fence == in.fence &&
                   out.attempt == in.attempt && out.kind == in.kind && out.steps == in.steps);
         cr_assert(out.refusal == in.refusal && out.index == in.index && out.number == in.number);

@@ -14,6 +14,7 @@ sim_sources = sim_backup_sources + sim_etcd_sources + files(
   'clients/client_guards.c',
   'clients/clients.c',
   'clients/commands.c',
+  'clients/erasure.c',
   'clients/fates.c', 'clients/flood.c',
   'clients/orphans.c',
   'clients/overload.c',

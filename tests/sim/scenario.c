@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "range/limits.h"
+#include "tests/sim/clients/erasure.h"
 #include "tests/sim/clients/programs.h"
 #include "tests/sim/faults/spikes.h"
 #include "tests/sim/ledger/run.h"
@@ -198,6 +199,10 @@ static const struct scenario scenarios[] = {
     {.name = "ledger",
      .what = "accounts and transfers under any fault, also through a restore or a switch",
      .faults = EVERYTHING,
+     .programs = SIM_PROGRAMS_BACKUP},
+    {.name = "erasure",
+     .what = "a customer is erased while ranges split and move, machines fail and erasers die",
+     .faults = NETWORK | MACHINES | BIT(PLACEMENT) | BIT(TRANSFER) | BIT(LAGGARD),
      .programs = SIM_PROGRAMS_BACKUP},
     {.name = "bulk",
      .what = "large writes over links of 32 to 100 Mbit/s, and no other fault",
@@ -631,6 +636,7 @@ void sim_config_make(struct sim *sim) {
     if (!speed) choose_expiry(sim);
     if (scenario->programs == SIM_PROGRAMS_BACKUP) choose_backup(sim);
     if (sim_keeps_ledger(sim)) choose_ledger(sim);
+    if (sim_erases(sim)) sim_erasure_configure(sim);
     if (scenario->programs == SIM_PROGRAMS_BREAKS) choose_breaks(sim);
     if (scenario->programs == SIM_PROGRAMS_STANDBY) choose_backup(sim);
     if (scenario->programs == SIM_PROGRAMS_ETCD) choose_etcd(sim);

@@ -19,6 +19,7 @@
 #include "tests/sim/backup/breaks.h"
 #include "tests/sim/backup/standby/standby.h"
 #include "tests/sim/clients/bulk.h"
+#include "tests/sim/clients/erasure.h"
 #include "tests/sim/clients/overload.h"
 #include "tests/sim/clients/programs.h"
 #include "tests/sim/clients/transactions.h"
@@ -447,6 +448,8 @@ void sim_run(const struct sim_options *options, struct sim_result *ret_result) {
     *ret_result = (struct sim_result){0};
     if (sim_keeps_ledger(sim))
         ret_result->operations = sim_ledger_run(sim);
+    else if (sim_erases(sim))
+        ret_result->operations = sim_erasure_run(sim);
     else if (sim->config.programs == SIM_PROGRAMS_BACKUP)
         ret_result->operations = sim_backup_run(sim);
     else if (sim->config.programs == SIM_PROGRAMS_BREAKS)

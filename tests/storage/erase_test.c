@@ -79,12 +79,17 @@ static bool files_have(const char *part, const char *text) {
     return has;
 }
 
+static bool is_opaque(struct slice key, struct slice value) {
+    return slice_equal(value, TEXT("result"));
+}
+
 static enum status begin(uint64_t id, bool purges) {
     const struct storage_erasure erasure = {.id = id,
                                             .prefix = TEXT(PREFIX),
                                             .reserved_start = TEXT(RESERVED),
                                             .ts = NOW_TS,
-                                            .purges = purges};
+                                            .purges = purges,
+                                            .is_opaque = is_opaque};
     return storage_erase_begin(harness.engine, &erasure);
 }
 
@@ -132,6 +137,19 @@ Test(storage_erase, a_search_tells_rows_apart) {
     for (unsigned i = 0; i < STORAGE_ERASE_COUNTS; i++)
         cr_assert_eq(result.counts[i], expected[i], "count %u", i);
     cr_assert_eq(result.newest_ts, 70);
+}
+
+/* Until it may be forgotten, also if it is deleted later. One from after the erasure never counts.
+ */
+Test(storage_erase, an_opaque_row_counts_as_a_record) {
+    mvcc_put_noted(harness.batch, TEXT(RESERVED "live"), 10, TEXT("note"), TEXT("result"));
+    mvcc_delete(harness.batch, TEXT(RESERVED "deleted"), NOW_TS + 1);
+    put_version(RESERVED "deleted", 10, "result");
+    put_version(RESERVED "later", NOW_TS + 1, "result");
+    put_version(RESERVED "plain", 10, "none");
+    const struct storage_erase_result result = run(1, false);
+    for (unsigned i = 0; i < STORAGE_ERASE_COUNTS; i++)
+        cr_assert_eq(result.counts[i], i == STORAGE_ERASE_RECORDS ? 2 : 0, "count %u", i);
 }
 
 /* Tables of every family, the write-ahead log and the MANIFEST; live rows stay. */
@@ -221,6 +239,24 @@ Test(storage_erase, a_purge_does_not_wait_for_an_operators_files) {
         cr_assert(file && fclose(file) == 0);
     }
     run(1, true);
+}
+
+static enum status read_full_disk(const char *directory, struct disk_space *ret_space) {
+    *ret_space = (struct disk_space){.free_bytes = 1, .total_bytes = UINT32_MAX};
+    return STATUS_OK;
+}
+
+/* The engine takes writes all the same, and purges once there is room. */
+Test(storage_erase, a_purge_is_refused_without_room) {
+    struct storage_rocksdb *engine = storage_rocksdb_of(harness.engine);
+    put_version(PREFIX "key", 10, SECRET);
+    engine->compacting.read_space = read_full_disk;
+    cr_assert_eq(begin(1, true), STATUS_OK);
+    await_phase(1, STORAGE_ERASE_NO_ROOM);
+    remove_version(PREFIX "key", 10);
+    engine->compacting.read_space = disk_space_read;
+    run(2, true);
+    assert_gone();
 }
 
 /* A node may stop at any moment of a purge. */

@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/numbers.h"
 #include "base/prng.h"
 #include "storage/metrics.h"
 #include "storage/mvcc.h"
@@ -116,6 +117,96 @@ Test(rocksdb_space, a_deleted_span_is_compacted_unasked) {
     storage_batch_delete_range(harness.batch, STORAGE_DATA, TEXT("row/"), TEXT("row0"));
     storage_batch_delete_range(harness.batch, STORAGE_META, TEXT("row/"), SLICE_EMPTY);
     write_batch();
+    await_empty_disk();
+}
+
+/* ---- a disk that holds nothing but the engine ---- */
+
+#define RESERVE_BYTES (2 * MIB)
+#define KEPT_BYTES (RESERVE_BYTES + 3 * MIB) /* with the margin of an erasure */
+
+static _Atomic uint64_t capacity_bytes, peak_bytes, looks;
+
+static enum status read_small_disk(const char *directory, struct disk_space *ret_space) {
+    const uint64_t used = disk_space_of_files(directory), capacity = capacity_bytes;
+    if (used > peak_bytes) peak_bytes = used;
+    *ret_space = (struct disk_space){capacity - min_u64(capacity, used), capacity};
+    looks++;
+    return STATUS_OK;
+}
+
+static enum status rewrite_data(void) {
+    return storage_rocksdb_compact(storage_rocksdb_of(harness.engine),
+                                   &(struct storage_span){STORAGE_DATA}, STORAGE_ROCKSDB_TO_ERASE);
+}
+
+/* Eight tables in the last level. Returns what the directory holds. */
+static uint64_t fill_small_disk(uint64_t free_bytes) {
+    fill(STORAGE_DATA);
+    harness_reopen(&harness);
+    struct storage_rocksdb *engine = storage_rocksdb_of(harness.engine);
+    char *error = NULL;
+    rocksdb_set_options_cf(engine->db, engine->families[STORAGE_DATA], 1,
+                           (const char *[]){"target_file_size_base"}, (const char *[]){"1048576"},
+                           &error);
+    cr_assert_null(error);
+    for (int pass = 0; pass < 2; pass++) /* the first may only move the table */
+        cr_assert_eq(rewrite_data(), STATUS_OK);
+    const uint64_t used = disk_space_of_files(engine->directory);
+    capacity_bytes = used + free_bytes;
+    engine->compacting.slice_bytes_min = MIB;
+    engine->compacting.slice_bytes_max = KEPT_BYTES - RESERVE_BYTES;
+    engine->compacting.reserve_bytes = RESERVE_BYTES;
+    engine->compacting.read_space = read_small_disk;
+    return used;
+}
+
+Test(rocksdb_space, a_span_that_exceeds_the_room_is_compacted_in_slices) {
+    const uint64_t used = fill_small_disk(KEPT_BYTES + 5 * MIB);
+    cr_assert_eq(rewrite_data(), STATUS_OK);
+    cr_assert_lt(peak_bytes, used + 5 * MIB);
+}
+
+/* Another program fills the disk just after the compaction has measured it. */
+static enum status read_filling_disk(const char *directory, struct disk_space *ret_space) {
+    if (looks == 1) capacity_bytes = MIB;
+    return read_small_disk(directory, ret_space);
+}
+
+Test(rocksdb_space, a_cancelled_compaction_leaves_nothing_behind_and_harms_no_later_one) {
+    const uint64_t used = fill_small_disk(0);
+    struct storage_rocksdb *engine = storage_rocksdb_of(harness.engine);
+    enum status status = STATUS_OK;
+    engine->compacting.read_space = read_filling_disk;
+    for (looks = 0; looks < 2;) { /* until the guard has had a look */
+        looks = 0;
+        capacity_bytes = 100 * MIB;
+        status = rewrite_data();
+    }
+    cr_assert_eq(status, STATUS_NO_SPACE);
+    while (disk_bytes() > used)
+        usleep(10000);
+    capacity_bytes = 100 * MIB;
+    storage_batch_delete_range(harness.batch, STORAGE_DATA, TEXT("row/"), TEXT("row0"));
+    flush(STORAGE_DATA);
+    await_empty_disk();
+}
+
+Test(rocksdb_space, the_reserve_is_for_reclaiming_and_not_for_erasing) {
+    fill_small_disk(RESERVE_BYTES / 2);
+    cr_assert_eq(rewrite_data(), STATUS_NO_SPACE);
+    storage_batch_delete_range(harness.batch, STORAGE_DATA, TEXT("row/"), TEXT("row0"));
+    write_batch();
+    await_empty_disk();
+}
+
+Test(rocksdb_space, a_span_that_found_no_room_is_reclaimed_later) {
+    fill_small_disk(0);
+    storage_batch_delete_range(harness.batch, STORAGE_DATA, TEXT("row/"), TEXT("row0"));
+    write_batch();
+    while (looks == 0)
+        usleep(1000);
+    capacity_bytes = 100 * MIB;
     await_empty_disk();
 }
 

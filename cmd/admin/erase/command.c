@@ -6,7 +6,7 @@
 
 struct erase_options {
     struct common_options common;
-    char *placement, *prefix;
+    char *placement, *prefix, *as_of;
     uint64_t timeout_s;
     bool hex, wait_for_records, json;
 };
@@ -17,7 +17,10 @@ static const struct config_option erase_options[] = {
     OPTION("prefix", CONFIG_TEXT, prefix, NULL, "", 0, 0, "the prefix of the deleted keys"),
     OPTION("hex", CONFIG_BOOL, hex, "false", "", 0, 0, "--prefix is hexadecimal: 6100 for a\\x00"),
     OPTION("wait-for-records", CONFIG_BOOL, wait_for_records, "false", "", 0, 0,
-           "also wait out the request window, in which records of requests name the keys"),
+           "also wait out the request window, for records of requests and stored results"),
+    OPTION(
+        "as-of", CONFIG_TEXT, as_of, "now", "", 0, 0,
+        "the keys were deleted by this version, time or age (-2d), so later results do not count"),
     OPTION("timeout-s", CONFIG_U64, timeout_s, "120", "s", 1, 86400,
            "give up on a node, hold or replica that is overdue by this long"),
     ADMIN_JSON(struct erase_options),
@@ -50,15 +53,23 @@ static bool parse_prefix(const struct erase_options *options, struct buf *ret_pr
 }
 
 static int erase_prefix(const struct erase_options *options, struct slice prefix) {
-    struct erase erase = {.prefix = prefix,
-                          .timeout_us = options->timeout_s * 1000000,
-                          .waits_for_records = options->wait_for_records};
+    struct range_eraser_config config = {.prefix = prefix,
+                                         .timeout_us = options->timeout_s * 1000000,
+                                         .waits_for_records = options->wait_for_records,
+                                         .seed = prng_seed_from_system()};
+    if (!kv_parse_moment(ERASE_COMMAND, "--as-of", options->as_of, &config.ts)) return CMD_USAGE;
+    if (config.ts == RANGE_AT_NOW) config.ts = 0;
+    struct maintenance session = {0};
+    struct range_eraser eraser = {0};
     bool gone = false;
-    if (maintenance_open(&erase.session, options->placement) && erase_run(&erase))
-        gone = erase_report(&erase, options->json, options->hex);
-    else
-        common_complain(ERASE_COMMAND, &erase.session.error);
-    erase_done(&erase);
+    if (maintenance_open(&session, options->placement) && erase_run(&session, config, &eraser)) {
+        erase_report(&eraser, options->json, options->hex);
+        gone = range_eraser_is_gone(&eraser);
+    } else {
+        common_complain(ERASE_COMMAND, &session.error);
+    }
+    range_eraser_done(&eraser);
+    maintenance_close(&session);
     return gone ? CMD_OK : CMD_FAILED;
 }
 

@@ -9,6 +9,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/assert.h"
+#include "base/control/features.h"
 #include "base/numbers.h"
 #include "cmd/admin/admin_ask.h"
 #include "cmd/admin/erase/erase.h"
@@ -20,21 +22,12 @@ struct place {
 };
 
 struct report {
-    const struct erase *erase;
+    const struct range_eraser *eraser;
     cJSON *remains, *not_checked;
     struct buf remains_lines, not_checked_lines;
 };
 
-/* Beside the counts of the engine. */
-enum {
-    COUNT_LOGS = STORAGE_ERASE_COUNTS,
-    COUNT_SUMMARIES,
-    COUNT_BOUNDS,
-    COUNT_REMOVED_BOUNDS,
-    COUNTS
-};
-
-static const struct place counted[COUNTS] = {
+static const struct place counted[RANGE_ERASER_COUNTS] = {
     [STORAGE_ERASE_LIVE] = {"live_keys", "Keys under the prefix have values, and nothing live is "
                                          "erased. Delete them, and erase again."},
     [STORAGE_ERASE_RESERVED] =
@@ -43,33 +36,38 @@ static const struct place counted[COUNTS] = {
          "Find its holds in `flotilla hold list`, and end each with `flotilla hold release`; if a "
          "counter is gone, put 0 there first and delete it afterwards. `flotilla lease revoke` "
          "ends a lease, and records go after the request window. Then erase again."},
-    [STORAGE_ERASE_LATER] = {"later_writes", "Keys under the prefix were written or deleted after "
-                                             "the command began. Erase again."},
+    [STORAGE_ERASE_LATER] = {"later_writes",
+                             "Keys under the prefix were written or deleted after "
+                             "the erasure's version. Erase again, without --as-of."},
     [STORAGE_ERASE_HISTORY] = {"history", "Deleted or overwritten values have not expired. A "
                                           "history hold, a lock, a restore or a range without a "
                                           "leader keeps them, and so does a retention of 0."},
     [STORAGE_ERASE_NOTED] = {"first_values",
                              "The first values of live keys stay for the request window, since "
                              "their rows recognize retries. Erase with --wait-for-records."},
-    [STORAGE_ERASE_RECORDS] = {"request_records",
-                               "Records that recognize retries have keys, sums, and any result "
-                               "that was stored with an idempotency key. They stay for the request "
-                               "window. Erase with --wait-for-records."},
+    [STORAGE_ERASE_RECORDS] =
+        {"request_records", "Records that recognize retries stay for the request window. Some have "
+                            "keys and sums of the prefix. Every result that was stored with an "
+                            "idempotency key counts too, since any of them may have the data; a "
+                            "history hold keeps those longer. Erase with --wait-for-records."},
     [STORAGE_ERASE_LOCKS] = {"locks", "The prefix occurs in locks of open transactions. Erase "
                                       "again when they have ended."},
     [STORAGE_ERASE_FORGETTABLE] = {"expired_rows",
                                    "Rows have expired, but are still in tables. Erase again."},
-    [COUNT_LOGS] = {"lagging_replicas",
-                    "Replicas lag, or keep their logs for one that does. See `flotilla admin "
-                    "status`, and erase again."},
-    [COUNT_SUMMARIES] = {"summaries", "Ranges still list deleted keys for their watches. See "
+    [RANGE_ERASER_COUNT_LOGS] =
+        {"lagging_replicas",
+         "Replicas lag, or keep their logs for one that does. See `flotilla admin "
+         "status`, and erase again."},
+    [RANGE_ERASER_COUNT_SUMMARIES] = {"summaries",
+                                      "Ranges still list deleted keys for their watches. See "
                                       "`flotilla admin status`, and erase again."},
-    [COUNT_BOUNDS] = {"range_bounds",
-                      "Ranges begin or end at keys under the prefix. `flotilla admin ranges` shows "
-                      "them, and `flotilla admin range merge` removes a bound."},
-    [COUNT_REMOVED_BOUNDS] = {"former_bounds",
-                              "Records of moved or merged replicas have bounds under the prefix. "
-                              "They go after about three hours with all nodes up. Erase then."},
+    [RANGE_ERASER_COUNT_BOUNDS] =
+        {"range_bounds",
+         "Ranges begin or end at keys under the prefix. `flotilla admin ranges` shows "
+         "them, and `flotilla admin range merge` removes a bound."},
+    [RANGE_ERASER_COUNT_REMOVED_BOUNDS] =
+        {"former_bounds", "Records of moved or merged replicas have bounds under the prefix. "
+                          "They go after about three hours with all nodes up. Erase then."},
 };
 
 static const struct place unknown[] = {
@@ -83,13 +81,6 @@ static const struct place unknown[] = {
     {"disks", "File systems and SSDs may keep the blocks of deleted files. Nodes that were "
               "forgotten keep their directories."},
 };
-
-bool erase_is_held_by(const struct erase *erase, const struct history_hold *hold) {
-    uint64_t needed_ts = 0;
-    for (size_t i = 0; i < erase->node_count; i++)
-        needed_ts = max_u64(needed_ts, erase->nodes[i].found.newest_ts);
-    return hold->state == HISTORY_HOLD_ACTIVE && hold->ts < needed_ts;
-}
 
 /* Leaves the line open. */
 static cJSON *add_place(cJSON *list, struct buf *lines, struct place place, struct slice name) {
@@ -114,21 +105,6 @@ static cJSON *add_remain(struct report *report, struct place place, struct slice
 static void add_not_checked(struct report *report, struct place place, struct slice name) {
     add_place(report->not_checked, &report->not_checked_lines, place, name);
     buf_printf(&report->not_checked_lines, ": %s\n", place.text);
-}
-
-static uint64_t count_of(const struct erase *erase, const struct erase_node *node, unsigned what) {
-    if (what == STORAGE_ERASE_FORGETTABLE && !node->purged) return 0; /* add_nodes tells */
-    if (what < STORAGE_ERASE_COUNTS) return node->found.counts[what];
-    if (what == COUNT_LOGS) return node->logs_left;
-    if (what == COUNT_SUMMARIES) return node->facts.summaries;
-    if (what == COUNT_REMOVED_BOUNDS) return node->facts.removed_bounds;
-    uint64_t bounds = 0;
-    for (size_t i = 0; i < erase->replicas.count; i++) {
-        const struct range_erasure_replica *replica = &erase->replicas.items[i];
-        bounds += replica->node_id == node->node_id &&
-                  range_erasure_in_bounds(&replica->descriptor, erase->prefix);
-    }
-    return bounds;
 }
 
 static bool needs_no_quotes(struct slice word) {
@@ -161,41 +137,43 @@ static bool advise_redaction(struct slice prefix, struct buf *text) {
 }
 
 static void add_counted(struct report *report, unsigned what) {
-    const struct erase *erase = report->erase;
+    const struct range_eraser *eraser = report->eraser;
     struct buf *lines = &report->remains_lines;
     uint64_t most = 0;
-    for (size_t i = 0; i < erase->node_count; i++)
-        most = max_u64(most, count_of(erase, &erase->nodes[i], what));
+    for (size_t i = 0; i < eraser->node_count; i++)
+        most = max_u64(most, range_eraser_count(eraser, &eraser->nodes[i], what));
     if (most == 0) return;
     struct place place = counted[what];
     struct buf advice = {0};
-    if (what == STORAGE_ERASE_LIVE && advise_redaction(erase->prefix, &advice))
+    if (what == STORAGE_ERASE_LIVE && advise_redaction(eraser->config.prefix, &advice))
         place.text = buf_text(&advice);
     cJSON *object = add_place(report->remains, lines, place, SLICE_EMPTY);
     json_add_u64(object, "count", most);
     cJSON *nodes = json_add_array(object, "nodes");
-    for (size_t i = 0; i < erase->node_count; i++) {
-        const uint64_t count = count_of(erase, &erase->nodes[i], what);
+    for (size_t i = 0; i < eraser->node_count; i++) {
+        const uint64_t count = range_eraser_count(eraser, &eraser->nodes[i], what);
         if (count == 0) continue;
         buf_printf(lines, "%s%" PRIu64 " on node %" PRIu64, nodes->child ? ", " : " (", count,
-                   erase->nodes[i].node_id);
-        json_add_u64(nodes, NULL, erase->nodes[i].node_id);
+                   eraser->nodes[i].node_id);
+        json_add_u64(nodes, NULL, eraser->nodes[i].node_id);
     }
     buf_printf(lines, "): %s\n", place.text);
     buf_done(&advice);
 }
 
 static void add_nodes(struct report *report) {
-    for (size_t i = 0; i < report->erase->node_count; i++) {
-        const struct erase_node *node = &report->erase->nodes[i];
+    for (size_t i = 0; i < report->eraser->node_count; i++) {
+        const struct range_eraser_node *node = &report->eraser->nodes[i];
         struct buf text = {0};
         if (node->purged && node->failure.len == 0) continue;
         if (node->failure.len > 0)
             buf_append(&text, slice_from_buf(&node->failure));
         else
             buf_printf(&text, "node %" PRIu64 ": its files were not rewritten", node->node_id);
-        buf_printf(&text, "%s It may have all of the data. Erase again when every node serves.",
-                   text.data[text.len - 1] == '?' ? "" : ".");
+        buf_printf(&text, "%s It may have all of the data. %s",
+                   text.data[text.len - 1] == '?' ? "" : ".",
+                   node->lacks_room ? "Free some space there or add a node, and erase again."
+                                    : "Erase again when every node serves.");
         cJSON *nodes = add_remain(report, (struct place){"node", buf_text(&text)}, SLICE_EMPTY);
         json_add_u64(nodes, NULL, node->node_id);
         buf_done(&text);
@@ -209,13 +187,23 @@ static void add_holds(struct report *report) {
     static const struct place backup = {"backup", "This backup has copied the cluster."};
     static const struct place feed = {"feed", "This feed may have sent the data."};
     struct history_hold holds[HISTORY_HOLDS_MAX];
-    const struct control_reply reply = erase_holds(report->erase, holds);
+    const struct control_reply reply = range_eraser_holds(report->eraser, holds);
     for (uint32_t i = 0; i < reply.hold_count; i++) {
         const struct history_hold *hold = &holds[i];
-        if (erase_is_held_by(report->erase, hold)) add_remain(report, held, hold->name);
+        if (range_eraser_is_held_by(report->eraser, hold)) add_remain(report, held, hold->name);
         if (!history_hold_is_of_scan(hold))
             add_not_checked(report, hold->kind == HISTORY_HOLD_FEED ? feed : backup, hold->name);
     }
+}
+
+static void add_old_nodes(struct report *report) {
+    static const struct place results = {
+        "stored_results", "Nodes of 0.5.0 overlook results that were stored with idempotency keys. "
+                          "Erase again when the upgrade is finalized."};
+    struct history_hold holds[HISTORY_HOLDS_MAX];
+    const struct control_facts facts = range_eraser_holds(report->eraser, holds).facts;
+    if (!feature_is_on(FEATURE_SLICED_ERASURES, facts.cluster_version))
+        add_not_checked(report, results, SLICE_EMPTY);
 }
 
 static void add_places(struct report *report) {
@@ -225,9 +213,10 @@ static void add_places(struct report *report) {
         "moved_ranges", "Ranges of the prefix kept moving or splitting meanwhile. Erase again."};
     add_nodes(report);
     add_holds(report);
-    if (!report->erase->tidied) add_remain(report, logs, SLICE_EMPTY);
-    if (report->erase->moved) add_remain(report, moved, SLICE_EMPTY);
-    for (unsigned what = 0; what < COUNTS; what++)
+    add_old_nodes(report);
+    if (!report->eraser->tidied) add_remain(report, logs, SLICE_EMPTY);
+    if (report->eraser->moved) add_remain(report, moved, SLICE_EMPTY);
+    for (unsigned what = 0; what < RANGE_ERASER_COUNTS; what++)
         add_counted(report, what);
     for (size_t i = 0; i < sizeof(unknown) / sizeof(unknown[0]); i++)
         add_not_checked(report, unknown[i], SLICE_EMPTY);
@@ -237,9 +226,9 @@ static void print_lines(const struct report *report, size_t purged) {
     const bool gone = !report->remains->child;
     struct buf lines = {0};
     buf_printf(&lines, "%s: ", gone ? "gone" : "incomplete");
-    json_append_escaped(&lines, report->erase->prefix);
+    json_append_escaped(&lines, report->eraser->config.prefix);
     buf_printf(&lines, "\nRewrote the files of %zu of %zu nodes, for version %" PRIu64 ".\n",
-               purged, report->erase->node_count, report->erase->ts);
+               purged, report->eraser->node_count, report->eraser->config.ts);
     buf_printf(&lines, "%s\n",
                gone ? "Their tables and logs hold no key or value under the prefix."
                     : "Still there:");
@@ -250,17 +239,18 @@ static void print_lines(const struct report *report, size_t purged) {
     buf_done(&lines);
 }
 
-bool erase_report(const struct erase *erase, bool json, bool hex) {
+void erase_report(const struct range_eraser *eraser, bool json, bool hex) {
     cJSON *object = json_object();
-    json_add_bytes(object, "prefix", erase->prefix, hex);
-    json_add_u64(object, "as_of", erase->ts);
+    json_add_bytes(object, "prefix", eraser->config.prefix, hex);
+    json_add_u64(object, "as_of", eraser->config.ts);
     cJSON *purged = json_add_array(object, "purged_nodes");
-    for (size_t i = 0; i < erase->node_count; i++)
-        if (erase->nodes[i].purged) json_add_u64(purged, NULL, erase->nodes[i].node_id);
-    struct report report = {.erase = erase, .remains = json_add_array(object, "remains")};
+    for (size_t i = 0; i < eraser->node_count; i++)
+        if (eraser->nodes[i].purged) json_add_u64(purged, NULL, eraser->nodes[i].node_id);
+    struct report report = {.eraser = eraser, .remains = json_add_array(object, "remains")};
     report.not_checked = json_add_array(object, "not_checked");
     add_places(&report);
-    const bool gone = !report.remains->child;
+    const bool gone = range_eraser_is_gone(eraser);
+    ASSERT(gone == !report.remains->child);
     json_add_text(object, "outcome", gone ? "gone" : "incomplete");
     if (json) {
         common_print_json_take(object);
@@ -270,5 +260,4 @@ bool erase_report(const struct erase *erase, bool json, bool hex) {
     }
     buf_done(&report.remains_lines);
     buf_done(&report.not_checked_lines);
-    return gone;
 }

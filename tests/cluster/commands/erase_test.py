@@ -161,6 +161,14 @@ class Erase(unittest.TestCase):
         customer.delete()
         self.assert_erases(customer)
 
+    def test_3_a_stored_result_is_waited_for(self) -> None:
+        customer = Customer("k")
+        client("write", "--put", "z/signed-up 1", "--idempotency-key", "sign-up",
+               "--result", customer.secret)
+        self.assertNotEqual(files_with(customer.secret), [])
+        self.assert_erases(customer)
+        self.assertIn("future", run(erase_words("k/", "--as-of", 2**62), SLOW_S)[2])
+
     def test_4_live_keys_and_bounds_are_named_and_overwritten_values_go(self) -> None:
         customer = Customer("q")
         customer.write()
