@@ -66,7 +66,7 @@ static void listed(void *ctx, const struct control_reply *reply) {
     placement_holds_print_table(&holds, &asker->text);
 }
 
-/* Waits for an election. False: the reason was printed. */
+/* Waits for an election, and for a leader that is busy. False: the reason was printed. */
 static bool ask(struct admin_asker *asker, const struct control_request *request,
                 control_done_fn *done) {
     uint64_t deadline_us = rpc_loop_now_us(asker->loop) + asker->timeout_us;
@@ -74,8 +74,8 @@ static bool ask(struct admin_asker *asker, const struct control_request *request
         asker->answered = false;
         placement_client_control(asker->client, request, done, asker);
         rpc_loop_wait(asker->loop, &asker->answered);
-        if (asker->status != STATUS_NOT_LEADER || rpc_loop_now_us(asker->loop) >= deadline_us)
-            break;
+        const bool may_pass = asker->status == STATUS_NOT_LEADER || asker->status == STATUS_BUSY;
+        if (!may_pass || rpc_loop_now_us(asker->loop) >= deadline_us) break;
         rpc_loop_pause(asker->loop, RETRY_PAUSE_US);
     }
     if (asker->status != STATUS_OK) common_complain(asker->command, &asker->text);
