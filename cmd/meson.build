@@ -89,6 +89,7 @@ cmd_sources = files(
   'rows/csv_header.c',
   'rows/csv_record.c',
   'rows/csv_table.c',
+  'rows/decrypt.c',
   'rows/encoding.c',
   'rows/export_check.c',
   'rows/export_file.c',

@@ -20,6 +20,7 @@ backup_sources += files(
   'remains.c',
   'following/roll_call.c',
   'runs.c',
+  'sealed_file.c',
   'state.c',
   'verify.c',
   'walk.c',

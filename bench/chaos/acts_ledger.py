@@ -3,6 +3,7 @@
 import datetime
 
 import audit
+import cluster
 import customers
 import orders
 from orders import LEDGER, PREFIX, Outcome
@@ -35,11 +36,16 @@ def archive(world: World) -> None:
         until = world.pair.now()
         world.archived.update(*(outcome.posted for _, outcome in world.crowd.told))
     target = world.pair.new_path("archive")
-    world.operator.must("ledger", "archive", LEDGER, "--until", until, "--to", target)
+    key = world.pair.new_path("key")
+    key.touch(0o600)
+    key.write_text(world.random.randbytes(32).hex())
+    can_encrypt = "--key-file" in cluster.run(["ledger", "archive", "--help"])[1]
+    flags = ["--key-file", str(key)] if world.random.random() < 0.5 and can_encrypt else []
+    world.operator.must("ledger", "archive", LEDGER, "--until", until, "--to", target, *flags)
     audit.after_act(world)
-    files = sorted(target.glob("*.jsonl"))
+    files = sorted(target.glob("*.jsonl.enc" if flags else "*.jsonl"))
     for file in world.random.sample(files, world.random.randint(1, len(files))):
-        world.operator.must("import", file)
+        world.operator.must("import", file, *flags)
 
 
 @act("ledger import", "ledger seal")

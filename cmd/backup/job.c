@@ -186,18 +186,23 @@ int job_connect(struct job *job) {
 
 /* ---- the target ---- */
 
+bool job_read_key(const char *path, const struct common_options *common, struct buf *error,
+                  struct backup_key *ret_key) {
+    struct secret text = {0};
+    if (!common->security.core_dumps) secret_forbid_core_dumps();
+    if (secret_read_file(path, error, &text) != STATUS_OK) return false;
+    const bool has_key = backup_key_parse(slice_from_secret(&text), ret_key);
+    if (!has_key) buf_printf(error, "--key-file %s has no key: " BACKUP_KEY_FILE_HELP, path);
+    secret_done(&text);
+    return has_key;
+}
+
 static bool read_key(struct running_job *running) {
     struct job *job = &running->job;
     const char *path = job->options->key_file;
-    struct secret text = {0};
     if (!path || !path[0]) return true;
-    if (!job->options->common.security.core_dumps) secret_forbid_core_dumps();
-    if (secret_read_file(path, &job->error, &text) != STATUS_OK) return false;
-    if (backup_key_parse(slice_from_secret(&text), &running->key))
+    if (job_read_key(path, &job->options->common, &job->error, &running->key))
         job->key = &running->key;
-    else
-        buf_printf(&job->error, "--key-file %s has no key: " BACKUP_KEY_FILE_HELP, path);
-    secret_done(&text);
     return job->key != NULL;
 }
 

@@ -83,6 +83,10 @@ struct job {
 int job_main(const struct command_args *args, void *values, struct job_options *options,
              int (*body)(struct job *job, void *values));
 
+/* Reads a --key-file, also for a command that is no job. False: `error` says why not. */
+bool job_read_key(const char *path, const struct common_options *common, struct buf *error,
+                  struct backup_key *ret_key) MUST_CHECK;
+
 /* These two return CMD_OK, or the exit code with a sentence in `error`. */
 int job_connect(struct job *job) MUST_CHECK; /* waits for the first range map */
 /* Opens options->url and reads the key file. `writes`: also creates and probes the target. */

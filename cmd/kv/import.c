@@ -23,6 +23,7 @@
 #include "cmd/kv/consent.h"
 #include "cmd/kv/import_etcd.h"
 #include "cmd/kv/import_history.h"
+#include "cmd/rows/decrypt.h"
 #include "cmd/rows/export_check.h"
 #include "cmd/rows/key_repeats.h"
 
@@ -42,11 +43,11 @@ _Static_assert(BATCH_BYTES + TXN_KEY_BYTES_MAX + TXN_VALUE_BYTES_MAX +
 struct import_options {
     struct kv_options kv;
     uint64_t from_line, stripes, stripe_bytes;
-    char *format, *encoding, *delimiter, *key_column, *value_column;
+    char *format, *encoding, *delimiter, *key_column, *value_column, *key_file;
     bool header, accept_damage;
     struct import_etcd_options etcd;
     uint32_t given; /* a bit for each of special_options */
-    bool has_encoding_flag;
+    bool has_encoding_flag, has_key_flag;
 };
 
 enum input {
@@ -67,6 +68,7 @@ static const struct special_option {
     {"router", INPUT_FILE, "--from-etcd writes through --placement"},
     {"format", INPUT_FILE, "--from-etcd reads no file"},
     {"encoding", INPUT_FILE, "--from-etcd reads no file"},
+    {"key-file", INPUT_FILE, "--from-etcd reads no file"},
     {"delimiter", INPUT_TABLE, "the input is not CSV"},
     {"header", INPUT_TABLE, "the input is not CSV"},
     {"key-column", INPUT_DOCUMENTS | INPUT_TABLE, "the input has just keys and values"},
@@ -84,6 +86,7 @@ static const struct special_option {
 static void note_given(void *target, const char *name, bool on_command_line) {
     struct import_options *options = target;
     if (on_command_line && strcmp(name, "encoding") == 0) options->has_encoding_flag = true;
+    if (on_command_line && strcmp(name, "key-file") == 0) options->has_key_flag = true;
     for (size_t i = 0; on_command_line && i < SPECIAL_OPTIONS; i++)
         if (strcmp(name, special_options[i].name) == 0) options->given |= 1u << i;
 }
@@ -119,6 +122,8 @@ static const struct config_option import_option_table[] = {
      "CSV: the first line is a header; with --no-header it is a row of key and value"},
     {"accept-damage", CONFIG_BOOL, offsetof(struct import_options, accept_damage), "false", "", 0,
      0, "copy a ledger although its books were unsound at the source"},
+    {"key-file", CONFIG_PATH, offsetof(struct import_options, key_file), "", "", 0, 0,
+     "the file with the key that `ledger archive` has encrypted FILE with; only as a flag"},
     IMPORT_ETCD_OPTIONS(struct import_options),
     KV_REQUEST_ID(struct import_options),
     KV_CONSENT(struct import_options),
@@ -522,6 +527,16 @@ static int import_from(struct import *import, int fd) {
     return exit_code;
 }
 
+static int import_encrypted(struct import *import, int fd) {
+    const struct encrypted_input input = {fd, import->name, import->options->key_file};
+    int plain_fd = -1;
+    int exit_code = decrypt_input(import->session, &input, &plain_fd);
+    if (exit_code != CMD_OK) return exit_code;
+    exit_code = import_from(import, plain_fd);
+    (void)close(plain_fd); /* only read from */
+    return exit_code;
+}
+
 static bool is(const char *word, const char *name) {
     return strcasecmp(word, name) == 0;
 }
@@ -607,7 +622,7 @@ static int run_import(struct kv_session *session, void *target) {
     import->options = options;
     import->name = is_file ? path : "standard input";
     import->id = given_id[0] ? given_id : fresh.text;
-    int exit_code = import_from(import, fd);
+    int exit_code = options->has_key_flag ? import_encrypted(import, fd) : import_from(import, fd);
     memory_free(import);
     if (is_file) (void)close(fd); /* only read from */
     return exit_code;

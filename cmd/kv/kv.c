@@ -163,8 +163,7 @@ int kv_open_input(const char *path) {
     return open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
 }
 
-/* To the end, or until there are more than `max` bytes. False with errno; EINTR: a signal. */
-static bool read_up_to(struct kv_session *session, int fd, size_t max, struct buf *bytes) {
+bool kv_read_up_to(struct kv_session *session, int fd, size_t max, struct buf *bytes) {
     struct pollfd input = {.fd = fd, .events = POLLIN};
     buf_reserve(bytes, max + 1);
     while (bytes->len <= max) {
@@ -208,7 +207,7 @@ bool kv_read_value(struct kv_session *session, const char *path, struct buf *ret
     const char *name = is_file ? path : "standard input";
     int fd = is_file ? kv_open_input(path) : STDIN_FILENO;
     struct buf text = {0};
-    bool right = fd >= 0 && read_up_to(session, fd, TXN_VALUE_BYTES_MAX, &text);
+    bool right = fd >= 0 && kv_read_up_to(session, fd, TXN_VALUE_BYTES_MAX, &text);
     if (!right)
         common_complain_text(session->table->command, "cannot read %s: %m%s", name,
                              errno == EBADF ? "; give the value with `put --value-file`" : "");

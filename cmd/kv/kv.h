@@ -95,6 +95,8 @@ bool kv_bytes(const struct kv_session *session, const char *what, const char *te
               struct buf *ret_bytes);
 /* As open(2), to be polled. It does not wait for the writer of a FIFO, deaf to signals. */
 int kv_open_input(const char *path);
+/* To the end, or until there are more than `max` bytes. False with errno; EINTR: a signal. */
+bool kv_read_up_to(struct kv_session *session, int fd, size_t max, struct buf *bytes);
 /* A file to its end, as a value: at most TXN_VALUE_BYTES_MAX. The path "-" is standard input.
  * False: said what is wrong. */
 bool kv_read_value(struct kv_session *session, const char *path, struct buf *ret_bytes);

@@ -18,6 +18,7 @@ struct archive_options {
     struct job_options job; /* only the target */
     char *until, *account, *key, *prefix;
     uint64_t file_bytes;
+    bool has_key_flag;
 };
 
 #define OPTION(...) OPTION_OF(struct archive_options, __VA_ARGS__)
@@ -35,9 +36,17 @@ static const struct config_option archive_option_table[] = {
              "read --key and --prefix in hexadecimal"),
     OPTION("file-bytes", CONFIG_U64, file_bytes, "8388608", "bytes", 1, UINT64_C(1) << 26,
            "begin another file after about this much"),
+    JOB_OPTION(struct archive_options, "key-file", CONFIG_PATH, key_file, "",
+               "encrypt the files with the key in this file, as for a backup; only as a flag"),
     JOB_S3_OPTIONS(struct archive_options),
     KV_CONNECTION(struct archive_options),
 };
+
+/* A key that is configured for backups must not change the files that a script expects. */
+static void note_given(void *target, const char *name, bool on_command_line) {
+    struct archive_options *options = target;
+    if (on_command_line && strcmp(name, "key-file") == 0) options->has_key_flag = true;
+}
 
 static const struct config_table archive_table = {
     .command = COMMAND,
@@ -56,6 +65,7 @@ static const struct config_table archive_table = {
     .operands = "[LEDGER]",
     .operands_offset = offsetof(struct archive_options, kv.operands),
     .operands_max = 1,
+    .given = note_given,
 };
 
 /* ---- the port, whose functions block, and say why they fail ---- */
@@ -63,6 +73,7 @@ static const struct config_table archive_table = {
 struct archiving {
     struct ledger_session *session;
     const struct job_options *job;
+    const struct backup_key *key; /* NULL: none */
     struct archive_files files;
     struct progress progress;
     int exit_code;        /* of the last function */
@@ -121,7 +132,8 @@ static bool open_files(void *ctx, uint64_t run) {
                                                 .s3_credentials_file = job->s3_credentials_file,
                                                 .s3_ca_file = job->s3_ca_file,
                                                 .writes = true};
-    archiving->exit_code = archive_files_open(&archiving->files, archiving->session, &target, run);
+    archiving->exit_code =
+        archive_files_open(&archiving->files, archiving->session, &target, archiving->key, run);
     return archiving->exit_code == CMD_OK;
 }
 
@@ -152,6 +164,27 @@ static int try_cluster(struct kv_session *kv) {
     }
     buf_done(&error);
     return exit_code;
+}
+
+/* After a rollback, release 0.5.0 could not bring encrypted entries back. */
+static int read_key(struct kv_session *kv, const struct archive_options *options,
+                    struct backup_key *ret_key) {
+    struct buf error = {0};
+    struct kv_cluster_facts facts;
+    const int exit_code = kv_ask_facts(kv, COMMAND, &facts);
+    if (exit_code != CMD_OK) return exit_code;
+    bool has_key = false;
+    if (!options->job.key_file[0])
+        buf_printf(&error, "--key-file is empty; give it a value, or leave it out");
+    else if (!feature_is_on(FEATURE_SLICED_ERASURES, facts.version))
+        buf_printf(&error,
+                   "--key-file needs cluster version %u; see `flotilla admin upgrade status`",
+                   feature_version(FEATURE_SLICED_ERASURES));
+    else
+        has_key = job_read_key(options->job.key_file, &options->kv.common, &error, ret_key);
+    if (!has_key) common_complain(COMMAND, &error);
+    buf_done(&error);
+    return has_key ? CMD_OK : CMD_USAGE;
 }
 
 static int explain(const struct archiving *archiving, const struct ledger_archiver_report *report) {
@@ -212,7 +245,9 @@ static int conclude(struct archiving *archiving, const struct ledger_archiver_re
 /* `prefix` is that of the journals, unless the session has a ledger. */
 static int archive(struct ledger_session *session, const struct archive_options *options,
                    struct slice prefix) {
-    struct archiving archiving = {.session = session, .job = &options->job};
+    struct backup_key key = {0};
+    struct archiving archiving = {
+        .session = session, .job = &options->job, .key = options->has_key_flag ? &key : NULL};
     struct ledger_archiver_config config = {
         .port = {&archiving, submit, call, open_files, add_entry, store_file},
         .ledger = session->ledger,
@@ -221,7 +256,11 @@ static int archive(struct ledger_session *session, const struct archive_options 
         .file_bytes = options->file_bytes};
     if (!kv_parse_moment(COMMAND, "--until", options->until, &config.until)) return CMD_USAGE;
     int exit_code = session->ledger.len > 0 ? CMD_OK : try_cluster(session->kv);
+    if (exit_code == CMD_OK && archiving.key) exit_code = read_key(session->kv, options, &key);
     if (exit_code != CMD_OK) return exit_code;
+    if (!archiving.key && options->job.key_file[0])
+        common_complain_text(COMMAND,
+                             "the files are not encrypted; that needs --key-file as a flag");
     struct ledger_archiver *archiver = ledger_archiver_new(&config);
     const struct ledger_archiver_report *report = ledger_archiver_report(archiver);
     progress_init(&archiving.progress, "archived");
@@ -233,6 +272,7 @@ static int archive(struct ledger_session *session, const struct archive_options 
     exit_code = conclude(&archiving, report);
     ledger_archiver_free(archiver);
     archive_files_close(&archiving.files);
+    explicit_bzero(&key, sizeof(key));
     return exit_code;
 }
 

@@ -3,8 +3,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "backup/archive/sealed_file.h"
 #include "backup/io/url.h"
 #include "base/config/config_text.h"
+#include "base/prng.h"
 #include "cmd/rows/json_row.h"
 
 #define TICK_US 50000U
@@ -28,9 +30,10 @@ static enum status open_target(struct archive_files *files, struct backup_target
 }
 
 int archive_files_open(struct archive_files *files, struct ledger_session *session,
-                       const struct backup_target_config *config, uint64_t run) {
+                       const struct backup_target_config *config, const struct backup_key *key,
+                       uint64_t run) {
     struct buf error = {0};
-    *files = (struct archive_files){.session = session, .run = run};
+    *files = (struct archive_files){.session = session, .key = key, .run = run};
     const enum status status = open_target(files, *config, &error);
     if (status == STATUS_OK)
         files->retrying = backup_retrying_new(files->target, session->options->timeout_ms * 1000);
@@ -100,13 +103,27 @@ static int await_storing(struct archive_files *files, struct storing *storing) {
     return CMD_FAILED;
 }
 
+/* The file will be the only copy of its entries, so it must be known to open. */
+static void encrypt_text(struct archive_files *files) {
+    const uint64_t id[] = {prng_seed_from_system(), prng_seed_from_system()};
+    _Static_assert(sizeof(id) == BACKUP_ID_BYTES, "all of the id is random");
+    struct buf sealed = {0}, opened = {0};
+    backup_sealed_file_make(files->key, (const uint8_t *)id, slice_from_buf(&files->text), &sealed);
+    ASSERT(backup_sealed_file_open(files->key, slice_from_buf(&sealed), &opened) == STATUS_OK);
+    ASSERT(slice_equal(slice_from_buf(&opened), slice_from_buf(&files->text)));
+    buf_done(&opened);
+    buf_done(&files->text);
+    files->text = sealed;
+}
+
 int archive_files_store(struct archive_files *files) {
     if (files->text.len == 0) return CMD_OK;
     export_frame_append_end(&files->text, files->tally, files->run);
+    if (files->key) encrypt_text(files);
     struct storing storing = {.objects = backup_retrying_objects(files->retrying),
                               .bytes = slice_from_buf(&files->text)};
-    snprintf(storing.name, sizeof(storing.name), "%" PRIu64 "-%06" PRIu64 ".jsonl", files->run,
-             files->count + 1);
+    snprintf(storing.name, sizeof(storing.name), "%" PRIu64 "-%06" PRIu64 ".jsonl%s", files->run,
+             files->count + 1, files->key ? ".enc" : "");
     storing.objects->put(storing.objects, storing.name, storing.bytes, on_put, &storing);
     const int exit_code = await_storing(files, &storing);
     files->count += exit_code == CMD_OK;

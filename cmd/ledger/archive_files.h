@@ -1,9 +1,11 @@
 /* The files of `flotilla ledger archive`, in a directory or a bucket. Each is an export
  * (rows/export_frame.h) with the name RUN-NUMBER.jsonl, where RUN is the version at which the
- * command began. Functions that return an exit code have said why, unless it is CMD_OK. */
+ * command began. With a key it is sealed (backup/archive/sealed_file.h), and its name ends with
+ * .jsonl.enc. Functions that return an exit code have said why, unless it is CMD_OK. */
 #ifndef FLOTILLA_CMD_LEDGER_ARCHIVE_FILES_H
 #define FLOTILLA_CMD_LEDGER_ARCHIVE_FILES_H
 
+#include "backup/archive/key.h"
 #include "backup/io/target.h"
 #include "backup/retrying.h"
 #include "cmd/ledger/session.h"
@@ -15,6 +17,7 @@ struct archive_files {
     struct ledger_session *session;
     struct backup_objects *target;
     struct backup_retrying *retrying;
+    const struct backup_key *key; /* borrowed; NULL: the files are not encrypted */
     uint64_t run;
     uint64_t count;  /* of the files that are stored */
     struct buf text; /* of the next one */
@@ -22,7 +25,8 @@ struct archive_files {
 };
 
 int archive_files_open(struct archive_files *files, struct ledger_session *session,
-                       const struct backup_target_config *config, uint64_t run);
+                       const struct backup_target_config *config, const struct backup_key *key,
+                       uint64_t run);
 void archive_files_add(struct archive_files *files, struct slice counter,
                        const struct router_statement_entry *entry);
 /* CMD_OK: all entries that were added are durable, and have been read back. */

@@ -1,4 +1,5 @@
 /* What targets and feeds read from outside: URLs, settings, S3's replies, notes and headers. */
+#include "backup/archive/sealed_file.h"
 #include "backup/feed/definition.h"
 #include "backup/feed/files.h"
 #include "backup/io/target/s3_credentials.h"
@@ -65,6 +66,16 @@ static void check_feed(struct slice bytes) {
     buf_done(&again);
 }
 
+/* Nobody makes one without the key. */
+static void check_sealed_file(struct slice bytes) {
+    const struct backup_key key = {{1}};
+    struct buf file = buf_from_slice(SLICE_LITERAL(BACKUP_SEALED_FILE_MARK "\n")), contents = {0};
+    buf_append(&file, bytes);
+    ASSERT(backup_sealed_file_open(&key, slice_from_buf(&file), &contents) != STATUS_OK);
+    buf_done(&file);
+    buf_done(&contents);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     const struct slice bytes = slice_make(data, size);
     struct buf text = buf_from_slice(bytes);
@@ -73,5 +84,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     check_profile(bytes);
     check_s3(bytes);
     check_feed(bytes);
+    check_sealed_file(bytes);
     return 0;
 }

@@ -1,6 +1,7 @@
 /* Pieces, manifests, names and key files: what is written reads back, and damage is named. */
 #include <openssl/evp.h>
 
+#include "backup/archive/sealed_file.h"
 #include "base/codec.h"
 #include "tests/backup/archive/fixture.h"
 
@@ -266,4 +267,28 @@ Test(backup_format, key_files_read_back_as_editors_save_them) {
         cr_assert_not(backup_key_parse(slice_from_buf(&text), &read));
         buf_done(&text);
     }
+}
+
+Test(backup_format, a_sealed_file_opens_only_whole_and_with_its_key) {
+    const struct backup_key key = {{1}}, other = {{2}};
+    struct buf contents = {0}, file = {0}, read = {0};
+    struct prng prng;
+    prng_init(&prng, 1);
+    for (uint8_t round = 0; round < 200; round++) {
+        encode_u64(&contents, prng_next(&prng));
+        backup_sealed_file_make(&key, (uint8_t[BACKUP_ID_BYTES]){round}, slice_from_buf(&contents),
+                                &file);
+        const struct slice whole = slice_from_buf(&file);
+        const size_t at = prng_below(&prng, file.len);
+        cr_assert_null(memmem(file.data, file.len, contents.data, sizeof(uint64_t)));
+        cr_assert_eq(backup_sealed_file_open(&key, whole, &read), STATUS_OK);
+        cr_assert(slice_equal(slice_from_buf(&read), slice_from_buf(&contents)));
+        cr_assert_eq(backup_sealed_file_open(&other, whole, &read), STATUS_MISMATCH);
+        cr_assert_neq(backup_sealed_file_open(&key, slice_make(file.data, at), &read), STATUS_OK);
+        file.data[at] ^= 1;
+        cr_assert_neq(backup_sealed_file_open(&key, whole, &read), STATUS_OK);
+    }
+    buf_done(&contents);
+    buf_done(&file);
+    buf_done(&read);
 }

@@ -74,6 +74,34 @@ class Archive(unittest.TestCase):
         self.import_files()
         self.assertEqual({key: content(entries(self.db, key)) for key in before}, before)
 
+    def test_encrypted_files_come_back_only_with_their_key(self) -> None:
+        key, other = (pathlib.Path(self.servers.path(name)) for name in ("key", "other-key"))
+        for path in key, other:
+            path.touch(0o600)
+            path.write_text(os.urandom(32).hex())
+        books = self.db.ledger("sealed")
+        fill(books)
+        before = movements(books, "ada")
+        self.assertIn("is empty", self.archive("sealed", "--key-file", "", code=2))
+        self.archive("sealed", "--key-file", f"{key}.missing", code=2)
+        self.assertEqual(movements(books, "ada"), before)
+
+        self.archive("sealed", "--key-file", key)
+        file, = self.directory.glob("*.jsonl*")
+        self.assertEqual(file.suffix, ".enc")
+        self.assertNotIn(b"sealed", file.read_bytes())
+        cut = self.directory / "cut"
+        cut.write_bytes(file.read_bytes()[:-1])
+        self.assertIn("with --key-file", command(self.servers, "import", file, code=1))
+        for source, given, text in ((file, other, "wrong key"), (cut, key, "cut off"),
+                                    (other, key, "not encrypted")):
+            self.assertIn(text,
+                          command(self.servers, "import", source, "--key-file", given, code=1))
+        self.assertEqual(len(movements(books, "ada")), 1)
+        command(self.servers, "import", file, "--key-file", key)
+        self.assertEqual(movements(books, "ada"), before)
+        prove(self.servers, "sealed")
+
     def test_a_ledger_stays_sound_under_load_and_through_a_kill(self) -> None:
         shop = self.db.ledger("shop")
         fill(shop, purchases=1100)
