@@ -32,7 +32,8 @@ struct router_lack {
 struct router_scan_page {
     uint64_t version;
     struct slice user;
-    struct slice goal; /* the bound at which the scan ends */
+    struct slice goal;       /* the bound at which the scan ends */
+    struct slice from, next; /* its other bound, for this page and for the next one */
     bool is_last;
 };
 

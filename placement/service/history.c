@@ -31,8 +31,11 @@ static void raise_permitted(struct placement_driver *driver, uint64_t retention_
                                     : now_ms;
     if (retention_ms && present_ms > kept_ms)
         permit->wanted_ts = (present_ms - kept_ms) << PLACEMENT_TIMESTAMP_COUNTER_BITS;
-    if (!placement_history_is_due(&driver->state.history, *permit,
-                                  step_ms << PLACEMENT_TIMESTAMP_COUNTER_BITS))
+    const bool shows_uptime =
+        feature_is_on(FEATURE_UPTIME_HOLDS, driver->state.range_version) &&
+        placement_history_is_uptime_due(&driver->state.history, permit->now_ts);
+    if (!shows_uptime && !placement_history_is_due(&driver->state.history, *permit,
+                                                   step_ms << PLACEMENT_TIMESTAMP_COUNTER_BITS))
         return;
     /* Taking a timestamp keeps all later ones above the point, even if the clock goes back. After
      * a failure, the next heartbeat tries again. */

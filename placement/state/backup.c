@@ -12,6 +12,7 @@ void placement_backup_encode(const struct placement_backup *backup, struct buf *
     struct placement_state state = backup->state;
     state.answers =
         (struct placement_answers){.forgotten = state.answers.forgotten + state.answers.count};
+    state.history.uptime = (struct placement_uptime){0}; /* a restore renews the holds */
     placement_state_snapshot(&state, &snapshot);
     buf_assign(out, MAGIC);
     encode_u8(out, VERSION);

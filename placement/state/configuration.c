@@ -179,7 +179,7 @@ static void reserve_feed(struct placement_history *history, struct slice name) {
         .now_ts = history->permitted_ts};
     struct buf why = {0};
     if (!placement_history_find(history, name) &&
-        placement_history_apply(history, &control, &why) == STATUS_OK) {
+        placement_history_apply(history, &control, CLUSTER_VERSION_NEWEST, &why) == STATUS_OK) {
         struct history_hold *hold = placement_history_find(history, name);
         hold->state = HISTORY_HOLD_RELEASED;
         hold->ts = 0;

@@ -9,6 +9,7 @@
 
 #define SCAN_RENEWAL_MS 10000U
 _Static_assert(2 * SCAN_RENEWAL_MS < PLACEMENT_SCAN_END_MS, "a skipped request leaves most of it");
+#define ROUTER_ID_BYTES 8U
 #define NAME_OF(hold) (int)(hold)->name.len, (const char *)(hold)->name.data
 
 /* ---- the table ---- */
@@ -72,12 +73,40 @@ static bool is_of_scan(const struct history_hold *hold) {
     return hold->tenant.len > 0 && history_hold_is_of_scan(hold);
 }
 
+/* How long the cluster was down since the position of a tenant's feed. It errs in the feed's favour
+ * if the position lies between two outages. */
+static uint64_t excused_ms(const struct placement_uptime *uptime, const struct history_hold *hold) {
+    if (hold->tenant.len == 0 || is_of_scan(hold) || hold->state != HISTORY_HOLD_ACTIVE) return 0;
+    return min_u64(uptime->outage_ms, age_ms(hold->ts, uptime->outage_end_ts));
+}
+
 /* A tenant gains nothing by moving its hold a little now and then. */
-static bool is_overdue(const struct history_hold *hold, uint64_t now_ts) {
+static bool is_overdue(const struct placement_history *history, const struct history_hold *hold,
+                       uint64_t now_ts) {
     uint64_t since_ts = hold->tenant.len > 0 ? hold->ts : hold->moved_ts;
+    uint64_t lifetime_ms = hold->lifetime_ms + excused_ms(&history->uptime, hold);
     bool is_idle = is_of_scan(hold) && age_ms(hold->moved_ts, now_ts) >= HISTORY_HOLD_SCAN_IDLE_MS;
     return hold->state == HISTORY_HOLD_ACTIVE &&
-           (is_idle || age_ms(since_ts, now_ts) >= hold->lifetime_ms);
+           (is_idle || age_ms(since_ts, now_ts) >= lifetime_ms);
+}
+
+/* It moves `moved_ts`, by which programs of every release tell how long a hold has left. */
+static void excuse_outage(struct placement_history *history, uint64_t now_ts) {
+    struct placement_uptime *uptime = &history->uptime;
+    const uint64_t gap_ms = age_ms(uptime->seen_ts, now_ts);
+    uptime->seen_ts = max_u64(uptime->seen_ts, now_ts);
+    if (gap_ms <= PLACEMENT_GAP_COUNTED_MS) return;
+    const uint64_t outage_ms = gap_ms - PLACEMENT_GAP_COUNTED_MS;
+    uint64_t earlier_ms = 0;
+    for (uint32_t i = 0; i < history->hold_count; i++) {
+        struct history_hold *hold = &history->holds[i];
+        if (hold->state != HISTORY_HOLD_ACTIVE) continue;
+        earlier_ms = max_u64(earlier_ms, excused_ms(uptime, hold));
+        hold->moved_ts += min_u64(outage_ms, age_ms(hold->moved_ts, now_ts))
+                          << MVCC_TS_COUNTER_BITS;
+    }
+    uptime->outage_end_ts = now_ts;
+    uptime->outage_ms = earlier_ms + outage_ms;
 }
 
 /* Before the first command, nodes of an older cluster version may have forgotten anything. */
@@ -91,18 +120,24 @@ static uint64_t allowed_by_holds(const struct placement_history *history, uint64
     return ts;
 }
 
+bool placement_history_is_uptime_due(const struct placement_history *history, uint64_t now_ts) {
+    return history->permitted_ts > 0 &&
+           age_ms(history->uptime.seen_ts, now_ts) >= PLACEMENT_PERMIT_INTERVAL_MS;
+}
+
 bool placement_history_is_due(const struct placement_history *history,
                               struct placement_permit permit, uint64_t step_ts) {
     for (uint32_t i = 0; i < history->hold_count; i++)
-        if (is_overdue(&history->holds[i], permit.now_ts)) return true;
+        if (is_overdue(history, &history->holds[i], permit.now_ts)) return true;
     uint64_t allowed_ts = allowed_by_holds(history, permit.wanted_ts);
     return allowed_ts > history->permitted_ts && allowed_ts - history->permitted_ts >= step_ts;
 }
 
 void placement_history_permit(struct placement_history *history, struct placement_permit permit) {
+    if (history->uptime.seen_ts) excuse_outage(history, permit.now_ts);
     for (uint32_t i = history->hold_count; i-- > 0;) {
         struct history_hold *hold = &history->holds[i];
-        if (is_overdue(hold, permit.now_ts)) hold->state = HISTORY_HOLD_EXPIRED;
+        if (is_overdue(history, hold, permit.now_ts)) hold->state = HISTORY_HOLD_EXPIRED;
         if (is_of_scan(hold) && hold->state != HISTORY_HOLD_ACTIVE)
             placement_history_erase(history, hold);
     }
@@ -170,6 +205,37 @@ static bool has_short_life(const struct history_hold *hold) {
     return hold->lifetime_ms > 0 && hold->lifetime_ms < HISTORY_HOLD_LIFETIME_MS;
 }
 
+/* From cluster version 9, a router's request for a scan has the router's id as its note. The hold's
+ * note lists the routers whose scans go on. Returns the offset of the id there, or else the end. */
+static size_t find_router(struct slice routers, struct slice id) {
+    for (size_t at = 0; at + ROUTER_ID_BYTES <= routers.len; at += ROUTER_ID_BYTES)
+        if (slice_equal(slice_make(routers.data + at, ROUTER_ID_BYTES), id)) return at;
+    return routers.len;
+}
+
+static bool changes_routers(const struct history_hold *hold, const struct history_hold *asked) {
+    if (asked->note.len != ROUTER_ID_BYTES) return false;
+    if (find_router(hold->note, asked->note) < hold->note.len) return has_short_life(asked);
+    return !has_short_life(asked) &&
+           hold->note.len + ROUTER_ID_BYTES <= HISTORY_HOLD_NOTE_BYTES_MAX;
+}
+
+/* The hold gets its short life only when the scans of the last router have ended. */
+static void share_scan(struct history_hold *hold, const struct history_hold *asked) {
+    if (changes_routers(hold, asked)) {
+        const size_t at = find_router(hold->note, asked->note);
+        const size_t behind = at + ROUTER_ID_BYTES;
+        struct buf routers = buf_from_slice(slice_make(hold->note.data, at));
+        if (at == hold->note.len)
+            buf_append(&routers, asked->note);
+        else
+            buf_append(&routers, slice_make(hold->note.data + behind, hold->note.len - behind));
+        replace_bytes(&hold->note, slice_from_buf(&routers));
+        buf_done(&routers);
+    }
+    if (hold->note.len > 0) hold->lifetime_ms = HISTORY_HOLD_LIFETIME_MS;
+}
+
 bool placement_history_can_skip(const struct placement_history *history,
                                 const struct placement_control *control, uint64_t young_ms) {
     const struct history_hold *asked = &control->request.hold;
@@ -177,7 +243,8 @@ bool placement_history_can_skip(const struct placement_history *history,
     const struct history_hold *hold = placement_history_find(history, asked->name);
     if (hold)
         return age_ms(hold->moved_ts, control->now_ts) < SCAN_RENEWAL_MS &&
-               has_short_life(hold) == has_short_life(asked);
+               !changes_routers(hold, asked) &&
+               (hold->note.len > 0 || has_short_life(hold) == has_short_life(asked));
     uint64_t age = age_ms(asked->ts, control->now_ts);
     return age < young_ms || age >= HISTORY_HOLD_LIFETIME_MS || asked->ts < history->permitted_ts ||
            !has_share(history, asked);
@@ -232,7 +299,7 @@ static bool make_room(struct placement_history *history, const struct history_ho
 }
 
 static enum status acquire(struct placement_history *history, const struct history_hold *asked,
-                           uint64_t now_ts, struct buf *why) {
+                           uint64_t now_ts, uint32_t cluster_version, struct buf *why) {
     struct history_hold *hold = placement_history_find(history, asked->name);
     uint64_t permitted_ts = permitted_at(history, now_ts), ts = asked->ts;
     if (ts == 0) ts = hold ? hold->ts : now_ts;
@@ -266,6 +333,8 @@ static enum status acquire(struct placement_history *history, const struct histo
     hold->ts = ts;
     hold->lifetime_ms = asked->lifetime_ms ? asked->lifetime_ms : HISTORY_HOLD_LIFETIME_MS;
     hold->state = HISTORY_HOLD_ACTIVE;
+    if (is_of_scan(asked) && feature_is_on(FEATURE_UPTIME_HOLDS, cluster_version))
+        share_scan(hold, asked);
     history->permitted_ts = permitted_ts;
     return STATUS_OK;
 }
@@ -303,7 +372,8 @@ static void move(struct history_hold *hold, const struct history_hold *asked, ui
 }
 
 enum status placement_history_apply(struct placement_history *history,
-                                    const struct placement_control *control, struct buf *why) {
+                                    const struct placement_control *control,
+                                    uint32_t cluster_version, struct buf *why) {
     const struct control_request *request = &control->request;
     enum status status = placement_history_check_request(control, why);
     if (status != STATUS_OK) return status;
@@ -313,7 +383,7 @@ enum status placement_history_apply(struct placement_history *history,
         return STATUS_BUSY;
     }
     if (request->op == CONTROL_ACQUIRE)
-        return acquire(history, &request->hold, control->now_ts, why);
+        return acquire(history, &request->hold, control->now_ts, cluster_version, why);
     struct history_hold *hold = placement_history_find(history, request->hold.name);
     status = check_holder(hold, request, why);
     if (status != STATUS_OK) return status;

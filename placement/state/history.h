@@ -16,6 +16,20 @@
 /* A scan's hold lasts so long after its last page, whose answer may have been lost. */
 #define PLACEMENT_SCAN_END_MS 30000U
 
+/* While nodes report, a permit is logged at this interval. Of a longer gap, only the first
+ * PLACEMENT_GAP_COUNTED_MS count against the holds, and the rest is an outage. So holds age however
+ * often placement restarts. */
+#define PLACEMENT_PERMIT_INTERVAL_MS 10000U
+#define PLACEMENT_GAP_COUNTED_MS 30000U
+
+/* Since cluster version 9. Its record has the three fields as varints. */
+struct placement_uptime {
+    uint64_t seen_ts; /* of the last permit; 0: outages are not noticed yet */
+    /* For the feeds of tenants, which expire by the age of their position: when the last outage
+     * ended, and its length with that of the earlier ones which such a feed has not yet passed. */
+    uint64_t outage_end_ts, outage_ms;
+};
+
 struct placement_history {
     uint64_t permitted_ts; /* 0 until the first command */
     uint64_t last_generation;
@@ -32,6 +46,7 @@ struct placement_history {
     struct placement_reopenings reopenings;
     struct history_hold *holds; /* ascending by name; it owns their names and notes */
     uint32_t hold_count, hold_cap;
+    struct placement_uptime uptime; /* in a record of its own, which backups leave out */
 };
 
 /* Lets overdue holds expire, and raises the permitted point as far as the others allow. */
@@ -101,6 +116,8 @@ void placement_history_adopt(struct placement_history *history, const struct his
 void placement_history_end_holds(struct placement_history *history, uint32_t cluster_version);
 /* Copies the note into a hold of a history. */
 void placement_history_set_note(struct history_hold *hold, struct slice note);
+/* Whether a permit has to show that the cluster is up. */
+bool placement_history_is_uptime_due(const struct placement_history *history, uint64_t now_ts);
 /* Whether `permit` would end a hold, or raise the permitted point by `step_ts` at least. */
 bool placement_history_is_due(const struct placement_history *history,
                               struct placement_permit permit, uint64_t step_ts);
@@ -119,7 +136,7 @@ bool placement_history_can_skip(const struct placement_history *history,
 /* Applies one of these four. A refusal appends a sentence and changes nothing. */
 enum status placement_history_apply(struct placement_history *history,
                                     const struct placement_control *control,
-                                    struct buf *why) MUST_CHECK;
+                                    uint32_t cluster_version, struct buf *why) MUST_CHECK;
 
 /* permitted ts, last generation, restore phase, restore id, count: varints ‖ hold* ‖
  * a role record, if it names a backup ‖ successor u64 ‖ origin shift u64 ‖ reopenings; the last

@@ -459,7 +459,8 @@ static void apply_control(struct placement_state *state, const struct placement_
     struct buf *why = outcome->text ? outcome->text : &unwanted;
     const uint64_t revision = access_policy_summary(state->policy).revision;
     if (placement_control_is_of_hold(control))
-        outcome->status = placement_history_apply(&state->history, control, why);
+        outcome->status =
+            placement_history_apply(&state->history, control, state->range_version, why);
     else if (control_op_is_of_role(control->request.op))
         outcome->status = placement_apply_role(state, control, why);
     else
@@ -483,6 +484,15 @@ static void apply_recall(struct placement_state *state, struct slice bytes,
     placement_plaintext_postpone(state, state->timestamp_bound);
     if (state->history.permitted_ts > 0) placement_put_history(state, batch);
     placement_put_small(state, batch);
+}
+
+static void apply_permit(struct placement_state *state, struct placement_permit permit,
+                         struct storage_batch *batch) {
+    struct placement_uptime *uptime = &state->history.uptime;
+    if (!uptime->seen_ts && feature_is_on(FEATURE_UPTIME_HOLDS, state->range_version))
+        uptime->seen_ts = permit.now_ts;
+    placement_history_permit(&state->history, permit);
+    placement_put_history(state, batch);
 }
 
 static void apply_extend(struct placement_state *state, uint64_t bound,
@@ -558,8 +568,7 @@ static void apply_body(struct placement_state *state, const struct placement_com
         placement_put_small(state, batch);
         return;
     case PLACEMENT_PERMIT:
-        placement_history_permit(&state->history, command->permit);
-        placement_put_history(state, batch);
+        apply_permit(state, command->permit, batch);
         return;
     case PLACEMENT_CONTROL:
         apply_control(state, &command->control, batch, outcome);

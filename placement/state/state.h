@@ -16,6 +16,7 @@
  * Records in STORAGE_META, all under the prefix 0x00 ‖ 'p':
  *   's'                      small state (layout in state_records.c)
  *   'h'                      history holds and restores (history.h), from their first command on
+ *   'u'                      when the cluster was up (history.h), from cluster version 9 on
  *   'j'                      join tokens, from the first one on
  *   'k'                      split keys, until birth
  *   'n' ‖ node id (8, BE)    a node

@@ -48,6 +48,7 @@ enum record_kind {
     RECORD_OPTIONS = 'o',
     RECORD_JOIN_TOKENS = 'j',
     RECORD_HISTORY = 'h',
+    RECORD_UPTIME = 'u',
     RECORD_ANSWER = 'q',
 };
 
@@ -183,6 +184,18 @@ static void make_history(struct record *record, const struct placement_state *st
     placement_history_encode(&record->value, &state->history);
 }
 
+static void emit_uptime(const struct placement_uptime *uptime, placement_record_fn *emit,
+                        void *ctx) {
+    if (!uptime->seen_ts) return;
+    struct record record = {0};
+    begin_record(&record, RECORD_UPTIME, 0);
+    encode_varint(&record.value, uptime->seen_ts);
+    encode_varint(&record.value, uptime->outage_end_ts);
+    encode_varint(&record.value, uptime->outage_ms);
+    emit(ctx, slice_from_buf(&record.key), slice_from_buf(&record.value));
+    record_done(&record);
+}
+
 /* The count of forgotten answers, and the kept ones from the index `first` on. */
 static void emit_answers(const struct placement_answers *answers, uint32_t first,
                          placement_record_fn *emit, void *ctx) {
@@ -231,6 +244,7 @@ void placement_state_records(const struct placement_state *state, placement_reco
         make_history(&record, state);
         emit(ctx, slice_from_buf(&record.key), slice_from_buf(&record.value));
     }
+    emit_uptime(&state->history.uptime, emit, ctx);
     if (state->members.next_id > 1) {
         make_members(&record, state);
         emit(ctx, slice_from_buf(&record.key), slice_from_buf(&record.value));
@@ -308,6 +322,7 @@ void placement_put_history(const struct placement_state *state, struct storage_b
     struct record record = {0};
     make_history(&record, state);
     put_and_free(&record, batch);
+    emit_uptime(&state->history.uptime, put_record, batch);
 }
 
 void placement_put_answer(const struct placement_state *state, struct storage_batch *batch) {
@@ -438,6 +453,13 @@ static bool is_of_part(struct slice key) {
     return key.len > POLICY_KEY.len && slice_has_prefix(key, POLICY_KEY);
 }
 
+static bool load_uptime(struct placement_uptime *uptime, struct decoder *in) {
+    uptime->seen_ts = decode_varint(in);
+    uptime->outage_end_ts = decode_varint(in);
+    uptime->outage_ms = decode_varint(in);
+    return decoder_finished(in) && uptime->seen_ts > 0 && uptime->outage_end_ts <= uptime->seen_ts;
+}
+
 static enum status load_record(struct placement_state *state, struct slice key,
                                struct slice value) {
     if (!slice_has_prefix(key, RECORD_PREFIX) || key.len <= RECORD_PREFIX.len)
@@ -480,6 +502,8 @@ static enum status load_record(struct placement_state *state, struct slice key,
         placement_history_decode(&in, &state->history);
         if (!decoder_finished(&in)) return STATUS_CORRUPTION;
         break;
+    case RECORD_UPTIME:
+        return load_uptime(&state->history.uptime, &in) ? STATUS_OK : STATUS_CORRUPTION;
     case RECORD_ANSWER:
         return load_answer(&state->answers, key, &in) ? STATUS_OK : STATUS_CORRUPTION;
     default:

@@ -43,6 +43,7 @@ bool router_scan_begin(struct router_call *call, const struct router_request *re
     call->start = arena_copy(&call->arena, request->start);
     call->end = arena_copy(&call->arena, request->end);
     call->reverse = request->reverse;
+    call->from = call->reverse ? call->end : call->start;
     call->keys_only = request->keys_only;
     call->count_only = request->count_only;
     call->count = 0;
@@ -168,6 +169,8 @@ static void answer(struct router_call *call, const struct range_row *rows, uint3
     const struct router_scan_page page = {.version = call->at,
                                           .user = call->user,
                                           .goal = call->reverse ? call->start : call->end,
+                                          .from = call->from,
+                                          .next = done.resume,
                                           .is_last = !more};
     if (call->narrowed && call->read_mode == RANGE_READ_AT && io->scanned)
         io->scanned(io->ctx, &page);

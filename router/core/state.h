@@ -266,6 +266,7 @@ struct router_call {
     /* ---- SCAN: [start, end) shrinks from its front (or back, when reverse) ---- */
     struct slice start, end;
     struct slice piece_start, piece_end; /* as last sent */
+    struct slice from;                   /* the bound at which the page began */
     bool advanced;                       /* a part of [start, end) is done with */
     bool reverse, keys_only;
     bool narrowed; /* of any kind of call: it does not see reserved rows */

@@ -169,6 +169,8 @@ static void scan_timer_fired(struct rpc_timer *timer) {
 
 static void scanned(void *ctx, const struct router_scan_page *page) {
     struct router_runtime *runtime = ctx;
+    if (!runtime->scan_holds.router_id && router_has(runtime->router, FEATURE_UPTIME_HOLDS))
+        runtime->scan_holds.router_id = prng_seed_from_system();
     if (!runtime->config.has_own_hold && router_has(runtime->router, FEATURE_LONG_SCANS) &&
         rpc_scan_holds_note_page(&runtime->scan_holds, page, rpc_loop_now_us(runtime->loop)))
         scan_timer_fired(&runtime->scan_timer);

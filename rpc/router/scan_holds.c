@@ -15,6 +15,7 @@ static struct slice user_of(const struct rpc_scan_hold_slot *slot) {
 static void ask(const struct rpc_scan_holds *holds, struct rpc_scan_hold_slot *slot,
                 uint64_t now_us) {
     const struct slice user = user_of(slot);
+    const struct slice id = slice_make(&holds->router_id, sizeof(holds->router_id));
     struct buf name = {0};
     buf_printf(&name, HISTORY_HOLD_SCAN_PREFIX "%" PRIu64 "/", slot->version);
     for (size_t i = 0; i < user.len; i++) /* no hold's name has the one, and no user's the other */
@@ -25,6 +26,7 @@ static void ask(const struct rpc_scan_holds *holds, struct rpc_scan_hold_slot *s
                                                      .owner = 1, /* all routers renew it alike */
                                                      .ts = slot->version,
                                                      .progress_ts = slot->open ? 0 : slot->version,
+                                                     .note = holds->router_id ? id : SLICE_EMPTY,
                                                      .tenant = user}};
     slot->due_us = now_us + PAUSE_US;
     slot->is_owed = false;
@@ -55,18 +57,39 @@ static struct rpc_scan_hold_slot *add(struct rpc_scan_holds *holds, uint64_t ver
     return slot;
 }
 
+static uint32_t hash_bounds(struct slice from, struct slice goal) {
+    return (uint32_t)checksum64_seeded(from, checksum64(goal)) | 1;
+}
+
+static uint32_t *find_page(struct rpc_scan_hold_slot *slot, uint32_t hash) {
+    for (uint32_t i = 0; i < RPC_SCAN_HOLD_SCANS; i++)
+        if (slot->next_pages[i] == hash) return &slot->next_pages[i];
+    return NULL;
+}
+
+static void follow_scan(struct rpc_scan_hold_slot *slot, const struct router_scan_page *page) {
+    uint32_t *awaited = find_page(slot, hash_bounds(page->from, page->goal));
+    if (awaited) {
+        *awaited = 0;
+        slot->open--;
+    }
+    if (page->is_last) return;
+    uint32_t *unused = find_page(slot, 0);
+    if (unused) *unused = hash_bounds(page->next, page->goal);
+    slot->open++;
+}
+
 bool rpc_scan_holds_note_page(struct rpc_scan_holds *holds, const struct router_scan_page *page,
                               uint64_t now_us) {
     const struct slice user = page->user.len > 0 ? page->user : SLICE_LITERAL(ACCESS_ROOT);
     if (is_young(holds, page->version, now_us) || user.len > ACCESS_NAME_BYTES_MAX) return false;
-    const uint64_t scan = UINT64_C(1) << checksum64(page->goal) % 64;
     struct rpc_scan_hold_slot *slot = find(holds, page->version, user);
     if (!slot) { /* many readers want one page only */
-        if (!page->is_last) add(holds, page->version, user, now_us)->open = scan;
+        if (!page->is_last) follow_scan(add(holds, page->version, user, now_us), page);
         return false;
     }
     const bool had_ended = slot->open == 0;
-    slot->open = page->is_last ? slot->open & ~scan : slot->open | scan;
+    follow_scan(slot, page);
     slot->is_owed |= had_ended != (slot->open == 0);
     if (now_us >= slot->due_us) ask(holds, slot, now_us);
     return slot->is_owed;

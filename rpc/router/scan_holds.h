@@ -5,7 +5,9 @@
  * only as any read that is too old.
  *
  * A user's scans of one version share a hold. When all of them have had their last page, placement
- * hears so, and keeps the hold only long enough for that page to be asked for again.
+ * hears so. Once every router has said that, it keeps the hold only long enough for that page to be
+ * asked for again. A scan is known by the bounds of its next page. A page that is asked for twice
+ * therefore looks like a second scan, and the hold lasts until it is idle.
  *
  * Threads: the loop thread. */
 #ifndef FLOTILLA_RPC_ROUTER_SCAN_HOLDS_H
@@ -16,16 +18,19 @@
 #include "router/router.h"
 
 #define RPC_SCAN_HOLD_SLOTS 256U
+#define RPC_SCAN_HOLD_SCANS 32U /* of one slot; with more, their end is not told */
 
-/* Its owner zeroes it, and sets the first two fields. */
+/* Its owner zeroes it, and sets the first three fields. */
 struct rpc_scan_holds {
     void (*ask)(void *ctx, const struct control_request *request); /* of placement; borrowed */
     void *ctx;
+    uint64_t router_id; /* random; 0 before cluster version 9 */
     /* The greatest lead of a version's time over the loop's clock. It tells a version's age. */
     int64_t lead_ms;
     struct rpc_scan_hold_slot {
         uint64_t version; /* 0: the slot is unused */
-        uint64_t open;    /* a bit for each scan that has more pages, by a hash of its goal */
+        uint32_t open;    /* how many scans have more pages */
+        uint32_t next_pages[RPC_SCAN_HOLD_SCANS]; /* hashes of their bounds; 0: unused */
         uint64_t due_us;  /* of its next request */
         bool is_owed;     /* placement has yet to hear that the scans have ended, or go on again */
         uint8_t user_len;

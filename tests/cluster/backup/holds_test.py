@@ -69,7 +69,7 @@ class Holds(unittest.TestCase):
         put("first")
         kv, services = cluster.generated_client(c.directory)
         store = services.KeyValueStub(cluster.grpc_channel(c.router_address, certs=c.certs("a@b")))
-        rows = "key,value\n" + "".join(f"paged/{i:02},v\n" for i in range(60))
+        rows = "key,value\n" + "".join(f"paged/{i:03},v\n" for i in range(1000))
         with open(c.path("rows.csv"), "w", encoding="ascii") as file:
             file.write(rows)
         self.assertEqual(client("import", file.name)[0], 0)
@@ -77,16 +77,21 @@ class Holds(unittest.TestCase):
         # The scan's own hold may take longer to arrive than so short a retention lasts.
         self.assertTrue(control(c, ops.ACQUIRE, "bridge", ops.CONTINUOUS_BACKUP))
         request = kv.ScanRequest(start=b"paged/", end=b"paged0", row_limit=1)
-        request.page_token = store.Scan(request, timeout=30).next_page_token
-        wait_until("the scan has a hold", lambda: store.Scan(request, timeout=30) and any(
+
+        def turn():
+            request.page_token = store.Scan(request, timeout=30).next_page_token
+            return request.page_token
+        wait_until("the scan has a hold", lambda: turn() and any(
             hold["kind"] == "scan" for hold in c.admin("holds", "list")["holds"]))
         self.assertIn("dropped the history hold", admin("holds", "drop", "bridge", "--yes")[2])
         for _ in range(59):  # for longer than the retention
-            page = store.Scan(request, timeout=30)
-            request.page_token = page.next_page_token
+            turn()
             time.sleep(0.05)
+        request.row_limit = 1000
+        while (page := store.Scan(request, timeout=30)).next_page_token:
+            request.page_token = page.next_page_token
         put("meanwhile")
-        self.assertEqual(page.rows[0].key, b"paged/59")
+        self.assertEqual(page.rows[-1].key, b"paged/999")
         hold, = c.admin("holds", "list")["holds"]
         self.assertEqual((hold["name"], hold["kind"]), (f"scan/{page.as_of}/a/b", "scan"))
         self.assertFalse(forgotten(page.as_of))

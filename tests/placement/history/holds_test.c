@@ -283,3 +283,103 @@ Test(placement_holds, tenants_leave_room_for_others) {
     cr_assert_eq(on_hold(CONTROL_ACQUIRE, feed_of("tess", "a")), STATUS_TOO_LARGE);
     acquire(feed("a"));
 }
+
+/* ---- from cluster version 9 on ---- */
+
+#define MINUTE_MS UINT64_C(60000)
+
+static void finalize_uptime(void) {
+    commit_command((struct placement_command){
+        .kind = PLACEMENT_FINALIZE, .cluster_version = feature_version(FEATURE_UPTIME_HOLDS)});
+}
+
+static void switch_off_for_ms(uint64_t ms) {
+    group.wall_ms += ms;
+    crash_all();
+    for (int round = 0; round < 2; round++) {
+        for (uint64_t node = 1; node <= 3; node++)
+            call_heartbeat(
+                (struct placement_heartbeat_request){.node_id = node, .wall_ms = group.wall_ms});
+        group_run(&group, 100000);
+    }
+    cr_assert_geq(now_ts(), TS_OF_MS(group.wall_ms));
+}
+
+static uint32_t active_holds(void) {
+    uint32_t count = 0;
+    cr_assert_eq(on_hold(CONTROL_LIST, feed("a")), STATUS_OK);
+    for (uint32_t i = 0; i < reply.hold_count; i++)
+        count += reply.holds[i].state == HISTORY_HOLD_ACTIVE;
+    return count;
+}
+
+/* An administrator's and a tenant's, for two minutes. It restarts their feeds, if they exist. */
+static void run_two_feeds(void) {
+    struct history_hold holds[] = {feed("a"), feed_of("tess", "b")};
+    for (size_t i = 0; i < 2; i++) {
+        holds[i].lifetime_ms = 2 * MINUTE_MS;
+        acquire(holds[i]);
+    }
+    beat_for_ms(300);
+}
+
+Test(placement_holds, outages_do_not_count_against_a_hold) {
+    finalize_uptime();
+    run_two_feeds();
+    switch_off_for_ms(2 * HISTORY_HOLD_LIFETIME_MS);
+    run_two_feeds();
+    group_run(&group, 3 * MINUTE_MS * 1000); /* placement runs, but no node does */
+    beat_for_ms(MINUTE_MS / 2);
+    crash_all();
+    run_two_feeds();
+    cr_assert_eq(active_holds(), 2);
+    beat_for_ms(MINUTE_MS * 2 / 3);
+    cr_assert_eq(active_holds(), 0);
+}
+
+Test(placement_holds, a_hold_expires_on_time_although_placement_keeps_restarting) {
+    finalize_uptime();
+    run_two_feeds();
+    for (int i = 0; i < 12; i++) {
+        switch_off_for_ms(MINUTE_MS / 6);
+        beat_for_ms(300);
+    }
+    cr_assert_eq(active_holds(), 0);
+}
+
+Test(placement_holds, a_hold_expires_although_the_cluster_is_mostly_off) {
+    finalize_uptime();
+    run_two_feeds();
+    for (int i = 0; i < 5; i++)
+        switch_off_for_ms(60 * MINUTE_MS);
+    cr_assert_eq(active_holds(), 0);
+}
+
+/* Members of the last release apply the same log. */
+Test(placement_holds, outages_count_before_the_upgrade_is_finalized) {
+    commit_command((struct placement_command){.kind = PLACEMENT_FINALIZE, .cluster_version = 8});
+    run_two_feeds();
+    switch_off_for_ms(3 * MINUTE_MS);
+    cr_assert_eq(active_holds(), 0);
+}
+
+static void tell_of_scan(struct history_hold hold, const char *router, bool has_ended) {
+    hold.note = slice_from_text(router);
+    hold.progress_ts = has_ended ? hold.ts : 0;
+    cr_assert_eq(on_hold(CONTROL_ACQUIRE, hold), STATUS_OK);
+}
+
+Test(placement_holds, a_shared_hold_ends_with_the_scans_of_the_last_router) {
+    const struct history_hold hold = scan_of("tess");
+    finalize_uptime();
+    beat_for_ms(RETENTION_MS / 4);
+    tell_of_scan(hold, "router-1", false);
+    tell_of_scan(hold, "router-2", false);
+    tell_of_scan(hold, "router-1", true);
+    crash_all();
+    beat_for_ms(PLACEMENT_SCAN_END_MS / 2);
+    tell_of_scan(hold, "", true); /* a router of the last release */
+    cr_assert_eq(beat_for_ms(MINUTE_MS), hold.ts);
+    tell_of_scan(hold, "router-2", true);
+    cr_assert_gt(beat_for_ms(PLACEMENT_SCAN_END_MS + RETENTION_MS), hold.ts);
+}

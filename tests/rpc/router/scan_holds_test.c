@@ -64,3 +64,23 @@ Test(scan_holds, a_further_scan_takes_the_end_back) {
     cr_assert_eq(rpc_scan_holds_tick(&holds, now_us + SECOND_US), UINT64_MAX);
     cr_assert_str_eq(asked, "eh");
 }
+
+/* An empty `next`: it is the last page. */
+static void turn(const char *from, const char *next) {
+    const struct router_scan_page served = {.version = VERSION,
+                                            .from = slice_from_text(from),
+                                            .next = slice_from_text(next),
+                                            .is_last = !next[0]};
+    now_us += SECOND_US;
+    cr_assert_not(rpc_scan_holds_note_page(&holds, &served, now_us));
+}
+
+Test(scan_holds, two_scans_of_the_same_keys_end_together) {
+    turn("a", "b");
+    turn("a", "b");
+    turn("b", "c");
+    turn("c", "");
+    turn("b", "c");
+    turn("c", "");
+    cr_assert_str_eq(asked, "hhhhe");
+}
