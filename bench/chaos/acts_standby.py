@@ -148,7 +148,7 @@ def drill(world: World) -> None:
     if not commands.has_flag("standby promote", "drill"):  # an earlier release
         world.operator.once("standby", "promote", "--help")
         return
-    source = world.random.choice([[], ["--from", pair.backup.url]])
+    source = ["--from", pair.backup.url] if world.random.random() < 0.5 else []
     world.operator.must("standby", "promote", "--drill", *source, at=pair.second)
     Rule.ADVICE.eventually("the drill takes writes", pair.second.takes_writes)
     Rule.TRUTH.require("left its pair" in str(pair.second.servers.admin("status")),
