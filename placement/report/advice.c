@@ -1,5 +1,6 @@
 #include "placement/report/advice.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <strings.h>
@@ -92,6 +93,13 @@ static bool has_only_hosts(const struct locations *locations) {
     return true;
 }
 
+/* It can stand in a command without quotes. */
+static bool is_plain(struct slice key) {
+    for (size_t i = 0; i < key.len; i++)
+        if (!isalnum(key.data[i]) && (i == 0 || !strchr("-_./", key.data[i]))) return false;
+    return true;
+}
+
 struct ignored_key {
     struct slice key;
     struct some_nodes nodes;
@@ -104,7 +112,7 @@ static void note_ignored_key(const struct locations *locations, const struct ign
     buf_printf(&note.what, " has no effect, because the setting levels is ");
     say_levels(&locations->settings, &note.what);
     buf_printf(&note.advice, "if it names a location, correct the nodes' --labels, or ");
-    if (has_only_hosts(locations))
+    if (has_only_hosts(locations) && is_plain(ignored->key))
         buf_printf(&note.advice, "run `flotilla admin settings set levels %.*s%s`",
                    TEXT_OF(ignored->key),
                    slice_equal(ignored->key, PLACEMENT_HOST_LEVEL) ? "" : ",host");

@@ -28,6 +28,14 @@ def main():
         findings = [f for f in status["findings"] if f["what"].startswith("is unfit")]
         assert [finding["node"] for finding in findings] == [victim_id], findings
 
+        def transfer_says_why():
+            _, _, err = cluster.run(["admin", "range", "transfer-leader", "--range", 1, "--to-node",
+                                     victim_id, "--placement", c.placement_address])
+            return "which is unfit: its messages" in err
+
+        cluster.wait_until("a transfer names the cause",
+                           lambda: stalls_until_shunned() and transfer_says_why(), 60)
+
 
 if __name__ == "__main__":
     main()

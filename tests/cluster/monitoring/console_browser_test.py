@@ -99,6 +99,10 @@ class Console(unittest.TestCase):
                     browser.emulate(*DESKTOP, "dark")
                     photograph("heat-map-dark")
 
+    def test_1_the_overview_says_what_the_cluster_survives(self):
+        show("overview")
+        browser.wait_text(".survival", r"(?s)any one node.*At risk.*host=127.0.0.1 stops")
+
     def test_2_the_brightest_band_is_beside_the_hot_issuer(self):
         columns = loaded_columns()[-60:]
         seconds = (columns[-1]["end_ms"] - columns[0]["begin_ms"]) // 1000

@@ -92,6 +92,7 @@ Test(placement_outlook, doubtful_labels_get_a_note_and_sound_ones_none) {
         {"", {"zone=a", "zone=b", "zone=c,host=x"}, 0, "any one zone, but placement may not"},
         {"", {"zone=a", "zone=a", "zone=c"}, 0, "the loss of zone=a stops 2 of 2 ranges"},
         {"", {"az=a", "az=b", "az=c"}, 1, "settings set levels az,host`"},
+        {"", {"a;z=a", "", ""}, 1, "put it into that setting"},
         {"az,host", {"az=a", "az=b", "az=c"}, 0, "any one az"},
         {"", {"zone=a", "zone=b", "az=c"}, 2, "zone is missing on node 3,"},
         {"", {"zone=a", "zone=b", "zone=A"}, 1, "count as two locations"},
