@@ -3,12 +3,14 @@
 #include "base/access/access_parts.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/numbers.h"
 #include "rpc/metrics.h"
 #include "rpc/placement/placement_client_internal.h"
 #include "rpc/security/login/login_service.h"
 #include "rpc/security/tls/tls.h"
 
 #define POLL_US 200000u
+#define LOGIN_TIMEOUT_US_MIN 1000000U
 #define STALE_WARNING_US (10u * 1000u * 1000u)
 
 /* A pass fetches, in pages, the parts that have changed after the revision `since`. */
@@ -145,7 +147,10 @@ static void on_login(void *attempt, const struct rpc_status *status, struct slic
 /* To the member that the polls have found, and never in plaintext. */
 static void forward_login(void *ctx, struct login_attempt *attempt) {
     struct policy_feed *feed = ctx;
-    const struct rpc_call_options options = {.timeout_us = LOGIN_TIMEOUT_US};
+    /* Placement begins no hash that the client would not wait for. */
+    const uint64_t left_us = max_u64(rpc_call_timeout_us(attempt->call), LOGIN_TIMEOUT_US_MIN);
+    const struct rpc_call_options options = {.timeout_us =
+                                                 min_u64(left_us, (uint64_t)LOGIN_TIMEOUT_US)};
     Flotilla__V1__ForwardLoginRequest request = FLOTILLA__V1__FORWARD_LOGIN_REQUEST__INIT;
     request.user = attempt->user;
     request.password = rpc_bytes_from_slice(slice_from_secret(&attempt->password));

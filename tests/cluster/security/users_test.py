@@ -128,6 +128,17 @@ class Users(unittest.TestCase):
         user_row = b"\x01\x03una\x00"  # base/access/access_rows.h; the length of its value follows
         self.assertEqual(policy.partition(user_row)[2][0], 32, "a public key, without its salt")
 
+    def test_logins_share_a_hash_only_with_the_same_user_and_password(self):
+        wait_monitors(add_user("twin", "monitor"))
+        forward = self.as_router(c.members[0], "ForwardLogin")
+        logins = [("twin", PASSWORD), ("twin", PASSWORD.upper()), ("twin", PASSWORD),
+                  ("twin", PASSWORD[:-1]), ("no-twin", PASSWORD), ("twin", ""), ("twin", PASSWORD)]
+        calls = [forward.future(placement.ForwardLoginRequest(
+            user=user, password=password.encode(), address=f"twin{host}:1").SerializeToString(), 60)
+            for host, (user, password) in enumerate(logins)]
+        self.assertEqual([each.code().name for each in calls],
+                         ["OK" if each == logins[0] else "UNAUTHENTICATED" for each in logins])
+
     def test_logins_from_many_hosts_are_bounded(self):
         member = c.members[2]
         forward = self.as_router(member, "ForwardLogin")
