@@ -211,7 +211,8 @@ enum status backup_manifest_open(struct backup_sealer *sealer, struct slice obje
     uint8_t format = decode_u8(&in);
     if (format < FORMAT || format > FORMAT_OF_VERSION_8)
         return refuse(STATUS_UNSUPPORTED,
-                      "has a newer format; restart this command with a newer flotilla", ret_why);
+                      "has a newer format; the command that reads it needs a newer flotilla",
+                      ret_why);
     if (decode_u8(&in) != sealer->encrypts)
         return refuse(STATUS_MISMATCH,
                       sealer->encrypts ? "is not encrypted; leave out --key-file for this backup"

@@ -86,7 +86,7 @@ static enum step step_ask(struct backup_standby *standby) {
                       "the cluster is promoted, or is closed, without a finished switch; "
                       "see `flotilla admin status`");
     standby->report.was_promoted = promotes(standby) && is_promoted(call);
-    if (standby->report.was_promoted) return OVER;
+    if (standby->report.was_promoted || (standby->is_outdated && is_promoted(call))) return OVER;
     if (backup_first_copy_must_shut(standby)) return SHUT;
     return standby->state.config.archive ? OPEN : CLOSE;
 }

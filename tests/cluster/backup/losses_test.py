@@ -1,6 +1,10 @@
 #!/usr/bin/python3
 """A backup notices what its target has lost, and each refusal has a way out."""
 
+# Takes about 40 s.
+# Only in CI: it starts three clusters, and runs many commands.
+
+import ctypes
 import json
 import pathlib
 import shutil
@@ -129,6 +133,25 @@ class Losses(unittest.TestCase):
         standby.wait_moment(follower, self.put())
         rows = cluster.run(["scan", "--prefix", "meanwhile/", "--router", second.router_address])
         self.assertEqual(rows[1].count("meanwhile/"), 2, rows)
+
+    def test_a_follower_waits_at_a_newer_format(self) -> None:
+        self.back_up()
+        second = self.enterContext(cluster.Cluster(nodes=1, ranges=1, secure=False))
+        standby = Standby(second, self.backup)
+        follower = self.launch(standby.follower())
+        standby.wait_moment(follower)
+        checksum, head = ctypes.CDLL("libxxhash.so.0").XXH3_64bits, b"FLOTMANI\xff"
+        checksum.argtypes, checksum.restype = (ctypes.c_char_p, ctypes.c_size_t), ctypes.c_uint64
+        draft = self.target / "draft"
+        draft.write_bytes(head + checksum(head, len(head)).to_bytes(8, "little"))
+        newer = draft.rename(self.target / f"manifest/{len(self.manifests()) + 1:012}")
+        cluster.wait_until("the status names the cure",
+                           lambda: "a newer flotilla" in str(standby.state()), PATIENCE_S, 0.5)
+        self.assertTrue(follower.running(), follower.tail())
+        self.assertIn(f"{newer.name} has a newer format", follower.log())
+        code, _, err = cluster.run(["standby", "promote", "--force",
+                                    "--placement", second.placement_address], PATIENCE_S)
+        self.assertEqual((code, follower.wait(PATIENCE_S)), (0, 0), err + follower.tail())
 
     def test_a_later_hold_keeps_its_key_from_being_restored(self) -> None:
         self.put("stock/a")

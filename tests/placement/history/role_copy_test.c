@@ -1,6 +1,7 @@
 /* A restored placement takes from the nodes' copies of the role what is newer, in any order. */
 #include "placement/state/role_copy.h"
 
+#include "base/control/backup_note.h"
 #include "tests/placement/history/fixture.h"
 
 #define NOW_TS TS_OF_MS(1000000)
@@ -72,7 +73,7 @@ Test(placement_role_copy, the_moment_rises_until_a_follower_has_spoken) {
 
 static uint64_t note_after_adopting(enum history_hold_state hold_state, uint64_t noted_ts) {
     struct buf note = {0};
-    encode_u64_be(&note, noted_ts);
+    backup_note_encode(&note, &(struct backup_note){.ts = noted_ts, .place = 7});
     struct history_hold hold = {.name = TEXT("backup/1"),
                                 .kind = HISTORY_HOLD_CONTINUOUS_BACKUP,
                                 .ts = 8,
@@ -81,8 +82,10 @@ static uint64_t note_after_adopting(enum history_hold_state hold_state, uint64_t
                                 .state = hold_state};
     adopt(&(struct placement_history){.permitted_ts = 5, .holds = &hold, .hold_count = 1});
     buf_done(&note);
-    struct decoder in = decoder_make(placement_history_find(&state.history, hold.name)->note);
-    return decode_u64_be(&in);
+    const struct backup_note kept =
+        backup_note_decode(placement_history_find(&state.history, hold.name)->note);
+    cr_assert_eq(kept.place, 7);
+    return kept.ts;
 }
 
 Test(placement_role_copy, a_running_backup_keeps_its_hold_and_a_broken_one_stays_broken) {
