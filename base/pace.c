@@ -35,6 +35,11 @@ void pace_clear(struct pace *pace) {
     pace->queued = 0;
 }
 
+void pace_forget_rate(struct pace *pace, uint64_t now_us) {
+    pace->rate_per_s = pace->best_per_s = 0;
+    begin_sample(pace, now_us);
+}
+
 static void note_busy_while(struct pace *pace, uint64_t now_us) {
     if (pace->rate_per_s == 0) pace->doubts = PACE_WHILES_TO_TRUST;
     if (pace->done_requests >= PACE_REQUESTS_TO_TRUST) pace->doubts = 0;

@@ -65,6 +65,8 @@ void pace_allow_for_bursts(struct pace *pace, uint64_t round_us);
 void pace_withdraw(struct pace *pace, uint64_t work);
 /* Nothing waits any more, whatever it was. The rate stays. */
 void pace_clear(struct pace *pace);
+/* Some of the work has waited for something other than the server: measuring begins anew. */
+void pace_forget_rate(struct pace *pace, uint64_t now_us);
 /* How long what enters now will wait for what is there already, if all goes well. */
 uint64_t pace_wait_us(const struct pace *pace, uint64_t now_us);
 /* How much work is done in `us`; UINT64_MAX: not known. */

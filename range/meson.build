@@ -58,6 +58,7 @@ range_sources = files(
   'locks/lock_room.c',
   'locks/lock_wait.c',
   'locks/orphans.c',
+  'locks/reservation.c',
   'locks/tables.c',
   'locks/update_locks.c',
   'node/beats.c',

@@ -31,7 +31,7 @@ static void dispatch(struct router *router, struct router_part *part) {
     struct route *route = router_part_route(part);
     struct txn_command command;
     if (!route || !router_admit_call(part, route)) return;
-    if (call->op == ROUTER_WRITE) router_coordinator_on_attempt(call);
+    if (call->op == ROUTER_WRITE && router_coordinator_sleeps(call)) return;
     if (call->op == ROUTER_WRITE && router_coordinator_begin_bulk(router->coordinator, call))
         return;
     bool fits = call->op != ROUTER_WRITE || router_write_fits(part, route, &command);

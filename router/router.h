@@ -202,6 +202,12 @@ struct router_request {
     const struct router_hold_ends *hold_ends;
     /* WRITE: nobody else knows its request id, which only lets this router send it again. */
     bool has_private_id;
+    /* WRITE with a private id; not 0: its first attempt shares a group with the writes of this
+     * sequence that come before the next flush, in their order. There the escrow adds of
+     * `exact_ops`, a bit for each operation, lock their keys and count on the earlier writes. The
+     * outcome may then have their sums too. This only saves attempts, and promises no order. */
+    uint64_t sequence;
+    uint16_t exact_ops;
     /* WRITE; not 0: the claim of this age and the command's request id holds the keys that it
      * writes. GET, SCAN: its transaction holds locks; this is not sent to another router. */
     uint64_t claim_age;

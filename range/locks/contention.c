@@ -4,6 +4,9 @@
  * pause. A note bridges that pause, so a wait that lasts is always shown, with all of its time. A
  * note goes when its holder does, or when its request is neither here nor expected back.
  *
+ * Writes that sleep at a router have one request here, which tells their number and the first one's
+ * client. It stands for those that were sent back, too.
+ *
  * A worker publishes its waits as bytes, which never leave the process. */
 #include "range/locks/internal.h"
 
@@ -26,7 +29,8 @@ struct note {
     struct idmap_node by_id; /* see id_of */
     uint64_t range_id;
     uint64_t since_us, until_us;
-    bool reads, claims;
+    bool reads, claims, holds_nothing;
+    uint32_t sleepers;
     struct buf waiter, client;
     struct range_item *lock; /* txn_lock_encode of the one that it met */
 };
@@ -39,13 +43,14 @@ struct wait {
     struct txn_lock lock;
     struct range_claim_holder holder; /* zeroed unless the lock is one for update */
     struct line *line;
-    bool is_first; /* of its line */
+    uint32_t unlisted; /* of the requests that it stands for */
 };
 
 /* The waits for one holder at one key. */
 struct line {
     struct idmap_node by_id;
     uint32_t count;
+    bool has_sleepers, is_listed;
 };
 
 struct waits {
@@ -70,6 +75,7 @@ static uint64_t id_of(const struct range_pending *pending) {
     struct txn_part part;
     if (pending->state == RANGE_PENDING_LOCKED_READ)
         return id_of_bytes(pending->replica, range_pending_awaited(pending).key);
+    if (pending->state == RANGE_PENDING_AWAIT) return pending->index;
     if (pending->state != RANGE_PENDING_CLAIM && txn_command_peek_part(pending->bytes, &part))
         return id_of_bytes(pending->replica, slice_make(&part.age, sizeof(part.age)));
     return id_of_bytes(pending->replica, pending->bytes);
@@ -79,7 +85,7 @@ static uint64_t id_of(const struct range_pending *pending) {
 static struct slice waiter_of(const struct range_pending *pending) {
     struct txn_part part;
     if (pending->state == RANGE_PENDING_CLAIM) return pending->bytes;
-    if (pending->state == RANGE_PENDING_LOCKED_READ ||
+    if (pending->state != RANGE_PENDING_LOCKED_COMMAND ||
         !txn_command_peek_part(pending->bytes, &part))
         return SLICE_EMPTY;
     return arena_copy(&pending->replica->worker->arena, bytes_of(&part.id));
@@ -91,7 +97,7 @@ static struct slice client_of(const struct range_pending *pending) {
         return range_update_locks_client(pending->replica, range_pending_awaited(pending).key,
                                          pending->bytes);
     struct range_request request;
-    if (pending->state != RANGE_PENDING_LOCKED_READ ||
+    if (pending->state == RANGE_PENDING_LOCKED_COMMAND ||
         range_request_decode(pending->bytes, &pending->replica->worker->arena, &request) !=
             STATUS_OK)
         return SLICE_EMPTY;
@@ -142,6 +148,8 @@ void range_contention_note(const struct range_pending *pending) {
     }
     note->lock = range_item_of_call(range_item_bytes(pending->lock));
     note->until_us = worker->now_us + LAPSE_US;
+    note->sleepers = pending->sleepers;
+    note->holds_nothing = pending->holds_nothing;
     buf_assign(&note->waiter, waiter_of(pending));
     if (note->client.len == 0) buf_assign(&note->client, client_of(pending));
 }
@@ -196,18 +204,21 @@ static bool still_waits(struct wait *wait) {
     return !slice_equal(slice_from_buf(&wait->note->waiter), bytes_of(&wait->lock.id));
 }
 
+static uint32_t sleepers_of(const struct wait *wait) {
+    return wait->note ? wait->note->sleepers : wait->pending->sleepers;
+}
+
 static void add(struct waits *waits, struct wait wait) {
     const uint64_t id = checksum64_seeded(wait.lock.key, checksum64(bytes_of(&wait.lock.id)));
     struct idmap_node *node = idmap_get(&waits->lines, id);
-    wait.is_first = node == NULL;
     if (node) {
         wait.line = CONTAINER_OF(node, struct line, by_id);
     } else {
         wait.line = arena_alloc(&wait.replica->worker->arena, sizeof(*wait.line));
-        wait.line->count = 0;
+        *wait.line = (struct line){0};
         idmap_put(&waits->lines, &wait.line->by_id, id);
     }
-    wait.line->count++;
+    wait.line->has_sleepers |= sleepers_of(&wait) > 0;
     MEMORY_RESERVE(waits->items, waits->cap, waits->count + 1);
     waits->items[waits->count++] = wait;
 }
@@ -261,6 +272,27 @@ static void add_requests(struct waits *waits, const struct list_node *all, bool 
 
 /* ---- publishing ---- */
 
+static uint32_t count_requests(const struct wait *wait) {
+    const struct note *note = wait->note;
+    if (sleepers_of(wait) > 0) return sleepers_of(wait);
+    bool is_absent_write =
+        note && !note->reads && !note->claims && note->until_us > wait->replica->worker->now_us;
+    return is_absent_write && wait->line->has_sleepers ? 0 : 1;
+}
+
+/* The claim of sleeping writes counts as a transaction only if others may wait for it. */
+static struct slice shown_waiter(const struct wait *wait) {
+    const struct note *note = wait->note;
+    if (sleepers_of(wait) > 0 && (note ? note->holds_nothing : wait->pending->holds_nothing))
+        return SLICE_EMPTY;
+    return note ? slice_from_buf(&note->waiter) : waiter_of(wait->pending);
+}
+
+static struct slice shown_client(const struct wait *wait) {
+    if (wait->unlisted < sleepers_of(wait)) return SLICE_EMPTY;
+    return wait->note ? slice_from_buf(&wait->note->client) : client_of(wait->pending);
+}
+
 static void encode_wait(struct buf *out, const struct wait *wait) {
     const struct range_pending *pending = wait->pending;
     const struct note *note = wait->note;
@@ -269,8 +301,8 @@ static void encode_wait(struct buf *out, const struct wait *wait) {
     encode_varint(out, range_replica_id(wait->replica));
     encode_varint(out, now_us - min_u64(since_us, now_us));
     encode_u8(out, note ? note->reads : pending->state == RANGE_PENDING_LOCKED_READ);
-    encode_bytes(out, note ? slice_from_buf(&note->waiter) : waiter_of(pending));
-    encode_bytes(out, note ? slice_from_buf(&note->client) : client_of(pending));
+    encode_bytes(out, shown_waiter(wait));
+    encode_bytes(out, shown_client(wait));
     encode_bytes(out, wait->lock.key);
     encode_bytes(out, bytes_of(&wait->lock.id));
     encode_bytes(out, wait->lock.anchor);
@@ -302,11 +334,21 @@ static struct range_contention decode_wait(struct decoder *in) {
 /* One wait of each line comes first, so that a long line hides no other holder. */
 static void encode_waits(struct buf *out, const struct waits *waits) {
     uint32_t count = 0;
+    for (size_t i = 0; i < waits->count; i++) {
+        struct wait *wait = &waits->items[i];
+        wait->unlisted = count_requests(wait);
+        wait->line->count += wait->unlisted;
+    }
     for (int round = 0; round < 2; round++) {
-        for (size_t i = 0; i < waits->count && count < RANGE_CONTENTION_WAITS_MAX; i++) {
-            if (waits->items[i].is_first != (round == 0)) continue;
-            encode_wait(out, &waits->items[i]);
-            count++;
+        for (size_t i = 0; i < waits->count; i++) {
+            struct wait *wait = &waits->items[i];
+            while (wait->unlisted > 0 && count < RANGE_CONTENTION_WAITS_MAX &&
+                   (round > 0 || !wait->line->is_listed)) {
+                encode_wait(out, wait);
+                wait->line->is_listed = true;
+                wait->unlisted--;
+                count++;
+            }
         }
     }
 }

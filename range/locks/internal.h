@@ -59,6 +59,14 @@ void range_contention_forget_claim(const struct range_replica *replica, struct s
 void range_orphans_append(struct range_worker *worker, const struct range_descriptor *range,
                           uint64_t old_ts, struct buf *out);
 
+/* ---- reservation.c ---- */
+
+/* For a command that keeps meeting locks, unless its range has a reservation already. */
+void range_reservation_make(struct range_pending *pending);
+/* As range_lock_wait_bars; the detail is in the worker's arena. */
+bool range_reservation_bars(const struct range_replica *replica, const struct txn_command *prewrite,
+                            struct slice *ret_detail);
+
 /* ---- tables.c ---- */
 
 /* As their namesakes in txn/locks/locks.h, in the tables of all workers. Any thread. */

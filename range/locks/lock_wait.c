@@ -1,7 +1,8 @@
 /* Requests that met the lock of a transaction over several ranges (txn/locks/locks.h). They wait
  * until the lock is gone, and are then begun anew: nothing of them was done. Whoever waits too long
  * is told whose lock it is, and its router sees to the transaction
- * (router/coordinator/recovery.c).
+ * (router/coordinator/recovery.c). Writes then sleep at their router, and one AWAIT waits here for
+ * all of them (router/coordinator/sleep.h).
  *
  * Deadlocks. A command of one range and a read hold nothing while they wait. A prewrite holds the
  * locks of its transaction's other parts, so it waits only for younger transactions; for an older
@@ -66,6 +67,7 @@ void range_lock_refuse(struct range_pending *pending, struct slice detail) {
         replica->lock_waits->orphans_due_us = worker->now_us + RANGE_ORPHANS_EVERY_US;
         range_orphans_append(worker, &replica->descriptor, old_ts, &text);
     }
+    if (pending->state == RANGE_PENDING_AWAIT) encode_u8(&text, (uint8_t)pending->position);
     metric_add(&metric_range_refused_locked_total, 1);
     range_pending_refuse_text(pending, RANGE_REPLY_LOCKED, slice_from_buf(&text));
     buf_done(&text);
@@ -129,6 +131,12 @@ void range_lock_wait_command(struct range_pending *pending, struct slice command
         again->has_request_id = pending->has_request_id;
         again->lock_bytes = pending->lock_bytes;
         pending->lock_bytes = 0;
+        again->has_waited = true;
+        again->reserves = pending->reserves;
+        pending->reserves = false;
+        if (pending->has_waited &&
+            replica->worker->now_us >= pending->admitted_us + RANGE_LOCK_PATIENCE_US)
+            range_reservation_make(again);
         wait(again, detail);
     }
     range_stages_answered(pending);
@@ -150,6 +158,48 @@ void range_lock_wait_read(struct range_pending *pending, const struct txn_lock *
     txn_lock_encode(&detail, lock);
     list_remove(&pending->link);
     pending->state = RANGE_PENDING_LOCKED_READ;
+    wait(pending, slice_from_buf(&detail));
+    buf_done(&detail);
+}
+
+static bool is_of(const struct txn_lock *lock, struct slice id) {
+    return slice_equal(slice_make(lock->id.bytes, sizeof(lock->id.bytes)), id);
+}
+
+/* Whether some command on the key would hear of this transaction's lock. */
+static bool find_lock_of(const struct range_replica *replica, struct slice key, struct slice id,
+                         struct txn_lock *ret_lock) {
+    static const struct txn_lock_filter filters[] = {{.writes_only = true}, {.but_adds = true}};
+    struct txn_locks *locks = replica->worker->locks;
+    struct arena *arena = &replica->worker->arena;
+    const struct slice start = slice_from_buf(&replica->descriptor.start);
+    for (size_t i = 0; i < sizeof(filters) / sizeof(*filters); i++)
+        if (txn_locks_find(locks, key, &filters[i], arena, ret_lock) && is_of(ret_lock, id))
+            return true;
+    return txn_locks_covering(locks, start, key, false, arena, ret_lock) && is_of(ret_lock, id);
+}
+
+static void end_await(struct range_pending *pending) {
+    struct range_row row = {.version = RANGE_CLAIM_HELD};
+    const struct range_reply reply = {
+        .call_id = pending->call_id, .kind = RANGE_GET, .row_count = 1, .rows = &row};
+    range_client_reply(pending->replica->worker, pending->client, &reply);
+    range_pending_free(pending);
+}
+
+void range_lock_wait_await(struct range_pending *pending, const struct range_request *request) {
+    struct txn_lock lock;
+    pending->state = RANGE_PENDING_AWAIT;
+    pending->index = request->claim->age;
+    pending->sleepers = request->claim->sleepers;
+    if (!find_lock_of(pending->replica, request->keys[0], request->claim->request_id, &lock)) {
+        end_await(pending);
+        return;
+    }
+    struct buf detail = {0};
+    pending->position = lock.kind;
+    lock.key = request->keys[0];
+    txn_lock_encode(&detail, &lock);
     wait(pending, slice_from_buf(&detail));
     buf_done(&detail);
 }
@@ -184,7 +234,7 @@ bool range_lock_wait_bars(struct range_replica *replica, const struct txn_comman
         *ret_detail = range_item_bytes(pending->lock);
         return true;
     }
-    return false;
+    return range_reservation_bars(replica, command, ret_detail);
 }
 
 static void line_up(struct range_pending *pending, struct slice detail) {
@@ -345,6 +395,11 @@ void range_lock_wait_look(struct range_replica *replica) {
     LIST_FOR_EACH_SAFE (link, &waiters->requests) {
         struct range_pending *pending = range_pending_of(link);
         struct txn_lock lock = range_pending_awaited(pending), holder;
+        if (pending->state == RANGE_PENDING_AWAIT) {
+            const struct slice id = slice_make(lock.id.bytes, sizeof(lock.id.bytes));
+            if (!find_lock_of(replica, lock.key, id, &holder)) end_await(pending);
+            continue;
+        }
         if (find_holder(pending, &lock, &holder)) {
             holder.key = lock.key;
             if (!txn_id_equal(&holder.id, &lock.id)) follow_holder(pending, &holder);

@@ -43,6 +43,8 @@ void range_lock_wait_command(struct range_pending *pending, struct slice command
 void range_lock_refuse(struct range_pending *pending, struct slice detail);
 /* A read, out of whatever list it is in. The caller has set its `resume`. */
 void range_lock_wait_read(struct range_pending *pending, const struct txn_lock *lock);
+/* Takes a pending RANGE_CLAIM_AWAIT, whose `bytes` are its call; answers it now or later. */
+void range_lock_wait_await(struct range_pending *pending, const struct range_request *request);
 /* Whether a prewrite would overtake a command that waits for one of its keys. It is refused then,
  * with `ret_detail` (borrowed): else shared locks could follow each other for ever. */
 bool range_lock_wait_bars(struct range_replica *replica, const struct txn_command *command,

@@ -9,7 +9,7 @@
  * Deadlocks. A transaction that holds locks gives way when the holder that it would wait for is
  * blocked itself and outranks it (cautious waiting, Hsu and Zhang 1992, with ranks). In a cycle all
  * are blocked, so its lowest member gives way. A prewrite has locks elsewhere, and never waits:
- * its router claims the keys for it (router/coordinator/key_wait.h).
+ * its router claims the keys for it (router/coordinator/sleep.h).
  *
  * A waiter is answered as soon as its turn comes. After RANGE_CLAIM_PATIENCE_US it is sent back and
  * asks again, which is how deadlocks are found. One that holds nothing is in none, and stays
@@ -220,7 +220,8 @@ static void write_again(struct range_pending *pending) {
 
 static uint64_t patience_us(const struct range_pending *pending) {
     bool has_time = pending->deadline.key > pending->admitted_us + 2 * LONG_PATIENCE_US;
-    return pending->holds_nothing && has_time ? LONG_PATIENCE_US : RANGE_CLAIM_PATIENCE_US;
+    bool is_patient = pending->holds_nothing && pending->sleepers == 0;
+    return is_patient && has_time ? LONG_PATIENCE_US : RANGE_CLAIM_PATIENCE_US;
 }
 
 static void wake(struct range_replica *replica) {
@@ -265,7 +266,8 @@ static void wait_or_give_way(struct range_pending *pending, const struct claim *
     pending->admitted_us = pending->replica->worker->now_us;
     pending->since_us =
         claim->since_us < pending->admitted_us ? claim->since_us : pending->admitted_us;
-    pending->holds_nothing = !holds_others && pending->position == 0 && !claim->for_write;
+    pending->holds_nothing =
+        !holds_others && pending->position == 0 && (!claim->for_write || pending->sleepers > 0);
     wait(pending, holder, true);
 }
 
@@ -287,6 +289,7 @@ void range_update_locks_claim(struct range_pending *pending, const struct range_
     struct range_replica *replica = pending->replica;
     enum range_claim_action action = request->claim->action;
     pending->index = request->key_count;
+    pending->sleepers = request->claim->sleepers;
     if (action == RANGE_CLAIM_ACQUIRE) {
         acquire(pending, request);
         return;

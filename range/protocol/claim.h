@@ -17,6 +17,10 @@ enum range_claim_action {
     RANGE_CLAIM_BLOCKED,     /* their holder waits for another key */
     RANGE_CLAIM_UNBLOCKED,
     RANGE_CLAIM_RELEASE,
+    /* It claims nothing, but waits while the transaction whose id is `request_id` has a lock on its
+     * one key. The answer is HELD, or after a while the refusal LOCKED, whose text then ends with a
+     * byte that is the lock's kind. Since cluster version 9. */
+    RANGE_CLAIM_AWAIT,
 };
 
 enum range_claim_answer {
@@ -34,10 +38,12 @@ struct range_claim {
     uint64_t age;      /* the smaller one is older; with the id it names an attempt */
     struct slice request_id;
     struct slice client; /* for_write, in its router alone: as in range_request */
+    uint32_t sleepers;   /* for_write: how many wait, for operators; 0 before cluster version 9 */
 };
 
 static inline bool range_claim_is_sound(const struct range_claim *claim) {
-    return claim->action >= RANGE_CLAIM_ACQUIRE && claim->action <= RANGE_CLAIM_RELEASE &&
+    enum range_claim_action last = claim->sleepers > 0 ? RANGE_CLAIM_AWAIT : RANGE_CLAIM_RELEASE;
+    return claim->action >= RANGE_CLAIM_ACQUIRE && claim->action <= last &&
            claim->request_id.len > 0 && claim->request_id.len <= TXN_REQUEST_ID_BYTES_MAX;
 }
 

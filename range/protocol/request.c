@@ -7,7 +7,8 @@
  *                     linearizable one or one at a timestamp that a follower may serve) ‖
  *                     at u64, only for RANGE_READ_AT ‖ greatest age in ms, varint, only with bit 7
  *             A GET may have a claim instead of a mode: 0x40 ‖ action u8 ‖ claim_flag u8 ‖
- *             priority zigzag ‖ age varint ‖ request id (varint length, bytes)
+ *             priority zigzag ‖ age varint ‖ request id (varint length, bytes) ‖
+ *             from cluster version 9, with bit 2 of the flags: sleepers varint, not 0
  *             From cluster version 8, a GET of request records has 0x10 ‖ request id (varint
  *             length, bytes) before its mode.
  *   WRITE     the encoded command, to the end of the call
@@ -71,16 +72,18 @@ static void encode_read_mode(struct buf *frame, const struct range_request *requ
     if (limited) encode_varint(frame, request->max_age_ms);
 }
 
-enum claim_flag { CLAIM_HOLDS_OTHERS = 1, CLAIM_FOR_WRITE = 2 };
+enum claim_flag { CLAIM_HOLDS_OTHERS = 1, CLAIM_FOR_WRITE = 2, CLAIM_HAS_SLEEPERS = 4 };
 
 static void encode_claim(struct buf *frame, const struct range_claim *claim) {
     encode_u8(frame, MODE_CLAIM);
     encode_u8(frame, (uint8_t)claim->action);
     encode_u8(frame, (uint8_t)((claim->holds_others ? CLAIM_HOLDS_OTHERS : 0) |
-                               (claim->for_write ? CLAIM_FOR_WRITE : 0)));
+                               (claim->for_write ? CLAIM_FOR_WRITE : 0) |
+                               (claim->sleepers > 0 ? CLAIM_HAS_SLEEPERS : 0)));
     encode_zigzag(frame, claim->priority);
     encode_varint(frame, claim->age);
     encode_bytes(frame, claim->request_id);
+    if (claim->sleepers > 0) encode_varint(frame, claim->sleepers);
 }
 
 static void encode_span(struct buf *frame, const struct range_request *request) {
@@ -230,6 +233,8 @@ static const struct range_claim *decode_claim(struct decoder *in, struct arena *
     claim->priority = (int32_t)priority;
     claim->age = decode_varint(in);
     claim->request_id = decode_bytes(in);
+    if (claim->for_write && (flags & CLAIM_HAS_SLEEPERS)) claim->sleepers = decode_u32_varint(in);
+    if (claim->sleepers > 0) flags &= (uint8_t)~CLAIM_HAS_SLEEPERS;
     if (!range_claim_is_sound(claim) || flags > (CLAIM_HOLDS_OTHERS | CLAIM_FOR_WRITE) ||
         claim->priority != priority)
         in->failed = true;

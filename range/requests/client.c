@@ -303,6 +303,16 @@ void range_pending_end_wait(struct range_pending *pending) {
     pending->lock = NULL;
 }
 
+void range_pending_reserve(struct range_pending *pending, struct range_reservation *reservation) {
+    ASSERT(!pending->replica->commands->reservation);
+    pending->replica->commands->reservation = reservation;
+    pending->reserves = true;
+}
+
+const struct range_reservation *range_pending_reservation(const struct range_replica *replica) {
+    return replica->commands->reservation;
+}
+
 static void uncount_command(struct range_pending *pending) {
     struct range_replica *replica = pending->replica;
     ASSERT_CMP(replica->commands->pending_count, >, 0);
@@ -324,6 +334,10 @@ void range_pending_free(struct range_pending *pending) {
         worker->commands->has_lost_passer = true;
     if (pending->state == RANGE_PENDING_WATCH) worker->clients->watch_count--;
     if (pending->lock) range_pending_end_wait(pending);
+    if (pending->reserves) {
+        memory_free(pending->replica->commands->reservation);
+        pending->replica->commands->reservation = NULL;
+    }
     if (pending->lock_bytes > 0) {
         uint64_t reserved =
             atomic_fetch_sub(&worker->store->reserved_lock_bytes, pending->lock_bytes);

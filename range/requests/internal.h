@@ -108,7 +108,8 @@ struct range_replica_commands {
     struct list_node proposed;   /* for their entries to be applied */
     uint32_t waiting_count, pending_count;
     size_t pending_bytes;
-    uint64_t last_proposed_ts; /* of the present leadership; 0: none */
+    uint64_t last_proposed_ts;             /* of the present leadership; 0: none */
+    struct range_reservation *reservation; /* NULL: none */
 };
 
 struct range_ask {

@@ -8,6 +8,7 @@
 #include "txn/locks/locks.h"
 
 struct range_item;
+struct range_reservation;
 struct range_sleeper;
 
 /* ---- client.c ---- */
@@ -34,6 +35,7 @@ enum range_pending_state {
     RANGE_PENDING_LOCKED_COMMAND, /* behind a lock or a claim */
     RANGE_PENDING_LOCKED_READ,
     RANGE_PENDING_CLAIM, /* for key `position` of `index`; `bytes` is its attempt's id */
+    RANGE_PENDING_AWAIT, /* `index` tells it from others; `position` is its lock's kind */
 };
 
 /* One request that could not be answered at once. From the worker's free list. */
@@ -52,7 +54,10 @@ struct range_pending {
     bool settles;          /* a command: it only ends a transaction, and a restore lets it pass */
     bool quorum;           /* READ: a ReadIndex whatever the lease says */
     bool minds_read_locks; /* READ: it exports records, so locks for reading delay it too */
-    bool holds_nothing;    /* CLAIM: of a transaction that has no lock for update yet */
+    bool holds_nothing;    /* CLAIM: it has no lock for update yet */
+    bool has_waited;       /* a command: for a transaction's lock */
+    bool reserves;         /* a command: its range's reservation ends with it */
+    uint32_t sleepers;     /* CLAIM, AWAIT: as in range_claim */
     bool has_claims; /* LOCKED_COMMAND: its router claims its keys, and those claims are shown */
     bool may_piggyback, piggybacks; /* WAITING: by its kind; by its time of arrival too */
     bool passes;       /* WAITING: a transaction's step, or it has waited for a key already */
@@ -123,6 +128,10 @@ bool range_pending_near_deadline(const struct range_pending *pending);
 /* Of one that waits for a lock: which, borrowed from it. */
 struct txn_lock range_pending_awaited(const struct range_pending *pending);
 void range_pending_end_wait(struct range_pending *pending); /* it is in no list then */
+/* A range has one reservation at most (range/locks/reservation.c). It is one allocation, which is
+ * freed with the request that `reserves`. */
+void range_pending_reserve(struct range_pending *pending, struct range_reservation *reservation);
+const struct range_reservation *range_pending_reservation(const struct range_replica *replica);
 /* These answer and free. */
 void range_pending_refuse(struct range_pending *pending, enum range_reply_code code);
 void range_pending_refuse_invalid(struct range_pending *pending, enum reason reason,

@@ -387,10 +387,17 @@ static struct range_pending *make_pending_read(const struct admission *call) {
     return pending;
 }
 
+static void admit_claim(const struct admission *call) {
+    if (call->request.claim->action == RANGE_CLAIM_AWAIT)
+        range_lock_wait_await(make_pending_read(call), &call->request);
+    else
+        range_update_locks_claim(make_pending(call, RANGE_PENDING_CLAIM), &call->request);
+}
+
 static void admit_read(struct admission *call) {
     if (!check_read(call)) return;
     if (call->request.kind == RANGE_GET && call->request.claim) {
-        range_update_locks_claim(make_pending(call, RANGE_PENDING_CLAIM), &call->request);
+        admit_claim(call);
         return;
     }
     if (call->request.read_mode == RANGE_READ_AT) {

@@ -10,6 +10,7 @@ static void on_end(void *ctx, const struct router_reply *reply) {
     if (client->transaction) coordinator_client_detach(client->transaction);
     coordinator_member_leave(client);
     coordinator_client_stop_waiting(client);
+    coordinator_sleep_done(client);
     client->done(client->ctx, reply);
 }
 
@@ -28,35 +29,39 @@ struct coordinator_client *coordinator_client(struct router_coordinator *coordin
     return client;
 }
 
-/* ---- contended keys ---- */
-
-void router_coordinator_on_attempt(const struct router_call *call) {
-    struct coordinator_client *client = coordinator_client_of(call);
-    if (client && client->key_wait.claims) router_key_wait_note_attempt(&client->key_wait);
+struct txn_command coordinator_client_command(const struct coordinator_client *client,
+                                              struct arena *arena) {
+    struct txn_command command;
+    enum status status = txn_command_decode(client->call->command, arena, &command);
+    ASSERT_CMP(status, ==, STATUS_OK); /* the router encoded it */
+    return command;
 }
 
-/* Others wait for the write, so its back-off ends. One of a single range pauses only briefly. */
+/* ---- contended keys ---- */
+
+bool router_coordinator_sleeps(const struct router_call *call) {
+    struct coordinator_client *client = coordinator_client_of(call);
+    return client && coordinator_sleep(client);
+}
+
+/* Others wait for the write, so its back-off ends. */
 void coordinator_client_wake(struct router_key_wait *wait) {
     struct router_part *part =
         router_call_part(CONTAINER_OF(wait, struct coordinator_client, key_wait)->call);
-    if (wait->claims && part->fits) return;
-    if (wait->claims) part->pauses = 0;
     if (part->state == PART_PAUSED) router_part_pause(part, 0);
 }
 
-void coordinator_client_claim_keys(struct coordinator_client *client) {
-    const struct router_call *call = client->call;
-    const struct router_refused_write write = {.command = call->command,
-                                               .age = call->age,
-                                               .begun_us = call->begun_us,
-                                               .one_range = router_call_part(call)->fits,
-                                               .account = call->admittance.account};
-    router_key_wait_claim(&client->coordinator->key_waits, &client->key_wait, &write);
+void coordinator_client_hurry(struct coordinator_client *client) {
+    struct router_part *part = router_call_part(client->call);
+    part->pauses = 0;
+    if (part->state != PART_PAUSED || client->call->admittance.ticket.line) return;
+    client->sleep.is_parked = true;
+    coordinator_sleep_look_again(client);
 }
 
 void coordinator_client_stop_waiting(struct coordinator_client *client) {
     router_key_wait_leave(&client->coordinator->key_waits, &client->key_wait);
-    if (client->key_wait.claims) router_key_wait_drop_claims(&client->key_wait);
+    coordinator_sleep_leave(client);
 }
 
 /* ---- the end of an attempt ---- */
@@ -144,4 +149,5 @@ void coordinator_client_give_back(struct router_transaction *transaction) {
     coordinator_client_detach(transaction);
     metric_add(&metric_router_transactions_retried_total, 1);
     router_part_back_off(part);
+    coordinator_claims_join(client);
 }

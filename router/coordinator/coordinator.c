@@ -24,15 +24,12 @@ struct router_coordinator *router_coordinator_new(struct router *router) {
     struct router_coordinator *coordinator = MEMORY_NEW(struct router_coordinator);
     coordinator->router = router;
     router->blame = coordinator_blame;
-    coordinator->key_waits =
-        (struct router_key_waits){.port = {coordinator, port_submit, port_now_us},
-                                  .prng = &router->prng,
-                                  .wake = coordinator_client_wake};
+    coordinator->key_waits.wake = coordinator_client_wake;
     coordinator->stall_us = ROUTER_STALL_ATTEMPT_TIMEOUTS * router->config.attempt_timeout_us;
     coordinator->linger_alarm.fire = coordinator_linger_alarm;
     list_init(&coordinator->lingering);
     list_init(&coordinator->handed_over);
-    coordinator->shortcuts.port = coordinator->key_waits.port;
+    coordinator->shortcuts.port = (struct router_port){coordinator, port_submit, port_now_us};
     router_lanes_init(&coordinator->lanes, router, &coordinator->key_waits.table);
     return coordinator;
 }
@@ -43,6 +40,7 @@ void router_coordinator_free(struct router_coordinator *coordinator) {
     idmap_done(&coordinator->heartbeats);
     bytesmap_done(&coordinator->shortcuts.reads);
     txn_wait_table_done(&coordinator->key_waits.table);
+    coordinator_sleep_lines_done(&coordinator->sleep_lines);
     router_lanes_done(&coordinator->lanes);
     memory_free(coordinator);
 }
@@ -78,9 +76,14 @@ void router_coordinator_submit(struct router_coordinator *coordinator,
         router_coordinator_drain(coordinator);
     const struct router_callback callback = router_shortcuts_attach(
         &coordinator->shortcuts, request, (struct router_callback){done, ctx});
-    router_call_start(coordinator->router, request,
-                      header ? coordinator_service(header->phase) : CALL_CLIENT, 0, callback.done,
-                      callback.ctx);
+    struct router_call *call = router_call_start(
+        coordinator->router, request, header ? coordinator_service(header->phase) : CALL_CLIENT, 0,
+        callback.done, callback.ctx);
+    if (!call || request->sequence == 0) return;
+    ASSERT(request->op == ROUTER_WRITE && request->has_private_id && !header);
+    struct coordinator_member *member = &coordinator_client(coordinator, call)->member;
+    member->sequence = request->sequence;
+    member->exact_ops = request->exact_ops;
 }
 
 static void refuse_too_many_pieces(struct router_call *call) {
@@ -162,15 +165,24 @@ bool router_coordinator_begin_group(struct router_coordinator *coordinator) {
     return true;
 }
 
-/* A write that has claims joins no group, nor one whose earlier attempt may be open. */
+/* False: the write is of no sequence, or cannot be a member. */
+static bool enter_sequence(struct coordinator_client *client, const struct txn_command *command) {
+    struct coordinator_member *member = &client->member;
+    const uint64_t sequence = member->sequence;
+    member->sequence = 0;
+    return sequence != 0 && router_lane_enter_sequence(&client->coordinator->lanes, &member->place,
+                                                       client->call, command, sequence);
+}
+
+/* A write whose earlier attempt may be open joins no group. */
 static enum router_alone_cause enter_lane(struct coordinator_client *client,
                                           const struct txn_command *command) {
     struct coordinator_member *member = &client->member;
     bool skips = member->skips_lane;
     member->skips_lane = false;
     if (skips || member->alone) return member->cause;
-    if (client->key_wait.claims) return ROUTER_ALONE_CONTENTION;
     if (router_call_part(client->call)->uncertain) return ROUTER_ALONE_TROUBLE;
+    if (enter_sequence(client, command)) return ROUTER_ALONE_NO_CAUSE;
     return router_lane_enter(&client->coordinator->lanes, &member->place, client->call, command);
 }
 
@@ -183,7 +195,17 @@ static bool waits_in_lane(struct coordinator_client *client, const struct txn_co
     return true;
 }
 
+static bool hold_in_sequence(struct router_call *call) {
+    struct coordinator_client *client = coordinator_client_of(call);
+    if (!client || client->member.sequence == 0) return false;
+    const struct txn_command command = coordinator_client_command(client, &call->router->scratch);
+    if (!enter_sequence(client, &command)) return false;
+    router_call_part(call)->state = PART_HELD;
+    return true;
+}
+
 bool router_coordinator_hold(struct router_coordinator *coordinator, struct router_call *call) {
+    if (hold_in_sequence(call)) return true;
     struct router_lane *lane = router_lanes_find_departing(&coordinator->lanes, call);
     if (!lane) return false;
     struct coordinator_member *member = &coordinator_client(coordinator, call)->member;
@@ -195,7 +217,8 @@ bool router_coordinator_hold(struct router_coordinator *coordinator, struct rout
 
 static void await_turn(struct coordinator_client *client) {
     coordinator_member_leave(client);
-    router_admit_release(client->call);
+    coordinator_retry_leave(client);
+    router_admit_rest(client->call);
     router_part_pause(router_call_part(client->call), LOOK_AGAIN_US);
 }
 
@@ -209,6 +232,14 @@ static void begin_attempt(struct coordinator_client *client, const struct txn_co
         await_turn(client);
 }
 
+/* A sequence is admitted as a whole, or its second group would meet the locks of its first. */
+static bool has_turn(const struct coordinator_client *client) {
+    return txn_waiter_holds(&client->key_wait.waiter) ||
+           (client->member.sequence != 0 &&
+            router_lanes_gather_sequence(&client->coordinator->lanes, client->call,
+                                         client->member.sequence));
+}
+
 void router_coordinator_begin(struct router_coordinator *coordinator, struct router_call *call,
                               const struct txn_command *command) {
     struct coordinator_client *client = coordinator_client(coordinator, call);
@@ -217,8 +248,26 @@ void router_coordinator_begin(struct router_coordinator *coordinator, struct rou
         refuse_too_many_pieces(call);
     else if (part->uncertain && !call->has_request_id)
         router_part_abandon(part, "the range was split while it was written to");
-    else if (router_admit_prewrites(call, command, txn_waiter_holds(&client->key_wait.waiter)))
+    else if (router_admit_prewrites(call, command, has_turn(client)))
         begin_attempt(client, command);
+}
+
+/* A lock for update expires by itself: there is nothing to recover. */
+static void meet_lock(struct router_coordinator *coordinator, struct router_part *part,
+                      const struct txn_lock *lock) {
+    if (lock->ts > 0) coordinator_note_holder(part->call, lock);
+    if (lock->ts > 0 && part->locks_met >= ROUTER_LOCKS_MET_MAX)
+        coordinator_recover(coordinator, lock);
+    if (part->call->op != ROUTER_WRITE) return;
+    struct coordinator_client *client = coordinator_client(coordinator, part->call);
+    if (router_part_is_late_after_lock(part, 0)) {
+        coordinator_client_stop_waiting(client);
+    } else if (lock->ts == 0) {
+        coordinator_claims_note(client, lock);
+        coordinator_claims_join(client);
+    } else if (coordinator_lock_has_outlasted(client, lock, &client->sleep.stay, false)) {
+        coordinator_lock_give_up_place(client, lock);
+    }
 }
 
 /* The leader has waited for a while. Behind the lock that was met it may name all that are old
@@ -228,18 +277,12 @@ void router_coordinator_on_locked(struct router_coordinator *coordinator, struct
     struct router_call *call = part->call;
     struct txn_lock lock;
     coordinator_linger_suspend(coordinator);
-    /* A lock for update expires by itself: there is nothing to recover, and no age to compare. */
-    if (txn_lock_decode(detail, &lock) == STATUS_OK && lock.ts == 0) detail = SLICE_EMPTY;
     if (call->service != CALL_CLIENT) {
         router_call_answer(call, &(struct txn_outcome){.result = TXN_LOCKED, .detail = detail});
     } else {
-        if (detail.len == 0 && call->op == ROUTER_WRITE)
-            coordinator_client_claim_keys(coordinator_client(coordinator, call));
-        bool has_holder = txn_lock_decode(detail, &lock) == STATUS_OK;
-        if (has_holder) coordinator_note_holder(call, &lock);
-        if (++part->locks_met >= ROUTER_LOCKS_MET_MAX && has_holder)
-            coordinator_recover(coordinator, &lock);
+        part->locks_met++;
         router_part_pause_for_lock(part);
+        if (txn_lock_decode(detail, &lock) == STATUS_OK) meet_lock(coordinator, part, &lock);
     }
     struct decoder in = decoder_make(detail);
     if (txn_lock_decode_next(&in, &lock) == STATUS_OK)

@@ -28,8 +28,9 @@ void router_coordinator_submit_fence(struct router_coordinator *coordinator,
 /* As router_coordinator_begin, for a large write or a fence. False: the call is neither. */
 bool router_coordinator_begin_bulk(struct router_coordinator *coordinator,
                                    struct router_call *call);
-/* Before each attempt of a write, whether it spans ranges or not. */
-void router_coordinator_on_attempt(const struct router_call *call);
+/* Before each attempt of a write, whether it spans ranges or not. True: it is blocked, and becomes
+ * ready again in its turn. */
+bool router_coordinator_sleeps(const struct router_call *call);
 /* Begins a transaction for a client's write, `command`, that does not fit its range. The write may
  * have to wait for admission, for its turn or for the range map first; then it becomes ready again.
  */

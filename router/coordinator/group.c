@@ -122,6 +122,35 @@ bool coordinator_group_withdraw(struct participant *participant, struct slice ke
     return any;
 }
 
+void coordinator_group_note_claim(const struct participant *participant,
+                                  const struct txn_lock *lock) {
+    const struct txn_op *op = participant->command.ops;
+    for (uint32_t i = 0; i < participant->share_count; i++) {
+        const struct txn_share *share = &participant->shares[i];
+        struct coordinator_client *client = participant->transaction->group->clients[share->member];
+        for (uint32_t left = txn_share_op_count(share); left > 0; left--, op++)
+            if (client && slice_equal(op->key, lock->key)) coordinator_claims_note(client, lock);
+    }
+}
+
+void coordinator_group_give_way(const struct router_transaction *transaction,
+                                const struct txn_lock *lock) {
+    const struct router_group *group = transaction->group;
+    for (uint32_t i = 0; i < group->members; i++)
+        if (group->clients[i]) coordinator_lock_join(group->clients[i], lock);
+}
+
+bool coordinator_group_give_up_place(struct participant *participant, const struct txn_lock *lock) {
+    const struct router_group *group = participant->transaction->group;
+    for (uint32_t i = 0; i < group->members; i++)
+        if (group->clients[i] &&
+            !coordinator_lock_has_outlasted(group->clients[i], lock, &participant->stay, true))
+            return false;
+    for (uint32_t i = 0; i < group->members; i++)
+        if (group->clients[i]) coordinator_lock_give_up_place(group->clients[i], lock);
+    return true;
+}
+
 /* ---- the decision ---- */
 
 void coordinator_group_learn(struct router_transaction *transaction, uint32_t members,
@@ -198,6 +227,28 @@ void coordinator_group_answer(struct router_transaction *transaction) {
             router_call_answer(group->clients[i]->call, &decision.outcomes[i]);
 }
 
+/* Each waits for the first range that has left it out. One that has only counted on another member
+ * joins the next group. */
+static void line_up_left_outs(struct router_transaction *transaction) {
+    const struct router_group *group = transaction->group;
+    if (group->client_count == 0 || group->fates.members == 0) return;
+    bool is_in_line[TXN_GROUP_MEMBERS_MAX] = {0};
+    for (uint32_t i = 0; i < transaction->participant_count; i++) {
+        const struct participant *part = &transaction->participants[i];
+        struct decoder in = decoder_make(part->verdicts);
+        struct txn_member_verdict verdict;
+        while (txn_member_verdict_next(&in, &transaction->arena, &verdict) &&
+               verdict.member < group->members) {
+            struct coordinator_client *client = group->clients[verdict.member];
+            if (verdict.outcome.result != TXN_LOCKED || is_in_line[verdict.member] || !client ||
+                client->member.alone || client->sleep.wants_claims)
+                continue;
+            is_in_line[verdict.member] = true;
+            coordinator_retry_join(client, part, verdict.outcome.index);
+        }
+    }
+}
+
 /* After a roll-back, or a turn at a key in vain, all members pause equally long, so that they stay
  * together. */
 static uint64_t pause_of(const struct router_transaction *transaction) {
@@ -222,6 +273,19 @@ static bool is_out_of_tries(struct coordinator_member *member, bool first) {
     return first || member->place.lane->key.len == 0;
 }
 
+static void try_again(struct coordinator_client *client, uint64_t pause_us) {
+    struct coordinator_member *member = &client->member;
+    if (member->alone || member->skips_lane) {
+        coordinator_member_go_alone(client, member->cause);
+    } else if (coordinator_sleep_is_due(client) || member->place.lane->is_sequence) {
+        coordinator_member_leave(client);
+        router_part_pause(router_call_part(client->call), pause_us);
+    } else {
+        sleep_place_leave(&client->sleep.for_lock);
+        router_lane_wait_again(&member->place, pause_us);
+    }
+}
+
 void coordinator_group_give_back(struct router_transaction *transaction) {
     struct router_group *group = transaction->group;
     struct router_lanes *lanes = &transaction->coordinator->lanes;
@@ -231,6 +295,9 @@ void coordinator_group_give_back(struct router_transaction *transaction) {
                       transaction->failed != ROUTER_TIMEOUT;
     if (transaction->failed == ROUTER_INVALID)
         lanes->closed_until_us = lanes->router->now_us + ROUTER_LANES_CLOSED_US;
+    line_up_left_outs(transaction);
+    for (uint32_t i = 0; group->client_count > 0 && i < group->members; i++)
+        if (group->clients[i]) coordinator_claims_join(group->clients[i]);
     for (uint32_t i = group->members; group->client_count > 0 && i-- > 0;) {
         struct coordinator_client *client = group->clients[i];
         if (!client) continue;
@@ -242,10 +309,7 @@ void coordinator_group_give_back(struct router_transaction *transaction) {
             ban(&client->member, ROUTER_ALONE_TROUBLE);
         else if (is_out_of_tries(&client->member, group->client_count == 0))
             ban(&client->member, ROUTER_ALONE_CONTENTION);
-        if (client->member.alone)
-            coordinator_member_go_alone(client, client->member.cause);
-        else
-            router_lane_wait_again(&client->member.place, pause_us);
+        try_again(client, pause_us);
     }
 }
 

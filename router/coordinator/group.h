@@ -39,6 +39,14 @@ bool coordinator_group_withdraw(struct participant *participant, struct slice ke
 /* The prewrite has not got that key. From now on it leaves out the members whose keys are locked.
  * False, and nothing changes: all members need the key. */
 bool coordinator_group_stop_waiting(struct participant *participant, struct slice key);
+/* A lock for update has refused the part. The members that write its key will sleep. */
+void coordinator_group_note_claim(const struct participant *participant,
+                                  const struct txn_lock *lock);
+/* The group rolls back for a lock on a key that all members need. They will sleep. */
+void coordinator_group_give_way(const struct router_transaction *transaction,
+                                const struct txn_lock *lock);
+/* Likewise for a group that may wait at the leader. False: it waits on. */
+bool coordinator_group_give_up_place(struct participant *participant, const struct txn_lock *lock);
 /* A range has said that the transaction is a group of so many, or has told its decision. With 0 and
  * an empty one, nothing happens. */
 void coordinator_group_learn(struct router_transaction *transaction, uint32_t members,

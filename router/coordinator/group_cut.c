@@ -32,18 +32,13 @@ struct cut {
     uint64_t nodes[CUT_NODES_MAX];
     struct member *members;
     bool has_key;             /* its lane has one */
+    bool is_sequence;         /* its lane is one */
     bool expects_locks;       /* on another key that a member overwrites */
     uint32_t recent_keys;     /* of those, the ones that were written a moment ago */
     uint32_t fullest;         /* the most members that a range has */
     size_t bytes, most_bytes; /* of all ranges, and of one */
     struct range ranges[CUT_RANGES_MAX];
 };
-
-/* The keys of the operations come first. */
-static struct slice key_at(const struct txn_command *command, uint32_t at) {
-    return at < command->op_count ? command->ops[at].key
-                                  : command->guards[at - command->op_count].key;
-}
 
 /* All members wait for the slowest range, so one that may be in trouble gets only lone writes. A
  * queue at its node is no trouble: lone writes would only make that longer. */
@@ -61,7 +56,7 @@ static bool find_routes(const struct router *router, const struct txn_command *c
                         bool must_span, const struct route **ret_routes) {
     bool spans = false;
     for (uint32_t i = 0; i < command->op_count + command->guard_count; i++) {
-        ret_routes[i] = route_cache_find(&router->cache, key_at(command, i));
+        ret_routes[i] = route_cache_find(&router->cache, coordinator_key_at(command, i));
         if (!is_healthy(router, ret_routes[i])) return false;
         spans |= ret_routes[i] != ret_routes[0];
     }
@@ -102,8 +97,8 @@ static uint16_t place_of(struct cut *cut, const struct route *route) {
 static void count_key(struct cut *cut, const struct member *member, uint32_t at) {
     const struct txn_command *command = &member->command;
     struct range *range = &cut->ranges[member->range_of[at]];
-    size_t bytes = key_at(command, at).len;
-    if (txn_key_is_reserved(key_at(command, at))) bytes -= TXN_RESERVED_PREFIX_BYTES;
+    size_t bytes = coordinator_key_at(command, at).len;
+    if (txn_key_is_reserved(coordinator_key_at(command, at))) bytes -= TXN_RESERVED_PREFIX_BYTES;
     if (at < command->op_count) {
         range->op_count++;
         bytes += command->ops[at].value.len;
@@ -144,7 +139,8 @@ static bool take_member(struct cut *cut, struct coordinator_client *client, stru
     enum status status =
         txn_command_decode(arena_copy(arena, client->call->command), arena, &member->command);
     ASSERT_CMP(status, ==, STATUS_OK); /* it was encoded here */
-    if (!find_routes(router, &member->command, lane_key.len == 0, routes)) return false;
+    if (!find_routes(router, &member->command, !cut->has_key && !cut->is_sequence, routes))
+        return false;
     if (cut->range_count == 0 && lane_key.len > 0)
         add_range(cut, route_cache_find(&router->cache, lane_key));
     for (uint32_t i = 0; i < member->command.op_count + member->command.guard_count; i++) {
@@ -152,6 +148,8 @@ static bool take_member(struct cut *cut, struct coordinator_client *client, stru
         count_key(cut, member, i);
     }
     if (router_call_part(client->call)->uncertain) client->call->has_private_id = false;
+    for (uint32_t i = 0; cut->is_sequence && i < member->command.op_count; i++)
+        if (client->member.exact_ops >> i & 1) member->command.ops[i].escrow = false;
     member->client = client;
     if (cut->has_key) weigh_locks(cut, member, lane_key); /* else its keys are cold */
     cut->member_count++;
@@ -288,11 +286,14 @@ static uint32_t ranges_max(struct router_lanes *lanes) {
 bool coordinator_group_cut(struct router_transaction *transaction, struct router_lane *lane) {
     struct cut cut = {.transaction = transaction,
                       .ranges_max = ranges_max(lane->lanes),
-                      .has_key = lane->key.len > 0};
+                      .has_key = lane->key.len > 0,
+                      .is_sequence = lane->is_sequence};
     take_members(&cut, lane);
     if (cut.range_count < 2) { /* its members need no transaction */
-        for (uint32_t i = 0; i < cut.member_count; i++)
+        for (uint32_t i = 0; i < cut.member_count; i++) {
             coordinator_member_go_alone(cut.members[i].client, ROUTER_ALONE_QUIET);
+            router_part_ready(router_call_part(cut.members[i].client->call)); /* in their order */
+        }
         return false;
     }
     uint64_t room = min_u64(cut.member_count * TXN_PART_MEMBERS_MAX / cut.fullest,

@@ -123,15 +123,21 @@ static uint8_t priority_of(const struct router_call *call) {
 }
 
 /* Leaves its name in lanes->name. */
-static struct router_lane *find_lane(struct router_lanes *lanes, const struct router_call *call,
-                                     struct slice key) {
+static struct router_lane *find_named(struct router_lanes *lanes, const struct router_call *call,
+                                      uint64_t sequence, struct slice key) {
     struct buf *name = &lanes->name;
     buf_clear(name);
     encode_u8(name, key.len > 0 ? 0 : priority_of(call));
     encode_bytes(name, call->user);
+    encode_varint(name, sequence);
     buf_append(name, key);
     struct bytesmap_node *node = bytesmap_get(&lanes->by_name, slice_from_buf(name));
     return node ? CONTAINER_OF(node, struct router_lane, by_name) : NULL;
+}
+
+static struct router_lane *find_lane(struct router_lanes *lanes, const struct router_call *call,
+                                     struct slice key) {
+    return find_named(lanes, call, 0, key);
 }
 
 /* Until many writes are under way, each overwritten key has a lane, which sees from its first write
@@ -173,15 +179,16 @@ static struct slice choose_key(struct router_lanes *lanes, const struct router_c
 }
 
 static struct router_lane *lane_for(struct router_lanes *lanes, const struct router_call *call,
-                                    struct slice key) {
+                                    uint64_t sequence, struct slice key) {
     const struct buf *name = &lanes->name;
-    struct router_lane *lane = find_lane(lanes, call, key);
+    struct router_lane *lane = find_named(lanes, call, sequence, key);
     if (lane) return lane;
     lane = memory_alloc(sizeof(*lane) + name->len);
     *lane = (struct router_lane){.lanes = lanes,
                                  .alarm.fire = on_alarm,
                                  .room = TXN_PART_MEMBERS_MAX,
                                  .departure = 1,
+                                 .is_sequence = sequence != 0,
                                  .priority = priority_of(call)};
     memcpy(lane->name, name->data, name->len);
     lane->key = slice_make(lane->name + name->len - key.len, key.len);
@@ -248,7 +255,7 @@ enum router_alone_cause router_lane_enter(struct router_lanes *lanes,
     enum router_alone_cause cause = router_alone_cause_of(command, lanes->router->cluster_version);
     if (cause != ROUTER_ALONE_NO_CAUSE) return cause;
     if (lanes->router->now_us < lanes->closed_until_us) return ROUTER_ALONE_TROUBLE;
-    struct router_lane *lane = lane_for(lanes, call, choose_key(lanes, call, command));
+    struct router_lane *lane = lane_for(lanes, call, 0, choose_key(lanes, call, command));
     if (is_mixed(lane, call)) return ROUTER_ALONE_PRIORITY;
     place->lane = lane;
     place->lane->writes++;
@@ -258,6 +265,20 @@ enum router_alone_cause router_lane_enter(struct router_lanes *lanes,
     }
     wait_before(place, &place->lane->queue);
     return ROUTER_ALONE_NO_CAUSE;
+}
+
+bool router_lane_enter_sequence(struct router_lanes *lanes, struct router_lane_place *place,
+                                const struct router_call *call, const struct txn_command *command,
+                                uint64_t sequence) {
+    if (!admits(lanes, command) || lanes->router->now_us < lanes->closed_until_us) return false;
+    router_lane_ride(lane_for(lanes, call, sequence, SLICE_EMPTY), place);
+    return true;
+}
+
+bool router_lanes_gather_sequence(struct router_lanes *lanes, const struct router_call *call,
+                                  uint64_t sequence) {
+    const struct router_lane *lane = find_named(lanes, call, sequence, SLICE_EMPTY);
+    return lane && lane->waiting > 0;
 }
 
 static bool departs_soon(const struct router_lane *lane) {

@@ -37,6 +37,7 @@ struct router_lane {
     struct router_lanes *lanes;
     struct router_alarm alarm;
     struct slice key; /* for which its writes contend; empty: they overwrite no hot one */
+    bool is_sequence; /* it has the first attempts of one sequence (router_request), and no key */
     struct list_node queue;
     uint32_t writes, waiting; /* all of them; those in the queue */
     /* Only the newest departure is waited for, so one that is stuck holds the lane up once. */
@@ -76,6 +77,13 @@ enum router_alone_cause router_lane_enter(struct router_lanes *lanes,
                                           struct router_lane_place *place,
                                           const struct router_call *call,
                                           const struct txn_command *command);
+/* The write waits for the next flush, in the lane of its sequence. False: it cannot be a member. */
+bool router_lane_enter_sequence(struct router_lanes *lanes, struct router_lane_place *place,
+                                const struct router_call *call, const struct txn_command *command,
+                                uint64_t sequence);
+/* Whether writes of that sequence wait there. */
+bool router_lanes_gather_sequence(struct router_lanes *lanes, const struct router_call *call,
+                                  uint64_t sequence);
 /* For a new write of one range: the lane in which it would wait if it spanned ranges, provided that
  * groups take turns at its key. With only escrow adds and inserts: provided that the next group
  * leaves within ROUTER_LANE_RETURN_US. Else NULL. */

@@ -22,6 +22,8 @@
 #define FAILURES_MAX 8u
 /* A participant is sent again so often for locks that are on their way out. */
 #define RESENDS_MAX 3u
+/* A group's part hears of one lock for update at a time. After so many, its members go alone. */
+#define WITHDRAWALS_MAX 8U
 /* After a node has refused an `unmarked` step, none is sent for so long. */
 #define MARKS_US 60000000u
 /* Enough for a transaction of two participants; thousands may be open. */
@@ -518,23 +520,33 @@ static void join_queue(const struct participant *participant, struct slice key) 
 }
 
 /* The older one waits, the younger one goes out of the way (range/locks/lock_wait.c); but nobody
- * goes out of the way of the dead for ever. */
+ * goes out of the way of the dead for ever, or keeps its other locks behind one that lasts. */
 static void meet_lock(struct participant *participant, struct slice detail) {
     struct router_transaction *transaction = participant->transaction;
     struct txn_lock lock;
-    bool for_update = detail.len == 0;
     /* A write that is about to wait for a stalled range takes no place ahead of others. */
     bool lines_up = transaction->client && transaction->state != COORDINATOR_GIVING_UP;
-    if (for_update && lines_up) coordinator_client_claim_keys(transaction->client);
     if (txn_lock_decode(detail, &lock) != STATUS_OK || !transaction->client) return;
+    if (lock.ts == 0) { /* for update: there is nothing to recover, and no age to compare */
+        if (lines_up) coordinator_claims_note(transaction->client, &lock);
+        return;
+    }
     coordinator_note_holder(transaction->client->call, &lock);
-    if (lines_up &&
+    if (lines_up && !coordinator_lock_lasts(transaction->client) &&
         transaction->guard_count == txn_command_is_attempt(&transaction->participants->command))
         join_queue(participant, lock.key);
     bool older = is_older(transaction, &lock);
     if (older || pauses_of(transaction->client) >= ROUTER_LOCK_PAUSES_MAX)
         coordinator_recover(transaction->coordinator, &lock);
-    if (!older && !follows_commit(participant, &lock)) return;
+    if (!older && !follows_commit(participant, &lock)) {
+        if (lines_up) coordinator_lock_join(transaction->client, &lock);
+        return;
+    }
+    if (older && lines_up &&
+        coordinator_lock_has_outlasted(transaction->client, &lock, &participant->stay, true)) {
+        coordinator_lock_give_up_place(transaction->client, &lock);
+        return;
+    }
     participant->resends++;
     prewrite(participant);
 }
@@ -545,15 +557,24 @@ static void meet_lock_in_group(struct participant *participant, struct slice det
     struct router_transaction *transaction = participant->transaction;
     struct txn_lock lock;
     if (txn_lock_decode(detail, &lock) != STATUS_OK) lock = (struct txn_lock){0};
-    if (!coordinator_group_waits_for(participant, lock.key)) {
+    if (lock.ts == 0) {
+        coordinator_group_note_claim(participant, &lock);
+        bool is_hopeless = participant->resends >= WITHDRAWALS_MAX;
+        if (!coordinator_group_withdraw(participant, is_hopeless ? SLICE_EMPTY : lock.key)) return;
+    } else if (!coordinator_group_waits_for(participant, lock.key)) {
         if (!coordinator_group_withdraw(participant, lock.key)) return;
     } else if (is_older(transaction, &lock)) {
         coordinator_recover(transaction->coordinator, &lock);
-        (void)coordinator_group_stop_waiting(participant, lock.key); /* else it waits on */
+        if (!coordinator_group_stop_waiting(participant, lock.key) &&
+            coordinator_group_give_up_place(participant, &lock))
+            return;
     } else {
         const struct router_transaction *holder = coordinator_find(transaction->coordinator, &lock);
         bool is_leaving = holder && holder->commit_ts > 0 && participant->resends < RESENDS_MAX;
-        if (!is_leaving && !coordinator_group_stop_waiting(participant, lock.key)) return;
+        if (!is_leaving && !coordinator_group_stop_waiting(participant, lock.key)) {
+            coordinator_group_give_way(transaction, &lock);
+            return;
+        }
     }
     participant->resends++;
     prewrite(participant);

@@ -10,6 +10,7 @@
 #include "router/coordinator/coordinator.h"
 #include "router/coordinator/key_wait.h"
 #include "router/coordinator/lane.h"
+#include "router/coordinator/sleep.h"
 #include "router/coordinator/state.h"
 #include "router/core/core.h"
 #include "txn/locks/locks.h"
@@ -19,6 +20,7 @@ struct router_coordinator {
     struct bytesmap transactions; /* by id */
     size_t recoveries;            /* how many of them are other routers' */
     struct router_key_waits key_waits;
+    struct coordinator_sleep_lines sleep_lines;
     struct router_lanes lanes;
     uint64_t stall_us;                /* after which an unanswered participant is stalled */
     struct list_node lingering;       /* transactions */
@@ -44,6 +46,8 @@ struct coordinator_member {
     bool skips_lane;               /* its next attempt goes alone */
     enum router_alone_cause cause; /* why it last had to */
     bool was_counted;              /* as a write that went alone */
+    uint64_t sequence;             /* as in its request, until its first attempt */
+    uint16_t exact_ops;            /* likewise */
 };
 
 /* What a large write (router/bulk.h) has beyond its call's command. It is borrowed. */
@@ -53,7 +57,7 @@ struct coordinator_large {
     uint32_t op_count, cut_count; /* no cuts: the write is not large */
 };
 
-/* Lives in the arena of its call, from when the write first spans ranges or claims keys. */
+/* Lives in the arena of its call, from when the write first spans ranges or meets a lock. */
 struct coordinator_client {
     struct router_coordinator *coordinator;
     struct router_call *call;
@@ -61,6 +65,7 @@ struct coordinator_client {
     void *ctx;
     struct router_transaction *transaction; /* NULL: between two attempts */
     struct router_key_wait key_wait;
+    struct coordinator_sleep sleep;
     struct coordinator_member member;
     struct coordinator_large large;
     struct router_fence *fence; /* NULL: it is none */
@@ -84,6 +89,7 @@ struct participant {
     enum txn_phase phase;         /* of its last question */
     uint64_t unanswered_us;       /* since when its range owes an answer; 0: it owes none */
     uint32_t resends;
+    struct sleep_stay stay;
     struct participant *next; /* in its line (transaction_cut.c); NULL: none */
     bool follows;             /* it is the `next` of another */
     bool sent_once; /* its prewrite, which that attempt has answered: no copy is on its way */
@@ -159,6 +165,12 @@ static inline struct route *coordinator_route(const struct participant *particip
                             participant->key);
 }
 
+/* The keys of the operations come first, and then those of the guards. */
+static inline struct slice coordinator_key_at(const struct txn_command *command, uint32_t at) {
+    return at < command->op_count ? command->ops[at].key
+                                  : command->guards[at - command->op_count].key;
+}
+
 /* The holder of a lock; NULL: this router has nothing to do with it. */
 static inline struct router_transaction *
 coordinator_find(const struct router_coordinator *coordinator, const struct txn_lock *lock) {
@@ -200,7 +212,10 @@ struct coordinator_client *coordinator_client_of(const struct router_call *call)
 struct coordinator_client *coordinator_client(struct router_coordinator *coordinator,
                                               struct router_call *call);
 void coordinator_client_wake(struct router_key_wait *wait);
-void coordinator_client_claim_keys(struct coordinator_client *client);
+void coordinator_client_hurry(struct coordinator_client *client); /* it has its claims */
+/* It borrows from the call and the arena. */
+struct txn_command coordinator_client_command(const struct coordinator_client *client,
+                                              struct arena *arena);
 void coordinator_client_stop_waiting(struct coordinator_client *client);
 /* A prewrite is over: the clients that it was for give back their permits of its range. */
 void coordinator_client_prewritten(const struct participant *participant,

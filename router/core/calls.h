@@ -98,6 +98,7 @@ struct router_part *router_overdue_answered(struct router *router, uint64_t node
 /* A write is given to a node; the answer is no more waited for; it was decided. */
 void router_overload_send(struct router_part *part, struct route *route);
 void router_overload_leave(struct router_part *part);
+void router_overload_locked(const struct router_part *part);
 void router_overload_served(struct router_part *part);
 /* A write waits so long for that node at least, going by its recent ones. 0 for other parts. */
 uint64_t router_overload_patience_us(const struct router_part *part, uint64_t node_id);

@@ -51,6 +51,8 @@ void router_part_await_map(struct router_part *part);
 void router_part_pause(struct router_part *part, uint64_t pause_us);
 void router_part_back_off(struct router_part *part); /* each pause is longer than the last */
 void router_part_pause_for_lock(struct router_part *part);
+/* Whether a write that has met a lock had better wait for its deadline than for this pause. */
+bool router_part_is_late_after_lock(const struct router_part *part, uint64_t pause_us);
 
 /* ---- inputs and output; router.h explains them ---- */
 /* Sets `ret_locked` if a lock has refused that part: the caller pauses it, or ends its call. */

@@ -105,10 +105,18 @@ void router_overload_served(struct router_part *part) {
         node_of(part)->queues_us = router->now_us;
 }
 
+/* The router cannot tell which of its open writes only wait for a lock. So what it has measured
+ * meanwhile is void, and the node, which can tell, is left to refuse by itself. */
+void router_overload_locked(const struct router_part *part) {
+    struct route *route = route_of(part);
+    if (part->work > 0 && route) pace_forget_rate(&route->pace, part->call->router->now_us);
+}
+
 /* What may have been done already goes on until it is known: its client is told nothing sooner. So
- * does an urgent step. */
+ * does an urgent step, and a write that has waited for a lock, since many may wake together. */
 bool router_overload_persists(const struct router_part *part) {
-    return part->uncertain || part->call->service == CALL_URGENT_STEP;
+    return part->uncertain || part->call->service == CALL_URGENT_STEP ||
+           (part->call->op == ROUTER_WRITE && part->locks_met > 0);
 }
 
 /* Such a node does many writes in the time of one, so its rate only shows how many it was sent. */

@@ -188,18 +188,22 @@ static void on_unavailable(struct router_part *part, const struct range_reply *r
 
 /* A write that is under way at its deadline ends as UNKNOWN. So one that has changed nothing is not
  * sent again in the last quarter of its time, or in the margin for an answer if that is less. */
-void router_part_pause_for_lock(struct router_part *part) {
+bool router_part_is_late_after_lock(const struct router_part *part, uint64_t pause_us) {
     const struct router_call *call = part->call;
-    struct router *router = call->router;
+    uint64_t now_us = call->router->now_us, deadline_us = call->deadline.node.key;
+    if (call->op != ROUTER_WRITE || part->uncertain) return false;
+    uint64_t margin_us = (deadline_us - call->begun_us) / 4;
+    if (margin_us > ROUTER_ANSWER_MARGIN_US_MAX) margin_us = ROUTER_ANSWER_MARGIN_US_MAX;
+    return now_us + pause_us + margin_us > deadline_us;
+}
+
+void router_part_pause_for_lock(struct router_part *part) {
+    struct router *router = part->call->router;
     uint64_t pause_us =
         router_backoff_us(router, router->config.backoff_min_us, router->config.backoff_max_us, 1);
-    uint64_t deadline_us = call->deadline.node.key;
-    if (call->op == ROUTER_WRITE && !part->uncertain && deadline_us > router->now_us) {
-        uint64_t left_us = deadline_us - router->now_us;
-        uint64_t margin_us = (deadline_us - call->begun_us) / 4;
-        if (margin_us > ROUTER_ANSWER_MARGIN_US_MAX) margin_us = ROUTER_ANSWER_MARGIN_US_MAX;
-        if (pause_us + margin_us > left_us) pause_us = left_us + 1;
-    }
+    uint64_t deadline_us = part->call->deadline.node.key;
+    if (deadline_us > router->now_us && router_part_is_late_after_lock(part, pause_us))
+        pause_us = deadline_us - router->now_us + 1;
     router_part_pause(part, pause_us);
 }
 
@@ -318,6 +322,7 @@ enum status router_on_reply(struct router *router, uint64_t node_id,
     case RANGE_REPLY_LOCKED:
         hear_leader(part);
         if (part->call->op == ROUTER_WRITE) router_overdue_forget(part); /* it may be cut anew */
+        router_overload_locked(part);
         *ret_locked = part;
         return STATUS_OK;
     }

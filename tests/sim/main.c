@@ -44,7 +44,7 @@ static const char *const every_scenario[] = {
     "merges",      "retention", "life",    "transactions", "workloads", "contention",
     "crashpoints", "commands",  "backup",  "breaks",       "etcd",      "overload",
     "bulk",        "fitness",   "spikes",  "journals",     "standby",   "distance", "ledger",
-    "duplicates",  "erasure"};
+    "duplicates",  "erasure",   "waiting"};
 
 struct arguments {
     uint64_t seeds, from, minutes, seconds, jobs;

@@ -20,6 +20,7 @@ sim_sources = sim_backup_sources + sim_etcd_sources + files(
   'clients/overload.c',
   'clients/programs.c',
   'clients/transactions.c',
+  'clients/waiting.c',
   'clients/watchers.c',
   'clients/workloads.c',
   'duplicates/calls.c',

@@ -207,6 +207,9 @@ static const struct scenario scenarios[] = {
     {.name = "bulk",
      .what = "large writes over links of 32 to 100 Mbit/s, and no other fault",
      .programs = SIM_PROGRAMS_BULK},
+    {.name = "waiting",
+     .what = "a crowd of writes waits for one key, whose holder ends its lock or dies",
+     .programs = SIM_PROGRAMS_WAITING},
     {.name = "distance",
      .what = "placement's answers take up to 800 ms, and no other fault",
      .programs = SIM_PROGRAMS_DISTANCE},
@@ -553,6 +556,13 @@ static void choose_distance(struct sim *sim) {
     config->log_work_min = 0;
 }
 
+/* No queue is made tiny, so that nothing but the lock turns a write away. */
+static void choose_waiting(struct sim *sim) {
+    choose_distance(sim);
+    sim->config.ranges = SERIAL_KEYS;
+    sim->config.append_bytes_max = sim->config.catch_up_bytes = 0;
+}
+
 /* Request ids must outlast the run. */
 static void choose_duplicates(struct sim *sim) {
     struct sim_config *config = &sim->config;
@@ -643,6 +653,7 @@ void sim_config_make(struct sim *sim) {
     if (scenario->programs == SIM_PROGRAMS_OVERLOAD) choose_overload(sim);
     if (scenario->programs == SIM_PROGRAMS_JOURNALS) choose_journals(sim);
     if (scenario->programs == SIM_PROGRAMS_BULK) choose_bulk(sim);
+    if (scenario->programs == SIM_PROGRAMS_WAITING) choose_waiting(sim);
     if (scenario->programs == SIM_PROGRAMS_DISTANCE) choose_distance(sim);
     if (scenario->programs == SIM_PROGRAMS_DUPLICATES) choose_duplicates(sim);
     if (scenario->plans) choose_fates(sim);

@@ -23,6 +23,7 @@
 #include "tests/sim/clients/overload.h"
 #include "tests/sim/clients/programs.h"
 #include "tests/sim/clients/transactions.h"
+#include "tests/sim/clients/waiting.h"
 #include "tests/sim/duplicates/run.h"
 #include "tests/sim/etcd/etcd.h"
 #include "tests/sim/faults/copies.h"
@@ -464,6 +465,8 @@ void sim_run(const struct sim_options *options, struct sim_result *ret_result) {
         ret_result->operations = sim_journals_run(sim);
     else if (sim->config.programs == SIM_PROGRAMS_BULK)
         ret_result->operations = sim_bulk_run(sim);
+    else if (sim->config.programs == SIM_PROGRAMS_WAITING)
+        ret_result->operations = sim_waiting_run(sim);
     else if (sim->config.programs == SIM_PROGRAMS_DISTANCE)
         ret_result->operations = sim_distance_run(sim);
     else if (sim->config.programs == SIM_PROGRAMS_DUPLICATES)

@@ -381,6 +381,7 @@ enum sim_programs_kind {
     SIM_PROGRAMS_ETCD,       /* likewise, of etcd/ */
     SIM_PROGRAMS_JOURNALS,   /* likewise, of journals/ */
     SIM_PROGRAMS_BULK,       /* likewise, of bulk.c */
+    SIM_PROGRAMS_WAITING,    /* likewise, of waiting.c */
     SIM_PROGRAMS_DISTANCE,   /* likewise, of faults/distance.c */
     SIM_PROGRAMS_OVERLOAD,   /* likewise, of overload.c; each key begins a range */
     SIM_PROGRAMS_DUPLICATES, /* likewise, of duplicates/ */

@@ -61,6 +61,15 @@ static void read_verdict(struct part *part, struct arena *arena) {
     if (!part->has_next) part->in.failed = true;
 }
 
+bool txn_member_verdict_next(struct decoder *in, struct arena *arena,
+                             struct txn_member_verdict *ret_verdict) {
+    struct part part = {.in = *in};
+    read_verdict(&part, arena);
+    *in = part.in;
+    if (part.has_next) *ret_verdict = part.next;
+    return part.has_next;
+}
+
 static bool speaks_of(const struct part *part, uint32_t member) {
     return part->has_next && part->next.member == member;
 }

@@ -123,6 +123,9 @@ bool txn_shares_are_sound(const struct txn_command *command);
 bool txn_shares_have_large_members(const struct txn_part *part);
 
 void txn_member_verdict_encode(struct buf *out, const struct txn_member_verdict *verdict);
+/* False: there is no more, or `in` has failed. */
+bool txn_member_verdict_next(struct decoder *in, struct arena *arena,
+                             struct txn_member_verdict *ret_verdict);
 
 /* Appends the decision. `verdicts` are those of all parts, the anchor's first. CORRUPTION. */
 enum status txn_group_decide(uint32_t members, const struct slice *verdicts, uint32_t parts,

@@ -29,6 +29,8 @@ bool router_admit_prewrites(struct router_call *call, const struct txn_command *
 void router_admit_return(struct router_call *call, uint64_t range_id);
 /* Gives back all permits, or stops waiting. */
 void router_admit_release(struct router_call *call);
+/* Likewise, for a write that falls asleep. From now on it counts in no tenant's load. */
+void router_admit_rest(struct router_call *call);
 /* A leader has answered the call, which is a prewrite, with this result. Its group has
  * `group_parts`; 0: it is of none. */
 void router_admit_hear(const struct router_call *prewrite, enum txn_result result,

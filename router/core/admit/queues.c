@@ -80,6 +80,15 @@ void router_admit_release(struct router_call *call) {
     router_queue_review_soon(own->waits_in);
 }
 
+void router_admit_rest(struct router_call *call) {
+    struct router_admittance *own = &call->admittance;
+    router_admit_release(call);
+    if (!own->counts_in) return;
+    admission_leave(&own->ticket, 0, call->router->now_us);
+    router_queue_review_soon(own->counts_in);
+    own->counts_in = NULL;
+}
+
 /* An export or a count may pass many keys for a small answer. */
 static bool is_slow_by_itself(const struct router_call *call) {
     if (call->op == ROUTER_EXPORT || call->count_only || call->holder.anchor_range_id != 0)

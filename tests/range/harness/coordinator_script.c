@@ -25,12 +25,14 @@ static struct buf claims; /* since the last look */
 static struct range_request newest_acquire;
 
 static void take_claim(const struct range_request *request) {
-    static const char *const actions[] = {"",        "acquire",   "renew",
-                                          "blocked", "unblocked", "release"};
+    static const char *const actions[] = {"",          "acquire", "renew", "blocked",
+                                          "unblocked", "release", "await"};
     buf_printf(&claims, "%s%s ", claims.len > 0 ? "; " : "", actions[request->claim->action]);
     for (uint32_t i = 0; i < request->key_count; i++)
         buf_append(&claims, request->keys[i]);
-    if (request->claim->action == RANGE_CLAIM_ACQUIRE) newest_acquire = *request;
+    if (request->claim->action == RANGE_CLAIM_ACQUIRE ||
+        request->claim->action == RANGE_CLAIM_AWAIT)
+        newest_acquire = *request;
 }
 
 static enum status take_frame(void *ctx, uint64_t node_id, struct slice frame) {
@@ -241,6 +243,14 @@ const struct range_claim *leader_answer_claim(enum range_claim_answer answer) {
     deliver((struct range_reply){
         .call_id = newest_acquire.call_id, .kind = RANGE_GET, .row_count = 1, .rows = &row});
     return asked;
+}
+
+void leader_refuse_claim(enum range_reply_code code, struct txn_lock lock) {
+    struct buf text = {0};
+    txn_lock_encode(&text, &lock);
+    encode_u8(&text, (uint8_t)lock.kind);
+    deliver((struct range_reply){
+        .call_id = newest_acquire.call_id, .code = code, .text = leader_keep(&text)});
 }
 
 void leader_answer(char key, struct txn_outcome outcome) {

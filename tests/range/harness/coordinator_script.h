@@ -66,8 +66,9 @@ const char *leader_claims(void);
         const char *claimed_ = leader_claims();                          \
         cr_assert_str_eq(claimed_, wanted, "claimed: \"%s\"", claimed_); \
     } while (0)
-/* Answers the newest ACQUIRE, which is of one key, and returns what it asked. */
+/* Answers the newest ACQUIRE or AWAIT, which is of one key, and returns what it asked. */
 const struct range_claim *leader_answer_claim(enum range_claim_answer answer);
+void leader_refuse_claim(enum range_reply_code code, struct txn_lock lock);
 
 /* ---- about the newest open question that was routed by the key ---- */
 const struct txn_command *leader_command(char key);

@@ -612,6 +612,82 @@ Test(range_lock_rules, a_wait_for_a_commit_is_shown_between_its_attempts) {
     cr_assert_eq(show_after_us(SOLO_TICK_US).count, 0);
 }
 
+static const struct range_reply *await(uint8_t who, const char *name, uint32_t sleepers) {
+    struct slice key = slice_from_text(name);
+    const struct txn_id id = part_of(who, TXN_PREWRITE, name).id;
+    const struct range_claim claim = {.action = RANGE_CLAIM_AWAIT,
+                                      .for_write = true,
+                                      .request_id = slice_make(id.bytes, sizeof(id.bytes)),
+                                      .sleepers = sleepers};
+    return solo_ask((struct range_request){
+        .kind = RANGE_GET, .range_id = SOLO_LEFT, .keys = &key, .key_count = 1, .claim = &claim});
+}
+
+Test(range_lock_rules, await_ends_with_its_holder_and_keeps_nobody_out) {
+    share(10, "b", "");
+    SOLO_EXPECT(await(20, "b", 1), RANGE_REPLY_OK);
+    const struct range_reply *first = await(10, "b", 1);
+    SOLO_EXPECT(share(20, "a", "c"), RANGE_REPLY_OK);
+    const struct range_reply *second = await(20, "b", 1);
+    SOLO_EXPECT(first, SOLO_WAITS);
+    release(10);
+    SOLO_EXPECT(first, RANGE_REPLY_OK);
+    solo_run_us(RANGE_LOCK_PATIENCE_US);
+    cr_assert(lock_met(second).id.bytes[1] == 20 && lock_met(second).key.data[0] == 'b');
+    cr_assert_eq(second->text.data[second->text.len - 1], TXN_LOCK_INTERVAL);
+}
+
+Test(range_lock_rules, writes_that_sleep_at_a_router_are_shown_once_each) {
+    prewrite(10, "b");
+    put("b");
+    solo_run_us(2 * RANGE_LOCK_PATIENCE_US);
+    await(10, "b", 5);
+    const struct shown shown = show_after_us(2 * RANGE_LOCK_PATIENCE_US);
+    cr_assert(shown.count == 5 && shown.last.key_waiters == 5 && !shown.last.reads);
+}
+
+/* Rivals take "a" and "b" in turns, until one is refused. Returns the last that was not. */
+static uint8_t starve(struct txn_part *part, const struct range_reply **ret_reply) {
+    struct txn_op ops[] = {{.kind = TXN_OP_PUT, .key = SLICE_LITERAL("a")},
+                           {.kind = TXN_OP_PUT, .key = SLICE_LITERAL("b")}};
+    uint8_t holder = 50;
+    prewrite(holder, "a");
+    *ret_reply =
+        solo_ask(solo_command((struct txn_command){.op_count = 2, .ops = ops, .part = part}));
+    while (prewrite(holder + 1, holder % 2 ? "a" : "b")->code == RANGE_REPLY_OK) {
+        cr_assert_lt(holder, 55, "it starves");
+        solo_run_us(RANGE_LOCK_PATIENCE_US / 2);
+        release(holder++);
+    }
+    SOLO_EXPECT(*ret_reply, SOLO_WAITS);
+    return holder;
+}
+
+Test(range_lock_rules, write_reserves_its_keys_when_rivals_take_them_in_turns) {
+    const struct range_reply *write;
+    const uint8_t holder = starve(NULL, &write);
+    SOLO_EXPECT(prewrite(70, "c"), RANGE_REPLY_OK);
+    release(holder);
+    SOLO_EXPECT(write, RANGE_REPLY_OK);
+    SOLO_EXPECT(prewrite(80, "b"), RANGE_REPLY_OK);
+}
+
+Test(range_lock_rules, reservation_of_a_prewrite_lets_older_ones_pass) {
+    struct txn_part part = part_of(20, TXN_PREWRITE, "a");
+    const struct range_reply *write;
+    const char *free_key = starve(&part, &write) % 2 ? "a" : "b";
+    SOLO_EXPECT(prewrite(30, free_key), RANGE_REPLY_LOCKED);
+    SOLO_EXPECT(prewrite(10, free_key), RANGE_REPLY_OK);
+}
+
+Test(range_lock_rules, reservation_ends_behind_a_lock_that_lasts) {
+    const struct range_reply *write;
+    const char *free_key = starve(NULL, &write) % 2 ? "a" : "b";
+    solo_run_us(RANGE_LOCK_PATIENCE_US);
+    SOLO_EXPECT(write, RANGE_REPLY_LOCKED);
+    SOLO_EXPECT(prewrite(80, free_key), RANGE_REPLY_OK);
+}
+
 Test(range_lock_rules, waits_are_bounded) {
     struct range_request read = solo_get("b", RANGE_READ_LINEARIZABLE);
     const struct range_reply *last = NULL;

@@ -101,6 +101,7 @@ Test(router_conflicts, locked_write_is_not_sent_again_just_before_its_deadline) 
         leader_pass(40000);
         leader_say_locked('h', lock);
         leader_pass(ROUTER_LINGER_US);
+        if (i == 0) leader_answer_claim(RANGE_CLAIM_HELD);
     }
     leader_pass(20000);
     cr_assert(client->answered);
@@ -194,19 +195,16 @@ Test(router_conflicts, turn_passes_to_a_higher_priority_after_a_failed_attempt) 
 }
 
 static void meet_lock_for_update(char key) {
-    struct txn_lock lock = lock_of("h", OLDER);
+    const char name[] = {key, 0};
+    struct txn_lock lock = lock_of(name, OLDER);
     lock.ts = 0;
     leader_say_locked(key, lock);
 }
 
-/* The write is refused, gets its turn at "a", and asks for "h". */
-static const struct range_claim *line_up(void) {
+static void line_up(void) {
     meet_lock_for_update('h');
     roll_back();
-    CLAIMED("acquire a");
-    const struct range_claim *claim = leader_answer_claim(RANGE_CLAIM_HELD);
     CLAIMED("acquire h");
-    return claim;
 }
 
 static void commit_both(void) {
@@ -217,13 +215,16 @@ static void commit_both(void) {
 Test(router_conflicts, write_lines_up_behind_locks_for_update) {
     leader_write_as(TXN_PRIORITY_LOW, "=a =h");
     ASKED(PREWRITES);
-    const struct range_claim *claim = line_up();
-    cr_assert(claim->for_write && claim->priority == -1);
-    cr_assert(leader_answer_claim(RANGE_CLAIM_HELD)->holds_others);
+    line_up();
+    leader_pass(LEADER_TIMEOUT_US / 2);
+    ASKED("");
+    const struct range_claim *claim = leader_answer_claim(RANGE_CLAIM_HELD);
+    cr_assert(claim->for_write && claim->priority == -1 && !claim->holds_others);
+    cr_assert_eq(claim->sleepers, 0, "older nodes cannot read that");
     ASKED(PREWRITES);
     CLAIMED("");
     commit_both();
-    CLAIMED("release a; release h");
+    CLAIMED("release h");
 }
 
 Test(router_conflicts, full_router_lines_its_writes_up) {
@@ -240,65 +241,128 @@ Test(router_conflicts, full_router_prewrites_and_recovers) {
     ASKED("push r; prewrite h =h");
 }
 
-Test(router_conflicts, write_that_gives_way_lines_up_again_as_the_oldest) {
-    begin();
-    cr_assert_eq(line_up()->age, leader_router->now_us);
-    leader_answer_claim(RANGE_CLAIM_WAITING);
-    CLAIMED("blocked a; acquire h");
-    leader_answer_claim(RANGE_CLAIM_DEADLOCK);
-    CLAIMED("release a; release h");
-    ASKED_SOON(PREWRITES);
-    cr_assert_eq(line_up()->age, 0);
+/* Each of its keys has refused the write. It has got "h", and asks for "i". */
+static void line_up_for_both(void) {
+    leader_write("", "=h =i");
+    ASKED("write h =h =i");
+    struct txn_lock lock = lock_of("i", OLDER);
+    lock.ts = 0;
+    leader_say_locked('h', lock);
+    CLAIMED("acquire i");
+    leader_answer_claim(RANGE_CLAIM_HELD);
+    ASKED("write h =h =i");
+    leader_set_range(2, "g", "i");
+    leader_set_range(4, "i", "p");
+    meet_lock_for_update('h');
+    CLAIMED("release i; acquire h");
+    cr_assert_neq(leader_answer_claim(RANGE_CLAIM_HELD)->age, 0);
+    CLAIMED("acquire i");
 }
 
-Test(router_conflicts, write_lines_up_again_only_when_its_claims_are_lost) {
+static void expect_step_back(void) {
+    const char *claimed = leader_claims();
+    cr_assert(strstr(claimed, "release h") && strstr(claimed, "acquire i"), "%s", claimed);
+    cr_assert_not(leader_answer_claim(RANGE_CLAIM_HELD)->holds_others);
+    CLAIMED("release i; acquire h");
+    cr_assert_eq(leader_answer_claim(RANGE_CLAIM_HELD)->age, 0);
+    CLAIMED("acquire i");
+    ASKED("");
+}
+
+Test(router_conflicts, write_that_gives_way_lines_up_again_as_the_oldest) {
+    line_up_for_both();
+    leader_answer_claim(RANGE_CLAIM_WAITING);
+    CLAIMED("blocked h; acquire i");
+    leader_answer_claim(RANGE_CLAIM_DEADLOCK);
+    expect_step_back();
+}
+
+Test(router_conflicts, write_keeps_one_key_while_it_waits_for_another_for_longer_each_time) {
+    line_up_for_both();
+    leader_pass(300000);
+    leader_answer_claim(RANGE_CLAIM_WAITING);
+    expect_step_back();
+    leader_pass(300000);
+    leader_answer_claim(RANGE_CLAIM_WAITING);
+    CLAIMED("blocked h; acquire i");
+    leader_answer_claim(RANGE_CLAIM_HELD);
+    ASKED("prewrite h =h; prewrite i =i");
+}
+
+Test(router_conflicts, write_lines_up_again_when_its_claim_is_lost) {
     begin();
     line_up();
-    ASKED_SOON(PREWRITES);
     leader_answer_claim(RANGE_CLAIM_HELD);
+    ASKED(PREWRITES);
     meet_lock_for_update('h');
     roll_back();
-    CLAIMED("");
-    ASKED_SOON(PREWRITES);
-    meet_lock_for_update('h');
-    const char *claimed = leader_claims();
-    cr_assert(strstr(claimed, "release h") && strstr(claimed, "acquire a"), "%s", claimed);
+    CLAIMED("release h; acquire h");
+}
+
+Test(router_conflicts, write_wakes_when_its_claim_fails) {
+    begin();
+    line_up();
+    ASKED_SOON("");
+    leader_refuse_claim(RANGE_REPLY_DENIED, lock_of("h", OLDER));
+    ASKED(PREWRITES);
 }
 
 Test(router_conflicts, claim_that_outlives_its_write_is_released) {
-    begin();
-    line_up();
-    ASKED_SOON(PREWRITES);
-    commit_both();
-    CLAIMED("release a; release h");
+    const struct client *client = leader_write("", "=h");
+    ASKED("write h =h");
+    leader_pass(ROUTER_LINGER_US);
+    meet_lock_for_update('h');
+    CLAIMED("acquire h");
+    leader_pass(LEADER_TIMEOUT_US - ROUTER_LINGER_US);
+    cr_assert(client->answered && client->code == ROUTER_TIMEOUT);
+    CLAIMED("release h");
     leader_answer_claim(RANGE_CLAIM_HELD);
-    CLAIMED("release a; release h");
+    CLAIMED("release h");
 }
 
-Test(router_conflicts, write_of_one_range_lines_up_if_it_has_several_keys) {
+Test(router_conflicts, write_whose_turn_comes_too_late_passes_it_on) {
+    begin();
+    line_up();
+    leader_pass(LEADER_TIMEOUT_US - ROUTER_LINGER_US);
+    leader_answer_claim(RANGE_CLAIM_HELD);
+    CLAIMED("release h");
+    ASKED("");
+}
+
+Test(router_conflicts, writes_share_a_claim_and_the_last_one_releases_it) {
+    router_set_cluster_version(leader_router, CLUSTER_VERSION_NEWEST);
     leader_write("", "=h");
-    leader_write("", "=i =h");
-    ASKED("write h =h; write i =i =h");
+    leader_write("", "=h =i");
+    ASKED("write h =h; write h =h =i");
     meet_lock_for_update('h');
+    meet_lock_for_update('h');
+    CLAIMED("acquire h");
+    leader_answer_claim(RANGE_CLAIM_WAITING);
+    CLAIMED("acquire h");
+    cr_assert_eq(leader_answer_claim(RANGE_CLAIM_HELD)->sleepers, 2);
+    ASKED("write h =h =i; write h =h");
+    leader_say('h', TXN_DONE, 10);
     CLAIMED("");
-    meet_lock_for_update('i');
-    CLAIMED("acquire hi");
+    leader_say('h', TXN_DONE, 11);
+    CLAIMED("release h");
+}
+
+/* Its line may be waiting behind its own transaction's lock. */
+Test(router_conflicts, commit_of_a_transaction_tries_again_without_its_turn) {
+    leader_write("id", "@h =h");
+    ASKED("write h @h =h");
+    leader_pass(100000);
+    meet_lock_for_update('h');
+    leader_pass(199000);
+    ASKED_SOON("write h @h =h");
+    meet_lock_for_update('h');
+    CLAIMED("acquire h");
 }
 
 Test(router_conflicts, write_with_claims_leaves_its_queue) {
     take_the_turn();
     line_up();
     cr_assert_eq(leader_router->coordinator->key_waits.table.queues.count, 0);
-}
-
-Test(router_conflicts, write_with_claims_passes_a_queue) {
-    begin();
-    line_up();
-    leader_write("", "=b =h");
-    ASKED("prewrite b =b; prewrite h =h");
-    leader_say_locked('h', lock_of("h", OLDER));
-    cr_assert_eq(leader_router->coordinator->key_waits.table.queues.count, 1);
-    ASKED_SOON(PREWRITES);
 }
 
 Test(router_conflicts, guards_escrows_and_other_keys_pass_a_queue) {
@@ -331,6 +395,70 @@ Test(router_conflicts, turn_does_not_disturb_an_attempt_that_is_under_way) {
     fail_both('a', 'h');
     ASKED_SOON("");
     cr_assert_eq(leader_router->coordinator->key_waits.table.queues.count, 1);
+}
+
+/* ---- sleeping behind a transaction's lock ---- */
+
+Test(router_conflicts, younger_one_sleeps_and_its_line_recovers_the_holder) {
+    router_set_cluster_version(leader_router, CLUSTER_VERSION_NEWEST);
+    begin();
+    leader_say_locked('h', lock_of("h", OLDER));
+    roll_back();
+    CLAIMED("await h");
+    leader_pass(LEADER_TIMEOUT_US / 2);
+    leader_refuse_claim(RANGE_REPLY_LOCKED, lock_of("h", OLDER));
+    ASKED("push r");
+    CLAIMED("await h");
+    leader_answer_claim(RANGE_CLAIM_HELD);
+    ASKED(PREWRITES);
+}
+
+/* Else holders that are merely slow, and follow each other, would starve it. */
+Test(router_conflicts, write_that_has_slept_in_vain_keeps_its_place_at_the_leader) {
+    struct txn_lock lock = lock_of("h", OLDER);
+    router_set_cluster_version(leader_router, CLUSTER_VERSION_NEWEST);
+    leader_write("", "=h");
+    ASKED("write h =h");
+    leader_say_locked('h', lock);
+    ASKED_SOON("");
+    CLAIMED("await h");
+    leader_answer_claim(RANGE_CLAIM_HELD);
+    ASKED("write h =h");
+    lock.id.bytes[0]++;
+    leader_say_locked('h', lock);
+    ASKED("push r");
+    ASKED_SOON("write h =h");
+    CLAIMED("");
+    leader_pass(1000000);
+    leader_say_locked('h', lock);
+    CLAIMED("await h");
+}
+
+/* Another add may give it room while the lock stays. */
+Test(router_conflicts, escrow_near_its_bound_tries_again_behind_an_open_one) {
+    struct txn_lock lock = lock_of("h", OLDER);
+    lock.kind = TXN_LOCK_ESCROW;
+    router_set_cluster_version(leader_router, CLUSTER_VERSION_NEWEST);
+    leader_write("", "~h");
+    ASKED("write h ~h");
+    leader_pass(100000);
+    leader_say_locked('h', lock);
+    CLAIMED("await h");
+    leader_refuse_claim(RANGE_REPLY_LOCKED, lock);
+    ASKED("push r");
+    leader_pass(199000);
+    ASKED_SOON("write h ~h");
+}
+
+/* Blocked writes keep coming, so the range always has one open, and serves none. */
+Test(router_conflicts, writes_that_wait_at_the_leader_do_not_close_its_range) {
+    leader_write("", "=h");
+    for (int i = 0; i < 120; i++) {
+        cr_assert_not(leader_write("", i % 2 ? "=h" : "=i")->answered, "%d", i);
+        cr_assert(leader_questions()[0]);
+        leader_pass(50000);
+        meet_lock_for_update(i % 2 ? 'i' : 'h');
+    }
 }
 
 /* ---- recovery ---- */

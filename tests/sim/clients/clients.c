@@ -65,6 +65,7 @@ void sim_clients_split_keys(const struct sim *sim, struct buf *out) {
     for (uint32_t i = 1; i < ranges; i++) {
         if (i > 1) buf_append_byte(out, ',');
         if (sim->config.programs == SIM_PROGRAMS_OVERLOAD ||
+            sim->config.programs == SIM_PROGRAMS_WAITING ||
             sim->config.programs == SIM_PROGRAMS_BULK)
             buf_append(out, sim_program_key(i));
         else if (sim->config.programs)

@@ -60,7 +60,9 @@ void sim_router_start(struct sim_router *router) {
     if (router->host.sim->config.command_us > 0) config.window_min = SLOW_NODES_WINDOW_MIN;
     if (router->host.sim->config.large_groups) config.window_min = 2 * TXN_GROUP_MEMBERS_MAX;
     /* There a tiny window would make each client wait for a round trip of every other. */
-    if (router->host.sim->config.programs == SIM_PROGRAMS_DISTANCE) config.window_min = 0;
+    if (router->host.sim->config.programs == SIM_PROGRAMS_DISTANCE ||
+        router->host.sim->config.programs == SIM_PROGRAMS_WAITING)
+        config.window_min = 0;
     struct router_io io = {.ctx = router, .send = send_requests, .refresh = refresh};
     router->book = (struct sim_book){0};
     router->map_asked = false;

@@ -1,0 +1,149 @@
+/* What the lines of all kinds share: how a write falls asleep, and how it wakes. */
+#include "router/coordinator/sleep.h"
+
+#include "base/numbers.h"
+#include "range/protocol/client_name.h"
+#include "router/coordinator/transaction.h"
+
+/* A write whose line may miss its turn sleeps for this multiple of the time that it has taken. */
+#define UNSURE_FACTOR 2U
+
+/* ---- writes ---- */
+
+static uint64_t end_us_of(const struct sleep_place *place) {
+    return place->is_asleep ? place->until_us : 0;
+}
+
+static uint64_t end_us(const struct coordinator_sleep *sleep) {
+    return max_u64(max_u64(end_us_of(&sleep->for_claims), end_us_of(&sleep->for_lock)),
+                   end_us_of(&sleep->for_retry));
+}
+
+bool coordinator_sleep_is_due(const struct coordinator_client *client) {
+    return client->call->router->now_us < end_us(&client->sleep);
+}
+
+static void park(struct coordinator_client *client, uint64_t until_us) {
+    struct router_call *call = client->call;
+    struct router_part *part = router_call_part(call);
+    ASSERT(!client->transaction && !client->member.of); /* invariant 1 */
+    until_us = min_u64(until_us, call->deadline.node.key + 1);
+    client->sleep.is_parked = true;
+    if (part->locks_met == 0) part->locks_met = 1;
+    router_admit_rest(call);
+    router_part_pause(part, until_us - min_u64(until_us, call->router->now_us));
+}
+
+bool coordinator_sleep(struct coordinator_client *client) {
+    struct coordinator_sleep *sleep = &client->sleep;
+    const bool was_parked = sleep->is_parked;
+    sleep->is_parked = false;
+    if (sleep->for_retry.line)
+        coordinator_lock_join_lasting(client, sleep->for_retry.line->by_name.key);
+    if (coordinator_sleep_is_due(client)) {
+        park(client, end_us(sleep));
+    } else if (was_parked && router_part_is_late_after_lock(router_call_part(client->call), 0)) {
+        coordinator_client_stop_waiting(client); /* nobody must wait for its deadline */
+        park(client, UINT64_MAX);
+    } else {
+        sleep_place_leave(&sleep->for_lock);
+    }
+    return sleep->is_parked;
+}
+
+void coordinator_sleep_look_again(const struct coordinator_client *client) {
+    if (client->sleep.is_parked) router_part_ready(router_call_part(client->call));
+}
+
+void coordinator_sleep_leave(struct coordinator_client *client) {
+    coordinator_claims_leave(client);
+    sleep_place_leave(&client->sleep.for_lock);
+    coordinator_retry_leave(client);
+}
+
+void coordinator_sleep_done(struct coordinator_client *client) {
+    struct coordinator_sleep *sleep = &client->sleep;
+    ASSERT(!sleep->for_claims.line && !sleep->for_lock.line && !sleep->for_retry.line);
+    buf_done(&sleep->refused_at[0]);
+    buf_done(&sleep->refused_at[1]);
+}
+
+/* ---- places ---- */
+
+void sleep_place_doubt(struct sleep_place *place) {
+    const struct router_call *call = place->client->call;
+    const uint64_t now_us = call->router->now_us;
+    place->until_us = now_us + UNSURE_FACTOR * (now_us - call->begun_us);
+}
+
+void sleep_place_take(struct sleep_place *place, struct sleep_line *line,
+                      struct coordinator_client *client) {
+    ASSERT(!place->line && line->table);
+    *place = (struct sleep_place){
+        .line = line, .client = client, .is_asleep = true, .until_us = UINT64_MAX};
+    list_push_back(&line->asleep, &place->link);
+    line->asleep_count++;
+}
+
+void sleep_place_leave(struct sleep_place *place) {
+    if (!place->line) return;
+    if (place->is_asleep)
+        place->line->asleep_count--;
+    else
+        place->line->awake_count--;
+    list_remove(&place->link);
+    *place = (struct sleep_place){0};
+}
+
+/* ---- lines ---- */
+
+void sleep_line_init(struct sleep_line *line, struct router_coordinator *coordinator,
+                     struct bytesmap *table, struct slice name) {
+    *line = (struct sleep_line){.table = table, .coordinator = coordinator};
+    arena_init(&line->arena, SLEEP_ARENA_BLOCK_BYTES);
+    list_init(&line->asleep);
+    list_init(&line->awake);
+    bytesmap_put(table, &line->by_name, arena_copy(&line->arena, name));
+}
+
+void sleep_line_close(struct sleep_line *line) {
+    if (line->table) ASSERT(bytesmap_remove(line->table, line->by_name.key));
+    line->table = NULL;
+}
+
+/* A write that is not parked yet ends its own pause first, so rivals still back off. */
+void sleep_line_wake_first(struct sleep_line *line) {
+    ASSERT_CMP(line->asleep_count, >, 0);
+    struct sleep_place *place = sleep_place_of(list_pop_front(&line->asleep));
+    list_push_back(&line->awake, &place->link);
+    line->asleep_count--;
+    line->awake_count++;
+    place->is_asleep = false;
+    coordinator_sleep_look_again(place->client);
+}
+
+void sleep_line_done(struct sleep_line *line) {
+    while (line->asleep_count > 0)
+        sleep_line_wake_first(line);
+    LIST_FOR_EACH_SAFE (link, &line->awake)
+        sleep_place_leave(sleep_place_of(link));
+    sleep_line_close(line);
+    arena_done(&line->arena);
+}
+
+void sleep_line_describe(const struct sleep_line *line, struct arena *arena,
+                         struct range_claim *claim) {
+    ASSERT_CMP(line->asleep_count, >, 0);
+    const struct router_call *first = sleep_place_of(line->asleep.next)->client->call;
+    claim->client = range_client_name_encode(account_caller(first->admittance.account), arena);
+    if (feature_is_on(FEATURE_LONG_WAITS, first->router->cluster_version))
+        claim->sleepers = line->asleep_count;
+}
+
+void coordinator_sleep_lines_done(struct coordinator_sleep_lines *lines) {
+    ASSERT_CMP(lines->for_claims.count + lines->for_locks.count + lines->for_retries.count, ==, 0);
+    bytesmap_done(&lines->for_claims);
+    bytesmap_done(&lines->for_locks);
+    bytesmap_done(&lines->for_retries);
+    bytesmap_done(&lines->lasting);
+}

@@ -1,0 +1,130 @@
+/* A blocked write sleeps at its router, between two attempts. Writes that are blocked by the same
+ * thing share a *line*, which finds out for all of them when their turn has come:
+ *
+ *   what blocks them                  the line                                   file
+ *   a lock for update                 claims the key at its leader               sleep_claims.c
+ *   a transaction's lock              asks the leader to tell when that is gone  sleep_locks.c
+ *   whatever left them out of groups  lets a few try at a time                   sleep_retries.c
+ *
+ * Invariants:
+ * 1. A sleeping write has no attempt under way and no permit, and counts in no tenant's load. It is
+ *    still a call, which bounds the number of sleepers and ends each at its deadline.
+ * 2. A write sleeps only after an attempt. So a repeat or a refusal is answered as it always is.
+ * 3. A line with sleepers has a request under way, or an alarm set. If the request fails they wake.
+ * 4. A write is in one line of each kind at most. While it sleeps behind a lock that lasts, it has
+ *    no claim, and no turn at another key. While it sleeps for claims, it has no turn at all.
+ *
+ * Sleeping saves work and decides nothing: locks do. Private to router/coordinator/. */
+#ifndef FLOTILLA_ROUTER_COORDINATOR_SLEEP_H
+#define FLOTILLA_ROUTER_COORDINATOR_SLEEP_H
+
+#include "router/coordinator/key_heat.h"
+#include "router/core/core.h"
+#include "txn/locks/locks.h"
+
+#define SLEEP_ARENA_BLOCK_BYTES 512U
+
+struct coordinator_client;
+struct participant;
+
+/* Embedded in the lines of each kind. */
+struct sleep_line {
+    struct bytesmap_node by_name;
+    struct bytesmap *table; /* NULL: it is closed, and newcomers form another line */
+    struct router_coordinator *coordinator;
+    struct arena arena;
+    struct list_node asleep, awake; /* places */
+    uint32_t asleep_count, awake_count;
+};
+
+struct sleep_place {
+    struct sleep_line *line; /* NULL: it is in none */
+    struct list_node link;
+    struct coordinator_client *client;
+    bool is_asleep;
+    uint64_t until_us; /* then the write tries again, although it was not woken */
+};
+
+/* Since when a leader has sent a request back for the same holder. Zeroed at first. */
+struct sleep_stay {
+    struct txn_id holder;
+    uint64_t since_us;
+};
+
+/* Of a write; zeroed at first. */
+struct coordinator_sleep {
+    struct sleep_place for_claims, for_lock, for_retry;
+    bool is_parked; /* its own pause is over, and only a line holds it back */
+    /* ---- sleep_claims.c ---- */
+    struct buf refused_at[2]; /* the last keys whose locks for update have refused it */
+    bool wants_claims;        /* that has happened in this attempt */
+    uint32_t claim_sleeps;
+    /* ---- sleep_locks.c ---- */
+    uint32_t places_given_up; /* at leaders */
+    struct sleep_stay stay;   /* as a write of one range */
+};
+
+/* Of a router; zeroed at first. */
+struct coordinator_sleep_lines {
+    struct bytesmap for_claims, for_locks, for_retries;
+    struct bytesmap lasting;          /* lines for locks that last, by their key alone */
+    struct router_key_heat left_outs; /* the keys of members that were left out */
+};
+
+/* ---- sleep.c ---- */
+/* Before each attempt. True: the write sleeps, and becomes ready again. */
+bool coordinator_sleep(struct coordinator_client *client);
+bool coordinator_sleep_is_due(const struct coordinator_client *client);
+void coordinator_sleep_look_again(const struct coordinator_client *client); /* if it is parked */
+void coordinator_sleep_leave(struct coordinator_client *client);            /* all of its lines */
+void coordinator_sleep_done(struct coordinator_client *client);             /* it has left them */
+void coordinator_sleep_lines_done(struct coordinator_sleep_lines *lines);   /* none is left */
+
+/* For the three kinds. None of these sends or answers anything. */
+void sleep_line_init(struct sleep_line *line, struct router_coordinator *coordinator,
+                     struct bytesmap *table, struct slice name);
+void sleep_line_close(struct sleep_line *line);
+void sleep_line_done(struct sleep_line *line); /* its writes wake, and are in it no more */
+void sleep_line_wake_first(struct sleep_line *line);
+/* Tells operators who waits. The claim borrows from the arena. */
+void sleep_line_describe(const struct sleep_line *line, struct arena *arena,
+                         struct range_claim *claim);
+void sleep_place_take(struct sleep_place *place, struct sleep_line *line,
+                      struct coordinator_client *client);
+/* The line may miss the write's turn, so the write tries again after a pause that grows. */
+void sleep_place_doubt(struct sleep_place *place);
+void sleep_place_leave(struct sleep_place *place); /* if it is in a line */
+
+static inline struct sleep_place *sleep_place_of(const struct list_node *link) {
+    return CONTAINER_OF(link, struct sleep_place, link);
+}
+
+/* ---- sleep_claims.c ---- */
+/* A lock for update has refused the attempt under way. */
+void coordinator_claims_note(struct coordinator_client *client, const struct txn_lock *lock);
+/* After each attempt: the write joins a line, if that has happened. */
+void coordinator_claims_join(struct coordinator_client *client);
+void coordinator_claims_leave(struct coordinator_client *client);
+
+/* ---- sleep_locks.c ---- */
+/* The attempt under way gives way to a transaction's lock. */
+void coordinator_lock_join(struct coordinator_client *client, const struct txn_lock *lock);
+/* A leader has sent back a write that may wait there. Whether it should sleep instead. */
+bool coordinator_lock_has_outlasted(const struct coordinator_client *client,
+                                    const struct txn_lock *lock, struct sleep_stay *stay,
+                                    bool is_prewrite);
+/* As coordinator_lock_join, for such a write. */
+void coordinator_lock_give_up_place(struct coordinator_client *client, const struct txn_lock *lock);
+/* For a member that was left out, probably for that key: it joins the line of a lock that lasts and
+ * is in its way, if there is one. */
+void coordinator_lock_join_lasting(struct coordinator_client *client, struct slice key);
+bool coordinator_lock_lasts(const struct coordinator_client *client); /* the one that it awaits */
+
+/* ---- sleep_retries.c ---- */
+/* That part has left the member out of its group. `op` is the operation whose bounds were in
+ * doubt; 0 may also mean that any key was locked. */
+void coordinator_retry_join(struct coordinator_client *client, const struct participant *part,
+                            uint32_t op);
+void coordinator_retry_leave(struct coordinator_client *client);
+
+#endif

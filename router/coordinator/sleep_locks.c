@@ -1,0 +1,204 @@
+/* Writes that have met the lock of a transaction (sleep.h). Their line waits at the key's leader in
+ * their place, outside the log and in nobody's way. Each time that the leader sends it back, it has
+ * the holder recovered, unless that is alive. From the first time on, the lock *lasts*.
+ *
+ * Before cluster version 9 there are no such lines, and the writes try again after their pauses. */
+#include "base/numbers.h"
+#include "range/limits.h"
+#include "router/coordinator/transaction.h"
+#include "txn/locks/fence.h"
+
+/* Long enough for a dead holder to be recovered. */
+#define GRACE_US (UINT64_C(2000) * TXN_LOCK_TTL_MS)
+#define GRACE_DOUBLINGS_MAX 8U
+/* A leader that has no room for waiters answers at once. */
+#define ASK_EVERY_US (RANGE_LOCK_PATIENCE_US / 2)
+
+/* Its name is the holder's id and the key. Only the answer to its question frees it. */
+struct lock_line {
+    struct sleep_line line;
+    struct bytesmap_node by_key; /* in `lasting`, if it `is_listed` */
+    struct txn_lock lock;        /* its key, id and anchor; once it lasts, its kind too */
+    uint64_t id, met_us, ask_us; /* when a write first met the lock; when it may ask again */
+    bool lasts, is_listed;
+};
+
+static void on_answer(void *ctx, const struct router_reply *reply);
+
+static void ask(struct lock_line *waiting) {
+    struct router *router = waiting->line.coordinator->router;
+    const struct txn_lock *lock = &waiting->lock;
+    struct range_claim claim = {.action = RANGE_CLAIM_AWAIT,
+                                .for_write = true,
+                                .age = waiting->id,
+                                .request_id = slice_make(lock->id.bytes, sizeof(lock->id.bytes))};
+    const struct router_request request = {
+        .op = ROUTER_GET, .claim = &claim, .key_count = 1, .keys = &lock->key};
+    const uint64_t pause_us = waiting->ask_us - min_u64(waiting->ask_us, router->now_us);
+    struct arena arena = {0};
+    sleep_line_describe(&waiting->line, &arena, &claim);
+    waiting->ask_us = router->now_us + pause_us + ASK_EVERY_US;
+    router_call_start(router, &request, CALL_STEP, pause_us, on_answer, waiting);
+    arena_done(&arena);
+}
+
+static bool is_shared(const struct txn_lock *lock) {
+    return lock->kind != TXN_LOCK_PUT && lock->kind != TXN_LOCK_DELETE;
+}
+
+/* Whether the write cannot be done while the lock is there. An escrow add that is near its bound,
+ * or a prewrite that has made way for a waiting write, may get its turn sooner. */
+static bool excludes(const struct txn_lock *lock, const struct router_call *call,
+                     const struct txn_command *command) {
+    const bool adds = lock->kind == TXN_LOCK_ESCROW || lock->kind == TXN_LOCK_ADDED;
+    if (txn_id_is_fence(&lock->id) && call->age < txn_age(TXN_PRIORITY_NORMAL, 0)) return false;
+    for (uint32_t i = 0; i < command->op_count; i++)
+        if (slice_equal(command->ops[i].key, lock->key) && !(adds && command->ops[i].escrow))
+            return true;
+    for (uint32_t i = 0; (adds || !is_shared(lock)) && i < command->guard_count; i++) {
+        const struct txn_guard *guard = &command->guards[i];
+        const int order = slice_compare(guard->key, lock->key);
+        if (order == 0 || (order < 0 && slice_compare(lock->key, guard->end) < 0)) return true;
+    }
+    return false;
+}
+
+/* For each write behind a lock that lasts. Invariant 4. */
+static void settle_in(struct coordinator_client *client, const struct txn_lock *lock) {
+    struct arena arena = {0};
+    const struct txn_command command = coordinator_client_command(client, &arena);
+    if (!excludes(lock, client->call, &command)) sleep_place_doubt(&client->sleep.for_lock);
+    arena_done(&arena);
+    const struct txn_wait_queue *turns = client->key_wait.waiter.queue;
+    if (turns && !slice_equal(turns->by_key.key, lock->key))
+        router_key_wait_leave(&client->coordinator->key_waits, &client->key_wait);
+    coordinator_claims_leave(client);
+    coordinator_retry_leave(client);
+    coordinator_sleep_look_again(client);
+}
+
+static void note_lasting(struct lock_line *waiting) {
+    struct bytesmap *lasting = &waiting->line.coordinator->sleep_lines.lasting;
+    if (!bytesmap_get(lasting, waiting->lock.key)) {
+        bytesmap_put(lasting, &waiting->by_key, waiting->lock.key);
+        waiting->is_listed = true;
+    }
+    if (waiting->lasts) return;
+    waiting->lasts = true;
+    LIST_FOR_EACH (link, &waiting->line.asleep)
+        settle_in(sleep_place_of(link)->client, &waiting->lock);
+}
+
+static void on_answer(void *ctx, const struct router_reply *reply) {
+    struct lock_line *waiting = ctx;
+    struct router_coordinator *coordinator = waiting->line.coordinator;
+    struct txn_lock lock;
+    const bool is_locked = reply->code == ROUTER_OK && reply->outcome &&
+                           txn_lock_decode(reply->outcome->detail, &lock) == STATUS_OK;
+    if (is_locked) coordinator_recover(coordinator, &lock);
+    if (is_locked && waiting->line.asleep_count > 0) {
+        const struct slice detail = reply->outcome->detail;
+        waiting->lock.kind = (enum txn_lock_kind)detail.data[detail.len - 1];
+        note_lasting(waiting);
+        ask(waiting);
+        return;
+    }
+    if (waiting->is_listed)
+        ASSERT(bytesmap_remove(&coordinator->sleep_lines.lasting, waiting->lock.key));
+    sleep_line_done(&waiting->line);
+    memory_free(waiting);
+}
+
+static struct buf name_of(const struct txn_lock *lock) {
+    struct buf name = buf_from_slice(slice_make(lock->id.bytes, sizeof(lock->id.bytes)));
+    buf_append(&name, lock->key);
+    return name;
+}
+
+static struct lock_line *find_line(const struct router_coordinator *coordinator,
+                                   const struct txn_lock *lock) {
+    struct buf name = name_of(lock);
+    struct bytesmap_node *node =
+        bytesmap_get(&coordinator->sleep_lines.for_locks, slice_from_buf(&name));
+    buf_done(&name);
+    return node ? CONTAINER_OF(node, struct lock_line, line.by_name) : NULL;
+}
+
+static struct lock_line *line_new(struct router_coordinator *coordinator,
+                                  const struct txn_lock *lock) {
+    struct lock_line *waiting = MEMORY_NEW(struct lock_line);
+    struct buf name = name_of(lock);
+    sleep_line_init(&waiting->line, coordinator, &coordinator->sleep_lines.for_locks,
+                    slice_from_buf(&name));
+    buf_done(&name);
+    waiting->lock = (struct txn_lock){.key = arena_copy(&waiting->line.arena, lock->key),
+                                      .id = lock->id,
+                                      .anchor = arena_copy(&waiting->line.arena, lock->anchor)};
+    waiting->id = prng_next(&coordinator->router->prng);
+    waiting->met_us = coordinator->router->now_us;
+    return waiting;
+}
+
+/* ---- writes ---- */
+
+static bool has_lines(const struct coordinator_client *client) {
+    return feature_is_on(FEATURE_LONG_WAITS, client->call->router->cluster_version);
+}
+
+void coordinator_lock_join(struct coordinator_client *client, const struct txn_lock *lock) {
+    if (!has_lines(client) || client->sleep.for_lock.line) return;
+    struct lock_line *known = find_line(client->coordinator, lock);
+    struct lock_line *waiting = known ? known : line_new(client->coordinator, lock);
+    coordinator_note_holder(client->call, lock);
+    sleep_place_take(&client->sleep.for_lock, &waiting->line, client);
+    if (waiting->lasts) settle_in(client, &waiting->lock);
+    if (!known) ask(waiting);
+}
+
+/* A place at the leader is what gets a write past rivals that follow each other, and a prewrite
+ * that gives it up must roll back. So a write stays for longer each time. Holders that are merely
+ * slow then cost it a few attempts, and cannot starve it. */
+static uint64_t grace_us(const struct coordinator_client *client, bool is_prewrite) {
+    const uint32_t step = client->sleep.places_given_up + is_prewrite;
+    return step == 0 ? 0 : GRACE_US << min_u64(step - 1, GRACE_DOUBLINGS_MAX);
+}
+
+bool coordinator_lock_has_outlasted(const struct coordinator_client *client,
+                                    const struct txn_lock *lock, struct sleep_stay *stay,
+                                    bool is_prewrite) {
+    const uint64_t now_us = client->call->router->now_us;
+    if (!has_lines(client) || client->large.cut_count > 0) return false;
+    if (!txn_id_equal(&stay->holder, &lock->id)) *stay = (struct sleep_stay){lock->id, now_us};
+    const struct lock_line *known = find_line(client->coordinator, lock);
+    if (known) stay->since_us = min_u64(stay->since_us, known->met_us);
+    return now_us >= stay->since_us + grace_us(client, is_prewrite);
+}
+
+void coordinator_lock_give_up_place(struct coordinator_client *client,
+                                    const struct txn_lock *lock) {
+    if (!client->sleep.for_lock.line) client->sleep.places_given_up++;
+    coordinator_lock_join(client, lock);
+}
+
+void coordinator_lock_join_lasting(struct coordinator_client *client, struct slice key) {
+    const struct bytesmap *lasting = &client->coordinator->sleep_lines.lasting;
+    if (lasting->count == 0) return;
+    const bool is_suspect = bytesmap_get(lasting, key) != NULL;
+    struct arena arena = {0};
+    const struct txn_command command = coordinator_client_command(client, &arena);
+    for (uint32_t i = 0; i < command.op_count + command.guard_count; i++) {
+        struct bytesmap_node *node = bytesmap_get(lasting, coordinator_key_at(&command, i));
+        if (!node) continue;
+        const struct txn_lock *lock = &CONTAINER_OF(node, struct lock_line, by_key)->lock;
+        if (excludes(lock, client->call, &command)) coordinator_lock_join(client, lock);
+    }
+    arena_done(&arena);
+    if (!is_suspect || client->sleep.for_lock.line) return;
+    client->member.skips_lane = true; /* only a lone write hears whose lock it meets */
+    client->member.cause = ROUTER_ALONE_CONTENTION;
+}
+
+bool coordinator_lock_lasts(const struct coordinator_client *client) {
+    const struct sleep_line *line = client->sleep.for_lock.line;
+    return line && CONTAINER_OF(line, struct lock_line, line)->lasts;
+}
