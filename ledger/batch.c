@@ -8,11 +8,18 @@
  * 3. A transfer that awaits the seal of an account does not keep the others from being made.
  * 4. After its first answer, a batch counts as admitted work.
  *
+ * One more rule saves work:
+ *
+ * 5. Escrow adds cannot count on each other, so a round decides only a few transfers of a tight
+ *    account (funds.h). Those transfers are deferred, and then go in sequences (router_request):
+ *    the batch reads the funds, and puts each debit behind the credits that cover it.
+ *
  * Every request goes through the caller's port, and counts against the caller's limits. */
 #include "ledger/batch.h"
 
 #include "base/numbers.h"
 #include "ledger/call.h"
+#include "ledger/funds.h"
 #include "ledger/repeat.h"
 #include "ledger/validate.h"
 #include "router/reply_text.h"
@@ -24,8 +31,12 @@
 #define SAMPLE_IDS 8U
 #define PAUSE_US_MIN 10000U
 #define PAUSES_MAX 8U /* without an answer between them */
+#define SEQUENCE_MAX TXN_PART_MEMBERS_MAX
+#define SEQUENCE_MIN 8U /* fewer are not worth a read */
+#define SEQUENCE_PASSES_MAX 16U
+#define FUNDS_PATIENCE_US 2000000U
 
-enum item_state { ITEM_WAITING, ITEM_OPEN, ITEM_AWAITS_SEAL, ITEM_ANSWERED };
+enum item_state { ITEM_WAITING, ITEM_DEFERRED, ITEM_OPEN, ITEM_AWAITS_SEAL, ITEM_ANSWERED };
 enum look_up { LOOK_UP_NOT_NEEDED, LOOK_UP_DUE, LOOK_UP_OVER };
 
 struct item {
@@ -42,10 +53,13 @@ struct batch {
     uint32_t window, open, pauses;
     size_t open_steps;
     enum look_up look_up;
-    uint32_t looked_up; /* so many of the first items */
-    bool is_beginning;  /* inside `begin_more`, whose transfers may be answered at once */
-    bool has_decided;   /* this call has stored an outcome */
-    bool is_in_doubt;   /* it may have */
+    uint32_t looked_up;         /* so many of the first items */
+    struct ledger_funds *funds; /* NULL: no account can be tight */
+    bool must_read_funds;       /* before any transfer begins */
+    uint32_t deferred;
+    bool is_beginning; /* it is submitting transfers, which may be answered at once */
+    bool has_decided;  /* this call has stored an outcome */
+    bool is_in_doubt;  /* it may have */
     /* Failures, which count if their code is not OK. After an obstacle, no transfer begins. */
     struct router_reply obstacle, unsealed;
 };
@@ -73,6 +87,7 @@ static void tell_outcome(struct item *item, const struct ledger_reply *reply) {
     struct ledger_call *call = item->call;
     struct batch *batch = call->state;
     ASSERT(item->state != ITEM_ANSWERED && reply->result != LEDGER_FAILED);
+    batch->deferred -= item->state == ITEM_DEFERRED;
     item->state = ITEM_ANSWERED;
     batch->answered++;
     batch->pauses = 0;
@@ -91,7 +106,8 @@ static struct slice record_key(struct ledger_call *call, uint32_t index) {
 /* A range that is down must leave time for the transfers that do not need it. */
 static void send_get(struct ledger_call *call, struct router_request get, router_done_fn *done) {
     get.op = ROUTER_GET;
-    get.deadline_us = call->request->deadline_us - left_us(call) / 2;
+    const uint64_t latest_us = call->request->deadline_us - left_us(call) / 2;
+    if (get.deadline_us == 0 || get.deadline_us > latest_us) get.deadline_us = latest_us;
     get.is_admitted = call->is_admitted;
     call->env.port.submit(call->env.port.ctx, &get, done, call);
 }
@@ -128,7 +144,7 @@ static void replay(struct item *item, const struct range_row *row, struct arena 
     const struct ledger_transfer *asked = item->request.transfers;
     struct ledger_history first = {0};
     struct buf error = {0};
-    if (item->state == ITEM_WAITING && row->version > 0 &&
+    if ((item->state == ITEM_WAITING || item->state == ITEM_DEFERRED) && row->version > 0 &&
         ledger_validate_request(&item->request, &error) &&
         ledger_record_decode(scratch, row->value, row->version, &first.record) &&
         slice_equal(first.record.id, asked->id)) {
@@ -207,23 +223,107 @@ static void on_transfer(void *ctx, const struct ledger_reply *reply) {
     if (!batch->is_beginning) go_on(call);
 }
 
-static void begin_more(struct ledger_call *call) {
+static void begin(struct item *item, struct router_port port) {
+    struct ledger_call *call = item->call;
     struct batch *batch = call->state;
     struct ledger_env env = call->env;
+    env.port = port;
     env.pause = NULL;
+    item->state = ITEM_OPEN;
+    item->request.is_admitted = call->is_admitted;
+    batch->open++;
+    batch->open_steps += steps_of(item);
     batch->is_beginning = true;
-    while (batch->obstacle.code == ROUTER_OK && batch->look_up != LOOK_UP_DUE &&
-           batch->next < batch->count && batch->open < batch->window &&
-           batch->open_steps < WINDOW_STEPS) {
-        struct item *item = &batch->items[batch->next++];
-        if (item->state != ITEM_WAITING) continue;
-        item->state = ITEM_OPEN;
-        item->request.is_admitted = call->is_admitted;
-        batch->open++;
-        batch->open_steps += steps_of(item);
-        ledger_submit(&env, &item->request, on_transfer, item);
-    }
+    ledger_submit(&env, &item->request, on_transfer, item);
     batch->is_beginning = false;
+}
+
+static bool may_begin(const struct batch *batch) {
+    return batch->obstacle.code == ROUTER_OK && batch->look_up != LOOK_UP_DUE &&
+           !batch->must_read_funds && batch->open < batch->window &&
+           batch->open_steps < WINDOW_STEPS;
+}
+
+static void begin_more(struct ledger_call *call) {
+    struct batch *batch = call->state;
+    while (may_begin(batch) && batch->next < batch->count) {
+        struct item *item = &batch->items[batch->next++];
+        if (item->state == ITEM_WAITING) begin(item, call->env.port);
+    }
+}
+
+/* ---- rule 5. Whatever goes wrong here, the transfers are then made as any others. ---- */
+
+static void submit_in_sequence(void *ctx, const struct router_request *request,
+                               router_done_fn *done, void *done_ctx) {
+    const struct ledger_call *call = ctx;
+    const struct batch *batch = call->state;
+    struct router_request marked = *request;
+    if (request->op == ROUTER_WRITE && request->has_private_id)
+        marked.exact_ops = ledger_funds_exact_ops(batch->funds, request->command);
+    if (marked.exact_ops != 0) marked.sequence = checksum64(call->request->transfers->id) | 1;
+    call->env.port.submit(call->env.port.ctx, &marked, done, done_ctx);
+}
+
+static uint64_t now_us(void *ctx) {
+    const struct ledger_call *call = ctx;
+    return call->env.port.now_us(call->env.port.ctx);
+}
+
+/* Returns its length. A transfer that is not covered yet is looked at again in the next pass. */
+static uint32_t begin_sequence(struct ledger_call *call) {
+    struct batch *batch = call->state;
+    uint32_t length = 0;
+    for (uint32_t pass = 0; pass < SEQUENCE_PASSES_MAX; pass++) {
+        const uint32_t before = length;
+        for (uint32_t i = 0; i < batch->count && length < SEQUENCE_MAX && may_begin(batch); i++) {
+            struct item *item = &batch->items[i];
+            if (item->state != ITEM_DEFERRED ||
+                !ledger_funds_spend(batch->funds, item->request.transfers))
+                continue;
+            batch->deferred--;
+            length++;
+            begin(item, (struct router_port){call, submit_in_sequence, now_us});
+        }
+        if (length == before) break;
+    }
+    return length;
+}
+
+static void defer(struct batch *batch) {
+    for (struct item *item = batch->items; item < batch->items + batch->count; item++) {
+        if (item->state != ITEM_WAITING ||
+            !ledger_funds_concern(batch->funds, item->request.transfers))
+            continue;
+        item->state = ITEM_DEFERRED;
+        batch->deferred++;
+    }
+}
+
+static void stop_deferring(struct batch *batch) {
+    for (struct item *item = batch->items; item < batch->items + batch->count; item++)
+        if (item->state == ITEM_DEFERRED) item->state = ITEM_WAITING;
+    batch->deferred = batch->next = 0;
+}
+
+static void on_funds(void *ctx, const struct router_reply *reply) {
+    struct ledger_call *call = ctx;
+    struct batch *batch = call->state;
+    const bool is_first = batch->must_read_funds;
+    const bool is_tight = ledger_funds_take(batch->funds, reply);
+    batch->must_read_funds = false;
+    if (is_tight && is_first)
+        defer(batch);
+    else if (!is_tight || begin_sequence(call) < SEQUENCE_MIN)
+        stop_deferring(batch);
+    if (batch->open == 0) go_on(call);
+}
+
+static void read_funds(struct ledger_call *call) {
+    const struct batch *batch = call->state;
+    struct router_request get = ledger_funds_request(batch->funds);
+    get.deadline_us = now_us(call) + FUNDS_PATIENCE_US;
+    send_get(call, get, on_funds);
 }
 
 /* ---- the whole ---- */
@@ -267,6 +367,8 @@ static void go_on(struct ledger_call *call) {
         wait_or_fail(call);
     else if (batch->look_up == LOOK_UP_DUE)
         read_records(call);
+    else if (batch->must_read_funds || batch->deferred > 0)
+        read_funds(call);
     else
         fail(call, &batch->unsealed);
 }
@@ -282,10 +384,13 @@ void ledger_submit_batch(const struct ledger_env *env, const struct ledger_reque
         items[i].request.transfer_count = 1;
         items[i].request.transfers = &request->transfers[i];
     }
-    *LEDGER_CALL_STATE(call, struct batch) =
-        (struct batch){.events = events, .items = items, .count = count, .window = WINDOW};
-    if (count > 1 && ledger_name_is_valid(request->ledger))
-        read_sample(call);
-    else
+    struct batch *batch = LEDGER_CALL_STATE(call, struct batch);
+    *batch = (struct batch){.events = events, .items = items, .count = count, .window = WINDOW};
+    if (count <= 1 || !ledger_name_is_valid(request->ledger)) {
         go_on(call);
+        return;
+    }
+    batch->funds = ledger_funds_new(call, WINDOW);
+    batch->must_read_funds = batch->funds != NULL;
+    read_sample(call);
 }

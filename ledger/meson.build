@@ -28,6 +28,7 @@ ledger_sources = files(
   'enums.c',
   'expirer.c',
   'expirer_visit.c',
+  'funds.c',
   'history.c',
   'import.c',
   'invariants.c',

@@ -3,7 +3,9 @@
 
 #include "base/access/access_change.h"
 #include "base/access/access_limits.h"
+#include "base/prng.h"
 #include "base/resources/tenants.h"
+#include "router/metrics.h"
 #include "storage/mvcc.h"
 #include "tests/ledger/calls.h"
 
@@ -163,4 +165,62 @@ Test(ledger_batch, no_record_of_a_half_copied_ledger_is_an_answer) {
     rig_put(SLICE_LITERAL(RIG_PREFIX), SLICE_LITERAL("copying"));
     rig_await();
     cr_expect(send_batch() == LEDGER_FAILED && last.results[0] == 0 && last.results[1] == 0);
+}
+
+/* ---- near the floors ---- */
+
+/* Ada, Bob and Abe have 100 each, and pay each other up to that. So does the stranger, if any. */
+static void add_circle(const char *stranger) {
+    const char *const names[] = {"ada", "bob", "abe"};
+    struct prng prng;
+    prng_init(&prng, 1);
+    make("open bob EUR");
+    make("open abe EUR");
+    make("transfer funds bank:-300 ada:100 bob:100 abe:100");
+    for (uint32_t i = 0; i < COUNT_MAX; i++) {
+        const uint64_t from = prng_below(&prng, 3);
+        const uint64_t to = (from + 1 + prng_below(&prng, 2)) % 3;
+        const unsigned amount = 1 + (unsigned)prng_below(&prng, 100);
+        add(1, calls_format("%s:-%u %s:%u", stranger && i % 20 == 0 ? stranger : names[from],
+                            amount, names[to], amount));
+    }
+}
+
+static int64_t count_attempts(void) {
+    const int64_t before = atomic_load(&metric_router_transactions_total.value);
+    cr_assert_eq(send_batch(), LEDGER_DONE, "%s", last.text);
+    cr_expect(last.made == COUNT_MAX && rig_check() == 0);
+    return atomic_load(&metric_router_transactions_total.value) - before;
+}
+
+Test(ledger_batch, debits_follow_the_credits_that_cover_them) {
+    add_circle(NULL);
+    cr_expect_leq(count_attempts(), COUNT_MAX + COUNT_MAX / 4);
+}
+
+/* The batch counts on credits from an account that turns out to be empty. */
+Test(ledger_batch, a_wrong_order_costs_attempts_and_changes_no_rule) {
+    make("open eve EUR");
+    add_circle("eve");
+    cr_expect_leq(count_attempts(), 4 * COUNT_MAX);
+    for (uint32_t i = 0; i < COUNT_MAX; i += 20)
+        cr_expect_eq(last.results[i], LEDGER_DECLINED);
+}
+
+static void on_single(void *ctx, const struct ledger_reply *reply) {
+    cr_assert(reply->result == LEDGER_DONE || reply->result == LEDGER_DECLINED);
+}
+
+Test(ledger_batch, the_same_transfers_as_single_calls_take_three_attempts_on_average) {
+    static struct rig_call singles[COUNT_MAX];
+    add_circle(NULL);
+    const int64_t before = atomic_load(&metric_router_transactions_total.value);
+    for (uint32_t i = 0; i < COUNT_MAX; i++) {
+        singles[i] = (struct rig_call){batch.request, .done = on_single};
+        singles[i].request.transfer_count = 1;
+        singles[i].request.transfers = &transfers[i];
+        rig_submit(&singles[i]);
+    }
+    rig_await();
+    cr_expect_leq(atomic_load(&metric_router_transactions_total.value) - before, 3 * COUNT_MAX);
 }
