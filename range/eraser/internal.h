@@ -2,7 +2,7 @@
 #ifndef FLOTILLA_RANGE_ERASER_INTERNAL_H
 #define FLOTILLA_RANGE_ERASER_INTERNAL_H
 
-#include "range/eraser/eraser.h"
+#include "range/eraser.h"
 
 /* After every node was asked for its replicas. Returns how many did not answer. */
 size_t range_eraser_end_listing(struct range_eraser *eraser);

@@ -3,7 +3,7 @@
 #define FLOTILLA_CMD_ADMIN_ERASE_H
 
 #include "program/maintenance.h"
-#include "range/eraser/eraser.h"
+#include "range/eraser.h"
 
 #define ERASE_COMMAND "admin erase"
 

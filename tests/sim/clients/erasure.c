@@ -7,7 +7,7 @@
 
 #include "base/numbers.h"
 #include "leases/sweeper.h"
-#include "range/eraser/eraser.h"
+#include "range/eraser.h"
 #include "tests/sim/etcd/tenant.h"
 
 #define NAME "Zq7XwJv3Kp"

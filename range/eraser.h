@@ -7,8 +7,8 @@
  * 3. It stores no state, so its owner may drop it at any step.
  *
  * Threads: one. */
-#ifndef FLOTILLA_RANGE_ERASER_ERASER_H
-#define FLOTILLA_RANGE_ERASER_ERASER_H
+#ifndef FLOTILLA_RANGE_ERASER_H
+#define FLOTILLA_RANGE_ERASER_H
 
 #include "base/control/control.h"
 #include "base/prng.h"
@@ -23,7 +23,7 @@ struct range_eraser_config {
     uint64_t seed;
 };
 
-/* eraser.c has the transitions. */
+/* eraser/eraser.c has the transitions. */
 enum range_eraser_step {
     RANGE_ERASER_NODES, /* asks placement for all nodes that it knows; a pass begins */
     RANGE_ERASER_SURVEY,
