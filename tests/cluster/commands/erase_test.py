@@ -163,9 +163,15 @@ class Erase(unittest.TestCase):
 
     def test_3_a_stored_result_is_waited_for(self) -> None:
         customer = Customer("k")
+        c.admin("settings", "set", "request-window", "1h")
+        self.addCleanup(c.admin, "settings", "set", "request-window", "")
+        before = json.loads(succeed(*erase_words(customer.prefix, "--json")))["as_of"]
         client("write", "--put", "z/signed-up 1", "--idempotency-key", "sign-up",
                "--result", customer.secret)
+        self.assertIn("request_records", erase(customer.prefix))
+        self.assertNotIn("request_records", erase(customer.prefix, "--as-of", before))
         self.assertNotEqual(files_with(customer.secret), [])
+        self.doCleanups()
         self.assert_erases(customer)
         self.assertIn("future", run(erase_words("k/", "--as-of", 2**62), SLOW_S)[2])
 
