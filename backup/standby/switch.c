@@ -186,6 +186,14 @@ static enum step step_reinstate(struct backup_standby *standby) {
     return has_asked(standby, (struct control_request){.op = CONTROL_REINSTATE}) ? OVER : REINSTATE;
 }
 
+/* Placement takes no proof from a request that repeats the backup of an unfinished switch. It does
+ * from the next one, which has a new owner. */
+static bool passed_for_closing_by_hand(const struct backup_standby *standby) {
+    return !standby->report.last_ts && standby->own.backup_id != CONTROL_UNNAMED_BACKUP &&
+           standby->call.role.backup_id == CONTROL_UNNAMED_BACKUP &&
+           feature_is_on(FEATURE_DRILLS, standby->call.facts.cluster_version);
+}
+
 static enum step step_replace(struct backup_standby *standby) {
     struct backup_call *call = &standby->call;
     const struct control_request demote = {
@@ -200,6 +208,7 @@ static enum step step_replace(struct backup_standby *standby) {
         if (!backup_call_succeeded(call)) return REPLACE;
         /* It may have been open since this run asked. */
         if (standby->report.last_ts && call->role.owner != standby->own.owner) return ASK;
+        if (passed_for_closing_by_hand(standby)) return ASK;
     }
     standby->report.is_demoted = true;
     if (standby->config.task == BACKUP_CANCEL_SWITCH)

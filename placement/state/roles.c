@@ -108,6 +108,13 @@ void placement_role_note_backup(struct placement_state *state) {
         history->role.backup_id = CONTROL_UNNAMED_BACKUP;
 }
 
+void placement_role_upgrade(struct placement_state *state, uint32_t old_version) {
+    if (state->history.successor && !feature_is_on(FEATURE_DRILLS, old_version) &&
+        feature_is_on(FEATURE_DRILLS, state->range_version))
+        state->history.role.backup_id = CONTROL_UNNAMED_BACKUP;
+    placement_role_note_backup(state);
+}
+
 /* A phase that is a timestamp gives every lease and hold its whole time again. */
 static void change_role(struct placement_history *history, enum cluster_role role,
                         uint64_t now_ts) {
@@ -115,6 +122,18 @@ static void change_role(struct placement_history *history, enum cluster_role rol
     history->restore_phase =
         max_u64(history->restore_phase + 2, placement_history_open_phase_at(now_ts));
     placement_history_permit(history, (struct placement_permit){.now_ts = now_ts});
+}
+
+/* The backup that the successor is known to have closed, or the unnamed one. `standby close` of
+ * 0.5.0 repeats the role's id under a new owner, which proves nothing. Whoever has really seen that
+ * backup closed asks again. */
+static uint64_t proof_of_promotion(const struct placement_history *history,
+                                   const struct role_record *asked, uint64_t successor) {
+    const struct role_record *own = &history->role;
+    if (successor == history->successor)
+        return asked->backup_id == CONTROL_UNNAMED_BACKUP ? own->backup_id : asked->backup_id;
+    const bool may_be_by_hand = asked->backup_id == own->backup_id && asked->owner != own->owner;
+    return may_be_by_hand ? CONTROL_UNNAMED_BACKUP : asked->backup_id;
 }
 
 static enum status demote(struct placement_state *state, const struct placement_control *control,
@@ -141,10 +160,9 @@ static enum status demote(struct placement_state *state, const struct placement_
     if (!may_demote)
         return refuse(STATUS_MISMATCH,
                       "the cluster's role has changed meanwhile; see `flotilla admin status`", why);
-    const bool keeps_proof = feature_is_on(FEATURE_DRILLS, state->range_version) &&
-                             asked->backup_id == CONTROL_UNNAMED_BACKUP && successor &&
-                             successor == history->successor;
-    if (!keeps_proof) own->backup_id = asked->backup_id;
+    own->backup_id = successor && feature_is_on(FEATURE_DRILLS, state->range_version)
+                         ? proof_of_promotion(history, asked, successor)
+                         : asked->backup_id;
     own->owner = asked->owner;
     history->successor = successor;
     change_role(history, CLUSTER_DEMOTED, control->now_ts);

@@ -25,8 +25,10 @@ enum status placement_apply_role(struct placement_state *state,
 
 /* The hold of a continuous backup, in any state; NULL: there is none. */
 const struct history_hold *placement_role_backup_hold(const struct placement_history *history);
-/* Keeps invariant 7. Call it when holds or the cluster version have changed, and store the history.
- */
+/* Keeps invariant 7. Call it when holds have changed, and store the history. */
 void placement_role_note_backup(struct placement_state *state);
+/* Likewise when the cluster version has risen. A closing from before version 9 may have been by
+ * hand although it names a backup, so it no longer does. */
+void placement_role_upgrade(struct placement_state *state, uint32_t old_version);
 
 #endif

@@ -414,8 +414,9 @@ static void apply_finalize(struct placement_state *state, uint32_t version,
                            struct storage_batch *batch) {
     if (version <= state->range_version) return;
     bool was_in_parts = placement_policy_is_in_parts(state);
+    const uint32_t old_version = state->range_version;
     state->range_version = version;
-    placement_role_note_backup(state);
+    placement_role_upgrade(state, old_version);
     placement_put_history(state, batch);
     if (state->policy && placement_policy_is_in_parts(state) && !was_in_parts) {
         placement_renumber_policy(state);

@@ -196,6 +196,27 @@ Test(placement_roles, reopenings_last_and_override_no_other_promotion) {
     cr_assert_eq(close_for(last, false), STATUS_EXISTS);
 }
 
+/* `standby close` of 0.5.0 sends the same request as an agent would. */
+Test(placement_roles, a_closing_by_hand_during_a_switch_overrides_no_later_promotion) {
+    const struct placement_promotion promotion = {BACKUP_ID, 5};
+    finalize_drills();
+    cr_assert_eq(tell(CONTROL_DEMOTE, (struct role_record){.owner = now_ts()}), STATUS_OK);
+    close_and_reopen(promotion);
+    cr_assert_eq(tell(CONTROL_DEMOTE, (struct role_record){.owner = now_ts()}), STATUS_OK);
+    cr_assert_eq(close_for(promotion, true), STATUS_OK);
+    close_and_reopen(promotion); /* the second request is the proof */
+    cr_assert_eq(close_for(promotion, true), STATUS_EXISTS);
+}
+
+Test(placement_roles, a_closing_from_before_the_upgrade_overrides_no_later_promotion) {
+    const struct placement_promotion promotion = {BACKUP_ID, 5};
+    finalize();
+    cr_assert_eq(close_for(promotion, false), STATUS_OK);
+    finalize_drills();
+    cr_assert_eq(tell(CONTROL_REINSTATE, driver->state.history.role), STATUS_OK);
+    cr_assert_eq(close_for(promotion, true), STATUS_OK);
+}
+
 static struct history_hold begin_continuous_backup(void) {
     const struct history_hold hold = {
         .name = TEXT("backup/1"), .kind = HISTORY_HOLD_CONTINUOUS_BACKUP, .owner = 1};
