@@ -1,5 +1,6 @@
 server_sources = files(
   'advertise.c',
+  'bootstrap.c',
   'client_loops.c',
   'cluster_metrics.c',
   'cold_upgrade.c',

@@ -24,6 +24,7 @@
 #include "rpc/placement/planner_thread.h"
 #include "rpc/security/login/join_service.h"
 #include "rpc/security/policy_source.h"
+#include "server/bootstrap.h"
 #include "server/cluster_metrics.h"
 #include "server/daemon.h"
 #include "server/disk_watch.h"
@@ -46,7 +47,8 @@ struct placement_options {
     bool trust_clock, standby, safeguards, spread_leases, insecure_console_data;
     char *backup, *restore, *placement, *ca_dir;
     uint64_t restore_margin_ms;
-    bool json;
+    char *bootstrap_file;
+    bool bootstrap, json;
     struct placement_given given;
 };
 
@@ -64,6 +66,12 @@ static const struct config_option placement_option_table[] = {
     PLACEMENT_KIND("join", CONFIG_ADDRESSES, join, "",
                    "addresses of existing members, comma-separated: join their cluster instead of "
                    "creating one, or find them after a move"),
+    PLACEMENT_KIND("bootstrap", CONFIG_BOOL, bootstrap, "false",
+                   "if all members in --join say that they are empty, the first one creates the "
+                   "cluster; give this and the same list to every member"),
+    PLACEMENT_KIND("bootstrap-file", CONFIG_PATH, bootstrap_file, "",
+                   "with --bootstrap: only a member that finds this file creates the cluster, and "
+                   "it then removes the file"),
     PLACEMENT_KIND("ca-dir", CONFIG_PATH, ca_dir, "",
                    "directory of the CA, to issue certificates to nodes that have a join token"),
     PLACEMENT_KIND("insecure-console-data", CONFIG_BOOL, insecure_console_data, "false",
@@ -174,7 +182,23 @@ struct placement_process {
     struct disk_watch disk;
     struct rpc_turn_hook state_hook; /* hooked in while the member serves */
     bool flags_checked;              /* against the cluster's state */
+    bool creates;                    /* the cluster, although it has --join */
 };
+
+static struct bootstrap_config bootstrap_of(const struct placement_options *options) {
+    return (struct bootstrap_config){.listen = options->daemon.listen,
+                                     .advertise = options->advertise,
+                                     .members = options->join,
+                                     .file = options->bootstrap_file};
+}
+
+static enum status check_bootstrap(const struct placement_options *options, struct buf *error) {
+    const struct bootstrap_config config = bootstrap_of(options);
+    if (options->bootstrap) return bootstrap_check(&config, error);
+    if (!options->bootstrap_file[0]) return STATUS_OK;
+    buf_printf(error, "--bootstrap-file needs --bootstrap");
+    return STATUS_INVALID;
+}
 
 static enum status prepare(void *ctx, struct buf *error) {
     const struct placement_options *options = &((struct placement_process *)ctx)->options;
@@ -207,7 +231,7 @@ static enum status prepare(void *ctx, struct buf *error) {
     }
     if (options->split_keys[0] && options->initial_ranges > 0)
         log_warn("option_ignored", "option=--initial-ranges reason=\"--split-keys decides\"");
-    return STATUS_OK;
+    return check_bootstrap(options, error);
 }
 
 static struct storage_rocksdb_config engine_config(const struct placement_options *options) {
@@ -224,9 +248,28 @@ static struct storage_rocksdb_config engine_config(const struct placement_option
     };
 }
 
+/* A missing directory is created only after the wait, so that a restore can still put one there. */
+static enum status open_with_bootstrap(struct placement_process *process,
+                                       const struct storage_rocksdb_config *config,
+                                       struct buf *error) {
+    struct daemon *daemon = &process->daemon;
+    struct bootstrap_config bootstrap = bootstrap_of(&process->options);
+    const bool exists = common_is_data_directory(config->directory);
+    bool is_fresh = true;
+    if (!exists) bootstrap.awaited_dir = config->directory;
+    enum status status = daemon_admit(daemon, bootstrap.members, exists ? config : NULL,
+                                      member_identity_past, error, &process->past);
+    if (!status && exists) status = member_identity_is_fresh(daemon->engine, error, &is_fresh);
+    if (!status && is_fresh) status = bootstrap_decide(&bootstrap, error, &process->creates);
+    if (status || exists) return status;
+    return daemon_admit(daemon, bootstrap.members, config, member_identity_past, error,
+                        &process->past);
+}
+
 static enum status open_directory(void *ctx, struct buf *error) {
     struct placement_process *process = ctx;
     const struct storage_rocksdb_config config = engine_config(&process->options);
+    if (process->options.bootstrap) return open_with_bootstrap(process, &config, error);
     return daemon_admit(&process->daemon, process->options.join, &config, member_identity_past,
                         error, &process->past);
 }
@@ -236,7 +279,7 @@ static enum status settle_identity(struct placement_process *process, struct buf
     struct member_identity *identity = &process->identity;
     enum status status =
         member_identity_start(process->daemon.engine, process->past, error, identity);
-    if (status == STATUS_OK && identity->fresh && process->options.join[0]) {
+    if (status == STATUS_OK && identity->fresh && process->options.join[0] && !process->creates) {
         status = daemon_check_placement(&process->daemon, process->options.join, error);
         if (status == STATUS_OK)
             status = placement_join_cluster(process->daemon.loop, process->options.join, identity,
@@ -349,6 +392,7 @@ static enum status open_member(void *ctx, struct buf *error) {
     process->members =
         member_service_new(process->daemon.loop, process->daemon.server, clock_system());
     status = open_driver(process, error);
+    if (!status) status = bootstrap_remove_file(process->options.bootstrap_file, error);
     if (status) return status;
     process->planner_thread = placement_planner_thread_new(process->driver);
     process->service = placement_service_new(process->daemon.loop, process->daemon.server,

@@ -143,18 +143,26 @@ enum status member_identity_undo_start(struct storage_engine *engine, enum secur
     return save_with_past(engine, past, identity);
 }
 
-enum status member_identity_start(struct storage_engine *engine, enum security_past past,
-                                  struct buf *error, struct member_identity *ret_identity) {
+enum status member_identity_is_fresh(struct storage_engine *engine, struct buf *error,
+                                     bool *ret_is_fresh) {
     struct member_identity identity;
     bool has_log = false;
     enum status status = member_identity_load(engine, error, &identity);
     if (status == STATUS_OK && !identity.member_id) status = find_log(engine, error, &has_log);
+    if (status == STATUS_OK) *ret_is_fresh = !identity.member_id && !has_log;
+    return status;
+}
+
+enum status member_identity_start(struct storage_engine *engine, enum security_past past,
+                                  struct buf *error, struct member_identity *ret_identity) {
+    struct member_identity identity;
+    enum status status = member_identity_load(engine, error, &identity);
+    if (status == STATUS_OK) status = member_identity_is_fresh(engine, error, &identity.fresh);
     if (status != STATUS_OK) return status;
     /* Kept before it is first told: placement sees the same directory however often a start is cut
      * short, and the others hear only its newest process. */
     identity.starts++;
     status = save_with_past(engine, past, &identity);
-    identity.fresh = !identity.member_id && !has_log;
     if (status == STATUS_OK)
         *ret_identity = identity;
     else

@@ -32,6 +32,9 @@ enum status member_identity_past(struct storage_engine *engine, struct buf *erro
 /* The record, or a new one. Errors as above. */
 enum status member_identity_load(struct storage_engine *engine, struct buf *error,
                                  struct member_identity *ret_identity) MUST_CHECK;
+/* Whether the directory has neither created a cluster nor joined one. Errors as above. */
+enum status member_identity_is_fresh(struct storage_engine *engine, struct buf *error,
+                                     bool *ret_is_fresh) MUST_CHECK;
 /* The record, or a new one, with this start counted and `past` beside it. Durable on return. Errors
  * as above. */
 enum status member_identity_start(struct storage_engine *engine, enum security_past past,

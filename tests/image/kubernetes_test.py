@@ -119,12 +119,13 @@ def the_first_member_returns_at_another_address(pods):
 
 
 def the_first_member_creates_no_second_cluster(pods):
-    """Not even if it has lost its volume while no other member runs."""
+    """Not even if it has lost its volume while no other member runs, and is told to."""
     cluster_id = wait_healthy(pods)["cluster_id"]
     for name in MEMBERS:
         pods.delete(name)
     pods.lose_volume("placement-0")
     pods.start("placement-0").wait_for_log(WAITING)
+    pods["placement-0"].run("touch", "create-cluster")
     pods.delete("placement-0")
     for name in MEMBERS:
         pods.start(name)

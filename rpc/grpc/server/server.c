@@ -219,13 +219,17 @@ static void take_unknown(struct rpc_server *server, struct rpc_accept *accept) {
     unsigned served = 0;
     rpc_server_each_service(server->first, note_api, &served);
     struct rpc_status status = {.code = RPC_UNIMPLEMENTED};
-    if (rpc_explain_wrong_port(&text, served, path))
+    if (server->config.not_yet) {
+        status.code = RPC_UNAVAILABLE;
+        buf_printf(&text, "%s", server->config.not_yet);
+    } else if (rpc_explain_wrong_port(&text, served, path)) {
         status.reason = REASON_WRONG_PORT;
-    else
+    } else {
         buf_printf(&text, "no method %.*s here: %s", (int)(path.len > 200 ? 200 : path.len),
                    (const char *)path.data,
                    server->config.dialect ? server->config.dialect->no_method
                                           : "this is another kind of server, or an older one");
+    }
     status.text = slice_from_buf(&text);
     rpc_server_refuse_status(server, accept, &status);
     buf_done(&text);

@@ -66,6 +66,9 @@ struct rpc_server_config {
     struct client_share *share;
     uint32_t answer_bytes_max;         /* of a unary call; 0: RPC_MESSAGE_BYTES_MAX */
     const struct rpc_dialect *dialect; /* static; NULL: Flotilla's own */
+    /* Static. Not NULL: the port will have more methods later, so a call of an unknown one gets
+     * UNAVAILABLE with this sentence. */
+    const char *not_yet;
 };
 
 struct rpc_server *rpc_server_new(struct rpc_loop *loop, const struct rpc_server_config *config);
