@@ -32,6 +32,11 @@ struct backup_feed_definition {
 
 void backup_feed_definition_encode(struct buf *out,
                                    const struct backup_feed_definition *definition);
+/* For history_hold_is_broken_feed. The longest prefix and sink together leave no room for it. */
+static inline void backup_feed_definition_break(struct backup_feed_definition *definition) {
+    definition->scan_key = SLICE_LITERAL(HISTORY_HOLD_BROKEN_KEY);
+    definition->scan_sink = 0;
+}
 /* The definition borrows from the note. */
 bool backup_feed_definition_decode(struct slice note,
                                    struct backup_feed_definition *ret_definition) MUST_CHECK;

@@ -7,8 +7,9 @@
 #include "base/memory.h"
 #include "base/numbers.h"
 
-/* The phase only advances. FINISHING: the last batch has gone to the sink. */
-enum phase { ACQUIRING, DELIVERING, FINISHING, ENDED };
+/* The phase only advances. FINISHING: the last batch has gone to the sink. BREAKING: the changes
+ * that it needs are gone, and it tells placement. */
+enum phase { ACQUIRING, DELIVERING, FINISHING, BREAKING, ENDED };
 
 struct backup_feed {
     struct backup_feed_config config;
@@ -138,13 +139,17 @@ static uint64_t deliver(struct backup_feed *feed, uint64_t now_us) {
 }
 
 static void advance_phase(struct backup_feed *feed) {
-    const struct backup_position *position = &feed->position;
-    end_on_failure(feed, position->status, slice_from_buf(&position->text));
+    struct backup_position *position = &feed->position;
+    if (feed->phase != BREAKING)
+        end_on_failure(feed, position->status, slice_from_buf(&position->text));
+    if (feed->phase != ENDED && feed->source.status == STATUS_COMPACTED) feed->phase = BREAKING;
+    if (feed->phase == BREAKING && !backup_position_tell_break(position)) return;
     end_on_failure(feed, feed->source.status, slice_from_buf(&feed->source.text));
     const bool settled = !feed->writing && backup_position_is_stored(position);
     if ((feed->phase == ACQUIRING && feed->stop_wanted) || (feed->phase == FINISHING && settled))
         feed->phase = ENDED;
-    if (feed->phase != ACQUIRING || position->op != CONTROL_MOVE || position->has_stale_scan)
+    if (feed->phase != ACQUIRING || position->op != CONTROL_MOVE || position->has_stale_scan ||
+        position->awaits_copies)
         return;
     backup_source_init(&feed->source, &feed->config, position->start_ts,
                        feed->config.definition.scan && position->stored_ts == 0);
@@ -161,7 +166,7 @@ uint64_t backup_feed_tick(struct backup_feed *feed, uint64_t now_us) {
         due_us = min_u64(due_us, deliver(feed, now_us));
         advance_phase(feed);
     }
-    if (feed->phase != ENDED && is_reviewing(feed))
+    if (feed->phase < BREAKING && is_reviewing(feed))
         due_us = min_u64(due_us, review_batch(feed, now_us));
     if (feed->phase == ENDED) return UINT64_MAX;
     /* An ordered feed has a mark in every batch, which is too many for placement's log. */

@@ -9,6 +9,7 @@
  *    The scan is an exception: it goes by key. A transaction that is too large for a watch to hold
  *    is another: it takes several batches, with no mark between them.
  * 5. One batch is written while the next one fills. Reading stops while that one is full.
+ * 6. A new feed delivers nothing until most nodes know of it, for placement may be lost.
  *
  * One thread, the router's. */
 #ifndef FLOTILLA_BACKUP_FEED_FEED_H

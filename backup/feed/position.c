@@ -4,6 +4,8 @@
 #include "base/control/features.h"
 #include "base/table.h"
 
+#define COPIES_POLL_US 100000U
+
 void backup_position_init(struct backup_position *position,
                           const struct backup_feed_config *config) {
     *position = (struct backup_position){.config = config, .op = CONTROL_LIST};
@@ -21,6 +23,12 @@ void backup_position_done(struct backup_position *position) {
 void backup_position_scan_to(struct backup_position *position, struct slice key) {
     buf_assign(&position->scan_key, key);
     position->scan_steps += position->stores_scan;
+}
+
+bool backup_position_tell_break(struct backup_position *position) {
+    if (!position->stores_scan) return true;
+    if (position->break_note == BACKUP_UNBROKEN) position->break_note = BACKUP_BREAK_DUE;
+    return position->break_note == BACKUP_BREAK_SENT && !position->calling;
 }
 
 bool backup_position_is_stored(const struct backup_position *position) {
@@ -116,6 +124,8 @@ static enum status take_hold(struct backup_position *position, const struct cont
     position->acquired_ts = reply->facts.now_ts;
     position->stored_ts = hold->progress_ts;
     position->stores_scan = feature_is_on(FEATURE_LONG_SCANS, reply->facts.cluster_version);
+    position->awaits_copies = hold->progress_ts == 0 && feature_is_on(FEATURE_RESTORED_PLACEMENT,
+                                                                      reply->facts.cluster_version);
     take_scan_key(position, hold);
     /* Another process may have created it since the list. */
     return check_definition(position->config, hold, &position->text);
@@ -165,7 +175,9 @@ static void on_reply(void *ctx, const struct control_reply *reply) {
         position->stored_ts = reply->holds[0].progress_ts;
         position->stored_steps = position->sent_steps;
         position->has_stale_scan = false;
-        position->due_us = position->now_us + position->config->mark_us;
+        if (!reply->awaits_copies) position->awaits_copies = false;
+        position->due_us = position->now_us +
+                           (position->awaits_copies ? COPIES_POLL_US : position->config->mark_us);
     }
 }
 
@@ -184,9 +196,11 @@ static struct control_request next_request(struct backup_position *position) {
     struct backup_feed_definition definition = position->config->definition;
     definition.scan_key = scans ? slice_from_buf(&position->scan_key) : SLICE_EMPTY;
     definition.scan_sink = checksum64(position->config->sink_id);
+    const bool breaks = position->break_note != BACKUP_UNBROKEN;
+    if (breaks) backup_feed_definition_break(&definition);
     buf_clear(&position->note);
     /* A new sink counts only once it has taken a mark. */
-    if (acquires || scans || position->delivered_ts > 0)
+    if (acquires || scans || breaks || position->delivered_ts > 0)
         backup_feed_definition_encode(&position->note, &definition);
     hold.note = slice_from_buf(&position->note);
     return (struct control_request){.op = position->op, .hold = hold};
@@ -197,7 +211,10 @@ uint64_t backup_position_tick(struct backup_position *position, uint64_t now_us,
     position->now_us = now_us;
     if (position->calling) return UINT64_MAX;
     const bool urgent = hurry && !backup_position_is_stored(position) && position->text.len == 0;
-    if (!urgent && now_us < position->due_us) return position->due_us;
+    if (position->break_note == BACKUP_BREAK_DUE)
+        position->break_note = BACKUP_BREAK_SENT;
+    else if (!urgent && now_us < position->due_us)
+        return position->due_us;
     const struct control_request request = next_request(position);
     position->sent_steps = position->scan_steps;
     position->calling = true;

@@ -5,6 +5,9 @@
 
 #include "backup/feed/feed.h"
 
+/* Of the note which says that the feed is broken. It gets one attempt. */
+enum backup_break { BACKUP_UNBROKEN, BACKUP_BREAK_DUE, BACKUP_BREAK_SENT };
+
 struct backup_position {
     const struct backup_feed_config *config;
     struct buf name, note;
@@ -24,6 +27,8 @@ struct backup_position {
     uint64_t scan_steps, sent_steps, stored_steps; /* how often it has advanced */
     bool stores_scan;                              /* the cluster allows that in the note */
     bool has_stale_scan; /* the note has a key that is not this sink's: deliver nothing yet */
+    bool awaits_copies;  /* a restored placement might not know the feed: likewise */
+    enum backup_break break_note;
 
     enum status status; /* a final failure */
     struct buf text;    /* why the last call failed */
@@ -33,6 +38,8 @@ void backup_position_init(struct backup_position *position,
                           const struct backup_feed_config *config);
 void backup_position_done(struct backup_position *position);
 void backup_position_scan_to(struct backup_position *position, struct slice key);
+/* Tells placement that the feed is broken. False: tick, and ask again. */
+bool backup_position_tell_break(struct backup_position *position);
 /* Placement knows all that the sink has acknowledged. */
 bool backup_position_is_stored(const struct backup_position *position);
 /* `hurry`: store a new mark at once, rather than at the usual pace. Returns when it is next due. */

@@ -54,6 +54,16 @@ static inline bool history_hold_is_dropped_feed(const struct history_hold *hold)
     return hold->kind == HISTORY_HOLD_FEED && hold->state == HISTORY_HOLD_RELEASED;
 }
 
+/* A feed that cannot go on ends its note so. Released programs take that for the scan of another
+ * sink (backup/feed/definition.h), and ignore it. It only informs: the ranges refuse the feed. */
+#define HISTORY_HOLD_BROKEN_KEY "broken"
+static inline bool history_hold_is_broken_feed(const struct history_hold *hold) {
+    const struct slice end = SLICE_LITERAL("\0\0\0\0\0\0\0\0\6" HISTORY_HOLD_BROKEN_KEY);
+    return hold->kind == HISTORY_HOLD_FEED && hold->state == HISTORY_HOLD_ACTIVE &&
+           hold->note.len >= end.len &&
+           slice_equal(slice_make(hold->note.data + hold->note.len - end.len, end.len), end);
+}
+
 /* The hold of a long scan has a backup's kind, so that released programs can list it. ACQUIRE does
  * nothing while its `ts` is young, and later takes or renews it. It is removed once nobody has
  * renewed it for HISTORY_HOLD_SCAN_IDLE_MS. Since cluster version 7. */
@@ -80,8 +90,9 @@ enum control_op {
     CONTROL_RELEASE,
     /* Removes the hold with this name and generation (0: any). MISMATCH, NOT_FOUND: as above. */
     CONTROL_DROP,
-    /* Placement's backup, unless users, roles, rules, settings and feed names have this `digest`.
-     * If only a large policy has changed, it may be an addition to the backup with that digest. */
+    /* Placement's backup, unless nodes, users, roles, rules, settings and feed names have this
+     * `digest`. If only a large policy has changed, it may be an addition to the backup with that
+     * digest. */
     CONTROL_BACKUP,
     /* Enters the state "restoring": nodes refuse reads, writes and watches, forget nothing, and do
      * not merge ranges. BUSY until every live node has heard. Check that the cluster is empty
@@ -179,6 +190,7 @@ struct control_reply {
         uint64_t origin_id;
         uint64_t successor; /* ROLE: the cluster that has replaced this one; 0: none is known */
         uint64_t others_left_out; /* LIST: 1 if a tenant's list lacks the holds of others */
+        uint64_t awaits_copies;   /* MOVE: 1 while a restored placement would not know this feed */
     };
     struct slice backup; /* BACKUP; empty: the digest is the same */
     bool has_role;

@@ -47,6 +47,7 @@ static bool describe(const struct history_hold *hold, uint64_t now_ts,
         .lag_ms = now_ts > hold->ts ? (now_ts - hold->ts) >> MVCC_TS_COUNTER_BITS : 0};
     if (!backup_feed_definition_decode(hold->note, &ret_feed->definition))
         ret_feed->state = "unknown";
+    if (history_hold_is_broken_feed(hold)) ret_feed->state = "broken";
     if (hold->state != HISTORY_HOLD_ACTIVE) ret_feed->state = "expired";
     if (history_hold_is_dropped_feed(hold)) {
         ret_feed->state = "dropped";
@@ -215,9 +216,10 @@ static const struct config_option drop_options[] = {
 
 static const struct config_table list_table = {
     .command = "feed list",
-    .synopsis = "Lists the feeds, with their last resolved mark and how far it trails the present. "
-                "A feed whose process has stopped, or that an unsafe recovery has ended, stays "
-                "active, and its lag grows, until it expires.",
+    .synopsis =
+        "Lists the feeds, with their last resolved mark and how far it trails the present. "
+        "A feed whose process has stopped stays active, and its lag grows, until it expires. "
+        "A broken feed cannot go on, as after an unsafe recovery, and must be replaced.",
     .examples = "  flotilla feed list\n",
     TABLE_OPTIONS(list_options),
 };

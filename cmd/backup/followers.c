@@ -68,6 +68,24 @@ void followers_print(const struct followers *followers, FILE *text, cJSON *objec
     (void)fflush(text); /* the recovery does not depend on a reader */
 }
 
+/* Only for the lists. A process that has just taken the feed over will mark it itself. */
+static bool mark_feed(const struct history_hold *hold, struct maintenance *session) {
+    struct backup_feed_definition feed;
+    if (!backup_feed_definition_decode(hold->note, &feed)) return true;
+    struct buf note = {0};
+    backup_feed_definition_break(&feed);
+    backup_feed_definition_encode(&note, &feed);
+    const struct control_request request = {.op = CONTROL_MOVE,
+                                            .hold = {.name = hold->name,
+                                                     .kind = HISTORY_HOLD_FEED,
+                                                     .generation = hold->generation,
+                                                     .note = slice_from_buf(&note)}};
+    const enum status status = maintenance_control(session, &request);
+    buf_done(&note);
+    return status == STATUS_OK || status == STATUS_NOT_FOUND || status == STATUS_MISMATCH ||
+           status == STATUS_COMPACTED;
+}
+
 /* A feed is left to the ranges where they can refuse it, since they also tell it why. A backup is
  * not: it may have read the lost ranges already, and would go on to read others in which the
  * recovery has rolled back the rest of a transaction. */
@@ -76,7 +94,10 @@ bool followers_break(const struct followers *followers, struct maintenance *sess
     bool ranges_refuse = feature_is_on(FEATURE_HISTORIES, followers->facts.cluster_version);
     for (uint32_t i = 0; i < followers->count; i++) {
         const struct history_hold *hold = &followers->holds[i];
-        if (hold->kind == HISTORY_HOLD_FEED && ranges_refuse) continue;
+        if (hold->kind == HISTORY_HOLD_FEED && ranges_refuse) {
+            if (!history_hold_is_broken_feed(hold) && !mark_feed(hold, session)) return false;
+            continue;
+        }
         const struct control_request request = backup_hold_break(hold, followers->facts.now_ts);
         enum status status = maintenance_control(session, &request);
         if (status != STATUS_OK && status != STATUS_NOT_FOUND) return false;

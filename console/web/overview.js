@@ -133,7 +133,7 @@ const members = (cluster) => card("Members of placement", null, table("Members o
 ], cluster.members));
 
 const KINDS = { backup: "Backup", "continuous-backup": "Continuous backup", feed: "Feed" };
-const HOLD_TONES = { active: "good", released: "plain", expired: "bad" };
+const HOLD_TONES = { active: "good", released: "plain", expired: "bad", broken: "bad" };
 const duration = (ms) => (ms === null ? format.UNKNOWN : format.duration(ms));
 
 function holds({ holds: all, backup_age_ms: ageMs }) {

@@ -72,12 +72,31 @@ static bool hands_over(const struct placement_state *state) {
 
 /* ---- questions ---- */
 
+/* What a restored placement would not hear from the nodes themselves. */
+static void encode_nodes(struct buf *out, const struct placement_state *state) {
+    for (uint32_t i = 0; i < state->node_count; i++) {
+        encode_varint(out, state->nodes[i].node_id);
+        encode_u8(out, (uint8_t)state->nodes[i].state);
+        encode_bytes(out, slice_from_buf(&state->nodes[i].name));
+        encode_bytes(out, slice_from_buf(&state->nodes[i].labels));
+    }
+}
+
+static uint64_t checksum_of_nodes(const struct placement_state *state) {
+    struct buf bytes = {0};
+    encode_nodes(&bytes, state);
+    const uint64_t checksum = checksum64(slice_from_buf(&bytes));
+    buf_done(&bytes);
+    return checksum;
+}
+
 /* The low half is the policy's revision, and the high half stands for all else. Revisions compare
  * only within a term and a cluster version. A demotion counts as a change, so that the standby gets
  * the last positions of the feeds. */
 static uint64_t digest_of(const struct placement_driver *driver, struct buf *scratch) {
     placement_configuration_encode(scratch, &driver->state, SLICE_EMPTY);
     if (hands_over(&driver->state)) encode_u64(scratch, driver->state.history.restore_phase);
+    encode_u64(scratch, checksum_of_nodes(&driver->state));
     encode_u64(scratch, driver->serving_term);
     encode_u32(scratch, driver->state.range_version);
     return (checksum64(slice_from_buf(scratch)) | 1) << 32 |
@@ -169,6 +188,8 @@ static void hold_changed(void *ctx, const struct placement_admin_reply *outcome)
     const struct placement_state *state = &call->driver->state;
     if (call->control.request.op == CONTROL_ACQUIRE && state->history.origin_shift)
         call->reply.origin_id = state->cluster_id ^ state->history.origin_shift;
+    if (call->control.request.op == CONTROL_MOVE && call->reply.holds)
+        call->reply.awaits_copies = placement_driver_awaits_copies(call->driver, call->reply.holds);
     answer_take(call, outcome->status);
 }
 

@@ -15,6 +15,10 @@ static const char *const state_names[] = {
     [HISTORY_HOLD_EXPIRED] = "expired",
 };
 
+static const char *state_name(const struct history_hold *hold) {
+    return history_hold_is_broken_feed(hold) ? "broken" : state_names[hold->state];
+}
+
 const char *placement_hold_kind_name(const struct history_hold *hold) {
     if (hold->kind == HISTORY_HOLD_FEED) return "feed";
     if (history_hold_is_of_scan(hold)) return "scan";
@@ -68,6 +72,7 @@ static void print_feed(const struct placement_holds *holds, const struct history
         buf_printf(out, "is behind by ");
         print_duration(placement_holds_age_ms(holds, hold->progress_ts), out);
     }
+    if (history_hold_is_broken_feed(hold)) buf_printf(out, "; it is BROKEN, and must be replaced");
     buf_printf(out, "%s\n", hold->state == HISTORY_HOLD_EXPIRED ? "; its hold has EXPIRED" : "");
 }
 
@@ -105,7 +110,7 @@ void placement_holds_print_table(const struct placement_holds *holds, struct buf
         uint64_t held_ts = hold->state == HISTORY_HOLD_ACTIVE ? hold->ts : 0;
         table_add(&table, hold->name);
         table_add(&table, slice_from_text(placement_hold_kind_name(hold)));
-        table_add(&table, slice_from_text(state_names[hold->state]));
+        table_add(&table, slice_from_text(state_name(hold)));
         add_duration(&table, placement_holds_age_ms(holds, hold->progress_ts));
         add_duration(&table, placement_holds_age_ms(holds, held_ts));
         add_duration(&table, expires_in_ms(holds, hold));
@@ -122,7 +127,7 @@ void placement_holds_add_json(const struct placement_holds *holds, cJSON *object
         cJSON *item = json_add_object(list, NULL);
         json_add_escaped(item, "name", hold->name);
         json_add_text(item, "kind", placement_hold_kind_name(hold));
-        json_add_text(item, "state", state_names[hold->state]);
+        json_add_text(item, "state", state_name(hold));
         json_add_u64(item, "version", hold->ts);
         json_add_known(item, "progress_version",
                        hold->progress_ts ? hold->progress_ts : UINT64_MAX);

@@ -1,8 +1,8 @@
 /* History holds for people and programs: in the status, in `flotilla admin holds` and in metrics.
  *
  * In JSON: backup_age_ms (of the newest restorable moment; null: there is none), holds: [{name,
- * kind (backup, continuous-backup, feed), state (active, released, expired), version,
- * progress_version, lag_ms (both null before any progress), expires_in_ms (null unless active)}].
+ * kind (backup, continuous-backup, feed), state (active, released, expired, broken), version,
+ * progress_version, lag_ms (both null before any progress), expires_in_ms (null once it ended)}].
  */
 #ifndef FLOTILLA_PLACEMENT_REPORT_HOLDS_H
 #define FLOTILLA_PLACEMENT_REPORT_HOLDS_H

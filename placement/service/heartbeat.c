@@ -30,8 +30,8 @@ static bool well_formed(const struct placement_heartbeat_request *request) {
 static bool is_newer_than_backup(const struct placement_state *state,
                                  const struct placement_heartbeat_request *request) {
     const struct placement_node *node = placement_state_node(state, request->node_id);
-    if (!node) return placement_state_skipped(state, request->node_id);
-    return node->state != PLACEMENT_NODE_GONE &&
+    if (placement_state_skipped(state, request->node_id)) return true;
+    return node && node->state != PLACEMENT_NODE_GONE &&
            placement_incarnation_starts(request->incarnation) >
                placement_incarnation_starts(node->incarnation);
 }
@@ -39,7 +39,8 @@ static bool is_newer_than_backup(const struct placement_state *state,
 static bool has_wrong_certificate(const struct placement_state *state,
                                   const struct placement_heartbeat_request *request) {
     const struct placement_node *node = placement_state_node(state, request->node_id);
-    return node && request->certified.len && !placement_node_is_certified(node, request->certified);
+    return node && !placement_node_is_placeholder(node) && request->certified.len &&
+           !placement_node_is_certified(node, request->certified);
 }
 
 /* Who may speak for the node: the process that registered last, in this cluster. */

@@ -64,10 +64,22 @@ static struct slice role_copy(struct placement_driver *driver) {
     const uint64_t rounded_ms = until_ms - (until_ms % ROLE_COPY_STEP_MS) + ROLE_COPY_STEP_MS;
     const uint64_t until_ts = rounded_ms << PLACEMENT_TIMESTAMP_COUNTER_BITS;
     struct buf bytes = {0};
-    placement_role_copy_encode(&bytes, &driver->state.history, until_ts, is_ahead ? until_ts : 0);
+    placement_role_copy_encode(&bytes, &driver->state, until_ts, is_ahead ? until_ts : 0);
     const struct slice copy = arena_copy(&driver->answer, slice_from_buf(&bytes));
     buf_done(&bytes);
     return copy;
+}
+
+/* A node's next heartbeat stands for its receipt of a copy. A new feed waits for that. */
+static void note_copied_feeds(const struct placement_history *history,
+                              struct placement_view_node *node,
+                              struct placement_heartbeat_reply *reply) {
+    node->copied_generation = node->sent_generation;
+    for (uint32_t i = 0; i < history->hold_count; i++)
+        if (history->holds[i].kind == HISTORY_HOLD_FEED)
+            node->sent_generation = max_u64(node->sent_generation, history->holds[i].generation);
+    if (node->copied_generation < node->sent_generation)
+        reply->next_heartbeat_ms = PLACEMENT_EAGER_HEARTBEAT_MS;
 }
 
 void placement_driver_tell_history(struct placement_driver *driver,
@@ -92,6 +104,8 @@ void placement_driver_tell_history(struct placement_driver *driver,
     reply->phase = placement_history_phase(history, driver->state.range_version);
     if (feature_is_on(FEATURE_ROLE_COPIES, driver->state.range_version))
         reply->role_copy = role_copy(driver);
+    if (feature_is_on(FEATURE_RESTORED_PLACEMENT, driver->state.range_version))
+        note_copied_feeds(history, node, reply);
     reply->next_heartbeat_ms = (uint32_t)min_u64(
         reply->next_heartbeat_ms, pause_ms_max(history, request, settings.retention_ms));
 }

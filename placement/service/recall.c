@@ -75,3 +75,24 @@ uint64_t placement_driver_node_with_newer_role(struct placement_driver *driver) 
     }
     return 0;
 }
+
+bool placement_driver_awaits_copies(struct placement_driver *driver,
+                                    const struct history_hold *hold) {
+    const struct placement_state *state = &driver->state;
+    if (hold->kind != HISTORY_HOLD_FEED ||
+        !feature_is_on(FEATURE_RESTORED_PLACEMENT, state->range_version))
+        return false;
+    uint32_t live = 0;
+    uint32_t copies = 0;
+    for (uint32_t i = 0; i < state->node_count; i++) {
+        const uint64_t node_id = state->nodes[i].node_id;
+        if (state->nodes[i].state == PLACEMENT_NODE_GONE ||
+            !placement_view_alive(&driver->view, node_id, driver->now_us,
+                                  driver->config.silence_ms * 1000))
+            continue;
+        live++;
+        copies +=
+            placement_view_node(&driver->view, node_id)->copied_generation >= hold->generation;
+    }
+    return 2 * copies <= live;
+}

@@ -199,6 +199,7 @@ static void finish_round(struct placement_driver *driver) {
     placement_driver_log_operators(driver);
     if (!planning->outdated) choose_range_size(driver);
     placement_driver_end_pauses(driver);
+    placement_driver_list_late_node(driver);
     placement_alarms_follow(driver);
     placement_events_of_alarms(driver);
     uint64_t pause_us = ROUND_US + (uint64_t)planning->survey.view.range_count * ROUND_US_PER_RANGE;

@@ -124,6 +124,14 @@ bool placement_driver_recall(struct placement_driver *driver,
 void placement_driver_follow_recall(struct placement_driver *driver, struct slice role_copy);
 /* A live node that has heard a later phase than placement has; 0: there is none. */
 uint64_t placement_driver_node_with_newer_role(struct placement_driver *driver);
+/* Whether this is the hold of a feed, and most live nodes have yet to get a copy of it. */
+bool placement_driver_awaits_copies(struct placement_driver *driver,
+                                    const struct history_hold *hold);
+
+/* late_nodes.c: a node that is newer than placement's backup, and stays away after the restore, is
+ * known only from the descriptors of its ranges. It gets a placeholder, and from then on is listed
+ * and replaced like any node that is down. Call it after each round of planning. */
+void placement_driver_list_late_node(struct placement_driver *driver);
 
 /* follower.c: the lag of a standby, and whether its follower advances. Volatile. */
 

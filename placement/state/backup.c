@@ -64,3 +64,17 @@ enum status placement_backup_decode(struct slice bytes, struct placement_backup 
                "the backup is from a newer version of flotilla: restore it with that version");
     return STATUS_UNSUPPORTED;
 }
+
+enum status placement_backup_merge(struct slice bytes, struct buf *out, struct buf *error) {
+    struct buf parts = {0};
+    struct placement_backup backup = {.parts = &parts};
+    enum status status = placement_backup_decode(bytes, &backup, error);
+    if (status == STATUS_OK && parts.len > 0) {
+        status = access_parts_decode(slice_from_buf(&parts), &backup.state.policy);
+        if (status) buf_printf(error, "the backup's users and roles are damaged: use another one");
+    }
+    if (status == STATUS_OK) placement_backup_encode(&backup, out);
+    placement_state_done(&backup.state);
+    buf_done(&parts);
+    return status;
+}

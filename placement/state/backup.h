@@ -39,6 +39,9 @@ void placement_backup_encode_addition(const struct access_policy *policy, uint64
  * with a sentence. */
 enum status placement_backup_decode(struct slice bytes, struct placement_backup *backup,
                                     struct buf *error) MUST_CHECK;
+/* Replaces `out` by the same backup with its additions worked in. Errors as above. */
+enum status placement_backup_merge(struct slice bytes, struct buf *out,
+                                   struct buf *error) MUST_CHECK;
 /* Raises the backup's counters, and fills `batch` with all that placement_driver_open needs as
  * member *ret_member_id. With a sentence: EXISTS: the engine is not empty; MISMATCH: the clock
  * cannot be right; IO. */

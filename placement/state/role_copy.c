@@ -7,6 +7,7 @@
 
 #define VERSION 1U
 #define VERSION_WITH_REOPENINGS 2U
+#define WITH_FEEDS 0x80U /* added to either version */
 #define TS_OF_MS(ms) ((uint64_t)(ms) << MVCC_TS_COUNTER_BITS)
 /* An agent that has announced no manifest for so long is taken to have stopped. */
 #define AGENT_SILENCE_TS TS_OF_MS(120000)
@@ -50,9 +51,33 @@ static uint32_t choose_holds(const struct placement_history *history,
     return count;
 }
 
+static bool has_feeds(const struct placement_history *history) {
+    for (uint32_t i = 0; i < history->hold_count; i++)
+        if (history->holds[i].kind == HISTORY_HOLD_FEED) return true;
+    return false;
+}
+
+/* A setting without a stamp is still newer than that of a backup from before the upgrade. */
+static void encode_settings_and_feeds(struct buf *out, const struct placement_state *state) {
+    struct placement_stamps stamps = state->stamps;
+    for (uint32_t i = 0; i < PLACEMENT_STAMPED_SETTINGS; i++)
+        stamps.settings[i] = max_u64(stamps.settings[i], 1);
+    placement_stamps_encode(out, &stamps);
+    for (uint32_t i = 0; i < PLACEMENT_STAMPED_SETTINGS; i++)
+        encode_bytes(out, placement_options_get(&state->options, placement_stamped_setting(i)));
+    struct buf feeds = {0};
+    for (uint32_t i = 0; i < state->history.hold_count; i++)
+        if (state->history.holds[i].kind == HISTORY_HOLD_FEED)
+            history_hold_encode(&feeds, &state->history.holds[i]);
+    encode_bytes(out, slice_from_buf(&feeds));
+    buf_done(&feeds);
+}
+
 /* Each change costs every node a synced write, so what a restore can do without is left out. */
-void placement_role_copy_encode(struct buf *out, const struct placement_history *history,
+void placement_role_copy_encode(struct buf *out, const struct placement_state *state,
                                 uint64_t until_ts, uint64_t ahead_ts) {
+    const struct placement_history *history = &state->history;
+    const bool with_feeds = feature_is_on(FEATURE_RESTORED_PLACEMENT, state->range_version);
     const struct history_hold *holds[PLACEMENT_ROLE_COPY_HOLDS_MAX];
     const uint32_t hold_count = choose_holds(history, holds);
     struct role_record role = history->role;
@@ -60,16 +85,37 @@ void placement_role_copy_encode(struct buf *out, const struct placement_history 
     role.begun_ts = role.moment_ts;
     role_record_set_trouble(&role, SLICE_EMPTY);
     cluster_phase_encode(out, placement_history_phase(history, CLUSTER_VERSION_NEWEST));
-    encode_u8(out, history->reopenings.count > 0 ? VERSION_WITH_REOPENINGS : VERSION);
+    const uint8_t version = history->reopenings.count > 0 ? VERSION_WITH_REOPENINGS : VERSION;
+    encode_u8(out, (uint8_t)(version | (with_feeds ? WITH_FEEDS : 0)));
     encode_varint(out, history->restore_id);
-    const bool has_history = history->restore_phase > 0 || hold_count > 0 || role.backup_id;
+    const bool has_history = history->restore_phase > 0 || hold_count > 0 || role.backup_id ||
+                             (with_feeds && has_feeds(history));
     encode_varint(out, has_history ? history->permitted_ts : 0);
     encode_varint(out, history->origin_shift);
     encode_varint(out, ahead_ts);
     role_record_encode(out, &role);
     placement_reopenings_encode(out, &history->reopenings);
+    if (with_feeds) encode_settings_and_feeds(out, state);
     for (uint32_t i = 0; i < hold_count; i++)
         encode_hold(out, *holds[i], until_ts);
+}
+
+static bool next_feed(struct decoder *feeds, struct history_hold *ret_hold) {
+    return decoder_left(feeds) > 0 && history_hold_decode(feeds, ret_hold);
+}
+
+static void decode_settings_and_feeds(struct decoder *in, struct placement_role_copy *copy) {
+    copy->stamps = placement_stamps_decode(in);
+    if (placement_stamps_highest(&copy->stamps) >= TS_MAX) in->failed = true;
+    for (uint32_t i = 0; i < PLACEMENT_STAMPED_SETTINGS; i++) {
+        copy->settings[i] = decode_bytes(in);
+        if (copy->settings[i].len > PLACEMENT_SETTING_BYTES_MAX) in->failed = true;
+    }
+    copy->feeds = decode_bytes(in);
+    struct decoder feeds = decoder_make(copy->feeds);
+    for (struct history_hold hold; next_feed(&feeds, &hold);)
+        if (hold.kind != HISTORY_HOLD_FEED || copy->permitted_ts == 0) in->failed = true;
+    if (!decoder_finished(&feeds)) in->failed = true;
 }
 
 static uint64_t highest_ts(const struct placement_role_copy *copy) {
@@ -77,6 +123,9 @@ static uint64_t highest_ts(const struct placement_role_copy *copy) {
     ts = max_u64(ts, copy->ahead_ts);
     for (uint32_t i = 0; i < copy->hold_count; i++)
         ts = max_u64(ts, max_u64(copy->holds[i].ts, noted_ts(&copy->holds[i])));
+    struct decoder feeds = decoder_make(copy->feeds);
+    for (struct history_hold hold; next_feed(&feeds, &hold);)
+        ts = max_u64(ts, hold.ts);
     return ts;
 }
 
@@ -94,7 +143,8 @@ static bool is_sound(const struct placement_role_copy *copy) {
 bool placement_role_copy_decode(struct slice bytes, struct placement_role_copy *ret_copy) {
     struct decoder in = decoder_make(bytes);
     struct placement_role_copy copy = {.phase = cluster_phase_decode(&in)};
-    const uint8_t version = decode_u8(&in);
+    const uint8_t format = decode_u8(&in);
+    const uint32_t version = format & ~WITH_FEEDS;
     if (version != VERSION && version != VERSION_WITH_REOPENINGS) return false;
     copy.restore_id = decode_varint(&in);
     copy.permitted_ts = decode_varint(&in);
@@ -102,6 +152,7 @@ bool placement_role_copy_decode(struct slice bytes, struct placement_role_copy *
     copy.ahead_ts = decode_varint(&in);
     role_record_decode(&in, &copy.role);
     if (version == VERSION_WITH_REOPENINGS) placement_reopenings_decode(&in, &copy.reopenings);
+    if (format & WITH_FEEDS) decode_settings_and_feeds(&in, &copy);
     while (!in.failed && decoder_left(&in) > 0 && copy.hold_count < PLACEMENT_ROLE_COPY_HOLDS_MAX) {
         struct history_hold *hold = &copy.holds[copy.hold_count++];
         if (!history_hold_decode(&in, hold) || hold->kind != HISTORY_HOLD_CONTINUOUS_BACKUP)
@@ -145,7 +196,11 @@ static bool is_newer(const struct history_hold *copied, const struct history_hol
     if (!own) return true;
     if (copied->generation != own->generation) return copied->generation > own->generation;
     if (own->state != HISTORY_HOLD_ACTIVE) return false;
-    return copied->state != HISTORY_HOLD_ACTIVE || noted_ts(copied) > noted_ts(own);
+    if (copied->state != HISTORY_HOLD_ACTIVE) return true;
+    if (copied->kind == HISTORY_HOLD_FEED)
+        return copied->progress_ts > own->progress_ts ||
+               (copied->progress_ts == own->progress_ts && history_hold_is_broken_feed(copied));
+    return noted_ts(copied) > noted_ts(own);
 }
 
 static void adopt_holds(struct placement_state *state, const struct placement_role_copy *copy) {
@@ -157,6 +212,31 @@ static void adopt_holds(struct placement_state *state, const struct placement_ro
     }
 }
 
+/* A copy from before the last drop may have the feed that was dropped. With a later phase, the
+ * state's own feeds have ended. A feed whose history is gone must still keep its name. */
+static void adopt_feeds(struct placement_state *state, const struct placement_role_copy *copy,
+                        bool has_later_phase) {
+    struct placement_history *history = &state->history;
+    struct decoder feeds = decoder_make(copy->feeds);
+    for (struct history_hold hold; next_feed(&feeds, &hold);) {
+        const struct history_hold *own = placement_history_find(history, hold.name);
+        const bool is_news = own ? is_newer(&hold, own) : copy->stamps.drop >= state->stamps.drop;
+        hold.moved_ts = state->timestamp_bound;
+        if (hold.state == HISTORY_HOLD_ACTIVE && hold.ts < history->permitted_ts)
+            hold.state = HISTORY_HOLD_EXPIRED;
+        if (is_news || has_later_phase) placement_history_adopt(history, &hold);
+    }
+    state->stamps.drop = max_u64(state->stamps.drop, copy->stamps.drop);
+}
+
+static void adopt_settings(struct placement_state *state, const struct placement_role_copy *copy) {
+    for (uint32_t i = 0; i < PLACEMENT_STAMPED_SETTINGS; i++)
+        if (copy->stamps.settings[i] > state->stamps.settings[i] &&
+            placement_options_set(&state->options, placement_stamped_setting(i),
+                                  copy->settings[i]) == STATUS_OK)
+            state->stamps.settings[i] = copy->stamps.settings[i];
+}
+
 void placement_role_copy_adopt(struct placement_state *state,
                                const struct placement_role_copy *copy) {
     struct placement_history *history = &state->history;
@@ -164,7 +244,8 @@ void placement_role_copy_adopt(struct placement_state *state,
     const struct role_record before = history->role;
     state->timestamp_bound = max_u64(state->timestamp_bound, placement_role_copy_floor_ts(copy));
     if (history->permitted_ts == 0) history->permitted_ts = copy->permitted_ts;
-    if (copy->phase.number > history->restore_phase)
+    const bool has_later_phase = copy->phase.number > history->restore_phase;
+    if (has_later_phase)
         adopt_role(history, copy);
     else if (!placement_history_restoring(history))
         adopt_moment(&history->role, &copy->role);
@@ -177,5 +258,7 @@ void placement_role_copy_adopt(struct placement_state *state,
         feature_is_on(FEATURE_DRILLS, state->range_version))
         history->role.backup_id = copy->role.backup_id;
     adopt_holds(state, copy);
+    adopt_feeds(state, copy, has_later_phase);
+    adopt_settings(state, copy);
     ASSERT(placement_history_valid(history));
 }

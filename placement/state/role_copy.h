@@ -1,10 +1,14 @@
 /* The copy of the cluster's role that each node keeps, from cluster version 8 on. A backup of
  * placement may be older than the last switch or promotion, and than the hold of the continuous
- * backup. So a node brings its copy when it registers, and the newer one wins.
+ * backup. So a node brings its copy when it registers, and the newer one wins. From cluster
+ * version 9 on, the same goes for feeds, and for the settings by which nodes discard data.
  *
- *   phase (base/control/role.h) ‖ version u8 (1, or 2 with reopenings) ‖
+ *   phase (base/control/role.h) ‖ version u8 (1, or 2 with reopenings; plus 128 with feeds) ‖
  *   restore id, permitted ts, origin shift, ahead ts: varints ‖
- *   role record ‖ reopenings ‖ the holds of continuous backups (base/control/control.c)
+ *   role record ‖ reopenings ‖ feeds ‖ the holds of continuous backups (base/control/control.c)
+ *
+ *   feeds = stamps (stamps.h) ‖ the value of each stamped setting as bytes ‖
+ *           the holds of all feeds, together as bytes
  *
  * A node reads only the phase. */
 #ifndef FLOTILLA_PLACEMENT_STATE_ROLE_COPY_H
@@ -23,10 +27,14 @@ struct placement_role_copy {
     struct placement_reopenings reopenings;
     uint32_t hold_count;
     struct history_hold holds[PLACEMENT_ROLE_COPY_HOLDS_MAX]; /* they borrow from the bytes */
+    /* All zero before cluster version 9. The slices borrow too. */
+    struct placement_stamps stamps;
+    struct slice settings[PLACEMENT_STAMPED_SETTINGS]; /* empty: not set */
+    struct slice feeds;
 };
 
 /* The copy is to stand for the state until `until_ts`, a few heartbeats from now. */
-void placement_role_copy_encode(struct buf *out, const struct placement_history *history,
+void placement_role_copy_encode(struct buf *out, const struct placement_state *state,
                                 uint64_t until_ts, uint64_t ahead_ts);
 /* False unless a history could have it. */
 bool placement_role_copy_decode(struct slice bytes,

@@ -70,7 +70,9 @@ struct placement_node *placement_state_node_by_uuid(const struct placement_state
 }
 
 bool placement_state_skipped(const struct placement_state *state, uint64_t node_id) {
-    return node_id != 0 && node_id < state->next_node_id && !placement_state_node(state, node_id);
+    const struct placement_node *node = placement_state_node(state, node_id);
+    if (node) return placement_node_is_placeholder(node);
+    return node_id != 0 && node_id < state->next_node_id;
 }
 
 static void apply_form(struct placement_state *state, const struct placement_form *form,
@@ -276,7 +278,10 @@ static void apply_registration(struct placement_state *state,
     bool added = !node;
     if (added) {
         bool name_taken = placement_state_find_node(state, request->name) != NULL;
-        node = placement_state_add_node(state, request->node_id, &request->uuid);
+        node = placement_state_node(state, request->node_id);
+        ASSERT(!node || placement_node_is_placeholder(node));
+        if (!node) node = placement_state_add_node(state, request->node_id, &request->uuid);
+        node->uuid = request->uuid;
         /* Only after a restore. It counts as said before, so the node goes by its address. */
         if (name_taken) buf_assign(&node->said_name, request->name);
     }
@@ -482,6 +487,8 @@ static void apply_recall(struct placement_state *state, struct slice bytes,
     struct placement_role_copy copy;
     ASSERT(placement_role_copy_decode(bytes, &copy)); /* as when the command was decoded */
     placement_role_copy_adopt(state, &copy);
+    placement_put_options(state, batch);
+    placement_put_stamps(state, batch);
     placement_plaintext_postpone(state, state->timestamp_bound);
     if (state->history.permitted_ts > 0) placement_put_history(state, batch);
     placement_put_small(state, batch);
@@ -598,6 +605,10 @@ void placement_state_apply(struct placement_state *state, const struct placement
         placement_put_options(state, batch);
     }
     apply_body(state, command, batch, outcome);
+    if (outcome->status == STATUS_OK &&
+        feature_is_on(FEATURE_RESTORED_PLACEMENT, state->range_version) &&
+        placement_stamps_follow(&state->stamps, command, state->timestamp_bound))
+        placement_put_stamps(state, batch);
     if (command->request_id.client) keep_answer(state, command, batch, outcome);
 }
 

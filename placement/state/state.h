@@ -23,6 +23,7 @@
  *   'q'                      how many answers are forgotten (answers.h), once one is
  *   'q' ‖ number (8, BE)     an answer to a request with an id
  *   'r' ‖ range id (8, BE)   an initial range: descriptor and confirmed replicas
+ *   'w'                      when settings last changed (stamps.h), once one has
  *   'a'                      users and roles, from their first change on
  *   'a' ‖ index + 1 (8, BE)  in its place from cluster version 7 on: one part of them
  *   'm'                      the members of placement (members.h), once one has a record
@@ -32,6 +33,7 @@
 #define FLOTILLA_PLACEMENT_STATE_H
 
 #include "placement/state/command.h"
+#include "placement/state/stamps.h"
 #include "storage/engine.h"
 
 struct placement_node {
@@ -66,8 +68,8 @@ struct placement_state {
     struct buf split_keys; /* until birth */
     bool born;
     uint64_t next_node_id, next_range_id;
-    uint32_t range_version;   /* that every node understands; 1 until the birth */
-    uint64_t timestamp_bound; /* exclusive: everything handed out is below */
+    uint32_t range_version;       /* that every node understands; 1 until the birth */
+    uint64_t timestamp_bound;     /* exclusive: everything handed out is below */
     uint64_t plaintext_expiry_ms; /* plaintext.h */
     uint64_t book_version; /* grows with every change of a node's address, and every new process */
     struct placement_node *nodes; /* ascending by id */
@@ -79,6 +81,7 @@ struct placement_state {
     struct placement_members members;
     uint32_t command_version; /* the highest that was ever applied: all members understand it */
     struct placement_option_set options;
+    struct placement_stamps stamps;
     struct placement_join_tokens join_tokens;
     struct placement_history history;
     struct placement_answers answers;
@@ -116,10 +119,14 @@ bool placement_state_is_set_back(const struct placement_state *state,
 struct placement_node *placement_state_node(const struct placement_state *state, uint64_t node_id);
 struct placement_node *placement_state_node_by_uuid(const struct placement_state *state,
                                                     const struct placement_uuid *uuid);
+/* Its record has only a skipped id, which a range has named (service/late_nodes.c). */
+static inline bool placement_node_is_placeholder(const struct placement_node *node) {
+    return node->unconfirmed && !node->incarnation && node->state != PLACEMENT_NODE_GONE;
+}
 /* A restore has skipped this id (backup.h): records are never removed otherwise. It belongs to the
- * first directory of this cluster that comes with it. */
+ * first directory of this cluster that comes with it, even if it has a placeholder. */
 bool placement_state_skipped(const struct placement_state *state, uint64_t node_id);
-/* The skipped id that `text` is; 0: it is none. */
+/* The skipped id that `text` is; 0: it is none, or has a placeholder. */
 uint64_t placement_state_find_skipped(const struct placement_state *state, struct slice text);
 /* A record with a skipped id, or for 0 with the next one. Moves the others in memory. */
 struct placement_node *placement_state_add_node(struct placement_state *state, uint64_t node_id,
@@ -177,6 +184,7 @@ void placement_put_small(const struct placement_state *state, struct storage_bat
 void placement_put_node(const struct placement_node *node, struct storage_batch *batch);
 void placement_put_range(const struct placement_birth_range *range, struct storage_batch *batch);
 void placement_put_options(const struct placement_state *state, struct storage_batch *batch);
+void placement_put_stamps(const struct placement_state *state, struct storage_batch *batch);
 /* What has changed after the revision `since`. With 0 it replaces all that is stored. */
 void placement_put_policy(const struct placement_state *state, uint64_t since,
                           struct storage_batch *batch);

@@ -41,9 +41,8 @@ struct placement_node *placement_state_find_node(const struct placement_state *s
 }
 
 uint64_t placement_state_find_skipped(const struct placement_state *state, struct slice text) {
-    return placement_state_skipped(state, placement_parse_node_id(text))
-               ? placement_parse_node_id(text)
-               : 0;
+    const uint64_t id = placement_parse_node_id(text);
+    return placement_state_skipped(state, id) && !placement_state_node(state, id) ? id : 0;
 }
 
 bool placement_node_is_certified(const struct placement_node *node, struct slice certified) {
@@ -141,8 +140,8 @@ void placement_hear_said(struct placement_node *node,
 
 /* ---- commands ---- */
 
-/* A node that joined after the backup is given up. Its directory is not known, so the id stands in
- * for the uuid. NULL: the id is not such a node's, or there is no room. */
+/* For a node that joined after the backup, and stays away. Its directory is not known, so the id
+ * stands in for the uuid. NULL: the id is not such a node's, or there is no room. */
 static struct placement_node *add_skipped(struct placement_state *state, uint64_t node_id) {
     struct placement_uuid uuid = {0};
     for (size_t i = 0; i < sizeof(node_id); i++)
@@ -152,6 +151,7 @@ static struct placement_node *add_skipped(struct placement_state *state, uint64_
         return NULL;
     struct placement_node *node = placement_state_add_node(state, node_id, &uuid);
     node->range_version = state->range_version;
+    node->unconfirmed = feature_is_on(FEATURE_RESTORED_PLACEMENT, state->range_version);
     return node;
 }
 
@@ -159,7 +159,10 @@ void placement_apply_node_change(struct placement_state *state,
                                  const struct placement_node_change *change,
                                  struct storage_batch *batch, struct placement_outcome *outcome) {
     struct placement_node *node = placement_state_node(state, change->node_id);
-    if (!node && change->state == PLACEMENT_NODE_GONE) node = add_skipped(state, change->node_id);
+    const bool may_add = change->state == PLACEMENT_NODE_GONE ||
+                         (change->field == PLACEMENT_NODE_STATE &&
+                          feature_is_on(FEATURE_RESTORED_PLACEMENT, state->range_version));
+    if (!node && may_add) node = add_skipped(state, change->node_id);
     struct buf unwanted = {0};
     struct buf *text = outcome->text ? outcome->text : &unwanted;
     if (!node || node->state == PLACEMENT_NODE_GONE) {

@@ -16,6 +16,7 @@
  *   policy       base/access/access_rows.h; of a part, access_parts.h
  *   members      members.h
  *   options      command version varint ‖ settings and rules (options.h)
+ *   stamps       stamps.h
  *   join tokens  join_tokens.h
  *   history      history.h
  *   forgotten    count of answers varint
@@ -46,6 +47,7 @@ enum record_kind {
     RECORD_POLICY = 'a',
     RECORD_MEMBERS = 'm',
     RECORD_OPTIONS = 'o',
+    RECORD_STAMPS = 'w',
     RECORD_JOIN_TOKENS = 'j',
     RECORD_HISTORY = 'h',
     RECORD_UPTIME = 'u',
@@ -142,6 +144,15 @@ static void make_options(struct record *record, const struct placement_state *st
     placement_options_encode(&record->value, &state->options);
 }
 
+static void emit_stamps(const struct placement_state *state, placement_record_fn *emit, void *ctx) {
+    if (placement_stamps_highest(&state->stamps) == 0) return;
+    struct record record = {0};
+    begin_record(&record, RECORD_STAMPS, 0);
+    placement_stamps_encode(&record.value, &state->stamps);
+    emit(ctx, slice_from_buf(&record.key), slice_from_buf(&record.value));
+    record_done(&record);
+}
+
 static void emit_policy(const struct placement_state *state, uint64_t since,
                         placement_record_fn *emit, void *ctx) {
     struct record record = {0};
@@ -224,6 +235,7 @@ void placement_state_records(const struct placement_state *state, placement_reco
         emit(ctx, slice_from_buf(&record.key), slice_from_buf(&record.value));
     }
     if (state->policy) emit_policy(state, 0, emit, ctx);
+    emit_stamps(state, emit, ctx);
     if (has_options(state)) {
         make_options(&record, state);
         emit(ctx, slice_from_buf(&record.key), slice_from_buf(&record.value));
@@ -286,6 +298,10 @@ void placement_put_options(const struct placement_state *state, struct storage_b
     struct record record = {0};
     make_options(&record, state);
     put_and_free(&record, batch);
+}
+
+void placement_put_stamps(const struct placement_state *state, struct storage_batch *batch) {
+    emit_stamps(state, put_record, batch);
 }
 
 void placement_put_policy(const struct placement_state *state, uint64_t since,
@@ -383,6 +399,11 @@ static void load_options(struct placement_state *state, struct decoder *in) {
         in->failed = true;
     state->command_version = (uint32_t)version;
     placement_options_decode(in, &state->options);
+    if (!decoder_finished(in)) in->failed = true;
+}
+
+static void load_stamps(struct placement_state *state, struct decoder *in) {
+    state->stamps = placement_stamps_decode(in);
     if (!decoder_finished(in)) in->failed = true;
 }
 
@@ -492,6 +513,9 @@ static enum status load_record(struct placement_state *state, struct slice key,
         break;
     case RECORD_OPTIONS:
         load_options(state, &in);
+        break;
+    case RECORD_STAMPS:
+        load_stamps(state, &in);
         break;
     case RECORD_JOIN_TOKENS:
         placement_join_tokens_decode(&in, &state->join_tokens);

@@ -95,7 +95,7 @@ struct sim_book {
 /* Of all ranges: in heartbeats, their answers, and maps. */
 /* As placement/state/role_copy.h has it. */
 struct sim_role_copy {
-    uint8_t bytes[512];
+    uint8_t bytes[1024];
     size_t len;
 };
 

@@ -12,7 +12,7 @@ static struct {
     struct history_hold hold; /* exists once its generation is above 0 */
     struct buf note;
     enum status refusal;
-    bool loses_moves;
+    bool loses_moves, awaits_copies;
     uint32_t cluster_version;
     struct control_request request;
     control_done_fn *reply;
@@ -55,7 +55,8 @@ static void serve_call(void) {
                                                    .facts.now_ts = 20,
                                                    .facts.cluster_version = world.cluster_version,
                                                    .hold_count = world.hold.generation > 0,
-                                                   .holds = &world.hold});
+                                                   .holds = &world.hold,
+                                                   .awaits_copies = world.awaits_copies});
 }
 
 static void write_batch(struct backup_sink *self, const struct backup_feed_batch *batch,
@@ -358,6 +359,34 @@ Test(feed, a_takeover_is_noticed_while_the_sink_hangs) {
     world.refusal = STATUS_MISMATCH;
     pass(MARK_US);
     expect_end(STATUS_MISMATCH, "taken over");
+}
+
+/* A restored placement would not know it, and its next run would begin at the present. */
+Test(feed, a_new_one_waits_until_the_nodes_know_it) {
+    world.cluster_version = feature_version(FEATURE_RESTORED_PLACEMENT);
+    world.awaits_copies = true;
+    start();
+    pass(4 * MARK_US);
+    cr_assert_not(backup_feed_report(world.feed).started);
+    world.awaits_copies = false;
+    pass(4 * MARK_US);
+    cr_assert(backup_feed_report(world.feed).started);
+}
+
+/* As after an unsafe recovery that was given up. */
+Test(feed, one_that_is_wrongly_marked_as_broken_goes_on_and_loses_the_mark) {
+    struct backup_feed_definition marked = world.config.definition;
+    world.cluster_version = CLUSTER_VERSION_NEWEST;
+    world.hold.kind = HISTORY_HOLD_FEED;
+    start_following();
+    backup_feed_definition_break(&marked);
+    buf_clear(&world.note);
+    backup_feed_definition_encode(&world.note, &marked);
+    world.hold.note = slice_from_buf(&world.note);
+    cr_assert(history_hold_is_broken_feed(&world.hold));
+    start_following();
+    pass(2 * MARK_US);
+    cr_assert_not(history_hold_is_broken_feed(&world.hold));
 }
 
 Test(feed, one_whose_history_is_gone_does_not_begin_anew) {

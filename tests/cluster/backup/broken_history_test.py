@@ -39,6 +39,10 @@ class Scene(Cluster):
     def feed(self, name, prefix):
         return ["feed", "run", name, "--prefix", prefix, "--to", self.path(name), *TYPED, *self.at]
 
+    def feed_states(self):
+        feeds = json.loads(flotilla("feed", "list", "--json", *self.at))["feeds"]
+        return {feed["name"]: feed["state"] for feed in feeds}
+
     def backup(self, name, *options):
         return ["backup", "run", "--to", self.path(name), *options, *self.at]
 
@@ -94,6 +98,7 @@ class BrokenHistory(unittest.TestCase):
                               [c.listing(name)["hold"] for name in ("running", "nightly")])
         self.assertEqual([driver.read() for driver in drivers], ["history-broken"] * len(drivers))
         self.assertEqual(feed.wait(60), BROKEN)
+        self.assertEqual(c.feed_states(), {"audit": "broken"})
         self.assertIn("broken the history", c.kv("scan", "--at", lost, code=2))
 
         new = c.put("p/new")
@@ -118,6 +123,8 @@ class BrokenHistory(unittest.TestCase):
         node = c.nodes[c.index_of(survivor)]
         c.nodes[c.index_of(victim)].kill()
         self.assertEqual(c.recover({victim})["feeds"], ["feed/p"])
+        self.assertEqual(c.feed_states(), {"a": "active", "p": "broken"})
+        self.assertRegex(flotilla("admin", "status", *c.at), "feed/p .* BROKEN")
 
         def expect_refusals():
             self.assertIn("drop p --forget", flotilla(*c.feed("p", "p/"), "--once", code=BROKEN))

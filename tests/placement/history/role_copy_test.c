@@ -18,13 +18,17 @@ static void end(void) {
 
 TestSuite(placement_role_copy, .init = begin, .fini = end);
 
-static void adopt(const struct placement_history *lost) {
+static void adopt_state(const struct placement_state *lost) {
     struct buf bytes = {0};
     struct placement_role_copy copy;
     placement_role_copy_encode(&bytes, lost, NOW_TS, 0);
     cr_assert(placement_role_copy_decode(slice_from_buf(&bytes), &copy));
     placement_role_copy_adopt(&state, &copy);
     buf_done(&bytes);
+}
+
+static void adopt(const struct placement_history *lost) {
+    adopt_state(&(struct placement_state){.history = *lost});
 }
 
 static struct placement_history standby_at(uint64_t moment_ts) {
@@ -96,20 +100,86 @@ Test(placement_role_copy, a_running_backup_keeps_its_hold_and_a_broken_one_stays
     cr_assert_eq(note_after_adopting(HISTORY_HOLD_ACTIVE, NOW_TS), 10);
 }
 
+static void set(struct placement_state *at, const char *name, const char *value, uint64_t ts) {
+    const struct placement_command command = {
+        .kind = PLACEMENT_SETTING_SET, .setting = {slice_from_text(name), slice_from_text(value)}};
+    cr_assert_eq(placement_options_set(&at->options, command.setting.key, command.setting.value),
+                 STATUS_OK);
+    cr_assert(placement_stamps_follow(&at->stamps, &command, ts));
+}
+
+static bool has(const char *name, const char *value) {
+    return slice_equal(placement_options_get(&state.options, slice_from_text(name)),
+                       slice_from_text(value));
+}
+
+/* A node that was away undoes no later change, and one change hides no other. */
+Test(placement_role_copy, the_later_value_of_each_setting_wins) {
+    struct placement_state lost = {.range_version = CLUSTER_VERSION_NEWEST};
+    set(&state, "retention", "10m", 10);
+    set(&state, "request-window", "20m", 20);
+    set(&lost, "retention", "30d", 30);
+    set(&lost, "request-window", "", 40);
+    set(&lost, "safeguards", "off", 50);
+    set(&state, "safeguards", "on", 60);
+    adopt_state(&lost);
+    cr_assert(has("retention", "30d") && has("request-window", "") && has("safeguards", "on"));
+    set(&state, "retention", "1h", 70);
+    adopt_state(&lost);
+    cr_assert(has("retention", "1h"));
+    placement_state_done(&lost);
+}
+
+static struct history_hold *adopt_feed(uint64_t ts, uint32_t cluster_version) {
+    struct history_hold feed = {.name = TEXT("feed/a"),
+                                .kind = HISTORY_HOLD_FEED,
+                                .ts = ts,
+                                .progress_ts = ts,
+                                .generation = 3};
+    adopt_state(
+        &(struct placement_state){.range_version = cluster_version,
+                                  .history = {.permitted_ts = 5, .holds = &feed, .hold_count = 1}});
+    return placement_history_find(&state.history, feed.name);
+}
+
+Test(placement_role_copy, a_feed_gets_its_latest_position_and_a_dropped_one_stays_away) {
+    cr_assert_null(adopt_feed(20, feature_version(FEATURE_ROLE_COPIES)));
+    cr_assert_eq(adopt_feed(20, CLUSTER_VERSION_NEWEST)->ts, 20);
+    cr_assert_eq(adopt_feed(30, CLUSTER_VERSION_NEWEST)->ts, 30);
+    struct history_hold *feed = adopt_feed(20, CLUSTER_VERSION_NEWEST);
+    cr_assert_eq(feed->ts, 30);
+    const struct placement_command drop = {.kind = PLACEMENT_CONTROL,
+                                           .control.request.op = CONTROL_DROP};
+    placement_history_erase(&state.history, feed);
+    cr_assert(placement_stamps_follow(&state.stamps, &drop, NOW_TS));
+    cr_assert_null(adopt_feed(30, CLUSTER_VERSION_NEWEST));
+}
+
+/* Without its name, its next run would begin at the present. */
+Test(placement_role_copy, a_feed_whose_history_is_gone_has_expired) {
+    state.history.permitted_ts = 25;
+    cr_assert_eq(adopt_feed(20, CLUSTER_VERSION_NEWEST)->state, HISTORY_HOLD_EXPIRED);
+}
+
 /* Adopting asserts that the history stays valid. */
 Test(placement_role_copy, damaged_bytes_are_refused_or_harmless) {
-    struct history_hold hold = {
-        .name = TEXT("backup/1"), .kind = HISTORY_HOLD_CONTINUOUS_BACKUP, .ts = 8, .generation = 3};
-    struct placement_history lost = standby_at(20);
-    lost.holds = &hold;
-    lost.hold_count = 1;
+    struct history_hold holds[] = {
+        {.name = TEXT("backup/1"),
+         .kind = HISTORY_HOLD_CONTINUOUS_BACKUP,
+         .ts = 8,
+         .generation = 3},
+        {.name = TEXT("feed/a"), .kind = HISTORY_HOLD_FEED, .ts = 9, .generation = 4}};
+    struct placement_state lost = {.history = standby_at(20)};
+    lost.history.holds = holds;
+    lost.history.hold_count = 2;
     struct prng prng;
     prng_init(&prng, 1);
     uint32_t refused = 0;
     for (int i = 0; i < 5000; i++) {
         struct buf bytes = {0};
         struct placement_role_copy copy;
-        lost.reopenings.count = (uint32_t)prng_below(&prng, 3);
+        lost.history.reopenings.count = (uint32_t)prng_below(&prng, 3);
+        lost.range_version = i % 2 ? CLUSTER_VERSION_NEWEST : feature_version(FEATURE_ROLE_COPIES);
         placement_role_copy_encode(&bytes, &lost, NOW_TS, 0);
         bytes.data[prng_below(&prng, bytes.len)] = (uint8_t)prng_below(&prng, 160);
         if (placement_role_copy_decode(slice_from_buf(&bytes), &copy))
