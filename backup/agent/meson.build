@@ -6,6 +6,7 @@ backup_sources += files(
   'keeper.c',
   'pass.c',
   'preflight.c',
+  'pruner.c',
   'scan.c',
   'spans.c',
   'state.c',

@@ -24,6 +24,7 @@ import acts_backup  # noqa: E402, F401
 import acts_cluster  # noqa: E402, F401
 import acts_ledger  # noqa: E402, F401
 import acts_placement  # noqa: E402, F401
+import acts_recovery  # noqa: E402, F401
 import acts_repair  # noqa: E402, F401
 import acts_shell  # noqa: E402, F401
 import acts_standby  # noqa: E402, F401

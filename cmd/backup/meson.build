@@ -1,10 +1,12 @@
 cmd_sources += files(
   'backup.c',
+  'extract_placement.c',
   'feed.c',
   'feed_run.c',
   'followers.c',
   'give_backs.c',
   'job.c',
+  'keep_for.c',
   'list.c',
   'lost_writes.c',
   'prune.c',

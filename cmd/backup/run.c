@@ -5,8 +5,10 @@
 #include "backup/agent/agent.h"
 #include "backup/io/url.h"
 #include "base/assert.h"
+#include "base/numbers.h"
 #include "base/telemetry/log_output.h"
 #include "cmd/backup/job.h"
+#include "cmd/backup/keep_for.h"
 #include "cmd/backup/standby.h"
 #include "cmd/cli/progress.h"
 #include "cmd/moment.h"
@@ -15,6 +17,8 @@ struct run_options {
     struct job_options job;
     bool continuous, full, share, keep_history, accept_loss, take_over, json;
     uint64_t interval_ms, base_every_s, rate_limit;
+    char *keep_for;
+    uint64_t keep_ms; /* what that says */
 };
 
 #define OPTION(...) OPTION_OF(struct run_options, __VA_ARGS__)
@@ -40,6 +44,9 @@ static const struct config_option run_options[] = {
     OPTION("full-every", CONFIG_U64, base_every_s, "86400", "s", 1, 366 * 86400ull,
            "with --continuous: copy each key again after this long, which keeps restores short "
            "and lets prune remove older pieces"),
+    OPTION("keep-for", CONFIG_TEXT, keep_for, KEEP_FOR_FOREVER, "", 0, 0,
+           "with --continuous: prune the backup at the start and every --full-every, and keep the "
+           "moments of this period, such as 7d"),
     OPTION("rate-limit", CONFIG_U64, rate_limit, "0", "bytes/s", 0, 100000000000,
            "scan at most this much, before compression; 0 for no limit"),
     JOB_RETRY_OPTION(
@@ -71,6 +78,7 @@ struct run {
     const struct run_options *options;
     const struct backup_archive *archive;
     struct backup_agent *agent;
+    struct backup_pruner pruner;
     struct progress progress;
     uint64_t told_ts; /* the last moment that was printed */
     bool told_new, told_gap, told_continues, told_of_others, told_warnings, told_of_continuous;
@@ -178,7 +186,9 @@ static uint64_t tick(void *ctx, uint64_t now_us) {
     uint64_t due_us = backup_agent_tick(run->agent, now_us);
     struct backup_agent_report report = backup_agent_report(run->agent);
     tell_news(run, &report);
-    return report.over || gives_up(run, &report, now_us) ? JOB_DONE : due_us;
+    if (report.over || gives_up(run, &report, now_us)) return JOB_DONE;
+    if (run->is_stopping) return due_us;
+    return min_u64(due_us, keep_for_tick(&run->pruner, report.moment_ts, now_us));
 }
 
 static int conclude(const struct run *run) {
@@ -218,8 +228,10 @@ static int copy_history(struct job *job, const struct run_options *options) {
                       .options = options,
                       .archive = config.archive,
                       .agent = backup_agent_new(&config)};
+    run.pruner = keep_for_pruner(job, options->keep_ms, options->base_every_s);
     progress_init(&run.progress, "copied");
     job_run(job, tick, &run);
+    backup_archive_free(run.pruner.archive);
     bool goes_on = backup_agent_report(run.agent).broken && job->signals == 0;
     int exit_code = goes_on ? COMMON_GO_ON : conclude(&run);
     const bool is_replaced = backup_agent_report(run.agent).is_replaced;
@@ -229,8 +241,24 @@ static int copy_history(struct job *job, const struct run_options *options) {
     return exit_code;
 }
 
+static bool read_keep_for(struct run_options *options, struct buf *error) {
+    if (!keep_for_parse(options->keep_for, &options->keep_ms))
+        buf_printf(error, "--keep-for '%s' must be " KEEP_FOR_HELP, options->keep_for);
+    else if (options->keep_ms > 0 && !options->continuous)
+        buf_printf(error, "--keep-for needs --continuous; for single runs, see `flotilla backup "
+                          "prune --help`");
+    else if (options->keep_ms > 0 &&
+             options->keep_ms < min_u64(KEEP_FOR_PLAUSIBLE_MS, options->base_every_s * 1000))
+        buf_printf(error, "--keep-for must be at least 1h, or --full-every if that is less; m "
+                          "stands for minutes");
+    else
+        return true;
+    return false;
+}
+
 static int back_up(struct job *job, void *values) {
-    const struct run_options *options = values;
+    struct run_options *options = values;
+    if (!read_keep_for(options, &job->error)) return CMD_USAGE;
     if (options->share && options->continuous) {
         buf_printf(&job->error, "--share takes one full copy; leave out --continuous, and start a "
                                 "continuous backup afterwards");

@@ -5,7 +5,8 @@
 #include "backup/archive/upkeep.h"
 #include "cmd/backup/job.h"
 
-extern const struct command command_backup_list, command_backup_verify, command_backup_prune;
+extern const struct command command_backup_list, command_backup_verify, command_backup_prune,
+    command_backup_extract_placement;
 
 /* For options with the fields `job` and `json`. */
 #define UPKEEP_OPTIONS(type)          \

@@ -15,6 +15,7 @@
 #include "rpc/security/tls/pem.h"
 
 #define YEAR_S (INT64_C(365) * 86400)
+#define CERTIFICATE_S (2 * YEAR_S) /* so that a yearly renewal may be late */
 #define PLACEMENT_PORT "7001"
 #define NODE_PORT "7101"
 #define NODE_HTTP_PORT "8101"
@@ -51,6 +52,7 @@ void setup_done(struct setup *setup) {
     buf_done(&setup->texts);
     buf_done(&setup->error);
     secret_done(&setup->s3_credentials);
+    secret_done(&setup->key);
     authority_free(setup->authority);
 }
 
@@ -64,12 +66,12 @@ char *setup_read_text(struct setup *setup, const char *folder, const char *name)
     return text;
 }
 
-static void replace(struct setup *setup, const char *folder, const char *name, struct slice bytes) {
+void setup_replace(struct setup *setup, const char *folder, const char *name, struct slice bytes) {
     if (!setup->status) setup->status = pem_file_write(folder, name, bytes, &setup->error);
 }
 
 static void add(struct setup *setup, const char *folder, const char *name, const char *text) {
-    if (!pem_file_exists(folder, name)) replace(setup, folder, name, slice_from_text(text));
+    if (!pem_file_exists(folder, name)) setup_replace(setup, folder, name, slice_from_text(text));
 }
 
 static void check_call(struct setup *setup, bool succeeded, const char *path) {
@@ -84,8 +86,7 @@ static void remove_file(struct setup *setup, const char *folder, const char *nam
     if (!setup->status) check_call(setup, unlink(path) == 0 || errno == ENOENT, path);
 }
 
-/* Empty if the file is missing. */
-static const char *text_of(struct setup *setup, const char *folder, const char *name) {
+const char *setup_text_of(struct setup *setup, const char *folder, const char *name) {
     return pem_file_exists(folder, name) ? setup_read_text(setup, folder, name) : "";
 }
 
@@ -126,21 +127,25 @@ struct server {
     struct principal principal;
 };
 
-static const char *folder_of(struct setup *setup, const struct setup_host *host) {
+const char *setup_host_folder(struct setup *setup, const struct setup_host *host) {
     return setup_text(setup, "%s/host-%s", setup->directory, host->name);
 }
 
 static void add_server(struct setup *setup, const struct setup_host *host, struct server server) {
     const bool is_backup = server.principal.kind == PRINCIPAL_USER;
     const struct authority_profile profile = {server.principal, is_backup ? NULL : host->name,
-                                              YEAR_S};
-    const char *folder = folder_of(setup, host), *certs = setup_text(setup, "%s/certs", folder);
+                                              CERTIFICATE_S};
+    const char *folder = setup_host_folder(setup, host),
+               *certs = setup_text(setup, "%s/certs", folder);
     const char *instance = setup_text(setup, "%s-main", server.kind);
     add(setup, folder, setup_text(setup, "flotilla-%s@.service", server.kind), server.unit);
     add_key(setup, certs, instance, &profile);
     const char *own_certs = setup_text(setup, "%s/%s", certs, instance);
     if (is_backup && setup->s3_credentials.len && !pem_file_exists(own_certs, SETUP_S3_CREDENTIALS))
-        replace(setup, own_certs, SETUP_S3_CREDENTIALS, slice_from_secret(&setup->s3_credentials));
+        setup_replace(setup, own_certs, SETUP_S3_CREDENTIALS,
+                      slice_from_secret(&setup->s3_credentials));
+    if (is_backup && setup->key_name && !pem_file_exists(own_certs, setup->key_name))
+        setup_replace(setup, own_certs, setup->key_name, slice_from_secret(&setup->key));
     add(setup, folder, setup_text(setup, "%s.yaml", instance), server.options);
 }
 
@@ -148,7 +153,11 @@ static void add_server(struct setup *setup, const struct setup_host *host, struc
 static const char *job_options(struct setup *setup, const char *kind, const char *target) {
     const char *credentials = setup_text(
         setup, "s3-credentials-file: /etc/flotilla/certs/%s-main/" SETUP_S3_CREDENTIALS "\n", kind);
-    return setup_text(setup, "%s%splacement: \"%s\"\n", target,
+    const char *key = "";
+    if (setup->key_name)
+        key =
+            setup_text(setup, "key-file: /etc/flotilla/certs/%s-main/%s\n", kind, setup->key_name);
+    return setup_text(setup, "%s%s%splacement: \"%s\"\n", target, key,
                       setup->s3_credentials.len ? credentials : "",
                       addresses(setup, SETUP_MEMBERS, PLACEMENT_PORT));
 }
@@ -162,10 +171,8 @@ static void write_host(struct setup *setup, size_t idx) {
         setup,
         "listen: \"%s:" PLACEMENT_PORT "\"\nadvertise: \"%s:" PLACEMENT_PORT "\"\n"
         "http-listen: \"%s:" SETUP_CONSOLE_PORT "\"\nspread-leases: true\nsafeguards: true\n"
-        "%s%sjoin: \"%s\"\n",
-        any, host->bracketed, any, setup->followed ? "standby: true\n" : "",
-        idx ? "" : "# This member creates the cluster. To replace its data, let it join:\n#",
-        members);
+        "%sbootstrap: true\njoin: \"%s\"\n",
+        any, host->bracketed, any, setup->followed ? "standby: true\n" : "", members);
     const char *node =
         setup_text(setup,
                    "listen: \"%s:" NODE_PORT "\"\nadvertise: \"%s:" NODE_PORT "\"\n"
@@ -178,27 +185,29 @@ static void write_host(struct setup *setup, size_t idx) {
                    (struct server){"placement", setup_file_flotilla_placement, placement,
                                    (struct principal){PRINCIPAL_PLACEMENT}});
     if (idx == 0 && setup->backup)
-        add_server(setup, host,
-                   (struct server){"backup", setup_file_flotilla_backup,
-                                   job_options(setup, "backup", setup->backup),
-                                   (struct principal){PRINCIPAL_USER, "backup"}});
+        add_server(
+            setup, host,
+            (struct server){"backup", setup_file_flotilla_backup,
+                            setup_text(setup, "%s%s", job_options(setup, "backup", setup->backup),
+                                       setup_keep_line(setup)),
+                            (struct principal){PRINCIPAL_USER, "backup"}});
     if (idx == 0 && setup->followed)
         add_server(setup, host,
                    (struct server){"standby", setup_file_flotilla_standby,
                                    job_options(setup, "standby", setup->followed),
                                    (struct principal){PRINCIPAL_USER, ACCESS_ROOT}});
-    add(setup, folder_of(setup, host), "flotilla.sysusers", setup_file_flotilla);
-    add(setup, folder_of(setup, host), "start.sh", setup_file_start);
+    add(setup, setup_host_folder(setup, host), "flotilla.sysusers", setup_file_flotilla);
+    add(setup, setup_host_folder(setup, host), "start.sh", setup_file_start);
 }
 
 /* ---- a folder that changes sides ---- */
 
 static void refuse_other_target(struct setup *setup, const char *kind, const char *target,
                                 const char *flag) {
-    const char *folder = folder_of(setup, &setup->hosts[0]);
+    const char *folder = setup_host_folder(setup, &setup->hosts[0]);
     const char *name = setup_text(setup, "%s-main.yaml", kind);
     if (!target || !pem_file_exists(folder, name) ||
-        strstr(text_of(setup, folder, name), job_options(setup, kind, target)))
+        strstr(setup_text_of(setup, folder, name), job_options(setup, kind, target)))
         return;
     setup_fail(setup, STATUS_INVALID,
                setup_text(setup,
@@ -212,7 +221,9 @@ static void refuse_followed_target(struct setup *setup) {
     if (!setup->backup) return;
     const char *place = setup->backup + strlen("to");
     const char *line = setup_text(setup, "from%.*s\n", (int)strcspn(place, "\n"), place);
-    if (strstr(text_of(setup, folder_of(setup, &setup->hosts[0]), "standby-main.yaml"), line))
+    if (strstr(
+            setup_text_of(setup, setup_host_folder(setup, &setup->hosts[0]), "standby-main.yaml"),
+            line))
         setup_fail(setup, STATUS_INVALID,
                    "--backup: this cluster follows that target, which stays the old primary's; "
                    "give a new one");
@@ -220,7 +231,7 @@ static void refuse_followed_target(struct setup *setup) {
 
 /* A cluster either takes a backup or follows one, and gets a new target whenever it changes. */
 static void retire_job(struct setup *setup, const char *kind) {
-    const char *folder = folder_of(setup, &setup->hosts[0]);
+    const char *folder = setup_host_folder(setup, &setup->hosts[0]);
     remove_file(setup, folder, setup_text(setup, "%s-main.yaml", kind));
     remove_file(setup, folder, setup_text(setup, "certs/%s-main/" SETUP_S3_CREDENTIALS, kind));
     remove_file(setup, setup->directory, setup_text(setup, "operator/%s-host", kind));
@@ -229,15 +240,15 @@ static void retire_job(struct setup *setup, const char *kind) {
 /* The folder may be a former primary's, with the scripts of a release that knew no standby. */
 static void make_standby(struct setup *setup) {
     retire_job(setup, "backup");
-    replace(setup, setup_text(setup, "%s/operator", setup->directory), "check.sh",
-            slice_from_text(setup_file_check));
+    setup_replace(setup, setup_text(setup, "%s/operator", setup->directory), "check.sh",
+                  slice_from_text(setup_file_check));
     for (size_t i = 0; i < setup->host_count; i++) {
-        const char *folder = folder_of(setup, &setup->hosts[i]);
-        const char *options = text_of(setup, folder, "placement-main.yaml");
+        const char *folder = setup_host_folder(setup, &setup->hosts[i]);
+        const char *options = setup_text_of(setup, folder, "placement-main.yaml");
         if (options[0] && !strstr(options, "\nstandby: true"))
-            replace(setup, folder, "placement-main.yaml",
-                    slice_from_text(setup_text(setup, "%s\nstandby: true\n", options)));
-        replace(setup, folder, "start.sh", slice_from_text(setup_file_start));
+            setup_replace(setup, folder, "placement-main.yaml",
+                          slice_from_text(setup_text(setup, "%s\nstandby: true\n", options)));
+        setup_replace(setup, folder, "start.sh", slice_from_text(setup_file_start));
     }
 }
 
@@ -271,7 +282,7 @@ static void add_browser_file(struct setup *setup, const char *certs) {
                                  : NULL;
     int len = bundle ? i2d_PKCS12(bundle, &bytes) : 0;
     if (len > 0)
-        replace(setup, certs, "browser.p12", slice_make(bytes, (size_t)len));
+        setup_replace(setup, certs, "browser.p12", slice_make(bytes, (size_t)len));
     else
         setup_fail(setup, STATUS_INVALID,
                    setup_text(setup, "%s is damaged: delete it, and run the command again", certs));
@@ -301,11 +312,11 @@ static void open_authority(struct setup *setup, const char *folder) {
 }
 
 static void write_operator(struct setup *setup, const char *folder) {
-    const struct authority_profile root = {{PRINCIPAL_USER, ACCESS_ROOT}, NULL, YEAR_S};
+    const struct authority_profile root = {{PRINCIPAL_USER, ACCESS_ROOT}, NULL, CERTIFICATE_S};
     const char *certs = setup_text(setup, "%s/" ACCESS_ROOT, folder), *list = "";
     for (size_t i = 0; i < setup->host_count; i++)
         list = setup_text(setup, "%s%s\n", list, setup->hosts[i].name);
-    replace(setup, setup->directory, SETUP_HOST_LIST, slice_from_text(list));
+    setup_replace(setup, setup->directory, SETUP_HOST_LIST, slice_from_text(list));
     add_key(setup, folder, ACCESS_ROOT, &root);
     add_browser_file(setup, certs);
     add(setup, folder, "check.sh", setup_file_check);
@@ -317,7 +328,7 @@ static void write_operator(struct setup *setup, const char *folder) {
                    "export FLOTILLA_PLACEMENT='%s'\nexport FLOTILLA_ROUTER='%s'\n",
                    setup_quote(setup, certs), addresses(setup, SETUP_MEMBERS, PLACEMENT_PORT),
                    addresses(setup, setup->host_count, NODE_PORT));
-    replace(setup, folder, "env", slice_from_text(variables));
+    setup_replace(setup, folder, "env", slice_from_text(variables));
 }
 
 void setup_write_folders(struct setup *setup) {
@@ -327,6 +338,7 @@ void setup_write_folders(struct setup *setup) {
     refuse_followed_target(setup);
     refuse_other_authority(setup, folder);
     open_authority(setup, folder);
+    setup_record_keep(setup);
     write_operator(setup, folder);
     for (size_t i = 0; i < setup->host_count; i++)
         write_host(setup, i);

@@ -1,4 +1,4 @@
-cmd_sources += files('folders.c', 'primary.c', 'setup.c')
+cmd_sources += files('backup_terms.c', 'folders.c', 'primary.c', 'setup.c')
 cmd_sources += custom_target('setup_files',
   input: files(
     'check.sh', 'start.sh', '../../debian/flotilla.sysusers',

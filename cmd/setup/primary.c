@@ -5,6 +5,8 @@
 #include "cmd/setup/setup.h"
 #include "rpc/security/tls/pem.h"
 
+#define KEY_FOLDER "key-file: /etc/flotilla/certs/backup-main/"
+
 static void refuse(struct setup *setup, const char *sentence) {
     setup_fail(setup, STATUS_INVALID, setup_text(setup, "--standby-of: %s", sentence));
 }
@@ -21,6 +23,12 @@ static void read_target(struct setup *setup, const char *host_folder) {
     char *rest = setup_read_text(setup, host_folder, SETUP_BACKUP_OPTIONS);
     for (const char *line; (line = strsep(&rest, "\r\n"));) {
         if (has_key(line, "to")) from = line + strlen("to");
+        if (slice_has_prefix(slice_from_text(line), SLICE_LITERAL(KEY_FOLDER SETUP_KEY_PREFIX)) &&
+            !setup->key_name) {
+            setup_read_key(setup, setup_text(setup, "%s/certs/backup-main/%s", host_folder,
+                                             line + strlen(KEY_FOLDER)));
+            continue;
+        }
         for (size_t i = 0; i < sizeof shared / sizeof shared[0]; i++)
             if (has_key(line, shared[i])) others = setup_text(setup, "%s%s\n", others, line);
     }

@@ -12,6 +12,7 @@
 
 #include "backup/io/url.h"
 #include "base/address.h"
+#include "cmd/backup/keep_for.h"
 #include "program/common.h"
 #include "rpc/security/tls/loopback.h"
 #include "rpc/security/tls/pem.h"
@@ -20,6 +21,7 @@
 struct setup_options {
     struct config_list operands;
     char *backup, *s3_endpoint, *s3_region, *s3_credentials_file, *standby_of;
+    char *backup_keep, *backup_key_file;
 };
 
 static void refuse(struct setup *setup, const char *sentence) {
@@ -169,6 +171,26 @@ static void describe_backup(struct setup *setup, const struct setup_options *opt
     if (problem) refuse(setup, setup_text(setup, "--backup: %s", problem));
 }
 
+/* An unset shell variable must neither turn encryption off nor choose the default period. */
+static void describe_terms(struct setup *setup, const struct setup_options *options,
+                           const struct command_args *args) {
+    uint64_t keep_ms = 0;
+    if (options->backup_keep[0] || common_is_given_empty(args, "--backup-keep"))
+        setup->keep = options->backup_keep;
+    if (setup->keep && !(backup_url_is_plain(slice_from_text(setup->keep), ". ") &&
+                         keep_for_parse(setup->keep, &keep_ms)))
+        refuse(setup, "--backup-keep must be " KEEP_FOR_HELP);
+    if (keep_ms > 0 && keep_ms < KEEP_FOR_PLAUSIBLE_MS)
+        refuse(setup, "--backup-keep must be at least 1h; m stands for minutes");
+    if (common_is_given_empty(args, "--backup-key-file"))
+        refuse(setup, "--backup-key-file is empty; give it a value, or leave it out");
+    if (!options->backup_key_file[0]) return;
+    if (!setup->backup)
+        refuse(setup, "--backup-key-file needs --backup with a new target; a standby gets the key "
+                      "from its primary's folder");
+    setup_read_key(setup, options->backup_key_file);
+}
+
 static void describe_standby(struct setup *setup, const struct setup_options *options) {
     char own[PATH_MAX];
     char primary[PATH_MAX];
@@ -222,12 +244,25 @@ static void print_standby_notes(struct setup *setup) {
                "/var/lib/flotilla. Only then take these steps,\nwhich end its backup.\n");
 }
 
+/* Options are never replaced, and those of 0.5.0 or earlier have this line commented out. */
+static void warn_of_founder(struct setup *setup) {
+    const char *folder = setup_host_folder(setup, &setup->hosts[0]);
+    if (!strstr(setup_text_of(setup, folder, "placement-main.yaml"), "\n#join:")) return;
+    printf(
+        "%s would create a second cluster if it lost its data. To prevent that, enable \"join\"\n"
+        "and add \"bootstrap: true\" in each placement-main.yaml, here and in /etc/flotilla.\n",
+        setup->hosts[0].name);
+}
+
 static void print_steps(struct setup *setup) {
     const char *directory = setup_quote(setup, setup->directory);
     const struct setup_host *hosts = setup->hosts, *end = hosts + setup->host_count;
     printf("%s has a folder for each of %zu hosts. Placement runs on %s, %s and %s.\n"
            "Keep its folder operator/ secret, and off the hosts.\n",
            directory, setup->host_count, hosts[0].name, hosts[1].name, hosts[2].name);
+    if (setup->is_new) printf("Renew the certificates within two years.\n");
+    setup_print_backup_terms(setup);
+    warn_of_founder(setup);
     if (setup->followed) print_standby_notes(setup);
     printf("\n1. Copy the folders to the hosts, which need Flotilla's package or archive:\n");
     for (const struct setup_host *host = hosts; host < end; host++)
@@ -265,6 +300,11 @@ static void set_up(struct setup *setup, const struct config_list *operands) {
 static const struct config_option option_list[] = {
     OPTION("backup", CONFIG_TEXT, backup,
            "run a continuous backup on the first host, to a directory there or s3://BUCKET/PATH"),
+    OPTION("backup-keep", CONFIG_TEXT, backup_keep,
+           "the period that the backup keeps, or " KEEP_FOR_FOREVER
+           "; if empty, " SETUP_KEEP_DEFAULT " in a new folder, and otherwise no change"),
+    OPTION("backup-key-file", CONFIG_PATH, backup_key_file,
+           "encrypt the backup with the key in this file, which `openssl rand -hex 32` can make"),
     OPTION("s3-endpoint", CONFIG_TEXT, s3_endpoint, "the S3 server, as https://HOST[:PORT]"),
     OPTION("s3-region", CONFIG_TEXT, s3_region, "the region of the bucket"),
     OPTION("s3-credentials-file", CONFIG_PATH, s3_credentials_file,
@@ -298,6 +338,7 @@ static int run(const struct command_args *args) {
     if (loaded != COMMON_GO_ON) return loaded;
     secret_forbid_core_dumps();
     describe_backup(&setup, &options, options.backup[0] || common_is_given_empty(args, "--backup"));
+    describe_terms(&setup, &options, args);
     if (!setup.status && (options.standby_of[0] || common_is_given_empty(args, "--standby-of")))
         describe_standby(&setup, &options);
     if (!setup.status) set_up(&setup, &options.operands);

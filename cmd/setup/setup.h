@@ -15,6 +15,8 @@
 #define SETUP_CONSOLE_PORT "8001"
 #define SETUP_BACKUP_OPTIONS "backup-main.yaml"
 #define SETUP_S3_CREDENTIALS "s3-credentials"
+#define SETUP_KEY_PREFIX "backup-key-"
+#define SETUP_KEEP_DEFAULT "7d"
 
 struct setup_host {
     const char *name;      /* a DNS name in lower case, or an IP address in its shortest form */
@@ -34,6 +36,10 @@ struct setup {
     const char *followed, *primary_ca;
     const char *primary_hosts;    /* likewise; each name stands between two line ends */
     struct secret s3_credentials; /* of either target; empty: there are none */
+    struct secret key;            /* likewise */
+    const char *key_name;         /* of its file; NULL: there is none */
+    const char *keep;             /* --backup-keep; NULL: it was not given */
+    bool keep_changed;            /* in options that a host may have installed already */
     struct authority *authority;
     enum status status; /* of the first failure; nothing is written after it */
     struct buf error;   /* its sentence */
@@ -53,6 +59,18 @@ char *setup_read_text(struct setup *setup, const char *folder, const char *name)
 void setup_refuse_primary_hosts(struct setup *setup); /* for a standby */
 /* For a standby: finds the CA and the backup in the folder of its primary. */
 void setup_read_primary(struct setup *setup, const char *folder);
+const char *setup_host_folder(struct setup *setup, const struct setup_host *host);
+/* Empty if the file is missing. */
+const char *setup_text_of(struct setup *setup, const char *folder, const char *name);
+void setup_replace(struct setup *setup, const char *folder, const char *name, struct slice bytes);
+
+/* backup_terms.c: the backup's key, and the period that it keeps. */
+void setup_read_key(struct setup *setup, const char *path);
+/* Records the period for this folder's later backups, and gives it to the present one. */
+void setup_record_keep(struct setup *setup);
+const char *setup_keep_line(struct setup *setup); /* for the options of a new backup */
+void setup_print_backup_terms(struct setup *setup);
+
 /* Writes whatever the open directory lacks. */
 void setup_write_folders(struct setup *setup);
 void setup_done(struct setup *setup);

@@ -97,6 +97,18 @@ groups:
           summary: "{{ $labels.job }}: the newest backup is {{ $value | humanizeDuration }} old."
           description: "Run `flotilla backup run`, and check whatever should have started it."
 
+      - alert: FlotillaBackupMissing
+        # A standby takes no backups, and neither does a cluster that is being restored.
+        expr: |
+          max by (job) (flotilla_cluster_restoring) == 0
+          unless on (job) flotilla_cluster_backup_age_seconds
+          unless on (job) flotilla_cluster_standby_lag_seconds
+        for: 20m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }}: the cluster knows of no complete backup."
+          description: "Start `flotilla backup run`, or wait for its first copy."
+
       - alert: FlotillaStandbyBehind
         expr: max by (job) (flotilla_cluster_standby_lag_seconds) > 60
         for: 1m

@@ -110,8 +110,7 @@ services:
       - sh
       - -uc
       - |
-        while sleep 3600; do flotilla backup prune --from "$$TARGET" --keep 7d; done &
-        exec flotilla backup run --to "$$TARGET" --continuous
+        exec flotilla backup run --to "$$TARGET" --continuous --keep-for 7d
     environment:
       TARGET: /var/lib/flotilla/backup
       FLOTILLA_PLACEMENT: *members

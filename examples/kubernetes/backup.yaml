@@ -15,7 +15,7 @@ spec:
       spec:
         accessModes: [ReadWriteOnce]
         resources:
-          requests: {storage: 500Gi} # about nine compressed copies, and the changes
+          requests: {storage: 500Gi} # up to ten compressed copies, and the changes
   template:
     metadata:
       labels: {app: flotilla-backup}
@@ -35,8 +35,7 @@ spec:
             - sh
             - -uc
             - |
-              while sleep 3600; do flotilla backup prune --from "$TARGET" --keep 7d; done &
-              flotilla backup run --to "$TARGET" --continuous &
+              flotilla backup run --to "$TARGET" --continuous --keep-for 7d &
               # SIGINT gives it 20 seconds to store the last changes, even through a stall.
               trap 'kill -INT $!; wait $!; exit $?' TERM
               wait $!

@@ -11,6 +11,7 @@ import os
 import pathlib
 import re
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
@@ -58,6 +59,7 @@ def hosts_file(own_name=None):
 class Host:
     def __init__(self, name, packaged):
         self.name, self.root = name, TOP / "hosts" / name
+        self.units = {}
         for folder in "var/home", "var/lib", "var/log", "usr":
             (self.root / folder).mkdir(parents=True)
         write(self.root / "etc/hosts", hosts_file(name))
@@ -124,7 +126,8 @@ class Host:
                 [self.root / "enter", "setpriv", "--reuid", user, "--regid", user, "--init-groups",
                  "env", *values("Environment"), "sh", "-c", RESTARTING, "-", *values("ExecStart"),
                  *map(str, CLOCKS.get(template, ()))],
-                stdin=subprocess.DEVNULL, stdout=log, stderr=log))
+                stdin=subprocess.DEVNULL, stdout=log, stderr=log, process_group=0))
+        self.units[template] = CHILDREN[-1]
 
 
 def attempt(command):
@@ -151,7 +154,9 @@ class Steps(unittest.TestCase):
 
     def test_three_hosts_and_then_a_fourth(self):
         *three, fourth = (Host(name, i % 2 == 1) for i, name in enumerate(ADDRESSES))
-        printed = self.follow(three, *(host.name for host in three), "--backup", BACKUP)
+        write(TOP / "key", "ab" * 32, 0o600)
+        printed = self.follow(three, *(host.name for host in three), "--backup", BACKUP,
+                              "--backup-key-file", TOP / "key")
         environment = re.search(r"`(\. .*?)`", printed)[1]
         attempt(f"{environment}; flotilla put greeting hello")
 
@@ -177,11 +182,32 @@ class Steps(unittest.TestCase):
                        for record in map(json.loads, lines))
         wait_until("the backup's role is in an audit log", audited, PATIENCE_S, poll_s=0.5)
 
-        self.assertIn("intact", attempt(f"flotilla backup verify --from {three[0].root}{BACKUP}"))
+        backup = f"--from {three[0].root}{BACKUP} --key-file {TOP}/key"
+        self.assertIn("intact", attempt(f"flotilla backup verify {backup}"))
+        attempt(f"cd {TOP}; rm -rf new; flotilla backup extract-placement {backup} --to state; "
+                "flotilla placement --restore state --data-dir new | grep 'with 4 nodes'")
         self.assertIn(f"ReadWritePaths={BACKUP}", three[0].run(
             "sh", "-c", "cat /etc/systemd/system/flotilla-backup@main.service.d/*.conf"))
 
+        self.check_losing_the_first_member(three, environment)
         self.check_starting_again(fourth)
+
+    def check_losing_the_first_member(self, hosts, environment):
+        """It starts from its folder again while the other members are down, and then joins them."""
+        template, first = "flotilla-placement", hosts[0]
+        for host in hosts:
+            os.killpg(host.units[template].pid, signal.SIGKILL)
+            host.units[template].wait()
+        first.run("mv", "/var/lib/flotilla/placement-main", "/var/lost")
+        log = first.root / f"{template}.log"
+        log.unlink()
+        run("ssh", first.name, "sh", f"host-{first.name}/start.sh")
+        first.start(template, "main")
+        wait_until("it waits", lambda: "does not answer" in log.read_text(), PATIENCE_S, 0.2)
+        for host in hosts[1:]:
+            host.start(template, "main")
+        wait_until("it joins", lambda: "placement_joined" in log.read_text(), PATIENCE_S, 0.2)
+        self.assertIn("hello", attempt(f"{environment}; flotilla get greeting"))
 
     def check_starting_again(self, host):
         """An edit on the host is kept, and the folder of another cluster is refused."""

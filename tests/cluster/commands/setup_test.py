@@ -132,6 +132,50 @@ class Setup(unittest.TestCase):
         self.set_up(*hosts)
         self.refused("not the primary's CA", "--standby-of", primary)
 
+    def test_a_backup_is_pruned_only_in_a_new_folder_or_when_told(self):
+        for period in "", "7", "0s", "6m", "-1d", "soon", "7d\n":
+            self.refused("--backup-keep must", *HOSTS, f"--backup-keep={period}")
+        options = self.folder / "host-db1.example/backup-main.yaml"
+        self.set_up(*HOSTS)
+        self.assertIn("keeps the last 7d", self.set_up("--backup", "/mnt/a"))
+        self.assertIn("\nkeep-for: 7d\n", options.read_text())
+        (self.folder / "operator/backup-keep").unlink()  # as in a folder of 0.5.0
+        options.unlink()
+        for _ in range(2):
+            self.assertIn("never pruned", self.set_up(*HOSTS, "--backup", "/mnt/a"))
+        before = options.read_text()
+        self.assertNotIn("keep-for", before)
+        for period in "30d", "forever", "36h":
+            self.assertIn("restart flotilla-backup@main", self.set_up("--backup-keep", period))
+            self.set_up("--backup", "/mnt/a")
+            self.assertEqual(options.read_text(), f"{before}\nkeep-for: {period}\n")
+
+    def test_an_earlier_first_host_is_warned_of(self):
+        self.assertNotIn("second cluster", self.set_up(*HOSTS))
+        options = self.folder / "host-db1.example/placement-main.yaml"
+        options.write_text(options.read_text().replace("bootstrap: true\n", "#"))
+        self.assertIn("second cluster", self.set_up())
+
+    def test_the_key_goes_to_the_backup_and_its_follower_and_is_never_replaced(self):
+        key = self.top / "key"
+        key.touch(0o600)
+        encrypted = "--backup", "/mnt/a", "--backup-key-file", key
+        key.write_text("sesame")
+        self.assertNotIn("sesame", self.refused("has no key", *HOSTS, *encrypted))
+        self.refused("is empty", *HOSTS, *encrypted[:3], "")
+        key.write_text("ab" * 32)
+        self.refused("needs --backup", *HOSTS, *encrypted[2:])
+        self.assertIn("is encrypted", self.set_up(*HOSTS, *encrypted))
+        self.set_up(*encrypted)
+        key.write_text("cd" * 32)
+        self.refused("another backup", *encrypted)
+        east, self.folder = self.folder, self.top / "west"
+        self.set_up("dr1.example", "dr2.example", "dr3.example", "--standby-of", east)
+        for options in (east / "host-db1.example/backup-main.yaml",
+                        self.folder / "host-dr1.example/standby-main.yaml"):
+            path = options.read_text().split("key-file: /etc/flotilla/")[1].split()[0]
+            self.assertEqual((options.parent / path).read_text(), "ab" * 32)
+
     def test_two_folders_change_sides(self):
         east, west = self.folder, self.top / "west"
         self.set_up(*HOSTS, "--backup", "/mnt/east")

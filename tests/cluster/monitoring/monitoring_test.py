@@ -158,6 +158,14 @@ class Incidents(unittest.TestCase):
             self.provoked.add(f"Flotilla{alert}")
             expect_firing(self.before, later, [f"Flotilla{alert}"], "Flotilla(Backup|Feed|History).*")
 
+    def test_1_only_an_open_primary_needs_a_backup(self):
+        self.provoked.add("FlotillaBackupMissing")
+        never = {series: now for series, now in self.before.items() if "backup_age" not in series}
+        restoring = {series: 1 for series in never if "cluster_restoring" in series}
+        standby = {f'{STANDBY_LAG}{{job="flotilla"}}': 2}
+        for change, alerts in [({}, ["FlotillaBackupMissing"]), (restoring, []), (standby, [])]:
+            expect_firing(self.before, never | change, alerts, "FlotillaBackup.*")
+
     def test_1_a_standby_is_behind(self):
         self.provoked.add("FlotillaStandbyBehind")
         for lag_s, alerts in [(2, []), (90, ["FlotillaStandbyBehind"])]:
