@@ -99,15 +99,20 @@ struct ledger_funds *ledger_funds_new(struct ledger_call *call, uint32_t window)
 /* ---- reading ---- */
 
 /* Most batches have no tight account, so the first read waits for no lock. The later ones do: the
- * next sequence needs those keys free. */
+ * next sequence needs those keys free. Their terms become guesses, and a guess with the stamp of a
+ * pause would let bookings pass it. So the last key is the marker, in the same snapshot. */
 struct router_request ledger_funds_request(const struct ledger_funds *funds) {
-    struct slice *keys = ARENA_NEW_ARRAY(&funds->call->arena, struct slice, 2 * funds->count);
-    struct router_request get = {.per_range = true, .keys = keys};
-    if (!funds->has_read) get.read_mode = RANGE_READ_STALE;
+    struct ledger_call *call = funds->call;
+    struct slice *keys = ARENA_NEW_ARRAY(&call->arena, struct slice, 2 * funds->count + 1);
+    struct router_request get = {.read_mode = RANGE_READ_STALE, .per_range = true};
+    if (funds->has_read)
+        get = (struct router_request){.read_mode = RANGE_READ_AT, .at = LEDGER_NEW_SNAPSHOT};
+    get.keys = keys;
     for (uint32_t i = 0; i < funds->count; i++) {
         keys[get.key_count++] = funds->payers[i].available_key;
         keys[get.key_count++] = funds->payers[i].terms_key;
     }
+    keys[get.key_count++] = ledger_prefix(&call->arena, call->request->ledger);
     return get;
 }
 
@@ -127,7 +132,9 @@ static bool take_rows(const struct ledger_funds *funds, struct payer *payer,
 
 bool ledger_funds_take(struct ledger_funds *funds, const struct router_reply *reply) {
     uint32_t kept = 0;
-    if (reply->code != ROUTER_OK || reply->row_count < 2 * funds->count) return false;
+    const uint32_t marker = 2 * funds->count;
+    if (reply->code != ROUTER_OK || reply->row_count <= marker || reply->rows[marker].version > 0)
+        return false;
     for (uint32_t i = 0; i < funds->count; i++) {
         struct payer payer = funds->payers[i];
         if (take_rows(funds, &payer, &reply->rows[2 * i]) &&

@@ -14,7 +14,8 @@ struct ledger_funds;
 struct ledger_funds *ledger_funds_new(struct ledger_call *call, uint32_t window);
 /* The keys to read. */
 struct router_request ledger_funds_request(const struct ledger_funds *funds);
-/* Takes the rows of those keys. False: the read has failed, or no account is tight. */
+/* Takes the rows of those keys. False: the read has failed, the ledger is paused, or no account is
+ * tight. */
 bool ledger_funds_take(struct ledger_funds *funds, const struct router_reply *reply);
 
 /* Whether the transfer names a tight account. */

@@ -26,7 +26,8 @@ bool ledger_memory_guess(const struct ledger_memory *memory, struct slice ledger
  * accounts from before and after a pause. */
 uint64_t ledger_memory_usual_copy(const struct ledger_memory *memory, struct slice ledger);
 void ledger_memory_forget(struct ledger_memory *memory, struct slice ledger); /* its usual terms */
-/* The account had these terms a moment ago. */
+/* The account had these terms a moment ago, while its ledger had no marker. A booking that guesses
+ * the stamp of a pause passes that pause. */
 void ledger_memory_note_terms(struct ledger_memory *memory, struct slice ledger,
                               struct slice account, const struct ledger_terms *terms);
 

@@ -207,6 +207,18 @@ Test(ledger_batch, a_wrong_order_costs_attempts_and_changes_no_rule) {
         cr_expect_eq(last.results[i], LEDGER_DECLINED);
 }
 
+Test(ledger_batch, reading_the_funds_gets_no_transfer_past_a_pause) {
+    const struct slice stamped = SLICE_LITERAL("EUR 2 open 0 none copy 7");
+    add_circle(NULL);
+    rig_put(SLICE_LITERAL(RIG_PREFIX), SLICE_LITERAL("paused"));
+    rig_put(SLICE_LITERAL(RIG_PREFIX "a:ada/"), stamped);
+    rig_put(SLICE_LITERAL(RIG_PREFIX "a:bob/"), stamped);
+    rig_put(SLICE_LITERAL(RIG_PREFIX "a:abe/"), stamped);
+    rig_await();
+    cr_expect_eq(send_batch(), LEDGER_FAILED);
+    cr_expect_eq(last.made, 0);
+}
+
 static void on_single(void *ctx, const struct ledger_reply *reply) {
     cr_assert(reply->result == LEDGER_DONE || reply->result == LEDGER_DECLINED);
 }
