@@ -86,9 +86,10 @@ static bool wants_short_keys(const struct router *router, const struct range_req
 static struct slice client_of(const struct router_part *part) {
     const struct router_call *call = part->call;
     const struct range_claim *claim = call->op == ROUTER_GET ? call->claim : NULL;
-    bool may_lock =
-        claim && (claim->action == RANGE_CLAIM_ACQUIRE || claim->action == RANGE_CLAIM_RENEW);
-    if ((!may_lock && part->locks_met == 0) ||
+    bool is_shown =
+        claim && (claim->action == RANGE_CLAIM_ACQUIRE || claim->action == RANGE_CLAIM_RENEW ||
+                  claim->action == RANGE_CLAIM_AWAIT);
+    if ((!is_shown && part->locks_met == 0) ||
         !feature_is_on(FEATURE_ACTIVITY, call->router->cluster_version))
         return SLICE_EMPTY;
     if (claim && claim->for_write) return claim->client;

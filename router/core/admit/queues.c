@@ -84,7 +84,9 @@ void router_admit_rest(struct router_call *call) {
     struct router_admittance *own = &call->admittance;
     router_admit_release(call);
     if (!own->counts_in) return;
+    const uint32_t tenant_id = own->ticket.tenant_id;
     admission_leave(&own->ticket, 0, call->router->now_us);
+    own->ticket.tenant_id = tenant_id; /* once awake, it waits for permits in its tenant's turn */
     router_queue_review_soon(own->counts_in);
     own->counts_in = NULL;
 }
