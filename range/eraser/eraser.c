@@ -6,9 +6,9 @@
  *   SEARCH       SEARCH, RESULT ...   the history has expired; until then HOLDS, and SURVEY again
  *   SUMMARIES    TIDY, LIST           all workers have tidied, and no summary names the prefix
  *   LOGS         TIDY, LIST           the logs of all ranges are cut
- *   SHARED_LOGS  TIDY, LIST           all workers have retired the rows of the entries that were
- * cut FILES        PURGE, RESULT ...    one node after the other has rewritten its files RECHECK
- * LIST                 all have answered; then NODES for another pass, or ENDED
+ *   SHARED_LOGS  TIDY, LIST           all workers have retired the rows of the cut entries
+ *   FILES        PURGE, RESULT ...    one node after the other has rewritten its files
+ *   RECHECK      LIST                 all have answered; then NODES for another pass, or ENDED
  *
  * A step that gives up still leads to FILES, which removes as much as it can. */
 #include "range/eraser/internal.h"

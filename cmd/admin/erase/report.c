@@ -49,7 +49,8 @@ static const struct place counted[RANGE_ERASER_COUNTS] = {
         {"request_records", "Records that recognize retries stay for the request window. Some have "
                             "keys and sums of the prefix. Every result that was stored with an "
                             "idempotency key counts too, since any of them may have the data; a "
-                            "history hold keeps those longer. Erase with --wait-for-records."},
+                            "history hold keeps those longer. Erase with --wait-for-records, or "
+                            "after the window with this erasure's version as --as-of."},
     [STORAGE_ERASE_LOCKS] = {"locks", "The prefix occurs in locks of open transactions. Erase "
                                       "again when they have ended."},
     [STORAGE_ERASE_FORGETTABLE] = {"expired_rows",
@@ -196,7 +197,10 @@ static void add_holds(struct report *report) {
     }
 }
 
-static void add_old_nodes(struct report *report) {
+static void add_unseen_results(struct report *report) {
+    static const struct place later = {
+        "later_results", "Results that were stored with idempotency keys after --as-of may have "
+                         "the data, if the keys still existed then."};
     static const struct place results = {
         "stored_results", "Nodes of 0.5.0 overlook results that were stored with idempotency keys. "
                           "Erase again when the upgrade is finalized."};
@@ -204,6 +208,8 @@ static void add_old_nodes(struct report *report) {
     const struct control_facts facts = range_eraser_holds(report->eraser, holds).facts;
     if (!feature_is_on(FEATURE_SLICED_ERASURES, facts.cluster_version))
         add_not_checked(report, results, SLICE_EMPTY);
+    if (report->eraser->config.ts < report->eraser->began_ts)
+        add_not_checked(report, later, SLICE_EMPTY);
 }
 
 static void add_places(struct report *report) {
@@ -213,7 +219,7 @@ static void add_places(struct report *report) {
         "moved_ranges", "Ranges of the prefix kept moving or splitting meanwhile. Erase again."};
     add_nodes(report);
     add_holds(report);
-    add_old_nodes(report);
+    add_unseen_results(report);
     if (!report->eraser->tidied) add_remain(report, logs, SLICE_EMPTY);
     if (report->eraser->moved) add_remain(report, moved, SLICE_EMPTY);
     for (unsigned what = 0; what < RANGE_ERASER_COUNTS; what++)

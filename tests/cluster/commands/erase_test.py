@@ -72,8 +72,9 @@ def erase(prefix: str, *options: object) -> dict[str, Any]:
     assert out, err
     report = json.loads(out)
     assert (code, report["outcome"]) == ((1, "incomplete") if report["remains"] else (0, "gone"))
-    assert {"audit_logs", "backups", "feeds", "ledgers", "standby"} <= {
-        place["kind"] for place in report["not_checked"]}
+    not_checked = {place["kind"] for place in report["not_checked"]}
+    assert {"audit_logs", "backups", "feeds", "ledgers", "standby"} <= not_checked
+    assert ("later_results" in not_checked) == ("--as-of" in options)
     return {place["kind"]: place for place in report["remains"]}
 
 
