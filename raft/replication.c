@@ -357,6 +357,9 @@ void raft_handle_heartbeat_response(struct raft *raft, const struct raft_message
     progress->paused = false;
     if (needs_probe(raft, progress)) raft_send_append(raft, progress);
     progress->match_answered = progress->match;
+    /* A target ignores TimeoutNow until it has applied every change of the configuration, and
+     * proposals wait meanwhile. Without lazy commits, the core keeps to the public traces. */
+    if (raft->config.lazy_commits) raft_continue_transfer(raft, progress);
     if (message->context == 0) return;
     if (message->context > progress->read_acked) progress->read_acked = message->context;
     raft_confirm_reads(raft);

@@ -290,7 +290,7 @@ Test(range_order_rules, draining_prefers_who_answers_and_is_furthest) {
 Test(range_order_rules, draining_tries_the_others_in_turn) {
     cr_assert_eq(drain_once(), 2);
     script_jump(RETRY_US - 1);
-    cr_assert_eq(drain_once(), 0);
+    cr_assert_eq(drain_once(), 2, "the first offer is only repeated");
     script_jump(1);
     cr_assert_eq(drain_once(), 3);
     hand_back(3);
