@@ -85,6 +85,10 @@ bool plan_has_room_to_lead(const struct plan_round *round, uint32_t range, uint3
     if (round->held[range]) return false;
     double load = plan_hot_key_load(round, range);
     uint32_t from = round->view->ranges[range].leader;
+    /* Each snapshot stops the receiver's writes for a moment, and is then read back and perhaps
+     * rewritten. Clients need not wait for a follower, but they would for a leader. */
+    if (round->tallies[to].repaired && from != PLAN_NOWHERE && !round->tallies[from].repaired)
+        return false;
     return load == 0 || plan_pinned_load(round, to) + (1 + HOT_KEY_MARGIN) * load <
                             plan_pinned_load(round, from);
 }
@@ -196,6 +200,8 @@ static void count_operator(struct plan_round *round, const struct plan_entry *en
         } else if (step->kind == PLAN_STEP_MOVE) {
             const struct plan_range *row = &round->view->ranges[entry->range];
             count_move(round, entry->range, to, from);
+            if (to != PLAN_NOWHERE && operator_->scheduler == PLAN_REPAIR)
+                round->tallies[to].repaired = true;
             /* What has been done of it is counted already. */
             if (to != PLAN_NOWHERE && plan_replica_at(row, to))
                 count_replica(round, entry->range, to, -1);

@@ -30,6 +30,7 @@ struct plan_tally {
     bool stays;     /* its replicas are counted on: it is there, or away for a short time */
     bool takes;     /* replicas, as far as its disk and the limits allow */
     bool throttled; /* balancing has sent it a replica within balance_interval_ms */
+    bool repaired;  /* a repair is copying a replica to it */
     bool reliable;  /* takes replicas, and is not on probation */
     bool leads;     /* may be given leaders */
 };

@@ -328,3 +328,11 @@ Test(plan_round, the_leader_of_a_hot_key_is_due_fewer_leaders) {
     given.view.settings.paused |= 1u << PLAN_HOT;
     expect_due(PLAN_MEASURE_LEADERS, (double[]){1, 1, 1, 1});
 }
+
+Test(plan_round, a_node_gets_no_leaders_while_a_repair_fills_it) {
+    give(PLAN_BALANCE_LEADERS, "uulu", "123 124 124 124 124 214 214 214 214 214");
+    given.view.settings.paused &= ~(1U << PLAN_REPAIR);
+    cr_assert_str_eq(planned(), "1:+4-3");
+    give(PLAN_BALANCE_LEADERS, "uulu", "124 124 124 124 124 214 214 214 214 214");
+    cr_assert_not_null(strstr(planned(), ">4"));
+}
