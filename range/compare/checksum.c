@@ -194,18 +194,14 @@ static void portion_done(struct range_job *base) {
     mutex_unlock(&checksums->lock);
 }
 
-/* A block in the engine's cache would hide damage of its file. The cache is emptied between any two
- * paced hashes of a range, so the block is read again: by a client, or by the second hash. A start
- * counts as such, or a node would lose its cache just when that has become warm. */
+/* A block in the engine's cache hides damage of its file, and only emptying the whole cache gets
+ * past it. That slows every reader down, so it is left to a check that somebody has asked for. */
 static bool must_empty_cache(struct range_checksums *checksums,
                              const struct range_checksum_job *job) {
     const struct range_worker *worker = job->worker;
-    uint64_t period_ms = worker->store->config.compare_period_ms;
-    uint64_t interval_us = job->paced ? 1000 * range_checksum_cycle_ms(period_ms) : EMPTY_CACHE_US;
-    if (job->paced && period_ms == 0) return false;
-    uint64_t emptied_us = checksums->emptied_us;
-    if (emptied_us == 0 && job->paced) emptied_us = checksums->started_us;
-    if (emptied_us != 0 && worker->now_us < emptied_us + interval_us) return false;
+    if (job->paced) return false;
+    if (checksums->emptied_us != 0 && worker->now_us < checksums->emptied_us + EMPTY_CACHE_US)
+        return false;
     checksums->emptied_us = worker->now_us;
     return true;
 }
@@ -230,8 +226,7 @@ static bool keep(struct range_checksums *checksums, struct range_checksum_job *j
     return kept;
 }
 
-void range_checksums_init(struct range_checksums *checksums, uint64_t now_us) {
-    checksums->started_us = now_us;
+void range_checksums_init(struct range_checksums *checksums) {
     ASSERT(pthread_mutex_init(&checksums->lock, NULL) == 0);
 }
 

@@ -16,7 +16,7 @@ enum range_checksum_mode {
     RANGE_CHECKSUM_PACED,     /* in the background, with a verdict */
 };
 
-void range_checksums_init(struct range_checksums *checksums, uint64_t now_us);
+void range_checksums_init(struct range_checksums *checksums);
 void range_checksums_done(struct range_checksums *checksums);
 /* Any thread. Replaces `ret_result`. */
 void range_checksums_get(struct range_checksums *checksums, uint64_t check_id,

@@ -25,7 +25,6 @@ struct range_checksums {
     uint64_t begun;           /* jobs so far */
     _Atomic uint32_t paced;   /* paced jobs under way; read without the lock */
     uint64_t next_portion_us; /* no paced portion begins before */
-    uint64_t started_us;      /* of the store */
     uint64_t emptied_us;      /* when a job last emptied the engine's cache; 0: never */
 };
 

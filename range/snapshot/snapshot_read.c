@@ -16,7 +16,7 @@ void range_snapshot_reader_init(struct range_snapshot_reader *reader, struct sto
                                 uint32_t chunk_bytes) {
     *reader =
         (struct range_snapshot_reader){.engine = engine,
-                                       .cut = storage_snapshot_new(engine),
+                                       .cut = storage_snapshot_new_uncached(engine),
                                        .start = buf_from_slice(slice_from_buf(&descriptor->start)),
                                        .end = buf_from_slice(slice_from_buf(&descriptor->end)),
                                        .range_id = descriptor->range_id,

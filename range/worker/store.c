@@ -67,7 +67,7 @@ enum status range_store_open(const struct range_store_config *config, struct sto
     range_ids_init(store->ids);
     range_beats_init(store->beats);
     range_fitness_init(store->fitness);
-    range_checksums_init(store->checksums, clock_monotonic_us(store->clock));
+    range_checksums_init(store->checksums);
     range_orders_init(store->order_reports);
     range_background_init(store->background);
     ASSERT(pthread_mutex_init(&store->migrating, NULL) == 0);

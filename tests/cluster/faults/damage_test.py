@@ -81,6 +81,7 @@ def test_a_flipped_bit_is_found_behind_the_cache():
         transfer(c, c.node_id(1))
         for table in tables:
             flip_bit(table, 0)
+        assert admin(c, "check")[0] == 1
         status = wait_damaged(c)
         assert status["damaged"][0]["unreadable_node"] == c.node_id(0), status
         assert f"node {c.node_id(0)} cannot read its replica of range 1" in admin(c, "status")[1]

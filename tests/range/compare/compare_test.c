@@ -98,17 +98,15 @@ Test(range_compare, every_range_is_compared_within_the_period_and_rests_between)
     cr_assert_leq(status_of(1).applied_index - first, 2 * 5);
 }
 
-Test(range_compare, the_cache_is_emptied_between_two_comparisons_and_not_after_a_start) {
+Test(range_compare, comparisons_in_the_background_leave_the_cache_alone) {
     start(comparing(1));
     cluster_run_us(cluster, PERIOD / 2);
     uint64_t first_ms = compared(1).at_ms;
     cr_assert_neq(first_ms, 0);
-    for (uint64_t node = 1; node <= 3; node++)
-        cr_assert_eq(memory_engine_cache_emptyings(cluster_engine(cluster, node)), 0);
-    cluster_run_us(cluster, PERIOD / 2);
+    cluster_run_us(cluster, 2 * PERIOD);
     cr_assert_gt(compared(1).at_ms, first_ms);
     for (uint64_t node = 1; node <= 3; node++)
-        cr_assert_eq(memory_engine_cache_emptyings(cluster_engine(cluster, node)), 1);
+        cr_assert_eq(memory_engine_cache_emptyings(cluster_engine(cluster, node)), 0);
 }
 
 Test(range_compare, a_difference_stays_known_until_all_replicas_agree) {
