@@ -5,10 +5,11 @@
 store, `slow-disk` makes every disk read take 1 ms, and `memory` limits each node to a quarter of
 the data. These take about ten minutes and 15 GB of disk.
 
-Three groups run only when they are named. `large` loads, kills, backs up, restores and copies one
+Four groups run only when they are named. `large` loads, kills, backs up, restores and copies one
 node with 15 GB, and needs an hour or more and 40 GB. `repair` replaces one of three nodes with 8 GB
-each, and needs 37 GB. `range` moves, compares, splits and restores one range of 4 GiB, and needs
-21 GB. Limits of memory are new cgroups; the output says if none may be made."""
+each, in small ranges and then in large ones, and needs 37 GB. `range` moves, compares, splits and
+restores one range of 4 GiB, and needs 21 GB; `move` only moves it and reads it back. Limits of
+memory are new cgroups; the output says if none may be made."""
 
 import argparse
 import contextlib
@@ -316,7 +317,8 @@ def measure(options: argparse.Namespace, failed: list[str]) -> Iterator[Figure]:
             yield from measure_stores(os.path.abspath(options.directory or directory), options)
     if "large" in options.groups:
         yield from large_trial(options, failed)
-    for group, trial in (("repair", size_repair.measure), ("range", size_range.measure)):
+    for group, trial in (("repair", size_repair.measure), ("range", size_range.measure),
+                         ("move", size_range.measure_move)):
         if group not in options.groups:
             continue
         try:
@@ -332,7 +334,7 @@ def measure(options: argparse.Namespace, failed: list[str]) -> Iterator[Figure]:
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="./dev bench size", description=__doc__)
     parser.add_argument("--groups", nargs="+", default=STORE_GROUPS,
-                        choices=[*STORE_GROUPS, "ratio", "large", "repair", "range"])
+                        choices=[*STORE_GROUPS, "ratio", "large", "repair", "range", "move"])
     parser.add_argument("--keys", type=int, default=10_000_000,
                         help="of the large store; the small one has a tenth")
     parser.add_argument("--rounds", type=int, default=5)
@@ -344,7 +346,7 @@ def parse_options() -> argparse.Namespace:
                         "they take 1.5 kB for each key")
     parser.add_argument("--gb", type=float, default=0,
                         help="of each node; default 15 for large, whose control has a fifteenth, "
-                        "8 for repair, and 4.3 for range")
+                        "8 for repair, and 4.3 for range and move")
     parser.add_argument("--idle-s", type=experiment.positive, default=600,
                         help="of the large trial, after its restart; default 600")
     parser.add_argument("--results", type=pathlib.Path, metavar="FILE",
@@ -354,8 +356,9 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--from-results", action="store_true",
                         help="judge or publish the large trial in that file, and measure nothing")
     parser.add_argument("--publish", action="store_true",
-                        help="write the tables of large, repair and range into docs/sizing.md and "
-                        "bench/experiments/README.md, and that of gets into docs/performance.md")
+                        help="write the tables of large, repair, range and move into "
+                        "docs/sizing.md and bench/experiments/README.md, and that of gets into "
+                        "docs/performance.md")
     options = parser.parse_args()
     if options.gb and not 0.01 <= options.gb <= 1000:
         parser.error("--gb must lie between 0.01 and 1000")

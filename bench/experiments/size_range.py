@@ -1,7 +1,10 @@
 """One range of the largest size is copied, compared, backed up, moved and split under transfers,
-and then restored."""
+and then restored. A shorter trial only moves it, and reads it back."""
 import argparse
 import contextlib
+import dataclasses
+import math
+import re
 import tempfile
 import time
 from collections.abc import Iterator
@@ -30,15 +33,6 @@ def one_node() -> cluster.Cluster:
 
 def ranges_of(servers: cluster.Cluster) -> list[dict[str, Any]]:
     return list(servers.admin("ranges")["ranges"])
-
-
-def make_one_range(servers: cluster.Cluster) -> dict[str, Any]:
-    servers.admin("settings", "set", "range-size", "1024GiB")
-    time.sleep(cluster.REPORT_S)
-    for span in ranges_of(servers)[1:]:
-        servers.admin("range", "merge", "--key", span["start"])
-    cluster.wait_until("one range is left", lambda: len(ranges_of(servers)) == 1, poll_s=0.5)
-    return ranges_of(servers)[0]
 
 
 class Trial:
@@ -75,7 +69,8 @@ class Trial:
             self.bench_rows(servers, "--preload-batch", 32, "--no-verify")
         chosen = servers.admin("settings", "get", "range-size")["settings"][0]["default"]
         say(f"range: the cluster chose {len(ranges_of(servers))} ranges of up to {chosen}")
-        span = make_one_range(servers)
+        size_repair.merge_ranges(servers, math.inf)
+        [span] = ranges_of(servers)
         self.figures.append(Figure("range_mib", "Size of the range, MiB", span["bytes"] / MIB))
         return span
 
@@ -97,31 +92,62 @@ class Trial:
             cluster.wait_until("it splits", lambda: len(ranges_of(servers)) > 1, costs.STEP_S_MAX,
                                poll_s=1)
 
-    def note_service(self, servers: cluster.Cluster, served: dict[str, Any]) -> None:
+    @contextlib.contextmanager
+    def under_transfers(self, servers: cluster.Cluster) -> Iterator[None]:
+        """Starts a second node before them."""
+        servers.nodes.append(servers.make_node(2, NODE_OPTIONS))
+        servers.nodes[1].start()
+        load = size_repair.transfers(servers)
+        try:
+            yield
+            served = servers.end_load(load)
+        finally:
+            if load.child:
+                load.kill()
+        retried = int(re.findall(r"attempts retried (\d+)", load.log())[0])
         setbacks = sum(node.log().count(word) for node in servers.nodes for word in SETBACKS)
         self.figures += [
             Figure("range_failed", "Transfers that failed meanwhile",
                    served["unknown"] + served["refused"], at_most(0),
                    f"of {served['acked']:,}; longest pause {served['longest_gap_ms']:,.0f} ms"),
+            Figure("range_retried", "Calls that had to be repeated", retried, at_most(0)),
             Figure("range_setbacks", "Snapshots that were given up", setbacks, at_most(0))]
 
     def run(self, backup: str) -> None:
         with one_node() as servers:
             span = self.load(servers)
-            servers.nodes.append(servers.make_node(2, NODE_OPTIONS))
-            servers.nodes[1].start()
-            load = size_repair.transfers(servers)
-            try:
+            with self.under_transfers(servers):
                 self.work_on(servers, span, backup)
-                self.note_service(servers, servers.end_load(load))
-            finally:
-                if load.child:
-                    load.kill()
         with one_node() as restored:
             with self.step("restore", "restore the backup"):
                 costs.of_command(costs.tool(restored, "restore", "--from", backup))
-            if f"verified {self.keys} keys" not in self.bench_rows(restored, "--no-preload"):
-                raise fleet.Failed("the restored cluster lacks rows")
+            self.read_back(restored)
+
+    def read_back(self, servers: cluster.Cluster) -> None:
+        if f"verified {self.keys} keys" not in self.bench_rows(servers, "--no-preload"):
+            raise fleet.Failed("the cluster lacks rows")
+
+    def move(self) -> None:
+        """The range has one replica, so the new one serves the transfers and the reading."""
+        with one_node() as servers:
+            servers.admin("settings", "set", "range-size", "1024GiB")
+            span = self.load(servers)
+            with self.under_transfers(servers):
+                with self.step("move", "move its replica"):
+                    servers.admin("range", "move-replica", "--range", span["id"], "--from",
+                                  servers.node_id(0), "--to", servers.node_id(1), "--timeout-s",
+                                  costs.STEP_S_MAX, timeout_s=costs.STEP_S_MAX)
+                    servers.wait_voters({servers.node_id(1)}, costs.STEP_S_MAX)
+                with self.step("read", "read it back"):
+                    self.read_back(servers)
+
+
+def measure_move(options: argparse.Namespace) -> list[Figure]:
+    trial = Trial((options.gb or DEFAULT_GB) * GB)
+    costs.need_room((ROOM_PER_BYTE - 1) * trial.size_bytes + GB)
+    trial.move()
+    return [dataclasses.replace(figure, name=figure.name.replace("range_", "moved_"))
+            for figure in trial.figures]
 
 
 def measure(options: argparse.Namespace) -> list[Figure]:
