@@ -4,11 +4,28 @@
 
 #include "base/containers/list.h"
 #include "base/log.h"
+#include "base/numbers.h"
+#include "range/disk_room.h"
 #include "storage/disk_space.h"
 
-/* Below half of the reserve there is no room even for the entries of others: what is left is for
- * flushes and compactions of what is there. Deletions stop short of that, since their space comes
- * back only if the ranges go on. */
+static uint64_t free_beyond(const struct disk_space *space, uint64_t bytes) {
+    return space->free_bytes - min_u64(space->free_bytes, bytes);
+}
+
+/* Long logs never bring a disk to its reserve or to a warning, even while they are compacted. The
+ * last eighth of the reserve is for flushes. */
+static struct range_disk_room divide(const struct disk_watch *watch,
+                                     const struct disk_space *space) {
+    const uint64_t reserve = disk_space_reserve(space, watch->reserve_bytes);
+    const uint64_t low_bytes = space->total_bytes / 100 * DISK_WATCH_WARN_PERCENT;
+    return (struct range_disk_room){.long_logs = watch->long_logs,
+                                    .log_bytes = free_beyond(space, reserve + low_bytes) / 4,
+                                    .spare_bytes = free_beyond(space, reserve / 8)};
+}
+
+/* Below half of the reserve there is no room even for the data of other leaders: what is left is
+ * for flushes and compactions of what is there. Deletions are rationed short of that, since their
+ * space comes back only if the ranges go on. */
 static enum range_room judge(const struct disk_watch *watch, const struct disk_space *space) {
     const uint64_t reserve = disk_space_reserve(space, watch->reserve_bytes);
     if (space->free_bytes < reserve / 2) return RANGE_ROOM_NONE;
@@ -34,9 +51,11 @@ static void tell(struct disk_watch *watch, const struct disk_space *space, uint6
                    "no space left for writes on the disk of %s (NO_SPACE): %" PRIu64
                    " MB of %" PRIu64 " are free",
                    watch->directory, space->free_bytes / 1000000, space->total_bytes / 1000000);
-    if (watch->room == RANGE_ROOM_TIGHT)
-        buf_printf(&text, "; deletions wait too, until the retention has passed for earlier ones, "
-                          "or until you free space or lower --reserve-free-bytes");
+    if (watch->room == RANGE_ROOM_NONE && divide(watch, space).spare_bytes == 0)
+        buf_printf(&text, "; that is too little even for deletions, so free space there");
+    else if (watch->room >= RANGE_ROOM_TIGHT)
+        buf_printf(&text, "; deletions are rationed: if one is refused, free space, or run it "
+                          "again when the retention has passed for earlier ones");
     range_store_set_room(watch->store, watch->room, slice_from_buf(&text));
     buf_done(&text);
 }
@@ -48,8 +67,8 @@ static void log_room(const struct disk_watch *watch, const struct disk_space *sp
     } levels[] = {
         [RANGE_ROOM_ROOMY] = {0, "writes are accepted again"},
         [RANGE_ROOM_SCARCE] = {1, "new data is refused, and leaderships move to other nodes"},
-        [RANGE_ROOM_TIGHT] = {1, "new data and deletions are refused, and leaderships move"},
-        [RANGE_ROOM_NONE] = {2, "writes and the entries of other leaders are refused"},
+        [RANGE_ROOM_TIGHT] = {1, "new data is refused, and deletions are rationed"},
+        [RANGE_ROOM_NONE] = {2, "new data is refused, also in the entries of other leaders"},
     };
     log_warn("disk_room",
              "room=%d consequence=\"%s\" free_bytes=%" PRIu64 " disk_bytes=%" PRIu64
@@ -89,14 +108,17 @@ static void look(struct rpc_timer *timer) {
     /* A directory that cannot be asked is a disk that fails; the engine will say so. */
     if (disk_space_read(watch->directory, &space) != STATUS_OK) return;
     warn(watch, &space);
-    if (watch->store && watch->reserve_bytes > 0) follow_room(watch, &space);
+    if (!watch->store) return;
+    range_store_set_disk_room(watch->store, divide(watch, &space));
+    if (watch->reserve_bytes > 0) follow_room(watch, &space);
 }
 
 void disk_watch_start(struct disk_watch *watch, struct rpc_loop *loop, const char *directory,
-                      uint64_t reserve_bytes, struct range_store *store) {
+                      uint64_t reserve_bytes, bool long_logs, struct range_store *store) {
     *watch = (struct disk_watch){.loop = loop,
                                  .directory = directory,
                                  .reserve_bytes = reserve_bytes,
+                                 .long_logs = long_logs,
                                  .store = store,
                                  .warned_percent = 100};
     watch->timer.fire = look;

@@ -21,6 +21,7 @@ struct disk_watch {
     struct rpc_loop *loop;
     const char *directory;
     uint64_t reserve_bytes;
+    bool long_logs;            /* as in range/disk_room.h */
     struct range_store *store; /* NULL: nobody is told */
     enum range_room room;
     uint64_t told_us;
@@ -30,7 +31,7 @@ struct disk_watch {
 
 /* The loop's thread. `directory` is borrowed until the stop. */
 void disk_watch_start(struct disk_watch *watch, struct rpc_loop *loop, const char *directory,
-                      uint64_t reserve_bytes, struct range_store *store);
+                      uint64_t reserve_bytes, bool long_logs, struct range_store *store);
 void disk_watch_stop(struct disk_watch *watch); /* no effect when not started */
 
 #endif

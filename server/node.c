@@ -360,7 +360,8 @@ static void registered(void *ctx, enum status status, struct slice text,
                                                         .fenced = fenced,
                                                     });
     disk_watch_start(&process->disk, process->daemon.loop, process->options.data_dir,
-                     process->options.reserve_free_bytes, process->store);
+                     process->options.reserve_free_bytes, !process->options.log_limit_given,
+                     process->store);
     router_runtime_set_store(process->router, identity->node_id, process->store,
                              process->daemon.engine);
     console_leases_start(process->console, router_runtime_router(process->router));

@@ -70,7 +70,9 @@ static const struct config_option node_option_table[] = {
              "if it is larger, per 512 MiB of it"),
     NODE_U64("log-bytes-kept", log_bytes_kept, "33554432", "bytes", 1024, UINT64_C(1) << 40,
              "bytes of applied log to keep likewise for followers that are behind; the limit "
-             "reached first applies"),
+             "reached first applies. If neither flag is given, more is kept while that is cheaper "
+             "than a "
+             "snapshot and the disk has room"),
     NODE_U64("snapshot-bytes-per-s", snapshot_bytes_per_s, CONFIG_AUTO, "bytes/s", 1024,
              UINT64_C(1) << 40,
              "rate limit for the snapshots that this node sends; auto: 32 MiB/s, and more while "
@@ -124,6 +126,8 @@ static void note_given(void *target, const char *name, bool on_command_line) {
     options->retention_given |= strcmp(name, "retention-s") == 0;
     options->request_window_given |= strcmp(name, "request-window-s") == 0;
     options->reserve_given |= strcmp(name, "reserve-free-bytes") == 0;
+    options->log_limit_given |=
+        strcmp(name, "log-entries-kept") == 0 || strcmp(name, "log-bytes-kept") == 0;
 }
 
 const struct config_table node_table = {

@@ -14,7 +14,7 @@ struct node_options {
     bool lease_reads, serve_clients, testing_short_retention;
     bool split_bytes_given;
     bool retention_given, request_window_given; /* until the log has said that it is overridden */
-    bool reserve_given;
+    bool reserve_given, log_limit_given;
     uint64_t lease_drift_ppm, log_entries_kept, log_bytes_kept, snapshot_bytes_per_s, split_bytes,
         split_operations_per_s, retention_s, request_window_s;
     uint64_t compare_period_s, compare_bytes_per_s;

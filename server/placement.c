@@ -446,7 +446,8 @@ static void follow_state(struct rpc_turn_hook *hook) {
 
 static enum status begin(void *ctx, struct buf *error) {
     struct placement_process *process = ctx;
-    disk_watch_start(&process->disk, process->daemon.loop, process->options.data_dir, 0, NULL);
+    disk_watch_start(&process->disk, process->daemon.loop, process->options.data_dir, 0, false,
+                     NULL);
     process->state_hook.end_of_turn = follow_state;
     rpc_loop_add_idle_hook(process->daemon.loop, &process->state_hook);
     return STATUS_OK;

@@ -181,6 +181,20 @@ uint64_t raft_log_compact(struct raft_log *log, struct storage_batch *batch, uin
     return log->first_index - 1;
 }
 
+enum status raft_log_reclaim(const struct raft_log *log) {
+    const struct log_key begin = log_key_make(log, 0);
+    const struct log_key end = log_key_make(log, log->first_index);
+    const struct storage_span span = {STORAGE_RAFT, log_key_slice(&begin), log_key_slice(&end)};
+    return storage_reclaim(log->engine, &span);
+}
+
+uint64_t raft_log_disk_bytes(const struct raft_log *log) {
+    const struct log_key begin = log_key_make(log, log->first_index);
+    const struct log_key end = log_key_make(log, UINT64_MAX);
+    const struct storage_span span = {STORAGE_RAFT, log_key_slice(&begin), log_key_slice(&end)};
+    return storage_approximate_bytes(log->engine, &span);
+}
+
 void raft_log_reset(struct raft_log *log, struct storage_batch *batch, uint64_t index) {
     ASSERT_CMP(index, <, UINT64_MAX - 1);
     delete_entries(log, batch, log->first_index, log->last_index);

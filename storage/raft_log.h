@@ -77,6 +77,10 @@ void raft_log_append(struct raft_log *log, struct storage_batch *batch, uint64_t
  * index below first_index changes nothing; one above last_index is a programmer's error. */
 uint64_t raft_log_compact(struct raft_log *log, struct storage_batch *batch, uint64_t index,
                           uint32_t limit);
+/* Asks the engine to give back the space of the entries that are cut. Errors: storage_reclaim. */
+enum status raft_log_reclaim(const struct raft_log *log) MUST_CHECK;
+/* Of the entries, as storage_approximate_bytes. */
+uint64_t raft_log_disk_bytes(const struct raft_log *log);
 /* Forgets all entries and restarts after `index` (a snapshot was installed). */
 void raft_log_reset(struct raft_log *log, struct storage_batch *batch, uint64_t index);
 /* Deletes everything of the group. */

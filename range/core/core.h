@@ -75,6 +75,12 @@ struct range_store {
     _Atomic uint64_t signal, signal_us; /* packed, or 0; and when it came (requests/congestion.c) */
     _Atomic uint64_t data_bytes;        /* of all its replicas, roughly (size/size.c) */
     _Atomic uint64_t long_sync_us; /* of any worker's last sync, if it outlasted a tick; or 0 */
+    struct {
+        _Atomic bool long_logs; /* these three as in range/disk_room.h */
+        _Atomic uint64_t log_bytes, spare_bytes;
+        _Atomic uint64_t held_log_bytes;               /* by all replicas (snapshot/long_log.c) */
+        _Atomic uint64_t spent_bytes, ration_since_us; /* on deletions (worker/ration.c) */
+    } room;
     /* Held while a replica changes its worker, and while all are counted. */
     pthread_mutex_t migrating;
     uint32_t worker_count;
@@ -220,7 +226,7 @@ struct range_replica {
     struct raft *raft;    /* NULL unless range_life_has_core */
 
     struct raft_host host; /* log and hard state */
-    uint64_t log_bytes;    /* of the entries in the log, roughly: those before a restart count 0 */
+    uint64_t log_bytes;    /* of the entries in the log, roughly; a restart forgets a short one's */
     bool unsynced;         /* it has a work that waits for a sync: later promises wait */
 
     struct range_apply_state applied; /* what the engine holds */

@@ -81,6 +81,7 @@ static enum status recover_replica(struct recovery *recovery,
         return STATUS_OK;
     }
     range_replica_activate(replica, &hard_state, true);
+    range_long_log_recall(replica);
     status = range_size_recall(replica);
     if (status != STATUS_OK) return explain(error, range_id, "its measure cannot be read", status);
     range_status_publish(replica);

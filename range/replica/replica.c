@@ -142,6 +142,7 @@ static void detach_parts(struct range_replica *replica) {
     raft_host_run_done(&replica->host.run);
     range_snapshot_abort_sends(replica);
     range_snapshot_drop_receive(replica);
+    range_long_log_detach(replica);
     range_status_detach(replica);
     range_liveness_detach(replica);
     range_size_detach(replica);

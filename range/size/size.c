@@ -180,12 +180,16 @@ static void break_up_table(struct range_replica *replica, uint64_t bytes) {
 
 /* The sender has looked for garbage in these rows. */
 void range_size_received(struct range_replica *replica, uint64_t bytes) {
+    /* The rows that it replaces stay in their tables until those are rewritten. */
+    const bool frees =
+        replica->worker->room.room != RANGE_ROOM_ROOMY &&
+        replica->figures.approximate_bytes >= bytes + max_u64(bytes / 3, GARBAGE_BYTES_MIN);
     range_size_reset(replica, bytes);
-    if (bytes < SMALL_DISK_BYTES) return;
+    if (bytes < SMALL_DISK_BYTES && !frees) return;
     list_remove(&replica->size->in_queue);
     replica->size->knowledge = RANGE_SIZE_COUNTED;
     replica->size->surveyed = range_state_forgettable(&replica->range_state);
-    if (bytes > TABLE_BYTES_MAX) break_up_table(replica, bytes);
+    if (bytes > TABLE_BYTES_MAX || frees) break_up_table(replica, bytes);
     range_size_look(replica);
 }
 

@@ -2,13 +2,14 @@
  *
  * Never above what is applied. A leader whose followers all have everything keeps only a short
  * tail. Otherwise up to log_entries_kept entries or log_bytes_kept bytes stay for those who are
- * behind; then the log is cut anyway, and who needs what is gone gets a snapshot. Followers, one
- * of which may have to lead next, keep what their leader keeps: its appends say where its log
- * begins. So entries of a range whose replicas keep up leave every node soon, most of them before a
- * memtable is written out. While a snapshot is on its way, and until its receiver has caught up,
- * what follows it is worth more: without that part the receiver would need another one at once, and
- * never catch up where writing goes on. RANGE_LOG_SNAPSHOT_* bound it. All these limits count once
- * for each LIMITS_RANGE_BYTES of a large range, whose snapshot takes and costs that much more.
+ * behind, and more while that is cheaper than a snapshot (long_log.c). Then the log is cut anyway,
+ * and who needs what is gone gets a snapshot. Followers, one of which may have to lead next, keep
+ * what their leader keeps: its appends say where its log begins. So entries of a range whose
+ * replicas keep up leave every node soon, most of them before a memtable is written out. While a
+ * snapshot is on its way, and until its receiver has caught up, what follows it is worth more:
+ * without that part the receiver would need another one at once, and never catch up where writing
+ * goes on. RANGE_LOG_SNAPSHOT_* bound it. All these limits count once for each LIMITS_RANGE_BYTES
+ * of a large range, whose snapshot takes and costs that much more.
  *
  * Entries in a shared log are cut sooner, down to the last one that all followers have: keeping
  * them would take a row for each (storage/shared_log.h). So are large entries, and any log of
@@ -23,6 +24,7 @@
 #include "base/numbers.h"
 #include "range/apply/apply.h"
 #include "range/metrics.h"
+#include "range/stats/stats.h"
 #include "storage/engine_impl.h"
 #include "storage/shared_log.h"
 
@@ -70,7 +72,10 @@ static uint64_t target_of_follower(const struct range_replica *replica, uint64_t
     uint64_t applied = replica->apply.state.applied.index;
     uint64_t dropped = raft_leader_truncated(replica->raft);
     if (dropped > applied || is_restoring(replica)) dropped = applied;
-    return max_u64(dropped, index_above(replica, entries_within_limits(replica, held, true)));
+    bool has_room = !range_long_log_lacks_room(replica->worker->store);
+    uint64_t kept = max_u64(entries_within_limits(replica, held, has_room),
+                            range_long_log_entries_max(replica));
+    return max_u64(dropped, index_above(replica, kept));
 }
 
 /* The index up to which the log may go. Those who are behind are served as far as the limits allow;
@@ -84,6 +89,7 @@ static uint64_t compaction_target(struct range_replica *replica, uint64_t held, 
     if (snapshot_index < free) free = snapshot_index;
     if (tail < free) free = tail;
     uint64_t forced = index_above(replica, entries_within_limits(replica, held, false));
+    if (free < forced) forced = min_u64(forced, range_long_log_needed_index(replica));
     if (snapshot_index < forced) {
         uint64_t last = index_above(replica, entries_within_limits(replica, held, true));
         if (last > snapshot_index) range_snapshot_outrun(replica, last);
@@ -120,6 +126,7 @@ static void cut(struct range_replica *replica, struct storage_batch *batch, uint
         range_worker_fatal(replica->worker, "log read", range_replica_id(replica), status);
     uint64_t gone_bytes = replica->log_bytes / held * gone;
     replica->log_bytes -= gone_bytes;
+    range_long_log_count(replica);
     metric_add(&metric_range_log_entries_compacted_total, (int64_t)gone);
 }
 
@@ -128,6 +135,7 @@ void range_compact(struct range_replica *replica, struct storage_batch *batch) {
     uint64_t held = state->applied.index - state->truncated.index;
     bool pressed = is_pressed(replica, held);
     if (!pressed && held < compact_step(replica) + range_compact_tail(replica)) return;
+    range_long_log_count(replica);
     if (!has_advanced(replica)) return;
     if (replica->life == RANGE_INSTALLING)
         return; /* the log restarts behind the snapshot in a moment */
@@ -136,13 +144,12 @@ void range_compact(struct range_replica *replica, struct storage_batch *batch) {
     cut(replica, batch, target);
 }
 
-/* Only from cluster version 8 on, since the state changes in its truncation alone. */
-uint64_t range_compact_applied(struct range_replica *replica, struct storage_batch *batch) {
+/* ---- between apply rounds ----
+ * Only from cluster version 8 on, since the state changes in its truncation alone. */
+
+static uint64_t cut_applied(struct range_replica *replica, struct storage_batch *batch,
+                            uint64_t target) {
     const uint64_t truncated = replica->applied.truncated.index;
-    uint64_t target = replica->applied.applied.index;
-    if (replica->leads)
-        target = min_u64(target, min_u64(raft_min_match(replica->raft),
-                                         range_snapshot_lowest_index(replica)));
     if (target <= truncated) return 0;
     replica->apply.state = replica->applied;
     cut(replica, batch, target);
@@ -150,4 +157,61 @@ uint64_t range_compact_applied(struct range_replica *replica, struct storage_bat
     range_replica_put_apply_state(replica, batch, &replica->applied);
     range_positions_forget(replica);
     return replica->applied.truncated.index - truncated;
+}
+
+uint64_t range_compact_applied(struct range_replica *replica, struct storage_batch *batch) {
+    uint64_t target = replica->applied.applied.index;
+    if (replica->leads)
+        target = min_u64(
+            target, min_u64(raft_min_match(replica->raft), range_snapshot_lowest_index(replica)));
+    return cut_applied(replica, batch, target);
+}
+
+uint64_t range_compact_to(struct range_replica *replica, uint64_t target) {
+    struct range_store *store = replica->worker->store;
+    if (target <= replica->applied.truncated.index || !range_store_has(store, FEATURE_ERASURES))
+        return 0;
+    struct storage_batch *batch = storage_batch_new(store->engine);
+    const uint64_t count = cut_applied(replica, batch, target);
+    enum status status = storage_write(store->engine, batch, STORAGE_BUFFERED);
+    if (status != STATUS_OK)
+        range_worker_fatal(replica->worker, "cut of the log", range_replica_id(replica), status);
+    storage_batch_free(batch);
+    range_status_stale(replica);
+    return count;
+}
+
+static uint64_t count_applied(const struct range_replica *replica) {
+    return replica->applied.applied.index - replica->applied.truncated.index;
+}
+
+static uint64_t target_between_rounds(struct range_replica *replica) {
+    const uint64_t held = count_applied(replica);
+    replica->apply.state = replica->applied;
+    return compaction_target(replica, held, is_pressed(replica, held));
+}
+
+void range_compact_look(struct range_replica *replica) {
+    struct range_worker *worker = replica->worker;
+    const uint64_t held = count_applied(replica);
+    range_long_log_count(replica);
+    if (worker->snapshots->trimmed_range_id != 0 || replica->life != RANGE_ACTIVE ||
+        !range_long_log_is_on(worker->store) || held <= entries_within_limits(replica, held, false))
+        return;
+    if (target_between_rounds(replica) > replica->applied.truncated.index)
+        worker->snapshots->trimmed_range_id = range_replica_id(replica);
+}
+
+void range_compact_tick(struct range_worker *worker) {
+    const uint64_t range_id = worker->snapshots->trimmed_range_id;
+    struct range_replica *replica = range_id ? range_worker_find(worker, range_id) : NULL;
+    worker->snapshots->trimmed_range_id = 0;
+    if (!replica || replica->life != RANGE_ACTIVE) return;
+    if (range_compact_to(replica, target_between_rounds(replica)) == RANGE_COMPACT_TURN_MAX) {
+        worker->snapshots->trimmed_range_id = range_id;
+    } else if (replica->leads) { /* only an append tells the followers of the cut */
+        range_replica_touch(replica);
+        raft_wake(replica->raft);
+        raft_tell_commit(replica->raft);
+    }
 }

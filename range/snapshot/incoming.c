@@ -86,16 +86,20 @@ void range_snapshot_free_receives(struct range_worker *worker) {
         receive_free(range_incoming_of(node));
 }
 
+void range_incoming_refuse_for_room(struct range_snapshot_receive *receive) {
+    log_warn("range_snapshot_no_room",
+             "node=%" PRIu64 " range=%" PRIu64 " from_node=%" PRIu64 " next=%" PRIu64,
+             receive->worker->store->config.node_id, receive->range_id, receive->from_node,
+             receive->staged);
+    range_incoming_answer(receive, RANGE_SNAPSHOT_REFUSED);
+    range_incoming_end(receive);
+}
+
 void range_snapshot_refuse_staged(struct range_worker *worker) {
     LIST_FOR_EACH_SAFE (node, &worker->snapshots->receives) {
         struct range_snapshot_receive *receive = range_incoming_of(node);
-        if (receive->complete || receive->dropped) continue;
-        log_warn("range_snapshot_no_room",
-                 "node=%" PRIu64 " range=%" PRIu64 " from_node=%" PRIu64 " next=%" PRIu64,
-                 worker->store->config.node_id, receive->range_id, receive->from_node,
-                 receive->staged);
-        range_incoming_answer(receive, RANGE_SNAPSHOT_REFUSED);
-        range_incoming_end(receive);
+        if (!receive->complete && !receive->dropped && receive->bytes_max == 0)
+            range_incoming_refuse_for_room(receive);
     }
 }
 

@@ -31,6 +31,30 @@ uint64_t range_snapshot_hash_row(uint64_t hash, const struct range_snapshot_item
 
 /* Applied entries that a leader keeps although all have them. */
 uint64_t range_compact_tail(const struct range_replica *replica);
+/* Between apply rounds: cuts towards `target`, which is applied, and writes that. Returns the
+ * number of entries, RANGE_COMPACT_TURN_MAX at most. */
+uint64_t range_compact_to(struct range_replica *replica, uint64_t target);
+
+/* ---- long_log.c ---- */
+
+bool range_long_log_is_on(const struct range_store *store);
+bool range_long_log_lacks_room(const struct range_store *store);
+/* The most entries that are cheaper than a snapshot, and have room; 0: long logs are off. */
+uint64_t range_long_log_entries_max(const struct range_replica *replica);
+/* Of a leader, by `apply.state`: the lowest index behind which the log is worth keeping for a
+ * follower; UINT64_MAX: there is none. */
+uint64_t range_long_log_needed_index(struct range_replica *replica);
+/* Follows `log_bytes`: keeps the node's sum, and has the space of a long log given back. */
+void range_long_log_count(struct range_replica *replica);
+
+/* ---- shrink.c ---- */
+
+/* Of a replica, while another one of its range is on a full node. */
+struct range_shrinking {
+    uint64_t looked_us;
+    uint64_t peak_bytes;      /* of the range, since the last follower moved */
+    uint64_t match, moved_us; /* of the last follower, and when it last moved or had everything */
+};
 
 /* ---- incoming.c ---- */
 
@@ -38,6 +62,11 @@ uint64_t range_compact_tail(const struct range_replica *replica);
 struct range_replica_snapshots {
     struct range_snapshot_receive *receive; /* NULL: none under way */
     uint64_t finished;                      /* id of the last one received whole */
+    uint64_t summed_log_bytes;              /* its part of store->room.held_log_bytes */
+    uint64_t peak_log_bytes;                /* since the log's space was last reclaimed */
+    uint64_t outgrown_term; /* the last in which it led with a log beyond its worth */
+    uint64_t rested_us;     /* on a full disk, it takes no snapshot before */
+    struct range_shrinking shrinking;
 };
 
 /* Of a worker, those that are sent included. */
@@ -51,6 +80,8 @@ struct range_worker_snapshots {
     uint64_t refill_us; /* when tokens were last added */
     uint64_t spare_bytes_per_s;
     uint64_t judged_us, busy_us; /* when that was derived; how long all workers had worked then */
+    uint64_t trimmed_range_id;   /* whose log is cut a part at each tick; 0: none */
+    uint64_t rested_us;          /* on a full disk, it takes no snapshot before */
 };
 
 struct range_snapshot_receive {
@@ -81,6 +112,7 @@ struct range_snapshot_receive {
     struct raft_hard_state hard_state; /* that a birth begins with */
     uint32_t mismatches;               /* how often its installation has read back wrong */
     uint64_t heard_us;
+    uint64_t bytes_max; /* of its rows, on a full disk (shrink.c); 0: any */
 };
 
 static inline struct range_snapshot_receive *range_incoming_of(struct list_node *link) {
@@ -122,5 +154,8 @@ enum status range_snapshot_reader_next(struct range_snapshot_reader *reader,
 
 /* The log is cut at that index all the same: says for whom, once. */
 void range_snapshot_outrun(const struct range_replica *replica, uint64_t index);
+/* Ends an offer to that replica which has long been turned away. It holds rows that may have been
+ * deleted since, and the place of another range's offer. */
+void range_snapshot_withdraw(struct range_replica *replica, uint64_t to_replica);
 
 #endif

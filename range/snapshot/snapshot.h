@@ -36,6 +36,27 @@ void range_compact(struct range_replica *replica, struct storage_batch *batch);
  * most. A leader keeps what a follower lacks. Returns their number. The caller writes the batch at
  * once. */
 uint64_t range_compact_applied(struct range_replica *replica, struct storage_batch *batch);
+/* A long log is cut also if its range applies nothing: the look finds it, and the ticks cut it. */
+void range_compact_look(struct range_replica *replica);
+void range_compact_tick(struct range_worker *worker);
+
+/* ---- long_log.c ---- */
+
+/* Whether the replica has a long way to apply to its commit index. */
+bool range_long_log_is_replaying(const struct range_replica *replica);
+/* At the start: finds the size of a long log. It may read the disk. */
+void range_long_log_recall(struct range_replica *replica);
+void range_long_log_detach(struct range_replica *replica);
+
+/* ---- shrink.c ---- */
+
+/* Between apply rounds, every second or sooner, for each other replica that is on a full node.
+ * Returns the number of entries that it has cut. */
+uint64_t range_shrink_look(struct range_replica *replica, uint64_t full_replica_id);
+/* Of a snapshot that the replica may begin to take on a full disk; 0: none now. */
+uint64_t range_shrink_bytes_max(const struct range_replica *replica);
+/* While its job is not busy: whether it is too large. The replica and its worker then rest. */
+bool range_shrink_is_in_vain(struct range_snapshot_receive *receive);
 
 /* ---- incoming.c ---- */
 
@@ -57,7 +78,9 @@ void range_snapshot_drop_receive(struct range_replica *replica);
 void range_snapshot_free_receives(struct range_worker *worker);
 /* The range's replica comes into being in another way. */
 void range_snapshot_drop_birth(struct range_worker *worker, uint64_t range_id);
-/* There is no room for them: those that are not whole yet. Their senders begin anew. */
+/* There is no room for it. Its sender begins anew. */
+void range_incoming_refuse_for_room(struct range_snapshot_receive *receive);
+/* Likewise all that are not whole yet, and were begun on a disk with room. */
 void range_snapshot_refuse_staged(struct range_worker *worker);
 void range_snapshot_expire_receives(struct range_worker *worker);
 /* Drops what was received whole but is not needed any more. */

@@ -246,6 +246,13 @@ static bool make_way(struct range_worker *worker, uint64_t to_node) {
     return false;
 }
 
+void range_snapshot_withdraw(struct range_replica *replica, uint64_t to_replica) {
+    struct snapshot_send *send = find_send(replica, to_replica);
+    if (send && send->acknowledged == 0 &&
+        replica->worker->now_us >= send->cut_us + RANGE_SNAPSHOT_ABANDON_US)
+        finish(send, true);
+}
+
 enum status range_snapshot_cut(struct range_replica *replica, uint64_t to_replica,
                                struct raft_snapshot *ret_snapshot) {
     const struct range_replica_ref *to = range_descriptor_replica(&replica->descriptor, to_replica);

@@ -1,10 +1,10 @@
-/* The upper half of a disk's reserve is the way out of a full cluster.
+/* A disk's reserve is the way out of a full cluster.
  *
- * A frugal command (txn/reserved/frugal.h) may use it, but a user's deletion not its last quarter:
- * leases, transactions and the safe point must go on until the space comes back. Any other write
- * needs room at the leader and at a majority of the voters. Otherwise a leader with a larger disk
- * would write on until its followers take no entries at all (room.c), and then no deletion could
- * commit either. Likewise, a deletion needs a majority that is above that last quarter.
+ * A frugal command (txn/reserved/frugal.h) may use it, but users' deletions get only a ration of
+ * its last part (ration.c): leases, transactions and the safe point must go on until the space
+ * comes back. Any other write needs room at the leader and at a majority of the voters. Otherwise a
+ * leader with a larger disk would write on until its followers drop its entries (room.c), and then
+ * no deletion could commit either. Likewise, a deletion needs a majority that still takes them.
  *
  * So a node that is short of room says so to the nodes that share its ranges, again and again, from
  * cluster version 6 on. When the notices stop, it has room again, or is gone. A lost notice costs
@@ -18,11 +18,14 @@
 #include "range/metrics.h"
 #include "range/peers/peers.h"
 #include "range/requests/requests.h"
+#include "range/snapshot/snapshot.h"
 #include "range/stats/stats.h"
+#include "range/worker/ration.h"
 #include "txn/reserved/frugal.h"
 
 #define NOTICE_US 500000U
 #define NOTICE_LASTS_US (4 * NOTICE_US)
+#define CUT_ENTRIES_MAX (UINT64_C(8) * RANGE_COMPACT_TURN_MAX) /* in one tick, roughly */
 
 struct peer {
     uint64_t node_id;
@@ -33,6 +36,7 @@ struct peer {
 
 struct range_reserve {
     uint64_t notice_us;      /* when the next ones are due */
+    uint64_t look_us;        /* the same for looking at short peers, while this node has room */
     uint64_t short_until_us; /* the latest of all peers */
     uint32_t count, cap;     /* at most the nodes of the cluster */
     struct peer *peers;
@@ -68,7 +72,7 @@ void range_reserve_hear(struct range_worker *worker, uint64_t node_id, bool tigh
 
 static void tell_peers(struct range_worker *worker, const struct range_descriptor *descriptor) {
     const struct range_probe notice = {.no_room = true,
-                                       .tight = worker->room.room >= RANGE_ROOM_TIGHT};
+                                       .tight = range_ration_refuses_deletions(worker)};
     for (uint32_t i = 0; i < descriptor->replica_count; i++) {
         uint64_t node_id = descriptor->replicas[i].node_id;
         if (node_id == worker->store->config.node_id) continue;
@@ -79,16 +83,55 @@ static void tell_peers(struct range_worker *worker, const struct range_descripto
     }
 }
 
-void range_reserve_tick(struct range_worker *worker) {
-    if (worker->room.room == RANGE_ROOM_ROOMY) return;
-    if (!range_store_has(worker->store, FEATURE_FITNESS)) return;
-    struct range_reserve *reserve = reserve_of(worker);
-    if (worker->now_us < reserve->notice_us) return;
-    reserve->notice_us = worker->now_us + NOTICE_US;
-    LIST_FOR_EACH (node, &worker->all) {
-        const struct range_replica *replica = CONTAINER_OF(node, struct range_replica, in_all);
-        if (replica->raft) tell_peers(worker, &replica->descriptor);
+static bool is_short(const struct range_worker *worker, uint64_t node_id) {
+    struct range_reserve *reserve = worker->room.reserve;
+    return reserve && worker->now_us < peer_of(reserve, node_id)->short_until_us;
+}
+
+/* Returns the number of entries that were cut. */
+static uint64_t look_at_short_peers(struct range_replica *replica) {
+    uint64_t cut = 0;
+    for (uint32_t i = 0; i < replica->descriptor.replica_count; i++) {
+        const struct range_replica_ref *ref = &replica->descriptor.replicas[i];
+        if (is_short(replica->worker, ref->node_id))
+            cut += range_shrink_look(replica, ref->replica_id);
     }
+    return cut;
+}
+
+void range_reserve_tick(struct range_worker *worker) {
+    const bool tells = worker->room.room != RANGE_ROOM_ROOMY;
+    const bool hears =
+        worker->room.reserve && worker->now_us < worker->room.reserve->short_until_us;
+    if (!(tells || hears) || !range_store_has(worker->store, FEATURE_FITNESS)) return;
+    struct range_reserve *reserve = reserve_of(worker);
+    uint64_t *due_us = tells ? &reserve->notice_us : &reserve->look_us;
+    if (worker->now_us < *due_us) return;
+    *due_us = worker->now_us + NOTICE_US;
+    uint64_t cut = 0;
+    LIST_FOR_EACH (node, &worker->all) {
+        struct range_replica *replica = CONTAINER_OF(node, struct range_replica, in_all);
+        if (tells && replica->raft) tell_peers(worker, &replica->descriptor);
+        if (hears && replica->life == RANGE_ACTIVE && cut < CUT_ENTRIES_MAX)
+            cut += look_at_short_peers(replica);
+    }
+}
+
+bool range_reserve_is_needed(const struct range_replica *replica) {
+    uint32_t voters = 0;
+    uint32_t able = 0;
+    bool votes = false;
+    for (uint32_t i = 0; i < replica->descriptor.replica_count; i++) {
+        const struct range_replica_ref *ref = &replica->descriptor.replicas[i];
+        if (!range_replica_stays_voter(ref)) continue;
+        voters++;
+        if (ref->replica_id == replica->replica_id)
+            votes = true;
+        else if (!is_short(replica->worker, ref->node_id) &&
+                 !range_liveness_away(replica->worker, ref->node_id))
+            able++;
+    }
+    return votes && able <= voters / 2;
 }
 
 /* ---- admission ---- */
@@ -116,9 +159,10 @@ static uint64_t short_follower(const struct range_replica *replica, bool frugal)
     return roomy > voters / 2 ? 0 : found;
 }
 
-static bool may_use_reserve(enum range_room room, const struct txn_command *command) {
-    if (room == RANGE_ROOM_NONE || !txn_command_is_frugal(command)) return false;
-    return room != RANGE_ROOM_TIGHT || txn_command_is_upkeep(command);
+static bool may_use_reserve(const struct range_worker *worker, const struct txn_command *command) {
+    if (worker->room.room == RANGE_ROOM_NONE && worker->store->room.spare_bytes == 0) return false;
+    if (!txn_command_is_frugal(command)) return false;
+    return txn_command_is_upkeep(command) || !range_ration_refuses_deletions(worker);
 }
 
 /* Whoever retries finds another leader, if there is one. */
@@ -128,9 +172,13 @@ bool range_reserve_admits(struct range_replica *replica, struct range_client *cl
     enum range_room room = worker->room.room;
     uint64_t follower = room == RANGE_ROOM_ROOMY ? short_follower(replica, false) : 0;
     if (room == RANGE_ROOM_ROOMY && follower == 0) return true;
-    bool frugal = command && may_use_reserve(room, command);
+    bool frugal = command && may_use_reserve(worker, command);
     if (frugal) follower = txn_command_is_upkeep(command) ? 0 : short_follower(replica, true);
-    if (frugal && follower == 0) return true;
+    if (frugal && follower == 0) {
+        if (room != RANGE_ROOM_ROOMY && !txn_command_is_upkeep(command))
+            range_ration_spend(worker, txn_command_encoded_bytes(command));
+        return true;
+    }
     struct buf text = {0};
     if (follower)
         buf_printf(&text,

@@ -91,9 +91,11 @@ static enum range_snapshot_verdict begin_receive(struct range_worker *worker,
                                                  const struct range_snapshot_frame *frame,
                                                  const struct range_snapshot_header *header,
                                                  uint64_t term) {
+    const bool full = worker->room.room != RANGE_ROOM_ROOMY;
+    const uint64_t bytes_max = full && replica ? range_shrink_bytes_max(replica) : 0;
     if (worker->snapshots->receive_count >=
             range_limit(worker->store->config.snapshots_max, RANGE_SNAPSHOT_RECEIVES_MAX) ||
-        worker->room.room != RANGE_ROOM_ROOMY)
+        (full && bytes_max == 0))
         return RANGE_SNAPSHOT_BUSY;
     struct storage_ingest *ingest = NULL;
     enum status status = storage_ingest_new(worker->store->engine, &ingest);
@@ -101,6 +103,7 @@ static enum range_snapshot_verdict begin_receive(struct range_worker *worker,
     if (status != STATUS_OK)
         range_worker_fatal(worker, "staging of a snapshot", frame->range_id, status);
     open_receive(worker, replica, frame, header, term, ingest);
+    if (replica) replica->snapshots->receive->bytes_max = bytes_max;
     return RANGE_SNAPSHOT_CONTINUE;
 }
 
@@ -255,6 +258,8 @@ static void chunks_staged(struct range_job *job) {
     receive->staging_count = 0;
     if (receive->damaged) {
         refuse(receive);
+    } else if (range_shrink_is_in_vain(receive)) {
+        range_incoming_refuse_for_room(receive);
     } else if (receive->writer.whole) {
         complete(receive);
     } else {

@@ -68,7 +68,7 @@ static enum fate step_message(struct range_replica *replica, uint64_t from_node,
     /* Another replica is expected here: then this one must be gone, and who knows it is heard. */
     if (message->to > replica->replica_id) range_remove_ask(replica, from_node, message->from);
     if (is_stale(replica, from_node, message)) return DROPPED;
-    if (!range_room_takes(replica->worker, message)) return DROPPED;
+    if (!range_room_takes(replica, message)) return DROPPED;
     range_replica_note_peer(replica, message->from, from_node);
     range_stray_complaint(replica, from_node, message);
     range_replica_touch(replica);

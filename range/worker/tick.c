@@ -56,6 +56,7 @@ static void look_after_one(struct range_worker *worker) {
     if (replica->raft) {
         range_size_look(replica);
         range_size_remember(replica);
+        range_compact_look(replica);
         range_split_when_large(replica);
         range_status_stale(replica);
     }
@@ -146,6 +147,7 @@ void range_tick(struct range_worker *worker) {
     range_merge_tick(worker);
     range_orders_tick(worker);
     range_reserve_tick(worker);
+    range_compact_tick(worker);
     range_forget_tick(worker);
     struct range_replica *measured = range_size_tick(worker);
     if (measured) range_split_when_large(measured);

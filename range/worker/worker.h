@@ -155,7 +155,7 @@ void range_ready_synced(struct range_worker *worker);
 
 void range_room_set(struct range_worker *worker, enum range_room room, struct slice text);
 /* Whether the disk has room for what the message brings. */
-bool range_room_takes(const struct range_worker *worker, const struct raft_message *message);
+bool range_room_takes(const struct range_replica *replica, const struct raft_message *message);
 
 /* ---- snapshot_receive.c ---- */
 

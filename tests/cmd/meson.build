@@ -6,6 +6,7 @@ test_sources += files('decimal_test.c', 'progress_test.c', 'top_test.c', 'ledger
 test_sources += files('../placement/harness/calls.c', '../placement/harness/group.c',
   '../placement/harness/same_state.c', '../placement/harness/shapes.c')
 # disk_watch_test.c makes up a disk, a clock and the ranges that hear of it.
-made_up = ['-Wl,--wrap=disk_space_read', '-Wl,--wrap=rpc_loop_now_us', '-Wl,--wrap=range_store_set_room']
+made_up = ['-Wl,--wrap=disk_space_read', '-Wl,--wrap=rpc_loop_now_us', '-Wl,--wrap=range_store_set_room',
+  '-Wl,--wrap=range_store_set_disk_room']
 test('cmd', executable('test_cmd', test_sources, dependencies: [criterion_dep, cmd_dep], link_args: made_up),
   timeout: 300)

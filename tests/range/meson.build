@@ -60,6 +60,7 @@ test_sources = files(
   'requests/ride_test.c',
   'size/size_test.c',
   'snapshot/install_test.c',
+  'snapshot/long_log_test.c',
   'snapshot/receive_rules_test.c',
   'snapshot/send_rules_test.c',
   'snapshot/snapshot_test.c',

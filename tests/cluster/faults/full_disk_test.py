@@ -2,7 +2,7 @@
 """Disks that are nearly full, and full: a clear answer, nothing is lost, and the cluster serves
 again when there is room."""
 
-# Takes about 55 s.
+# Takes about 80 s.
 # Only in CI: it keeps a processor busy for long.
 # Loads the machine: it fills disks.
 
@@ -23,6 +23,7 @@ HEADROOM_BYTES = 24 << 20  # free above the reserve at the start
 FOLLOWER_DISK_BYTES = 384 << 20
 VALUE = os.urandom(300000)  # the engine compresses its tables
 SMALL_BUFFERS = ["--write-buffer-bytes", 1 << 20]
+SHORT_RETENTION = ["--retention-s", 2, "--testing-short-retention"]
 
 
 def tries(call):
@@ -38,9 +39,9 @@ def resize(mount, size_bytes):
 
 
 class FullDisk(unittest.TestCase):
-    def start(self, small_disks, options, disk_bytes=DISK_BYTES):
+    def start(self, small_disks, options, disk_bytes=DISK_BYTES, options_of_all=()):
         """Three nodes, of which the first so many have a small disk and these options."""
-        c = self.c = Cluster(nodes=3, ranges=4)
+        c = self.c = Cluster(nodes=3, ranges=4, node_options=options_of_all)
         self.addCleanup(c.close)
         self.mounts = [c.path(node.name) for node in c.nodes[:small_disks]]
         for node, mount in zip(c.nodes, self.mounts):
@@ -127,6 +128,26 @@ class FullDisk(unittest.TestCase):
         wait_until("it leads again", leads_again, 30)
         for key in keys:
             self.assertTrue(self.get(key) == VALUE, key)
+
+    def test_a_very_full_node_gets_room_by_deletions(self):
+        """Other files have filled its disk, and new data precedes the deletions in the log."""
+        c = self.start(1, SMALL_BUFFERS, FOLLOWER_DISK_BYTES, SHORT_RETENTION)
+        node, [mount] = c.nodes[0], self.mounts
+        os.unlink(os.path.join(mount, "ballast"))
+        for i in range(300):
+            self.put_until_served(b"old/%d" % i, VALUE)
+        c.admin("check")
+        with open(os.path.join(mount, "ballast"), "wb") as ballast:
+            def is_very_full():
+                if (more := shutil.disk_usage(mount).free - (32 << 20)) > 0:
+                    os.posix_fallocate(ballast.fileno(), os.path.getsize(ballast.name), more)
+                return "entries of other leaders" in node.log()
+            wait_until("the disk is very full", is_very_full)
+        self.put_until_served(b"new", b"data")
+        wait_until("the keys are deleted", lambda: cluster.run(
+            ["delete-span", "--prefix", "old/", "--router", c.router_address])[0] == 0)
+        wait_until("there is room", lambda: "writes are accepted again" in node.log(), 90, 0.2)
+        c.admin("check")
 
     def test_the_log_warns_of_little_room(self):
         """The node is idle: a compaction could take the rest of the room between two looks."""

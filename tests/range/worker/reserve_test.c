@@ -2,6 +2,7 @@
 #include <criterion/criterion.h>
 
 #include "base/log.h"
+#include "range/disk_room.h"
 #include "tests/range/harness/cluster.h"
 
 #define SECOND UINT64_C(1000000)
@@ -51,7 +52,7 @@ static enum range_reply_code ask(enum txn_op_kind kind) {
     return code;
 }
 
-Test(range_reserve, only_deletions_use_its_upper_half_and_nothing_the_lower) {
+Test(range_reserve, only_deletions_use_its_upper_half_and_nothing_its_end) {
     struct buf value = {0};
     start(CLUSTER_VERSION_NEWEST, 0);
     cr_assert_eq(ask(TXN_OP_PUT), RANGE_REPLY_OK);
@@ -65,6 +66,44 @@ Test(range_reserve, only_deletions_use_its_upper_half_and_nothing_the_lower) {
     set_all(RANGE_ROOM_NONE);
     cr_assert_eq(ask(TXN_OP_DELETE), RANGE_REPLY_UNAVAILABLE);
     buf_done(&value);
+}
+
+static void spare_everywhere(uint64_t bytes) {
+    for (uint64_t node = 1; node <= 3; node++)
+        range_store_set_disk_room(cluster_store(cluster, node),
+                                  (struct range_disk_room){.spare_bytes = bytes});
+}
+
+Test(range_reserve, very_full_disks_take_a_ration_of_deletions_in_each_retention) {
+    start(CLUSTER_VERSION_NEWEST, 1000);
+    uint64_t ts = cluster_lock(cluster, 1, SLICE_LITERAL("locked"));
+    spare_everywhere(4000);
+    set_all(RANGE_ROOM_NONE);
+    cr_assert_eq(ask(TXN_OP_PUT), RANGE_REPLY_UNAVAILABLE);
+    cr_assert_eq(ask(TXN_OP_DELETE), RANGE_REPLY_OK);
+    for (int count = 0; ask(TXN_OP_DELETE) == RANGE_REPLY_OK; count++)
+        cr_assert_lt(count, 20);
+    cluster_release(cluster, 1, SLICE_LITERAL("locked"), ts);
+    cluster_run_us(cluster, 10 * SECOND);
+    cr_assert_eq(ask(TXN_OP_DELETE), RANGE_REPLY_UNAVAILABLE);
+    cluster_run_us(cluster, 25 * SECOND);
+    cr_assert_eq(ask(TXN_OP_DELETE), RANGE_REPLY_OK);
+    cr_assert(cluster_converge(cluster, SECOND));
+}
+
+Test(range_reserve, a_very_full_follower_takes_deletions_and_no_data) {
+    start(CLUSTER_VERSION_NEWEST, 0);
+    spare_everywhere(1000000);
+    set_room((cluster_leader(cluster, 1) % 3) + 1, RANGE_ROOM_NONE);
+    cluster_run_us(cluster, SECOND);
+    cr_assert_eq(ask(TXN_OP_DELETE), RANGE_REPLY_OK);
+    cr_assert(cluster_converge(cluster, SECOND));
+    cr_assert_eq(ask(TXN_OP_PUT), RANGE_REPLY_OK);
+    cr_assert_not(cluster_converge(cluster, SECOND));
+    /* No more data can follow now, so this is no longer in the way. */
+    set_all(RANGE_ROOM_NONE);
+    cr_assert_eq(ask(TXN_OP_DELETE), RANGE_REPLY_OK);
+    cr_assert(cluster_converge(cluster, SECOND));
 }
 
 Test(range_reserve, a_transaction_ends_when_deletions_have_used_their_part) {

@@ -4,6 +4,8 @@
 
 #include <stdio.h>
 
+#include "range/core/core.h"
+#include "range/disk_room.h"
 #include "router/span_delete.h"
 #include "storage/mvcc.h"
 #include "tests/sim/backup/site.h"
@@ -13,6 +15,7 @@
 #define END "zz/full0"
 #define KEYS 4U
 #define VALUE_BYTES 200U
+#define SPARE_BYTES (1U << 20)
 #define DEADLINE_US (2 * SIM_SECOND_US)
 #define PATIENCE_US (30 * SIM_SECOND_US)
 
@@ -91,6 +94,10 @@ static bool space_is_back(struct sim *sim) {
 static void set_room(struct sim *sim, enum range_room room) {
     for (uint32_t i = 0; i < sim->config.nodes; i++) {
         if (!sim->nodes[i].store) continue;
+        const struct range_disk_room parts = {.long_logs = sim->nodes[i].store->room.long_logs,
+                                              .spare_bytes =
+                                                  room == RANGE_ROOM_ROOMY ? 0 : SPARE_BYTES};
+        range_store_set_disk_room(sim->nodes[i].store, parts);
         range_store_set_room(sim->nodes[i].store, room, SLICE_LITERAL("the disk is full"));
         sim_node_schedule(&sim->nodes[i]);
     }
@@ -101,7 +108,7 @@ void sim_full_run(struct sim *sim) {
         put_soon(sim, i);
     ASSERT(!space_is_back(sim));
     sim_note(sim, "all disks are full");
-    set_room(sim, RANGE_ROOM_SCARCE);
+    set_room(sim, sim->options.seed % 4 == 1 ? RANGE_ROOM_NONE : RANGE_ROOM_SCARCE);
     sim_run_us(sim, SIM_SECOND_US / 10);
     if (put(sim, KEYS)) sim_broken(sim, "full disks take no new data", "a put was done");
     delete_all(sim);

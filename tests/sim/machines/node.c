@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/numbers.h"
+#include "range/disk_room.h"
 #include "range/metrics.h"
 #include "range/worker/worker.h"
 #include "tests/sim/clients/programs.h"
@@ -134,6 +135,15 @@ static void vary_settings(struct sim *sim, struct range_store_config *store_conf
     if (sim_chance(sim, 250)) store_config->lease_reads = false;
 }
 
+/* In a quarter of the runs, with another room after each start. */
+static void vary_long_logs(const struct sim_node *node, uint64_t seed) {
+    const struct sim_config *config = &node->host.sim->config;
+    const struct range_disk_room room = {.long_logs = config->delay_min_us % 4 == 1 &&
+                                                      config->log_entries_kept > 1,
+                                         .log_bytes = seed % 4 * 50000};
+    range_store_set_disk_room(node->store, room);
+}
+
 bool sim_window_is_set(const struct sim *sim) {
     return sim->config.request_window_ms == TXN_REQUEST_WINDOW_MS && !sim->config.tight_window;
 }
@@ -201,6 +211,7 @@ void sim_node_open(struct sim_node *node) {
         sim_broken(node->host.sim, "a node recovers from what it wrote", "node %u: %.*s",
                    node->host.number, (int)error.len, (const char *)error.data);
     buf_done(&error);
+    vary_long_logs(node, store_config.seed);
     for (uint32_t i = 0; i < SIM_ROUTERS; i++)
         sim_send(node->host.sim, SIM_STREAM_UP, node->host.index,
                  node->host.sim->routers[i].host.index, SLICE_EMPTY, NULL, 0);

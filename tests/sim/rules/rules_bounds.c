@@ -57,6 +57,8 @@ static void check_log(struct sim *sim, const struct sim_node *node,
         sim->config.log_compact_step ? sim->config.log_compact_step : RANGE_COMPACT_STEP;
     uint64_t kept = sim->config.log_entries_kept;
     if (kept < sim->config.log_snapshot_entries) kept = sim->config.log_snapshot_entries;
+    if (node->store->room.long_logs)
+        kept += replica->figures.approximate_bytes / RANGE_WORK_PER_COMMAND;
     uint64_t longest = kept + step + RANGE_LOG_TAIL + RANGE_COMPACT_TURN_MAX;
     uint64_t held = replica->host.log.last_index + 1 - replica->host.log.first_index;
     if (held > longest)
