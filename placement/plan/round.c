@@ -149,7 +149,7 @@ static void count_move(struct plan_round *round, uint32_t range, uint32_t to, ui
         count_replica(round, range, to, 1);
         round->tallies[to].coming++;
         round->tallies[to].coming_bytes +=
-            (double)round->view->ranges[range].bytes + (double)round->view->ranges[range].log_bytes;
+            (double)plan_new_replica_bytes(round->view, &round->view->ranges[range]);
         if (leader != PLAN_NOWHERE) round->tallies[leader].sending++;
     }
     if (from == PLAN_NOWHERE) return;

@@ -69,7 +69,7 @@ static bool may_take(const struct plan_round *round, const struct plan_wish *wis
         obstacle = &obstacles->away;
     else if (!wish->ignores_rule && !plan_rule_allows(round->view, row, node, wish->from))
         obstacle = &obstacles->elsewhere;
-    else if (!has_room(round, node, row->bytes + row->log_bytes))
+    else if (!has_room(round, node, plan_new_replica_bytes(round->view, row)))
         obstacle = &obstacles->full;
     else if (round->has_missing_labels && is_optional(round, wish) &&
              plan_move_exposes(round->view, row, node, wish->from))

@@ -1,7 +1,12 @@
 #include "placement/plan/view.h"
 
+#include "base/numbers.h"
+
 /* More than all the replicas of a range that can share one place. */
 #define ISOLATION_BASE (PLAN_REPLICAS_MAX + 1)
+/* As the default of --log-bytes-kept. */
+#define USUAL_LOG_BYTES_MIN (UINT64_C(32) << 20)
+#define USUAL_LOG_DIVISOR 16U
 
 uint32_t plan_node_index(const struct plan_view *view, uint64_t node_id) {
     uint32_t low = 0, high = view->node_count;
@@ -19,6 +24,19 @@ const struct plan_replica *plan_replica_at(const struct plan_range *range, uint3
     for (uint32_t i = 0; i < range->replica_count; i++)
         if (range->replicas[i].node == node) return &range->replicas[i];
     return NULL;
+}
+
+/* A log that is kept for an absent or full node may be as large as the range. It is not copied, and
+ * must not block the repair that ends it. */
+uint64_t plan_new_replica_bytes(const struct plan_view *view, const struct plan_range *range) {
+    const uint64_t usual_bytes = max_u64(USUAL_LOG_BYTES_MIN, range->bytes / USUAL_LOG_DIVISOR);
+    for (uint32_t i = 0; range->log_bytes > usual_bytes && i < range->replica_count; i++) {
+        const uint32_t node = range->replicas[i].node;
+        if (node == PLAN_NOWHERE || !view->nodes[node].alive ||
+            view->nodes[node].ailment == PLAN_FULL)
+            return range->bytes + usual_bytes;
+    }
+    return range->bytes + range->log_bytes;
 }
 
 uint32_t plan_surely_shared_places(const struct plan_node *a, const struct plan_node *b,

@@ -8,6 +8,8 @@
 uint32_t plan_node_index(const struct plan_view *view, uint64_t node_id);
 /* NULL: it has no replica there. */
 const struct plan_replica *plan_replica_at(const struct plan_range *range, uint32_t node);
+/* The room that another replica of the range needs, for its rows and its log. */
+uint64_t plan_new_replica_bytes(const struct plan_view *view, const struct plan_range *range);
 
 /* How much two nodes share of the first `levels` levels. A label that only one of them has does not
  * hide that their narrower labels are the same. */

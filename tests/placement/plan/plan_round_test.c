@@ -262,6 +262,15 @@ Test(plan_round, rows_and_log_on_their_way_take_room) {
     cr_assert_not(plan_may_take(&now, 1, 1, 0, &(struct plan_obstacles){0}));
 }
 
+Test(plan_round, a_log_that_is_kept_for_an_absent_node_blocks_no_repair) {
+    give(PLAN_BY_HAND, "uuuu", "123");
+    given.ranges[0].log_bytes = 64 * CLUSTER_MIB;
+    given.nodes[2].alive = false;
+    given.nodes[3].capacity_bytes = given.nodes[3].available_bytes = 145 * CLUSTER_MIB;
+    begin_round();
+    cr_assert(plan_may_take(&now, 0, 3, 2, &(struct plan_obstacles){0}));
+}
+
 Test(plan_round, a_busy_target_gives_way_to_a_fuller_one) {
     give(PLAN_BY_HAND, "uuuu", "1 2 4 4 4");
     given.view.settings.node_moves_max = 1;
