@@ -194,7 +194,7 @@ static uint64_t target_between_rounds(struct range_replica *replica) {
 void range_compact_look(struct range_replica *replica) {
     struct range_worker *worker = replica->worker;
     const uint64_t held = count_applied(replica);
-    range_long_log_count(replica);
+    range_long_log_reclaim(replica);
     if (worker->snapshots->trimmed_range_id != 0 || replica->life != RANGE_ACTIVE ||
         !range_long_log_is_on(worker->store) || held <= entries_within_limits(replica, held, false))
         return;

@@ -44,8 +44,11 @@ uint64_t range_long_log_entries_max(const struct range_replica *replica);
 /* Of a leader, by `apply.state`: the lowest index behind which the log is worth keeping for a
  * follower; UINT64_MAX: there is none. */
 uint64_t range_long_log_needed_index(struct range_replica *replica);
-/* Follows `log_bytes`: keeps the node's sum, and has the space of a long log given back. */
+/* Follows `log_bytes`: keeps the node's sum. */
 void range_long_log_count(struct range_replica *replica);
+/* The same, and has the space of a long log given back. Only between apply rounds: a compaction
+ * that began before the cut is written would keep the entries. */
+void range_long_log_reclaim(struct range_replica *replica);
 
 /* ---- shrink.c ---- */
 

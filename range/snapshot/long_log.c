@@ -92,6 +92,11 @@ void range_long_log_count(struct range_replica *replica) {
     uint64_t *peak_bytes = &replica->snapshots->peak_log_bytes;
     sum_up(replica, replica->log_bytes);
     *peak_bytes = max_u64(*peak_bytes, replica->log_bytes);
+}
+
+void range_long_log_reclaim(struct range_replica *replica) {
+    uint64_t *peak_bytes = &replica->snapshots->peak_log_bytes;
+    range_long_log_count(replica);
     if (*peak_bytes - replica->log_bytes < max_u64(RECLAIMED_BYTES_MIN, *peak_bytes / 2)) return;
     if (raft_log_reclaim(&replica->host.log) == STATUS_OK) *peak_bytes = replica->log_bytes;
 }
