@@ -32,7 +32,7 @@ static struct {
     struct rpc_slow_write slow[RPC_SLOW_WRITES_MAX];
 } writes = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
-/* Most pairs of kind and outcome never occur, so only those with "ok" are shown from the start. */
+/* Every series is shown from the start: a rate misses what a series has in its first sample. */
 static void register_series(int kind, int outcome) {
     struct series *series = &all_series[kind][outcome];
     if (series->metric.name) return;
@@ -44,8 +44,7 @@ static void register_series(int kind, int outcome) {
         .unit = "us",
         .help = "time of a client's call, from its arrival at this server to its answer",
         .kind = METRIC_HISTOGRAM,
-        .labels = series->labels,
-        .hidden = outcome != RPC_OUTCOME_OK};
+        .labels = series->labels};
     metrics_register(&series->metric);
 }
 
@@ -99,8 +98,6 @@ void rpc_timing_end(struct rpc_timing *timing, enum rpc_outcome outcome,
     if (!metric->name) return; /* The call is untimed, or this process is no server for clients. */
     uint64_t total_us = now_us - timing->arrived_us;
     metric_observe(metric, total_us);
-    if (atomic_load_explicit(&metric->hidden, memory_order_relaxed))
-        atomic_store(&metric->hidden, false);
     if (writes.slow_us > 0 && total_us >= writes.slow_us && timing->kind >= RPC_KIND_WRITE)
         keep_slow(timing, outcome, account, now_us);
     timing->kind = RPC_KIND_UNTIMED;

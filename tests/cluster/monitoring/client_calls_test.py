@@ -31,6 +31,7 @@ c: Any = None
 kv: Any = None
 ledger: Any = None
 etcd: Any = None
+first_series: set[str] = set()
 
 
 def setUpModule() -> None:
@@ -44,12 +45,20 @@ def setUpModule() -> None:
                     f"--python_out={c.path('generated')}", "kv.proto"], check=True)
     importlib.invalidate_caches()
     etcd = importlib.import_module("kv_pb2")
+    first_series.update(counting_series())
     for address in (c.router_address, node_address()):
         assert run(["put", "ready", "", "--router", address, "--timeout-ms", 30000])[0] == 0
 
 
 def node_address() -> str:
     return f"127.0.0.1:{c.nodes[0].port}"
+
+
+def counting_series() -> set[str]:
+    """Without the latencies by range and by follower, which come with their subjects."""
+    return {f"{process.name} {series}" for process in c.processes()
+            for series in scrape(process, c.certs("root"))
+            if re.match(r"\w+_(total|count|sum|bucket)\b(?!{range=|{node=)", series)}
 
 
 def counts(bound: str = r"\+Inf") -> collections.Counter[str]:
@@ -117,6 +126,10 @@ def console(view: str) -> Any:
 class EachCallCountsOnce(unittest.TestCase):
     def setUp(self) -> None:
         self.router = self.enterContext(cluster.grpc_channel(c.router_address))
+
+    def tearDown(self) -> None:
+        """A rate misses what a series has in its first sample."""
+        self.assertEqual(counting_series() - first_series, set())
 
     @contextlib.contextmanager
     def expect(self, **gains: int) -> Iterator[None]:
