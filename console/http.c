@@ -60,8 +60,11 @@ void console_http_init(struct console_http *http, struct http_server *server,
         http->routes[count++] = (struct console_route){
             {console_files[i].path, RPC_ROLE_MONITOR, serve_file}, http, .file = &console_files[i]};
     for (size_t i = 0; i < console_view_count; i++)
-        http->routes[count++] = (struct console_route){
-            {console_views[i].path, RPC_ROLE_MONITOR, serve_view}, http, .view = &console_views[i]};
+        http->routes[count++] =
+            (struct console_route){{console_views[i].path, RPC_ROLE_MONITOR, serve_view,
+                                    .shows_data = console_views[i].read != NULL},
+                                   http,
+                                   .view = &console_views[i]};
     for (size_t i = 0; i < count; i++)
         http_server_add(server, &http->routes[i].route, 1, &http->routes[i]);
 }

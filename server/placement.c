@@ -18,6 +18,7 @@
 #include "placement/report/upgrade.h"
 #include "placement/state/settings.h"
 #include "program/stop_deadline.h"
+#include "rpc/http/hosts.h"
 #include "rpc/placement/gateway_report.h"
 #include "rpc/placement/member_service.h"
 #include "rpc/placement/placement_service.h"
@@ -46,6 +47,7 @@ struct placement_options {
     uint64_t token_lifetime_s, election_timeout_ms;
     bool trust_clock, standby, safeguards, spread_leases, insecure_console_data;
     char *backup, *restore, *placement, *ca_dir;
+    char *console_hosts;
     uint64_t restore_margin_ms;
     char *bootstrap_file;
     bool bootstrap, json;
@@ -77,6 +79,9 @@ static const struct config_option placement_option_table[] = {
     PLACEMENT_KIND("insecure-console-data", CONFIG_BOOL, insecure_console_data, "false",
                    "show keys, values and ledgers in the console even without TLS, to anyone who "
                    "can reach it"),
+    PLACEMENT_KIND("console-hosts", CONFIG_WORDS, console_hosts, "",
+                   "further host names under which the console shows data without TLS, "
+                   "comma-separated"),
     PLACEMENT_KIND("ready-file", CONFIG_PATH, daemon.ready_file, "",
                    "file to write the bound address to, once this member serves"),
     PLACEMENT_U64("replication-factor", replication_factor, "3", "replicas", 1,
@@ -210,6 +215,12 @@ static enum status prepare(void *ctx, struct buf *error) {
     }
     if (!options->data_dir[0] && !options->backup[0]) {
         buf_printf(error, "--data-dir is required, except with --backup");
+        return STATUS_INVALID;
+    }
+    const struct slice no_host = http_hosts_first_invalid(options->console_hosts);
+    if (no_host.len > 0) {
+        buf_printf(error, "--console-hosts: '%.*s' is no host name; give names like db1.example",
+                   (int)no_host.len, (const char *)no_host.data);
         return STATUS_INVALID;
     }
     if (options->join[0] || options->advertise[0]) {
@@ -413,6 +424,9 @@ static enum status open_member(void *ctx, struct buf *error) {
     if (!status) status = daemon_listen(&process->daemon, error);
     if (status) return status;
     console_serve_http(process->console, process->daemon.http);
+    http_server_allow_hosts(process->daemon.http, process->options.console_hosts);
+    http_server_allow_hosts(process->daemon.http, process->options.advertise);
+    http_server_allow_hosts(process->daemon.http, process->options.daemon.http_listen);
     return start_member(process, error);
 }
 

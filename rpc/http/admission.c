@@ -1,18 +1,28 @@
 #include "rpc/http/admission.h"
 
+#include "rpc/http/hosts.h"
 #include "rpc/security/tls/loopback.h"
 
 /* Only programs send no Host, and those are not led here by a web page. */
 static enum rpc_code check_host(const struct http_admission *admission,
-                                const struct http_request *request, struct buf *error) {
-    if (!admission->loopback_hosts_only || request->host.len == 0 ||
-        rpc_host_is_loopback((const char *)request->host.data))
+                                const struct http_route *route, const struct http_request *request,
+                                struct buf *error) {
+    if (request->host.len == 0) return RPC_OK;
+    const char *host = (const char *)request->host.data;
+    const bool is_own = admission->loopback_hosts_only
+                            ? rpc_host_is_loopback(host)
+                            : !route->shows_data || http_host_is_fixed(slice_from_text(host));
+    if (is_own || http_host_is_listed(slice_from_text(host), slice_from_buf(&admission->hosts)))
         return RPC_OK;
-    buf_printf(error, "the Host header names another machine; use localhost or 127.0.0.1");
+    buf_printf(error, "the Host header names another machine; use localhost or %s",
+               admission->loopback_hosts_only ? "127.0.0.1" : "an IP address");
+    if (admission->hosts.len > 0)
+        buf_printf(error, ", or add that name to placement's --console-hosts");
     return RPC_PERMISSION_DENIED;
 }
 
 static enum rpc_code authenticate(const struct http_admission *admission,
+                                  const struct http_route *route,
                                   const struct http_request *request,
                                   struct rpc_credentials *credentials, struct buf *error) {
     if (request->embedded_elsewhere) { /* The browser shows its user's certificate for any page. */
@@ -21,7 +31,7 @@ static enum rpc_code authenticate(const struct http_admission *admission,
         return RPC_PERMISSION_DENIED;
     }
     if (credentials->certificate.principal.kind == PRINCIPAL_INSECURE)
-        return check_host(admission, request, error);
+        return check_host(admission, route, request, error);
     if (request->peer.problem) {
         buf_printf(error, "the caller's certificate %s; connect with another one",
                    request->peer.problem);
@@ -71,7 +81,7 @@ bool http_admit(const struct http_admission *admission, const struct http_route 
                 struct http_request *request) {
     struct rpc_credentials credentials = {.certificate = request->peer.certificate};
     struct buf error = {0};
-    enum rpc_code code = authenticate(admission, request, &credentials, &error);
+    enum rpc_code code = authenticate(admission, route, request, &credentials, &error);
     if (code == RPC_OK)
         code = rpc_authorize(admission->authorizer, &credentials, route->role, &error);
     request->admitted = code == RPC_OK;

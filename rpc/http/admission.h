@@ -10,9 +10,10 @@
 
 struct http_admission {
     struct rpc_authorizer *authorizer;
-    /* For plaintext on loopback. Any web page can make its own name lead there (DNS rebinding), but
-     * the browser then sends that name as the Host. */
+    /* For plaintext (hosts.h). On loopback every route is guarded, and elsewhere those that show
+     * data: scrapers and probes use names that the server cannot know. */
     bool loopback_hosts_only;
+    struct buf hosts; /* further names, each with a comma after it */
 };
 
 /* False: the request has been answered, and a refusal audited. */

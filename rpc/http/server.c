@@ -87,6 +87,11 @@ void http_server_add(struct http_server *server, const struct http_route *routes
     }
 }
 
+void http_server_allow_hosts(struct http_server *server, const char *list) {
+    ASSERT(!server->thread);
+    buf_printf(&server->admission.hosts, "%s,", list);
+}
+
 void http_server_set_api(struct http_server *server, const struct http_api *api) {
     ASSERT(!server->thread && server->route_count == 0);
     server->api = api;
@@ -122,6 +127,7 @@ void http_server_free(struct http_server *server) {
         server->thread = NULL;
     }
     memory_free(server->routes);
+    buf_done(&server->admission.hosts);
     /* The task may be queued, and tasks run in order. */
     rpc_loop_call(server->loop, memory_free, server);
 }

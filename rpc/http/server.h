@@ -20,6 +20,7 @@ struct http_route {
     enum rpc_role role; /* checked before the handler is called */
     /* Answers exactly once: now, or later on the loop thread. */
     void (*handle)(void *ctx, struct http_request *request);
+    bool shows_data; /* users' data: without TLS, a foreign host name gets none (hosts.h) */
 };
 
 /* `rpc` lends its certificates, users and audit log, and must outlive the result. */
@@ -27,6 +28,8 @@ struct http_server *http_server_new(struct rpc_loop *loop, struct rpc_server *rp
 /* Before http_server_start. The routes are borrowed for the server's life. */
 void http_server_add(struct http_server *server, const struct http_route *routes, size_t count,
                      void *ctx);
+/* Before http_server_start: further names of a console's port, as a list of hosts.h. Copies it. */
+void http_server_allow_hosts(struct http_server *server, const char *list);
 /* `listen` is HOST:PORT; port 0 takes a free one. LOCKED: the port is taken; IO, INVALID. Each with
  * a sentence. */
 enum status http_server_start(struct http_server *server, const char *listen,

@@ -17,7 +17,7 @@ fuzz_targets = [
   ['etcd_source', [etcd_import_dep]],
   ['etcd_json', [etcd_json_dep], [etcd_generated[1]], rpc_proto_inc],
   ['header_limit', [rpc_dep]],
-  ['http_host', [rpc_dep]],
+  ['http_host', [http_dep]],
   ['json_row', [cmd_dep]],
   ['lease_rows', [leases_dep]],
   ['ledger_import', [cmd_dep]],

@@ -213,6 +213,27 @@ class WithoutTls(unittest.TestCase):
             c.placement.start()
             self.assertEqual(ask(c.placement, None, "keys")[1]["rows"], [])
 
+    def test_a_foreign_host_name_gets_no_data(self) -> None:
+        """The server does not take this spelling for loopback, so it acts as on a wildcard."""
+        with Cluster(nodes=1, ranges=1, secure=False, placement_options=[
+                "--http-listen", "127.1:0", "--insecure", "--insecure-listen-anywhere",
+                "--insecure-console-data", "--console-hosts", "db.example, proxy:8080"]) as c:
+            def is_refused(path: str, host: str) -> bool:
+                answer = get(c.placement, path, Host=host)
+                return answer.status == 403 and "--console-hosts" in answer.text
+            for view in DATA_VIEWS:
+                self.assertTrue(is_refused(f"/api/v1/{view}", "other.example"), view)
+            for host in "db.example.net", "xdb.example", "127.0.0.1.example", "proxy,a", ".":
+                self.assertTrue(is_refused("/api/v1/keys", host), host)
+            for host in "localhost:1", "192.0.2.1", "[::1]:80", "DB.example.:80", "proxy":
+                self.assertFalse(is_refused("/api/v1/keys", host), host)
+            for path in "/", "/metrics", "/readyz", "/api/v1/nodes":
+                self.assertFalse(is_refused(path, "other.example"), path)
+            for hosts in "a,*.example", "http://db.example":
+                code, _, error = cluster.run(["placement", "--data-dir", c.path("unused"),
+                                              "--listen", "127.0.0.1:0", "--console-hosts", hosts])
+                self.assertEqual((code, "is no host name" in error), (2, True), error)
+
     def test_a_node_takes_no_user_on_trust_from_a_caller_in_plaintext(self) -> None:
         allow = ["--insecure", "--tls-mode", "allow"]
         with Cluster(nodes=1, ranges=1, secure=True, node_options=allow, router_options=allow,
