@@ -7,6 +7,7 @@ subdir('proto')
 rpc_sources = grpc_compat_sources + files(
   'metrics.c',
   'activity/client.c',
+  'activity/commits.c',
   'activity/names.c',
   'activity/series.c',
   'activity/service.c',

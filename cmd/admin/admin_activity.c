@@ -240,6 +240,32 @@ static bool has_watch(const struct activity_command *command, enum outcome outco
     return false;
 }
 
+/* A transaction may renew its locks at one server, and commit at another. So all are asked before
+ * any is told to refuse its calls. */
+static void find_commits(struct activity_command *command) {
+    struct rpc_activity_target *targets =
+        ARENA_NEW_ARRAY(&command->arena, struct rpc_activity_target, command->count);
+    size_t count = 0;
+    for (size_t i = 0; i < command->count; i++) {
+        const struct rpc_activity_listed *activity = &command->rows[i]->activity;
+        if (activity->kind == RPC_ACTIVITY_TRANSACTION && activity->roams)
+            targets[count++] = (struct rpc_activity_target){activity->id};
+    }
+    activity_servers_end(&command->servers, targets, count);
+}
+
+static void end_all_but_commits(struct activity_command *command) {
+    struct rpc_activity_target *targets =
+        ARENA_NEW_ARRAY(&command->arena, struct rpc_activity_target, command->count);
+    size_t count = 0;
+    for (size_t i = 0; i < command->count; i++) {
+        const struct row *row = command->rows[i];
+        if (row->outcome != OUTCOME_COMMITTING)
+            targets[count++] = (struct rpc_activity_target){row->activity.id, row->activity.roams};
+    }
+    activity_servers_end(&command->servers, targets, count);
+}
+
 /* False: nothing was ended, and the reason was said. */
 static bool end(struct activity_command *command) {
     if (command->count == 0) return true;
@@ -248,13 +274,8 @@ static bool end(struct activity_command *command) {
                  "%zu transactions, waits for locks, watches and scans will be ended%s",
                  command->count, has_watch(command, OUTCOME_NONE) ? ". A " LOCK_WARNING : ""))
         return false;
-    struct rpc_activity_target *targets =
-        ARENA_NEW_ARRAY(&command->arena, struct rpc_activity_target, command->count);
-    for (size_t i = 0; i < command->count; i++) {
-        const struct rpc_activity_listed *activity = &command->rows[i]->activity;
-        targets[i] = (struct rpc_activity_target){activity->id, activity->roams};
-    }
-    activity_servers_end(&command->servers, targets, command->count);
+    find_commits(command);
+    end_all_but_commits(command);
     if (has_watch(command, OUTCOME_ENDED)) common_complain_text(COMMAND, "note: a " LOCK_WARNING);
     return true;
 }
@@ -268,7 +289,9 @@ static struct verdict verdict_on(const struct row *row) {
     if (row->outcome == OUTCOME_ENDED) return (struct verdict){"ended", "was ended", true};
     if (row->outcome == OUTCOME_COMMITTING)
         return (struct verdict){
-            "committing", "was not ended: its commit is under way, and ends by itself", false};
+            "committing",
+            "was not ended: its commit is under way or done, and its client learns the outcome",
+            false};
     if (row->server->has_failed)
         return (struct verdict){"unknown", "may still be open: its server has not confirmed an end",
                                 false};
@@ -284,8 +307,11 @@ static void print_verdicts(const struct activity_command *command) {
         rpc_caller_append_of(&activity->client, &line);
         const bool may_go_on = command->rows[i]->outcome == OUTCOME_ENDED && activity->roams &&
                                !have_all_answered(command);
-        printf("%s %s%s\n", buf_text(&line), verdict_on(command->rows[i]).sentence,
-               may_go_on ? " at the servers that answered; it may go on at another" : "");
+        printf(
+            "%s %s%s\n", buf_text(&line), verdict_on(command->rows[i]).sentence,
+            may_go_on
+                ? " at the servers that answered; it may go on at another, or have committed there"
+                : "");
         buf_done(&line);
     }
 }

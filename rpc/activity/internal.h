@@ -40,6 +40,8 @@ void rpc_series_table_free(struct rpc_series_table *table);
 /* Calls `visit` with the open ones, which nobody changes meanwhile. */
 void rpc_series_visit(struct rpc_series_table *table, uint64_t now_us,
                       void (*visit)(void *ctx, const struct tree *open), void *ctx);
+/* Whether its commit is under way here, or may have taken effect. */
+bool rpc_series_commits(struct rpc_series_table *table, uint64_t id);
 /* Its further calls are refused, even if none has come here yet. */
 enum rpc_activity_end rpc_series_end(struct rpc_series_table *table, uint64_t id, uint64_t now_us);
 

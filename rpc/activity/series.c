@@ -14,6 +14,7 @@
 #include "base/mutex.h"
 #include "base/numbers.h"
 #include "router/interactive/interactive.h"
+#include "rpc/activity/commits.h"
 #include "rpc/activity/internal.h"
 #include "rpc/grpc/loop_activities.h"
 
@@ -33,6 +34,7 @@ struct series {
     enum stage stage;
     enum reason reason; /* ENDED */
     bool has_request;
+    bool may_have_committed; /* before it began here; it then stays COMMITTING */
     uint64_t heard_us, active_us;
     uint32_t calls; /* unanswered */
     struct caller client;
@@ -46,6 +48,7 @@ struct rpc_series_table {
     struct idmap by_id, by_request;
     struct list_node stages[STAGES]; /* each in the order of `heard_us` */
     uint32_t counts[STAGES];
+    struct rpc_commits commits;
     _Atomic uint32_t request_count; /* of by_request; read without the mutex */
 };
 
@@ -224,6 +227,8 @@ static struct series *begin(struct rpc_series_table *table, const struct rpc_ser
     if (earlier && call->step == RPC_SERIES_ACQUIRE) drop_request(table, earlier);
     keep_request(table, series, call->request_id);
     series->client = *call->client;
+    series->may_have_committed = rpc_commits_has(&table->commits, call->id);
+    if (series->may_have_committed) series->view.state = RPC_ACTIVITY_COMMITTING;
     return series;
 }
 
@@ -267,18 +272,27 @@ enum reason rpc_series_admit(struct rpc_loop *loop, struct rpc_series_call *call
     return reason;
 }
 
-void rpc_series_answered(struct rpc_loop *loop, uint64_t id, bool is_last) {
+static void take_answer(struct rpc_series_table *table, struct series *series,
+                        enum rpc_series_answer answer, uint64_t now_us) {
+    /* One copy of a commit may fail although another succeeds. */
+    const bool may_commit = series->may_have_committed ||
+                            (series->view.state == RPC_ACTIVITY_COMMITTING && series->calls > 1);
+    if (answer == RPC_SERIES_MAY_HAVE_COMMITTED || (answer == RPC_SERIES_OVER && !may_commit)) {
+        forget(table, series);
+    } else if (series->calls > 0) {
+        series->active_us = now_us;
+        hear(table, series, now_us);
+        if (--series->calls == 0 && !may_commit) series->view.state = RPC_ACTIVITY_IDLE;
+    }
+}
+
+void rpc_series_answered(struct rpc_loop *loop, uint64_t id, enum rpc_series_answer answer) {
     struct rpc_series_table *table = table_of(loop);
     if (!table) return;
     mutex_lock(&table->mutex);
+    if (answer == RPC_SERIES_MAY_HAVE_COMMITTED) rpc_commits_add(&table->commits, id);
     struct series *series = find(table, id);
-    if (series && series->stage != ENDED && is_last) {
-        forget(table, series);
-    } else if (series && series->stage != ENDED && series->calls > 0) {
-        series->active_us = rpc_loop_now_us(loop);
-        hear(table, series, series->active_us);
-        if (--series->calls == 0) series->view.state = RPC_ACTIVITY_IDLE;
-    }
+    if (series && series->stage != ENDED) take_answer(table, series, answer, rpc_loop_now_us(loop));
     mutex_unlock(&table->mutex);
 }
 
@@ -303,14 +317,27 @@ void rpc_series_visit(struct rpc_series_table *table, uint64_t now_us,
     mutex_unlock(&table->mutex);
 }
 
+static bool commits(const struct rpc_series_table *table, uint64_t id) {
+    const struct series *series = find(table, id);
+    return rpc_commits_has(&table->commits, id) ||
+           (series && series->view.state == RPC_ACTIVITY_COMMITTING);
+}
+
+bool rpc_series_commits(struct rpc_series_table *table, uint64_t id) {
+    mutex_lock(&table->mutex);
+    const bool result = commits(table, id);
+    mutex_unlock(&table->mutex);
+    return result;
+}
+
 enum rpc_activity_end rpc_series_end(struct rpc_series_table *table, uint64_t id, uint64_t now_us) {
     enum rpc_activity_end result = RPC_END_NOT_FOUND;
     mutex_lock(&table->mutex);
     struct series *series = find(table, id);
-    if (!series) {
-        add(table, id, ENDED, now_us)->reason = REASON_ENDED;
-    } else if (series->view.state == RPC_ACTIVITY_COMMITTING) {
+    if (commits(table, id)) {
         result = RPC_END_COMMITTING;
+    } else if (!series) {
+        add(table, id, ENDED, now_us)->reason = REASON_ENDED;
     } else if (series->stage != ENDED) {
         end(table, series, REASON_ENDED, now_us);
         result = RPC_END_ENDED;
@@ -335,6 +362,7 @@ void rpc_series_table_free(struct rpc_series_table *table) {
     ASSERT_CMP(table->by_id.count, ==, 0);
     idmap_done(&table->by_id);
     idmap_done(&table->by_request);
+    rpc_commits_done(&table->commits);
     ASSERT(pthread_mutex_destroy(&table->mutex) == 0);
     memory_free(table);
 }

@@ -21,6 +21,13 @@ enum rpc_series_step {
     RPC_SERIES_COMMIT,
 };
 
+/* What an answer means for its series. */
+enum rpc_series_answer {
+    RPC_SERIES_GOES_ON,
+    RPC_SERIES_OVER,
+    RPC_SERIES_MAY_HAVE_COMMITTED, /* it is over too, and can no longer be ended */
+};
+
 /* Borrowed. */
 struct rpc_series_call {
     enum rpc_series_step step;
@@ -34,7 +41,7 @@ struct rpc_series_call {
  * A commit without an id gets that of the open series with its request id, if there is one. */
 enum reason rpc_series_admit(struct rpc_loop *loop, struct rpc_series_call *call);
 /* Of each PAGE, ACQUIRE and COMMIT with an id that was admitted. */
-void rpc_series_answered(struct rpc_loop *loop, uint64_t id, bool is_last);
+void rpc_series_answered(struct rpc_loop *loop, uint64_t id, enum rpc_series_answer answer);
 /* For an activity that is a series of streams, each of which is in its loop's table. */
 bool rpc_series_was_ended(struct rpc_loop *loop, uint64_t id, uint64_t within_us);
 

@@ -186,9 +186,12 @@ static void end_all(const struct rpc_activity_service *service, struct rpc_call 
         run_on(ending.table, end_on_loop, &ending);
     }
     const uint64_t now_us = rpc_loop_now_us(service->tables[0]->loop);
-    for (size_t i = 0; i < request->n_ids; i++)
+    for (size_t i = 0; i < request->n_ids; i++) {
         if (is_to_refuse(request, request->ids[i]))
             note(&ending, i, rpc_series_end(service->series, request->ids[i], now_us));
+        else if (rpc_series_commits(service->series, request->ids[i]))
+            note(&ending, i, RPC_END_COMMITTING);
+    }
     audit(call, &ending);
     answer_end(call, &ending);
 }

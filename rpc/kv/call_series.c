@@ -117,10 +117,19 @@ static bool is_last(enum rpc_series_step step, const struct router_reply *reply)
     return reply->code == ROUTER_INVALID || reply->code == ROUTER_DENIED;
 }
 
+static enum rpc_series_answer answer_of(enum rpc_series_step step,
+                                        const struct router_reply *reply) {
+    if (step == RPC_SERIES_COMMIT &&
+        (reply->code == ROUTER_UNKNOWN ||
+         (reply->code == ROUTER_OK && reply->outcome->result == TXN_DONE)))
+        return RPC_SERIES_MAY_HAVE_COMMITTED;
+    return is_last(step, reply) ? RPC_SERIES_OVER : RPC_SERIES_GOES_ON;
+}
+
 static void on_answer(void *ctx, const struct router_reply *reply) {
     const struct awaited awaited = *(struct awaited *)ctx;
     memory_free(ctx);
-    rpc_series_answered(awaited.loop, awaited.id, is_last(awaited.step, reply));
+    rpc_series_answered(awaited.loop, awaited.id, answer_of(awaited.step, reply));
     awaited.done(awaited.ctx, reply);
 }
 

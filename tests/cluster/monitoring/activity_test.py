@@ -249,6 +249,35 @@ class Activity(unittest.TestCase):
             self.assertEqual(shell.returncode, 0, out)
         self.assertEqual(commit.result().state, kv.Outcome.COMMITTED)
 
+    def test_a_commit_whose_answer_is_held_up_is_not_called_ended(self) -> None:
+        """Its client goes on renewing, at that server or another. A refused commit is no excuse."""
+        def call(address: str, **request: Any) -> None:
+            pipe = self.channel("shop", address).stream_stream(SERVICE + "Pipe")
+            list(pipe(iter([kv.PipeRequest(calls=[kv.PipeCall(**request)]).SerializeToString()]),
+                      timeout=PATIENCE_S))
+
+        def outcome_of_end(name: bytes, address: str, *guards: kv.Guard) -> Any:
+            def claim(action: Any) -> None:
+                call(self.c.router_address, batch_get=kv.BatchGetRequest(
+                    keys=[name], claim=kv.Claim(request_id=name, age=1, action=action)))
+
+            def renew_and_end() -> Any:
+                claim(kv.Claim.RENEW)
+                out = self.admin("activity", "end", "--of-user", "shop", "--yes", "--json")[1]
+                return [each["outcome"] for each in json.loads(out)["activities"]]
+            call(address, write=kv.WriteRequest(
+                request_id=name, claim_age=1,
+                guards=[kv.Guard(key=name, anchor=2**64 - 1), *guards],
+                operations=[kv.Operation(key=name, put=b"paid")]))
+            self.assertEqual(self.client("shop").get(name) is None, bool(guards))
+            outcomes = wait_until("it is listed", renew_and_end, PATIENCE_S)
+            claim(kv.Claim.RELEASE)
+            return outcomes
+        self.assertEqual(outcome_of_end(b"here", self.c.router_address), ["committing"])
+        self.assertEqual(outcome_of_end(b"there", self.node_address), ["committing"])
+        unmet = kv.Guard(key=b"ready", unchanged=kv.Unchanged(version=1))
+        self.assertEqual(outcome_of_end(b"refused", self.c.router_address, unmet), ["ended"])
+
     def test_a_transaction_that_runs_in_its_client_is_ended_too(self) -> None:
         with self.shell("held") as txn:
             held = self.wait_for("transaction")
