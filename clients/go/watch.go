@@ -41,6 +41,7 @@ type Watch struct {
 	// The rest belongs to the goroutine that reads the streams.
 	attempts *attempts
 	request  *kv.WatchRequest
+	headers  []string          // of each stream: names and values in turn
 	begin    func()            // lets Client.Watch return
 	newest   map[string]uint64 // versions above the progress, which a new stream repeats
 }
@@ -48,6 +49,11 @@ type Watch struct {
 // Watch reports the changes in a span, until ctx ends or the watch is closed. The options may be
 // nil. A watch from now has begun when the call returns.
 func (c *Client) Watch(ctx context.Context, span Span, options *WatchOptions) (*Watch, error) {
+	return c.watch(ctx, span, options)
+}
+
+func (c *Client) watch(ctx context.Context, span Span, options *WatchOptions,
+	headers ...string) (*Watch, error) {
 	if options == nil {
 		options = &WatchOptions{}
 	}
@@ -56,6 +62,7 @@ func (c *Client) Watch(ctx context.Context, span Span, options *WatchOptions) (*
 	w := &Watch{
 		events:   make(chan Event),
 		stop:     stop,
+		headers:  headers,
 		done:     make(chan struct{}),
 		attempts: c.trying(inner, c.config.Timeout),
 		request: &kv.WatchRequest{
@@ -162,7 +169,8 @@ func (w *Watch) openNow() (*opening, error) {
 }
 
 func (w *Watch) open(l *link) (*stream, *failure) {
-	return l.open(w.attempts.ctx, keyValue+"Watch", &grpc.StreamDesc{ServerStreams: true})
+	return l.open(w.attempts.ctx, keyValue+"Watch", &grpc.StreamDesc{ServerStreams: true},
+		w.headers...)
 }
 
 // read delivers the events of one stream. It stays on its link, even if other calls move on.

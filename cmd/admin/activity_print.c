@@ -6,8 +6,10 @@ const char *activity_kind_name(enum rpc_activity_kind kind) {
     static const char *const names[] = {[RPC_ACTIVITY_TRANSACTION] = "transaction",
                                         [RPC_ACTIVITY_LOCK] = "lock",
                                         [RPC_ACTIVITY_WATCH] = "watch",
-                                        [RPC_ACTIVITY_SCAN] = "scan"};
-    return kind >= RPC_ACTIVITY_TRANSACTION && kind <= RPC_ACTIVITY_SCAN ? names[kind] : "other";
+                                        [RPC_ACTIVITY_SCAN] = "scan",
+                                        [RPC_ACTIVITY_HELD_LOCK] = "held-lock"};
+    return kind >= RPC_ACTIVITY_TRANSACTION && kind <= RPC_ACTIVITY_HELD_LOCK ? names[kind]
+                                                                              : "other";
 }
 
 static const char *state_name(enum rpc_activity_state state) {
@@ -21,9 +23,9 @@ static const char *state_name(enum rpc_activity_state state) {
 /* An id stands as a number, so that it is never shortened. */
 struct table activity_table(void) {
     static const struct table_column columns[] = {
-        {"ID", TABLE_NUMBER},    {"KIND", TABLE_TEXT},  {"USER", TABLE_TEXT},   {"NAME", TABLE_TEXT},
-        {"ADDRESS", TABLE_TEXT}, {"AGE", TABLE_NUMBER}, {"IDLE", TABLE_NUMBER}, {"KEYS", TABLE_TEXT},
-        {NULL}};
+        {"ID", TABLE_NUMBER},   {"KIND", TABLE_TEXT},    {"USER", TABLE_TEXT},
+        {"NAME", TABLE_TEXT},   {"ADDRESS", TABLE_TEXT}, {"AGE", TABLE_NUMBER},
+        {"IDLE", TABLE_NUMBER}, {"KEYS", TABLE_TEXT},    {NULL}};
     return (struct table){.columns = columns};
 }
 

@@ -17,8 +17,6 @@
 
 #define COMMAND "admin activity"
 #define IDS_MAX 1000U
-/* A server cannot tell such a watch from any other. */
-#define LOCK_WARNING "program that holds a lock watches its key, and loses the lock with that watch"
 
 struct activity_options {
     struct common_options common;
@@ -35,7 +33,7 @@ static const struct config_option option_list[] = {
     OPTION("of-client", CONFIG_TEXT, name, "", "", 0, 0,
            "only those of programs that give themselves this name"),
     OPTION("kind", CONFIG_TEXT, kind, "", "", 0, 0,
-           "only those of this kind: transaction, lock, watch or scan"),
+           "only those of this kind: transaction, lock, held-lock, watch or scan"),
     OPTION("min-age-ms", CONFIG_U64, min_age_ms, "0", "ms", 0, UINT32_MAX,
            "only those that have been open for this long"),
     OPTION("min-idle-ms", CONFIG_U64, min_idle_ms, "0", "ms", 0, UINT32_MAX,
@@ -53,7 +51,7 @@ static const struct config_option option_list[] = {
 static const struct config_table activity_options_table = {
     .command = COMMAND,
     .synopsis =
-        "Lists the transactions, waits for locks, watches and long scans that are open at all "
+        "Lists the transactions, locks, watches and long scans that are open at all "
         "nodes and routers. With `end`, it ends those with the given ids, or all of --of-user or "
         "--of-client; that needs the permission admin. A commit that is under way is left alone. "
         "Keys that you may not read are redacted. Exits with 0 only if every server answers, and "
@@ -95,7 +93,8 @@ struct activity_command {
 /* ---- what is asked for ---- */
 
 static bool is_kind(const char *name) {
-    for (enum rpc_activity_kind kind = RPC_ACTIVITY_TRANSACTION; kind <= RPC_ACTIVITY_SCAN; kind++)
+    for (enum rpc_activity_kind kind = RPC_ACTIVITY_TRANSACTION; kind <= RPC_ACTIVITY_HELD_LOCK;
+         kind++)
         if (strcmp(name, activity_kind_name(kind)) == 0) return true;
     return false;
 }
@@ -105,7 +104,7 @@ static const char *read_operands(struct activity_command *command) {
     const struct activity_options *options = &command->options;
     const struct config_list *operands = &options->operands;
     if (options->kind[0] && !is_kind(options->kind))
-        return "--kind must be transaction, lock, watch or scan";
+        return "--kind must be transaction, lock, held-lock, watch or scan";
     command->of = caller_make(SLICE_EMPTY, SLICE_EMPTY, slice_from_text(options->name));
     if (operands->count == 0) return NULL;
     if (strcmp(operands->items[0].text, "end") != 0)
@@ -232,12 +231,19 @@ static void ended(void *ctx, uint64_t id, bool commits) {
     if (row && outcome > row->outcome) row->outcome = outcome;
 }
 
-static bool has_watch(const struct activity_command *command, enum outcome outcome) {
-    for (size_t i = 0; i < command->count; i++)
-        if (command->rows[i]->activity.kind == RPC_ACTIVITY_WATCH &&
-            command->rows[i]->outcome == outcome)
-            return true;
-    return false;
+/* Of the rows with that outcome. Empty: there is nothing to warn of. */
+static const char *lock_warning(const struct activity_command *command, enum outcome outcome) {
+    const char *warning = "";
+    for (size_t i = 0; i < command->count; i++) {
+        const struct row *row = command->rows[i];
+        if (row->outcome != outcome) continue;
+        if (row->activity.kind == RPC_ACTIVITY_HELD_LOCK)
+            return "a program whose held-lock is ended loses the lock";
+        if (row->activity.kind == RPC_ACTIVITY_WATCH)
+            warning = "a holder with a client or server of 0.5.0 or older is listed as a watch, "
+                      "and loses the lock with it";
+    }
+    return warning;
 }
 
 /* A transaction may renew its locks at one server, and commit at another. So all are asked before
@@ -269,14 +275,16 @@ static void end_all_but_commits(struct activity_command *command) {
 /* False: nothing was ended, and the reason was said. */
 static bool end(struct activity_command *command) {
     if (command->count == 0) return true;
+    const char *warning = lock_warning(command, OUTCOME_NONE);
     if (command->id_count == 0 &&
         !confirm(COMMAND, command->options.yes,
-                 "%zu transactions, waits for locks, watches and scans will be ended%s",
-                 command->count, has_watch(command, OUTCOME_NONE) ? ". A " LOCK_WARNING : ""))
+                 "%zu transactions, locks, watches and scans will be ended%s%s", command->count,
+                 warning[0] ? "; " : "", warning))
         return false;
     find_commits(command);
     end_all_but_commits(command);
-    if (has_watch(command, OUTCOME_ENDED)) common_complain_text(COMMAND, "note: a " LOCK_WARNING);
+    warning = lock_warning(command, OUTCOME_ENDED);
+    if (warning[0]) common_complain_text(COMMAND, "note: %s", warning);
     return true;
 }
 

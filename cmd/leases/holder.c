@@ -105,7 +105,8 @@ static void watch_own_key(struct holder *holder) {
                                                       .progress = on_progress,
                                                       .over = on_watch_over,
                                                       .ended = on_watch_ended,
-                                                      .denied = on_blinded};
+                                                      .denied = on_blinded,
+                                                      .holds_lock = true};
     holder->watch = watch_key(&holder->asker, holder->key, holder->token, &events, holder);
 }
 

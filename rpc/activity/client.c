@@ -17,7 +17,7 @@ static void call(struct rpc_activity_asker *asker, const char *method,
 static struct rpc_activity_listed read_activity(const Flotilla__V1__OpenActivity *from) {
     struct rpc_activity_listed activity = {
         .id = from->id,
-        .kind = (enum rpc_activity_kind)from->kind,
+        .kind = from->holds_lock ? RPC_ACTIVITY_HELD_LOCK : (enum rpc_activity_kind)from->kind,
         .state = (enum rpc_activity_state)from->state,
         .roams = from->roams,
         .client = rpc_caller_from_proto(from->client),

@@ -67,7 +67,9 @@ write_activity(struct page *page, const struct rpc_activity *activity, uint64_t 
     Flotilla__V1__OpenActivity *message = arena_alloc(&page->arena, sizeof(*message));
     flotilla__v1__open_activity__init(message);
     message->id = activity->id;
-    message->kind = (Flotilla__V1__OpenActivity__Kind)activity->type->kind;
+    message->holds_lock = activity->type->kind == RPC_ACTIVITY_HELD_LOCK;
+    message->kind = message->holds_lock ? FLOTILLA__V1__OPEN_ACTIVITY__KIND__WATCH
+                                        : (Flotilla__V1__OpenActivity__Kind)activity->type->kind;
     message->roams = activity->type->roams;
     message->state = (Flotilla__V1__OpenActivity__State)view.state;
     message->client = rpc_caller_to_proto(&page->arena, activity->client);

@@ -21,6 +21,7 @@ enum rpc_activity_kind {
     RPC_ACTIVITY_LOCK,
     RPC_ACTIVITY_WATCH,
     RPC_ACTIVITY_SCAN,
+    RPC_ACTIVITY_HELD_LOCK, /* sent as a WATCH with `holds_lock`, of which older commands warn */
 };
 
 enum rpc_activity_state {

@@ -1,6 +1,7 @@
 /* Streams at the client: opening, and checking who answered. */
 #include "base/assert.h"
 #include "rpc/grpc/client_internal.h"
+#include "rpc/grpc/holds_lock.h"
 #include "rpc/grpc/trailers.h"
 #include "rpc/security/login/login.h"
 #include "rpc/security/tls/tls.h"
@@ -80,13 +81,18 @@ static void open_done(struct rpc_tag *tag, bool ok) {
     rpc_stream_settled(stream);
 }
 
-static void start(struct rpc_stream *stream, const struct rpc_open_options *options) {
+static void start(struct rpc_stream *stream, const struct rpc_open_options *options,
+                  bool holds_lock) {
     struct rpc_handshake_metadata metadata = {0};
     if (options->identity) {
         rpc_handshake_write(&metadata, options->identity, &options->to_node);
     } else {
         rpc_handshake_write_hints(&metadata, options->hints);
         rpc_client_write_name(stream->owner, &metadata);
+        if (holds_lock)
+            metadata.items[metadata.count++] =
+                (grpc_metadata){.key = grpc_slice_from_static_string(RPC_HOLDS_LOCK_KEY),
+                                .value = grpc_slice_from_static_string("1")};
     }
     rpc_handshake_write_renewal(&metadata, stream->channel->tls && stream->events->on_outdated,
                                 options->successor);
@@ -107,9 +113,9 @@ static void start(struct rpc_stream *stream, const struct rpc_open_options *opti
     rpc_handshake_metadata_done(&metadata);
 }
 
-struct rpc_stream *rpc_client_open(struct rpc_client *client, const char *method,
-                                   const struct rpc_open_options *options,
-                                   const struct rpc_stream_events *events, void *ctx) {
+static struct rpc_stream *new_stream(struct rpc_client *client, const char *method,
+                                     const struct rpc_open_options *options,
+                                     const struct rpc_stream_events *events, void *ctx) {
     ASSERT(rpc_loop_on_thread(client->loop));
     gpr_timespec deadline =
         rpc_deadline_from_timeout(options->timeout_us ? options->timeout_us : UINT64_MAX);
@@ -132,6 +138,21 @@ struct rpc_stream *rpc_client_open(struct rpc_client *client, const char *method
         stream->expected_node = options->to_node;
     }
     list_push_back(&client->streams, &stream->owner_node);
-    start(stream, options);
+    return stream;
+}
+
+struct rpc_stream *rpc_client_open(struct rpc_client *client, const char *method,
+                                   const struct rpc_open_options *options,
+                                   const struct rpc_stream_events *events, void *ctx) {
+    struct rpc_stream *stream = new_stream(client, method, options, events, ctx);
+    start(stream, options, false);
+    return stream;
+}
+
+struct rpc_stream *rpc_client_open_holding_lock(struct rpc_client *client, const char *method,
+                                                const struct rpc_open_options *options,
+                                                const struct rpc_stream_events *events, void *ctx) {
+    struct rpc_stream *stream = new_stream(client, method, options, events, ctx);
+    start(stream, options, true);
     return stream;
 }

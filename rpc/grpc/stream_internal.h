@@ -30,7 +30,7 @@ struct rpc_stream {
     bool is_server;
     struct rpc_stream_options options;  /* constant; bounds filled in */
     struct rpc_handshake handshake;     /* what the peer said; loop thread, constant once open */
-    bool needs_leader;                  /* likewise */
+    bool needs_leader, holds_lock;      /* likewise */
     bool logs_in_again;                 /* likewise */
     struct rpc_credentials credentials; /* what it has proved; likewise */
     const char *path;                   /* server: the method's */

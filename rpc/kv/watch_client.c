@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/containers/hashmap.h"
 #include "base/memory.h"
+#include "rpc/grpc/holds_lock.h"
 #include "rpc/kv/client/watchdog.h"
 #include "rpc/kv/kv_messages.h"
 
@@ -171,8 +172,11 @@ static void dial(struct watch_client *client) {
     struct slice parts[] = {slice_from_buf(&client->request),
                             slice_make(packed, protobuf_c_message_pack(&rest.base, packed))};
     struct rpc_open_options options = {.stream = {.merge = true}};
-    struct rpc_stream *stream = rpc_client_open(rpc_failover_begin(client->routers), KV_WATCH,
-                                                &options, &stream_events, client);
+    struct rpc_client *router = rpc_failover_begin(client->routers);
+    struct rpc_stream *stream =
+        client->events->holds_lock
+            ? rpc_client_open_holding_lock(router, KV_WATCH, &options, &stream_events, client)
+            : rpc_client_open(router, KV_WATCH, &options, &stream_events, client);
     kv_watchdog_expect(&client->watchdog, stream);
     /* Should it fail, on_close follows. */
     if (rpc_stream_send_parts(stream, parts, 2) == STATUS_OK) rpc_stream_half_close(stream);

@@ -28,6 +28,7 @@ struct watch_client_events {
     void (*denied)(void *ctx, struct slice why);
     /* No server has it at present, and it dials again. May be NULL. */
     void (*lost)(void *ctx, enum rpc_failover_verdict verdict, struct slice why);
+    bool holds_lock; /* its owner holds the lock on the watched key (rpc/grpc/holds_lock.h) */
 };
 
 /* `after`: RANGE_WATCH_FROM_NOW, or a version. The address as kv_client_config's. */

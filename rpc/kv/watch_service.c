@@ -3,6 +3,7 @@
 #include "base/numbers.h"
 #include "router/watch.h"
 #include "rpc/activity/table.h"
+#include "rpc/grpc/holds_lock.h"
 #include "rpc/kv/kv_messages.h"
 #include "rpc/kv/kv_service.h"
 #include "rpc/kv/service_internal.h"
@@ -237,6 +238,8 @@ static void look(const struct rpc_activity *activity, struct rpc_activity_view *
         view->keys[i] =
             (struct rpc_activity_key){watcher->intervals[i].start, watcher->intervals[i].end, true};
     view->key_count = watcher->interval_count;
+    if (activity->type->kind == RPC_ACTIVITY_HELD_LOCK)
+        view->keys[0] = (struct rpc_activity_key){watcher->intervals[0].start};
 }
 
 /* Its work stops now, although a client that does not read keeps the stream open. */
@@ -248,8 +251,10 @@ static void end_for_operator(struct rpc_activity *activity) {
     watcher->watch = NULL;
 }
 
-static const struct rpc_activity_type activity_type = {RPC_ACTIVITY_WATCH, .look = look,
-                                                       .end = end_for_operator};
+static const struct rpc_activity_type held_lock_type = {RPC_ACTIVITY_HELD_LOCK, .look = look,
+                                                        .end = end_for_operator};
+static const struct rpc_activity_type watch_type = {RPC_ACTIVITY_WATCH, .look = look,
+                                                    .end = end_for_operator};
 
 /* ---- the stream ---- */
 
@@ -297,8 +302,9 @@ static void begin(struct watcher *watcher, const Flotilla__V1__WatchRequest *req
     keep_intervals(watcher, request);
     if (!authorize(watcher)) return;
     watcher->told_us = rpc_loop_now_us(service->backend.loop);
-    rpc_activity_enter(&watcher->activity, &activity_type, 0, service->backend.loop,
-                       watcher->stream);
+    rpc_activity_enter(&watcher->activity,
+                       rpc_stream_holds_lock(watcher->stream) ? &held_lock_type : &watch_type, 0,
+                       service->backend.loop, watcher->stream);
     watcher->watch =
         router_watch_new(service->backend.router, watcher->intervals, watcher->interval_count,
                          request->after > 0 ? request->after : RANGE_WATCH_FROM_NOW,

@@ -214,7 +214,9 @@ async function runHolding<T>(
   body: (lock: Lock) => T | Promise<T>,
 ): Promise<T> {
   const { key, signal } = wish;
-  let events = await Watch.begin(session, only(key), { after: token }, signal);
+  const watchKey = (after: bigint): Promise<Watch> =>
+    Watch.begin(session, only(key), { after }, signal, { "flotilla-holds-lock": "1" });
+  let events = await watchKey(token);
   let lost = false;
   const lose = (): boolean => (lost = true);
   // Without its watch, a holder cannot tell whether it still has the key.
@@ -222,7 +224,7 @@ async function runHolding<T>(
     async (error) => {
       if (!(error instanceof Compacted)) return; // which a switch to a standby causes too
       const { version, asOf } = await holderOf(session, wish);
-      events = await Watch.begin(session, only(key), { after: BigInt(asOf) }, signal);
+      events = await watchKey(BigInt(asOf));
       if (BigInt(version) === token && !lost) await awaitLoss();
     });
   void awaitLoss().then(lose, lose).finally(() => events.close());

@@ -44,6 +44,7 @@ export class Watch implements AsyncIterable<Event> {
     private readonly session: Session,
     private readonly request: WatchRequest,
     private after: bigint,
+    private readonly headers: Record<string, string>,
   ) {
     this.progressBefore = after;
   }
@@ -51,11 +52,12 @@ export class Watch implements AsyncIterable<Event> {
   /** @internal `whileBeginning` aborts only this call. */
   static async begin(
     session: Session, span: Span, options: WatchOptions, whileBeginning = options.signal,
+    headers: Record<string, string> = {},
   ): Promise<Watch> {
     checkOptions(options, "after", "ordered", "previousValues", "signal");
     const { after = 0n, ordered, previousValues, signal } = options;
     const request = { intervals: [toSpan(span)], ordered, previousValues };
-    const watch = new Watch(session, request, BigInt(toVersion(after)));
+    const watch = new Watch(session, request, BigInt(toVersion(after)), headers);
     const attempts = session.reading({ signal: whileBeginning });
     attempts.checkSignal();
     if (watch.after === 0n) await watch.openNow(attempts);
@@ -106,7 +108,7 @@ export class Watch implements AsyncIterable<Event> {
     const streams: Stream<WatchResponse>[] = [];
     try {
       const { stream, answers } = await this.session.retry(attempts, async (link) => {
-        const stream = link.open(KEY_VALUE.Watch);
+        const stream = link.open(KEY_VALUE.Watch, this.headers);
         streams.push(stream);
         stream.sendLast(encode(KEY_VALUE.Watch, this.request));
         for (const answers: WatchResponse[] = []; ;) {
@@ -175,7 +177,7 @@ export class Watch implements AsyncIterable<Event> {
     try {
       if (!this.stream) {
         this.request.after = toVersion(this.after);
-        this.stream = link.open(KEY_VALUE.Watch);
+        this.stream = link.open(KEY_VALUE.Watch, this.headers);
         this.stream.sendLast(encode(KEY_VALUE.Watch, this.request));
       }
       this.take(await within(timeoutMs, this.stream.receive(), link.address));

@@ -16,7 +16,7 @@ from ._threads import cancel
 from ._timeout import Timeout
 from ._values import Written, to_seconds, to_wait
 from ._waiter import Waiter
-from ._watch import AsyncWatch
+from ._watch import AsyncWatch, HolderWatch
 from ._writes import if_absent, if_version, put, write_request, written
 from .v1 import kv_pb2 as kv
 
@@ -291,13 +291,13 @@ class AsyncLock:
         try:
             while holder.version == self.token:
                 with contextlib.suppress(Compacted):  # as after a switch to a standby
-                    async with self._watch(holder.as_of) as events:
+                    async with self._watch(holder.as_of, HolderWatch) as events:
                         await anext(events)
                         return
                 holder = await self._holder()
         except Error as error:
             log.warning("the lock %s counts as lost: %s", quoted(self._key), error)
 
-    def _watch(self, after: int) -> AsyncWatch:
+    def _watch(self, after: int, kind: type[AsyncWatch] = AsyncWatch) -> AsyncWatch:
         interval = kv.Interval(start=self._key, end=self._key + b"\0")
-        return AsyncWatch(self._session, kv.WatchRequest(intervals=[interval], after=after))
+        return kind(self._session, kv.WatchRequest(intervals=[interval], after=after))

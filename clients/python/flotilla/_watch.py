@@ -6,6 +6,7 @@ import math
 import time
 
 from ._errors import Compacted, Error, HistoryBroken, Invalid
+from ._http2 import Headers
 from ._link import KEY_VALUE, Code, Failure, Link, Stream
 from ._server import Server
 from ._session import Attempts, Session
@@ -24,6 +25,8 @@ class AsyncWatch:
 
     Use it in `async with`: a watch from now has begun when the block is entered. Every event up to
     the version `progress` has been delivered, so a later watch can go on `after` it."""
+
+    _headers: Headers = ()
 
     def __init__(self, session: Session, request: kv.WatchRequest) -> None:
         self._session, self._request = session, request
@@ -51,7 +54,7 @@ class AsyncWatch:
         streams: list[Stream] = []
 
         async def attempt(_: Server, link: Link) -> tuple[Stream, list[kv.WatchResponse]]:
-            stream = Stream(link, KEY_VALUE + "Watch", request)
+            stream = Stream(link, KEY_VALUE + "Watch", request, self._headers)
             streams.append(stream)
             answers: list[kv.WatchResponse] = []
             while True:
@@ -146,7 +149,7 @@ class AsyncWatch:
         if self._closed:
             return
         self._stream = self._stream or Stream(link, KEY_VALUE + "Watch",
-                                              self._request.SerializeToString())
+                                              self._request.SerializeToString(), self._headers)
         try:
             self._take(kv.WatchResponse.FromString(await self._stream.receive(timeout_s)))
         except BaseException:
@@ -175,3 +178,9 @@ class AsyncWatch:
             self._request.after, self._silence_s = answer.progress, SILENCE_S
             self._newest = {key: version for key, version in self._newest.items()
                             if version > answer.progress}
+
+
+class HolderWatch(AsyncWatch):
+    """Of a lock's holder, on its key. Operators see it as a held lock."""
+
+    _headers = (("flotilla-holds-lock", "1"),)

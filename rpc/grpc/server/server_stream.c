@@ -2,6 +2,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/resources/reached.h"
+#include "rpc/grpc/holds_lock.h"
 #include "rpc/grpc/server/needs_leader.h"
 #include "rpc/grpc/server/server_internal.h"
 #include "rpc/grpc/server/stream_token.h"
@@ -20,6 +21,10 @@ struct slice rpc_server_metadata(const struct rpc_accept *accept, const char *ke
 
 bool rpc_stream_needs_leader(const struct rpc_stream *stream) {
     return stream->needs_leader;
+}
+
+bool rpc_stream_holds_lock(const struct rpc_stream *stream) {
+    return stream->holds_lock;
 }
 
 uint64_t rpc_stream_timeout_us(const struct rpc_stream *stream) {
@@ -124,6 +129,8 @@ void rpc_server_take_stream(struct rpc_server *server, struct rpc_accept *accept
     stream->handshake = accept->handshake;
     stream->needs_leader =
         slice_equal(rpc_server_metadata(accept, "hasleader"), SLICE_LITERAL("true"));
+    stream->holds_lock =
+        slice_equal(rpc_server_metadata(accept, RPC_HOLDS_LOCK_KEY), SLICE_LITERAL("1"));
     stream->logs_in_again = rpc_server_metadata(accept, "client-api-version").len > 0;
     stream->credentials = accept->credentials;
     stream->path = rpc_method_path(method);

@@ -345,6 +345,21 @@ class Activity(unittest.TestCase):
             self.assertIn("ended by an operator", str(waiter.exception(PATIENCE_S)))
         take(self.client("shop"))
 
+    def test_a_held_lock_is_neither_a_watch_nor_a_wait(self) -> None:
+        with self.client("shop").lock("held", ttl=PATIENCE_S) as lock:
+            held = self.wait_for("held-lock")
+            self.assertEqual(held["keys"], [{"key": "held"}])
+            for kind in "watch", "lock":
+                self.assertEqual(self.listed("end", "--of-user", "shop", "--kind", kind, "--yes"),
+                                 [])
+            self.assertIn("loses the lock", self.admin("activity", "end", held["id"])[2])
+            wait_until("it is lost", lambda: not lock.held, PATIENCE_S)
+        command = self.pool.submit(cluster.run, [
+            "lock", "--router", self.c.router_address, "--certs-dir", self.c.certs("shop"), "held",
+            "--", "sleep", PATIENCE_S], PATIENCE_S)
+        self.end(self.wait_for("held-lock"))
+        self.assertIn("an operator has ended", command.result()[2])
+
     def test_z_idle_locks_are_bounded_only_by_the_setting(self) -> None:
         """It runs last, because nothing shows when a server has heard that the bound is gone."""
         plain = self.begin()
