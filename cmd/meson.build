@@ -15,6 +15,7 @@ cmd_sources = files(
   'admin/admin_ranges.c',
   'admin/admin_replicas.c',
   'admin/admin_security.c',
+  'admin/router_list.c',
   'admin/admin_split.c',
   'admin/admin_status.c',
   'admin/admin_status_clients.c',

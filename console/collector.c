@@ -186,6 +186,7 @@ static void follow_nodes(struct console_collector *collector, uint64_t now_us) {
 /* A round's answers tell of the time since the one before began. False: there is nobody to ask. */
 static bool begin_round(struct console_collector *collector, uint64_t now_us) {
     uint64_t since_us = collector->begun_us ? collector->begun_us : now_us - ROUND_US;
+    if (collector->begun_us == 0) collector->leads_since_us = now_us;
     follow_nodes(collector, now_us);
     collector->unanswered = (uint32_t)collector->nodes.count;
     collector->begun_us = collector->unanswered > 0 ? now_us : 0;

@@ -59,6 +59,7 @@ struct console_collector {
     struct rpc_timer timer;
     struct idmap nodes; /* struct console_node; none while this member does not lead */
     uint64_t cluster_id;
+    uint64_t leads_since_us; /* the first round of this member's lead; only if `begun_us` is set */
 
     /* The round that is under way, or was the last. */
     uint64_t round;

@@ -14,6 +14,7 @@ struct console_router {
     uint64_t heard_us;
     bool serves, insecure;
     uint64_t uptime_ms, streams;
+    uint64_t certificate_expiry_s;                            /* UINT64_MAX: not known */
     uint64_t memory_bytes, write_p99_us, client_write_p99_us; /* UINT64_MAX: not known */
     double processors, calls_per_s, writes_per_s;
 };
@@ -49,6 +50,8 @@ static struct console_router router_of(const struct rpc_router_report *report, u
         .insecure = report->insecure,
         .uptime_ms = report->uptime_ms,
         .streams = report->streams,
+        .certificate_expiry_s =
+            report->certificate_expiry_s ? report->certificate_expiry_s : UINT64_MAX,
         .memory_bytes = report->memory_bytes ? report->memory_bytes : UINT64_MAX,
         .write_p99_us = console_latency_quantile(counts->write_latency, 0.99),
         .client_write_p99_us = console_latency_quantile(report->client_writes.latency, 0.99),
@@ -83,14 +86,19 @@ static uint32_t place_of(const struct console_routers *routers,
     return low;
 }
 
+static void drop(struct console_routers *routers, uint32_t at) {
+    struct console_router **all = routers->by_name;
+    struct console_router *dropped = all[at];
+    memmove(all + at, all + at + 1, (--routers->count - at) * sizeof(*all));
+    memory_free(dropped);
+}
+
 static void drop_longest_silent(struct console_routers *routers) {
     struct console_router **all = routers->by_name;
     uint32_t at = 0;
     for (uint32_t i = 1; i < routers->count; i++)
         if (all[i]->heard_us < all[at]->heard_us) at = i;
-    struct console_router *dropped = all[at];
-    memmove(all + at, all + at + 1, (--routers->count - at) * sizeof(*all));
-    memory_free(dropped);
+    drop(routers, at);
 }
 
 void console_routers_hear(struct console_routers *routers, const struct rpc_router_report *report,
@@ -98,7 +106,12 @@ void console_routers_hear(struct console_routers *routers, const struct rpc_rout
     const struct console_router router = router_of(report, now_us);
     struct console_router **all = routers->by_name;
     uint32_t at = place_of(routers, &router);
-    if (at == routers->count || compare_names(all[at], &router) != 0) {
+    const bool is_known = at < routers->count && compare_names(all[at], &router) == 0;
+    if (report->has_stopped) {
+        if (is_known) drop(routers, at);
+        return;
+    }
+    if (!is_known) {
         if (routers->count == CONSOLE_ROUTERS_MAX) drop_longest_silent(routers);
         at = place_of(routers, &router);
         memmove(all + at + 1, all + at, (routers->count++ - at) * sizeof(*all));
@@ -133,6 +146,7 @@ static void add_router(const struct console_router *router, uint64_t silent_us, 
     json_add_escaped(object, "reached_at", slice_from_text(router->reached_at));
     json_add_escaped(object, "version", slice_from_text(router->version));
     json_add_u64(object, "seen_ms_ago", silent_us / 1000);
+    json_add_known(object, "certificate_expiry_s", router->certificate_expiry_s);
     if (silent_us < CONSOLE_ROUTER_SILENT_US)
         add_activity(router, json_add_object(object, "activity"));
     else

@@ -8,6 +8,7 @@
 
 #define CONSOLE_ROUTERS_MAX 1024u /* one more displaces the one that has been silent longest */
 #define CONSOLE_ROUTER_SILENT_US 4000000u
+#define CONSOLE_ROUTERS_FIND_LEADER_US 3000000U /* to notice a new leader, and report to it */
 #define CONSOLE_ROUTER_FORGOTTEN_US 600000000u
 
 struct console_routers {

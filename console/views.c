@@ -52,6 +52,11 @@ static void answer_nodes(struct console_call *call) {
 
 static void answer_routers(struct console_call *call) {
     console_add_routers(call->routers, page_of(call), call->now_us, call->json);
+    const uint64_t since_us =
+        call->collector->begun_us ? call->collector->leads_since_us : call->now_us;
+    const uint64_t complete_us = since_us + CONSOLE_ROUTERS_FIND_LEADER_US;
+    json_add_u64(call->json, "complete_in_ms",
+                 complete_us > call->now_us ? (complete_us - call->now_us) / 1000 : 0);
 }
 
 static void answer_ranges(struct console_call *call) {

@@ -79,6 +79,7 @@ struct router_process {
     struct policy_feed *policy;
     struct roster_file roster;
     struct rpc_router_reporter reporter;
+    bool has_map;
 };
 
 static void mapped(void *ctx, bool born) {
@@ -86,6 +87,8 @@ static void mapped(void *ctx, bool born) {
     rpc_health_set(process->daemon.health, "", born);
     rpc_health_set(process->daemon.health, "flotilla.v1.KeyValue", born);
     rpc_health_set(process->daemon.health, "flotilla.v1.Ledger", born);
+    if (born && !process->has_map) rpc_router_reporter_hasten(&process->reporter);
+    process->has_map = born;
 }
 
 static void unmapped(void *ctx, struct slice why) {
@@ -196,6 +199,11 @@ static enum status begin(void *ctx, struct buf *error) {
     return daemon_ready(ctx, "", error);
 }
 
+static void leave(void *ctx) {
+    struct router_process *process = ctx;
+    rpc_router_reporter_leave(&process->reporter, daemon_stop);
+}
+
 static void close_router(void *ctx) {
     struct router_process *process = ctx;
     rpc_router_reporter_stop(&process->reporter);
@@ -218,6 +226,7 @@ static const struct daemon_role role = {
     .open_directory = admit,
     .open = open_router,
     .begin = begin,
+    .leave = leave,
     .close = close_router,
     .release = release,
     .explain_unready = explain_unready,

@@ -5,10 +5,9 @@
 
 #include "base/memory.h"
 #include "base/numbers.h"
+#include "cmd/admin/router_list.h"
 #include "program/common.h"
-#include "rpc/placement/console_service.h"
-
-#define ROUTERS_PER_PAGE 500U
+#include "rpc/grpc/unreachable.h"
 
 static void add_unanswered(struct activity_servers *servers, const char *label, const char *address,
                            struct slice problem) {
@@ -35,8 +34,8 @@ static void note_denial(struct activity_servers *servers, const char *label, con
     add_unanswered(servers, label, address, problem);
 }
 
-static bool is_denial(const struct rpc_status *status) {
-    return status->code == RPC_PERMISSION_DENIED || status->code == RPC_UNAUTHENTICATED;
+static bool is_denial(enum rpc_code code) {
+    return code == RPC_PERMISSION_DENIED || code == RPC_UNAUTHENTICATED;
 }
 
 /* A problem may end with a question. */
@@ -62,7 +61,6 @@ struct search {
     struct activity_servers *servers;
     bool is_answered, is_denied;
     struct buf problem; /* empty: there is none */
-    uint64_t router_total;
 };
 
 static void map_came(void *ctx, enum status status, struct slice text,
@@ -83,55 +81,33 @@ static void map_came(void *ctx, enum status status, struct slice text,
     }
 }
 
-static void routers_came(void *ctx, const struct rpc_status *status, struct slice bytes) {
-    struct search *search = ctx;
-    search->is_answered = true;
-    buf_clear(&search->problem);
-    cJSON *json = cJSON_ParseWithLength((const char *)bytes.data, bytes.len);
-    search->is_denied = is_denial(status);
+static void find_routers(struct search *search, const char *placement) {
+    const struct admin_asker *asker = search->servers->placement;
+    struct router_list routers;
+    router_list_fetch(asker->loop, placement, asker->timeout_us, &routers);
+    if (routers.complete_in_ms > 0) {
+        rpc_loop_pause(asker->loop, routers.complete_in_ms * 1000);
+        router_list_done(&routers);
+        router_list_fetch(asker->loop, placement, asker->timeout_us, &routers);
+    }
+    search->is_denied = is_denial(routers.code);
     if (search->is_denied) {
-        buf_append(&search->problem, status->text);
-    } else if (!json) {
-        buf_printf(&search->problem, "it names no routers: %.*s", (int)status->text.len,
-                   (const char *)status->text.data);
+        buf_append(&search->problem, slice_from_buf(&routers.problem));
+    } else if (routers.code != RPC_OK) {
+        buf_printf(&search->problem, "it names no routers: %s", buf_text(&routers.problem));
         append_sentence(&search->problem, "Give the routers with --server");
     }
-    search->router_total = admin_number(json, "total");
-    for (const cJSON *router = admin_first(json, "routers"); router; router = router->next) {
-        const char *address = admin_text(router, "reached_at");
-        if (!address[0]) address = admin_text(router, "address"); /* from an older member */
-        add(search->servers, "router", slice_from_text(address))->is_silent =
-            !cJSON_IsObject(admin_item(router, "activity"));
-    }
-    cJSON_Delete(json);
-}
-
-/* Any member forwards the question to the leading one. */
-static void ask_for_routers(struct search *search, const char *placement, uint64_t from) {
-    const struct admin_asker *asker = search->servers->placement;
-    char offset[24];
-    char limit[24];
-    (void)snprintf(offset, sizeof(offset), "%" PRIu64, from); /* both fit */
-    (void)snprintf(limit, sizeof(limit), "%u", ROUTERS_PER_PAGE);
-    const struct rpc_console_query query = {"routers", 2, {{"offset", offset}, {"limit", limit}}};
-    for (struct slice rest = slice_from_text(placement); rest.len > 0;) {
-        const char *member = arena_copy_text(&search->servers->arena, slice_next_item(&rest));
-        struct rpc_client *client = rpc_client_new_patient(asker->loop, member);
-        search->is_answered = false;
-        rpc_console_ask(client, &query, asker->timeout_us, routers_came, search);
-        rpc_loop_wait(asker->loop, &search->is_answered);
-        rpc_client_free(client);
-        if (search->problem.len == 0) return;
-    }
+    for (size_t i = 0; i < routers.count; i++)
+        add(search->servers, "router", slice_from_text(routers.items[i].address))->is_silent =
+            routers.items[i].is_silent;
+    router_list_done(&routers);
 }
 
 void activity_servers_find(struct activity_servers *servers, const char *placement) {
-    struct search search = {.servers = servers, .router_total = 1};
+    struct search search = {.servers = servers};
     placement_client_all_ranges(servers->placement->client, map_came, &search);
     rpc_loop_wait(servers->placement->loop, &search.is_answered);
-    for (uint64_t from = 0; search.problem.len == 0 && from < search.router_total;
-         from += ROUTERS_PER_PAGE)
-        ask_for_routers(&search, placement, from);
+    if (search.problem.len == 0) find_routers(&search, placement);
     if (search.is_denied)
         note_denial(servers, "placement", placement, slice_from_buf(&search.problem));
     else if (search.problem.len > 0)
@@ -161,7 +137,15 @@ static void answered(void *ctx, const struct rpc_status *status) {
     server->all->is_over = --server->all->waiting == 0;
     if (status->code == RPC_OK) return;
     server->has_failed = true;
-    if (is_denial(status)) {
+    /* Silence alone may be a frozen router, and a refusal alone a wrong address. */
+    if (server->is_silent && rpc_connect_was_refused(status->text)) {
+        common_complain_text(
+            server->all->placement->command,
+            "note: the router at %s neither reports nor listens, so it counts as stopped",
+            server->address);
+        return;
+    }
+    if (is_denial(status->code)) {
         note_denial(server->all, server->label, server->address, status->text);
         return;
     }

@@ -53,6 +53,10 @@ void admin_sum_clients(cJSON *status, struct buf *lines);
 
 /* Notes in `status` a server that is to be asked. */
 void admin_security_add(cJSON *status, struct slice address);
+/* Likewise for the routers that placement knows. Those that have reported their expiry are not
+ * asked. A line says so if placement does not list them. */
+void admin_security_add_routers(struct rpc_loop *loop, const char *placement, uint64_t timeout_us,
+                                cJSON *status, struct buf *lines);
 /* Asks them all at once, completes `status`, and appends the same for people to `lines`. */
 void admin_security_report(struct rpc_loop *loop, uint64_t timeout_us, cJSON *status,
                            struct buf *lines);

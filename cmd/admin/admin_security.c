@@ -1,10 +1,11 @@
-/* Nodes and members of placement tell both facts in their metrics. */
+/* Nodes and members of placement tell both facts in their metrics, and routers in their reports. */
 #include <stdlib.h>
 
 #include "base/clock.h"
 #include "base/memory.h"
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
+#include "cmd/admin/router_list.h"
 #include "rpc/metrics.h"
 #include "rpc/security/tls/tls.h"
 #include "rpc/standard/services.h"
@@ -18,10 +19,38 @@ struct question {
     bool answered;
 };
 
-void admin_security_add(cJSON *status, struct slice address) {
+static cJSON *servers_of(cJSON *status) {
     cJSON *servers = admin_item(status, "certificates");
-    if (!servers) servers = json_add_array(status, "certificates");
+    return servers ? servers : json_add_array(status, "certificates");
+}
+
+void admin_security_add(cJSON *status, struct slice address) {
+    cJSON *servers = servers_of(status);
     if (address.len > 0) json_add_escaped(json_add_object(servers, NULL), "address", address);
+}
+
+/* A silent router counts only if its certificate has expired, which would explain the silence. */
+static void add_router(cJSON *status, const struct listed_router *router) {
+    const uint64_t expiry_s = router->certificate_expiry_s;
+    const bool has_expired = expiry_s > 0 && expiry_s <= clock_wall_ms(clock_system()) / 1000;
+    if (router->is_silent && !has_expired) return;
+    cJSON *server = json_add_object(servers_of(status), NULL);
+    json_add_text(server, "address", router->address);
+    if (expiry_s == 0 && !router->is_insecure) return;
+    json_add_bool(server, "insecure", router->is_insecure);
+    json_add_u64(server, "expiry_s", expiry_s);
+}
+
+void admin_security_add_routers(struct rpc_loop *loop, const char *placement, uint64_t timeout_us,
+                                cJSON *status, struct buf *lines) {
+    if (rpc_tls_dials_plaintext(rpc_loop_tls(loop))) return;
+    struct router_list routers;
+    router_list_fetch(loop, placement, timeout_us, &routers);
+    for (size_t i = 0; i < routers.count; i++)
+        add_router(status, &routers.items[i]);
+    if (routers.code != RPC_OK)
+        buf_printf(lines, "TLS: routers are left out, since placement did not list them\n");
+    router_list_done(&routers);
 }
 
 /* 0: it is not in the text. */
@@ -52,10 +81,12 @@ static void ask(struct rpc_loop *loop, uint64_t timeout_us, cJSON *servers) {
     for (int i = 0; i < count; i++) {
         struct question *question = &questions[i];
         question->server = cJSON_GetArrayItem(servers, i);
+        if (admin_item(question->server, "expiry_s")) continue;
         question->client = rpc_client_new(loop, admin_text(question->server, "address"));
         rpc_metrics_read(question->client, timeout_us, metrics_came, question);
     }
     for (int i = 0; i < count; i++) {
+        if (!questions[i].client) continue;
         (void)rpc_loop_run_until(loop, &questions[i].answered, timeout_us); /* else it is silent */
         rpc_client_free(questions[i].client);
     }

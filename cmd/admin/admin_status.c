@@ -406,6 +406,8 @@ static void run_cluster(struct status_command *command, struct placement_health 
     struct buf verdict = {0};
     name_paused_ledgers(command, &verdict);
     admin_sum_clients(command->json, &verdict);
+    admin_security_add_routers(command->loop, command->options.placement, ASK_TIMEOUT_US_MAX,
+                               command->json, &verdict);
     admin_security_report(command->loop, ASK_TIMEOUT_US_MAX, command->json, &verdict);
     placement_health_judge(health, &command->report, rpc_loop_now_us(command->loop) / 1000);
     placement_health_add_json(health, command->json);

@@ -56,7 +56,7 @@ export default {
       total > 0 ? table("Routers", COLUMNS, routers)
         : empty("No router has reported", "Start one with `flotilla router`."),
       pager(routers.length, total)),
-    h("p.footnote", "Nodes serve clients too, and are not listed here. A router that has stopped ",
+    h("p.footnote", "Nodes serve clients too, and are not listed here. A silent router ",
       "is forgotten after ten minutes, and does not affect the cluster's health."),
   ],
 };

@@ -14,6 +14,7 @@
 
 #define METHOD PLACEMENT_METHOD("ReportRouter")
 #define PAUSE_US 1000000u
+#define LEAVE_US 250000U /* for which the last report may hold up a stop */
 /* An older member counts each report as a refused call. */
 #define SKIPPED_FOR_OLDER_MEMBER 30u
 
@@ -41,6 +42,11 @@ static void answered(void *ctx, const struct rpc_status *status, struct slice re
     arena_done(&arena);
 }
 
+static void last_answered(void *ctx, const struct rpc_status *status, struct slice response) {
+    const struct rpc_router_reporter *reporter = ctx;
+    reporter->left(reporter->ctx);
+}
+
 static void describe(const struct rpc_router_reporter *reporter,
                      Flotilla__V1__ReportRouterRequest *request) {
     request->address = (char *)reporter->address; /* only read when packed */
@@ -48,6 +54,10 @@ static void describe(const struct rpc_router_reporter *reporter,
     request->serves = reporter->serves(reporter->ctx);
     request->insecure = atomic_load(&metric_rpc_insecure.value) != 0;
     request->streams = (uint64_t)atomic_load(&metric_rpc_server_streams_open.value);
+    if (!router_has(reporter->router, FEATURE_ROUTER_REPORTS)) return;
+    request->certificate_expiry_s =
+        (uint64_t)atomic_load(&metric_rpc_tls_certificate_expiry_s.value);
+    request->has_stopped = reporter->left != NULL;
 }
 
 /* Empty while a member may refuse the field. Such writes are dropped, like a report that is lost.
@@ -62,7 +72,8 @@ static ProtobufCBinaryData take_client_writes(const struct rpc_router_reporter *
 }
 
 /* Straight to the member that the router has found, so that a report never changes that choice. */
-static void send_report(struct rpc_router_reporter *reporter) {
+static void send_report(struct rpc_router_reporter *reporter, uint64_t timeout_us,
+                        rpc_response_fn *done) {
     Flotilla__V1__ReportRouterRequest request = FLOTILLA__V1__REPORT_ROUTER_REQUEST__INIT;
     const struct process_usage usage = process_usage();
     const struct rpc_router_counts totals = totals_now(usage);
@@ -83,8 +94,8 @@ static void send_report(struct rpc_router_reporter *reporter) {
     request.client_writes = take_client_writes(reporter, &arena);
     reporter->told = totals;
     rpc_client_call_message(reporter->placement->members[reporter->placement->cursor.at], METHOD,
-                            &request.base, &(struct rpc_call_options){.timeout_us = PAUSE_US},
-                            answered, reporter);
+                            &request.base, &(struct rpc_call_options){.timeout_us = timeout_us},
+                            done, reporter);
     arena_done(&arena);
 }
 
@@ -93,7 +104,7 @@ static void fire(struct rpc_timer *timer) {
     if (reporter->reports_to_skip > 0)
         reporter->reports_to_skip--;
     else
-        send_report(reporter);
+        send_report(reporter, PAUSE_US, answered);
     rpc_timer_start(reporter->loop, timer, rpc_loop_now_us(reporter->loop) + PAUSE_US);
 }
 
@@ -101,11 +112,26 @@ void rpc_router_reporter_start(struct rpc_router_reporter *reporter) {
     reporter->told = totals_now(process_usage());
     reporter->started_us = reporter->told.elapsed_us;
     reporter->timer.fire = fire;
-    rpc_timer_start(reporter->loop, &reporter->timer, rpc_loop_now_us(reporter->loop) + PAUSE_US);
+    rpc_router_reporter_hasten(reporter);
+}
+
+void rpc_router_reporter_hasten(struct rpc_router_reporter *reporter) {
+    if (reporter->timer.fire)
+        rpc_timer_start(reporter->loop, &reporter->timer, rpc_loop_now_us(reporter->loop));
+}
+
+void rpc_router_reporter_leave(struct rpc_router_reporter *reporter, void (*left)(void *ctx)) {
+    rpc_router_reporter_stop(reporter);
+    reporter->left = left;
+    if (router_has(reporter->router, FEATURE_ROUTER_REPORTS))
+        send_report(reporter, LEAVE_US, last_answered);
+    else
+        left(reporter->ctx);
 }
 
 void rpc_router_reporter_stop(struct rpc_router_reporter *reporter) {
     if (reporter->loop) rpc_timer_stop(reporter->loop, &reporter->timer);
+    reporter->timer.fire = NULL;
 }
 
 /* ---- at placement ---- */
@@ -119,6 +145,8 @@ static struct rpc_router_report report_from_proto(const Flotilla__V1__ReportRout
         .insecure = from->insecure,
         .uptime_ms = from->uptime_ms,
         .streams = from->streams,
+        .certificate_expiry_s = from->certificate_expiry_s,
+        .has_stopped = from->has_stopped,
         .memory_bytes = from->memory_bytes,
         .counts = {.elapsed_us = from->interval_us ? from->interval_us : 1,
                    .processor_us = from->processor_us,

@@ -32,11 +32,17 @@ struct rpc_router_reporter {
     struct rpc_timer timer;
     uint64_t started_us;
     uint32_t reports_to_skip;
+    void (*left)(void *ctx);       /* not NULL: the last report has been sent */
     struct rpc_router_counts told; /* totals as of the last report */
 };
 
 /* The reporter must not move, and must outlive its client of placement. */
 void rpc_router_reporter_start(struct rpc_router_reporter *reporter);
+/* Sends the next report now, so that a router is known as soon as it serves. Only between the start
+ * and the leave does this do anything. */
+void rpc_router_reporter_hasten(struct rpc_router_reporter *reporter);
+/* Tells placement that the router has stopped. Calls `left` with `ctx`, now or within a moment. */
+void rpc_router_reporter_leave(struct rpc_router_reporter *reporter, void (*left)(void *ctx));
 /* A zeroed one is fine. */
 void rpc_router_reporter_stop(struct rpc_router_reporter *reporter);
 
@@ -50,6 +56,8 @@ struct rpc_router_report {
     uint64_t memory_bytes;                  /* resident; 0: not known */
     struct rpc_router_counts counts;        /* since the report before; some time has elapsed */
     struct rpc_client_writes client_writes; /* likewise; none before cluster version 8 */
+    uint64_t certificate_expiry_s;          /* Unix time; 0: not known */
+    bool has_stopped;
 };
 
 struct rpc_router_listener {

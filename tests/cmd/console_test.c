@@ -192,6 +192,21 @@ Test(console, routers_are_bounded_and_forgotten) {
     console_routers_done(&routers);
 }
 
+/* A last report may come twice, or to a member that has had no other. */
+Test(console, a_router_that_has_stopped_is_forgotten_at_once) {
+    struct console_routers routers = {0};
+    struct rpc_router_report report = {"b", "0.0.0.0:7000", "1", .counts.elapsed_us = 1};
+    console_routers_hear(&routers, &report, 1);
+    report.host = "a";
+    console_routers_hear(&routers, &report, 1);
+    report.has_stopped = true;
+    for (int i = 0; i < 2; i++) {
+        console_routers_hear(&routers, &report, 2);
+        cr_assert_eq(routers.count, 1);
+    }
+    console_routers_done(&routers);
+}
+
 /* An answer beyond the message's limit would make a contended node look silent. */
 Test(console, only_the_longest_waits_are_kept_and_their_keys_are_cut) {
     static const char key[4096];
