@@ -4,6 +4,7 @@
 #include "router/bulk.h"
 #include "router/coordinator/group.h"
 #include "router/metrics.h"
+#include "router/time_of_day.h"
 #include "storage/mvcc.h"
 #include "txn/expiry.h"
 #include "txn/locks/fence.h"
@@ -97,6 +98,14 @@ static void refuse_too_many_pieces(struct router_call *call) {
     else
         router_call_fail(call, ROUTER_INVALID, slice_from_buf(&text));
     buf_done(&text);
+}
+
+void router_assume_time_of_day(struct router *router, uint64_t wall_ms, uint64_t now_us) {
+    struct router_coordinator *coordinator = router->coordinator;
+    ASSERT_CMP(coordinator->heard_ts, ==, 0);
+    coordinator->heard_ts = wall_ms << MVCC_TS_COUNTER_BITS;
+    coordinator->heard_us = now_us;
+    coordinator->is_time_assumed = true;
 }
 
 /* It is dated (txn/expiry.h) once the coordinator can estimate the oracle's time. */

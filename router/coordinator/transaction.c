@@ -581,7 +581,9 @@ static void meet_lock_in_group(struct participant *participant, struct slice det
 }
 
 static void hear_time(struct router_coordinator *coordinator, const struct txn_outcome *outcome) {
-    if (outcome->replayed || outcome->commit_ts <= coordinator->heard_ts) return;
+    const uint64_t known_ts = coordinator->is_time_assumed ? 0 : coordinator->heard_ts;
+    if (outcome->replayed || outcome->commit_ts <= known_ts) return;
+    coordinator->is_time_assumed = false;
     coordinator->heard_ts = outcome->commit_ts;
     coordinator->heard_us = coordinator->router->now_us;
 }

@@ -33,6 +33,7 @@ struct router_coordinator {
     uint64_t beats_singly_until_us; /* a range has refused a batch of heartbeats */
     uint64_t leaves_marks_until_us; /* a node has refused an `unmarked` step */
     uint64_t heard_ts, heard_us; /* the newest timestamp of a prewrite, and when it came; 0: none */
+    bool is_time_assumed;        /* those are by the router's own clock, which may be ahead */
 };
 
 /* A client as a member of groups (group.h). */

@@ -5,6 +5,7 @@
 #include "router/metrics.h"
 #include "router/once/once.h"
 #include "router/record_gc.h"
+#include "router/time_of_day.h"
 #include "rpc/grpc/unreachable.h"
 #include "rpc/link/other_protocol.h"
 #include "rpc/placement/placement_client.h"
@@ -247,6 +248,8 @@ enum status router_runtime_new(struct rpc_loop *loop, const struct router_runtim
     runtime->nodes = rpc_node_client_new(loop);
     struct router_io io = {.ctx = runtime, .send = send, .refresh = refresh, .scanned = scanned};
     runtime->router = router_new(&runtime->config.router, &io);
+    router_assume_time_of_day(runtime->router, clock_wall_ms(clock_system()),
+                              rpc_loop_now_us(loop));
     rpc_node_client_set_router(runtime->nodes, runtime->router);
     runtime->scan_holds.ask = ask_for_scan_hold;
     runtime->scan_holds.ctx = runtime;

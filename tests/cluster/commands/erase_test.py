@@ -229,6 +229,4 @@ if __name__ == "__main__":
         "--retention-s", 1, "--request-window-s", 2, "--testing-short-retention"])
     c.nodes[0].arguments += ["--audit-log", c.path("node1.audit")]
     with c:
-        # A router's first transaction has no date, so its mark may stay for a day (txn/expiry.h).
-        client("write", "--put", "a/first 1", "--put", "k/first 1", "--put", "z/first 1")
         assert unittest.main(exit=False).result.wasSuccessful()

@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "router/limits.h"
 #include "router/record_gc.h"
+#include "router/time_of_day.h"
 #include "storage/mvcc.h"
 #include "tests/range/harness/router_fake.h"
 
@@ -171,6 +172,17 @@ Test(router_locks, attempts_are_dated_once_the_oracles_time_is_known) {
     expect_end(TXN_DONE);
     uint64_t date_ms = mvcc_transaction_date(last_id.bytes) >> MVCC_TS_COUNTER_BITS;
     cr_assert(date_ms > 7900 && date_ms <= 8000);
+}
+
+Test(router_locks, a_clock_that_is_ahead_dates_only_the_first_attempt) {
+    fake.next_ts = UINT64_C(7000) << MVCC_TS_COUNTER_BITS;
+    router_assume_time_of_day(fake.router, 900000, fake.now_us);
+    add("aq", TXN_PRIORITY_NORMAL, &answer);
+    expect_end(TXN_DONE);
+    cr_assert_eq((mvcc_transaction_date(last_id.bytes) >> MVCC_TS_COUNTER_BITS) / 1000, 900);
+    add("aq", TXN_PRIORITY_NORMAL, &answer);
+    expect_end(TXN_DONE);
+    cr_assert_leq(mvcc_transaction_date(last_id.bytes) >> MVCC_TS_COUNTER_BITS, 8000);
 }
 
 Test(router_locks, recovery_waits_until_heartbeats_end) {

@@ -1,6 +1,7 @@
 /* A router's process: the router library of production, its streams to nodes, and its questions to
  * placement. Clients (clients.c) live in the same process. */
 #include "router/core/state.h"
+#include "router/time_of_day.h"
 #include "tests/sim/world.h"
 
 #define MAP_TIMEOUT_US 300000u
@@ -68,6 +69,9 @@ void sim_router_start(struct sim_router *router) {
     router->map_asked = false;
     router->map_timeout.fire = map_timed_out;
     router->router = router_new(&config, &io);
+    if (config.seed % 5 > 0) /* the others date nothing at first, as released routers do */
+        router_assume_time_of_day(router->router, clock_wall_ms(&router->host.clock),
+                                  clock_monotonic_us(&router->host.clock));
     sim_rules_router_began(router->host.sim, &router->host);
     sim_detours_start(router);
     sim_watcher_start(router);
