@@ -60,7 +60,7 @@ static void append_account(struct buf *out, const struct ledger_account *account
     const txn_amount available = account->balances.available;
     const txn_amount held = account->balances.held;
     const struct moment_text time = moment_format(account->balances.at);
-    ledger_append_field(out, "account", account->id);
+    ledger_append_id_field(out, "account", account->id);
     ledger_append_field(out, "currency", slice_from_text(terms->currency));
     ledger_append_field(out, "state", slice_from_text(ledger_account_state_name(terms->state)));
     append_bound(out, "floor", terms->floor, terms->decimals);
@@ -103,7 +103,7 @@ static int print_account(struct ledger_session *session, void *target) {
 static void add_row(struct ledger_listing *listing, const struct ledger_account *account) {
     const struct ledger_balances *balances = &account->balances;
     const uint8_t decimals = account->terms.decimals;
-    ledger_listing_add(listing, account->id);
+    ledger_listing_add_id(listing, account->id);
     ledger_listing_add_amount(listing, ledger_posted(balances->available, balances->held),
                               decimals);
     ledger_listing_add_amount(listing, balances->held, decimals);

@@ -50,7 +50,7 @@ static void add_change(struct ledger_listing *listing, struct slice account,
     ledger_listing_add_text(listing, ledger_account_state_name(terms->state));
     add_bound(listing, terms->floor, terms->decimals);
     add_bound(listing, terms->ceiling, terms->decimals);
-    ledger_listing_add(listing, change->id);
+    ledger_listing_add_id(listing, change->id);
     buf_done(&what);
 }
 

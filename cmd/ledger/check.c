@@ -7,6 +7,7 @@
 #include "cmd/cli/progress.h"
 #include "cmd/ledger/decimal.h"
 #include "cmd/ledger/group.h"
+#include "cmd/ledger/id_text.h"
 #include "cmd/ledger/session.h"
 
 struct check_options {
@@ -65,7 +66,7 @@ static void append_finding_json(struct buf *out, const struct ledger_finding *fi
 static void append_named(struct buf *out, const char *before, struct slice name) {
     if (name.len == 0) return;
     buf_append(out, slice_from_text(before));
-    kv_append_word(out, name, false);
+    ledger_append_id(out, name);
 }
 
 static void append_finding(struct buf *out, const struct ledger_finding *finding) {
@@ -74,7 +75,8 @@ static void append_finding(struct buf *out, const struct ledger_finding *finding
     append_named(out, ": transfer ", finding->transfer);
     buf_append(out, SLICE_LITERAL(": "));
     buf_append(out, finding->text);
-    append_named(out, "\n  key ", finding->key);
+    if (finding->key.len > 0) buf_printf(out, "\n  key ");
+    kv_append_word(out, finding->key, false);
     buf_append_byte(out, '\n');
 }
 

@@ -116,7 +116,7 @@ static void add_entry_row(struct statement *statement, const struct ledger_entry
     struct ledger_listing *listing = &statement->listing;
     if (listing->form != LEDGER_LISTING_JSON) {
         ledger_listing_add_time(listing, entry->version);
-        ledger_listing_add(listing, entry->transfer);
+        ledger_listing_add_id(listing, entry->transfer);
         ledger_listing_add_text(listing, ledger_kind_name(entry->kind));
         ledger_listing_add_amount(listing, entry->movement.posted, statement->terms.decimals);
         add_balances(statement, after);

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "cmd/ledger/decimal.h"
+#include "cmd/ledger/id_text.h"
 #include "cmd/moment.h"
 
 /* At a terminal, a longer list begins anew with its header. */
@@ -52,7 +53,7 @@ struct ledger_listing ledger_listing_make(const struct ledger_session *session,
     return listing;
 }
 
-void ledger_listing_add(struct ledger_listing *listing, struct slice cell) {
+static void add_cell(struct ledger_listing *listing, struct slice cell, bool is_id) {
     const struct table_column *column = &listing->columns[listing->column];
     const bool is_last = !column[1].header;
     ASSERT(listing->form != LEDGER_LISTING_JSON);
@@ -66,9 +67,25 @@ void ledger_listing_add(struct ledger_listing *listing, struct slice cell) {
     const uint8_t separator = listing->form == LEDGER_LISTING_CSV ? ',' : '\t';
     if (listing->form == LEDGER_LISTING_CSV && column->kind != TABLE_NUMBER)
         append_csv_text(&listing->out, cell);
+    else if (is_id)
+        ledger_append_id(&listing->out, cell);
     else
         kv_append_word(&listing->out, cell, false);
     buf_append_byte(&listing->out, is_last ? '\n' : separator);
+}
+
+void ledger_listing_add(struct ledger_listing *listing, struct slice cell) {
+    add_cell(listing, cell, false);
+}
+
+void ledger_listing_add_id(struct ledger_listing *listing, struct slice id) {
+    struct buf cell = {0};
+    if (listing->form == LEDGER_LISTING_ALIGNED) {
+        ledger_append_id_for_table(&cell, id);
+        id = slice_from_buf(&cell);
+    }
+    add_cell(listing, id, true);
+    buf_done(&cell);
 }
 
 void ledger_listing_add_text(struct ledger_listing *listing, const char *cell) {

@@ -34,6 +34,7 @@ struct ledger_listing ledger_listing_make(const struct ledger_session *session,
                                           const struct table_column *columns, bool csv);
 /* Cells are added row by row, in any form but JSON. */
 void ledger_listing_add(struct ledger_listing *listing, struct slice cell);
+void ledger_listing_add_id(struct ledger_listing *listing, struct slice id);
 void ledger_listing_add_text(struct ledger_listing *listing, const char *cell);
 void ledger_listing_add_amount(struct ledger_listing *listing, txn_amount amount, uint8_t decimals);
 void ledger_listing_add_time(struct ledger_listing *listing, uint64_t version); /* 0: empty */

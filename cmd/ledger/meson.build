@@ -8,6 +8,7 @@ cmd_sources += files(
   'entries.c',
   'go_back.c',
   'group.c',
+  'id_text.c',
   'listing.c',
   'pause.c',
   'print.c',

@@ -1,5 +1,6 @@
 #include "cmd/ledger/print.h"
 
+#include "cmd/ledger/id_text.h"
 #include "cmd/moment.h"
 #include "ledger/json.h"
 
@@ -13,6 +14,13 @@ void ledger_append_field(struct buf *out, const char *name, struct slice value) 
     if (value.len == 0) return;
     ledger_begin_field(out, name);
     kv_append_word(out, value, false);
+    buf_append_byte(out, '\n');
+}
+
+void ledger_append_id_field(struct buf *out, const char *name, struct slice id) {
+    if (id.len == 0) return;
+    ledger_begin_field(out, name);
+    ledger_append_id(out, id);
     buf_append_byte(out, '\n');
 }
 

@@ -8,6 +8,7 @@
 void ledger_begin_field(struct buf *out, const char *name);
 /* Appends a whole such line, unless the value is empty. */
 void ledger_append_field(struct buf *out, const char *name, struct slice value);
+void ledger_append_id_field(struct buf *out, const char *name, struct slice id);
 
 /* Says why the amounts of the moment `asked` (0: now) are not exact. They are of `reached`. */
 void ledger_warn_not_exact(const struct ledger_session *session, enum ledger_state state,

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 
 #include "cmd/ledger/group.h"
+#include "cmd/ledger/id_text.h"
 #include "cmd/ledger/session.h"
 
 struct redact_options {
@@ -41,7 +42,7 @@ static void print_result(const struct ledger_session *session, struct slice acco
         return;
     }
     buf_printf(&out, "done: account ");
-    kv_append_word(&out, account, false);
+    ledger_append_id(&out, account);
     buf_printf(&out, " is redacted; transfers that lost their data in this run: %" PRIu64 "\n",
                transfers);
     buf_printf(&out,

@@ -104,8 +104,8 @@ void ledger_warn_of_escapes(const struct ledger_session *session) {
         has_escape |= strstr(operands->items[i].text, "\\x") != NULL;
     if (has_escape)
         common_complain_text(session->command,
-                             "ids are printed with escapes, such as \\x5c for a backslash, but are "
-                             "read without them; in bash, paste a printed id between $' and '");
+                             "ids are read without escapes such as \\x5c; if you copied one from "
+                             "the console or a key, put it between $' and ' in bash");
 }
 
 int ledger_complain(const struct ledger_session *session, const struct ledger_reply *reply) {

@@ -1,6 +1,7 @@
 /* `flotilla ledger show` and `pending`: what has become of transfers. */
 #include "cmd/ledger/decimal.h"
 #include "cmd/ledger/group.h"
+#include "cmd/ledger/id_text.h"
 #include "cmd/ledger/listing.h"
 #include "cmd/ledger/print.h"
 #include "cmd/moment.h"
@@ -60,28 +61,28 @@ static void append_decline(struct buf *out, const struct ledger_decline *decline
     if (decline->refusal != TXN_DONE)
         buf_printf(out, " %u: %s", decline->index, txn_result_text(decline->refusal));
     if (decline->account.len > 0) buf_printf(out, ", account ");
-    kv_append_word(out, decline->account, false);
+    ledger_append_id(out, decline->account);
     buf_append_byte(out, '\n');
 }
 
 static void append_history(struct buf *out, const struct ledger_history *history) {
     const struct ledger_record *record = &history->record;
     const char *state = ledger_transfer_state_name(ledger_history_state(history));
-    ledger_append_field(out, "transfer", record->id);
+    ledger_append_id_field(out, "transfer", record->id);
     ledger_begin_field(out, "kind");
     buf_printf(out, "%s%s\n", ledger_kind_name(record->kind), record->imported ? ", imported" : "");
-    ledger_append_field(out, "of", record->of);
+    ledger_append_id_field(out, "of", record->of);
     ledger_append_field(out, "state", slice_from_text(state));
     append_decline(out, &record->decline);
     append_time(out, "time", record->version);
     append_time(out, "expires", record->moment_ms << MVCC_TS_COUNTER_BITS);
     if (history->end) append_time(out, "ended", history->end->version);
-    if (history->end) ledger_append_field(out, "posting", history->end->posting);
+    if (history->end) ledger_append_id_field(out, "posting", history->end->posting);
     ledger_append_field(out, "user", record->user);
     ledger_append_field(out, "data", record->data);
     if (record->redacted) ledger_append_field(out, "redacted", SLICE_LITERAL("yes"));
     for (uint32_t i = 0; i < history->reversal_count; i++)
-        ledger_append_field(out, "reversal", history->reversals[i]);
+        ledger_append_id_field(out, "reversal", history->reversals[i]);
     if (history->more_reversals) buf_printf(out, "(there are more reversals)\n");
 }
 
@@ -98,7 +99,7 @@ static int append_leg(struct ledger_session *session, struct buf *out,
     if (!exists && found->result != LEDGER_NOT_FOUND) return ledger_complain(session, found);
     const uint8_t decimals = exists ? found->accounts->terms.decimals : 0;
     ledger_begin_field(out, "leg");
-    kv_append_word(out, leg->account, false);
+    ledger_append_id(out, leg->account);
     buf_append_byte(out, '=');
     ledger_decimal_append(out, leg->amount, decimals);
     buf_printf(out, " %s", exists ? found->accounts->terms.currency : "in the smallest unit");
@@ -151,7 +152,7 @@ static void add_pending(struct ledger_listing *listing, const struct ledger_hist
     for (uint32_t i = 0; i < record->leg_count; i++)
         if (slice_equal(record->legs[i].account, account)) amount = record->legs[i].amount;
     ledger_listing_add_time(listing, record->version);
-    ledger_listing_add(listing, record->id);
+    ledger_listing_add_id(listing, record->id);
     ledger_listing_add_amount(listing, amount, terms->decimals);
     ledger_listing_add_text(listing, terms->currency);
     ledger_listing_add_time(listing, record->moment_ms << MVCC_TS_COUNTER_BITS);

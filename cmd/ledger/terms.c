@@ -1,5 +1,6 @@
 /* `flotilla ledger open`, `update`, `freeze`, `unfreeze`, `seal` and `close`. */
 #include "cmd/ledger/group.h"
+#include "cmd/ledger/id_text.h"
 #include "cmd/ledger/print.h"
 #include "cmd/ledger/typed.h"
 
@@ -99,7 +100,7 @@ static int print_reply(struct ledger_session *session, const struct ledger_reply
     if (reply->result == LEDGER_DONE) {
         const struct ledger_terms *terms = &reply->accounts->terms;
         buf_printf(&text, "%s: account ", reply->replayed ? "unchanged" : "done");
-        kv_append_word(&text, reply->accounts->id, false);
+        ledger_append_id(&text, reply->accounts->id);
         buf_printf(&text, " is %s, in %s with %u decimals", ledger_account_state_name(terms->state),
                    terms->currency, terms->decimals);
     }
@@ -234,7 +235,7 @@ static void warn_of_untried(const struct ledger_session *session, size_t first) 
     buf_printf(&text, "stopped there, and left these accounts as they were:");
     for (size_t i = first; i < count; i++) {
         buf_append_byte(&text, ' ');
-        kv_append_word(&text, ledger_operand(session, i), false);
+        ledger_append_id(&text, ledger_operand(session, i));
     }
     common_complain(session->command, &text);
     buf_done(&text);

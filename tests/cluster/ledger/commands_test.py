@@ -123,9 +123,25 @@ class Commands(unittest.TestCase):
             self.assertIn(f"`ledger {word} LEDGER ",
                           self.flotilla("ledger", word, "ada", code=int(word == "look-up"))[1])
 
+    def test_printed_ids_are_read_back(self) -> None:
+        name = "it's\\x41\u200b"
+        self.ledger("transfer", name, "ada=-1.00", "fees=1.00")
+        for command, operand in ("entries", "fees"), ("show", name):
+            self.assertIn(name, self.ledger(command, operand).split())
+            screen, terminal = pty.openpty()
+            self.addCleanup(os.close, screen)
+            self.addCleanup(os.close, terminal)
+            subprocess.run([cluster.BIN, "ledger", command, self.name, operand, *PATIENCE,
+                            "--router", self.servers.router_address],
+                           stdout=terminal, env=cluster.environment(), check=True)
+            with open(screen, encoding="utf-8", closefd=False) as lines:
+                shown = next(word for line in lines for word in line.split() if "x41" in word)
+            self.assertEqual(subprocess.check_output(["bash", "-c", f"printf %s {shown}"]),
+                             name.encode())
+
     def test_finding_nothing_is_explained(self) -> None:
         self.ledger("transfer", "a\\b", "ada=-1.00", "fees=1.00")
-        self.assertIn("a\\x5cb", self.ledger("entries", "fees"))
+        self.assertIn("\ta\\b\t", self.ledger("entries", "fees"))
         for command in "show", "account", "entries":
             self.assertIn("between $' and '", self.ledger(command, "a\\x5cb", code=1))
         self.ledger("show", "a\\b")
