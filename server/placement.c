@@ -426,6 +426,7 @@ static enum status open_member(void *ctx, struct buf *error) {
     console_serve_http(process->console, process->daemon.http);
     http_server_allow_hosts(process->daemon.http, process->options.console_hosts);
     http_server_allow_hosts(process->daemon.http, process->options.advertise);
+    http_server_allow_hosts(process->daemon.http, process->options.daemon.listen);
     http_server_allow_hosts(process->daemon.http, process->options.daemon.http_listen);
     return start_member(process, error);
 }
