@@ -95,7 +95,6 @@
     X(DRILLS, 9, "promotions for drills, and lasting reopenings")                          \
     X(FOLLOWER_VERSIONS, 9, "reports of a standby's version")                              \
     X(UPTIME_HOLDS, 9, "history holds that do not count outages")                          \
-    X(BACKUP_PLACES, 9, "records of where a backup is")                                    \
     X(SLICED_ERASURES, 9, "erasures in slices, and of stored results")                     \
     X(ROUTER_REPORTS, 9, "reports of routers' starts, stops and certificates")             \
     X(RESTORED_PLACEMENT, 9, "what nodes tell a restored placement")
