@@ -223,7 +223,8 @@ static enum status prepare(void *ctx, struct buf *error) {
                    (int)no_host.len, (const char *)no_host.data);
         return STATUS_INVALID;
     }
-    if (options->join[0] || options->advertise[0]) {
+    const bool may_be_alone = options->bootstrap && !strchr(options->join, ',');
+    if ((options->join[0] && !may_be_alone) || options->advertise[0]) {
         enum status status =
             advertise_check(options->daemon.listen, options->advertise, "this member", error);
         if (status != STATUS_OK) return status;
@@ -291,7 +292,10 @@ static enum status settle_identity(struct placement_process *process, struct buf
     enum status status =
         member_identity_start(process->daemon.engine, process->past, error, identity);
     if (status == STATUS_OK && identity->fresh && process->options.join[0] && !process->creates) {
-        status = daemon_check_placement(&process->daemon, process->options.join, error);
+        status = advertise_check(process->options.daemon.listen, process->options.advertise,
+                                 "this member", error);
+        if (status == STATUS_OK)
+            status = daemon_check_placement(&process->daemon, process->options.join, error);
         if (status == STATUS_OK)
             status = placement_join_cluster(process->daemon.loop, process->options.join, identity,
                                             error);
