@@ -117,6 +117,12 @@ class Bootstrap(unittest.TestCase):
         restored.rename(self.volume(0) / "data")
         self.assertEqual(self.cluster_of(members), created)
 
+    def test_a_lone_member_needs_no_others(self) -> None:
+        self.addresses = f"127.0.0.1:{self.ports[0]}"
+        (self.volume(0) / "create-cluster").touch()
+        self.in_container(0).wait_ready(PATIENCE_S)
+        self.assertFalse((self.volume(0) / "create-cluster").exists())
+
     def test_half_of_the_options_are_refused(self) -> None:
         for words in ["--bootstrap"], ["--bootstrap-file", str(self.top / "file")]:
             member = self.launch(0, cluster.BIN, "placement", "--data-dir", self.top / "d", *words)
