@@ -27,6 +27,7 @@ rpc_sources = grpc_compat_sources + files(
   'grpc/unreachable.c',
   'grpc/wire.c',
   'grpc/wrong_port.c',
+  'grpc/server/call_bound.c',
   'grpc/server/listen_addresses.c',
   'grpc/server/server.c',
   'grpc/server/carrier.c',

@@ -15,6 +15,7 @@
 #include "etcd/server/gateway.h"
 #include "program/signals.h"
 #include "rpc/activity/service.h"
+#include "rpc/grpc/compat/call_count.h"
 #include "rpc/grpc/server/dismiss.h"
 #include "rpc/grpc/server/first_loop.h"
 #include "rpc/http/metrics.h"
@@ -405,6 +406,7 @@ static enum status open_all(struct daemon *daemon, struct buf *error) {
     daemon->signals = signals_watch(daemon->loop, signal_caught, daemon);
     daemon->server = rpc_server_new(daemon->loop, &config);
     client_share_unref(config.share);
+    rpc_core_bound_calls(client_share_view(rpc_server_client_share(daemon->server)).bytes);
     daemon->health = rpc_health_new(daemon->server);
     daemon->reflection = rpc_reflection_new(daemon->server);
     rpc_metrics_serve(daemon->server);

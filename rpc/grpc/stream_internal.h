@@ -35,6 +35,7 @@ struct rpc_stream {
     struct rpc_credentials credentials; /* what it has proved; likewise */
     const char *path;                   /* server: the method's */
     enum rpc_role role;                 /* likewise */
+    bool is_established;                /* server: counted in compat/call_count.h; loop thread */
     gpr_timespec deadline;              /* server: the caller's */
     struct account *account;            /* server: counted, or NULL; constant */
     char *peer; /* with an account; owned, since a cancelled call forgets it */

@@ -38,9 +38,13 @@ if grpc_core > 29 and not grpc_has_memory_provider
   warning('With this gRPC, a server may crash if clients connect just as it reloads its',
     'certificates. gRPC 1.80 and later avoid that.')
 endif
-configure_file(input: 'core_features.h.in', output: 'core_features.h', configuration: features)
+accept_stream = '_Z33grpc_chttp2_parsing_accept_streamP21grpc_chttp2_transportj'
+destroy_stream = '_Z29grpc_transport_destroy_streamP14grpc_transportP11grpc_streamP12grpc_closure'
+features.set_quoted('CORE_ACCEPT_STREAM', accept_stream)
+features.set_quoted('CORE_DESTROY_STREAM', destroy_stream)
 
-grpc_compat_sources = files('arguments.c', 'credentials.c', 'port_tls.c', 'set_up.c', 'words.c')
+grpc_compat_sources = files('arguments.c', 'call_count.c', 'credentials.c', 'port_tls.c',
+                            'set_up.c', 'words.c')
 if not grpc_has_log_function
   grpc_compat_sources += files('../../replaced_functions/ssl_do_handshake.c')
 endif
@@ -52,7 +56,9 @@ grpc_dep = [grpc_core_dep]
 grpc_shared_dep = [grpc_core_dep]
 cpp_runtime = [compiler.find_library('stdc++'), compiler.find_library('m')]
 wants_static = (get_option('buildtype') == 'release' or get_option('static_grpc')) and not sanitized
-if grpc_core_dep.get_variable('flotilla_build', default_value: '') == 'for production'
+is_patched = grpc_core_dep.get_variable('flotilla_build', default_value: '') == 'for production'
+is_wrapped = false
+if is_patched
   # ./dev libraries makes only archives, of the system's version.
   grpc_dep += cpp_runtime
   grpc_shared_dep = [compiler.find_library('grpc', static: false),
@@ -76,7 +82,13 @@ elif wants_static and grpc_core == 29
       grpc_dep += compiler.find_library(name)
     endforeach
     grpc_dep += cpp_runtime
+    is_wrapped = true
+    grpc_dep += declare_dependency(
+      link_args: ['-Wl,--wrap=' + accept_stream, '-Wl,--wrap=' + destroy_stream])
   endif
 elif wants_static and get_option('static_grpc')
   warning('Only gRPC 1.51 is linked statically; this core is linked as a shared library.')
 endif
+features.set10('CORE_IS_PATCHED', is_patched)
+features.set10('CORE_IS_WRAPPED', is_wrapped)
+configure_file(input: 'core_features.h.in', output: 'core_features.h', configuration: features)

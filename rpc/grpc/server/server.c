@@ -1,8 +1,8 @@
 /* The server's life: binding, arrivals, shutdown.
  *
  * For every registered method, and for all others together, a few requests for "the next call" are
- * always posted with the core; each arrival is posted again at once, so calls never pile up inside
- * the core, where nothing bounds them. The bounds are enforced here, by answering.
+ * always posted with the core; each arrival is posted again at once, so that the bounds are
+ * enforced here, by answering. compat/call_count.h bounds what comes faster than that.
  *
  * Freeing: reports end at once (abandon), then the core is shut down with all calls cancelled,
  * which spares the third of a second that it would wait for open connections. The struct itself

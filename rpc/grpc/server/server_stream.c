@@ -2,6 +2,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/resources/reached.h"
+#include "rpc/grpc/compat/call_count.h"
 #include "rpc/grpc/holds_lock.h"
 #include "rpc/grpc/server/needs_leader.h"
 #include "rpc/grpc/server/server_internal.h"
@@ -86,6 +87,7 @@ static void stream_over(struct rpc_stream *stream) {
     list_remove(&stream->owner_node);
     atomic_fetch_sub(&server->first->stream_count, 1);
     account_leave_place(stream->account);
+    if (stream->is_established) rpc_core_count_established(-1);
     metric_add(&metric_rpc_server_streams_open, -1);
 }
 
@@ -96,8 +98,11 @@ static void close_done(struct rpc_tag *tag, bool ok) {
 }
 
 static void metadata_done(struct rpc_tag *tag, bool ok) {
+    struct rpc_stream *stream = CONTAINER_OF(tag, struct rpc_stream, open_tag);
+    stream->is_established = ok && stream->call.core;
+    if (stream->is_established) rpc_core_count_established(1);
     /* When it could not be sent, close_tag reports the end. */
-    rpc_stream_settled(CONTAINER_OF(tag, struct rpc_stream, open_tag));
+    rpc_stream_settled(stream);
 }
 
 static bool take_place(const struct rpc_server *server, const struct rpc_accept *accept,
