@@ -20,6 +20,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path += [str(ROOT / path)
              for path in ("bench/harness", "bench/wallet", "clients/python", "examples/wallet")]
 
+import acts_activity  # noqa: E402, F401
 import acts_backup  # noqa: E402, F401
 import acts_cluster  # noqa: E402, F401
 import acts_ledger  # noqa: E402, F401

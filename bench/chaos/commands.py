@@ -50,7 +50,7 @@ EXCUSED = {
                  admin rules set, admin node forget"""),
     "It changes only the name under which a node is listed.": names("admin node rename"),
     "The clients here use no leases, locks or interactive transactions.":
-        names("lease grant|keep-alive|revoke, lock|elect|txn, admin activity"),
+        names("lease grant|keep-alive|revoke, lock|elect|txn"),
 }
 
 
