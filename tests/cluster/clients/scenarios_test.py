@@ -226,20 +226,24 @@ class Plain(Scenarios):
             with (Driver(language, dropper.address, 1500) as driver,
                   Driver(language, self.router) as direct):
                 for addition in (line for line in ADDITIONS if line.endswith(" {fresh}")):
-                    for step in itertools.count(1):
+                    outcome, step = "ok", 0
+                    while outcome != "unknown":
+                        # A new connection's greeting is an answer too, so the count can overshoot.
+                        step = 1 if outcome == "ok" else step + 1
                         key = fresh()
                         line = addition.format(key=key, fresh=fresh())
                         wait_until("it is connected", lambda: driver.ask("get none") == "ok")
                         dropper.drop("answer", step, for_good=True)
                         outcome = driver.ask(line).split()[0]
                         dropper.heal()
+                        if outcome == "ok" and step > 1:
+                            direct.expect(f"get {key}", "ok 1")
+                            continue
                         self.assertIn(outcome, ("not-done", "unknown"), f"{language}: {line}")
                         if outcome == "not-done":
                             self.assertEqual(direct.ask(f"get {key}"), "ok")
                         direct.expect(line)
                         direct.expect(f"get {key}", "ok 1")
-                        if outcome == "unknown":
-                            break
         each(scenario, DRIVERS, [self.dropper() for _ in DRIVERS])
 
     def test_a_write_to_a_closed_port_is_not_done(self):
