@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "base/json.h"
+#include "base/numbers.h"
 #include "base/table.h"
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
@@ -571,6 +572,21 @@ static int run_command(struct session *session) {
     return session->table == &transfer_table ? run_transfer(session) : run_change(session);
 }
 
+/* One question has only a second, which a slow handshake or an election can use up. The next
+ * question reports a failure. */
+static void await_placement(struct session *session) {
+    const struct placement_admin_request request = {.what = PLACEMENT_ADMIN_SETTINGS};
+    const struct replicas_options *options = &session->options;
+    struct admin_asker *asker = &session->asker;
+    session->deadline_us =
+        rpc_loop_now_us(asker->loop) +
+        min_u64(options->timeout_s * 1000000 + options->timeout_ms * 1000, REQUEST_US);
+    while (!admin_ask(asker, &request) && time_left_us(session) > 0 &&
+           (asker->status == STATUS_TIMEOUT || asker->status == STATUS_UNAVAILABLE ||
+            asker->status == STATUS_NOT_LEADER))
+        pause_for(session, PAUSE_US_MAX);
+}
+
 static int run_session(struct session *session) {
     const struct replicas_options *options = &session->options;
     struct admin_asker *asker = &session->asker;
@@ -590,6 +606,7 @@ static int run_session(struct session *session) {
         return CMD_USAGE;
     }
     session->goal.force = options->force;
+    if (options->to || options->from) await_placement(session);
     if ((options->to && !admin_find_node(asker, options->to, &session->goal.to)) ||
         (options->from && !admin_find_node(asker, options->from, &session->goal.from)))
         return CMD_FAILED;
