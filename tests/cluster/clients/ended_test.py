@@ -181,7 +181,7 @@ class Ended(unittest.TestCase):
                 (["txn"], "transaction", "lock shell\n", 1), (["watch", "shell"], "watch", "", 1),
                 (["scan", "--prefix", "row/"], "scan", "", 1),
                 (["lock", "taken", "true"], "lock", "", 1),
-                (["lock", "free", "sleep", "600"], "watch", "", 75),
+                (["lock", "free", "sleep", "600"], "held-lock", "", 75),
                 (["elect", "boss", "--observe"], "watch", "", 1)):
             with self.subTest(words), subprocess.Popen(
                     [cluster.BIN, *words, "--router", self.c.router_address], text=True,
