@@ -426,6 +426,7 @@ struct backup_standby_report backup_standby_report(const struct backup_standby *
     report.own = standby->state.report;
     report.own.over = standby->step == OVER;
     report.role = standby->call.role;
+    report.is_drilled = is_drilled(&standby->call);
     report.cluster_id = standby->call.facts.cluster_id;
     return report;
 }

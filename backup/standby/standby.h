@@ -64,6 +64,7 @@ struct backup_standby_report {
     struct backup_restore_report copy; /* of the first moment */
     struct role_record role;           /* as placement last told it */
     bool is_demoted;                   /* the primary of a switch refuses clients, or may */
+    bool is_drilled;                   /* the cluster has left its pair for a drill */
     bool has_closed_backup;            /* a promotion is past its step of no return */
     uint64_t observation_us; /* for so long it waits for a sign of the primary; 0: it does not */
     enum backup_primary primary;

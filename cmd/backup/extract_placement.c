@@ -1,6 +1,7 @@
 /* flotilla backup extract-placement */
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/stat.h>
 
 #include "base/resources/whole_file.h"
 #include "cmd/backup/upkeep.h"
@@ -27,6 +28,22 @@ static const struct config_table extract_table = {
     TABLE_OPTIONS(option_table),
 };
 
+/* Every backup of placement begins with the same line. If `path` cannot be looked up, the write
+ * says why. */
+static bool may_replace(const char *path, struct slice backup) {
+    struct stat old;
+    if (stat(path, &old) != 0) return true;
+    if (!S_ISREG(old.st_mode)) return false;
+    if (old.st_size == 0) return true;
+    FILE *file = fopen(path, "re");
+    if (!file) return false;
+    bool is_backup = false;
+    for (size_t i = 0; !is_backup && i < backup.len && fgetc(file) == backup.data[i]; i++)
+        is_backup = backup.data[i] == '\n';
+    (void)fclose(file); /* it was only read */
+    return is_backup;
+}
+
 static int write_state(struct backup_archive *archive, const char *path, struct job *job) {
     const struct backup_catalog *catalog = backup_archive_catalog(archive);
     const char *damage = backup_archive_damage(archive);
@@ -39,6 +56,12 @@ static int write_state(struct backup_archive *archive, const char *path, struct 
     struct buf whole = {0};
     enum status status =
         placement_backup_merge(slice_from_buf(&catalog->placement), &whole, &job->error);
+    if (status == STATUS_OK && !may_replace(path, slice_from_buf(&whole))) {
+        buf_printf(&job->error,
+                   "%s exists, and cannot be read as a backup of placement; give --to a new file",
+                   path);
+        status = STATUS_EXISTS;
+    }
     if (status == STATUS_OK)
         status = whole_file_write(path, WHOLE_FILE_PRIVATE, slice_from_buf(&whole), &job->error);
     buf_done(&whole);

@@ -1,6 +1,7 @@
 /* `flotilla backup run`: the agent on real ports, and what it tells the user. */
 #include <inttypes.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #include "backup/agent/agent.h"
 #include "backup/io/url.h"
@@ -256,6 +257,14 @@ static bool read_keep_for(struct run_options *options, struct buf *error) {
     return false;
 }
 
+/* Leaves `path` empty unless the target is a directory that does not exist yet. */
+static void find_new_directory(const char *target, struct buf *path) {
+    struct backup_url url;
+    if (backup_url_parse(target, &url) || url.kind != BACKUP_URL_DIRECTORY) return;
+    buf_assign(path, url.path);
+    if (access(buf_text(path), F_OK) == 0) buf_clear(path);
+}
+
 static int back_up(struct job *job, void *values) {
     struct run_options *options = values;
     if (!read_keep_for(options, &job->error)) return CMD_USAGE;
@@ -267,11 +276,18 @@ static int back_up(struct job *job, void *values) {
     if (options->continuous) job->patience_us = UINT64_MAX;
     if (options->continuous && log_output_start(&job->error) != STATUS_OK) return CMD_FAILED;
     int exit_code = job_connect(job);
-    if (exit_code == CMD_OK) exit_code = job_open_target(job, true);
     if (exit_code != CMD_OK) return exit_code;
-    do
-        exit_code = copy_history(job, options);
-    while (exit_code == COMMON_GO_ON);
+    struct buf created = {0};
+    find_new_directory(options->job.url, &created);
+    exit_code = job_open_target(job, true);
+    if (exit_code == CMD_OK) {
+        do
+            exit_code = copy_history(job, options);
+        while (exit_code == COMMON_GO_ON);
+    }
+    /* A backup that is moved back would land inside it. One that has files stays. */
+    if (exit_code != CMD_OK && created.len > 0 && !options->share) (void)rmdir(buf_text(&created));
+    buf_done(&created);
     return exit_code;
 }
 

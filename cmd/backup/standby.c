@@ -337,7 +337,10 @@ static int conclude(const struct run *run) {
     if (task != BACKUP_PROMOTE && task != BACKUP_FOLLOW) print_switch(run->options, report);
     warn_of_feeds(run);
     if (task == BACKUP_FOLLOW && report->own.over)
-        job_inform(run->job->command, "a promotion has taken over, so following ends");
+        job_inform(run->job->command, report->is_drilled
+                                          ? "this cluster has left its pair for a drill, so "
+                                            "following ends; to make it a standby again, empty it"
+                                          : "a promotion has taken over, so following ends");
     return CMD_OK;
 }
 

@@ -24,9 +24,11 @@ void standby_advise_replaced(const struct backup_standby_report *report, struct 
                "%016" PRIx64 ". ",
                report->successor);
     tell_what_is_lost(report, out);
-    buf_printf(out, " If the new primary is not open yet, run `standby promote` there. Only if it "
-                    "will never open, go back to the old one: stop its backup, run `flotilla "
-                    "standby switch --cancel --force`, and back it up to a new location");
+    buf_printf(out,
+               " If the new primary is not open yet, run `standby promote` there. Only if it "
+               "will never open, or its promotion was a mistake and clients are kept away "
+               "from it, go back to the old one: stop its backup, run `flotilla standby switch "
+               "--cancel --force`, back it up to a new location, and drop the old backup's hold");
 }
 
 static const char *at_primary(enum backup_task task, const struct backup_standby_report *report) {

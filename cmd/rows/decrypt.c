@@ -10,7 +10,8 @@
 static const char *describe(enum status status) {
     if (status == STATUS_INVALID) return "is not encrypted; leave out --key-file for this file";
     if (status == STATUS_CORRUPTION) return "is cut off or damaged; use another copy of it";
-    return "cannot be decrypted: --key-file has the wrong key, or the file was altered";
+    return "cannot be decrypted: --key-file has the wrong key, or the file was altered; each file "
+           "needs the key that wrote it";
 }
 
 static int read_text(struct kv_session *session, const struct encrypted_input *input,

@@ -65,10 +65,10 @@ static bool may_take(const struct plan_round *round, const struct plan_wish *wis
     const struct plan_replica *replica = plan_replica_at(row, node);
     uint32_t *obstacle = NULL;
     if (replica && replica->role != PLAN_LEARNER) return false;
-    if (!round->tallies[node].takes)
-        obstacle = &obstacles->away;
-    else if (!wish->ignores_rule && !plan_rule_allows(round->view, row, node, wish->from))
+    if (!wish->ignores_rule && !plan_rule_allows(round->view, row, node, wish->from))
         obstacle = &obstacles->elsewhere;
+    else if (!round->tallies[node].takes)
+        obstacle = &obstacles->away;
     else if (!has_room(round, node, plan_new_replica_bytes(round->view, row)))
         obstacle = &obstacles->full;
     else if (round->has_missing_labels && is_optional(round, wish) &&

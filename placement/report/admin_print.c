@@ -114,6 +114,14 @@ static void add_shortage(struct placement_driver *driver, uint64_t node_id, cJSO
     placement_survey_done(&survey);
 }
 
+/* Then its problems, which are of the last round, are those of a drain that has ended. */
+static bool is_just_undrained(const struct plan_view *view, const struct placement_node *node) {
+    for (uint32_t i = 0; i < view->node_count; i++)
+        if (view->nodes[i].node_id == node->node_id)
+            return node->state == PLACEMENT_NODE_UP && view->nodes[i].state != PLAN_NODE_UP;
+    return false;
+}
+
 void placement_answer_nodes(struct placement_driver *driver, struct slice only,
                             struct placement_answer *answer) {
     struct placement_status status;
@@ -143,6 +151,7 @@ void placement_answer_nodes(struct placement_driver *driver, struct slice only,
         }
         status.node_count = status.node_count > 0;
     }
+    if (node && is_just_undrained(&driver->planning.survey.view, node)) status.problem_count = 0;
     placement_status_print_nodes(&status, answer->lines);
     for (uint32_t i = 0; i < status.node_count; i++)
         placement_status_add_node(&status, &status.nodes[i], nodes);

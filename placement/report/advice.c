@@ -6,17 +6,22 @@
 #include <strings.h>
 
 #include "base/config/quantity.h"
+#include "base/control/backup_note.h"
 #include "base/memory.h"
 #include "base/numbers.h"
 #include "placement/plan/sizes.h"
 #include "placement/plan/view.h"
 #include "placement/report/admin_ranges.h"
+#include "placement/report/holds.h"
 #include "placement/service/service.h"
 
 #define KEYS_NAMED_MAX 4U
 #define RULES_NAMED_MAX 8U
 /* With fewer places, one of them has a majority of the replicas. */
 #define PLACES_MIN 3U
+/* A backup is late after so many of its longest pauses, and this margin. */
+#define BACKUP_LATE_PAUSES UINT64_C(3)
+#define BACKUP_LATE_MARGIN_MS 60000U
 #define TEXT_OF(slice) (int)(slice).len, (const char *)(slice).data
 
 struct note {
@@ -336,5 +341,27 @@ void placement_advise_on_pauses(struct placement_driver *driver, cJSON *list) {
                    buf_text(&names));
         add_take(list, &note);
         buf_done(&names);
+    }
+}
+
+/* ---- backups ---- */
+
+/* No pace is known of an agent that was stopped in order, or is of a release up to 0.5.0. */
+void placement_advise_on_backups(const struct placement_holds *holds, cJSON *list) {
+    for (uint32_t i = 0; i < holds->count; i++) {
+        const struct history_hold *hold = &holds->items[i];
+        if (hold->kind != HISTORY_HOLD_CONTINUOUS_BACKUP || hold->state == HISTORY_HOLD_RELEASED ||
+            hold->progress_ts == 0)
+            continue;
+        const uint32_t pause_ms = backup_note_decode(hold->note).pause_ms;
+        const uint64_t age_ms = placement_holds_age_ms(holds, hold->progress_ts);
+        if (pause_ms == 0 || age_ms <= (BACKUP_LATE_PAUSES * pause_ms) + BACKUP_LATE_MARGIN_MS)
+            continue;
+        struct note note = {0};
+        buf_printf(&note.what, "the continuous backup %.*s is behind by %" PRIu64 " min",
+                   TEXT_OF(hold->name), age_ms / 60000);
+        buf_printf(&note.advice, "check its process, its log and its target; if it is retired, "
+                                 "drop its hold, which `flotilla admin holds list` shows");
+        add_take(list, &note);
     }
 }

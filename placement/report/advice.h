@@ -7,10 +7,13 @@
 #include "base/json.h"
 
 struct placement_driver;
+struct placement_holds;
 
 /* Labels, levels and rules that have no effect, or cannot be met. */
 void placement_advise_on_locations(struct placement_driver *driver, cJSON *list);
 void placement_advise_on_disks(struct placement_driver *driver, cJSON *list);
 void placement_advise_on_pauses(struct placement_driver *driver, cJSON *list);
+/* Continuous backups that are far behind their own pace. */
+void placement_advise_on_backups(const struct placement_holds *holds, cJSON *list);
 
 #endif

@@ -264,7 +264,9 @@ static void judge_counts(struct verdict *verdict, const struct placement_report 
          buf_text(&repair)},
         {status->members.behind, UNKNOWN_TIME, "members of placement are not caught up",
          "stop no other member, and wait: `flotilla admin members list`"},
-        {status->problems_total, alarms->problems_total, "problems are blocking placement",
+        {status->problems_total, alarms->problems_total,
+         status->problems_total == 1 ? "problem is blocking placement"
+                                     : "problems are blocking placement",
          "see the PROBLEM lines of `flotilla admin status`"},
         {status->clock_ahead_ms, alarms->clock_ahead_ms, "ms is how far placement's clock is ahead",
          status->clock_unconfirmed

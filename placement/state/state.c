@@ -195,7 +195,8 @@ enum status placement_state_check_registration(const struct placement_state *sta
         buf_printf(text,
                    "this node's data directory belongs to cluster %016" PRIx64 ", but this "
                    "placement serves cluster %016" PRIx64 ": point --placement at the node's own "
-                   "cluster, or start the node with an empty --data-dir",
+                   "cluster, restore placement if it has lost its data, or start the node with an "
+                   "empty --data-dir",
                    request->cluster_id, state->cluster_id);
         return STATUS_MISMATCH;
     }

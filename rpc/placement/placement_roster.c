@@ -171,6 +171,8 @@ void placement_client_explain_foreign(const struct placement_client *client, uin
                "%016" PRIx64 ": check the address %s",
                own, own == roster->foreign[at] ? "another copy of " : "", roster->foreign[at],
                rpc_client_address(client->members[at]));
+    if (own != roster->foreign[at])
+        buf_printf(text, "; if placement has lost its data, restore it (docs/troubleshooting.md)");
 }
 
 void placement_client_note_foreign(struct placement_client *client, uint32_t at,

@@ -96,6 +96,13 @@ class RestoredPlacement(unittest.TestCase):
         for change in ("node", "rename", "1", "renamed"), ("user", "add", "ada"):
             self.ask("admin", *change)
             backup.wait_restorable(agent, self.put("a"))
+        with open(servers.path("other"), "w") as other:
+            other.write("a key")
+        code, _, err = cluster.run(
+            ["backup", "extract-placement", "--from", backup.url, "--to", other.name], PATIENCE_S)
+        self.assertEqual(code, 1, err)
+        with open(other.name) as kept:
+            self.assertEqual(kept.read(), "a key")
         self.must("backup", "extract-placement", "--from", backup.url, "--to", self.state)
         self.restore()
         self.put("after")
