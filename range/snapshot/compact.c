@@ -37,11 +37,6 @@ static uint64_t compact_step(const struct range_replica *replica) {
     return config->log_compact_step ? config->log_compact_step : RANGE_COMPACT_STEP;
 }
 
-uint64_t range_compact_tail(const struct range_replica *replica) {
-    uint64_t kept = replica->worker->store->config.log_entries_kept;
-    return kept < RANGE_LOG_TAIL ? kept : RANGE_LOG_TAIL;
-}
-
 /* Applied entries that stay when the limits cut, whoever needs more. */
 static uint64_t entries_within_limits(const struct range_replica *replica, uint64_t held,
                                       bool protects) {

@@ -30,7 +30,11 @@ uint64_t range_snapshot_hash_row(uint64_t hash, const struct range_snapshot_item
 /* ---- compact.c ---- */
 
 /* Applied entries that a leader keeps although all have them. */
-uint64_t range_compact_tail(const struct range_replica *replica);
+static inline uint64_t range_compact_tail(const struct range_replica *replica) {
+    uint64_t kept = replica->worker->store->config.log_entries_kept;
+    return kept < RANGE_LOG_TAIL ? kept : RANGE_LOG_TAIL;
+}
+
 /* Between apply rounds: cuts towards `target`, which is applied, and writes that. Returns the
  * number of entries, RANGE_COMPACT_TURN_MAX at most. */
 uint64_t range_compact_to(struct range_replica *replica, uint64_t target);

@@ -61,12 +61,6 @@ static const struct route *behind_lock(const struct router_call *call) {
     return worse(router, found, route_cache_by_id(&router->cache, call->holder.anchor_range_id));
 }
 
-void coordinator_note_holder(struct router_call *call, const struct txn_lock *lock) {
-    const struct route *route = route_cache_find(&call->router->cache, lock->anchor);
-    call->holder.id = lock->id;
-    call->holder.anchor_range_id = route ? route->descriptor.range_id : 0;
-}
-
 bool coordinator_blame(const struct router_call *call, struct buf *text) {
     const struct route *own = among_own_ranges(call);
     const struct route *route = own ? own : behind_lock(call);

@@ -29,19 +29,29 @@ struct coordinator_client *coordinator_client(struct router_coordinator *coordin
     return client;
 }
 
-struct txn_command coordinator_client_command(const struct coordinator_client *client,
-                                              struct arena *arena) {
-    struct txn_command command;
-    enum status status = txn_command_decode(client->call->command, arena, &command);
-    ASSERT_CMP(status, ==, STATUS_OK); /* the router encoded it */
-    return command;
-}
-
 /* ---- contended keys ---- */
+
+/* Before each attempt. True: the write sleeps, and becomes ready again. */
+static bool falls_asleep(struct coordinator_client *client) {
+    struct coordinator_sleep *sleep = &client->sleep;
+    const bool was_parked = sleep->is_parked;
+    sleep->is_parked = false;
+    if (sleep->for_retry.line)
+        coordinator_lock_join_lasting(client, sleep->for_retry.line->by_name.key);
+    if (coordinator_sleep_is_due(client)) {
+        coordinator_sleep_park(client, coordinator_sleep_end_us(sleep));
+    } else if (was_parked && router_part_is_late_after_lock(router_call_part(client->call), 0)) {
+        coordinator_client_stop_waiting(client); /* nobody must wait for its deadline */
+        coordinator_sleep_park(client, UINT64_MAX);
+    } else {
+        sleep_place_leave(&sleep->for_lock);
+    }
+    return sleep->is_parked;
+}
 
 bool router_coordinator_sleeps(const struct router_call *call) {
     struct coordinator_client *client = coordinator_client_of(call);
-    return client && coordinator_sleep(client);
+    return client && falls_asleep(client);
 }
 
 /* Others wait for the write, so its back-off ends. */
@@ -51,17 +61,11 @@ void coordinator_client_wake(struct router_key_wait *wait) {
     if (part->state == PART_PAUSED) router_part_pause(part, 0);
 }
 
-void coordinator_client_hurry(struct coordinator_client *client) {
-    struct router_part *part = router_call_part(client->call);
-    part->pauses = 0;
-    if (part->state != PART_PAUSED || client->call->admittance.ticket.line) return;
-    client->sleep.is_parked = true;
-    coordinator_sleep_look_again(client);
-}
-
 void coordinator_client_stop_waiting(struct coordinator_client *client) {
     router_key_wait_leave(&client->coordinator->key_waits, &client->key_wait);
-    coordinator_sleep_leave(client);
+    coordinator_claims_leave(client);
+    sleep_place_leave(&client->sleep.for_lock);
+    coordinator_retry_leave(client);
 }
 
 /* ---- the end of an attempt ---- */

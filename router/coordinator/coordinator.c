@@ -26,6 +26,7 @@ struct router_coordinator *router_coordinator_new(struct router *router) {
     coordinator->router = router;
     router->blame = coordinator_blame;
     coordinator->key_waits.wake = coordinator_client_wake;
+    coordinator->sleep_lines.recover = coordinator_recover;
     coordinator->stall_us = ROUTER_STALL_ATTEMPT_TIMEOUTS * router->config.attempt_timeout_us;
     coordinator->linger_alarm.fire = coordinator_linger_alarm;
     list_init(&coordinator->lingering);

@@ -14,16 +14,16 @@ static uint64_t end_us_of(const struct sleep_place *place) {
     return place->is_asleep ? place->until_us : 0;
 }
 
-static uint64_t end_us(const struct coordinator_sleep *sleep) {
+uint64_t coordinator_sleep_end_us(const struct coordinator_sleep *sleep) {
     return max_u64(max_u64(end_us_of(&sleep->for_claims), end_us_of(&sleep->for_lock)),
                    end_us_of(&sleep->for_retry));
 }
 
 bool coordinator_sleep_is_due(const struct coordinator_client *client) {
-    return client->call->router->now_us < end_us(&client->sleep);
+    return client->call->router->now_us < coordinator_sleep_end_us(&client->sleep);
 }
 
-static void park(struct coordinator_client *client, uint64_t until_us) {
+void coordinator_sleep_park(struct coordinator_client *client, uint64_t until_us) {
     struct router_call *call = client->call;
     struct router_part *part = router_call_part(call);
     ASSERT(!client->transaction && !client->member.of); /* invariant 1 */
@@ -34,31 +34,8 @@ static void park(struct coordinator_client *client, uint64_t until_us) {
     router_part_pause(part, until_us - min_u64(until_us, call->router->now_us));
 }
 
-bool coordinator_sleep(struct coordinator_client *client) {
-    struct coordinator_sleep *sleep = &client->sleep;
-    const bool was_parked = sleep->is_parked;
-    sleep->is_parked = false;
-    if (sleep->for_retry.line)
-        coordinator_lock_join_lasting(client, sleep->for_retry.line->by_name.key);
-    if (coordinator_sleep_is_due(client)) {
-        park(client, end_us(sleep));
-    } else if (was_parked && router_part_is_late_after_lock(router_call_part(client->call), 0)) {
-        coordinator_client_stop_waiting(client); /* nobody must wait for its deadline */
-        park(client, UINT64_MAX);
-    } else {
-        sleep_place_leave(&sleep->for_lock);
-    }
-    return sleep->is_parked;
-}
-
 void coordinator_sleep_look_again(const struct coordinator_client *client) {
     if (client->sleep.is_parked) router_part_ready(router_call_part(client->call));
-}
-
-void coordinator_sleep_leave(struct coordinator_client *client) {
-    coordinator_claims_leave(client);
-    sleep_place_leave(&client->sleep.for_lock);
-    coordinator_retry_leave(client);
 }
 
 void coordinator_sleep_done(struct coordinator_client *client) {

@@ -64,20 +64,22 @@ struct coordinator_sleep {
     struct sleep_stay stay;   /* as a write of one range */
 };
 
-/* Of a router; zeroed at first. */
+/* Of a router; zeroed at first, except for `recover`. */
 struct coordinator_sleep_lines {
     struct bytesmap for_claims, for_locks, for_retries;
     struct bytesmap lasting;          /* lines for locks that last, by their key alone */
     struct router_key_heat left_outs; /* the keys of members that were left out */
+    /* Has the holder of a lock recovered. The coordinator sets it when it is made. */
+    void (*recover)(struct router_coordinator *coordinator, const struct txn_lock *lock);
 };
 
 /* ---- sleep.c ---- */
-/* Before each attempt. True: the write sleeps, and becomes ready again. */
-bool coordinator_sleep(struct coordinator_client *client);
+/* Pauses the write until that time, or until just after its deadline. */
+void coordinator_sleep_park(struct coordinator_client *client, uint64_t until_us);
+uint64_t coordinator_sleep_end_us(const struct coordinator_sleep *sleep); /* 0: it is awake */
 bool coordinator_sleep_is_due(const struct coordinator_client *client);
 void coordinator_sleep_look_again(const struct coordinator_client *client); /* if it is parked */
-void coordinator_sleep_leave(struct coordinator_client *client);            /* all of its lines */
-void coordinator_sleep_done(struct coordinator_client *client);             /* it has left them */
+void coordinator_sleep_done(struct coordinator_client *client);             /* it is in no line */
 void coordinator_sleep_lines_done(struct coordinator_sleep_lines *lines);   /* none is left */
 
 /* For the three kinds. None of these sends or answers anything. */

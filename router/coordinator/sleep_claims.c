@@ -95,6 +95,15 @@ static bool take_answer(struct claim_line *claims, const struct router_reply *re
     return set->held < set->count;
 }
 
+/* The write has its claims, so its back-off ends. */
+static void hurry(struct coordinator_client *client) {
+    struct router_part *part = router_call_part(client->call);
+    part->pauses = 0;
+    if (part->state != PART_PAUSED || client->call->admittance.ticket.line) return;
+    client->sleep.is_parked = true;
+    coordinator_sleep_look_again(client);
+}
+
 static void acquire(struct claim_line *claims);
 
 static void on_acquired(void *ctx, const struct router_reply *reply) {
@@ -109,7 +118,7 @@ static void on_acquired(void *ctx, const struct router_reply *reply) {
         while (claims->line.asleep_count > 0) {
             struct coordinator_client *client = sleep_place_of(claims->line.asleep.next)->client;
             sleep_line_wake_first(&claims->line);
-            coordinator_client_hurry(client);
+            hurry(client);
         }
     }
 }

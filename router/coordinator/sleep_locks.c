@@ -95,7 +95,7 @@ static void on_answer(void *ctx, const struct router_reply *reply) {
     struct txn_lock lock;
     const bool is_locked = reply->code == ROUTER_OK && reply->outcome &&
                            txn_lock_decode(reply->outcome->detail, &lock) == STATUS_OK;
-    if (is_locked) coordinator_recover(coordinator, &lock);
+    if (is_locked) coordinator->sleep_lines.recover(coordinator, &lock);
     if (is_locked && waiting->line.asleep_count > 0) {
         const struct slice detail = reply->outcome->detail;
         waiting->lock.kind = (enum txn_lock_kind)detail.data[detail.len - 1];

@@ -166,6 +166,15 @@ static inline struct route *coordinator_route(const struct participant *particip
                             participant->key);
 }
 
+/* The command borrows from the call and the arena. */
+static inline struct txn_command coordinator_client_command(const struct coordinator_client *client,
+                                                            struct arena *arena) {
+    struct txn_command command;
+    enum status status = txn_command_decode(client->call->command, arena, &command);
+    ASSERT_CMP(status, ==, STATUS_OK); /* the router encoded it */
+    return command;
+}
+
 /* The keys of the operations come first, and then those of the guards. */
 static inline struct slice coordinator_key_at(const struct txn_command *command, uint32_t at) {
     return at < command->op_count ? command->ops[at].key
@@ -178,6 +187,13 @@ coordinator_find(const struct router_coordinator *coordinator, const struct txn_
     struct bytesmap_node *node = bytesmap_get(&coordinator->transactions,
                                               slice_make(lock->id.bytes, sizeof(lock->id.bytes)));
     return node ? CONTAINER_OF(node, struct router_transaction, by_id) : NULL;
+}
+
+/* Remembers whose lock the call has met, for blame.c. */
+static inline void coordinator_note_holder(struct router_call *call, const struct txn_lock *lock) {
+    const struct route *route = route_cache_find(&call->router->cache, lock->anchor);
+    call->holder.id = lock->id;
+    call->holder.anchor_range_id = route ? route->descriptor.range_id : 0;
 }
 
 /* ---- heartbeat.c ---- */
@@ -204,7 +220,6 @@ void coordinator_submit_large(struct router_coordinator *coordinator,
                               void *ctx);
 
 /* ---- blame.c ---- */
-void coordinator_note_holder(struct router_call *call, const struct txn_lock *lock);
 bool coordinator_blame(const struct router_call *call, struct buf *text); /* as router.blame */
 
 /* ---- client.c ---- */
@@ -213,10 +228,6 @@ struct coordinator_client *coordinator_client_of(const struct router_call *call)
 struct coordinator_client *coordinator_client(struct router_coordinator *coordinator,
                                               struct router_call *call);
 void coordinator_client_wake(struct router_key_wait *wait);
-void coordinator_client_hurry(struct coordinator_client *client); /* it has its claims */
-/* It borrows from the call and the arena. */
-struct txn_command coordinator_client_command(const struct coordinator_client *client,
-                                              struct arena *arena);
 void coordinator_client_stop_waiting(struct coordinator_client *client);
 /* A prewrite is over: the clients that it was for give back their permits of its range. */
 void coordinator_client_prewritten(const struct participant *participant,
