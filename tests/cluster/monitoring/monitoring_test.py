@@ -69,7 +69,12 @@ def lasting(before, during):
     def values(series, value):
         growth = value - before.get(series, 0) if name_of(series).endswith(("_total", "_bucket")) else 0
         return f"{value:f}+{growth:f}x{MINUTES}"
-    return [{"series": series, "values": values(series, value)} for series, value in during.items()]
+
+    def counts(series):
+        """Empty histograms change no alert, and would take most of promtool's time."""
+        return "_bucket{" not in series or during[re.sub(r'\ble=".*?"', 'le="+Inf"', series)] > 0
+    return [{"series": series, "values": values(series, value)}
+            for series, value in during.items() if counts(series)]
 
 
 def slow_writes(before, during):
@@ -258,6 +263,9 @@ class Incidents(unittest.TestCase):
     def test_5_two_of_three_nodes_die(self):
         for node in c.nodes[1:]:
             node.kill()
+        # A quiet leader learns that it has no majority only from a request.
+        writer = Process("put", c.directory, put()).launch()
+        self.addCleanup(lambda: writer.running() and writer.kill())
         wait_until("it is noticed", lambda: sample(c.placement, "flotilla_cluster_ranges_without_leader") and not sample(
             c.placement, f'flotilla_cluster_node_up{{node="{c.node_id(1)}"}}'), poll_s=0.2)
         self.expect("ProcessDown", "NodeDown", "RangesUnderReplicated", "RangesWithoutLeader",
