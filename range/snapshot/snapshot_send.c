@@ -470,7 +470,10 @@ static bool tail_is_over(struct snapshot_tail *tail) {
         tail->match = progress->match;
         tail->moved_us = now_us;
     }
-    return tail->outrun || tail->match + range_compact_tail(replica) >= view.commit ||
+    /* Well within the usual limit, or its next pause would cost another snapshot. */
+    const uint64_t near =
+        min_u64(range_compact_tail(replica), replica->worker->store->config.log_entries_kept / 4);
+    return tail->outrun || tail->match + near >= view.commit ||
            now_us >= tail->moved_us + RANGE_SNAPSHOT_ABANDON_US;
 }
 
