@@ -179,15 +179,8 @@ def promote_by_mistake(world: World) -> None:
     Rule.ONE_PRIMARY.eventually("the old backup ends again", lambda: not agent.running())
     world.duplicates.deliver()
     require_new_client_served(world)
-    drop_holds_of_backups(world)
     pair.run_feed()
     pair.set_up_standby()
-
-
-def drop_holds_of_backups(world: World) -> None:
-    for hold in world.pair.primary.servers.admin("holds", "list")["holds"]:
-        if hold["name"].startswith("backup/"):
-            world.operator.tries("admin", "holds", "drop", hold["name"], "--yes")
 
 
 @act("admin holds drop")
@@ -196,7 +189,9 @@ def lose_second_site(world: World) -> None:
     pair = world.pair
     pair.kill("backup", "follower")
     pair.second.lose_power()
-    drop_holds_of_backups(world)
+    for hold in pair.primary.servers.admin("holds", "list")["holds"]:
+        if hold["name"].startswith("backup/"):
+            world.operator.tries("admin", "holds", "drop", hold["name"], "--yes")
     world.crowd.work()
     require_new_client_served(world)
     pair.set_up_standby()

@@ -94,6 +94,9 @@ class Pair:
     def set_up_standby(self) -> None:
         """Backs the primary up to a new target, which the emptied second site follows."""
         self.kill("backup", "follower")
+        for hold in self.primary.servers.admin("holds", "list")["holds"]:
+            if hold["name"].startswith("backup/"):  # it would keep an erasure waiting for a day
+                self.primary.servers.admin("holds", "drop", hold["name"], "--yes")
         self.backup = Backup(str(self.new_path("backup")))
         self.agents["backup"] = self.backup.agent(self.primary.servers, "--continuous",
                                                   "--interval", "1s").launch()
