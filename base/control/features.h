@@ -97,7 +97,10 @@
     X(UPTIME_HOLDS, 9, "history holds that do not count outages")                          \
     X(SLICED_ERASURES, 9, "erasures in slices, and of stored results")                     \
     X(ROUTER_REPORTS, 9, "reports of routers' starts, stops and certificates")             \
-    X(RESTORED_PLACEMENT, 9, "what nodes tell a restored placement")
+    X(RESTORED_PLACEMENT, 9, "what nodes tell a restored placement")                       \
+    X(SPLIT_COSTS, 9, "reports of the writes that a split would part")                     \
+    X(GATHERED_WRITES, 9, "writes that routers pass on to form groups")                    \
+    X(PIPED_TRANSFERS, 9, "transfers in a pipe")
 
 #define FEATURE_ENUMERATOR(name, version, what) FEATURE_##name,
 enum feature { FEATURES(FEATURE_ENUMERATOR) };
