@@ -216,7 +216,9 @@ struct ledger_client *bench_session_ledger_client(struct bench_session *session,
     if (!connection->ledger) {
         struct buf addresses = {0};
         append_rotated(&addresses, config->addresses, config->spreads ? number : 0);
-        connection->ledger = ledger_client_new(session->loop, (const char *)addresses.data);
+        const char *list = (const char *)addresses.data;
+        connection->ledger = config->unary ? ledger_client_new_unary(session->loop, list)
+                                           : ledger_client_new(session->loop, list);
         buf_done(&addresses);
     }
     return connection->ledger;

@@ -4,8 +4,10 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "rpc/grpc/piped.h"
 #include "rpc/kv/client/internal.h"
 #include "rpc/limits.h"
+#include "rpc/link/unary_caller.h"
 
 #define SERVER "a router or a node"
 #define TIMEOUT_US_DEFAULT 5000000u
@@ -328,6 +330,28 @@ void kv_client_submit_hold(struct kv_client *client, const struct lease_request 
     if (!pending) return;
     pending->is_write = true;
     kv_pending_enqueue(client, pending, rpc_loop_now_us(client->loop));
+}
+
+bool kv_client_submit_unary(struct kv_client *client, const struct rpc_unary_attempt *attempt) {
+    client->joins = true;
+    if (!kv_client_takes_guests(client) ||
+        !rpc_methods_include(rpc_stream_piped_methods(client->pipe), attempt->method))
+        return false;
+    Flotilla__V1__UnaryCall unary = FLOTILLA__V1__UNARY_CALL__INIT;
+    unary.method = (char *)attempt->method; /* it is only read */
+    unary.request = rpc_bytes_from_slice(attempt->request);
+    Flotilla__V1__PipeCall call = FLOTILLA__V1__PIPE_CALL__INIT;
+    call.request_case = FLOTILLA__V1__PIPE_CALL__REQUEST_UNARY;
+    call.unary = &unary;
+    const uint64_t now_us = rpc_loop_now_us(client->loop);
+    struct pending *pending = kv_pending_new(client);
+    pending->is_write = true;
+    pending->deadline_us = now_us + attempt->timeout_us;
+    pending->unary_done = attempt->done;
+    pending->ctx = attempt->ctx;
+    pack(pending, &call, protobuf_c_message_get_packed_size(&call.base));
+    kv_pending_enqueue(client, pending, now_us);
+    return true;
 }
 
 bool kv_client_connected(const struct kv_client *client) {

@@ -8,7 +8,9 @@
 #include "base/assert.h"
 #include "base/codec.h"
 #include "base/memory.h"
+#include "base/numbers.h"
 #include "leases/recent_holds.h"
+#include "rpc/grpc/piped.h"
 #include "rpc/grpc/server/timing.h"
 #include "rpc/kv/call_series.h"
 #include "rpc/kv/hinter.h"
@@ -28,6 +30,8 @@
 /* For the calls that a client has sent before it hears that the server stops. */
 #define LEAVING_US 200000u
 #define SPARE_MAX 4096u
+/* The unary methods that a pipe takes. Their answers must be small. Clients follow this list. */
+#define PIPED_METHODS "/flotilla.v1.Ledger/Transfer,/flotilla.v1.Ledger/VoidTransfer"
 
 struct kv_pipe {
     struct kv_service *service;
@@ -121,6 +125,7 @@ static const struct rpc_timing timings[] = {
     [REQUEST(WRITE)] = {RPC_KIND_WRITE, "Write"},
     [REQUEST(RESERVE_HOLD)] = {RPC_KIND_HOLD, "ReserveHold"},
     [REQUEST(CONFIRM_HOLD)] = {RPC_KIND_HOLD, "ConfirmHold"},
+    [REQUEST(UNARY)] = {RPC_KIND_UNTIMED}, /* the server times it */
 };
 
 static struct rpc_timing timing_of(kv_request_case request_case, uint64_t arrived_us) {
@@ -390,10 +395,17 @@ static uint64_t time_left_us(uint64_t timeout_us, uint64_t waited_us) {
     return timeout_us > waited_us ? timeout_us - waited_us : 1;
 }
 
-static void on_hold_done(void *ctx, Flotilla__V1__PipeReply *reply) {
-    struct pending *pending = ctx;
+static struct pending *begin_piped(struct kv_pipe *pipe, uint64_t id, struct rpc_timing timing) {
+    struct pending *pending = pending_new(pipe->service);
+    pending->timing = timing;
+    pending->pipe = pipe;
+    pending->id = id;
+    pipe->outstanding++;
+    return pending;
+}
+
+static void finish_piped(struct pending *pending, Flotilla__V1__PipeReply *reply) {
     struct kv_pipe *pipe = pending->pipe;
-    pending->service->has_written |= reply->code == RPC_OK && reply->hold->write;
     reply->id = pending->id;
     pipe_append(pipe, &pending->timing, reply);
     pending_free(pending);
@@ -401,36 +413,65 @@ static void on_hold_done(void *ctx, Flotilla__V1__PipeReply *reply) {
     pipe_release(pipe);
 }
 
-static void pipe_hold(struct kv_pipe *pipe, const Flotilla__V1__PipeCall *call,
-                      struct rpc_timing timing, uint64_t timeout_us) {
-    struct pending *pending = pending_new(pipe->service);
-    pending->timing = timing;
-    pending->pipe = pipe;
-    pending->id = call->id;
-    pipe->outstanding++;
-    if (timeout_us > KV_TIMEOUT_US_MAX) timeout_us = KV_TIMEOUT_US_MAX;
-    kv_serve_piped_hold(&pipe->caller, call, timeout_us, on_hold_done, pending);
+static void on_hold_done(void *ctx, Flotilla__V1__PipeReply *reply) {
+    struct pending *pending = ctx;
+    pending->service->has_written |= reply->code == RPC_OK && reply->hold->write;
+    finish_piped(pending, reply);
+}
+
+static void on_piped_unary_done(void *ctx, const struct rpc_status *status, struct slice response) {
+    struct pending *pending = ctx;
+    struct kv_service *service = pending->service;
+    Flotilla__V1__PipeReply reply = FLOTILLA__V1__PIPE_REPLY__INIT;
+    if (status->code == RPC_OK) {
+        service->has_written = true;
+        reply.response_case = FLOTILLA__V1__PIPE_REPLY__RESPONSE_UNARY;
+        reply.unary = rpc_bytes_from_slice(response);
+    } else {
+        arena_reset(&service->reply_arena);
+        reply.code = status->code;
+        reply.text = kv_printable(&service->reply_arena, status->text);
+        reply.reason =
+            (Flotilla__V1__Reason)(status->reason != REASON_NONE ? status->reason : REASON_OTHER);
+        reply.retry_after_us = status->retry_after_us;
+    }
+    finish_piped(pending, &reply);
+}
+
+static void pipe_unary(struct kv_pipe *pipe, const Flotilla__V1__PipeCall *call,
+                       struct rpc_timing timing, uint64_t timeout_us) {
+    if (!rpc_methods_include(SLICE_LITERAL(PIPED_METHODS), call->unary->method)) {
+        pipe_refuse(pipe, call->id, timing,
+                    SLICE_LITERAL("call this method directly; a pipe takes only " PIPED_METHODS));
+        return;
+    }
+    const struct rpc_piped_call piped = {.method = call->unary->method,
+                                         .request = rpc_slice_from_bytes(call->unary->request),
+                                         .timeout_us = timeout_us,
+                                         .arrived_us = timing.arrived_us,
+                                         .done = on_piped_unary_done,
+                                         .ctx = begin_piped(pipe, call->id, timing)};
+    rpc_server_take_piped(pipe->stream, &piped);
 }
 
 static void pipe_request(struct kv_pipe *pipe, const Flotilla__V1__PipeCall *call,
                          uint64_t waited_us, uint64_t now_us) {
     struct kv_service *service = pipe->service;
     struct rpc_timing timing = timing_of(call->request_case, now_us - waited_us);
-    uint64_t timeout_us = time_left_us(call->timeout_us, waited_us);
+    uint64_t timeout_us = min_u64(time_left_us(call->timeout_us, waited_us), KV_TIMEOUT_US_MAX);
     struct router_request request;
     struct buf error = {0};
     if (kv_request_is_of_hold(call->request_case)) {
-        pipe_hold(pipe, call, timing, timeout_us);
+        kv_serve_piped_hold(&pipe->caller, call, timeout_us, on_hold_done,
+                            begin_piped(pipe, call->id, timing));
+    } else if (call->request_case == REQUEST(UNARY)) {
+        pipe_unary(pipe, call, timing, timeout_us);
     } else if (kv_request_from_proto(&service->request_arena, call, &request, &error) ==
                STATUS_OK) {
-        struct pending *pending = pending_new(service);
-        pending->pipe = pipe;
-        pending->id = call->id;
+        struct pending *pending = begin_piped(pipe, call->id, timing);
         pending->request_case = call->request_case;
-        pending->timing = timing;
         if (is_claim(&request)) pending->timing.kind = kind_of_claim(request.claim);
         if (pipe->hinter) expect_hint(pending, &request);
-        pipe->outstanding++;
         submit(&pipe->caller, &request, timeout_us, pending, now_us);
     } else {
         pipe_refuse(pipe, call->id, timing, slice_from_buf(&error));
@@ -535,7 +576,7 @@ static void on_pipe_open(void *ctx, struct rpc_stream *stream) {
     pipe->leave_timer.fire = stop_reading;
     list_init(&pipe->in_dirty);
     list_push_back(&service->pipes, &pipe->in_service);
-    rpc_stream_accept(stream, &pipe_events, pipe);
+    rpc_stream_accept_pipe(stream, PIPED_METHODS, &pipe_events, pipe);
 }
 
 /* ---- the service ---- */
@@ -603,6 +644,7 @@ void kv_service_refuse_streams(struct kv_service *service, struct slice why) {
 
 void kv_service_free(struct kv_service *service) {
     if (!service) return;
+    ledger_service_free(service->ledgers);     /* it answers the paused calls of pipes */
     ASSERT_CMP(service->pending_count, ==, 0); /* the router was freed first */
     ASSERT(list_empty(&service->pipes));       /* and the server before it */
     rpc_loop_remove_hook(service->backend.loop, &service->hook);
@@ -612,7 +654,6 @@ void kv_service_free(struct kv_service *service) {
     lease_recent_holds_free(service->backend.recent_holds);
     lock_service_free(service->locks);
     statement_service_free(service->statements);
-    ledger_service_free(service->ledgers);
     role_service_free(service->role);
     watch_service_free(service->watches);
     while (service->spare) {

@@ -21,6 +21,8 @@ struct rpc_unary_caller {
     struct server *current; /* is asked next */
     struct list_node calls;
     uint64_t last_us, usual_us; /* the time of the last answer; the shorter of the last two */
+    rpc_unary_join_fn *join;    /* or NULL */
+    void *join_ctx;
 };
 
 struct call {
@@ -225,15 +227,24 @@ static void on_attempt_ended(void *ctx, const struct rpc_status *status, struct 
 /* ---- the beginning of an attempt ---- */
 
 static void begin_attempt(struct call *call, struct slice request, uint64_t now_us) {
-    struct rpc_loop *loop = call->caller->loop;
+    const struct rpc_unary_caller *caller = call->caller;
     const struct rpc_call_options options = {.timeout_us = call->backoff.deadline_us - now_us};
     struct attempt *attempt = MEMORY_NEW(struct attempt);
     *attempt = (struct attempt){.call = call,
                                 .server = acquire_server(call),
                                 .began_us = now_us,
-                                .login = rpc_login_generation(rpc_loop_login(loop))};
+                                .login = rpc_login_generation(rpc_loop_login(caller->loop))};
     list_push_back(&call->attempts, &attempt->link);
     call->newest = attempt;
+    const struct rpc_unary_attempt offered = {.server =
+                                                  (uint32_t)(attempt->server - caller->servers),
+                                              .is_alone = attempt->server->awaited == 1,
+                                              .method = call->given.method,
+                                              .request = request,
+                                              .timeout_us = options.timeout_us,
+                                              .done = on_attempt_ended,
+                                              .ctx = attempt};
+    if (caller->join && caller->join(caller->join_ctx, &offered)) return;
     rpc_client_call(attempt->server->connection, call->given.method, request, &options,
                     on_attempt_ended, attempt);
 }
@@ -291,6 +302,12 @@ struct rpc_unary_caller *rpc_unary_caller_new(struct rpc_loop *loop, const char 
     list_init(&caller->calls);
     list_servers(caller, addresses);
     return caller;
+}
+
+void rpc_unary_caller_set_join(struct rpc_unary_caller *caller, rpc_unary_join_fn *join,
+                               void *ctx) {
+    caller->join = join;
+    caller->join_ctx = ctx;
 }
 
 void rpc_unary_caller_move(struct rpc_unary_caller *caller, const char *addresses) {

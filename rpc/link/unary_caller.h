@@ -18,8 +18,7 @@
 #ifndef FLOTILLA_RPC_LINK_UNARY_CALLER_H
 #define FLOTILLA_RPC_LINK_UNARY_CALLER_H
 
-#include "rpc/grpc/loop.h"
-#include "rpc/grpc/status.h"
+#include "rpc/grpc/client.h"
 
 struct rpc_unary_caller;
 
@@ -52,8 +51,25 @@ struct rpc_unary_call {
     void *ctx;
 };
 
+/* The arguments of rpc_client_call for one attempt. */
+struct rpc_unary_attempt {
+    uint32_t server; /* its place among the addresses */
+    bool is_alone;   /* no other attempt is open there */
+    const char *method;
+    struct slice request;
+    uint64_t timeout_us;
+    rpc_response_fn *done;
+    void *ctx;
+};
+
+/* Makes the attempt by a cheaper way than a gRPC call of its own, or returns false. */
+typedef bool rpc_unary_join_fn(void *ctx, const struct rpc_unary_attempt *attempt);
+
 /* Copies the comma-separated addresses. It connects on first use. */
 struct rpc_unary_caller *rpc_unary_caller_new(struct rpc_loop *loop, const char *addresses);
+/* Offers each later attempt to `join`, unless that is NULL. The attempts that it takes must have
+ * ended before the caller is moved or freed. */
+void rpc_unary_caller_set_join(struct rpc_unary_caller *caller, rpc_unary_join_fn *join, void *ctx);
 /* Cancels first. Not within a callback. NULL is fine. */
 void rpc_unary_caller_free(struct rpc_unary_caller *caller);
 /* Open attempts fail, and their calls go on at these addresses. Not within a callback. */

@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "base/resources/reached.h"
 #include "rpc/grpc/message.h"
+#include "rpc/grpc/piped.h"
 #include "rpc/grpc/server/parts.h"
 #include "rpc/grpc/server/server_internal.h"
 #include "rpc/grpc/server/timing.h"
@@ -38,47 +39,36 @@ struct rpc_call {
     grpc_byte_buffer *response;
     struct rpc_unread_answer unread;
     int cancelled; /* written by the core */
+    /* A piped call has no carrier. Where another call is cancelled, its pipe ends instead. */
+    struct rpc_stream *pipe; /* counted; NULL: it came alone */
+    rpc_response_fn *done;   /* gets the answer of a piped call */
+    void *ctx;
 };
 
-static void refuse_text(struct rpc_server *server, struct rpc_accept *accept, enum rpc_code code,
-                        const char *format, ...) __attribute__((format(printf, 4, 5)));
-
-static void refuse_text(struct rpc_server *server, struct rpc_accept *accept, enum rpc_code code,
-                        const char *format, ...) {
-    char text[256];
-    va_list arguments;
-    va_start(arguments, format);
-    (void)vsnprintf(text, sizeof(text), format, arguments); /* A long text is cut. */
-    va_end(arguments);
-    rpc_server_refuse(server, accept, code, slice_from_text(text));
-}
-
-void rpc_server_take_unary(struct rpc_server *server, struct rpc_accept *accept) {
-    if (!accept->payload) {
-        refuse_text(server, accept, RPC_INVALID_ARGUMENT, "%s takes one message, but none was sent",
-                    rpc_method_path(accept->method->method));
-        return;
-    }
-    size_t bytes = grpc_byte_buffer_length(accept->payload);
-    uint32_t bytes_max = accept->method->method->bytes_max;
-    if (bytes_max && bytes > bytes_max) {
-        refuse_text(server, accept, RPC_INVALID_ARGUMENT,
-                    "%s takes at most %u bytes; %zu were sent",
-                    rpc_method_path(accept->method->method), bytes_max, bytes);
-        return;
+static enum rpc_code check_bounds(const struct rpc_server *server, const struct rpc_accept *accept,
+                                  size_t bytes, struct buf *error) {
+    const struct rpc_method *method = accept->method->method;
+    if (method->bytes_max && bytes > method->bytes_max) {
+        buf_printf(error, "%s takes at most %u bytes; %zu were sent", rpc_method_path(method),
+                   method->bytes_max, bytes);
+        return RPC_INVALID_ARGUMENT;
     }
     size_t calls_max = rpc_server_share(accept, server->config.calls_max);
     size_t all_bytes_max = rpc_server_share(accept, server->config.request_bytes_max);
     uint32_t call_count = atomic_load(&server->first->call_count);
     size_t all_bytes = atomic_load(&server->first->request_bytes);
-    if (call_count >= calls_max || all_bytes + bytes > all_bytes_max) {
-        limit_reached(LIMIT_CALLS);
-        refuse_text(server, accept, rpc_server_busy_code(server, accept),
-                    "busy: %u calls of %zu bytes are being served, at most %zu of %zu bytes; "
-                    "retry after a pause",
-                    call_count, all_bytes, calls_max, all_bytes_max);
-        return;
-    }
+    if (call_count < calls_max && all_bytes + bytes <= all_bytes_max) return RPC_OK;
+    limit_reached(LIMIT_CALLS);
+    buf_printf(error,
+               "busy: %u calls of %zu bytes are being served, at most %zu of %zu bytes; "
+               "retry after a pause",
+               call_count, all_bytes, calls_max, all_bytes_max);
+    return rpc_server_busy_code(server, accept);
+}
+
+/* Takes the call out of `accept`, and enters it in the server's books. */
+static struct rpc_call *call_new(struct rpc_server *server, struct rpc_accept *accept,
+                                 size_t bytes) {
     struct rpc_call *call = MEMORY_NEW(struct rpc_call);
     call->server = server;
     call->loop = server->loop;
@@ -99,13 +89,67 @@ void rpc_server_take_unary(struct rpc_server *server, struct rpc_accept *accept)
     list_push_back(&server->calls, &call->node);
     atomic_fetch_add(&server->first->call_count, 1);
     atomic_fetch_add(&server->first->request_bytes, bytes);
+    metric_add(&metric_rpc_server_calls_open, 1);
+    return call;
+}
+
+void rpc_server_take_unary(struct rpc_server *server, struct rpc_accept *accept) {
+    const size_t bytes = accept->payload ? grpc_byte_buffer_length(accept->payload) : 0;
+    struct buf error = {0};
+    enum rpc_code code = RPC_INVALID_ARGUMENT;
+    if (accept->payload)
+        code = check_bounds(server, accept, bytes, &error);
+    else
+        buf_printf(&error, "%s takes one message, but none was sent",
+                   rpc_method_path(accept->method->method));
+    if (code != RPC_OK) {
+        rpc_server_refuse(server, accept, code, slice_from_buf(&error));
+        buf_done(&error);
+        return;
+    }
+    struct rpc_call *call = call_new(server, accept, bytes);
     rpc_loop_hold(server->loop);
     metric_add(&metric_rpc_server_calls_total, 1);
-    metric_add(&metric_rpc_server_calls_open, 1);
     struct rpc_bytes request;
     rpc_bytes_open(&request, accept->payload);
     accept->method->method->unary(accept->method->ctx, call, request.view);
     rpc_bytes_close(&request);
+}
+
+static bool admit_piped(struct rpc_stream *pipe, const struct rpc_accept *accept,
+                        const struct rpc_piped_call *piped) {
+    const struct rpc_method *method = accept->method->method;
+    struct buf error = {0};
+    enum rpc_code code = RPC_UNAVAILABLE; /* an unauthorized pipe's own status says why */
+    ASSERT(method->unary && method->role == pipe->role);
+    if (!pipe->unauthorized) rpc_server_reauthorize_stream(pipe->owner, pipe);
+    if (!pipe->unauthorized) code = check_bounds(pipe->owner, accept, piped->request.len, &error);
+    if (code == RPC_OK) return true;
+    struct rpc_timing at_once = {.kind = method->kind, .method = rpc_method_path(method)};
+    rpc_timing_end(&at_once, rpc_outcome_from_code(code), NULL, at_once.arrived_us);
+    metric_add(&metric_rpc_server_refused_total, 1);
+    piped->done(piped->ctx, &(struct rpc_status){code, slice_from_buf(&error), REASON_NOT_WRITTEN},
+                SLICE_EMPTY);
+    buf_done(&error);
+    return false;
+}
+
+void rpc_server_take_piped(struct rpc_stream *pipe, const struct rpc_piped_call *piped) {
+    ASSERT(pipe->is_server && pipe->events);
+    struct rpc_server *server = pipe->owner;
+    struct rpc_accept accept = {.method = rpc_server_find_method(server, piped->method),
+                                .deadline = gpr_inf_future(GPR_CLOCK_MONOTONIC),
+                                .credentials = pipe->credentials,
+                                .handshake.program = pipe->handshake.program,
+                                .pipe = pipe};
+    if (piped->timeout_us > 0) accept.deadline = rpc_deadline_from_timeout(piped->timeout_us);
+    if (!admit_piped(pipe, &accept, piped)) return;
+    struct rpc_call *call = call_new(server, &accept, piped->request.len);
+    call->timing.arrived_us = piped->arrived_us;
+    call->pipe = rpc_stream_ref(pipe);
+    call->done = piped->done;
+    call->ctx = piped->ctx;
+    accept.method->method->unary(accept.method->ctx, call, piped->request);
 }
 
 /* The call leaves the server's books: it is being answered, or the server goes away. */
@@ -126,6 +170,7 @@ void rpc_server_abandon_calls(struct rpc_server *server) {
     while (!list_empty(&server->calls)) {
         struct rpc_call *call = CONTAINER_OF(server->calls.next, struct rpc_call, node);
         unlink_call(call);
+        if (call->pipe) continue;
         rpc_carrier_cancel(call->call, GRPC_STATUS_UNAVAILABLE, RPC_SERVER_CUT_OFF);
         rpc_carrier_unref(call->call);
         call->call = (struct rpc_carrier){0};
@@ -136,7 +181,8 @@ void rpc_server_abandon_calls(struct rpc_server *server) {
 void rpc_server_dismiss_calls(struct rpc_server *server) {
     LIST_FOR_EACH (at, &server->calls) {
         struct rpc_call *call = CONTAINER_OF(at, struct rpc_call, node);
-        call->dismissed = rpc_server_dismisses(call->role, call->call);
+        call->dismissed =
+            rpc_server_dismisses(call->role, call->pipe ? call->pipe->call : call->call);
     }
 }
 
@@ -145,7 +191,8 @@ void rpc_server_end_dismissed_calls(struct rpc_server *server) {
         struct rpc_call *call = CONTAINER_OF(at, struct rpc_call, node);
         if (!call->dismissed || call->sent_away) continue;
         call->sent_away = true;
-        rpc_carrier_cancel(call->call, GRPC_STATUS_UNAVAILABLE, RPC_SERVER_DISMISSED);
+        if (!call->pipe)
+            rpc_carrier_cancel(call->call, GRPC_STATUS_UNAVAILABLE, RPC_SERVER_DISMISSED);
     }
 }
 
@@ -191,10 +238,25 @@ static enum rpc_outcome outcome_of(const struct rpc_call *call, enum rpc_code co
     return code == RPC_OK && call->refused ? RPC_OUTCOME_REFUSED : rpc_outcome_from_code(code);
 }
 
+static void answer_piped(struct rpc_call *call, grpc_byte_buffer *response,
+                         const struct rpc_status *status) {
+    if (call->server) {
+        rpc_timing_end(&call->timing, outcome_of(call, status->code), call->account,
+                       rpc_loop_now_us(call->loop));
+        unlink_call(call);
+    }
+    struct rpc_bytes bytes = {0};
+    if (response) rpc_bytes_open(&bytes, response);
+    call->done(call->ctx, status, bytes.view);
+    if (response) rpc_bytes_close(&bytes);
+    rpc_stream_unref(call->pipe);
+}
+
 static void answer(struct rpc_call *call, grpc_byte_buffer *response,
                    const struct rpc_status *status) {
     ASSERT(rpc_loop_on_thread(call->loop));
-    if (!call->server) {
+    if (call->pipe) answer_piped(call, response, status);
+    if (!call->server) { /* the core has nothing to send */
         grpc_byte_buffer_destroy(response);
         answer_ticket_free(call->unread.ticket);
         account_unref(call->account);
@@ -340,6 +402,7 @@ bool rpc_call_is_cut_off(const struct rpc_call *call) {
 }
 
 void rpc_call_address(const struct rpc_call *call, struct buf *out) {
+    if (call->pipe && call->pipe->peer) buf_append(out, slice_from_text(call->pipe->peer));
     if (!rpc_carrier_is_set(call->call)) return;
     char *peer = rpc_carrier_get_peer(call->call);
     buf_append(out, slice_from_text(peer));
@@ -347,8 +410,10 @@ void rpc_call_address(const struct rpc_call *call, struct buf *out) {
 }
 
 void rpc_call_audit(const struct rpc_call *call, const struct audit_event *event) {
+    struct audit_event located = *event;
+    if (call->pipe) located.address = call->pipe->peer;
     rpc_server_audit(call->server ? &call->server->authorizer : NULL, call->call,
-                     &call->credentials, call->path, event);
+                     &call->credentials, call->path, &located);
 }
 
 struct rpc_server *rpc_call_server(const struct rpc_call *call) {
@@ -371,7 +436,7 @@ void rpc_server_reauthorize_calls(struct rpc_server *server) {
         rpc_call_audit(
             call, &(struct audit_event){.kind = AUDIT_REFUSAL, .detail = slice_from_buf(&why)});
         /* Not with the code of a refusal: the handler may still do it. */
-        rpc_carrier_cancel(call->call, GRPC_STATUS_CANCELLED, buf_text(&why));
+        if (!call->pipe) rpc_carrier_cancel(call->call, GRPC_STATUS_CANCELLED, buf_text(&why));
         buf_done(&why);
     }
 }

@@ -55,6 +55,7 @@ struct rpc_accept {
     struct rpc_credentials credentials; /* from rpc_server_admit on */
     struct rpc_handshake handshake;     /* likewise */
     char client_name[CALLER_NAME_BYTES_MAX + 1]; /* likewise; as it was sent, but cut */
+    const struct rpc_stream *pipe; /* that has brought it, in place of `call` (rpc/grpc/piped.h) */
 };
 
 /* A unary answer to a client, until the core has sent it. */
@@ -146,6 +147,8 @@ struct certificate rpc_call_certificate_of_placement(const struct rpc_call *call
 
 /* The first value of that key; empty: there is none. Only while the call arrives. */
 struct slice rpc_server_metadata(const struct rpc_accept *accept, const char *key);
+/* The server must have it. */
+struct rpc_server_method *rpc_server_find_method(struct rpc_server *server, const char *path);
 /* Never NULL: unknown methods have one that stands for them all. */
 const struct rpc_method *rpc_server_method_of(const struct rpc_accept *accept);
 bool rpc_server_is_anonymous(const struct rpc_accept *accept);
@@ -165,6 +168,8 @@ void rpc_server_admission_stop(struct rpc_server *server);
 /* Both end those that would not be admitted now. */
 void rpc_server_reauthorize_calls(struct rpc_server *server);
 void rpc_server_reauthorize_streams(struct rpc_server *server);
+/* Likewise for one stream that is not `unauthorized` yet. */
+void rpc_server_reauthorize_stream(const struct rpc_server *server, struct rpc_stream *stream);
 /* Tells the streams that have asked for it when the server's certificate is a new one. */
 void rpc_server_announce_renewal(struct rpc_server *server);
 void rpc_server_bound_unread(struct rpc_server *server);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/access/caller.h"
+#include "base/assert.h"
 #include "base/codec.h"
 #include "base/resources/tenants.h"
 #include "rpc/grpc/server/server_internal.h"
@@ -10,6 +11,13 @@
 /* Which methods there are is not told to anonymous callers. */
 static const struct rpc_method unknown_method = {
     RPC_METHOD("unknown method", RPC_ROLE_AUTHENTICATED)};
+
+struct rpc_server_method *rpc_server_find_method(struct rpc_server *server, const char *path) {
+    for (size_t i = 0; i < server->method_count; i++)
+        if (strcmp(rpc_method_path(server->methods[i].method), path) == 0)
+            return &server->methods[i];
+    fatal("the server has no method %s", path);
+}
 
 const struct rpc_method *rpc_server_method_of(const struct rpc_accept *accept) {
     return accept->method->method ? accept->method->method : &unknown_method;
@@ -62,6 +70,7 @@ static struct slice address_of(const char *peer, char text[CALLER_ADDRESS_BYTES_
 }
 
 static struct caller caller_of(const struct rpc_accept *accept) {
+    if (accept->pipe) return *account_caller(accept->pipe->account);
     const struct principal *principal = rpc_credentials_principal(&accept->credentials);
     char *peer = rpc_carrier_get_peer(accept->call), address[CALLER_ADDRESS_BYTES_MAX];
     const struct caller caller =

@@ -4,6 +4,7 @@
 #include "base/resources/reached.h"
 #include "rpc/grpc/compat/call_count.h"
 #include "rpc/grpc/holds_lock.h"
+#include "rpc/grpc/piped.h"
 #include "rpc/grpc/server/needs_leader.h"
 #include "rpc/grpc/server/server_internal.h"
 #include "rpc/grpc/server/stream_token.h"
@@ -167,8 +168,32 @@ void rpc_server_announce_renewal(struct rpc_server *server) {
     }
 }
 
+/* At once, not with the first message: the client waits for them to know that it was taken. */
+static void send_headers(struct rpc_stream *stream, const char *piped_methods) {
+    const struct rpc_server *server = stream->owner;
+    struct rpc_handshake_metadata metadata;
+    rpc_handshake_write(&metadata, &server->config.identity, NULL);
+    stream->announced_certificate = certificate_to_announce(stream);
+    rpc_handshake_write_renewal(&metadata, stream->announced_certificate, false);
+    ASSERT_CMP(metadata.count, <, RPC_HANDSHAKE_KEYS);
+    if (piped_methods)
+        metadata.items[metadata.count++] =
+            (grpc_metadata){.key = grpc_slice_from_static_string(RPC_PIPED_METHODS_KEY),
+                            .value = grpc_slice_from_static_string(piped_methods)};
+    grpc_op open_op = {.op = GRPC_OP_SEND_INITIAL_METADATA};
+    open_op.data.send_initial_metadata.count = metadata.count;
+    open_op.data.send_initial_metadata.metadata = metadata.items;
+    rpc_stream_start(stream, &open_op, 1, &stream->open_tag);
+    rpc_handshake_metadata_done(&metadata);
+}
+
 void rpc_stream_accept(struct rpc_stream *stream, const struct rpc_stream_events *events,
                        void *ctx) {
+    rpc_stream_accept_pipe(stream, NULL, events, ctx);
+}
+
+void rpc_stream_accept_pipe(struct rpc_stream *stream, const char *methods,
+                            const struct rpc_stream_events *events, void *ctx) {
     struct rpc_server *server = stream->owner;
     ASSERT(stream->is_server && stream->pending == 0 && rpc_carrier_is_set(stream->call));
     stream->events = events;
@@ -181,16 +206,7 @@ void rpc_stream_accept(struct rpc_stream *stream, const struct rpc_stream_events
     grpc_op close_op = {.op = GRPC_OP_RECV_CLOSE_ON_SERVER};
     close_op.data.recv_close_on_server.cancelled = &stream->was_cancelled;
     rpc_stream_start(stream, &close_op, 1, &stream->close_tag);
-    /* At once, not with the first message: the client waits for it to know that it was taken. */
-    struct rpc_handshake_metadata metadata;
-    rpc_handshake_write(&metadata, &server->config.identity, NULL);
-    stream->announced_certificate = certificate_to_announce(stream);
-    rpc_handshake_write_renewal(&metadata, stream->announced_certificate, false);
-    grpc_op open_op = {.op = GRPC_OP_SEND_INITIAL_METADATA};
-    open_op.data.send_initial_metadata.count = metadata.count;
-    open_op.data.send_initial_metadata.metadata = metadata.items;
-    rpc_stream_start(stream, &open_op, 1, &stream->open_tag);
-    rpc_handshake_metadata_done(&metadata);
+    send_headers(stream, methods);
 }
 
 void rpc_stream_refuse(struct rpc_stream *stream, enum rpc_code code, const char *format, ...) {
@@ -241,6 +257,19 @@ static enum rpc_code reauthorize(const struct rpc_server *server, const struct r
     return rpc_authorize(&server->authorizer, &credentials, stream->role, why);
 }
 
+void rpc_server_reauthorize_stream(const struct rpc_server *server, struct rpc_stream *stream) {
+    struct buf why = {0};
+    enum rpc_code code = reauthorize(server, stream, &why);
+    if (code == RPC_OK) return;
+    stream->unauthorized = true;
+    rpc_stream_audit(stream,
+                     &(struct audit_event){.kind = AUDIT_REFUSAL, .detail = slice_from_buf(&why)});
+    /* Only this code makes another product's client open the stream again, and so log in. */
+    if (server->config.dialect && code == RPC_UNAUTHENTICATED) code = RPC_UNAVAILABLE;
+    rpc_stream_close(stream, code, "%.*s", (int)why.len, (const char *)why.data);
+    buf_done(&why);
+}
+
 void rpc_server_reauthorize_streams(struct rpc_server *server) {
     LIST_FOR_EACH (at, &server->streams) {
         struct rpc_stream *stream = CONTAINER_OF(at, struct rpc_stream, owner_node);
@@ -249,15 +278,6 @@ void rpc_server_reauthorize_streams(struct rpc_server *server) {
             rpc_carrier_cancel(stream->call, GRPC_STATUS_CANCELLED, "Cancelled");
             continue;
         }
-        struct buf why = {0};
-        enum rpc_code code = reauthorize(server, stream, &why);
-        if (code == RPC_OK) continue;
-        stream->unauthorized = true;
-        rpc_stream_audit(
-            stream, &(struct audit_event){.kind = AUDIT_REFUSAL, .detail = slice_from_buf(&why)});
-        /* Only this code makes another product's client open the stream again, and so log in. */
-        if (server->config.dialect && code == RPC_UNAUTHENTICATED) code = RPC_UNAVAILABLE;
-        rpc_stream_close(stream, code, "%.*s", (int)why.len, (const char *)why.data);
-        buf_done(&why);
+        rpc_server_reauthorize_stream(server, stream);
     }
 }

@@ -49,6 +49,7 @@ struct pending {
     uint64_t carried_at_us; /* of a large guest that was sent: until then it may be on its way */
     struct buf packed; /* PipeCall, but for its id and timeout_us, which are known when it leaves */
     router_done_fn *done;
+    rpc_response_fn *unary_done; /* in place of `done`, for a UnaryCall */
     void *ctx;
 };
 
@@ -57,6 +58,7 @@ struct kv_client {
     struct rpc_client *channel;   /* for unary calls; with a pipe, from its first look-up on */
     struct rpc_failover *routers; /* for the pipe */
     bool unary, fail_fast, once;
+    bool joins; /* it is offered UnaryCalls, which like guests never wait for a pipe */
     enum rpc_hints hints;
     const struct kv_client_events *events;
     void *events_ctx;
@@ -93,6 +95,12 @@ struct kv_client {
     struct kv_watchdog watchdog; /* of the pipe, while it opens or owes an answer */
 };
 
+/* ---- kv_client.c ---- */
+struct rpc_unary_attempt;
+/* As rpc_client_call, through the pipe of a client that carries nothing else. False: the pipe
+ * cannot take it now, and no callback comes. */
+bool kv_client_submit_unary(struct kv_client *client, const struct rpc_unary_attempt *attempt);
+
 /* ---- pending.c ---- */
 struct pending *kv_pending_new(struct kv_client *client);
 uint64_t kv_pending_work(const struct pending *pending);
@@ -100,6 +108,8 @@ bool kv_pending_is_guest(const struct pending *pending);
 void kv_pending_enqueue(struct kv_client *client, struct pending *pending, uint64_t now_us);
 /* The callback may submit. */
 void kv_pending_finish(struct pending *pending, const struct router_reply *reply);
+void kv_pending_finish_unary(struct pending *pending, const struct rpc_status *status,
+                             struct slice response);
 void kv_pending_finish_code(struct pending *pending, enum router_code code, const char *text);
 /* The pipe had it and is gone or silent. */
 void kv_pending_finish_unheard(struct pending *pending, enum router_code read_code,

@@ -66,6 +66,33 @@ static void forget_left(struct pending *pending) {
     pending->left = NULL;
 }
 
+static void recycle(struct kv_client *client, struct pending *pending) {
+    if (client->spare_count >= SPARE_MAX || pending->packed.cap > SPARE_BYTES_MAX) {
+        buf_done(&pending->packed);
+        memory_free(pending);
+        return;
+    }
+    client->spare_count++;
+    list_push_front(&client->spare, &pending->link);
+}
+
+void kv_pending_finish_unary(struct pending *pending, const struct rpc_status *status,
+                             struct slice response) {
+    withdraw(pending);
+    pending->home->outstanding--;
+    pending->unary_done(pending->ctx, status, response);
+    recycle(pending->home, pending);
+}
+
+/* What befalls a pipe is never the final answer to a UnaryCall. */
+static void fail_unary(struct pending *pending, enum router_code code, const char *text) {
+    const bool is_late = rpc_loop_now_us(pending->home->loop) >= pending->deadline_us;
+    const struct rpc_status status = {is_late ? RPC_DEADLINE_EXCEEDED : RPC_UNAVAILABLE,
+                                      slice_from_text(text),
+                                      code == ROUTER_UNKNOWN ? REASON_OTHER : REASON_NOT_WRITTEN};
+    kv_pending_finish_unary(pending, &status, SLICE_EMPTY);
+}
+
 void kv_pending_finish(struct pending *pending, const struct router_reply *reply) {
     static const char doubt[] = "the node that had the write did not say what became of it, and a "
                                 "second attempt has failed";
@@ -80,18 +107,15 @@ void kv_pending_finish(struct pending *pending, const struct router_reply *reply
                                              .retry_after_us = reply->retry_after_us});
     else
         pending->done(pending->ctx, reply);
-    if (client->spare_count >= SPARE_MAX || pending->packed.cap > SPARE_BYTES_MAX) {
-        buf_done(&pending->packed);
-        memory_free(pending);
-        return;
-    }
-    client->spare_count++;
-    list_push_front(&client->spare, &pending->link);
+    recycle(client, pending);
 }
 
 void kv_pending_finish_code(struct pending *pending, enum router_code code, const char *text) {
     struct router_reply reply = {.code = code, .text = slice_from_text(text)};
-    kv_pending_finish(pending, &reply);
+    if (pending->unary_done)
+        fail_unary(pending, code, text);
+    else
+        kv_pending_finish(pending, &reply);
 }
 
 void kv_pending_finish_unheard(struct pending *pending, enum router_code read_code,

@@ -32,6 +32,7 @@ static bool send_out(struct kv_client *client, struct list_node *batch) {
         pace_serve(&client->pace, kv_pending_work(pending), now_us);
         if (kv_pending_is_guest(pending)) kv_guest_note_sent(client, pending, now_us);
         idmap_put(&client->sent_by_id, &pending->by_id, pending->id);
+        if (pending->unary_done) continue; /* its server answers ahead of the deadline */
         /* From now on the router speaks for the deadline. */
         uint64_t deadline_us = pending->deadline.key + DEADLINE_GRACE_US;
         heap_remove(&client->deadlines, &pending->deadline);
@@ -94,10 +95,22 @@ static void leave(struct kv_client *client) {
         rpc_stream_close(client->pipe, RPC_UNAVAILABLE, "the server is shutting down");
 }
 
+/* A UnaryCall does not wait for the next pipe, whose server may not know it. */
+static void fail_unsent_unary(struct kv_client *client) {
+    while (!list_empty(&client->unsent)) {
+        struct pending *first = CONTAINER_OF(client->unsent.next, struct pending, link);
+        if (!first->unary_done || kv_client_takes_guests(client)) return;
+        kv_pending_finish_code(first, ROUTER_UNAVAILABLE,
+                               "the connection has ended; this attempt changed nothing");
+    }
+}
+
 void kv_client_flush(struct kv_client *client) {
+    fail_unsent_unary(client);
     if (client->pipe_open && client->pipe_leaving) {
         leave(client);
-    } else if (client->pipe_open && (client->once || !list_empty(&client->unsent))) {
+    } else if (client->pipe_open &&
+               (client->once || client->joins || !list_empty(&client->unsent))) {
         /* A pipe ends with its credentials, so it is drained and replaced while they hold. */
         if (has_newest_credentials(client))
             flush(client);
@@ -168,6 +181,20 @@ static void finish_hold(struct pending *pending, const Flotilla__V1__PipeReply *
     buf_done(&error);
 }
 
+static void finish_unary(struct pending *pending, const Flotilla__V1__PipeReply *reply) {
+    const struct rpc_status status = {.code = (enum rpc_code)reply->code,
+                                      .text = slice_from_text(reply->text),
+                                      .reason = (enum reason)reply->reason,
+                                      .retry_after_us = (uint32_t)reply->retry_after_us};
+    if (status.code != RPC_OK)
+        kv_pending_finish_unary(pending, &status, SLICE_EMPTY);
+    else if (reply->response_case == FLOTILLA__V1__PIPE_REPLY__RESPONSE_UNARY)
+        kv_pending_finish_unary(pending, &status, rpc_slice_from_bytes(reply->unary));
+    else
+        kv_pending_finish_code(pending, ROUTER_UNKNOWN,
+                               "the router's answer does not match this request");
+}
+
 /* Only a success counts. Any other reply leaves the call to the attempt at its home. */
 static void on_late_reply(struct kv_client *client, const Flotilla__V1__PipeReply *reply) {
     struct idmap_node *node = idmap_get(&client->returned_by_id, reply->id);
@@ -187,6 +214,10 @@ static bool on_reply(struct kv_client *client, const Flotilla__V1__PipeReply *re
         return reply->code == RPC_OK;
     }
     struct pending *pending = CONTAINER_OF(node, struct pending, by_id);
+    if (pending->unary_done) {
+        finish_unary(pending, reply);
+        return reply->code == RPC_OK;
+    }
     if (kv_request_is_of_hold(pending->request_case) && reply->code == RPC_OK) {
         finish_hold(pending, reply);
         return true;

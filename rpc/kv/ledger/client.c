@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "base/prng.h"
 #include "rpc/grpc/message.h"
+#include "rpc/kv/client/joiner.h"
 #include "rpc/kv/ledger/client_messages.h"
 #include "rpc/limits.h"
 #include "rpc/link/unary_caller.h"
@@ -12,6 +13,7 @@
 struct ledger_client {
     struct rpc_loop *loop;
     struct rpc_unary_caller *caller;
+    struct kv_joiner *joiner; /* NULL: every attempt is a gRPC call */
     struct arena request_arena, reply_arena;
     struct ledger_reply reply;
 };
@@ -208,7 +210,7 @@ void ledger_client_submit_batch(struct ledger_client *client, const struct ledge
 
 /* ---- the client ---- */
 
-struct ledger_client *ledger_client_new(struct rpc_loop *loop, const char *addresses) {
+struct ledger_client *ledger_client_new_unary(struct rpc_loop *loop, const char *addresses) {
     struct ledger_client *client = MEMORY_NEW(struct ledger_client);
     client->loop = loop;
     client->caller = rpc_unary_caller_new(loop, addresses);
@@ -217,8 +219,17 @@ struct ledger_client *ledger_client_new(struct rpc_loop *loop, const char *addre
     return client;
 }
 
+struct ledger_client *ledger_client_new(struct rpc_loop *loop, const char *addresses) {
+    struct ledger_client *client = ledger_client_new_unary(loop, addresses);
+    client->joiner = kv_joiner_new(loop, client->caller, addresses);
+    return client;
+}
+
 void ledger_client_move(struct ledger_client *client, const char *addresses) {
+    const bool joins = client->joiner != NULL;
+    kv_joiner_free(client->joiner);
     rpc_unary_caller_move(client->caller, addresses);
+    if (joins) client->joiner = kv_joiner_new(client->loop, client->caller, addresses);
 }
 
 void ledger_client_cancel(struct ledger_client *client) {
@@ -227,6 +238,7 @@ void ledger_client_cancel(struct ledger_client *client) {
 
 void ledger_client_free(struct ledger_client *client) {
     if (!client) return;
+    kv_joiner_free(client->joiner);
     rpc_unary_caller_free(client->caller);
     arena_done(&client->request_arena);
     arena_done(&client->reply_arena);

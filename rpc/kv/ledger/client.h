@@ -3,6 +3,7 @@
  * blocks.
  *
  * A call is repeated until it is answered or its deadline comes (rpc/link/unary_caller.h).
+ * Concurrent transfers share a pipe (rpc/kv/client/joiner.h).
  *
  * A request that can have a change id, but lacks one, gets a random one. If a server finds that
  * request invalid, as one does before cluster version 9, the call goes on without the id.
@@ -29,6 +30,8 @@ struct ledger_client;
 
 /* Copies the comma-separated addresses of routers or nodes. It connects on first use. */
 struct ledger_client *ledger_client_new(struct rpc_loop *loop, const char *addresses);
+/* The same, but each attempt is a gRPC call of its own, as with a plain stub. */
+struct ledger_client *ledger_client_new_unary(struct rpc_loop *loop, const char *addresses);
 /* Cancels first. Not within a callback. NULL is fine. */
 void ledger_client_free(struct ledger_client *client);
 /* Calls go on at these addresses. Not within a callback. */

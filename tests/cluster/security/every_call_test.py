@@ -258,6 +258,7 @@ CALLS = [
     for_all_users(of_etcd(MAINTENANCE + "Defragment", "Status", nothing)),  # an empty request
 ]
 STEPS_WITHOUT_KEYS = {"begin", "roll_back_to", "commit"}
+OF_LEDGERS = {"unary"}  # ledger/piped_test.py compares these with direct calls
 REFUSED_TO_ALL = {MAINTENANCE + "Snapshot"}
 WITHOUT_LOGIN = {OWN + "Role", "/flotilla.v1.Auth/Login", "/etcdserverpb.Auth/Authenticate",
                  "/grpc.health.v1.Health/Check", "/grpc.health.v1.Health/Watch"}
@@ -293,7 +294,7 @@ class EveryCall(unittest.TestCase):
         for method, message in ("Pipe", kv.PipeCall), ("Transact", kv.TransactRequest):
             parts = {field.name for field in message.DESCRIPTOR.oneofs[0].fields}
             self.assertEqual({call.part for call in CALLS if call.path == OWN + method},
-                             parts - STEPS_WITHOUT_KEYS)
+                             parts - STEPS_WITHOUT_KEYS - OF_LEDGERS)
 
     def test_a_caller_without_a_name_is_refused(self) -> None:
         for path in {call.path for call in CALLS} | REFUSED_TO_ALL:

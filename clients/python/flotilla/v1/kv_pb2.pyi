@@ -539,7 +539,7 @@ class OutcomeRequest(_message.Message):
     def __init__(self, request_id: _Optional[bytes] = ..., anchor: _Optional[bytes] = ...) -> None: ...
 
 class PipeCall(_message.Message):
-    __slots__ = ["batch_get", "confirm_hold", "delete", "get", "id", "put", "reserve_hold", "scan", "timeout_us", "write"]
+    __slots__ = ["batch_get", "confirm_hold", "delete", "get", "id", "put", "reserve_hold", "scan", "timeout_us", "unary", "write"]
     BATCH_GET_FIELD_NUMBER: _ClassVar[int]
     CONFIRM_HOLD_FIELD_NUMBER: _ClassVar[int]
     DELETE_FIELD_NUMBER: _ClassVar[int]
@@ -549,6 +549,7 @@ class PipeCall(_message.Message):
     RESERVE_HOLD_FIELD_NUMBER: _ClassVar[int]
     SCAN_FIELD_NUMBER: _ClassVar[int]
     TIMEOUT_US_FIELD_NUMBER: _ClassVar[int]
+    UNARY_FIELD_NUMBER: _ClassVar[int]
     WRITE_FIELD_NUMBER: _ClassVar[int]
     batch_get: BatchGetRequest
     confirm_hold: LeaseRequest
@@ -559,11 +560,12 @@ class PipeCall(_message.Message):
     reserve_hold: LeaseRequest
     scan: ScanRequest
     timeout_us: int
+    unary: UnaryCall
     write: WriteRequest
-    def __init__(self, id: _Optional[int] = ..., timeout_us: _Optional[int] = ..., get: _Optional[_Union[GetRequest, _Mapping]] = ..., batch_get: _Optional[_Union[BatchGetRequest, _Mapping]] = ..., scan: _Optional[_Union[ScanRequest, _Mapping]] = ..., put: _Optional[_Union[PutRequest, _Mapping]] = ..., delete: _Optional[_Union[DeleteRequest, _Mapping]] = ..., write: _Optional[_Union[WriteRequest, _Mapping]] = ..., reserve_hold: _Optional[_Union[LeaseRequest, _Mapping]] = ..., confirm_hold: _Optional[_Union[LeaseRequest, _Mapping]] = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., timeout_us: _Optional[int] = ..., get: _Optional[_Union[GetRequest, _Mapping]] = ..., batch_get: _Optional[_Union[BatchGetRequest, _Mapping]] = ..., scan: _Optional[_Union[ScanRequest, _Mapping]] = ..., put: _Optional[_Union[PutRequest, _Mapping]] = ..., delete: _Optional[_Union[DeleteRequest, _Mapping]] = ..., write: _Optional[_Union[WriteRequest, _Mapping]] = ..., reserve_hold: _Optional[_Union[LeaseRequest, _Mapping]] = ..., confirm_hold: _Optional[_Union[LeaseRequest, _Mapping]] = ..., unary: _Optional[_Union[UnaryCall, _Mapping]] = ...) -> None: ...
 
 class PipeReply(_message.Message):
-    __slots__ = ["advice_offset", "anchor", "batch_get", "code", "delete", "get", "hint", "hold", "id", "put", "reason", "retry_after_us", "scan", "text", "write"]
+    __slots__ = ["advice_offset", "anchor", "batch_get", "code", "delete", "get", "hint", "hold", "id", "put", "reason", "retry_after_us", "scan", "text", "unary", "write"]
     ADVICE_OFFSET_FIELD_NUMBER: _ClassVar[int]
     ANCHOR_FIELD_NUMBER: _ClassVar[int]
     BATCH_GET_FIELD_NUMBER: _ClassVar[int]
@@ -578,6 +580,7 @@ class PipeReply(_message.Message):
     RETRY_AFTER_US_FIELD_NUMBER: _ClassVar[int]
     SCAN_FIELD_NUMBER: _ClassVar[int]
     TEXT_FIELD_NUMBER: _ClassVar[int]
+    UNARY_FIELD_NUMBER: _ClassVar[int]
     WRITE_FIELD_NUMBER: _ClassVar[int]
     advice_offset: int
     anchor: bytes
@@ -593,8 +596,9 @@ class PipeReply(_message.Message):
     retry_after_us: int
     scan: ScanResponse
     text: str
+    unary: bytes
     write: WriteResponse
-    def __init__(self, id: _Optional[int] = ..., code: _Optional[int] = ..., text: _Optional[str] = ..., retry_after_us: _Optional[int] = ..., get: _Optional[_Union[GetResponse, _Mapping]] = ..., batch_get: _Optional[_Union[BatchGetResponse, _Mapping]] = ..., scan: _Optional[_Union[ScanResponse, _Mapping]] = ..., put: _Optional[_Union[PutResponse, _Mapping]] = ..., delete: _Optional[_Union[DeleteResponse, _Mapping]] = ..., write: _Optional[_Union[WriteResponse, _Mapping]] = ..., hold: _Optional[_Union[LeaseResponse, _Mapping]] = ..., anchor: _Optional[bytes] = ..., reason: _Optional[_Union[Reason, str]] = ..., advice_offset: _Optional[int] = ..., hint: _Optional[_Union[Hint, _Mapping]] = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., code: _Optional[int] = ..., text: _Optional[str] = ..., retry_after_us: _Optional[int] = ..., get: _Optional[_Union[GetResponse, _Mapping]] = ..., batch_get: _Optional[_Union[BatchGetResponse, _Mapping]] = ..., scan: _Optional[_Union[ScanResponse, _Mapping]] = ..., put: _Optional[_Union[PutResponse, _Mapping]] = ..., delete: _Optional[_Union[DeleteResponse, _Mapping]] = ..., write: _Optional[_Union[WriteResponse, _Mapping]] = ..., hold: _Optional[_Union[LeaseResponse, _Mapping]] = ..., unary: _Optional[bytes] = ..., anchor: _Optional[bytes] = ..., reason: _Optional[_Union[Reason, str]] = ..., advice_offset: _Optional[int] = ..., hint: _Optional[_Union[Hint, _Mapping]] = ...) -> None: ...
 
 class PipeRequest(_message.Message):
     __slots__ = ["calls"]
@@ -773,6 +777,14 @@ class TransactResponse(_message.Message):
     savepoint: int
     sends_heartbeats: bool
     def __init__(self, outcome: _Optional[_Union[Outcome, _Mapping]] = ..., request_id: _Optional[bytes] = ..., anchor: _Optional[bytes] = ..., savepoint: _Optional[int] = ..., read: _Optional[_Union[PipeReply, _Mapping]] = ..., sends_heartbeats: bool = ..., heartbeat: bool = ...) -> None: ...
+
+class UnaryCall(_message.Message):
+    __slots__ = ["method", "request"]
+    METHOD_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_FIELD_NUMBER: _ClassVar[int]
+    method: str
+    request: bytes
+    def __init__(self, method: _Optional[str] = ..., request: _Optional[bytes] = ...) -> None: ...
 
 class Unchanged(_message.Message):
     __slots__ = ["end", "version"]
