@@ -61,6 +61,7 @@ type link struct {
 
 	pipeMu sync.Mutex
 	pipe   *pipe
+	joiner joiner
 }
 
 func (c *Client) newCluster(addresses []string, logsIn bool) *cluster {

@@ -98,9 +98,10 @@ func callOrFallBack[Answer any](a *attempts, method string,
 	a.require(err == nil, "names, ids and currencies must be valid UTF-8")
 	return race(a, func(ctx context.Context, l *link, limit time.Duration) (*Answer, *failure) {
 		answer := new(Answer)
-		f := l.call(ctx, ledgerService+method, request, any(answer).(proto.Message), limit)
+		message := any(answer).(proto.Message)
+		f := l.callJoined(ctx, ledgerService+method, request, message, limit)
 		if fallback != nil && f != nil && f.code == codes.InvalidArgument && !f.Is(ErrStandby) {
-			f = l.call(ctx, ledgerService+method, fallback, any(answer).(proto.Message), limit)
+			f = l.callJoined(ctx, ledgerService+method, fallback, message, limit)
 		}
 		if f != nil && f.code == codes.FailedPrecondition { // final only from this service
 			f = &failure{code: f.code, kind: ErrDamaged, text: f.text}

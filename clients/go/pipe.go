@@ -30,6 +30,8 @@ type pipe struct {
 	calls     chan *kv.PipeCall         // unbuffered, so a caller knows what may be sent
 	waiting   sync.Map                  // by the id of a call, the channel for its reply
 	owedSince atomic.Pointer[time.Time] // nil: the server owes no message
+	answered  chan struct{}             // closed once the headers have come, or never will
+	methods   []string                  // the unary ones that its server takes; set before that
 	broken    chan struct{}
 	cause     *failure // set before broken is closed
 }
@@ -39,7 +41,8 @@ func (l *link) openPipe() *pipe {
 	l.pipeMu.Lock()
 	defer l.pipeMu.Unlock()
 	if l.pipe == nil || isClosed(l.pipe.broken) {
-		l.pipe = &pipe{link: l, calls: make(chan *kv.PipeCall), broken: make(chan struct{})}
+		l.pipe = &pipe{link: l, calls: make(chan *kv.PipeCall),
+			answered: make(chan struct{}), broken: make(chan struct{})}
 		go l.pipe.run()
 	}
 	return l.pipe
@@ -60,7 +63,10 @@ func (p *pipe) call(ctx context.Context, request *kv.PipeCall,
 	replies := make(chan *kv.PipeReply, 1)
 	p.waiting.Store(request.Id, replies)
 	defer p.waiting.Delete(request.Id)
-	timer := time.NewTimer(withGrace(timeout))
+	if request.GetUnary() == nil { // the server answers a unary call ahead of its deadline
+		timeout = withGrace(timeout)
+	}
+	timer := time.NewTimer(timeout)
 	defer timer.Stop()
 
 	calls := p.calls
@@ -88,6 +94,42 @@ func (p *pipe) call(ctx context.Context, request *kv.PipeCall,
 	return nil, &own
 }
 
+// takes tells whether the pipe is open, and its server has listed this unary method.
+func (p *pipe) takes(method string) bool {
+	if !isClosed(p.answered) || isClosed(p.broken) {
+		return false
+	}
+	for _, listed := range p.methods {
+		if listed == method {
+			return true
+		}
+	}
+	return false
+}
+
+// callUnary is like link.call, for a method that the pipe takes.
+func (p *pipe) callUnary(ctx context.Context, method string, request, answer proto.Message,
+	timeout time.Duration) *failure {
+	packed, err := proto.Marshal(request)
+	if err != nil {
+		return &failure{kind: ErrInvalid, text: err.Error()}
+	}
+	call := &kv.PipeCall_Unary{Unary: &kv.UnaryCall{Method: method, Request: packed}}
+	reply, f := p.call(ctx, &kv.PipeCall{Request: call}, timeout)
+	switch {
+	case f == nil:
+		if reply.Response == nil || proto.Unmarshal(reply.GetUnary(), answer) != nil {
+			return p.link.failed(codes.Internal, "the reply cannot be read")
+		}
+	case reply != nil:
+		f.text = p.link.address + ": " + f.text
+		f.inDoubt = f.kind == nil && reply.Reason != kv.Reason_REASON_NOT_WRITTEN
+	case f.code != codes.DeadlineExceeded: // the code that ends a pipe is no answer to this call
+		f.code, f.kind = codes.Unavailable, nil
+	}
+	return f
+}
+
 // retireIfSilent retires the link if the server has owed a message for too long. Callers that
 // cancel early never time out, so they would otherwise stay with a frozen server.
 func (p *pipe) retireIfSilent() {
@@ -105,10 +147,13 @@ func (p *pipe) run() {
 		"flotilla-hints", "advertised", "flotilla-program", strconv.Itoa(os.Getpid()))
 	if f != nil {
 		p.cause = f
+		close(p.answered)
 		return
 	}
 	defer s.close()
 	go p.send(s)
+	p.methods = s.header("flotilla-methods")
+	close(p.answered)
 	for {
 		var message kv.PipeResponse
 		if f := s.receive(&message); f != nil {

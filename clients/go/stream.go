@@ -184,6 +184,12 @@ func (s *stream) exchange(ctx context.Context, request, answer proto.Message,
 	return f
 }
 
+// header waits for the server's headers, and returns the items of one that is a list.
+func (s *stream) header(key string) []string {
+	headers, _ := s.grpc.Header() // an error ends the stream, so the next receive reports it
+	return strings.Split(strings.Join(headers.Get(key), ","), ",")
+}
+
 // send sends one message. An error ends the stream, so the next receive reports it.
 func (s *stream) send(request proto.Message) {
 	s.sentBytes.Add(int64(proto.Size(request)))

@@ -31,6 +31,7 @@ const OPTIONS: grpc.ChannelOptions = {
 
 /** What a call is an attempt of. At its end, a call that is still under way is withdrawn. */
 export interface Owner {
+  readonly over: boolean;
   onEnd(withdraw: () => void): void;
 }
 

@@ -1,6 +1,6 @@
 // Concurrent calls share one stream, and those that wait together share a message.
 import { asFailure, Code, encode, Failure, type Link, type Owner, type Stream } from "./link";
-import { KEY_VALUE, type PipeCall, type PipeReply, type PipeResponse } from "./wire";
+import { KEY_VALUE, promised, type PipeCall, type PipeReply, type PipeResponse } from "./wire";
 
 // The server ends the stream at a message with over 65,536 list elements, or four times as many
 // fields. Each takes at least two bytes, so a batch of this size is safe. A larger call goes alone.
@@ -19,10 +19,14 @@ interface Waiter {
   resolve: (reply: PipeReply) => void;
   reject: (failure: Failure) => void;
   timer: NodeJS.Timeout;
+  /** It takes every reply, and judges the code itself. */
+  isUnary: boolean;
 }
 
-export function failureOf({ code, text, reason, retryAfterUs }: PipeReply): Failure {
-  const unchanged = reason === "REASON_NOT_WRITTEN" || CHANGED_NOTHING.includes(code);
+export function failureOf(
+  { code, text, reason, retryAfterUs }: PipeReply, changedNothing = CHANGED_NOTHING,
+): Failure {
+  const unchanged = reason === "REASON_NOT_WRITTEN" || changedNothing.includes(code);
   return new Failure(
     code, text, !unchanged, Number(retryAfterUs) / 1000, String(reason).replace("REASON_", ""));
 }
@@ -44,6 +48,8 @@ export class Pipe {
   /** As the server names itself. */
   cluster = NOBODY;
   node = NOBODY;
+  /** The unary ones that its server takes; undefined until the headers have come. */
+  methods?: string[];
   /** Received so far. */
   messages = 0;
   /** The server does other calls meanwhile. */
@@ -54,6 +60,7 @@ export class Pipe {
   private lastId = 0;
   private sending = false;
   private draining = false;
+  private isOnlyUnary = true; // it has carried no other call
   private readonly stream: Stream<PipeResponse>;
   private readonly waiting = new Map<number, Waiter>();
   private readonly unsent = new Map<number, Buffer>();
@@ -62,7 +69,9 @@ export class Pipe {
     const headers = { "flotilla-hints": hints, "flotilla-program": String(process.pid) };
     this.stream = link.open(KEY_VALUE.Pipe, headers);
     this.taken = new Promise((resolve) => {
-      this.stream.onHeaders(({ "flotilla-cluster": cluster, "flotilla-node": node }) => {
+      this.stream.onHeaders((given) => {
+        const { "flotilla-cluster": cluster, "flotilla-node": node } = given;
+        this.methods = given["flotilla-methods"]?.toString().split(",") ?? [];
         if (typeof cluster !== "string" || typeof node !== "string") return;
         [this.cluster, this.node] = [cluster, node];
         resolve();
@@ -76,6 +85,8 @@ export class Pipe {
   ): Promise<PipeReply> {
     const id = call.id = ++this.lastId;
     call.timeoutUs = timeoutMs * 1000;
+    const isUnary = Boolean(call.unary);
+    this.isOnlyUnary &&= isUnary;
     const encoded = encodeCall(call);
     this.unsent.set(id, encoded);
     onSize?.(encoded.length);
@@ -84,12 +95,39 @@ export class Pipe {
     return new Promise((resolve, reject) => {
       const timer = setTimeout(() => {
         this.fail(id, this.link.failure(Code.DEADLINE_EXCEEDED, "no answer came in time"));
-      }, timeoutMs + GRACE_MS);
-      this.waiting.set(id, { resolve, reject, timer });
+      }, isUnary ? timeoutMs : timeoutMs + GRACE_MS);
+      this.waiting.set(id, { resolve, reject, timer, isUnary });
       owner?.onEnd(() => {
         if (this.waiting.has(id)) this.fail(id, new Failure(Code.CANCELLED, "the call is over"));
       });
     });
+  }
+
+  takes(method: string): boolean {
+    return !this.broken && !this.draining && this.methods?.includes(method) === true;
+  }
+
+  /** As Link.call, for a method that it takes. The server answers ahead of the deadline. */
+  async callUnary(
+    method: string, request: Buffer, timeoutMs: number, owner: Owner,
+  ): Promise<Buffer> {
+    let reply: PipeReply;
+    try {
+      reply = await this.call({ unary: { method, request } }, timeoutMs, undefined, owner);
+    } catch (error) {
+      const { code, message, inDoubt } = asFailure(error);
+      if (code === Code.DEADLINE_EXCEEDED) throw error;
+      // The code that ends a pipe is no answer to this call.
+      throw new Failure(Code.UNAVAILABLE, message, inDoubt);
+    }
+    if (reply.code === 0) return promised(reply.unary);
+    throw failureOf({ ...reply, text: `${this.link.address}: ${reply.text}` }, []);
+  }
+
+  endIfOnlyUnary(): void {
+    if (!this.isOnlyUnary || this.broken) return;
+    this.broken = true;
+    this.drain();
   }
 
   /** Its server wants no more calls, and still answers those that it has. */
@@ -140,7 +178,7 @@ export class Pipe {
         if (serving) this.onServing?.();
         for (const reply of replies) {
           const waiter = this.take(Number(reply.id));
-          if (reply.code === 0) waiter?.resolve(reply);
+          if (reply.code === 0 || waiter?.isUnary) waiter?.resolve(reply);
           else waiter?.reject(failureOf(reply));
         }
       }

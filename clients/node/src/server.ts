@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { createSecureContext, type SecureContext } from "node:tls";
 
 import { Invalid } from "./errors";
+import { Joiner } from "./joiner";
 import { asFailure, Code, Failure, Link, within } from "./link";
 import { Pipe, type Hints } from "./pipe";
 import { AUTH, HEALTH } from "./wire";
@@ -86,6 +87,7 @@ function tlsHint(failure: string, usesTls: boolean): string {
 }
 
 export class Server {
+  readonly joiner = new Joiner((link) => (link === this.current ? this.pipe(link) : undefined));
   private current?: Link;
   private currentPipe?: Pipe;
   private connecting?: Promise<Link>;

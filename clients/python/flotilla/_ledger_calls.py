@@ -33,18 +33,18 @@ async def call(session: Session, method: str, request: bytes, attempts: Attempts
                fallback: bytes | None = None) -> bytes:
     """A server that finds the request invalid gets the `fallback`."""
 
-    async def send(link: Link) -> bytes:
+    async def send(server: Server, link: Link) -> bytes:
         try:
-            return await link.call(SERVICE + method, request, attempts.limit_s())
+            return await server.joiner.call(link, SERVICE + method, request, attempts.limit_s())
         except Failure as failure:
             if (fallback is None or failure.code is not Code.INVALID_ARGUMENT
                     or isinstance(failure.not_done(), Standby)):
                 raise
-        return await link.call(SERVICE + method, fallback, attempts.limit_s())
+        return await server.joiner.call(link, SERVICE + method, fallback, attempts.limit_s())
 
-    async def attempt(_: Server, link: Link) -> bytes:
+    async def attempt(server: Server, link: Link) -> bytes:
         try:
-            return await send(link)
+            return await send(server, link)
         except Failure as failure:
             if failure.code is Code.FAILED_PRECONDITION:
                 raise Damage(str(failure)) from None

@@ -45,6 +45,7 @@ class Pipe:
         self.broken = False
         self.ended = asyncio.Event()
         self.cluster = self.node = 0  # as the server names itself; a router has neither
+        self.methods: list[str] = []  # the unary ones that its server takes
         self.messages = 0  # received so far
         self.on_serving: Callable[[], None] | None = None  # the server does other calls meanwhile
         self._has_headers = asyncio.Event()
@@ -59,14 +60,33 @@ class Pipe:
         link.on_retired = self._end_if_idle
 
     async def call(self, call: kv.PipeCall, timeout_s: float) -> kv.PipeReply:
+        return check_reply(await self._exchange(call, timeout_s, GRACE_S))
+
+    async def call_unary(self, method: str, request: bytes, timeout_s: float) -> bytes:
+        """As Link.call, for one of `methods`. The server answers ahead of the deadline."""
+        call = kv.PipeCall(unary=kv.UnaryCall(method=method, request=request))
+        try:
+            reply = await self._exchange(call, timeout_s, 0)
+        except Failure as failure:
+            if failure.code is Code.DEADLINE_EXCEEDED:
+                raise
+            # The code that ends a pipe is no answer to this call.
+            raise Failure(Code.UNAVAILABLE, str(failure), failure.in_doubt) from None
+        if reply.code == 0:
+            return reply.unary
+        raise Failure(CODES.get(reply.code, Code.UNKNOWN), f"{self.link.address}: {reply.text}",
+                      reply.reason != kv.REASON_NOT_WRITTEN, reply.retry_after_us / 1e6,
+                      REASONS.get(reply.reason, ""))
+
+    async def _exchange(self, call: kv.PipeCall, timeout_s: float, grace_s: float) -> kv.PipeReply:
         call.id = number = next(self._ids)
         call.timeout_us = int(timeout_s * 1e6) + 1
         self._unsent[number] = encode_call(call)
         self._waiting[number] = reply = self._loop.create_future()
         self._has_unsent.set()
-        timer = self._loop.call_later(timeout_s + GRACE_S, self._time_out, number)
+        timer = self._loop.call_later(timeout_s + grace_s, self._time_out, number)
         try:
-            return check_reply(await reply)
+            return await reply
         finally:
             timer.cancel()
             del self._waiting[number]
@@ -124,6 +144,8 @@ class Pipe:
         cluster, node = headers.get("flotilla-cluster", ""), headers.get("flotilla-node", "")
         if cluster.isdecimal() and node.isdecimal():
             self.cluster, self.node = int(cluster), int(node)
+            if methods := headers.get("flotilla-methods"):
+                self.methods = methods.split(",")
             self._has_headers.set()
 
     async def _receive(self) -> None:

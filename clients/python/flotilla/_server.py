@@ -10,6 +10,7 @@ import time
 from collections.abc import Callable
 
 from ._errors import Invalid
+from ._joiner import Joiner
 from ._link import CONNECT_S, Code, Failure, Link
 from ._pipe import Pipe
 from ._threads import resolve
@@ -96,6 +97,7 @@ class Server:
             raise Invalid(f"{address} is not on loopback: give certs_dir, or insecure=True")
         self.address, self._identity, self._hints = address, identity, hints
         self.on_leaving: Callable[[str], None] = lambda _: None  # it gets the address
+        self.joiner = Joiner(self.pipe)
         self._host, self._port = host.strip("[]"), int(port)
         self._turn = 0  # among the IP addresses of the host
         self._retired: list[Link] = []  # their last calls are under way

@@ -344,12 +344,12 @@ export class Ledger {
     }
     const plain = { ...fields, ledger: this.name };
     const named = { ...plain, changeId: randomBytes(16).toString("hex") };
-    return this.session.retry(attempts, (link, race) =>
-      link.call(method, named, attempts.limitMs(), race).catch((error: unknown) => {
+    return this.session.retry(attempts, (link, race, { joiner }) =>
+      joiner.call(link, method, named, attempts.limitMs(), race).catch((error: unknown) => {
         const failure = asFailure(error);
         const isInvalid = failure.code === Code.INVALID_ARGUMENT;
         if (!isInvalid || failure.notDone() instanceof Standby) throw failure;
-        return link.call(method, plain, attempts.limitMs(), race);
+        return joiner.call(link, method, plain, attempts.limitMs(), race);
       }).catch(throwFinalIfDamaged));
   }
 
@@ -357,7 +357,7 @@ export class Ledger {
     method: Method<Request, Answer>, fields: Request, attempts: Attempts,
   ): Promise<Answer> {
     const request = { ...fields, ledger: this.name };
-    return this.session.retry(attempts, (link, race) =>
-      link.call(method, request, attempts.limitMs(), race).catch(throwFinalIfDamaged));
+    return this.session.retry(attempts, (link, race, { joiner }) =>
+      joiner.call(link, method, request, attempts.limitMs(), race).catch(throwFinalIfDamaged));
   }
 }
