@@ -95,7 +95,8 @@ static unsigned leg_of(struct books *books, uint64_t number, txn_amount delta) {
     for (uint32_t i = 0; i < payment.leg_count; i++) {
         if (payment.legs[i].delta != delta) continue;
         buf_assign(&books->scratch, accounts_of(books->config->form));
-        bench_append_decimal(&books->scratch, payment.legs[i].account, PAYMENTS_ACCOUNT_DIGITS);
+        bench_append_decimal(&books->scratch, payment.legs[i].account,
+                             payments_digits(books->config->accounts));
         if (payments_use_ledger(books->config->form))
             buf_append(&books->scratch, SLICE_LITERAL(AVAILABLE_SUFFIX));
         if (slice_equal(slice_from_buf(&books->scratch), slice_from_buf(&books->counter)))
@@ -161,7 +162,8 @@ static bool is_counter(struct slice key) {
 }
 
 static void take_ledger_row(struct books *books, struct slice key, struct slice value) {
-    const size_t account_bytes = strlen(PAYMENTS_LEDGER_ACCOUNT_PREFIX) + PAYMENTS_ACCOUNT_DIGITS;
+    const size_t account_bytes =
+        strlen(PAYMENTS_LEDGER_ACCOUNT_PREFIX) + payments_digits(books->config->accounts);
     struct slice counter;
     struct txn_journal_name name;
     const bool is_entry = txn_journal_key_parse(key, &counter, &name);

@@ -77,7 +77,7 @@ enum status payments_append_split_keys(struct buf *out, struct slice prefix, uin
     for (uint32_t cut = 1; cut < ranges; cut++) {
         if (cut > 1) buf_append_byte(out, ',');
         buf_append(out, prefix);
-        bench_append_decimal(out, (uint64_t)cut * accounts / ranges, PAYMENTS_ACCOUNT_DIGITS);
+        bench_append_decimal(out, (uint64_t)cut * accounts / ranges, payments_digits(accounts));
     }
     return STATUS_OK;
 }

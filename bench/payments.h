@@ -35,6 +35,8 @@
 #define PAYMENTS_GUARDS_MAX 2U
 #define PAYMENTS_ACCOUNTS_MIN PAYMENTS_LEGS_MAX
 #define PAYMENTS_ACCOUNTS_MAX 1000000U
+#define PAYMENTS_LEDGER_ACCOUNTS_MAX 10000000U
+#define PAYMENTS_BATCH_MAX 1000U
 #define PAYMENTS_OLD_ENTRIES_MAX 1000U
 #define PAYMENTS_OLD_NOTE_BYTES 1000U
 
@@ -63,6 +65,11 @@ static inline bool payments_have_orders(enum payments_form form) {
     return form == PAYMENTS_ORDER || payments_are_purchases(form);
 }
 
+/* Of each account's number, so that keys sort as numbers do. */
+static inline size_t payments_digits(uint32_t accounts) {
+    return accounts > PAYMENTS_ACCOUNTS_MAX ? PAYMENTS_ACCOUNT_DIGITS + 1 : PAYMENTS_ACCOUNT_DIGITS;
+}
+
 enum payments_identity {
     PAYMENTS_SCOPED_KEY, /* a key and a fingerprint; the scope is the payer or the reservation */
     PAYMENTS_KEY,        /* the same without a scope, as holds always have it */
@@ -74,6 +81,7 @@ struct payments_config {
     enum payments_identity identity;
     uint32_t accounts;
     uint32_t old_entries; /* with long notes, that an account gets when it is opened */
+    uint32_t batch;       /* above 1: so many transfers go in each TransferBatch */
     uint64_t seed;        /* of parties and amounts */
     uint64_t run;         /* random; the IDs follow from it */
 };

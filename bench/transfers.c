@@ -5,10 +5,15 @@
 #include "base/memory.h"
 #include "base/numbers.h"
 #include "bench/digits.h"
+#include "bench/limits.h"
 #include "rpc/kv/ledger/client.h"
 
 #define WORLD "world"
 #define DEPOSITS_PER_TRANSFER (LEDGER_LEGS_MAX - 1)
+#define RECORD_PREFIX ACCESS_LEDGER_PREFIX PAYMENTS_LEDGER "/t:"
+#define HASH_PREFIXES UINT64_C(0x10000) /* of four hexadecimal digits */
+
+_Static_assert(PAYMENTS_BATCH_MAX <= LEDGER_BATCH_MAX, "a batch is one call");
 
 void transfers_done(struct transfers *transfers) {
     payments_done(&transfers->payments);
@@ -24,11 +29,24 @@ struct slice transfers_id_of_note(struct slice note) {
     return slice_make(parts.transfer.data + posting.len, parts.transfer.len - posting.len);
 }
 
+enum status transfers_append_split_keys(struct buf *out, uint32_t accounts, uint32_t ranges) {
+    const uint32_t of_records = (ranges + 1) / 3;
+    const enum status status = payments_append_split_keys(
+        out, SLICE_LITERAL(PAYMENTS_LEDGER_ACCOUNT_PREFIX), accounts, ranges - of_records);
+    if (status != STATUS_OK) return status;
+    for (uint32_t i = 0; i < of_records; i++) {
+        if (out->len > 0) buf_append_byte(out, ',');
+        buf_printf(out, RECORD_PREFIX "%04x", (unsigned)(i * HASH_PREFIXES / of_records));
+    }
+    return STATUS_OK;
+}
+
 /* ---- the parts of a call ---- */
 
 static struct slice account_id(struct transfers *transfers, uint64_t account) {
     buf_assign(&transfers->scratch, SLICE_LITERAL(PAYMENTS_LEDGER_ID_PREFIX));
-    bench_append_decimal(&transfers->scratch, account, PAYMENTS_ACCOUNT_DIGITS);
+    bench_append_decimal(&transfers->scratch, account,
+                         payments_digits(transfers->payments.config.accounts));
     return arena_copy(&transfers->arena, slice_from_buf(&transfers->scratch));
 }
 
@@ -49,11 +67,23 @@ static struct ledger_transfer *begin_transfer(struct transfers *transfers) {
     return transfer;
 }
 
+static void set_legs(struct transfers *transfers, const struct payment *payment,
+                     struct ledger_transfer *transfer) {
+    struct ledger_leg *legs =
+        ARENA_NEW_ARRAY(&transfers->arena, struct ledger_leg, payment->leg_count);
+    for (uint32_t i = 0; i < payment->leg_count; i++)
+        legs[i] = (struct ledger_leg){account_id(transfers, payment->legs[i].account),
+                                      payment->legs[i].delta};
+    transfer->leg_count = payment->leg_count;
+    transfer->legs = legs;
+}
+
 /* ---- the target ---- */
 
 struct caller {
     router_done_fn *done;
     void *ctx;
+    uint32_t transfer_count;
 };
 
 /* The accounts are rich and nobody is frozen, so any other answer than DONE ends the run. */
@@ -68,15 +98,29 @@ static void on_reply(void *ctx, const struct ledger_reply *reply) {
     caller.done(caller.ctx, &answer);
 }
 
+/* A batch is answered as its first transfer that is not done, and so is repeated whole. */
+static void on_batch_reply(void *ctx, const struct ledger_reply *reply) {
+    const struct caller *caller = ctx;
+    struct ledger_reply answer = *reply;
+    for (uint32_t i = 0; i < caller->transfer_count && answer.result == LEDGER_DONE; i++) {
+        answer = reply->outcomes[i];
+        answer.failure.code = ROUTER_UNKNOWN; /* the others may be done */
+    }
+    on_reply(ctx, &answer);
+}
+
 /* The engine's request has only the deadline. */
 static void submit(void *ctx, uint32_t client, const struct router_request *request,
                    router_done_fn *done, void *done_ctx) {
     struct transfers *transfers = ctx;
     struct caller *caller = MEMORY_NEW(struct caller);
-    *caller = (struct caller){done, done_ctx};
+    *caller = (struct caller){done, done_ctx, transfers->request->transfer_count};
     transfers->request->deadline_us = request->deadline_us;
-    ledger_client_submit(bench_session_ledger_client(transfers->payments.session, client),
-                         transfers->request, on_reply, caller);
+    struct ledger_client *ledger = bench_session_ledger_client(transfers->payments.session, client);
+    if (caller->transfer_count > 1)
+        ledger_client_submit_batch(ledger, transfers->request, on_batch_reply, caller);
+    else
+        ledger_client_submit(ledger, transfers->request, on_reply, caller);
 }
 
 struct bench_target transfers_target(struct transfers *transfers) {
@@ -113,13 +157,7 @@ static void request_payment(void *ctx, const struct bench_op *op,
         return;
     }
     const struct payment payment = payments_draw(&payments->config, op->entry);
-    struct ledger_leg *legs =
-        ARENA_NEW_ARRAY(&transfers->arena, struct ledger_leg, payment.leg_count);
-    for (uint32_t i = 0; i < payment.leg_count; i++)
-        legs[i] = (struct ledger_leg){account_id(transfers, payment.legs[i].account),
-                                      payment.legs[i].delta};
-    transfer->leg_count = payment.leg_count;
-    transfer->legs = legs;
+    set_legs(transfers, &payment, transfer);
     if (payments->config.form == PAYMENTS_PENDING) {
         transfer->kind = LEDGER_PENDING;
         transfer->timeout_ms = PAYMENTS_HOLD_TTL_MS;
@@ -137,7 +175,47 @@ static enum bench_step step(void *ctx, struct bench_op *op, const struct router_
     return BENCH_STEP_NEXT;
 }
 
+/* Its `entry` is the number of its first payment. */
+static bool next_batch(void *ctx, struct bench_op *op) {
+    struct payments *payments = ctx;
+    if (payments->outcomes.len + payments->config.batch > BENCH_LEDGER_ENTRIES_MAX) return false;
+    op->entry = payments->outcomes.len;
+    for (uint32_t i = 0; i < payments->config.batch; i++)
+        buf_append_byte(&payments->outcomes, BENCH_UNKNOWN);
+    return true;
+}
+
+static void request_batch(void *ctx, const struct bench_op *op,
+                          struct router_request *ret_request) {
+    struct transfers *transfers = transfers_of(ctx);
+    const struct payments_config *config = &transfers->payments.config;
+    struct ledger_request *request = begin_request(transfers, LEDGER_MAKE_TRANSFER);
+    struct ledger_transfer *batch =
+        ARENA_NEW_ARRAY(&transfers->arena, struct ledger_transfer, config->batch);
+    for (uint32_t i = 0; i < config->batch; i++) {
+        const struct payment payment = payments_draw(config, op->entry + i);
+        buf_clear(&transfers->scratch);
+        payments_append_id(&transfers->scratch, config, op->entry + i);
+        batch[i] = (struct ledger_transfer){
+            .id = arena_copy(&transfers->arena, slice_from_buf(&transfers->scratch))};
+        set_legs(transfers, &payment, &batch[i]);
+    }
+    request->transfer_count = config->batch;
+    request->transfers = batch;
+}
+
+static void batch_decided(void *ctx, const struct bench_op *op, enum bench_outcome outcome) {
+    struct payments *payments = ctx;
+    memset(payments->outcomes.data + op->entry, (int)outcome, payments->config.batch);
+}
+
 struct bench_workload transfers_workload(struct transfers *transfers) {
+    if (transfers->payments.config.batch > 1)
+        return (struct bench_workload){.ctx = &transfers->payments,
+                                       .next = next_batch,
+                                       .request = request_batch,
+                                       .judge = judge,
+                                       .decided = batch_decided};
     struct bench_workload workload = payments_workload(&transfers->payments);
     workload.request = request_payment;
     workload.step = step;

@@ -6,7 +6,7 @@
 #include "bench/issuers.h"
 #include "bench/key_value.h"
 #include "bench/limits.h"
-#include "bench/payments.h"
+#include "bench/transfers.h"
 #include "cmd/bench/bench.h"
 #include "cmd/commands.h"
 
@@ -361,8 +361,7 @@ static int run_split_keys(const struct split_options *options) {
         status = payments_append_split_keys(&keys, SLICE_LITERAL(PAYMENTS_ACCOUNT_PREFIX),
                                             (uint32_t)options->keys, ranges);
     } else if (strcmp(options->workload, "ledger") == 0) {
-        status = payments_append_split_keys(&keys, SLICE_LITERAL(PAYMENTS_LEDGER_ACCOUNT_PREFIX),
-                                            (uint32_t)options->keys, ranges);
+        status = transfers_append_split_keys(&keys, (uint32_t)options->keys, ranges);
     } else {
         status = key_value_append_split_keys(&keys, (uint32_t)options->keys, ranges);
     }

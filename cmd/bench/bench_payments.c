@@ -16,7 +16,7 @@ struct payments_options {
     struct common_options common;
     struct load_options load;
     char *form, *identity;
-    uint64_t accounts, old_entries;
+    uint64_t accounts, old_entries, batch;
     bool opens;
 };
 
@@ -39,7 +39,10 @@ static const struct config_option payments_option_table[] = {
            "a scope, or a request id. The scope is the payer or the reservation; holds take none. "
            "A transfer has only its id"),
     OPTION("accounts", CONFIG_U64, accounts, "100000", "", PAYMENTS_ACCOUNTS_MIN,
-           PAYMENTS_ACCOUNTS_MAX, "number of accounts"),
+           PAYMENTS_LEDGER_ACCOUNTS_MAX, "number of accounts; over a million only in a ledger"),
+    OPTION("batch", CONFIG_U64, batch, "1", "", 1, PAYMENTS_BATCH_MAX,
+           "with --form transfer: send this many transfers in each call. Counts, rates and "
+           "latencies are then those of batches"),
     OPTION("open", CONFIG_BOOL, opens, "true", "", 0, 0,
            "first open the accounts that do not exist yet; in a ledger, that needs ledger-admin"),
     OPTION("old-entries", CONFIG_U64, old_entries, "0", "", 0, PAYMENTS_OLD_ENTRIES_MAX,
@@ -147,6 +150,7 @@ static bool measure(struct load_run *run, const struct payments_options *options
                                            .identity = place_of(options->identity, IDENTITIES),
                                            .accounts = (uint32_t)options->accounts,
                                            .old_entries = (uint32_t)options->old_entries,
+                                           .batch = (uint32_t)options->batch,
                                            .seed = options->load.seed,
                                            .run = prng_seed_from_system()};
     struct transfers transfers = {.payments = {.config = config, .session = run->session}};
@@ -177,6 +181,12 @@ static enum status check(const struct payments_options *options, struct buf *err
         buf_printf(error, "--form hold uses the Pipe stream; leave out --unary");
     else if (options->old_entries > 0 && payments_use_ledger(place_of(options->form, FORMS)))
         buf_printf(error, "a ledger's accounts get no history; leave out --old-entries");
+    else if (options->batch > 1 && place_of(options->form, FORMS) != PAYMENTS_TRANSFER)
+        buf_printf(error, "--batch needs --form transfer");
+    else if (options->accounts > PAYMENTS_ACCOUNTS_MAX &&
+             !payments_use_ledger(place_of(options->form, FORMS)))
+        buf_printf(error, "--form %s takes at most %u accounts; give fewer, or use --form transfer",
+                   options->form, PAYMENTS_ACCOUNTS_MAX);
     return error->len > 0 ? STATUS_INVALID : STATUS_OK;
 }
 
@@ -186,9 +196,10 @@ static int cmd_payments(const struct command_args *args) {
     if (loaded != COMMON_GO_ON) return loaded;
     struct load_run run = {0};
     struct buf error = {0};
+    const char *unit = options.batch > 1 ? "batches" : "payments";
     enum status status = check(&options, &error);
     if (status == STATUS_OK)
-        status = load_run_open(&run, payments_table.command, "payments", &options.load, &error);
+        status = load_run_open(&run, payments_table.command, unit, &options.load, &error);
     int exit_code = common_exit_code(status);
     if (status == STATUS_OK && !measure(&run, &options, &error)) exit_code = CMD_FAILED;
     if (error.len > 0) common_complain(payments_table.command, &error);

@@ -23,9 +23,10 @@ class Forms(unittest.TestCase):
                             "--timeout-ms", 60000, "--settle-s", 120, *words], 300)
 
     def test_each_form_is_booked_and_verified(self) -> None:
-        _, cuts, _ = cluster.run(["bench", "split-keys", "--workload", "ledger", "--ranges", 3,
+        _, cuts, _ = cluster.run(["bench", "split-keys", "--workload", "ledger", "--ranges", 5,
                                   "--keys", ACCOUNTS])
-        self.assertEqual(cuts.strip(), "@ledger:bench/a:user-000040,@ledger:bench/a:user-000080")
+        self.assertEqual(cuts.strip().split(","), [f"@ledger:bench/{key}" for key in (
+            "a:user-000040", "a:user-000080", "t:0000", "t:8000")])
         self.servers = self.enterContext(cluster.Cluster(split_keys=cuts.strip()))
         code, _, errors = self.bench("--form", "transfer", "--no-open", "--count", 1)
         self.assertEqual(code, 1, errors)
@@ -34,8 +35,11 @@ class Forms(unittest.TestCase):
             code, out, errors = self.bench("--form", form)
             self.assertEqual((code, json.loads(out)["acked"]), (0, COUNT), errors)
             self.assertIn(f"verified {COUNT} payments", errors)
+        code, out, errors = self.bench("--form", "transfer", "--no-open", "--batch", 3)
+        self.assertEqual((code, json.loads(out)["acked"]), (0, COUNT), errors)
+        self.assertIn(f"verified {3 * COUNT} payments", errors)
         # Two were deposits, and each posting has a record of its own.
-        self.assertEqual(prove(self.servers, "bench")["transfers"], 2 + 4 * COUNT)
+        self.assertEqual(prove(self.servers, "bench")["transfers"], 2 + 7 * COUNT)
 
 
 if __name__ == "__main__":
