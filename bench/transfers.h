@@ -1,5 +1,5 @@
-/* The forms of `flotilla bench payments` that call the ledger PAYMENTS_LEDGER. Each transfer is one
- * unary call. Its account "world" has no floor, and pays the opening balances of the others.
+/* The forms of `flotilla bench payments` that call the ledger PAYMENTS_LEDGER. Its account "world"
+ * has no floor, and pays the opening balances of the others.
  *
  * This header names no type of ledger/, because bench/ledger.h uses some of the same names. */
 #ifndef FLOTILLA_BENCH_TRANSFERS_H

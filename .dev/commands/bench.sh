@@ -116,7 +116,7 @@ run_regressions() { # options...
     previous=$(binary_of_release 301efeee) || exit 1
     build comparable configure_comparable cmd/flotilla
     FLOTILLA_BIN=$root/build/comparable/cmd/flotilla run_script compare \
-        --previous "$previous" --systems flotilla --rows wide,main,ycsb,own,etcd "$@"
+        --previous "$previous" --systems flotilla --rows forms,wide,main,ycsb,own,etcd "$@"
 }
 
 command_run() {

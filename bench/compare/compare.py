@@ -73,7 +73,7 @@ def parse_arguments(words=None):
                         help="the flotilla of the last release, built as the measured one is; it gets the rows "
                         f"of {rows.PREVIOUS_TABLES} too, and the exit code is 1 when one has lost more than a tenth")
     parser.add_argument("--other-build", type=os.path.abspath, metavar="BINARY",
-                        help="as --previous, for this version with other libraries; it gets the rows of forms too")
+                        help="as --previous, for this version with other libraries")
     parser.add_argument("--publish", action="store_true",
                         help="write the tables that were measured whole into docs/performance.md, and the "
                         "headline into README.md too")
@@ -176,8 +176,7 @@ def chosen_loads(arguments, groups):
             if "previous" in row.peers and not arguments.previous:
                 sys.exit(f"compare: {row.name} needs --previous with the flotilla of release 0.3.0, "
                          "such as the one in its archive")
-            runnable = rows.OTHER_BUILD_ROWS if arguments.other_build else rows.PREVIOUS_ROWS
-            compared = rows.ROWS[row.name] in runnable or "previous" in row.peers
+            compared = rows.ROWS[row.name] in rows.PREVIOUS_ROWS or "previous" in row.peers
             chosen |= {(system + row.disk, name) for system, names in row.loads.items() for name in names
                        if system != "previous" or (arguments.previous and compared)}
     return chosen
@@ -409,7 +408,7 @@ def publish(pieces, settings):
     if panels := headline.panels_of(rounds):
         sections.pop("forms", None)  # the headline has its rows
         sections["headline"] = headline.section(panels, machine(), plain, manual.PAGE.parent)
-        headline.README.write_text(headline.with_readme_table(headline.README.read_text(), panels, machine(), plain))
+        manual.README.write_text(headline.with_readme_table(manual.README.read_text(), panels, machine(), plain))
     for name, text in sections.items():
         manual.publish(f"compare {name}", command, text, manual.PAGE,
                        f"Each figure is the median of {len(rounds)} rounds of {settings.seconds} seconds.")

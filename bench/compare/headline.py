@@ -10,8 +10,6 @@ import report
 from floors import markdown_table
 from rows import HEADLINE, README_ROWS, Row
 
-MARK = "compare headline"
-README = manual.PAGE.parent.parent / "README.md"
 PICTURE = "performance.svg"
 COLORS = {"flotilla": "#2f81f7", "postgresql": "#d9822b", "etcd": "#8c959f"}
 INK = "#757e89"  # there is no background, and this grey reads on a light page and on a dark one
@@ -35,8 +33,7 @@ def panels_of(rounds: list[Any]) -> list[Panel]:
 
 
 def amount(row: Row, value: float) -> str:
-    """A rate keeps two digits, since runs differ by more than that."""
-    return f"{float(f'{value:.2g}'):,.0f}/s" if row.what == "per_s" else f"{value:.2f} ms"
+    return manual.rate(value) if row.what == "per_s" else f"{value:.2f} ms"
 
 
 def table(panels: list[Panel], machine: Mapping[str, str], settings: Mapping[str, Any]) -> str:
@@ -93,4 +90,7 @@ def section(panels: list[Panel], machine: Mapping[str, str], settings: Mapping[s
 
 def with_readme_table(readme: str, panels: list[Panel], machine: Mapping[str, str],
                       settings: Mapping[str, Any]) -> str:
-    return manual.with_section(readme, MARK, table(panels[:README_ROWS], machine, settings))
+    """Keeps the rows that other benchmarks have added below these."""
+    lines = table(panels[:README_ROWS], machine, settings).splitlines()
+    lines += manual.readme_lines(readme)[len(lines):]
+    return manual.with_section(readme, manual.README_MARK, "\n".join(lines))

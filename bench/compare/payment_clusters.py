@@ -34,11 +34,12 @@ class Ledger(systems.FlotillaWithTls):
 
     space = "payments"  # of `flotilla bench split-keys`
     grants: tuple[tuple[str, str], ...] = (("read,write", "bench/"),)
+    node_options: tuple[object, ...] = ()
 
     def __init__(self, directory: str, program: str, ranges: int, accounts: int) -> None:
         super().__init__(directory, systems.cuts(self.space, ranges or 1, keys=accounts),
-                         workloads.NO_SPLITS if ranges else (), program=program,
-                         paused="all" if ranges else LEADER_MOVERS)
+                         (*self.node_options, *(workloads.NO_SPLITS if ranges else ())),
+                         program=program, paused="all" if ranges else LEADER_MOVERS)
         self.accounts, self.ranges = accounts, ranges
 
     def open_accounts(self, history_bytes: float) -> None:

@@ -57,6 +57,7 @@ class Postgresql:
     name = role = "postgresql"
     disk = ""
     tls = False
+    configuration = CONFIGURATION
 
     def __init__(self, directory, cuts=""):
         del cuts  # it is one server
@@ -92,7 +93,7 @@ class Postgresql:
     def start(self):
         self._call([os.path.join(PROGRAMS, "initdb"), "-D", self._data(0), "-U", USER,
                     "--auth", "trust", "--no-locale", "--no-sync"])
-        self._append(0, "postgresql.conf", CONFIGURATION)
+        self._append(0, "postgresql.conf", self.configuration)
         for index in (1, 2):
             self._call(["cp", "-a", self._data(0), self._data(index)])
             self._append(index, "standby.signal", "")
@@ -188,8 +189,7 @@ class Postgresql:
         pgbench = Process("pgbench", self.directory, command[1:], program=command[0]).launch()
         marks = []
         try:
-            wait_until("pgbench has connected", lambda: not pgbench.running() or any(
-                map(os.path.getsize, glob.glob(prefix + ".*"))), 100)
+            wait_until("pgbench has connected", lambda: not pgbench.running() or self._has_begun(load, prefix), 100)
             for seconds in (settings.warm_up_s + BACKEND_WARM_UP_S * load.clients, settings.seconds):
                 if pgbench.running():
                     time.sleep(seconds)
@@ -199,6 +199,9 @@ class Postgresql:
         if code != 0:
             raise measure.Failed(f"pgbench ended with {code}:\n{pgbench.tail()}")
         return marks
+
+    def _has_begun(self, load, prefix):
+        return any(map(os.path.getsize, glob.glob(prefix + ".*")))
 
     def _accounts(self):
         """(processor seconds, bytes written) of all servers: of those that run, and of sessions that have ended."""

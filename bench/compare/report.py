@@ -7,7 +7,7 @@ import background
 from floors import BOUNDS_HEADER, at_least, markdown_table as table, shown as number
 from manual import ROUNDS_MIN
 from measure import STOLEN_SHARE_MAX
-from rows import OTHER_BUILD_ROWS, PREVIOUS_SHARE_MIN, ROWS, SLOW, TABLES
+from rows import PREVIOUS_ROWS, PREVIOUS_SHARE_MIN, ROWS, SLOW, TABLES
 from systems import TLS_SUFFIX
 
 SYSTEM_NAMES = {"flotilla": "Flotilla", "postgresql": "PostgreSQL", "etcd": "etcd", "baseline": "Baseline",
@@ -165,7 +165,7 @@ def share_kept(row, after, before=1):
 
 def against_previous(rounds):
     """[(row, its ratio to the last release, whether it has kept its speed)]"""
-    found = [(row, ratios(row, rounds, "previous")) for row in OTHER_BUILD_ROWS]
+    found = [(row, ratios(row, rounds, "previous")) for row in PREVIOUS_ROWS]
     return [(row, ratio, not at_least(PREVIOUS_SHARE_MIN).missed(share_kept(row, ratio.median)))
             for row, ratio in found if ratio]
 

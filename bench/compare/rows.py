@@ -149,9 +149,8 @@ TABLES = {
 TABLES["main-slow"] = [with_slow_syncs(row) for row in TABLES["main"]]
 # gateway needs Go and Kubernetes, and transfers the last release.
 DEFAULT_TABLES = "forms,wide,wide-slow,main,main-slow,ycsb,own,etcd"
-PREVIOUS_TABLES = "wide,main,ycsb,own,etcd"  # that the last release can run
+PREVIOUS_TABLES = "forms,wide,main,ycsb,own,etcd"  # that the last release can run
 PREVIOUS_ROWS = [row for name in PREVIOUS_TABLES.split(",") for row in TABLES[name]]
-OTHER_BUILD_ROWS = TABLES["forms"] + PREVIOUS_ROWS
 ROWS = {row.name: row for table in TABLES.values() for row in table}
 # The rows of docs/performance.md, by their titles in its chart.
 HEADLINE = {title: dataclasses.replace(ROWS[name], text=text) for name, title, text in (
@@ -167,4 +166,4 @@ HEADLINE = {title: dataclasses.replace(ROWS[name], text=text) for name, title, t
 README_ROWS = 4  # the first of those
 # The rows that the last release was published with.
 RELEASED = [ROWS[name]
-            for name in ("hot-one-64", "pair-64", "wide-bank", "put-64", "ycsb-c", "put-1")]
+            for name in ("keyed-hot-64", "payment-64", "purchase-64", "put-64", "ycsb-c", "put-1")]

@@ -168,6 +168,42 @@ begin{claim("concat_ws(' ', payer, payee, courier, amount)")}
 end $$;
 """
 
+# A batch is one statement. It updates each account once, and checks the bounds only for that sum.
+# The nested loop locks the accounts in order, which rules out deadlocks. pgbench has no arrays, so
+# the server draws the transfers itself.
+SCHEMA += """
+create function transfer_batch(size int, last bigint) returns void language plpgsql
+set enable_hashjoin = off set enable_mergejoin = off set work_mem = '64MB'
+set plan_cache_mode = force_generic_plan as $$
+declare
+    entries bigint;
+begin
+    with drawn as (
+        select (1e18 + random() * 8e18)::bigint + n id, 10 + (random() * 90)::bigint amount,
+               1 + floor(random() * last)::bigint payer, floor(random() * (last - 1))::bigint step
+        from generate_series(1, size) n),
+    given as materialized (
+        select id::text, amount, payer, 1 + (payer + step) % last payee from drawn),
+    claimed as (insert into request select id, concat_ws(' ', payer, payee, amount) from given),
+    netted as (
+        select party, sum(delta::int) net, array_agg(id) ids, array_agg(delta) deltas
+        from given, lateral (values (payer, -amount), (payee, amount)) legs (party, delta)
+        group by party order by party),
+    booked as (
+        update ledger_account set balance = balance + net from netted
+        where number = party and currency = 'EUR' and case when net < 0
+            then state = 'open' and (lowest is null or balance + net >= lowest)
+            else state <> 'closed' and (highest is null or balance + held + net <= highest) end
+        returning party, balance - net opening, ids, deltas)
+    insert into journal (account, delta, sum, note)
+        select party, delta,
+               opening + sum(delta::int) over (partition by party rows unbounded preceding), id
+        from (select party, opening, unnest(ids) id, unnest(deltas) delta from booked) legs;
+    get diagnostics entries = row_count;
+    if entries <> 2 * size then raise 'refused'; end if;
+end $$;
+"""
+
 PARTIES = r"""\set id random(1000000000000000000, 9000000000000000000)
 \set amount random(10, 100)
 \set payer random(1, {last})

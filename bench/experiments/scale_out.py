@@ -41,14 +41,14 @@ SIMULATED = ("beats", "oracle")  # one run of a development build, so they are n
 
 
 def parse_options(words: list[str]) -> argparse.Namespace:
-    kinds = scale_out_overload.KINDS
+    kinds = [*scale_out_overload.KINDS, "ledger"]
     parser = argparse.ArgumentParser(prog="./dev bench scale-out", description=__doc__)
     add = parser.add_argument
     add("--groups", type=names_among(GROUPS), default=list(GROUPS), metavar="LIST",
         help=f"comma-separated, of {', '.join(GROUPS)}; default all")
     add("--kinds", type=names_among(kinds), default=kinds, metavar="LIST",
         help=f"of requests, comma-separated, of {', '.join(kinds)}; default all. The group nodes "
-        f"has only {', '.join(scale_out_nodes.BOUNDS)}")
+        f"has only {', '.join(scale_out_nodes.BOUNDS)}, and overload lacks ledger")
     add("--rounds", type=int, default=3,
         help="of the groups nodes and aged, and with --publish of overload; default 3")
     add("--seconds", type=int, default=3, help="of a load, whose second half counts; default 3")
@@ -64,7 +64,8 @@ def parse_options(words: list[str]) -> argparse.Namespace:
     add("--out", default=ROOT / "build/benchmarks", metavar="DIR",
         help="for the picture; default build/benchmarks")
     add("--publish", action="store_true",
-        help="write the tables of nodes, overload and aged, and the picture, into docs/")
+        help="write the tables of nodes, overload and aged, and the picture, into docs/, and "
+        "the gains of nodes into README.md")
     options = parser.parse_args(words)
     if options.rounds < 1 or min(options.seconds, options.overload_seconds) < 2:
         parser.error("give at least one round, and at least two seconds")
@@ -98,7 +99,8 @@ def main() -> int:
         if found.details:
             print(f"{found.details}\n", flush=True)
         if found.details and options.publish and name not in SIMULATED:
-            manual.publish(f"scale-out {name}", command, found.details)
+            manual.publish(f"scale-out {name}", command, found.details,
+                           rounds=f"Each figure is the median of {options.rounds} rounds.")
     return floors.report(figures, failed)
 
 

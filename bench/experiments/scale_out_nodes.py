@@ -6,6 +6,7 @@ of three, loaded at once: they share nothing but the machine, so no cluster coul
 import argparse
 import contextlib
 import dataclasses
+import itertools
 import pathlib
 import statistics
 import subprocess
@@ -15,16 +16,20 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
 import fleet
+import manual
 from experiment import say
-from floors import Figure, Findings, at_least, at_most, markdown_table, shown
+from floors import Figure, Findings, at_least, at_most, markdown_table
 
+KINDS = {**fleet.KINDS, "ledger": fleet.LEDGER}
 RANGES_PER_NODE = 16
+LEDGER_RANGES_PER_NODE = 2  # what placement aims at for one worker
 CALLS_PER_NODE = 64
+# The floor and the goal of the rate against the control's.
 BOUNDS = {"get": (0.75, 0.95), "put": (0.75, 0.95), "reserve": (0.75, 0.95),
-          "transfer": (0.7, 0.95)}  # floor and goal of the rate against the control's
+          "transfer": (0.7, 0.95), "ledger": (0.55, 0.9)}
 MESSAGE_BOUNDS = {"get": (0.1, 0.02), "put": (1.5, 0.8)}
 QUOTA_USED_MIN = 0.8
-COLORS = ("#1f77b4", "#d95f02", "#1b9e77", "#7570b3")
+COLORS = ("#1f77b4", "#d95f02", "#1b9e77", "#7570b3", "#e7298a")
 PICTURE = "scale-out.svg"
 
 
@@ -74,34 +79,43 @@ def load(fleets: list[fleet.Fleet], kind: fleet.Kind, options: argparse.Namespac
                  (messages() - sent) / sum(result.done for result in results), used_s / allowed_s)
 
 
-def measure_shape(shape: Shape, kinds: dict[str, fleet.Kind],
-                  options: argparse.Namespace) -> dict[str, Point]:
-    """On new clusters. The kinds share one space of keys."""
-    cuts = fleet.split_keys(next(iter(kinds.values())).space, RANGES_PER_NODE * shape.nodes)
-    reads = any(kind.reads for kind in kinds.values())
-    points = {}
+def start(stack: contextlib.ExitStack, shape: Shape, kinds: list[fleet.Kind],
+          options: argparse.Namespace) -> list[fleet.Fleet]:
+    with_ledger = fleet.LEDGER in kinds
+    ranges = shape.nodes * (LEDGER_RANGES_PER_NODE if with_ledger else RANGES_PER_NODE)
+    cuts, reads = fleet.split_keys(kinds[0].space, ranges), any(kind.reads for kind in kinds)
+    return [stack.enter_context(fleet.started(shape.nodes, cuts, options.scatter, reads,
+                                              options.quota, with_ledger=with_ledger))
+            for _ in range(shape.clusters)]
+
+
+def check_ledger(one: fleet.Fleet) -> None:
+    fleet.flotilla("ledger", "check", "bench", "--router", one.addresses, "--timeout-ms", 60_000)
+
+
+def measure_space(names: list[str], options: argparse.Namespace) -> dict[str, list[Round]]:
+    """Kinds that share a space of keys share their clusters, which last for all rounds."""
+    rounds: dict[str, list[Round]] = {name: [{} for _ in range(options.rounds)] for name in names}
     with contextlib.ExitStack() as stack:
-        fleets = [stack.enter_context(fleet.started(shape.nodes, cuts, options.scatter, reads,
-                                                    options.quota))
-                  for _ in range(shape.clusters)]
-        for name, kind in kinds.items():
-            point = points[name] = load(fleets, kind, options)
-            say(f"{kind.title}, {shape}: {point.per_s:,.0f}/s, {point.messages:.2f} messages each, "
-                f"{point.quota_used:.0%} of the quotas used")
-    return points
+        fleets = {shape: start(stack, shape, [KINDS[name] for name in names], options)
+                  for shape in (*SIZES, CONTROL)}
+        for number, name, shape in itertools.product(range(options.rounds), names, fleets):
+            for one in fleets[shape]:
+                fleet.arrange(one.servers)
+            point = rounds[name][number][shape] = load(fleets[shape], KINDS[name], options)
+            say(f"{KINDS[name].title}, {shape}: {point.per_s:,.0f}/s, {point.messages:.2f} "
+                f"messages each, {point.quota_used:.0%} of the quotas used")
+        if "ledger" in names:
+            with ThreadPoolExecutor() as pool:
+                list(pool.map(check_ledger, itertools.chain(*fleets.values())))
+    return rounds
 
 
 def measure_rounds(options: argparse.Namespace) -> dict[str, list[Round]]:
-    rounds: dict[str, list[Round]] = {
-        name: [{} for _ in range(options.rounds)] for name in BOUNDS if name in options.kinds}
-    spaces: dict[str, dict[str, fleet.Kind]] = {}
-    for name in rounds:
-        spaces.setdefault(fleet.KINDS[name].space, {})[name] = fleet.KINDS[name]
-    for number in range(options.rounds):
-        for kinds in spaces.values():
-            for shape in (*SIZES, CONTROL):
-                for name, point in measure_shape(shape, kinds, options).items():
-                    rounds[name][number][shape] = point
+    chosen = [name for name in BOUNDS if name in options.kinds]
+    rounds: dict[str, list[Round]] = {}
+    for _, names in itertools.groupby(chosen, lambda name: KINDS[name].space):
+        rounds |= measure_space(list(names), options)
     return rounds
 
 
@@ -114,7 +128,7 @@ def ratio(rounds: list[Round], shape: Shape, base: Shape) -> float:
 
 
 def figures_of(rounds: dict[str, list[Round]]) -> list[Figure]:
-    rates = [Figure(f"scaling_{name}", f"{LARGEST} against the control: {fleet.KINDS[name].title}",
+    rates = [Figure(f"scaling_{name}", f"{LARGEST} against the control: {KINDS[name].title}",
                     ratio(its, LARGEST, CONTROL), at_least(*BOUNDS[name]))
              for name, its in rounds.items()]
     counts = [Figure(f"messages_{name}", f"Messages per {name} at {LARGEST}",
@@ -123,22 +137,28 @@ def figures_of(rounds: dict[str, list[Round]]) -> list[Figure]:
     return rates + counts
 
 
+def gain(rounds: list[Round], shape: Shape) -> str:
+    return f"{ratio(rounds, shape, SMALLEST):.1f}×"
+
+
 def table_of(rounds: dict[str, list[Round]]) -> str:
-    def cells(name: str, its: list[Round]) -> list[str]:
-        return [fleet.KINDS[name].title.capitalize(),
-                *(f"{shown(median(its, shape, lambda point: point.per_s))}/s"
-                  for shape in (*SIZES, CONTROL)),
-                *(shown(ratio(its, shape, SMALLEST)) for shape in SIZES[1:]),
-                shown(ratio(its, LARGEST, CONTROL)),
-                shown(median(its, LARGEST, lambda point: point.messages))]
-    header = ["Requests", *map(str, SIZES), "Control", *(f"Gain at {s.nodes}" for s in SIZES[1:]),
-              f"{LARGEST.nodes} against the control", f"Messages each at {LARGEST.nodes}"]
-    return markdown_table(header, (cells(name, its) for name, its in rounds.items()))
+    def cell(its: list[Round], shape: Shape) -> str:
+        rate = manual.rate(median(its, shape, lambda point: point.per_s))
+        return rate if shape == SMALLEST else f"{rate} ({gain(its, shape)})"
+    return markdown_table(["Workload", *map(str, SIZES), f"Control: {CONTROL}"], (
+        [KINDS[name].title.capitalize(), *(cell(its, shape) for shape in (*SIZES, CONTROL))]
+        for name, its in rounds.items()))
+
+
+def readme_row(rounds: dict[str, list[Round]]) -> list[str]:
+    return [f"{LARGEST} against {SMALLEST.nodes}, under equal CPU quotas: "
+            + ", ".join(KINDS[name].title for name in rounds),
+            ", ".join(gain(its, LARGEST) for its in rounds.values()), "–", "–"]
 
 
 def caveat_of(rounds: dict[str, list[Round]]) -> str:
     """Empty if the quotas decided every rate."""
-    idle = [f"{fleet.KINDS[name].title} on {shape}" for name, its in rounds.items()
+    idle = [f"{KINDS[name].title} on {shape}" for name, its in rounds.items()
             for shape in (*SIZES, CONTROL)
             if median(its, shape, lambda point: point.quota_used) < QUOTA_USED_MIN]
     text = (f"The nodes used less than {QUOTA_USED_MIN:.0%} of their quotas, so something else "
@@ -149,7 +169,7 @@ def caveat_of(rounds: dict[str, list[Round]]) -> str:
 def gnuplot_script(rounds: dict[str, list[Round]]) -> str:
     """A line for each kind of request, and a ring for its control."""
     lines = ["set terminal svg size 640,400 font 'sans-serif,12' background '#ffffff'",
-             "set title 'Throughput with an equal share of a processor for each node'",
+             "set title 'Throughput with an equal CPU quota for each node'",
              "set xlabel 'nodes'", f"set ylabel 'rate, relative to {SMALLEST}'", "set grid",
              f"set xtics ({', '.join(str(shape.nodes) for shape in SIZES)})",
              f"set xrange [{SMALLEST.nodes - 0.5}:{LARGEST.nodes + 0.5}]", "set yrange [0:*]",
@@ -159,7 +179,7 @@ def gnuplot_script(rounds: dict[str, list[Round]]) -> str:
         lines += [f"${name} << END", *(f"{s.nodes} {ratio(its, s, SMALLEST):.3f}" for s in SIZES),
                   "", "", f"{LARGEST.nodes} {ratio(its, CONTROL, SMALLEST):.3f}", "END"]
         plots += [f"${name} index 0 with linespoints linewidth 2 pointtype 7 pointsize 0.6 "
-                  f"linecolor '{color}' title '{fleet.KINDS[name].title}'",
+                  f"linecolor '{color}' title '{KINDS[name].title}'",
                   f"${name} index 1 pointtype 6 linecolor '{color}' notitle"]
     plots.append(f"NaN with points pointtype 6 linecolor '#7f7f7f' title 'control: {CONTROL}'")
     return "\n".join([*lines, "plot " + ", ".join(plots), ""])
@@ -172,5 +192,7 @@ def measure(options: argparse.Namespace) -> Findings:
     picture = pathlib.Path(options.out, PICTURE)
     picture.parent.mkdir(parents=True, exist_ok=True)
     picture.write_text(subprocess.check_output("gnuplot", input=gnuplot_script(rounds), text=True))
+    if options.publish:
+        manual.publish_readme_row(readme_row(rounds))
     link = f"![The rate of {SMALLEST.nodes} to {LARGEST.nodes} nodes]({PICTURE})"
     return Findings(figures_of(rounds), f"{link}\n\n{table_of(rounds)}{caveat_of(rounds)}")

@@ -80,7 +80,7 @@ def median_sweep(sweeps: Sequence[Sweep]) -> Sweep:
 
 def measure(options: argparse.Namespace) -> Findings:
     figures, rows = [], []
-    for name in options.kinds:
+    for name in (name for name in options.kinds if name in KINDS):
         kind = fleet.KINDS.get(name)
         title = kind.title if kind else "interactive transactions on a locked pair"
         found = median_sweep([sweep_requests(kind, options) if kind else sweep_transactions(options)

@@ -15,6 +15,7 @@ import control_groups
 
 KEYS = 20_000
 ISSUERS = 100_000
+ACCOUNTS = 5000  # of a ledger
 VALUES = ("--keys", KEYS, "--random-values")
 NO_LIMIT = ("--limit", 10**15, "--zipf", 0)
 CLOCK_MS = {"tick": 10, "heartbeat": 50, "election-timeout": 150, "quiesce": 150}  # a node's
@@ -44,6 +45,8 @@ KINDS = {
     "hot-pair": Kind("a hot pair", "hot-issuer", ("hot-pair", *NO_LIMIT)),
     "transfer": Kind("transfers", "hot-issuer", ("bank", "--issuers", ISSUERS, *NO_LIMIT)),
 }
+LEDGER = Kind("ledger transfers", "ledger",
+              ("payments", "--form", "transfer", "--accounts", ACCOUNTS, "--no-open"))
 
 
 @dataclasses.dataclass
@@ -68,7 +71,8 @@ def flotilla(*words: object, timeout_s: float = 120) -> tuple[str, str]:
 
 def split_keys(space: str, ranges: int) -> str:
     return flotilla("bench", "split-keys", "--workload", space, "--ranges", ranges,
-                    "--keys", KEYS, "--issuers", ISSUERS)[0].strip()
+                    "--keys", ACCOUNTS if space == LEDGER.space else KEYS,
+                    "--issuers", ISSUERS)[0].strip()
 
 
 def rates_of(progress: str) -> list[int]:
@@ -145,7 +149,8 @@ class Fleet:
 
 @contextlib.contextmanager
 def started(nodes: int, cuts: str, scatter: bool = False, preload: bool = False,
-            quota: float = 0, node_options: Sequence[object] = ()) -> Iterator[Fleet]:
+            quota: float = 0, node_options: Sequence[object] = (),
+            with_ledger: bool = False) -> Iterator[Fleet]:
     """With a `quota`, each node gets so much of a processor once the cluster is set up."""
     slowed: list[object] = ["--workers", 1, "--loop-threads", 1, "--compaction-threads", 1]
     slowed += [word for name, ms in CLOCK_MS.items() for word in (f"--{name}-ms", ms * STRETCH)]
@@ -160,6 +165,8 @@ def started(nodes: int, cuts: str, scatter: bool = False, preload: bool = False,
         arrange(servers, scatter)
         if preload:
             fleet.preload()
+        if with_ledger:
+            fleet.run(LEDGER, "--open", "--count", 1)
         for members, node in zip(groups, servers.nodes):
             members.write_text(str(node.child.pid))
         yield fleet

@@ -9,10 +9,14 @@ import re
 import shlex
 import sys
 import textwrap
+from collections.abc import Sequence
 
 import cluster
+from floors import markdown_row
 
 PAGE = pathlib.Path(cluster.ROOT, "docs", "performance.md")
+README = pathlib.Path(cluster.ROOT, "README.md")
+README_MARK = "compare headline"  # of its one table of figures
 ROUNDS_MIN = 3
 
 
@@ -56,6 +60,27 @@ def publish(name: str, command: str, text: str, page: pathlib.Path = PAGE,
     """`rounds` is a sentence about them."""
     section = f"{provenance(command, rounds)}\n\n{text}"
     page.write_text(with_section(page.read_text(), name, section))
+
+
+def rate(per_s: float) -> str:
+    """It keeps two digits, since runs differ by more than that."""
+    return f"{float(f'{per_s:.2g}'):,.0f}/s"
+
+
+def readme_lines(readme: str) -> list[str]:
+    """Of its table, with the header."""
+    section = readme.partition(f"<!-- {README_MARK} -->")[2].partition("<!-- end -->")[0]
+    return section.strip().splitlines()
+
+
+def with_readme_row(readme: str, cells: Sequence[str]) -> str:
+    """Replaces the row with the same title up to its colon, or adds one."""
+    lines = {line.partition(":")[0]: line for line in (*readme_lines(readme), markdown_row(cells))}
+    return with_section(readme, README_MARK, "\n".join(lines.values()))
+
+
+def publish_readme_row(cells: Sequence[str]) -> None:
+    README.write_text(with_readme_row(README.read_text(), cells))
 
 
 def this_command(experiment: str) -> str:

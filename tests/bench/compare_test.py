@@ -190,11 +190,12 @@ class Headline(unittest.TestCase):
         self.assertIn("<!-- compare headline -->", manual.PAGE.read_text())
 
     def test_the_readme_gets_the_forms_in_place_of_its_table(self):
-        readme = headline.README.read_text()
+        readme = manual.with_readme_row(manual.README.read_text(), ["Of another benchmark", "1"])
         text = headline.with_readme_table(readme, headline.panels_of(self.rounds(777, 777, 777)),
                                           {"PostgreSQL": "15.8", "etcd": "3.4.23"}, SETTINGS)
         self.assertEqual(text.count("| 780/s | 780/s |"), rows.README_ROWS)
         self.assertEqual(text.count("| Workload |"), 1)
+        self.assertIn("| Of another benchmark | 1 |", text)
 
 
 class PaymentFloors(unittest.TestCase):
@@ -271,12 +272,10 @@ class Turns(unittest.TestCase):
                          [f"1 {name} put-1" for name in ("flotilla", "postgresql", "flotilla+slow",
                                                          "postgresql+slow", "previous")])
 
-    def test_the_last_release_gets_its_published_rows_but_no_scoped_keys(self):
-        def of_previous(table):
-            turns = self.turns(f"--rows {table} --systems flotilla --previous old")
-            return {load for turn in turns if " previous " in turn for load in turn.split()[2:]}
-        self.assertEqual(of_previous("headline"), {"put-1", "put-64", "ycsb-c"})
-        self.assertEqual(of_previous("released") - of_previous("headline"), {"hot-one-64", "pair-64", "wide-bank-64"})
+    def test_the_last_release_gets_its_published_rows(self):
+        turns = self.turns("--rows released --systems flotilla --previous old")
+        self.assertEqual({load for turn in turns if " previous " in turn for load in turn.split()[2:]},
+                         {"keyed-hot-64", "payment-64", "purchase-64", "put-1", "put-64", "ycsb-c"})
 
     def test_a_name_chooses_all_groups_that_share_it(self):
         self.assertEqual(self.turns("--workloads deep"), [f"1 flotilla deep-{n}" for n in workloads.RANGE_COUNTS])

@@ -15,6 +15,8 @@ sys.path += [str(BENCH / folder) for folder in ("harness", "compare", "faults", 
 import compare  # noqa: E402
 import faults  # noqa: E402
 import ledger_floors  # noqa: E402
+import ledger_tables  # noqa: E402
+import manual  # noqa: E402
 import payment_floors  # noqa: E402
 import scale  # noqa: E402
 from floors import Bounds, Figure, at_least, at_most, report  # noqa: E402
@@ -50,6 +52,21 @@ class LedgerFloors(unittest.TestCase):
         [(setup, batch)] = ledger_floors.batches_of(["cpu", "pending"], ranges=3)
         self.assertEqual((setup.ranges, setup.slow), (3, True))
         self.assertEqual([side.form for side in payment_floors.sides_of(batch)], ["transfer", "order", "pending"])
+
+    def test_a_lost_row_has_its_cells_and_misses_its_floor(self):
+        ours = [{"per_s": per_s, "ranges": ranges, "server_cpu_us": 150}
+                for per_s, ranges in ((500, 1), (2000, 1), (1500, 2))]
+        theirs = [{"per_s": per_s} for per_s in (1000, 1000, 3000)]
+        row = ledger_tables.Row("history", ledger_tables.FORMS[1], ledger_tables.CHOSEN,
+                                ours, theirs)
+        self.assertEqual(row.cells(),
+                         ["Batches of 250 in 1 to 2 ranges (default)",
+                          "1,500/s", "1,000/s", "0.50", "150 µs"])
+        self.assertEqual(reported([row.figure()])[1]["missed"], ["history-batches-chosen"])
+
+    def test_the_manual_has_a_place_for_each_table(self):
+        for name in ledger_tables.NAMES:
+            self.assertIn(f"<!-- ledger {name} -->", manual.PAGE.read_text())
 
 
 class Aliases(unittest.TestCase):

@@ -73,6 +73,13 @@ class Manual(unittest.TestCase):
         self.assertTrue(added.startswith("# Page\n"))
         self.assertEqual(manual.with_section(added, "c", "4"), added.replace("3", "4"))
 
+    def test_a_row_of_the_readme_is_replaced_by_its_title(self):
+        before = manual.README.read_text()
+        after = manual.with_readme_row(manual.with_readme_row(before, ["New: a", "1"]),
+                                       ["New: b", "2"])
+        self.assertEqual(manual.readme_lines(after),
+                         [*manual.readme_lines(before), "| New: b | 2 |"])
+
     def test_only_three_rounds_of_the_production_build_are_published(self):
         def parse(build, words):
             with unittest.mock.patch.object(manual.cluster, "BIN", f"/build/{build}/cmd/flotilla"):
