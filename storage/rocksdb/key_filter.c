@@ -15,6 +15,9 @@
 #define FIRST_LAYER_WORDS_MAX (UINT64_C(1) << 18)
 #define LAYER_GROWTH 4U
 #define LAYERS_MAX 6U
+/* How the encoded key of a journal's entry ends: this mark, a name, and the terminator. */
+#define JOURNAL_MARK "\0\377j"
+#define JOURNAL_SUFFIX_BYTES 25U
 
 struct layer {
     _Atomic uint64_t *words;
@@ -49,12 +52,19 @@ struct slice storage_key_stem(enum storage_family family, struct slice key) {
     return key;
 }
 
+bool storage_key_is_journal_entry(enum storage_family family, struct slice stem) {
+    if (family != STORAGE_DATA || stem.len < JOURNAL_SUFFIX_BYTES) return false;
+    const uint8_t *suffix = stem.data + stem.len - JOURNAL_SUFFIX_BYTES;
+    return memcmp(suffix, JOURNAL_MARK, sizeof(JOURNAL_MARK) - 1) == 0;
+}
+
 static uint64_t hash_of(enum storage_family family, struct slice stem) {
     return checksum64(stem) + family * UINT64_C(0x9e3779b97f4a7c15);
 }
 
 void storage_key_hashes_add(struct storage_key_hashes *hashes, enum storage_family family,
                             struct slice stem) {
+    if (storage_key_is_journal_entry(family, stem)) return;
     if (hashes->count == hashes->cap) {
         hashes->cap = hashes->cap > 0 ? 2 * hashes->cap : 64;
         hashes->items = memory_realloc(hashes->items, hashes->cap * sizeof(*hashes->items));
@@ -228,7 +238,7 @@ void storage_key_filter_free(struct storage_key_filter *filter) {
 
 bool storage_key_filter_excludes(struct storage_key_filter *filter, enum storage_family family,
                                  struct slice stem) {
-    if (!is_active(filter)) return false;
+    if (!is_active(filter) || storage_key_is_journal_entry(family, stem)) return false;
     uint64_t hash = hash_of(family, stem);
     /* RocksDB knows the answer too, so a reader never waits here. */
     if (may_hold(filter, hash) || pthread_mutex_trylock(&filter->mutex) != 0) return false;

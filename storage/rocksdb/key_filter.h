@@ -10,6 +10,9 @@
  * 2. A scan begins only when the writes of earlier generations have ended, and so sees their keys.
  * 3. A scan covers its span only in the generation in which it began.
  *
+ * The entries of journals are an exception. They are two thirds of a ledger's keys, and no write
+ * asks for them, so the filter neither holds nor excludes them.
+ *
  * Keys are given by their stem: in STORAGE_DATA without the version, elsewhere whole. Any thread
  * may call any function. */
 #ifndef FLOTILLA_STORAGE_ROCKSDB_KEY_FILTER_H
@@ -29,6 +32,7 @@ struct storage_key_hashes {
 };
 
 struct slice storage_key_stem(enum storage_family family, struct slice key);
+bool storage_key_is_journal_entry(enum storage_family family, struct slice stem);
 void storage_key_hashes_add(struct storage_key_hashes *hashes, enum storage_family family,
                             struct slice stem);
 

@@ -33,14 +33,14 @@ static struct slice shortened(struct slice key) {
  * read only ends the scan: the reader that needs those rows meets the failure, and reports it. */
 static bool read_keys(rocksdb_iterator_t *rows, enum storage_family family, size_t rows_max,
                       struct storage_key_hashes *keys, struct buf *end) {
-    for (size_t bytes = 0; rocksdb_iter_valid(rows); rocksdb_iter_next(rows)) {
+    for (size_t count = 0, bytes = 0; rocksdb_iter_valid(rows); rocksdb_iter_next(rows)) {
         struct slice key, value;
         key.data = (const uint8_t *)rocksdb_iter_key(rows, &key.len);
         value.data = (const uint8_t *)rocksdb_iter_value(rows, &value.len);
         storage_key_hashes_add(keys, family, storage_key_stem(family, key));
         buf_assign(end, shortened(key));
         bytes += key.len + value.len;
-        if (keys->count == rows_max || bytes >= rows_max * SCAN_BYTES_PER_ROW) return end->len > 0;
+        if (++count == rows_max || bytes >= rows_max * SCAN_BYTES_PER_ROW) return end->len > 0;
     }
     char *error = NULL;
     rocksdb_iter_get_error(rows, &error);
@@ -104,6 +104,7 @@ bool storage_rocksdb_absent_knows(struct storage_rocksdb_absent *absent, enum st
 
 void storage_rocksdb_absent_missed(struct storage_rocksdb_absent *absent,
                                    enum storage_family family, struct slice key) {
+    if (storage_key_is_journal_entry(family, storage_key_stem(family, key))) return;
     if (!storage_rocksdb_is_filtered(family) || atomic_fetch_sub(&absent->misses_left, 1) != 1)
         return;
     mutex_lock(&absent->mutex);

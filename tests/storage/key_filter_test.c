@@ -198,6 +198,17 @@ Test(absent_keys, any_version_makes_a_key_present) {
     cr_assert_not(known_absent(STORAGE_META, "d-version0"));
 }
 
+Test(absent_keys, entries_of_journals_take_no_room_and_are_never_denied) {
+    const struct slice key = SLICE_LITERAL("k\0\377jffffffffffffedcbfffe\0\1version1");
+    struct storage_key_hashes hashes = {0};
+    storage_key_hashes_add(&hashes, STORAGE_DATA, storage_key_stem(STORAGE_DATA, key));
+    cr_assert_eq(hashes.count, 0);
+    scan(STORAGE_DATA, "a");
+    cr_assert(known_absent(STORAGE_DATA, "k-version0"));
+    struct storage_rocksdb_absent *absent = &storage_rocksdb_of(harness.engine)->absent;
+    cr_assert_not(storage_rocksdb_absent_knows(absent, STORAGE_DATA, key));
+}
+
 Test(absent_keys, a_scan_that_stops_says_nothing_of_the_rest) {
     for (unsigned i = 0; i < 1000; i++)
         put(&harness, STORAGE_META, numbered(i), "v");
