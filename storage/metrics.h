@@ -11,6 +11,7 @@
       "bytes of batches written, not counting compaction")                                         \
     X(storage_written_operations_total, COUNTER, "operations", "puts and deletes written")         \
     X(storage_syncs_total, COUNTER, "writes", "synced writes")                                     \
+    X(storage_seeks_total, COUNTER, "seeks", "searches for a version of a key, or within a span")  \
     X(storage_ingests_total, COUNTER, "ingests", "bulk ingests committed")                         \
     X(storage_ingest_latency_us, HISTOGRAM, "us", "time to prepare and install a bulk ingest")     \
     X(storage_ingest_install_us, HISTOGRAM, "us",                                                  \

@@ -23,6 +23,8 @@
 /* Of mvcc_each_newest: keys that it leaves by a seek, and versions of a later key that it reads. */
 #define KEYS_BEFORE_STEPS 1024u
 #define VERSIONS_BEFORE_SEEK 3u
+/* Of mvcc_get_neighbours, whose keys are cold: a seek then searches every level. */
+#define NEIGHBOUR_STEPS_MAX 16U
 
 static size_t encoded_bytes_max(struct slice user_key) {
     return 2 * user_key.len + TERMINATOR_BYTES;
@@ -526,6 +528,47 @@ enum status mvcc_each_newest(const struct mvcc_reader *reader, struct slice star
     enum status status = walk.status;
     walk_done(&walk);
     buf_done(&user_key);
+    return status;
+}
+
+/* To the first row at or behind walk->prefix. */
+static void walk_forward_to_prefix(struct walk *walk) {
+    const struct slice target = slice_from_buf(&walk->prefix);
+    for (unsigned steps = 0;
+         walk_on_version(walk) && slice_compare(storage_iterator_key(walk->iterator), target) < 0;
+         steps++) {
+        if (steps < NEIGHBOUR_STEPS_MAX &&
+            storage_iterator_value(walk->iterator).len < MVCC_STEP_BYTES)
+            walk_next(walk);
+        else
+            walk_seek(walk, target);
+    }
+}
+
+enum status mvcc_get_neighbours(const struct mvcc_reader *reader,
+                                const struct mvcc_neighbours *neighbours, bool *ret_rest_is_empty) {
+    ASSERT_CMP(neighbours->count, >, 0);
+    struct walk walk;
+    walk_init(&walk, reader, neighbours->keys[0], neighbours->end);
+    storage_iterator_seek_first(walk.iterator);
+    for (size_t i = 0; i < neighbours->count; i++) {
+        struct mvcc_version version = {.kind = MVCC_DELETE};
+        buf_clear(&walk.prefix);
+        mvcc_encode_key(&walk.prefix, neighbours->keys[i]);
+        walk_forward_to_prefix(&walk);
+        if (walk_on_same_key(&walk)) {
+            version.commit_ts = walk_commit_ts(&walk);
+            walk.status = decode_record(storage_iterator_value(walk.iterator), &version);
+        }
+        if (walk.status != STATUS_OK) break;
+        neighbours->take(neighbours->ctx, neighbours->keys[i], &version);
+    }
+    mvcc_behind_key(&walk.prefix);
+    walk_forward_to_prefix(&walk);
+    const bool is_empty = !walk_on_version(&walk);
+    const enum status status = walk.status;
+    if (status == STATUS_OK) *ret_rest_is_empty = is_empty;
+    walk_done(&walk);
     return status;
 }
 

@@ -120,6 +120,21 @@ typedef bool mvcc_newest_fn(void *ctx, struct slice user_key, const struct mvcc_
 enum status mvcc_each_newest(const struct mvcc_reader *reader, struct slice start, struct slice end,
                              mvcc_newest_fn *newest, void *ctx) MUST_CHECK;
 
+/* Keys that are likely to follow each other, so that one seek finds them all. */
+struct mvcc_neighbours {
+    const struct slice *keys; /* ascending; at least one */
+    size_t count;
+    struct slice end; /* behind the last one */
+    /* Borrows each key's newest version. A key without any is MVCC_DELETE at timestamp 0. */
+    void (*take)(void *ctx, struct slice user_key, const struct mvcc_version *newest);
+    void *ctx;
+};
+/* `ret_rest_is_empty`: no row lies between the last key and the end. It seeks again wherever many
+ * rows or a large one are in the way. */
+enum status mvcc_get_neighbours(const struct mvcc_reader *reader,
+                                const struct mvcc_neighbours *neighbours,
+                                bool *ret_rest_is_empty) MUST_CHECK;
+
 /* The keys at the start of a walk whose newest version is a deletion at or below `until_ts`. */
 struct mvcc_dead_run {
     uint64_t until_ts;

@@ -21,16 +21,18 @@
 #include "txn/journal/journal.h"
 #include "txn/locks/escrow.h"
 
-struct txn_apply *txn_apply_new(struct storage_engine *engine, struct txn_locks *locks) {
+struct txn_apply *txn_apply_new(struct storage_engine *engine, struct txn_locks *locks,
+                                struct txn_cache *cache) {
     struct txn_apply *apply = MEMORY_NEW(struct txn_apply);
     apply->all_locks = locks;
     apply->steps_max = TXN_COMMAND_STEPS_MAX;
-    txn_overlay_init(&apply->overlay, engine);
+    txn_overlay_init(&apply->overlay, engine, cache);
     return apply;
 }
 
-void txn_apply_set_cache_bytes(struct txn_apply *apply, size_t bytes) {
-    apply->overlay.cache.bytes = bytes;
+void txn_apply_set_audit(struct txn_apply *apply, txn_audit_fn *audit, void *ctx) {
+    apply->overlay.audit = audit;
+    apply->overlay.audit_ctx = ctx;
 }
 
 void txn_apply_set_steps_max(struct txn_apply *apply, uint64_t steps_max) {
@@ -43,6 +45,14 @@ uint64_t txn_apply_round_steps(const struct txn_apply *apply) {
 
 uint32_t txn_apply_round_seeks(const struct txn_apply *apply) {
     return apply->overlay.round_seeks;
+}
+
+uint32_t txn_apply_round_hits(const struct txn_apply *apply) {
+    return apply->overlay.round_hits;
+}
+
+uint32_t txn_apply_round_misses(const struct txn_apply *apply) {
+    return apply->overlay.round_misses;
 }
 
 uint32_t txn_apply_round_locks(const struct txn_apply *apply) {
@@ -80,6 +90,8 @@ void txn_apply_begin(struct txn_apply *apply, struct storage_batch *batch) {
     apply->round_steps = 0;
     apply->round_locks = 0;
     apply->overlay.round_seeks = 0;
+    apply->overlay.round_hits = 0;
+    apply->overlay.round_misses = 0;
 }
 
 void txn_apply_end(struct txn_apply *apply) {

@@ -14,15 +14,21 @@
 #include "txn/expiry.h"
 
 struct txn_apply;
+struct txn_cache;
+struct txn_cached;
 struct txn_dead_spans;
 struct txn_locks;
+struct txn_span;
 
-/* `locks` are those of all ranges that it applies (locks.h); NULL: none are made. */
-struct txn_apply *txn_apply_new(struct storage_engine *engine, struct txn_locks *locks);
+/* `locks` are those of all ranges that it applies (locks.h); NULL: none are made. The cache
+ * (newest_cache.h) is borrowed, and is the same for all who apply to this engine. */
+struct txn_apply *txn_apply_new(struct storage_engine *engine, struct txn_locks *locks,
+                                struct txn_cache *cache);
 void txn_apply_free(struct txn_apply *apply);
-/* The memory of the cache of newest versions, before the first round: at least 512 bytes, or 0 for
- * a small default. No outcome depends on it. */
-void txn_apply_set_cache_bytes(struct txn_apply *apply, size_t bytes);
+/* For the simulator: hears of each cached row that a command of timestamp `ts` is given. */
+typedef void txn_audit_fn(void *ctx, const struct txn_span *span, uint64_t ts, struct slice key,
+                          const struct txn_cached *cached);
+void txn_apply_set_audit(struct txn_apply *apply, txn_audit_fn *audit, void *ctx);
 /* Instead of TXN_COMMAND_STEPS_MAX, for tests: smaller, and the same on all replicas for ever. */
 void txn_apply_set_steps_max(struct txn_apply *apply, uint64_t steps_max);
 /* Steps that commands took since the round began. This replica's own figure: another one with other
@@ -30,6 +36,9 @@ void txn_apply_set_steps_max(struct txn_apply *apply, uint64_t steps_max);
 uint64_t txn_apply_round_steps(const struct txn_apply *apply);
 /* Likewise, the keys that they had to look up in the engine, because no cache had them. */
 uint32_t txn_apply_round_seeks(const struct txn_apply *apply);
+/* Likewise, the keys that the cache has given them, and the values that only the engine had. */
+uint32_t txn_apply_round_hits(const struct txn_apply *apply);
+uint32_t txn_apply_round_misses(const struct txn_apply *apply);
 /* Likewise, the locks that they have put or removed. */
 uint32_t txn_apply_round_locks(const struct txn_apply *apply);
 /* Deletions written since it was made. */
@@ -43,8 +52,9 @@ void txn_apply_flush(struct txn_apply *apply);
  * versions of keys that change often. */
 void txn_apply_end(struct txn_apply *apply);
 /* From now on there are commands for keys that were changed in another way than by rounds of this
- * txn_apply (a snapshot was installed, another worker's range was absorbed): nothing that earlier
- * rounds remember counts any more. Within a round: before it has had a command for those keys. */
+ * txn_apply (a snapshot was installed, another worker's range was absorbed): it forgets the
+ * records, locks and deleted spans of earlier rounds. Within a round: before it has had a command
+ * for those keys. Newest versions are forgotten by a new `generation` of the span instead. */
 void txn_apply_forget(struct txn_apply *apply);
 
 /* Hears what a command changes for readers, while it is evaluated. Keys are borrowed. */
@@ -80,7 +90,8 @@ struct txn_span {
     uint64_t safe_point;     /* deletions up to this commit timestamp may be forgotten (sweep.h) */
     uint64_t history_ts;     /* a read before it may have seen writes that this history lacks */
     struct txn_expiry expiry;
-    bool unlocked; /* the caller knows that it has no locks: none is looked for */
+    uint32_t generation; /* of its entries in the cache (newest_cache.h) */
+    bool unlocked;       /* the caller knows that it has no locks: none is looked for */
     /* The entry is from before cluster version 8. As on the nodes of release 0.4.0, its commands
      * also meet a neighbour's locks where a bound lies in the head of a journal, if the table has
      * them. Replicas may then differ, so a leader of this release proposes no such command. */

@@ -207,6 +207,7 @@ static inline __attribute__((always_inline)) enum status evaluate_op(struct txn_
         refuse(eval, txn_evaluation_result(eval, result, &value), index);
     else if (!in_escrow)
         stage_value(eval, index, key, &value);
+    if (op->kind == TXN_OP_ADD && !key->staged) txn_overlay_cache(overlay, key);
     if (result == TXN_REFUSED_BOUND) eval->outcome->number = value.number;
     return STATUS_OK;
 }

@@ -1,186 +1,321 @@
+/* A key's hash chooses one of many small shards, so workers seldom meet, and no call takes longer
+ * in a larger cache. A shard is one block: entries in the order of their arrival, and behind them
+ * an index with linear probing. A full shard doubles. At its largest it evicts an eighth, oldest
+ * first, and gives an entry that has been read a second chance. */
 #include "txn/newest_cache.h"
 
-#include "base/assert.h"
+#include <stdatomic.h>
+
 #include "base/memory.h"
+#include "base/mutex.h"
 #include "base/numbers.h"
-#include "txn/number.h"
 #include "txn/reserved/short_form.h"
 
-/* A slot of the index has the upper bits of a key's hash, and its entry's position. 0: free. */
-#define POSITION_MASK ((UINT64_C(1) << TXN_CACHE_POSITION_BITS) - 1)
-#define BUCKET_SLOTS 8U
-#define ENTRIES_PER_BUCKET 2U /* on average, while the index can grow */
-#define WORDS_PER_SLOT 8U     /* so the index is at most an eighth of the cache */
-#define WORD_BYTES sizeof(uint64_t)
-#define PREFETCHED_ENTRY_BYTES 96U
+#define SHARD_BYTES_MAX (64U << 10)
+#define BYTES_PER_SLOT 48U /* so the index is a twelfth of a shard */
+#define FREE_SLOTS_SHARE 5U
+#define EVICTED_SHARE 8U
+#define VALUE_ROOM_MIN 8U /* a counter that outgrows its room gets a new entry */
+#define TAG_BITS 16U
+#define SHARD_HASH_BITS 32U
+#define PREFETCHED_ENTRY_BYTES 80U
+#define PREFETCHED_CACHE_BYTES_MIN (4U << 20) /* a smaller one stays in the CPU's caches */
 
-struct entry {
-    uint64_t commit_ts; /* 0: the key has no version */
-    uint16_t key_len;
+struct __attribute__((packed)) entry {
+    uint64_t commit_ts;
+    uint32_t generation;
+    uint16_t tag; /* the lowest bits of the hash */
     uint8_t value_len, value_room;
-    bool prefixed; /* the key is that of txn_key_shorten */
-    bool head_mark;
+    uint16_t key_len : 12;
+    uint16_t prefixed : 1; /* the key is that of txn_key_shorten */
+    uint16_t head_is_clear : 1;
+    uint16_t was_read : 1;
+    uint16_t is_removed : 1;
     uint8_t bytes[]; /* the key, then the value */
 };
 
+struct slot {
+    uint16_t tag;
+    uint16_t position; /* the offset of the entry, plus 1; 0: the slot is free */
+};
+
+struct shard {
+    pthread_mutex_t mutex;
+    uint8_t *block;
+    _Atomic uint32_t bytes;     /* of the block; may be read without the mutex */
+    uint32_t used_bytes, count; /* of its entries, with the removed ones */
+};
+
+struct txn_cache {
+    _Atomic size_t bytes, longest_counter;
+    _Atomic uint32_t generation; /* the last one */
+    uint32_t shard_bytes_max;
+    size_t shard_count;
+    struct shard *shards;
+};
+
 _Static_assert(sizeof(struct entry) + TXN_CACHE_KEY_BYTES_MAX + TXN_CACHE_VALUE_BYTES_MAX <=
-                   TXN_CACHE_BYTES_MIN - TXN_CACHE_BYTES_MIN / WORDS_PER_SLOT,
-               "the smallest ring holds the largest entry");
+                   TXN_CACHE_BYTES_MIN - 2 * TXN_CACHE_BYTES_MIN / EVICTED_SHARE,
+               "the smallest shard holds the largest entry");
+_Static_assert(SHARD_BYTES_MAX <= UINT16_MAX + 1, "a slot can name any entry");
 
-void txn_cache_clear(struct txn_cache *cache) {
-    cache->oldest = cache->next;
-    cache->added = 0;
-}
-
-void txn_cache_done(struct txn_cache *cache) {
-    memory_free(cache->index);
-    memory_free(cache->ring);
-    *cache = (struct txn_cache){.bytes = cache->bytes};
-}
-
-static void allocate(struct txn_cache *cache) {
-    size_t bytes = cache->bytes > 0 ? cache->bytes : TXN_CACHE_BYTES_DEFAULT;
-    ASSERT_CMP(bytes, >=, TXN_CACHE_BYTES_MIN);
-    cache->buckets_max = bytes / WORD_BYTES / WORDS_PER_SLOT / BUCKET_SLOTS;
-    cache->ring_words = bytes / WORD_BYTES - cache->buckets_max * BUCKET_SLOTS;
-    cache->index = memory_alloc(cache->buckets_max * BUCKET_SLOTS * WORD_BYTES);
-    cache->ring = memory_alloc(cache->ring_words * WORD_BYTES);
-    memset(cache->index, 0, BUCKET_SLOTS * WORD_BYTES);
-    cache->bucket_count = cache->oldest = cache->next = 1;
-}
-
-static size_t highest_bit(size_t number) {
-    return (size_t)1 << (63 - __builtin_clzll(number));
-}
-
-/* Linear hashing (Litwin 1980). A slot serves as well as the hash that it was made of. */
-static uint64_t *bucket_of(const struct txn_cache *cache, uint64_t hash) {
-    size_t half = highest_bit(cache->bucket_count);
-    size_t number = hash >> TXN_CACHE_POSITION_BITS & (2 * half - 1);
-    return &cache->index[(number < cache->bucket_count ? number : number - half) * BUCKET_SLOTS];
-}
-
-/* The new bucket takes its share of one older bucket's slots. */
-static void add_bucket(struct txn_cache *cache) {
-    uint64_t *added = &cache->index[cache->bucket_count * BUCKET_SLOTS];
-    uint64_t *older = added - highest_bit(cache->bucket_count) * BUCKET_SLOTS;
-    cache->bucket_count++;
-    for (size_t i = 0; i < BUCKET_SLOTS; i++) {
-        bool moves = bucket_of(cache, older[i]) == added;
-        added[i] = moves ? older[i] : 0;
-        if (moves) older[i] = 0;
-    }
-}
-
-static struct entry *entry_of(const struct txn_cache *cache, uint64_t slot) {
-    return (struct entry *)(void *)&cache->ring[(slot & POSITION_MASK) % cache->ring_words];
-}
-
-/* NULL: the key has no entry. */
-static uint64_t *slot_of(const struct txn_cache *cache, uint64_t hash, struct slice user_key) {
-    if (!cache->index) return NULL;
-    uint64_t *bucket = bucket_of(cache, hash);
-    for (uint64_t *slot = bucket; slot < bucket + BUCKET_SLOTS; slot++) {
-        if ((*slot ^ hash) > POSITION_MASK || (*slot & POSITION_MASK) < cache->oldest) continue;
-        const struct entry *entry = entry_of(cache, *slot);
-        const struct txn_short_key key = {slice_make(entry->bytes, entry->key_len),
-                                          entry->prefixed};
-        if (txn_short_key_compare(key, txn_key_shorten(user_key)) == 0) return slot;
-    }
-    return NULL;
-}
-
-void txn_cache_prefetch_bucket(const struct txn_cache *cache, uint64_t hash) {
-    if (cache->index) memory_prefetch(bucket_of(cache, hash), BUCKET_SLOTS * WORD_BYTES);
-}
-
-void txn_cache_prefetch_entry(const struct txn_cache *cache, uint64_t hash) {
-    const uint64_t *bucket = cache->index ? bucket_of(cache, hash) : NULL;
-    for (size_t i = 0; bucket && i < BUCKET_SLOTS; i++)
-        if ((bucket[i] ^ hash) <= POSITION_MASK)
-            memory_prefetch(entry_of(cache, bucket[i]), PREFETCHED_ENTRY_BYTES);
-}
-
-bool txn_cache_get(const struct txn_cache *cache, uint64_t hash, struct slice user_key,
-                   struct mvcc_version *ret_version) {
-    const uint64_t *slot = slot_of(cache, hash, user_key);
-    if (!slot) return false;
-    const struct entry *entry = entry_of(cache, *slot);
-    *ret_version =
-        (struct mvcc_version){.commit_ts = entry->commit_ts,
-                              .kind = entry->commit_ts > 0 ? MVCC_PUT : MVCC_DELETE,
-                              .value = slice_make(entry->bytes + entry->key_len, entry->value_len)};
+bool txn_cached_from(const struct mvcc_version *version, struct txn_cached *ret_cached) {
+    const struct slice value = version->value;
+    const bool is_deletion = version->kind != MVCC_PUT && version->commit_ts > 0;
+    if (is_deletion || value.len > TXN_CACHE_VALUE_BYTES_MAX || mvcc_meta_is_set(&version->meta))
+        return false;
+    *ret_cached =
+        (struct txn_cached){.commit_ts = version->commit_ts, .value_len = (uint8_t)value.len};
+    if (value.len > 0) memcpy(ret_cached->value, value.data, value.len);
     return true;
 }
 
-bool *txn_cache_head_mark(const struct txn_cache *cache, uint64_t hash, struct slice user_key) {
-    const uint64_t *slot = slot_of(cache, hash, user_key);
-    return slot ? &entry_of(cache, *slot)->head_mark : NULL;
+/* ---- life ---- */
+
+struct txn_cache *txn_cache_new(size_t bytes_max) {
+    if (bytes_max == 0) bytes_max = TXN_CACHE_BYTES_DEFAULT;
+    ASSERT_CMP(bytes_max, >=, TXN_CACHE_BYTES_MIN);
+    struct txn_cache *cache = MEMORY_NEW(struct txn_cache);
+    cache->shard_bytes_max = (uint32_t)min_u64(bytes_max, SHARD_BYTES_MAX);
+    cache->shard_bytes_max -= cache->shard_bytes_max % sizeof(struct slot);
+    cache->shard_count = max_u64(1, bytes_max / (SHARD_BYTES_MAX + sizeof(struct shard)));
+    cache->shards = memory_zalloc(cache->shard_count * sizeof(struct shard));
+    for (size_t i = 0; i < cache->shard_count; i++)
+        ASSERT(pthread_mutex_init(&cache->shards[i].mutex, NULL) == 0);
+    return cache;
 }
 
-/* Returns the position of so many words in one piece. */
-static uint64_t take_words(struct txn_cache *cache, size_t words) {
-    size_t words_to_end = cache->ring_words - cache->next % cache->ring_words;
-    if (words > words_to_end) cache->next += words_to_end;
-    cache->next += words;
-    if (cache->next - cache->oldest > cache->ring_words)
-        cache->oldest = cache->next - cache->ring_words;
-    return cache->next - words;
+void txn_cache_free(struct txn_cache *cache) {
+    if (!cache) return;
+    for (size_t i = 0; i < cache->shard_count; i++) {
+        ASSERT(pthread_mutex_destroy(&cache->shards[i].mutex) == 0);
+        memory_free(cache->shards[i].block);
+    }
+    memory_free(cache->shards);
+    memory_free(cache);
 }
 
-/* A free slot counts as older than any entry. */
-static uint64_t *oldest_slot(uint64_t *bucket) {
-    uint64_t *oldest = bucket;
-    for (uint64_t *slot = bucket + 1; slot < bucket + BUCKET_SLOTS; slot++)
-        if ((*slot & POSITION_MASK) < (*oldest & POSITION_MASK)) oldest = slot;
-    return oldest;
+size_t txn_cache_bytes(const struct txn_cache *cache) {
+    return atomic_load(&cache->bytes);
 }
 
-/* The entry has room for any number of 64 bits, so a counter keeps it as it grows. */
-static uint64_t *add_entry(struct txn_cache *cache, uint64_t hash, struct slice user_key,
-                           size_t value_len) {
-    if (cache->next + cache->ring_words + TXN_CACHE_BYTES_MIN > POSITION_MASK)
-        txn_cache_done(cache);
-    if (!cache->index) allocate(cache);
-    if (++cache->added > cache->bucket_count * ENTRIES_PER_BUCKET &&
-        cache->bucket_count < cache->buckets_max)
-        add_bucket(cache);
-    size_t room = max_u64(value_len, TXN_NUMBER_TEXT_BYTES_MAX);
-    const struct txn_short_key key = txn_key_shorten(user_key);
-    size_t bytes = offsetof(struct entry, bytes) + key.rest.len + room;
-    uint64_t *slot = oldest_slot(bucket_of(cache, hash));
-    *slot = (hash & ~POSITION_MASK) | take_words(cache, (bytes + WORD_BYTES - 1) / WORD_BYTES);
-    struct entry *entry = entry_of(cache, *slot);
-    entry->key_len = (uint16_t)key.rest.len;
-    entry->prefixed = key.prefixed;
-    entry->value_room = (uint8_t)room;
-    memcpy(entry->bytes, key.rest.data, key.rest.len);
+uint32_t txn_cache_new_generation(struct txn_cache *cache) {
+    const uint32_t generation = atomic_fetch_add(&cache->generation, 1) + 1;
+    ASSERT_CMP(generation, >, 0); /* at ten snapshots a second, they last for 13 years */
+    return generation;
+}
+
+size_t txn_cache_longest_counter(const struct txn_cache *cache) {
+    return atomic_load(&cache->longest_counter);
+}
+
+void txn_cache_note_counter(struct txn_cache *cache, size_t len) {
+    size_t longest = atomic_load(&cache->longest_counter);
+    while (longest < len)
+        if (atomic_compare_exchange_weak(&cache->longest_counter, &longest, len)) break;
+}
+
+/* ---- searching a shard ---- */
+
+static struct shard *shard_of(const struct txn_cache *cache, uint64_t hash) {
+    return &cache->shards[(hash >> SHARD_HASH_BITS) * cache->shard_count >> SHARD_HASH_BITS];
+}
+
+/* NULL: it has never had an entry, and is not locked. */
+static struct shard *lock_if_used(const struct txn_cache *cache, uint64_t hash) {
+    struct shard *shard = shard_of(cache, hash);
+    if (shard->bytes == 0) return NULL;
+    mutex_lock(&shard->mutex);
+    return shard;
+}
+
+static size_t slot_count(const struct shard *shard) {
+    return shard->bytes / BYTES_PER_SLOT;
+}
+
+static size_t index_offset(const struct shard *shard) {
+    return shard->bytes - slot_count(shard) * sizeof(struct slot);
+}
+
+static struct slot *first_slot(const struct shard *shard, uint16_t tag) {
+    struct slot *index = (void *)(shard->block + index_offset(shard));
+    return &index[tag * slot_count(shard) >> TAG_BITS];
+}
+
+static struct slot *next_slot(const struct shard *shard, struct slot *slot) {
+    return (uint8_t *)(slot + 1) < shard->block + shard->bytes ? slot + 1 : first_slot(shard, 0);
+}
+
+static struct entry *entry_of(const struct shard *shard, const struct slot *slot) {
+    return slot->position > 0 ? (void *)(shard->block + slot->position - 1) : NULL;
+}
+
+/* The key's slot, or the free one that it would take. */
+static struct slot *find(const struct shard *shard, struct txn_cache_key key) {
+    const uint16_t tag = (uint16_t)key.hash;
+    struct slot *slot = first_slot(shard, tag);
+    for (; slot->position > 0; slot = next_slot(shard, slot)) {
+        if (slot->tag != tag) continue;
+        const struct entry *entry = entry_of(shard, slot);
+        const struct txn_short_key own = {slice_make(entry->bytes, entry->key_len),
+                                          entry->prefixed};
+        if (txn_short_key_compare(own, txn_key_shorten(key.user_key)) == 0) break;
+    }
     return slot;
 }
 
-/* A deletion does not fit, because a sweep may remove it without telling the cache. */
-static bool fits(struct slice user_key, const struct mvcc_version *version) {
-    const bool is_deletion = version->kind != MVCC_PUT && version->commit_ts > 0;
-    return !is_deletion && version->value.len <= TXN_CACHE_VALUE_BYTES_MAX &&
-           txn_key_shorten(user_key).rest.len <= TXN_CACHE_KEY_BYTES_MAX &&
-           !mvcc_meta_is_set(&version->meta);
+/* ---- making room ---- */
+
+static size_t entry_bytes(const struct entry *entry) {
+    return sizeof(*entry) + entry->key_len + entry->value_room;
 }
 
-void txn_cache_update(struct txn_cache *cache, uint64_t hash, struct slice user_key,
-                      const struct mvcc_version *version, bool wanted) {
-    bool keep = wanted && fits(user_key, version);
-    uint64_t *slot = slot_of(cache, hash, user_key);
-    bool head_mark = slot && entry_of(cache, *slot)->head_mark;
-    if (slot && (!keep || version->value.len > entry_of(cache, *slot)->value_room)) {
-        *slot = 0;
-        slot = NULL;
+/* Whether an entry of that size fits, and leaves so many eighths of the shard free. */
+static bool has_room(const struct shard *shard, size_t bytes, size_t eighths) {
+    const size_t count_max = slot_count(shard) - slot_count(shard) / FREE_SLOTS_SHARE;
+    const size_t usable = EVICTED_SHARE - eighths;
+    return shard->used_bytes + bytes <= index_offset(shard) * usable / EVICTED_SHARE &&
+           shard->count < count_max * usable / EVICTED_SHARE;
+}
+
+/* Drops the removed entries, and evicts others for a new one of `wanted_bytes`, unless that is 0.
+ * The index is void afterwards. */
+static void compact(struct shard *shard, size_t wanted_bytes) {
+    const size_t end = shard->used_bytes;
+    for (size_t from = 0, to = 0; from < end;) {
+        struct entry *entry = (void *)(shard->block + from);
+        const size_t bytes = entry_bytes(entry);
+        if (wanted_bytes > 0 && !has_room(shard, wanted_bytes, 1)) {
+            if (!entry->was_read) entry->is_removed = true;
+            entry->was_read = false;
+        }
+        if (entry->is_removed) {
+            shard->used_bytes -= (uint32_t)bytes;
+            shard->count--;
+        } else {
+            if (to < from) memmove(shard->block + to, entry, bytes);
+            to += bytes;
+        }
+        from += bytes;
     }
-    if (!keep) return;
-    if (!slot) slot = add_entry(cache, hash, user_key, version->value.len);
-    struct entry *entry = entry_of(cache, *slot);
-    entry->head_mark = head_mark;
-    entry->commit_ts = version->commit_ts;
-    entry->value_len = (uint8_t)version->value.len;
-    if (version->value.len > 0)
-        memcpy(entry->bytes + entry->key_len, version->value.data, version->value.len);
+}
+
+static void grow(struct txn_cache *cache, struct shard *shard) {
+    const size_t doubled = max_u64(UINT64_C(2) * shard->bytes, TXN_CACHE_BYTES_MIN);
+    const size_t bytes = min_u64(doubled, cache->shard_bytes_max);
+    shard->block = memory_realloc(shard->block, bytes);
+    atomic_fetch_add(&cache->bytes, bytes - shard->bytes);
+    shard->bytes = (uint32_t)bytes;
+}
+
+static void build_index(struct shard *shard) {
+    memset(first_slot(shard, 0), 0, slot_count(shard) * sizeof(struct slot));
+    for (size_t at = 0; at < shard->used_bytes;) {
+        const struct entry *entry = (void *)(shard->block + at);
+        struct slot *slot = first_slot(shard, entry->tag);
+        while (slot->position > 0)
+            slot = next_slot(shard, slot);
+        *slot = (struct slot){entry->tag, (uint16_t)(at + 1)};
+        at += entry_bytes(entry);
+    }
+}
+
+static void make_room(struct txn_cache *cache, struct shard *shard, size_t bytes) {
+    compact(shard, 0);
+    while (!has_room(shard, bytes, 1)) {
+        if (shard->bytes < cache->shard_bytes_max)
+            grow(cache, shard);
+        else
+            compact(shard, bytes);
+    }
+    build_index(shard);
+}
+
+/* Any entry that the key has is removed already. */
+static struct entry *append(struct txn_cache *cache, struct shard *shard, struct txn_cache_key key,
+                            size_t value_len) {
+    const struct txn_short_key name = txn_key_shorten(key.user_key);
+    const size_t room = max_u64(value_len, VALUE_ROOM_MIN);
+    const size_t bytes = sizeof(struct entry) + name.rest.len + room;
+    if (!has_room(shard, bytes, 0)) make_room(cache, shard, bytes);
+    *find(shard, key) = (struct slot){(uint16_t)key.hash, (uint16_t)(shard->used_bytes + 1)};
+    struct entry *entry = (void *)(shard->block + shard->used_bytes);
+    *entry = (struct entry){.tag = (uint16_t)key.hash,
+                            .value_room = (uint8_t)room,
+                            .key_len = (uint16_t)name.rest.len,
+                            .prefixed = name.prefixed};
+    if (name.rest.len > 0) memcpy(entry->bytes, name.rest.data, name.rest.len);
+    shard->used_bytes += (uint32_t)bytes;
+    shard->count++;
+    return entry;
+}
+
+/* ---- keys ---- */
+
+bool txn_cache_get(struct txn_cache *cache, struct txn_cache_key key,
+                   struct txn_cached *ret_cached) {
+    struct shard *shard = lock_if_used(cache, key.hash);
+    if (!shard) return false;
+    struct entry *entry = entry_of(shard, find(shard, key));
+    const bool is_hit = entry && !entry->is_removed && entry->generation == key.generation;
+    if (is_hit) {
+        entry->was_read = true;
+        ret_cached->commit_ts = entry->commit_ts;
+        ret_cached->head_is_clear = entry->head_is_clear;
+        ret_cached->value_len = entry->value_len;
+        memcpy(ret_cached->value, entry->bytes + entry->key_len, entry->value_len);
+    }
+    mutex_unlock(&shard->mutex);
+    return is_hit;
+}
+
+void txn_cache_put(struct txn_cache *cache, struct txn_cache_key key,
+                   const struct txn_cached *cached) {
+    if (txn_key_shorten(key.user_key).rest.len > TXN_CACHE_KEY_BYTES_MAX) return;
+    struct shard *shard = shard_of(cache, key.hash);
+    mutex_lock(&shard->mutex);
+    struct entry *entry = shard->block ? entry_of(shard, find(shard, key)) : NULL;
+    if (entry) entry->is_removed = cached->value_len > entry->value_room;
+    if (!entry || entry->is_removed) entry = append(cache, shard, key, cached->value_len);
+    entry->generation = key.generation;
+    entry->commit_ts = cached->commit_ts;
+    entry->head_is_clear = cached->head_is_clear;
+    entry->value_len = cached->value_len;
+    memcpy(entry->bytes + entry->key_len, cached->value, cached->value_len);
+    mutex_unlock(&shard->mutex);
+}
+
+void txn_cache_remove(struct txn_cache *cache, struct txn_cache_key key) {
+    struct shard *shard = lock_if_used(cache, key.hash);
+    if (!shard) return;
+    struct entry *entry = entry_of(shard, find(shard, key));
+    if (entry) entry->is_removed = true;
+    mutex_unlock(&shard->mutex);
+}
+
+static void prefetch_slot(struct txn_cache *cache, uint64_t hash) {
+    struct shard *shard = lock_if_used(cache, hash);
+    if (!shard) return;
+    memory_prefetch(first_slot(shard, (uint16_t)hash), sizeof(struct slot));
+    mutex_unlock(&shard->mutex);
+}
+
+static void prefetch_entry(struct txn_cache *cache, uint64_t hash) {
+    struct shard *shard = lock_if_used(cache, hash);
+    if (!shard) return;
+    struct slot *slot = first_slot(shard, (uint16_t)hash);
+    while (slot->position > 0 && slot->tag != (uint16_t)hash)
+        slot = next_slot(shard, slot);
+    memory_prefetch(entry_of(shard, slot), PREFETCHED_ENTRY_BYTES);
+    mutex_unlock(&shard->mutex);
+}
+
+void txn_cache_prefetch(struct txn_cache *cache, const uint64_t *hashes, size_t count) {
+    for (size_t i = 0; i < count; i++)
+        memory_prefetch(shard_of(cache, hashes[i]), sizeof(struct shard));
+    if (count == 1 || txn_cache_bytes(cache) < PREFETCHED_CACHE_BYTES_MIN) return;
+    for (size_t i = 0; i < count; i++)
+        prefetch_slot(cache, hashes[i]);
+    for (size_t i = 0; i < count; i++)
+        prefetch_entry(cache, hashes[i]);
 }

@@ -11,14 +11,14 @@
 #include "txn/request_record.h"
 #include "txn/reserved.h"
 
-void txn_overlay_init(struct txn_overlay *overlay, struct storage_engine *engine) {
-    *overlay = (struct txn_overlay){.reader = {.engine = engine}};
+void txn_overlay_init(struct txn_overlay *overlay, struct storage_engine *engine,
+                      struct txn_cache *cache) {
+    *overlay = (struct txn_overlay){.reader = {.engine = engine}, .cache = cache};
     arena_init(&overlay->arena, 0);
     overlay->staged_last_link = &overlay->staged_first;
 }
 
 void txn_overlay_clear_caches(struct txn_overlay *overlay) {
-    txn_cache_clear(&overlay->cache);
     txn_dead_spans_clear(&overlay->dead);
     txn_row_cache_clear(&overlay->open_records);
     txn_row_cache_clear(&overlay->open_locks);
@@ -26,7 +26,6 @@ void txn_overlay_clear_caches(struct txn_overlay *overlay) {
 
 void txn_overlay_done(struct txn_overlay *overlay) {
     txn_overlay_clear_caches(overlay);
-    txn_cache_done(&overlay->cache);
     bytesmap_done(&overlay->keys);
     bytesmap_done(&overlay->records);
     bytesmap_done(&overlay->locks);
@@ -44,17 +43,25 @@ static bool is_read_soon(const struct txn_overlay_key *key) {
 
 void txn_overlay_prefetch(const struct txn_overlay *overlay, struct txn_overlay_key *const *keys,
                           size_t count) {
-    const struct txn_cache *cache = &overlay->cache;
+    uint64_t hashes[TXN_OVERLAY_KEYS_AT_ONCE];
+    ASSERT_CMP(count, <=, TXN_OVERLAY_KEYS_AT_ONCE);
+    if (count == 0) return;
     for (size_t i = 0; i < count; i++)
-        txn_cache_prefetch_bucket(cache, keys[i]->node.hash);
-    for (size_t i = 0; i < count; i++)
-        txn_cache_prefetch_entry(cache, keys[i]->node.hash);
+        hashes[i] = keys[i]->node.hash;
+    txn_cache_prefetch(overlay->cache, hashes, count);
 }
 
-static void mark_cached_head(struct txn_overlay *overlay, uint64_t hash, struct slice counter,
-                             bool is_clear) {
-    bool *cached = txn_cache_head_mark(&overlay->cache, hash, counter);
-    if (cached) *cached = is_clear;
+static struct txn_cache_key cache_key(const struct txn_overlay_key *key) {
+    return (struct txn_cache_key){key->node.key, key->node.hash, key->generation};
+}
+
+/* False: the cache keeps no such version. */
+static bool put_in_cache(struct txn_overlay *overlay, const struct txn_overlay_key *key) {
+    struct txn_cached cached;
+    if (!txn_cached_from(&key->newest, &cached)) return false;
+    cached.head_is_clear = key->head_is_clear;
+    txn_cache_put(overlay->cache, cache_key(key), &cached);
+    return true;
 }
 
 static void update_cache(struct txn_overlay *overlay) {
@@ -64,12 +71,9 @@ static void update_cache(struct txn_overlay *overlay) {
         for (; next && count < TXN_OVERLAY_KEYS_AT_ONCE; next = next->next_written)
             keys[count++] = next;
         txn_overlay_prefetch(overlay, keys, count);
-        for (size_t i = 0; i < count; i++) {
-            const struct bytesmap_node *node = &keys[i]->node;
-            txn_cache_update(&overlay->cache, node->hash, node->key, &keys[i]->newest,
-                             is_read_soon(keys[i]));
-            if (keys[i]->head_is_clear) mark_cached_head(overlay, node->hash, node->key, true);
-        }
+        for (size_t i = 0; i < count; i++)
+            if (!is_read_soon(keys[i]) || !put_in_cache(overlay, keys[i]))
+                txn_cache_remove(overlay->cache, cache_key(keys[i]));
     }
 }
 
@@ -85,12 +89,20 @@ void txn_overlay_reset(struct txn_overlay *overlay) {
     overlay->sorted_count = 0;
 }
 
+/* A merge within the round may have brought a part of the key's head. */
+static struct txn_overlay_key *in_generation(struct txn_overlay_key *key, uint32_t generation) {
+    if (key->generation != generation) key->head_is_clear = key->is_cached = false;
+    key->generation = generation;
+    return key;
+}
+
 struct txn_overlay_key *txn_overlay_key(struct txn_overlay *overlay, struct slice user_key) {
     ASSERT(txn_overlay_reaches(overlay, user_key));
     struct bytesmap_node *node = bytesmap_get(&overlay->keys, user_key);
-    if (node) return CONTAINER_OF(node, struct txn_overlay_key, node);
+    const uint32_t generation = overlay->span->generation;
+    if (node) return in_generation(CONTAINER_OF(node, struct txn_overlay_key, node), generation);
     struct txn_overlay_key *key = arena_alloc(&overlay->arena, sizeof(*key));
-    *key = (struct txn_overlay_key){0};
+    *key = (struct txn_overlay_key){.generation = generation};
     bytesmap_put(&overlay->keys, &key->node, arena_copy(&overlay->arena, user_key));
     return key;
 }
@@ -112,51 +124,77 @@ static void set_newest(struct txn_overlay *overlay, struct txn_overlay_key *key,
     }
 }
 
+static void take(struct txn_overlay *overlay, struct txn_overlay_key *key,
+                 const struct txn_cached *cached) {
+    if (overlay->audit)
+        overlay->audit(overlay->audit_ctx, overlay->span, overlay->command_ts, key->node.key,
+                       cached);
+    key->replaces = cached->commit_ts > 0;
+    set_newest(overlay, key, cached->commit_ts, key->replaces ? MVCC_PUT : MVCC_DELETE,
+               slice_make(cached->value, cached->value_len));
+}
+
+void txn_overlay_take_hit(struct txn_overlay *overlay, struct txn_overlay_key *key,
+                          const struct txn_cached *cached) {
+    take(overlay, key, cached);
+    key->head_is_clear = cached->head_is_clear;
+    key->is_cached = true;
+    overlay->round_hits++;
+}
+
+void txn_overlay_take_read(struct txn_overlay *overlay, struct txn_overlay_key *key,
+                           const struct txn_cached *read) {
+    ASSERT(!key->known);
+    take(overlay, key, read);
+    if (read->head_is_clear) txn_overlay_know_clear_head(overlay, key);
+    txn_overlay_cache(overlay, key);
+    overlay->round_misses += key->replaces;
+}
+
+bool txn_overlay_load_cached(struct txn_overlay *overlay, struct txn_overlay_key *key) {
+    struct txn_cached cached;
+    if (key->known) return true;
+    if (!txn_cache_get(overlay->cache, cache_key(key), &cached)) return false;
+    txn_overlay_take_hit(overlay, key, &cached);
+    return true;
+}
+
 enum status txn_overlay_load(struct txn_overlay *overlay, struct txn_overlay_key *key) {
-    if (key->known) return STATUS_OK;
+    if (txn_overlay_load_cached(overlay, key)) return STATUS_OK;
     struct mvcc_version version = {.kind = MVCC_DELETE};
-    if (!txn_cache_get(&overlay->cache, key->node.hash, key->node.key, &version)) {
-        overlay->round_seeks++;
-        enum status status =
-            mvcc_get(&overlay->reader, key->node.key, MVCC_TS_MAX, &overlay->scratch, &version);
-        if (status != STATUS_OK && status != STATUS_NOT_FOUND) return status;
-        if (status == STATUS_NOT_FOUND) version = (struct mvcc_version){.kind = MVCC_DELETE};
-    }
+    overlay->round_seeks++;
+    enum status status =
+        mvcc_get(&overlay->reader, key->node.key, MVCC_TS_MAX, &overlay->scratch, &version);
+    if (status != STATUS_OK && status != STATUS_NOT_FOUND) return status;
     key->replaces = version.kind == MVCC_PUT;
+    overlay->round_misses += key->replaces;
     set_newest(overlay, key, version.commit_ts, version.kind, version.value);
     key->newest.meta = version.meta;
     return STATUS_OK;
 }
 
-void txn_overlay_cache(struct txn_overlay *overlay, const struct txn_overlay_key *key) {
-    if (key->known && !key->written)
-        txn_cache_update(&overlay->cache, key->node.hash, key->node.key, &key->newest, true);
-}
-
-bool txn_overlay_head_is_clear(const struct txn_overlay *overlay,
-                               const struct txn_overlay_key *counter) {
-    if (counter->head_is_clear) return true;
-    const bool *cached =
-        txn_cache_head_mark(&overlay->cache, counter->node.hash, counter->node.key);
-    return cached && *cached;
+void txn_overlay_cache(struct txn_overlay *overlay, struct txn_overlay_key *key) {
+    if (key->known && !key->written && !key->is_cached) key->is_cached = put_in_cache(overlay, key);
 }
 
 void txn_overlay_know_clear_head(struct txn_overlay *overlay, struct txn_overlay_key *counter) {
     if (counter->node.key.len > TXN_CACHE_KEY_BYTES_MAX) return;
     counter->head_is_clear = true;
-    overlay->longest_counter = max_u64(overlay->longest_counter, counter->node.key.len);
+    counter->is_cached = false;
+    txn_cache_note_counter(overlay->cache, counter->node.key.len);
     txn_overlay_cache(overlay, counter);
-    mark_cached_head(overlay, counter->node.hash, counter->node.key, true);
 }
 
 /* Of the heads that have the key for a later command. A new entry lies in none. */
 static void forget_heads(struct txn_overlay *overlay, struct slice key) {
+    const size_t longest = txn_cache_longest_counter(overlay->cache);
+    if (longest == 0) return;
     for (struct slice counter = SLICE_EMPTY;
          txn_journal_next_counter(key, overlay->command_ts + 1, &counter) &&
-         counter.len <= overlay->longest_counter;) {
+         counter.len <= longest;) {
         struct bytesmap_node *node = bytesmap_get(&overlay->keys, counter);
         if (node) CONTAINER_OF(node, struct txn_overlay_key, node)->head_is_clear = false;
-        mark_cached_head(overlay, bytesmap_hash(counter), counter, false);
+        txn_cache_remove(overlay->cache, (struct txn_cache_key){counter, bytesmap_hash(counter)});
     }
 }
 
@@ -227,7 +265,7 @@ static void commit_key(struct txn_overlay *overlay, struct txn_overlay_key *key,
     }
     set_newest(overlay, key, commit_ts, key->staged_kind, key->staged_value);
     key->newest.meta = key->staged_meta;
-    if (overlay->longest_counter > 0) forget_heads(overlay, key->node.key);
+    forget_heads(overlay, key->node.key);
     if (overlay->dead.count > 0) txn_dead_spans_written(&overlay->dead, key->node.key);
     if (overlay->observer)
         overlay->observer->wrote(overlay->observer_ctx, key->node.key, commit_ts);
@@ -258,14 +296,28 @@ static int compare_keys(const void *a, const void *b) {
     return slice_compare((*left)->node.key, (*right)->node.key);
 }
 
+static uint32_t first_from(struct txn_overlay_key *const *sorted, uint32_t count,
+                           struct slice start) {
+    uint32_t low = 0, high = count;
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2;
+        if (slice_compare(sorted[middle]->node.key, start) < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
 /* Merges the `count` keys behind the sorted ones, in order themselves, into them. */
 static void merge_sorted(struct txn_overlay *overlay, struct txn_overlay_key **young,
                          uint32_t count) {
     struct txn_overlay_key **sorted = overlay->sorted;
-    uint32_t old = overlay->sorted_count, to = old + count;
-    while (count > 0) {
-        bool take_old = old > 0 && compare_keys(&sorted[old - 1], &young[count - 1]) > 0;
-        sorted[--to] = take_old ? sorted[--old] : young[--count];
+    for (uint32_t old = overlay->sorted_count; count > 0; count--) {
+        const uint32_t at = first_from(sorted, old, young[count - 1]->node.key);
+        memmove(&sorted[at + count], &sorted[at], (old - at) * sizeof(*sorted));
+        sorted[at + count - 1] = young[count - 1];
+        old = at;
     }
 }
 
@@ -298,16 +350,10 @@ static uint32_t sort_written(struct txn_overlay *overlay) {
     return all;
 }
 
-static uint32_t first_sorted_from(const struct txn_overlay *overlay, struct slice start) {
-    uint32_t low = 0, high = overlay->sorted_count;
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-        if (slice_compare(overlay->sorted[middle]->node.key, start) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+bool txn_overlay_has_written(struct txn_overlay *overlay, struct slice start, struct slice end) {
+    (void)sort_written(overlay); /* the caller counts a seek, which costs more */
+    const uint32_t at = first_from(overlay->sorted, overlay->sorted_count, start);
+    return at < overlay->sorted_count && slice_compare(overlay->sorted[at]->node.key, end) < 0;
 }
 
 /* What a round has written lies over what the engine holds. */
@@ -354,8 +400,10 @@ enum status txn_overlay_each_newest(struct txn_overlay *overlay, struct slice st
                                     uint32_t *ret_sorted) {
     ASSERT(txn_overlay_reaches_all(overlay, start, end));
     *ret_sorted = sort_written(overlay);
-    struct merged merged = {
-        .overlay = overlay, .at = first_sorted_from(overlay, start), .newest = newest, .ctx = ctx};
+    struct merged merged = {.overlay = overlay,
+                            .at = first_from(overlay->sorted, overlay->sorted_count, start),
+                            .newest = newest,
+                            .ctx = ctx};
     enum status status = mvcc_each_newest(&overlay->reader, start, end, on_engine_key, &merged);
     if (status == STATUS_OK && !merged.stopped) (void)hand_over_written(&merged, end);
     return status;

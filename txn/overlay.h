@@ -29,6 +29,8 @@ struct txn_overlay_key {
     bool written;               /* in this round; then in the overlay's written chain */
     bool staged;                /* the command at hand wants to write it */
     bool head_is_clear;         /* its journal has no live key in its head */
+    bool is_cached;             /* the cache was seen to have what the round has read */
+    uint32_t generation;        /* of the span that has named it last */
     enum mvcc_kind staged_kind;
     struct slice staged_value;                         /* the command's, or staged_text */
     struct slice staged_note;                          /* empty: none */
@@ -43,7 +45,7 @@ struct txn_overlay_key {
 
 struct txn_overlay {
     struct mvcc_reader reader;
-    struct txn_cache cache;          /* of earlier rounds */
+    struct txn_cache *cache;         /* of earlier rounds */
     struct txn_dead_spans dead;      /* of this round and earlier ones */
     struct arena arena;              /* entries and values of the round */
     struct bytesmap keys;            /* struct txn_overlay_key */
@@ -58,13 +60,15 @@ struct txn_overlay {
     const struct txn_overlay_key *sorted_until;
     struct txn_overlay_key *staged_first, **staged_last_link;
     uint32_t round_seeks;                          /* keys that were looked up in the engine */
+    uint32_t round_hits, round_misses;             /* of the cache */
     uint64_t deletions;                            /* written since it was made */
     struct txn_row_cache open_records, open_locks; /* of this round and earlier ones */
-    size_t longest_counter;                        /* that has been found `head_is_clear` */
     const struct txn_span *span;                   /* of the command at hand; else NULL */
     uint64_t command_ts;                           /* of the command at hand */
     const struct txn_observer *observer;           /* of the command at hand; NULL: none */
     void *observer_ctx;
+    txn_audit_fn *audit; /* NULL: none */
+    void *audit_ctx;
 };
 
 struct txn_overlay_record {
@@ -85,9 +89,10 @@ static inline bool txn_overlay_reaches_all(const struct txn_overlay *overlay, st
     return span->unconfined || (slice_compare(start, span->start) >= 0 && ends_inside);
 }
 
-void txn_overlay_init(struct txn_overlay *overlay, struct storage_engine *engine);
+void txn_overlay_init(struct txn_overlay *overlay, struct storage_engine *engine,
+                      struct txn_cache *cache);
 void txn_overlay_done(struct txn_overlay *overlay);
-/* Forgets what earlier rounds have left in the caches. */
+/* Forgets what earlier rounds have left in its own caches. */
 void txn_overlay_clear_caches(struct txn_overlay *overlay);
 /* Forgets the round, whose batch is in the engine; the cache learns what was written. */
 void txn_overlay_reset(struct txn_overlay *overlay);
@@ -100,8 +105,15 @@ void txn_overlay_prefetch(const struct txn_overlay *overlay, struct txn_overlay_
                           size_t count);
 /* Makes `newest` known, by one read of the engine at most. */
 enum status txn_overlay_load(struct txn_overlay *overlay, struct txn_overlay_key *key) MUST_CHECK;
+/* The same from the cache alone. Returns whether the key is known. */
+bool txn_overlay_load_cached(struct txn_overlay *overlay, struct txn_overlay_key *key);
+/* Make an unknown key known, by what the caller has from the cache, or from the engine. */
+void txn_overlay_take_hit(struct txn_overlay *overlay, struct txn_overlay_key *key,
+                          const struct txn_cached *cached);
+void txn_overlay_take_read(struct txn_overlay *overlay, struct txn_overlay_key *key,
+                           const struct txn_cached *read);
 /* A later round will look at the key again, so the cache keeps what this one has read. */
-void txn_overlay_cache(struct txn_overlay *overlay, const struct txn_overlay_key *key);
+void txn_overlay_cache(struct txn_overlay *overlay, struct txn_overlay_key *key);
 /* Makes `newest` known without a read: the caller knows that the key never had a version. */
 static inline void txn_overlay_know_unborn(struct txn_overlay_key *key) {
     if (!key->known) key->newest = (struct mvcc_version){.kind = MVCC_DELETE};
@@ -109,8 +121,6 @@ static inline void txn_overlay_know_unborn(struct txn_overlay_key *key) {
 }
 /* A clear head stays so until a key in it is written, since it only shrinks with time. Every
  * write looks for the counters among its prefixes, so one too long for the cache is not kept. */
-bool txn_overlay_head_is_clear(const struct txn_overlay *overlay,
-                               const struct txn_overlay_key *counter);
 void txn_overlay_know_clear_head(struct txn_overlay *overlay, struct txn_overlay_key *counter);
 /* The value that the command at hand sees: staged, else newest. False when there is none. The key
  * must be known or staged. */
@@ -138,6 +148,9 @@ void txn_overlay_drop(struct txn_overlay *overlay);
 enum status txn_overlay_each_newest(struct txn_overlay *overlay, struct slice start,
                                     struct slice end, mvcc_newest_fn *newest, void *ctx,
                                     uint32_t *ret_sorted) MUST_CHECK;
+
+/* Whether the round has written a key of [start, end). */
+bool txn_overlay_has_written(struct txn_overlay *overlay, struct slice start, struct slice end);
 
 /* The request record under `record_key`, from the round or the engine; empty: none. Valid until the
  * round ends. */

@@ -1,7 +1,7 @@
 /* Rows that an open transaction has written and will read back a few rounds later: those of a large
  * part's locks, and a record in `meta`. One cache holds rows of one family. Folder-private.
  *
- * Invariant: as that of newest_cache.h. It hears of every change that its overlay makes to these
+ * Invariant: it equals the engine. It hears of every change that its overlay makes to these
  * rows, and is cleared when they were written otherwise. */
 #ifndef FLOTILLA_TXN_ROW_CACHE_H
 #define FLOTILLA_TXN_ROW_CACHE_H

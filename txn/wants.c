@@ -114,13 +114,6 @@ void txn_each_want(struct txn_apply *apply, const struct txn_span *span,
     apply->overlay.span = NULL;
 }
 
-bool txn_want_is_cached(const struct txn_apply *apply, const struct txn_want *want) {
-    const struct txn_cache *cache = &apply->overlay.cache;
-    if (want->kind != TXN_WANT_NEWEST && want->kind != TXN_WANT_HEAD) return false;
-    const bool *head_is_clear = txn_cache_head_mark(cache, bytesmap_hash(want->key), want->key);
-    return head_is_clear && (want->kind == TXN_WANT_NEWEST || *head_is_clear);
-}
-
 /* ---- reading ---- */
 
 struct walk {
@@ -167,13 +160,25 @@ enum status txn_want_judge(struct storage_engine *engine, struct txn_want *want)
 
 /* ---- preparing ---- */
 
+/* A key or a head that is left until all wants are known, since one seek may serve several. */
+struct deferred {
+    struct txn_overlay_key *key;
+    struct deferred *next;
+};
+
+struct deferred_list {
+    struct deferred *first, *last;
+};
+
 struct preparation {
     struct txn_overlay *overlay;
     uint32_t seeks_before;
     uint64_t steps; /* beside the overlay's own seeks */
     enum status status;
-    struct txn_overlay_key *keys[TXN_OVERLAY_KEYS_AT_ONCE]; /* that are yet to be loaded */
+    struct txn_overlay_key *keys[TXN_OVERLAY_KEYS_AT_ONCE]; /* to be looked up in the cache */
     size_t key_count;
+    struct arena *arena;
+    struct deferred_list misses, heads;
 };
 
 static enum status load_key(struct preparation *preparation, struct txn_overlay_key *key) {
@@ -188,22 +193,25 @@ static bool is_too_much(const struct preparation *preparation) {
     return seeks * LOOKUP_STEPS + preparation->steps > PREPARE_STEPS_MAX;
 }
 
-static enum status load_keys(struct preparation *preparation) {
-    size_t count = preparation->key_count;
-    preparation->key_count = 0;
-    txn_overlay_prefetch(preparation->overlay, preparation->keys, count);
-    for (size_t i = 0; i < count; i++) {
-        enum status status = load_key(preparation, preparation->keys[i]);
-        if (status != STATUS_OK) return status;
-        if (is_too_much(preparation)) return STATUS_BUSY;
-    }
-    return STATUS_OK;
+static void defer(struct arena *arena, struct deferred_list *list, struct txn_overlay_key *key) {
+    struct deferred *added = arena_alloc(arena, sizeof(*added));
+    *added = (struct deferred){.key = key};
+    *(list->last ? &list->last->next : &list->first) = added;
+    list->last = added;
 }
 
-static enum status prepare_key(struct preparation *preparation, const struct txn_want *want) {
+static void look_up_keys(struct preparation *preparation) {
+    txn_overlay_prefetch(preparation->overlay, preparation->keys, preparation->key_count);
+    for (size_t i = 0; i < preparation->key_count; i++)
+        if (!txn_overlay_load_cached(preparation->overlay, preparation->keys[i]))
+            defer(preparation->arena, &preparation->misses, preparation->keys[i]);
+    preparation->key_count = 0;
+}
+
+static void prepare_key(struct preparation *preparation, const struct txn_want *want) {
     struct txn_overlay_key *key = txn_overlay_key(preparation->overlay, want->key);
     if (!key->known) preparation->keys[preparation->key_count++] = key;
-    return preparation->key_count == TXN_OVERLAY_KEYS_AT_ONCE ? load_keys(preparation) : STATUS_OK;
+    if (preparation->key_count == TXN_OVERLAY_KEYS_AT_ONCE) look_up_keys(preparation);
 }
 
 static enum status prepare_note(struct preparation *preparation, const struct txn_want *want) {
@@ -228,12 +236,33 @@ static enum status prepare_interval(struct preparation *preparation, const struc
     return status;
 }
 
-static enum status prepare_head(struct preparation *preparation, const struct txn_want *want) {
+static void prepare_head(struct preparation *preparation, const struct txn_want *want) {
     struct txn_overlay_key *counter = txn_overlay_key(preparation->overlay, want->key);
+    if (!counter->head_is_clear) defer(preparation->arena, &preparation->heads, counter);
+}
+
+static enum status load_head(struct preparation *preparation, struct txn_overlay_key *counter,
+                             uint64_t ts) {
     bool is_clear;
-    enum status status = load_key(preparation, counter);
+    enum status status = txn_journal_load_account(preparation->overlay, counter, ts);
+    if (status == STATUS_OK) status = load_key(preparation, counter);
     if (status != STATUS_OK) return status;
-    return txn_journal_look_at_head(preparation->overlay, counter, want->version, &is_clear);
+    return txn_journal_look_at_head(preparation->overlay, counter, ts, &is_clear);
+}
+
+static enum status load_deferred(struct preparation *preparation, uint64_t ts) {
+    look_up_keys(preparation);
+    for (const struct deferred *at = preparation->heads.first; at; at = at->next) {
+        enum status status = load_head(preparation, at->key, ts);
+        if (status != STATUS_OK) return status;
+        if (is_too_much(preparation)) return STATUS_BUSY;
+    }
+    for (const struct deferred *at = preparation->misses.first; at; at = at->next) {
+        enum status status = load_key(preparation, at->key);
+        if (status != STATUS_OK) return status;
+        if (is_too_much(preparation)) return STATUS_BUSY;
+    }
+    return STATUS_OK;
 }
 
 static enum status prepare_row(struct preparation *preparation, const struct txn_want *want) {
@@ -252,13 +281,13 @@ static enum status prepare_row(struct preparation *preparation, const struct txn
 static bool prepare_want(void *ctx, const struct txn_want *want) {
     struct preparation *preparation = ctx;
     if (want->kind == TXN_WANT_NEWEST)
-        preparation->status = prepare_key(preparation, want);
+        prepare_key(preparation, want);
     else if (want->kind == TXN_WANT_NOTE)
         preparation->status = prepare_note(preparation, want);
     else if (want->kind == TXN_WANT_INTERVAL)
         preparation->status = prepare_interval(preparation, want);
     else if (want->kind == TXN_WANT_HEAD)
-        preparation->status = prepare_head(preparation, want);
+        prepare_head(preparation, want);
     else
         preparation->status = prepare_row(preparation, want);
     if (preparation->status == STATUS_OK && is_too_much(preparation))
@@ -271,12 +300,15 @@ enum status txn_apply_prepare(struct txn_apply *apply, struct storage_engine *vi
                               struct arena *arena) {
     struct txn_overlay *overlay = &apply->overlay;
     struct storage_engine *engine = overlay->reader.engine;
-    struct preparation preparation = {.overlay = overlay, .seeks_before = overlay->round_seeks};
+    struct preparation preparation = {
+        .overlay = overlay, .seeks_before = overlay->round_seeks, .arena = arena};
     struct txn_evaluation eval = {.apply = apply, .span = span, .command = command, .arena = arena};
     overlay->reader.engine = view;
     overlay->span = span;
+    overlay->command_ts = command->commit_ts;
     want_all(&(struct txn_wants){.eval = &eval, .each = prepare_want, .ctx = &preparation});
-    if (preparation.status == STATUS_OK) preparation.status = load_keys(&preparation);
+    if (preparation.status == STATUS_OK)
+        preparation.status = load_deferred(&preparation, txn_command_first_ts(command));
     overlay->span = NULL;
     overlay->reader.engine = engine;
     /* The evaluation may refuse before it comes to these rows, and the round has read them. */

@@ -27,6 +27,7 @@ struct txn_want {
     uint64_t judged_for; /* the timestamp of its command; 0: it is no such interval */
     uint32_t ordinal;
     struct txn_interval_walk walk;
+    struct txn_pin *pin; /* pins.h; may be NULL */
 };
 
 /* Borrows the want. False: no more are asked for. */
@@ -37,8 +38,6 @@ typedef bool txn_want_fn(void *ctx, const struct txn_want *want);
 void txn_each_want(struct txn_apply *apply, const struct txn_span *span,
                    const struct txn_command *command, struct arena *arena, txn_want_fn *each,
                    void *ctx);
-/* Whether the cache of newest versions has the row at present. */
-bool txn_want_is_cached(const struct txn_apply *apply, const struct txn_want *want);
 /* Makes the same reads as the evaluation would, and drops the answers. Any thread. */
 enum status txn_want_read(struct storage_engine *engine, const struct txn_want *want) MUST_CHECK;
 /* Likewise, but it fills in `walk`. The engine holds the state before the want's command. */

@@ -12,7 +12,7 @@
 /* A small budget makes fewer workers, not workers with useless queues. */
 #define WORKER_QUEUE_BYTES_MIN (64 * MIB)
 #define WORKER_QUEUE_BYTES_MAX (320 * MIB)
-#define WORKER_COUNTER_CACHE_BYTES_MAX (256 * MIB)
+#define WORKER_COUNTER_CACHE_BYTES_MAX (1024 * MIB)
 #define KEY_FILTER_BYTES_MAX (1024 * MIB)
 #define ANSWER_BYTES_MAX (256 * MIB)
 /* All workers write to one log, which more of them do not make faster. */
@@ -39,8 +39,7 @@ static void divide_node(struct budget *budget) {
     budget->queue_bytes = min_u64(eighth, budget->workers * WORKER_QUEUE_BYTES_MAX);
     budget->write_buffer_bytes =
         min_u64(eighth / BUDGET_WRITE_BUFFER_COPIES, WRITE_BUFFER_BYTES_MAX);
-    budget->counter_cache_bytes =
-        min_u64(whole_mib(eighth / 4), budget->workers * WORKER_COUNTER_CACHE_BYTES_MAX);
+    budget->counter_cache_bytes = min_u64(eighth, budget->workers * WORKER_COUNTER_CACHE_BYTES_MAX);
     budget->key_filter_bytes = min_u64(whole_mib(eighth / 16), KEY_FILTER_BYTES_MAX);
     uint64_t taken = budget->client_bytes + budget->queue_bytes + budget->counter_cache_bytes +
                      budget->key_filter_bytes +

@@ -5,10 +5,10 @@
  * | clients         | 1/4                             | 3/4           |
  * | workers' queues | 1/8, up to 320 MiB for a worker |               |
  * | write buffers   | 1/8, up to 64 to 256 MiB        |               |
- * | counters' cache | 1/32, up to 256 MiB a worker    |               |
+ * | counters' cache | 1/8, up to 1 GiB a worker       |               |
  * | absent keys     | 1/128, up to 1 GiB              |               |
  * | rest            | 1/8                             | 1/4           |
- * | block cache     | what remains: 1/3 or more       |               |
+ * | block cache     | what remains: 24% or more       |               |
  *
  * These functions only calculate. Each part keeps to its own share. Threads: any. */
 #ifndef FLOTILLA_BASE_RESOURCES_BUDGET_H

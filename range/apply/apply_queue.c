@@ -6,6 +6,7 @@
 #include "base/numbers.h"
 #include "range/formats/entry.h"
 #include "storage/view.h"
+#include "txn/pins.h"
 
 #define KEEP_UP_US 1000000U
 /* The golden section of the ticks: however few the ranges, their turns lie far apart. */
@@ -193,6 +194,8 @@ void range_apply_detach(struct range_replica *replica) {
     replica->disk_reads[RANGE_DISK_APPLY] = NULL;
     storage_fetched_free(replica->apply.fetched);
     replica->apply.fetched = NULL;
+    txn_pins_free(replica->apply.pins);
+    replica->apply.pins = NULL;
 }
 
 bool range_apply_waits(const struct range_replica *replica) {

@@ -58,7 +58,8 @@ struct range_store {
         SETTINGS(RANGE_SETTING_FIELD)
     } settings; /* in force; each may change between two reads */
     struct storage_engine *engine;
-    struct storage_engine *cached; /* its view that never waits for the disk (storage/view.h) */
+    struct storage_engine *cached;   /* its view that never waits for the disk (storage/view.h) */
+    struct txn_cache *counter_cache; /* of all workers (txn/newest_cache.h) */
     _Atomic uint64_t reserved_lock_bytes; /* for admitted prewrites (locks/lock_room.c), */
     _Atomic uint64_t last_lock_reserver;  /* and a hash of the id of the latest one */
     struct range_transport transport;
@@ -238,7 +239,9 @@ struct range_replica {
         bool held;             /* its next entry waits for a neighbour (absorb.c), or the disk */
         bool broadcast_commit; /* the followers are to hear of the round at once */
         struct storage_fetched *fetched; /* rows for its next round (disk/fetch.c); or NULL */
+        struct txn_pins *pins;           /* that come with them; or NULL */
         struct txn_verdict verdicts[TXN_FREE_INTERVALS]; /* from there too; they stay true */
+        uint32_t generation;  /* in the counter cache; 0: its next command takes a new one */
         uint64_t table_index; /* of the last import whose table has read back (import/table.c) */
         uint32_t table_mismatches; /* how often a table has read back wrong since then */
     } apply;

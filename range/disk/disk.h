@@ -8,7 +8,7 @@
 
 #include "range/disk/crowd.h"
 #include "range/inbox/inbox.h"
-#include "txn/wants.h"
+#include "txn/pins.h"
 
 struct range_disk_read;
 
@@ -47,6 +47,8 @@ typedef enum status range_fetch_fn(const struct range_store *store, struct stora
                                    const struct txn_want *want);
 
 struct range_fetch *range_fetch_new(const struct range_store *store, range_fetch_fn *read);
+/* The pins of its wants, which the replica gets with the rows. */
+void range_fetch_take_pins(struct range_fetch *fetch, struct txn_pins *pins);
 /* Copies the want, and returns how many there are. */
 size_t range_fetch_add(struct range_fetch *fetch, const struct txn_want *want);
 /* The replica is held, and all that it has applied is in the engine. The pool takes the fetch. */

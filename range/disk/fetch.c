@@ -16,7 +16,8 @@ struct range_fetch {
     struct range_disk_read base;
     range_fetch_fn *read;
     struct storage_fetched *rows;
-    struct arena arena; /* the wants' keys */
+    struct txn_pins *pins; /* or NULL */
+    struct arena arena;    /* the wants' keys */
     struct txn_want *wants;
     size_t count, cap;
     size_t part_wants;
@@ -48,6 +49,9 @@ static void done(struct range_disk_read *base, struct range_replica *replica) {
     storage_fetched_free(replica->apply.fetched);
     replica->apply.fetched = fetch_of(base)->rows;
     fetch_of(base)->rows = NULL;
+    txn_pins_free(replica->apply.pins);
+    replica->apply.pins = fetch_of(base)->pins;
+    fetch_of(base)->pins = NULL;
     for (size_t i = 0; i < fetch_of(base)->count; i++) {
         const struct txn_want *want = &fetch_of(base)->wants[i];
         if (want->judged_for == 0) continue;
@@ -60,6 +64,7 @@ static void done(struct range_disk_read *base, struct range_replica *replica) {
 static void fetch_free(struct range_disk_read *base) {
     struct range_fetch *fetch = fetch_of(base);
     storage_fetched_free(fetch->rows);
+    txn_pins_free(fetch->pins);
     for (size_t i = 0; i < fetch->count; i++)
         buf_done(&fetch->wants[i].walk.run.last);
     arena_done(&fetch->arena);
@@ -73,6 +78,10 @@ struct range_fetch *range_fetch_new(const struct range_store *store, range_fetch
     fetch->rows = storage_fetched_new(store->engine, RANGE_FETCH_BYTES_MAX);
     arena_init(&fetch->arena, TXN_KEY_BYTES_MAX);
     return fetch;
+}
+
+void range_fetch_take_pins(struct range_fetch *fetch, struct txn_pins *pins) {
+    fetch->pins = pins;
 }
 
 size_t range_fetch_add(struct range_fetch *fetch, const struct txn_want *want) {

@@ -45,6 +45,7 @@ bool range_import_alone(struct slice body) {
 static void take(struct range_replica *replica, const struct range_import *import) {
     replica->apply.state.last_commit_ts =
         max_u64(replica->apply.state.last_commit_ts, import->newest_ts);
+    replica->apply.generation = 0;
     txn_apply_forget(replica->worker->apply.txn);
     range_effects_forget(replica);
     range_size_written(replica, import->rows.len + import->table.bytes);

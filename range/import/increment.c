@@ -42,6 +42,7 @@ static uint64_t write_rows(struct range_replica *replica, const struct range_imp
 static void take(struct range_replica *replica, const struct range_import *increment) {
     replica->apply.state.last_commit_ts = increment->begun_ts;
     const uint64_t deletions = write_rows(replica, increment);
+    replica->apply.generation = 0;
     txn_apply_forget(replica->worker->apply.txn);
     range_effects_forget(replica);
     range_size_written(replica, increment->rows.len);

@@ -85,6 +85,7 @@ static void take_over(struct range_replica *left, struct range_replica *right) {
     range_size_merged(left, right);
     range_compared_join(&left->range_state.compared, &right->range_state.compared);
     left->range_state.merge = (struct range_merge){0};
+    left->apply.generation = 0;
     left->apply.record_changed = true;
     left->apply.broadcast_commit = left->leads;
     range_spans_join(left->worker->store->spans, descriptor->range_id, range_replica_id(right));

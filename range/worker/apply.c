@@ -26,6 +26,7 @@
 #include "range/formats/entry.h"
 #include "range/metrics.h"
 #include "txn/evaluate.h"
+#include "txn/newest_cache.h"
 
 #define LONG_COMMAND_BYTES 512U
 #define ROUND_WAYS_MAX 16U
@@ -88,6 +89,12 @@ static struct range_pending *waiting_for(struct range_replica *replica, struct r
     return first->position == position ? first : NULL;
 }
 
+static uint32_t generation_of(struct range_replica *replica) {
+    if (replica->apply.generation == 0)
+        replica->apply.generation = txn_cache_new_generation(replica->worker->store->counter_cache);
+    return replica->apply.generation;
+}
+
 /* One look at the worker's locks serves all commands of an entry. */
 static struct txn_span span_of(struct range_replica *replica) {
     struct txn_locks *locks = replica->worker->locks;
@@ -96,6 +103,7 @@ static struct txn_span span_of(struct range_replica *replica) {
                             .safe_point = replica->range_state.safe_point,
                             .history_ts = replica->range_state.history_ts,
                             .expiry = replica->range_state.expiry,
+                            .generation = generation_of(replica),
                             .verdicts = replica->apply.verdicts};
     span.unlocked = txn_locks_count(locks) == 0 ||
                     !txn_locks_any_since(locks, span.start, span.end, UINT64_MAX);
@@ -374,6 +382,13 @@ static void apply_and_answer_groups(struct range_worker *worker) {
     if (has_only_commands && worker->applying->round_has_group) range_clients_flush(worker);
 }
 
+static void count_cache_use(const struct range_worker *worker) {
+    metric_add(&metric_range_counter_cache_hits_total, txn_apply_round_hits(worker->apply.txn));
+    metric_add(&metric_range_counter_cache_misses_total, txn_apply_round_misses(worker->apply.txn));
+    metric_set(&metric_range_counter_cache_bytes,
+               (int64_t)txn_cache_bytes(worker->store->counter_cache));
+}
+
 bool range_apply_round(struct range_worker *worker) {
     if (worker->applying->job_count == 0) return true;
     uint64_t begin_us = clock_monotonic_us(worker->store->clock);
@@ -393,6 +408,7 @@ bool range_apply_round(struct range_worker *worker) {
     txn_apply_end(worker->apply.txn);
     storage_batch_clear(worker->apply.batch);
     if (worker->apply.ceded) range_cede_durable(worker);
+    count_cache_use(worker);
     finish_round(worker);
     uint64_t end_us = clock_monotonic_us(worker->store->clock);
     metric_observe(&metric_range_apply_latency_us, end_us - begin_us);

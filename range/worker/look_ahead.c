@@ -16,8 +16,9 @@ struct look_ahead {
     struct range_replica *replica;
     const struct txn_span *span;
     struct range_fetch *fetch;
-    uint32_t applied;    /* commands of the next entry that are passed over */
-    size_t wants, bytes; /* of the commands that were looked at */
+    struct txn_pins *pins; /* the fetch's */
+    uint32_t applied;      /* commands of the next entry that are passed over */
+    size_t wants, bytes;   /* of the commands that were looked at */
 };
 
 /* Whether the round under way has applied anything of the replica. */
@@ -40,6 +41,8 @@ enum status range_look_ahead_prepare(struct range_replica *replica, const struct
         status = txn_apply_prepare(worker->apply.txn,
                                    fetched ? storage_fetched_player(fetched, cached) : cached, span,
                                    command, &worker->arena);
+    else if (replica->apply.pins)
+        txn_pins_hand_over(replica->apply.pins, worker->apply.txn, span, command);
     txn_apply_read_from(worker->apply.txn,
                         fetched ? storage_fetched_player(fetched, engine) : engine);
     return status;
@@ -50,14 +53,14 @@ void range_look_ahead_end_round(struct range_replica *replica) {
     txn_apply_read_from(replica->worker->apply.txn, replica->worker->store->engine);
     storage_fetched_free(replica->apply.fetched);
     replica->apply.fetched = NULL;
+    txn_pins_free(replica->apply.pins);
+    replica->apply.pins = NULL;
 }
 
 static bool add_want(void *ctx, const struct txn_want *want) {
     struct look_ahead *ahead = ctx;
     struct txn_want copy = *want;
-    /* Later commands are prepared again, so their rows may leave the cache meanwhile. */
-    if (ahead->bytes > 0 && txn_want_is_cached(ahead->replica->worker->apply.txn, want))
-        return true;
+    if (!txn_pins_plan(ahead->pins, ahead->span, &copy, ahead->bytes == 0)) return true;
     if (ahead->bytes > 0) copy.judged_for = 0; /* commands before its own may change the interval */
     ahead->wants = range_fetch_add(ahead->fetch, &copy);
     return true;
@@ -103,7 +106,7 @@ static bool look_at_jobs(struct look_ahead *ahead, const struct range_apply_job 
 
 static enum status read_want(const struct range_store *store, struct storage_engine *view,
                              const struct txn_want *want) {
-    return txn_want_read(view, want);
+    return txn_pins_read(store->engine, view, want);
 }
 
 /* Looking ahead prepares each command twice, which is in vain where misses are rare. So it goes
@@ -123,6 +126,9 @@ void range_look_ahead_fetch(struct range_replica *replica, const struct txn_span
                                .fetch = range_fetch_new(replica->worker->store, read_want),
                                .applied = replica->applying->entry_commands};
     ASSERT(replica->apply.held && !replica->apply.fetched);
+    ahead.pins = txn_pins_new(replica->worker->store->counter_cache, span->generation,
+                              replica->applied.last_commit_ts + 1);
+    range_fetch_take_pins(ahead.fetch, ahead.pins);
     adapt(replica->applying);
     if (look_at_jobs(&ahead, applying->held_jobs, applying->held_count))
         (void)look_at_jobs(&ahead, applying->jobs, applying->job_count); /* these are the last */

@@ -458,6 +458,7 @@ static void adopt(struct range_replica *replica, const struct range_snapshot_rec
     replica->conf = receive->conf;
     replica->range_state = receive->range_state;
     replica->applied = receive->state;
+    replica->apply.generation = 0;
     range_effects_forget(replica);
     range_forget_gained(replica);
     range_size_received(replica, receive->writer.row_bytes);

@@ -6,6 +6,7 @@
 #include "range/store.h"
 #include "storage/engine_impl.h"
 #include "storage/view.h"
+#include "txn/newest_cache.h"
 
 static enum status check_config(const struct range_store_config *config, struct buf *error) {
     const char *wrong = NULL;
@@ -55,6 +56,7 @@ enum status range_store_open(const struct range_store_config *config, struct sto
     range_store_set_settings(store, SLICE_EMPTY);
     store->engine = engine;
     store->cached = storage_cache_only_new(engine);
+    store->counter_cache = txn_cache_new(config->counter_cache_bytes);
     store->disk = range_disk_pool_new(config);
     store->syncer = range_syncer_new();
     store->deadlines = range_deadlines_new();
@@ -104,6 +106,7 @@ void range_store_free(struct range_store *store) {
     range_orders_done(store->order_reports);
     range_background_done(store->background);
     storage_close(store->cached);
+    txn_cache_free(store->counter_cache);
     ASSERT(pthread_mutex_destroy(&store->migrating) == 0);
     memory_free(store); /* the first member of the whole */
 }

@@ -108,9 +108,7 @@ struct range_worker *range_worker_new(struct range_store *store, uint32_t index)
                                         store->config.shared_log_bytes / store->config.workers);
     worker->apply.batch = storage_batch_new(store->engine);
     worker->locks = txn_locks_new();
-    worker->apply.txn = txn_apply_new(store->engine, worker->locks);
-    txn_apply_set_cache_bytes(worker->apply.txn,
-                              store->config.counter_cache_bytes / store->config.workers);
+    worker->apply.txn = txn_apply_new(store->engine, worker->locks, store->counter_cache);
     if (store->config.command_steps_max > 0)
         txn_apply_set_steps_max(worker->apply.txn, store->config.command_steps_max);
     ASSERT(pthread_mutex_init(&worker->published_lock, NULL) == 0);

@@ -2,6 +2,7 @@
 #include "base/assert.h"
 #include "base/containers/list.h"
 #include "base/memory.h"
+#include "storage/metrics.h"
 #include "storage/mvcc.h"
 #include "storage/rocksdb/rocksdb_internal.h"
 
@@ -119,6 +120,7 @@ static enum status get_stored_version(struct storage_rocksdb *engine,
     rocksdb_iterator_t *iterator = rocksdb_create_iterator_cf(
         engine->db, snapshot ? snapshot_of(snapshot)->version : engine->version_latest,
         engine->families[STORAGE_DATA]);
+    metric_add(&metric_storage_seeks_total, 1);
     rocksdb_iter_seek(iterator, (const char *)version_key.data, version_key.len);
     enum status status = STATUS_NOT_FOUND;
     if (rocksdb_iter_valid(iterator)) {
@@ -306,23 +308,27 @@ static void note_position(struct storage_rocksdb_iterator *iterator) {
 }
 
 void storage_rocksdb_iterator_seek_first(struct storage_iterator *iterator) {
+    metric_add(&metric_storage_seeks_total, 1);
     rocksdb_iter_seek_to_first(iterator_of(iterator)->native);
     note_position(iterator_of(iterator));
 }
 
 void storage_rocksdb_iterator_seek_last(struct storage_iterator *iterator) {
+    metric_add(&metric_storage_seeks_total, 1);
     rocksdb_iter_seek_to_last(iterator_of(iterator)->native);
     note_position(iterator_of(iterator));
 }
 
 void storage_rocksdb_iterator_seek(struct storage_iterator *iterator, struct slice key) {
     key = stored_key(iterator_of(iterator), key);
+    metric_add(&metric_storage_seeks_total, 1);
     rocksdb_iter_seek(iterator_of(iterator)->native, (const char *)key.data, key.len);
     note_position(iterator_of(iterator));
 }
 
 void storage_rocksdb_iterator_seek_for_prev(struct storage_iterator *iterator, struct slice key) {
     key = stored_key(iterator_of(iterator), key);
+    metric_add(&metric_storage_seeks_total, 1);
     rocksdb_iter_seek_for_prev(iterator_of(iterator)->native, (const char *)key.data, key.len);
     note_position(iterator_of(iterator));
 }

@@ -161,9 +161,9 @@ Test(budget, shares_add_up_and_none_is_empty) {
                          node.client_bytes + node.queue_bytes + node.counter_cache_bytes +
                          node.key_filter_bytes + node.rest_bytes,
                      bytes);
-        cr_assert(node.block_cache_bytes >= bytes / 3 && node.rest_bytes >= bytes / 9);
+        cr_assert(node.block_cache_bytes >= bytes / 100 * 24 && node.rest_bytes >= bytes / 9);
         cr_assert(node.write_buffer_bytes >= 8 * MIB && node.queue_bytes >= 16 * MIB);
-        cr_assert(node.counter_cache_bytes >= 4 * MIB && node.key_filter_bytes >= MIB);
+        cr_assert(node.counter_cache_bytes >= 16 * MIB && node.key_filter_bytes >= MIB);
         cr_assert(node.workers >= 1 && node.compaction_threads >= 1 && node.loop_threads >= 1);
         struct budget router = budget_divide(BUDGET_ROUTER, &machine, bytes);
         cr_assert_eq(router.client_bytes + router.rest_bytes, bytes);

@@ -234,6 +234,24 @@ void memory_engine_peek_durable(struct storage_engine *base, enum storage_family
     memory_unlock(engine);
 }
 
+bool memory_engine_peek_first(struct storage_engine *base, const struct storage_span *span,
+                              struct buf *ret_key, struct buf *ret_value) {
+    struct memory_engine *engine = checked(base);
+    const struct memory_version *version = NULL;
+    memory_lock(engine);
+    const struct memory_node *node =
+        memory_table_first_from(&engine->tables[span->family], span->begin);
+    for (; !version && node && storage_span_contains(span, memory_node_key(node));
+         node = memory_table_next(node)) {
+        version = memory_node_visible(node, engine->sequence);
+        if (!version) continue;
+        buf_assign(ret_key, memory_node_key(node));
+        buf_assign(ret_value, slice_make(version->data, version->len));
+    }
+    memory_unlock(engine);
+    return version != NULL;
+}
+
 static uint64_t memory_synced_sequence(const struct storage_engine *base) {
     struct memory_engine *engine = checked(base);
     memory_lock(engine);

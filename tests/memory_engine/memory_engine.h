@@ -68,6 +68,9 @@ enum status memory_engine_peek(struct storage_engine *engine, bool durable,
 /* Likewise at the durable rows with a prefix, in order. `pair` must not use the engine. */
 void memory_engine_peek_durable(struct storage_engine *engine, enum storage_family family,
                                 struct slice prefix, storage_pair_fn *pair, void *ctx);
+/* Likewise at the first row of a span in the latest state. False: it has none. */
+bool memory_engine_peek_first(struct storage_engine *engine, const struct storage_span *span,
+                              struct buf *ret_key, struct buf *ret_value);
 /* A hash over all visible content of a span: equal content, equal hash. */
 uint64_t memory_engine_hash(struct storage_engine *engine, const struct storage_span *span);
 /* Without what may be forgotten below a safe point: equal however much of it is gone already. */

@@ -106,6 +106,6 @@ if not threads_only
 endif
 
 # The tests that start threads: all that the thread sanitizer runs of this folder.
-test('range_threads', executable('test_range_threads', 'worker/audit_test.c', 'worker/inline_test.c', 'harness/script.c', 'harness/solo.c',
+test('range_threads', executable('test_range_threads', 'worker/audit_test.c', 'worker/inline_test.c', 'worker/shared_cache_test.c', 'harness/script.c', 'harness/solo.c',
   'worker/worker_rules_test.c',
   dependencies: [criterion_dep, range_cluster_dep]), timeout: 300)

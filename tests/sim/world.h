@@ -781,6 +781,7 @@ void sim_rules_new(struct sim *sim);
 void sim_rules_free(struct sim *sim);
 /* After a turn whose promises are durable. */
 void sim_rules_after_turn(struct sim *sim, struct sim_node *node, uint32_t worker);
+void sim_rules_watch_cache(struct sim_node *node); /* its store has just been opened */
 /* Half a turn is done; what it promises waits for the disk. */
 void sim_rules_before_sync(struct sim *sim, struct sim_node *node, uint32_t worker);
 /* It says that it may leave. */

@@ -382,7 +382,7 @@ Test(txn_evaluate, what_was_remembered_can_be_forgotten) {
     mvcc_put(range.batch, text("exposure"), range.next_ts++, text("50"));
     cr_assert_eq(storage_write(range.engine, range.batch, STORAGE_BUFFERED), STATUS_OK);
     storage_batch_clear(range.batch);
-    txn_apply_forget(range.apply);
+    range_drop_caches(&range);
     cr_assert_eq(run_add(&range, "", "exposure", 5, 100).numbers[0], 55);
     range_end_round(&range);
     range_done(&range);

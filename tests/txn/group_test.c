@@ -45,7 +45,7 @@ static struct txn_outcome run(struct build *build, const char *start, const char
     struct txn_outcome outcome = range_run(&range, build);
     uint64_t bytes = txn_locks_bytes(range.locks);
     range_end_round(&range);
-    txn_apply_forget(range.apply);
+    range_drop_caches(&range);
     cr_assert_eq(txn_locks_load(range.locks, range.engine, SLICE_EMPTY, SLICE_EMPTY), STATUS_OK);
     cr_assert_eq(txn_locks_bytes(range.locks), bytes);
     return outcome;

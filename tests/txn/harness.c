@@ -74,13 +74,15 @@ void range_init(struct range_under_test *range) {
     range->engine = memory_engine_new();
     range->batch = storage_batch_new(range->engine);
     range->locks = txn_locks_new();
-    range->apply = txn_apply_new(range->engine, range->locks);
+    range->cache = txn_cache_new(0);
+    range->apply = txn_apply_new(range->engine, range->locks, range->cache);
     arena_init(&range->arena, 0);
 }
 
 void range_done(struct range_under_test *range) {
     if (range->in_round) range_end_round(range);
     txn_apply_free(range->apply);
+    txn_cache_free(range->cache);
     txn_locks_free(range->locks);
     storage_batch_free(range->batch);
     storage_close(range->engine);
@@ -116,6 +118,11 @@ void range_end_round(struct range_under_test *range) {
     storage_batch_clear(range->batch);
     txn_apply_end(range->apply);
     range->in_round = false;
+}
+
+void range_drop_caches(struct range_under_test *range) {
+    txn_apply_forget(range->apply);
+    range->span.generation = txn_cache_new_generation(range->cache);
 }
 
 static enum status newest(struct range_under_test *range, const char *key, struct buf *value,

@@ -7,6 +7,7 @@
 #include "tests/memory_engine/memory_engine.h"
 #include "txn/evaluate.h"
 #include "txn/locks/locks.h"
+#include "txn/newest_cache.h"
 
 #define PARTS_MAX 16
 
@@ -34,6 +35,7 @@ struct range_under_test {
     struct storage_engine *engine;
     struct storage_batch *batch;
     struct txn_apply *apply;
+    struct txn_cache *cache;
     struct txn_locks *locks;
     struct txn_span span;
     struct arena arena; /* outcomes' numbers; never reset */
@@ -47,6 +49,8 @@ void range_done(struct range_under_test *range);
 struct txn_outcome range_run(struct range_under_test *range, const struct build *build);
 /* Writes the round's effects to the engine. */
 void range_end_round(struct range_under_test *range);
+/* Empties all caches, as after a snapshot. */
+void range_drop_caches(struct range_under_test *range);
 /* Value and version of a key in the engine (rounds must be ended); NULL: absent. Valid until the
  * next call. */
 const char *range_value(struct range_under_test *range, const char *key);

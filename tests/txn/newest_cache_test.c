@@ -3,6 +3,7 @@
 #include "txn/reserved.h"
 
 #include <criterion/criterion.h>
+#include <stdio.h>
 
 #include "base/codec.h"
 #include "base/prng.h"
@@ -14,10 +15,11 @@ struct key {
     uint8_t bytes[TXN_CACHE_KEY_BYTES_MAX + 8], value[TXN_CACHE_VALUE_BYTES_MAX + 8];
     struct slice name;
     uint64_t hash;
+    uint32_t generation;
     struct mvcc_version newest; /* commit_ts 0: the cache must not know the key */
 };
 
-/* Few hashes, so that keys share buckets and the bits that the index keeps. */
+/* Few hashes, so that keys share slots and the bits that the index keeps. */
 static void name_keys(struct key keys[KEYS], struct prng *prng) {
     for (unsigned i = 0; i < KEYS; i++) {
         keys[i] = (struct key){.hash = prng_below(prng, 20) * UINT64_C(0x9e3779b97f4a7c15)};
@@ -27,6 +29,10 @@ static void name_keys(struct key keys[KEYS], struct prng *prng) {
     }
 }
 
+static struct txn_cache_key name_of(const struct key *key) {
+    return (struct txn_cache_key){key->name, key->hash, key->generation};
+}
+
 static void write_key(struct txn_cache *cache, struct key *key, uint64_t ts, struct prng *prng) {
     memset(key->value, (int)(ts & 0xff), sizeof(key->value));
     key->newest =
@@ -34,16 +40,23 @@ static void write_key(struct txn_cache *cache, struct key *key, uint64_t ts, str
                               .kind = prng_below(prng, 10) > 0 ? MVCC_PUT : MVCC_DELETE,
                               .value = slice_make(key->value, prng_below(prng, sizeof(key->value))),
                               .meta.count = prng_below(prng, 10) == 0};
-    txn_cache_update(cache, key->hash, key->name, &key->newest, prng_below(prng, 10) > 0);
+    struct txn_cached cached;
+    if (prng_below(prng, 10) > 0 && txn_cached_from(&key->newest, &cached)) {
+        cached.head_is_clear = ts % 2;
+        txn_cache_put(cache, name_of(key), &cached);
+    } else {
+        txn_cache_remove(cache, name_of(key));
+    }
     if (key->newest.kind == MVCC_DELETE || key->newest.meta.count > 0) key->newest.commit_ts = 0;
 }
 
-static unsigned count_known(const struct txn_cache *cache, const struct key keys[KEYS]) {
+static unsigned count_known(struct txn_cache *cache, const struct key keys[KEYS]) {
     unsigned count = 0;
     for (const struct key *key = keys; key < keys + KEYS; key++) {
-        struct mvcc_version got;
-        if (!txn_cache_get(cache, key->hash, key->name, &got)) continue;
-        if (got.commit_ts != key->newest.commit_ts || !slice_equal(got.value, key->newest.value))
+        struct txn_cached got;
+        if (!txn_cache_get(cache, name_of(key), &got)) continue;
+        if (got.commit_ts != key->newest.commit_ts || got.head_is_clear != got.commit_ts % 2 ||
+            !slice_equal(slice_make(got.value, got.value_len), key->newest.value))
             cr_assert_fail("key %td has an old version", key - keys);
         count++;
     }
@@ -56,75 +69,91 @@ Test(newest_cache, answers_only_with_the_newest_version) {
         struct key keys[KEYS];
         prng_init(&prng, seed);
         name_keys(keys, &prng);
-        struct txn_cache cache = {.bytes = TXN_CACHE_BYTES_MIN + prng_below(&prng, 4096)};
+        const size_t bytes = TXN_CACHE_BYTES_MIN + prng_below(&prng, 4096);
+        struct txn_cache *cache = txn_cache_new(bytes);
         unsigned known = 0;
         for (uint64_t ts = 1; ts <= 2000; ts++) {
-            write_key(&cache, &keys[prng_below(&prng, KEYS)], ts, &prng);
-            known += count_known(&cache, keys);
+            write_key(cache, &keys[prng_below(&prng, KEYS)], ts, &prng);
+            known += count_known(cache, keys);
             if (prng_below(&prng, 200) > 0) continue;
-            txn_cache_clear(&cache);
-            cr_assert_eq(count_known(&cache, keys), 0);
-            if (ts > 1000 && cache.next < UINT32_MAX) /* the positions are about to run out */
-                cache.oldest = cache.next =
-                    (UINT64_C(1) << TXN_CACHE_POSITION_BITS) - 1000 - prng_below(&prng, 1000);
+            const uint32_t generation = txn_cache_new_generation(cache);
+            for (uint64_t i = prng_below(&prng, KEYS); i < KEYS; i++) {
+                keys[i].generation = generation;
+                keys[i].newest.commit_ts = 0;
+            }
         }
         cr_assert_gt(known, 2000);
-        txn_cache_done(&cache);
+        cr_assert_leq(txn_cache_bytes(cache), bytes);
+        txn_cache_free(cache);
     }
 }
 
-Test(newest_cache, holds_a_counter_for_every_128_bytes) {
-    const uint64_t count = 100000;
-    struct txn_cache cache = {.bytes = count * 128};
-    uint64_t name[5] = {0}, known = 0;
-    const struct slice key = slice_make(name, sizeof(name));
-    struct mvcc_version got;
-    for (size_t digits = 1; digits <= 3; digits++) {
-        const struct mvcc_version version = {1, MVCC_PUT, slice_make("123", digits), {0}};
-        for (name[0] = 0; name[0] < count; name[0]++)
-            txn_cache_update(&cache, checksum64(key), key, &version, true);
+/* Puts the row unless it is cached. Returns whether it was. */
+static bool use_row(struct txn_cache *cache, unsigned account, const char *row, uint8_t value_len) {
+    char text[64];
+    (void)snprintf(text, sizeof(text), "@ledger:books/a:user-%06u/%s", account, row);
+    const struct txn_cache_key key = {slice_from_text(text), checksum64(slice_from_text(text))};
+    struct txn_cached cached = {.commit_ts = account + 1, .value_len = value_len};
+    const bool is_hit = txn_cache_get(cache, key, &cached);
+    if (cached.commit_ts != account + 1) cr_assert_fail("%s has another key's version", text);
+    if (!is_hit) txn_cache_put(cache, key, &cached);
+    return is_hit;
+}
+
+static bool use_account(struct txn_cache *cache, unsigned account) {
+    const bool has_terms = use_row(cache, account, "", 30);
+    return use_row(cache, account, "available", 8) && has_terms;
+}
+
+/* docs/sizing.md relies on it. */
+Test(newest_cache, holds_an_account_for_every_167_bytes) {
+    const size_t count = 50000;
+    struct txn_cache *cache = txn_cache_new(count * 167);
+    cr_assert_eq(txn_cache_bytes(cache), 0);
+    size_t hits = 0;
+    for (unsigned i = 0; i < 2 * count; i++)
+        hits += use_account(cache, i % count);
+    cr_assert_gt(hits, count * 97 / 100);
+    cr_assert_leq(txn_cache_bytes(cache), count * 167);
+    txn_cache_free(cache);
+}
+
+Test(newest_cache, a_hot_account_outlasts_cold_ones) {
+    struct txn_cache *cache = txn_cache_new(0);
+    unsigned misses = 0;
+    for (unsigned i = 1; i < 20000; i++) {
+        misses += !use_account(cache, 0);
+        misses += !use_account(cache, i);
     }
-    for (name[0] = 0; name[0] < count; name[0]++)
-        known += txn_cache_get(&cache, checksum64(key), key, &got);
-    cr_assert_gt(known, count * 9 / 10);
-    txn_cache_done(&cache);
+    cr_assert_eq(misses, 20000);
+    txn_cache_free(cache);
 }
 
 Test(txn_cache_of_reserved_keys, tells_a_reserved_key_from_its_name) {
-    struct txn_cache own = {0};
+    struct txn_cache *cache = txn_cache_new(0);
     struct arena arena = {0};
-    const struct slice name = SLICE_LITERAL("name");
-    const struct slice key = txn_reserved_key(&arena, name);
-    struct mvcc_version version = {.commit_ts = 7, .kind = MVCC_PUT, .value = name};
-    txn_cache_update(&own, 1, key, &version, true);
-    cr_assert(!txn_cache_get(&own, 1, name, &version));
-    cr_assert(txn_cache_get(&own, 1, key, &version) && slice_equal(version.value, name));
-    txn_cache_done(&own);
+    const struct txn_cache_key name = {SLICE_LITERAL("name"), 1};
+    const struct txn_cache_key key = {txn_reserved_key(&arena, name.user_key), 1};
+    struct txn_cached got;
+    txn_cache_put(cache, key, &(struct txn_cached){.commit_ts = 7});
+    cr_assert(!txn_cache_get(cache, name, &got));
+    cr_assert(txn_cache_get(cache, key, &got) && got.commit_ts == 7);
+    txn_cache_free(cache);
     arena_done(&arena);
 }
 
-Test(newest_cache, a_counter_keeps_its_mark_when_it_grows_wide) {
-    struct txn_cache cache = {0};
-    const struct slice key = SLICE_LITERAL("counter");
-    struct mvcc_version version = {.commit_ts = 1, .kind = MVCC_PUT, .value = SLICE_LITERAL("0")};
-    txn_cache_update(&cache, 7, key, &version, true);
-    cr_assert_not(*txn_cache_head_mark(&cache, 7, key));
-    *txn_cache_head_mark(&cache, 7, key) = true;
-    version.value = SLICE_LITERAL("1000000000000000000000000000000");
-    txn_cache_update(&cache, 7, key, &version, true);
-    cr_assert(*txn_cache_head_mark(&cache, 7, key));
-    txn_cache_done(&cache);
-}
-
-Test(newest_cache, knows_that_a_key_has_no_version_until_it_is_deleted) {
-    struct txn_cache cache = {0};
-    const struct slice key = slice_from_text("frozen/ada");
-    struct mvcc_version got;
-    txn_cache_update(&cache, 7, key, &(struct mvcc_version){.kind = MVCC_DELETE}, true);
-    cr_assert(txn_cache_get(&cache, 7, key, &got));
-    cr_assert(got.kind == MVCC_DELETE && got.commit_ts == 0);
-    const struct mvcc_version deletion = {.commit_ts = 5, .kind = MVCC_DELETE};
-    txn_cache_update(&cache, 7, key, &deletion, true);
-    cr_assert_not(txn_cache_get(&cache, 7, key, &got));
-    txn_cache_done(&cache);
+Test(newest_cache, keeps_what_fits) {
+    static const uint8_t bytes[TXN_CACHE_KEY_BYTES_MAX + 1];
+    struct txn_cache *cache = txn_cache_new(TXN_CACHE_BYTES_MIN);
+    struct txn_cached got;
+    cr_assert(txn_cached_from(&(struct mvcc_version){0, MVCC_DELETE}, &got));
+    cr_assert_not(txn_cached_from(&(struct mvcc_version){5, MVCC_DELETE}, &got));
+    for (size_t more = 0; more < 2; more++) {
+        const struct mvcc_version put = {5, MVCC_PUT, {bytes, TXN_CACHE_VALUE_BYTES_MAX + more}};
+        const struct txn_cache_key key = {{bytes, TXN_CACHE_KEY_BYTES_MAX + more}, 7};
+        cr_assert_eq(txn_cached_from(&put, &got), more == 0);
+        txn_cache_put(cache, key, &got);
+        cr_assert_eq(txn_cache_get(cache, key, &got), more == 0);
+    }
+    txn_cache_free(cache);
 }

@@ -90,7 +90,7 @@ static void be_range(const char *start_key, const char *end_key) {
 }
 
 static void restart(void) {
-    txn_apply_forget(range.apply);
+    range_drop_caches(&range);
     cr_assert_eq(txn_locks_load(range.locks, range.engine, SLICE_EMPTY, SLICE_EMPTY), STATUS_OK);
 }
 

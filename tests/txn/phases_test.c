@@ -53,7 +53,7 @@ static struct txn_outcome run(void) {
     struct txn_outcome outcome = range_run(&range, &build);
     uint64_t count = txn_locks_count(range.locks);
     range_end_round(&range);
-    txn_apply_forget(range.apply);
+    range_drop_caches(&range);
     cr_assert_eq(txn_locks_load(range.locks, range.engine, SLICE_EMPTY, SLICE_EMPTY), STATUS_OK);
     cr_assert_eq(txn_locks_count(range.locks), count);
     return outcome;
@@ -672,22 +672,6 @@ Test(txn_phases, clean_up_reads_nothing_and_leaves_nothing_cached) {
     cr_assert_eq(range.apply->overlay.open_records.rows.count, 0);
 }
 
-Test(txn_phases, cache_of_versions_tells_keys_of_one_slot_apart_and_keeps_what_fits) {
-    static uint8_t bytes[TXN_CACHE_KEY_BYTES_MAX + 1];
-    struct txn_cache cache = {0};
-    struct mvcc_version got;
-    for (size_t i = 0; i < 3; i++) {
-        const struct mvcc_version version = {
-            .kind = MVCC_PUT, .value = {bytes, TXN_CACHE_VALUE_BYTES_MAX + (i == 1)}};
-        struct slice key = {bytes, TXN_CACHE_KEY_BYTES_MAX + (i == 2)};
-        txn_cache_update(&cache, 7, key, &version, true);
-        txn_cache_update(&cache, 7, text("other"), &version, false);
-        cr_assert_eq(txn_cache_get(&cache, 7, key, &got), i == 0);
-        cr_assert_not(txn_cache_get(&cache, 7, text("other"), &got));
-    }
-    txn_cache_done(&cache);
-}
-
 Test(txn_phases, hot_keys_are_read_once_and_rounds_keep_no_memory) {
     build_begin(&build, "");
     build_add(&build, "k", 1, 0, 9);
@@ -701,15 +685,15 @@ Test(txn_phases, hot_keys_are_read_once_and_rounds_keep_no_memory) {
 }
 
 Test(txn_phases, a_sum_is_cached_from_its_first_write_until_the_caches_are_dropped) {
-    const struct txn_want sum = {.kind = TXN_WANT_NEWEST, .key = text("k")};
-    const struct txn_want note = {.kind = TXN_WANT_NOTE, .key = text("k")};
     build_begin(&build, "");
     build_add(&build, "k", 1, 0, 9);
-    cr_assert_eq(range_run(&range, &build).result, TXN_DONE);
-    range_end_round(&range);
-    cr_assert(txn_want_is_cached(range.apply, &sum) && !txn_want_is_cached(range.apply, &note));
-    txn_apply_forget(range.apply);
-    cr_assert_not(txn_want_is_cached(range.apply, &sum));
+    for (int round = 0; round < 3; round++) {
+        if (round == 2) range_drop_caches(&range);
+        cr_assert_eq(range_run(&range, &build).result, TXN_DONE);
+        cr_assert_eq(txn_apply_round_hits(range.apply), round == 1);
+        cr_assert_eq(txn_apply_round_misses(range.apply), round == 2);
+        range_end_round(&range);
+    }
 }
 
 Test(txn_phases, empty_value_replaces_the_one_that_the_round_knew) {

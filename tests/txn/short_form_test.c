@@ -300,7 +300,7 @@ static void compare_replicas(void) {
     cr_assert_eq(memory_engine_hash(replicas[1].engine, &locks),
                  memory_engine_hash(replicas[2].engine, &locks));
     cr_assert(mixes_forms || !stores_a_prefix_in_a_value(&replicas[1]));
-    txn_apply_forget(replicas[1].apply);
+    range_drop_caches(&replicas[1]);
     cr_assert_eq(txn_locks_load(replicas[1].locks, replicas[1].engine, SLICE_EMPTY, SLICE_EMPTY),
                  STATUS_OK);
 }

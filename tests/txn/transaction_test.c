@@ -141,7 +141,7 @@ Test(txn_transaction, cached_record_is_dropped_when_others_may_have_written_it) 
     uint64_t commit_ts = prewrite(&range, '1', "a").commit_ts;
     range_end_round(&range);
     struct txn_apply *first = range.apply;
-    range.apply = txn_apply_new(range.engine, range.locks);
+    range.apply = txn_apply_new(range.engine, range.locks, range.cache);
     cr_assert_eq(finish(&range, '1', commit_ts, TXN_DONE).result, TXN_COMMITTED);
     range_end_round(&range);
     cr_assert_str_eq(range_value(&range, "a"), "1");

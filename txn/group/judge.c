@@ -69,6 +69,8 @@ static enum status look_at_keys(struct member *member) {
         if (txn_op_is_blind_put(&member->command.ops[i])) continue;
         enum status status = load(member, member->keys[i]->stored);
         if (status != STATUS_OK) return status;
+        if (member->command.ops[i].kind == TXN_OP_ADD) /* for its commit */
+            txn_overlay_cache(&member->eval->apply->overlay, member->keys[i]->stored);
     }
     for (uint32_t i = 0; i < member->command.guard_count && is_going(member); i++) {
         const struct group_key *key = member->guarded[i];

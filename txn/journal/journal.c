@@ -1,5 +1,6 @@
 #include "txn/journal/journal.h"
 
+#include "txn/journal/account.h"
 #include "txn/journal/entry.h"
 
 struct txn_staged_entry {
@@ -46,11 +47,33 @@ static enum status search_head(struct txn_overlay *overlay, struct txn_journal_h
     return status;
 }
 
+static struct txn_overlay_key *unknown_parent(struct txn_overlay *overlay, struct slice counter) {
+    const struct slice name = txn_account_parent(counter);
+    if (!bytesmap_get(&overlay->keys, name) || !txn_span_contains(overlay->span, name)) return NULL;
+    struct txn_overlay_key *parent = txn_overlay_key(overlay, name);
+    return parent->known ? NULL : parent;
+}
+
+enum status txn_journal_load_account(struct txn_overlay *overlay, struct txn_overlay_key *counter,
+                                     uint64_t ts) {
+    if (counter->known || counter->node.key.len > TXN_CACHE_KEY_BYTES_MAX) return STATUS_OK;
+    const struct txn_journal_head head = txn_journal_head(&overlay->arena, counter->node.key, ts);
+    ASSERT(txn_overlay_reaches_all(overlay, head.start, head.end));
+    if (txn_overlay_has_written(overlay, head.start, head.end)) return STATUS_OK;
+    struct txn_overlay_key *parent = unknown_parent(overlay, counter->node.key);
+    struct txn_account_row of_parent = {.key = parent ? parent->node.key : SLICE_EMPTY};
+    struct txn_account_row of_counter = {.key = counter->node.key};
+    overlay->round_seeks++;
+    enum status status =
+        txn_account_read(&overlay->reader, parent ? &of_parent : NULL, &of_counter, ts);
+    if (parent && of_parent.is_known) txn_overlay_take_read(overlay, parent, &of_parent.cached);
+    if (of_counter.is_known) txn_overlay_take_read(overlay, counter, &of_counter.cached);
+    return status;
+}
+
 enum status txn_journal_look_at_head(struct txn_overlay *overlay, struct txn_overlay_key *counter,
                                      uint64_t ts, bool *ret_is_clear) {
     *ret_is_clear = true;
-    /* The cache may drop the counter before the command is evaluated. */
-    counter->head_is_clear = txn_overlay_head_is_clear(overlay, counter);
     if (counter->head_is_clear) return STATUS_OK;
     const struct txn_journal_head head = txn_journal_head(&overlay->arena, counter->node.key, ts);
     enum status status = search_head(overlay, head, ret_is_clear);

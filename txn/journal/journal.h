@@ -16,6 +16,10 @@
 
 /* ---- accepting ---- */
 
+/* If the counter is not known: tries to learn it, its head, and a parent that the round is yet to
+ * load, all at once (account.h). The head lies in the span. */
+enum status txn_journal_load_account(struct txn_overlay *overlay, struct txn_overlay_key *counter,
+                                     uint64_t ts) MUST_CHECK;
 /* Whether the head has no live key. The overlay remembers it if so, which spares the next search.
  */
 enum status txn_journal_look_at_head(struct txn_overlay *overlay, struct txn_overlay_key *counter,

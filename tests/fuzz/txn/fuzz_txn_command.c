@@ -6,6 +6,7 @@
 #include "txn/evaluate.h"
 #include "txn/group/group.h"
 #include "txn/locks/locks.h"
+#include "txn/newest_cache.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -15,7 +16,8 @@ static uint64_t evaluate_twice(const struct txn_command *command, struct slice e
     struct storage_engine *engine = memory_engine_new();
     struct storage_batch *batch = storage_batch_new(engine);
     struct txn_locks *locks = txn_locks_new();
-    struct txn_apply *apply = txn_apply_new(engine, locks);
+    struct txn_cache *cache = txn_cache_new(0);
+    struct txn_apply *apply = txn_apply_new(engine, locks, cache);
     struct txn_span everything = {0};
     struct txn_outcome outcome;
     for (uint64_t i = 0; i < 2; i++) {
@@ -37,6 +39,7 @@ static uint64_t evaluate_twice(const struct txn_command *command, struct slice e
     ASSERT(txn_locks_load(locks, engine, SLICE_EMPTY, SLICE_EMPTY) == STATUS_OK);
     ASSERT_CMP(txn_locks_count(locks), ==, count);
     txn_apply_free(apply);
+    txn_cache_free(cache);
     txn_locks_free(locks);
     storage_batch_free(batch);
     storage_close(engine);

@@ -468,7 +468,8 @@ void fake_init(struct fake *fake, uint64_t seed) {
     fake->engine = memory_engine_new();
     fake->batch = storage_batch_new(fake->engine);
     fake->locks = txn_locks_new();
-    fake->apply = txn_apply_new(fake->engine, fake->locks);
+    fake->cache = txn_cache_new(0);
+    fake->apply = txn_apply_new(fake->engine, fake->locks, fake->cache);
     fake_new_router(fake);
 }
 
@@ -487,6 +488,7 @@ void fake_done(struct fake *fake) {
     for (uint32_t i = 0; i < fake->range_count; i++)
         range_descriptor_done(&fake->ranges[i].descriptor);
     txn_apply_free(fake->apply);
+    txn_cache_free(fake->cache);
     txn_locks_free(fake->locks);
     storage_batch_free(fake->batch);
     storage_close(fake->engine);

@@ -12,6 +12,7 @@
 #include "tests/memory_engine/memory_engine.h"
 #include "txn/evaluate.h"
 #include "txn/locks/locks.h"
+#include "txn/newest_cache.h"
 
 #define FAKE_NODES 5 /* ids 1..5; every range has a voter on each */
 #define FAKE_RANGES_MAX 16
@@ -69,6 +70,7 @@ struct fake {
     struct storage_engine *engine;
     struct storage_batch *batch;
     struct txn_apply *apply;
+    struct txn_cache *cache;
     bool lacks_heartbeats;        /* as nodes before cluster version 4 */
     bool lacks_heartbeat_batches; /* as nodes before version 5 */
     bool lacks_groups;            /* likewise */

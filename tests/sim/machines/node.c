@@ -212,6 +212,7 @@ void sim_node_open(struct sim_node *node) {
                    node->host.number, (int)error.len, (const char *)error.data);
     buf_done(&error);
     vary_long_logs(node, store_config.seed);
+    sim_rules_watch_cache(node);
     for (uint32_t i = 0; i < SIM_ROUTERS; i++)
         sim_send(node->host.sim, SIM_STREAM_UP, node->host.index,
                  node->host.sim->routers[i].host.index, SLICE_EMPTY, NULL, 0);

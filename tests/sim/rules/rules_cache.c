@@ -1,0 +1,82 @@
+/* Whatever a round takes from the cache of newest versions, from its pins or from the read of an
+ * account is what the engine holds at that moment. */
+#include <inttypes.h>
+
+#include "tests/memory_engine/memory_engine.h"
+#include "tests/sim/rules/rules.h"
+#include "txn/journal/entry.h"
+#include "txn/newest_cache.h"
+
+#define RULE "a cache hit is what the engine holds"
+
+/* Of the first row in [start, end). 0: there is none. */
+static uint64_t peek(const struct sim_node *node, struct slice start, struct slice end,
+                     struct buf *ret_user_key, struct buf *ret_row) {
+    struct buf begin = {0};
+    struct buf limit = {0};
+    struct buf key = {0};
+    uint64_t commit_ts = 0;
+    mvcc_span_bounds(STORAGE_DATA, start, end, &begin, &limit);
+    const struct storage_span span = {STORAGE_DATA, slice_from_buf(&begin), slice_from_buf(&limit)};
+    if (memory_engine_peek_first(node->host.engine, &span, &key, ret_row))
+        ASSERT(mvcc_decode_version_key(slice_from_buf(&key), ret_user_key, &commit_ts) ==
+               STATUS_OK);
+    buf_done(&begin);
+    buf_done(&limit);
+    buf_done(&key);
+    return commit_ts;
+}
+
+static bool is_newest(const struct sim_node *node, struct slice key,
+                      const struct txn_cached *cached) {
+    struct buf found = {0};
+    struct buf row = {0};
+    uint64_t commit_ts = peek(node, key, SLICE_EMPTY, &found, &row);
+    if (!slice_equal(slice_from_buf(&found), key)) commit_ts = 0;
+    bool is_same = commit_ts == cached->commit_ts;
+    if (is_same && commit_ts > 0) {
+        struct decoder in = decoder_make(slice_from_buf(&row));
+        const bool is_plain = decode_u8(&in) == MVCC_PUT;
+        const bool has_note = mvcc_row_has_note(slice_from_buf(&row));
+        if (has_note) (void)decode_bytes(&in); /* the cache keeps no note */
+        is_same =
+            (is_plain || has_note) && slice_equal(slice_make(in.at, decoder_left(&in)),
+                                                  slice_make(cached->value, cached->value_len));
+    }
+    buf_done(&found);
+    buf_done(&row);
+    return is_same;
+}
+
+static bool head_is_clear(const struct sim_node *node, struct slice counter, uint64_t ts) {
+    struct arena arena = {.block_bytes = TXN_KEY_BYTES_MAX};
+    const struct txn_journal_head head = txn_journal_head(&arena, counter, ts);
+    struct buf from = buf_from_slice(head.start);
+    struct buf row = {0};
+    bool is_clear = true;
+    while (is_clear && peek(node, slice_from_buf(&from), head.end, &from, &row) > 0) {
+        is_clear = mvcc_row_is_deletion(slice_from_buf(&row));
+        buf_append_byte(&from, 0);
+    }
+    buf_done(&from);
+    buf_done(&row);
+    arena_done(&arena);
+    return is_clear;
+}
+
+static void audit(void *ctx, const struct txn_span *span, uint64_t ts, struct slice key,
+                  const struct txn_cached *cached) {
+    const struct sim_node *node = ctx;
+    if (!is_newest(node, key, cached))
+        sim_broken(node->host.sim, RULE, "node %u has a stale version %" PRIu64, node->host.number,
+                   cached->commit_ts);
+    if (cached->head_is_clear && !txn_journal_is_cut(span->end, key, ts) &&
+        !head_is_clear(node, key, ts))
+        sim_broken(node->host.sim, RULE, "node %u overlooks a key in a journal's head",
+                   node->host.number);
+}
+
+void sim_rules_watch_cache(struct sim_node *node) {
+    for (uint32_t i = 0; i < range_store_worker_count(node->store); i++)
+        txn_apply_set_audit(range_store_worker(node->store, i)->apply.txn, audit, node);
+}
