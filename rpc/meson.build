@@ -141,6 +141,7 @@ rpc_sources = grpc_compat_sources + files(
   'placement/stall_messages.c',
   'placement/start/list_check.c',
   'placement/start/member_arrival.c',
+  'placement/timestamp_load.c',
   'placement/timestamp_probe.c',
   'replaced_functions/accept4.c',
   'replaced_functions/check.c',

@@ -2,23 +2,29 @@
 #include "cmd/admin/admin_ask.h"
 #include "cmd/commands.h"
 #include "program/common.h"
-#include "rpc/placement/timestamp_probe.h"
+#include "rpc/placement/timestamp_load.h"
 
 struct timestamps_options {
     struct common_options common;
     char *placement;
-    uint64_t batch, duration_s;
+    uint64_t batch, duration_s, nodes, rate;
 };
 
 #define FIELD(name) offsetof(struct timestamps_options, name)
 
 #define BATCH_MAX 1024u
+#define NODES_MAX 500U
+#define RATE_MAX 100000U
 
 static const struct config_option option_list[] = {
     {"placement", CONFIG_ADDRESSES, FIELD(placement), "127.0.0.1:7001", "", 0, 0,
      "addresses of placement's members, comma-separated"},
     {"batch", CONFIG_U64, FIELD(batch), "128", "", 1, BATCH_MAX, "timestamps per request"},
     {"duration-s", CONFIG_U64, FIELD(duration_s), "3", "s", 1, 60, "how long to run"},
+    {"nodes", CONFIG_U64, FIELD(nodes), "0", "", 0, NODES_MAX,
+     "act as this many busy nodes of 8 workers, which slows the cluster's writes; 0: one worker"},
+    {"rate", CONFIG_U64, FIELD(rate), "1000", "", 1, RATE_MAX,
+     "with --nodes: requests per second of each worker"},
     COMMON_OPTIONS(struct timestamps_options),
 };
 
@@ -26,7 +32,8 @@ static const struct config_table timestamps_table = {
     .command = "bench timestamps",
     .synopsis = "Requests timestamps from placement as one worker of a node does, one batch at a "
                 "time. Prints their rate and the latency of a request as one line of JSON.",
-    .examples = "  flotilla bench timestamps --batch 1\n",
+    .examples = "  flotilla bench timestamps --batch 1\n"
+                "  flotilla bench timestamps --nodes 30 --batch 10\n",
     TABLE_OPTIONS(option_list),
 };
 
@@ -34,6 +41,7 @@ struct measurement {
     struct admin_asker asker;
     struct buf leader; /* its address */
     struct rpc_timestamp_probe probe;
+    struct rpc_timestamp_load load;
 };
 
 static void listed(void *ctx, enum status status, struct slice text,
@@ -61,7 +69,11 @@ static int measure(struct measurement *measurement) {
         return CMD_FAILED;
     }
     probe->address = (const char *)measurement->leader.data;
-    if (rpc_timestamp_probe_run(asker->loop, probe, &asker->text) != STATUS_OK) {
+    const enum status status =
+        measurement->load.nodes > 0
+            ? rpc_timestamp_load_run(asker->loop, measurement->load, probe, &asker->text)
+            : rpc_timestamp_probe_run(asker->loop, probe, &asker->text);
+    if (status != STATUS_OK) {
         common_complain(asker->command, &asker->text);
         return CMD_FAILED;
     }
@@ -80,7 +92,8 @@ static int bench_timestamps(const struct command_args *args) {
     int load = common_load(&timestamps_table, args, &options, &options.common);
     if (load != COMMON_GO_ON) return load;
     struct measurement measurement = {
-        .probe = {.batch = (uint32_t)options.batch, .duration_us = options.duration_s * 1000000}};
+        .probe = {.batch = (uint32_t)options.batch, .duration_us = options.duration_s * 1000000},
+        .load = {.nodes = (uint32_t)options.nodes, .requests_per_s = (uint32_t)options.rate}};
     if (admin_asker_init(&measurement.asker, timestamps_table.command, options.placement, 0))
         exit_code = measure(&measurement);
     admin_asker_done(&measurement.asker);

@@ -102,6 +102,15 @@ struct placement_cursor {
     uint64_t failed_us[PLACEMENT_CLIENT_MEMBERS_MAX]; /* when each did not answer; 0: it did */
 };
 
+/* The answer to a worker's oldest ask. */
+struct placement_grant {
+    uint32_t worker, count;
+    uint64_t first;
+    struct cluster_phase phase; /* no older than the timestamps */
+    bool moved;                 /* it is the first on its stream */
+};
+typedef void placement_grant_fn(void *ctx, const struct placement_grant *grant);
+
 struct placement_oracle {
     struct placement_cursor cursor; /* of the loop's thread */
     pthread_mutex_t mutex;          /* guards asks, number and stream: workers ask directly */
@@ -116,7 +125,9 @@ struct placement_oracle {
     struct rpc_timer timer; /* reopens, or asks again after a refusal */
     struct rpc_timer look;  /* for asks that wait for too long */
     struct placement_backoff backoff;
-    struct arena arena; /* of incoming grants */
+    struct arena arena;          /* of incoming grants */
+    placement_grant_fn *deliver; /* NULL: nobody asks yet */
+    void *deliver_ctx;
     bool started;
     uint64_t logged_us;
 };
@@ -288,6 +299,8 @@ void placement_heartbeats_init(struct placement_client *client);
 void placement_heartbeats_done(struct placement_client *client);
 void placement_oracle_init(struct placement_client *client);
 void placement_oracle_start(struct placement_client *client); /* registered: knows the cluster */
+void placement_oracle_deliver_to(struct placement_client *client, placement_grant_fn *deliver,
+                                 void *ctx);
 void placement_oracle_done(struct placement_client *client);
 
 /* Of the client's copy of the role; zeros without one. */

@@ -613,6 +613,12 @@ void placement_client_role_stored(struct placement_client *client, struct slice 
     if (atomic_exchange(&client->stored_phase, phase) != phase) placement_client_beat(client);
 }
 
+static void deliver_to_store(void *store, const struct placement_grant *grant) {
+    if (grant->moved) range_store_oracle_moved(store);
+    range_store_set_phase(store, grant->phase);
+    range_store_timestamps(store, grant->worker, grant->first, grant->count);
+}
+
 void placement_client_start_node(struct placement_client *client,
                                  const struct placement_client_node *node) {
     struct placement_heartbeats *heartbeats = &client->heartbeats;
@@ -622,6 +628,7 @@ void placement_client_start_node(struct placement_client *client,
     heartbeats->node.data_directory = NULL;
     if (node->data_directory) heartbeats->data_directory = memory_copy_text(node->data_directory);
     heartbeats->want_complete = true;
+    placement_oracle_deliver_to(client, deliver_to_store, node->store);
     placement_distances_start(client);
     send_heartbeat(client, false);
 }

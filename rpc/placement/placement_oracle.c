@@ -131,6 +131,30 @@ static void note_return(struct placement_client *client) {
     client->cursor.at = client->oracle.member;
 }
 
+static void take_grant(struct placement_client *client, const Flotilla__V1__TimestampGrant *grant,
+                       struct cluster_phase phase) {
+    struct placement_oracle *oracle = &client->oracle;
+    uint32_t worker = (uint32_t)(grant->id & ((1U << WORKER_BITS) - 1));
+    bool sound = false;
+    if (!take_ask(oracle, worker, grant->id >> WORKER_BITS, grant, &sound)) return;
+    if (!sound) {
+        complain(client, "INVALID", SLICE_LITERAL("placement granted what was not asked for"));
+        ask_later(client);
+        return;
+    }
+    oracle->backoff = (struct placement_backoff){0};
+    if (oracle->logged_us) note_return(client);
+    if (worker == PROBE) return;
+    const struct placement_grant taken = {.worker = worker,
+                                          .count = grant->count,
+                                          .first = grant->first,
+                                          .phase = phase,
+                                          .moved = !oracle->granted};
+    oracle->granted = true;
+    client->distances.timestamps += grant->count;
+    oracle->deliver(oracle->deliver_ctx, &taken);
+}
+
 static void on_grants(void *ctx, struct rpc_stream *stream, struct slice bytes) {
     struct placement_client *client = ctx;
     struct placement_oracle *oracle = &client->oracle;
@@ -146,9 +170,8 @@ static void on_grants(void *ctx, struct rpc_stream *stream, struct slice bytes) 
         return;
     }
     const Flotilla__V1__TimestampResponse *response = (const void *)message;
-    struct range_store *store = client->heartbeats.node.store;
     const Flotilla__V1__TimestampGrant *refusal = NULL;
-    if (!store) return; /* nobody has asked */
+    if (!oracle->deliver) return; /* nobody has asked */
     for (size_t i = 0; i < response->n_grants; i++) {
         const Flotilla__V1__TimestampGrant *grant = response->grants[i];
         if (!grant->count) {
@@ -159,22 +182,7 @@ static void on_grants(void *ctx, struct rpc_stream *stream, struct slice bytes) 
             rpc_stream_close(stream, RPC_UNAVAILABLE, "it belongs to another copy of the cluster");
             return;
         }
-        uint32_t worker = (uint32_t)(grant->id & ((1u << WORKER_BITS) - 1));
-        bool sound = false;
-        if (!take_ask(oracle, worker, grant->id >> WORKER_BITS, grant, &sound)) continue;
-        if (!sound) {
-            complain(client, "INVALID", SLICE_LITERAL("placement granted what was not asked for"));
-            ask_later(client);
-            continue;
-        }
-        oracle->backoff = (struct placement_backoff){0};
-        if (oracle->logged_us) note_return(client);
-        if (!oracle->granted) range_store_oracle_moved(store);
-        oracle->granted = true;
-        if (worker == PROBE) continue;
-        client->distances.timestamps += grant->count;
-        range_store_set_phase(store, PLACEMENT_PHASE_OF(response));
-        range_store_timestamps(store, worker, grant->first, grant->count);
+        take_grant(client, grant, PLACEMENT_PHASE_OF(response));
     }
     /* Once, however many workers' asks were refused: with as many of them as members, the next one
      * to be asked would be the same for ever. */
@@ -312,6 +320,12 @@ void placement_oracle_start(struct placement_client *client) {
     open_stream(client);
     ask_all(client);
     look(&client->oracle.look);
+}
+
+void placement_oracle_deliver_to(struct placement_client *client, placement_grant_fn *deliver,
+                                 void *ctx) {
+    client->oracle.deliver = deliver;
+    client->oracle.deliver_ctx = ctx;
 }
 
 void placement_oracle_done(struct placement_client *client) {
