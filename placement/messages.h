@@ -161,6 +161,9 @@ struct placement_replica_report {
     bool hot_key;
     bool oversized;           /* from leaders: it has twice the size of a range, and is not cut */
     uint64_t merge_bytes_max; /* a larger merge would be undone by a split; 0: none would */
+    /* From leaders: it is due to split, but that would part most of its writes; and whether the
+     * worker of such a range has hardly any time left. */
+    bool kept_whole, worker_saturated;
     /* From leaders: what large requests cost on top of the two rates, in small requests. */
     uint32_t extra_writes_per_s, extra_reads_per_s;
     /* From any replica: ids of the ranges that it often commits with, then zeros. */
@@ -203,6 +206,9 @@ struct placement_store_figures {
     /* From cluster version 8. */
     uint32_t workers;
     uint64_t split_operations_per_s; /* the load at which it splits a range; 0: never */
+    /* From cluster version 9. */
+    uint32_t idle_workers;
+    uint32_t cpu_percent; /* of the CPU time that its process may use */
 };
 
 /* ---- orders: what placement wants of a range, told to the node that leads it ---- */

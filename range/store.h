@@ -118,6 +118,7 @@ struct range_store_config {
     uint32_t snapshot_chunk_bytes, snapshots_max;
     /* A range that does more for long is split where that is cut in two; 0: none is. */
     uint64_t split_operations_per_s;
+    bool weighs_load_splits;     /* that does not hold for a cut that parts most requests */
     uint64_t lock_bytes_max;     /* memory for locks of transactions; 0: no bound */
     uint64_t tombstone_pause_us; /* 0: RANGE_TOMBSTONE_PAUSE_US */
     uint64_t split_bytes;        /* a range that holds more is split; 0: none is */
@@ -149,6 +150,7 @@ void range_store_free(struct range_store *store);
 
 uint32_t range_store_worker_count(const struct range_store *store);
 uint64_t range_store_split_operations_per_s(const struct range_store *store); /* of its config */
+uint32_t range_store_idle_workers(const struct range_store *store);           /* of late */
 struct range_worker *range_store_worker(struct range_store *store, uint32_t worker);
 
 /* ---- driving a worker: one thread at a time ---- */
@@ -337,6 +339,8 @@ struct range_status {
     uint64_t log_bytes;                 /* approximate; written since the process started */
     bool hot_key;                       /* leads: nearly all that it has to do is on one key */
     bool oversized;                     /* leads: it has twice split_bytes, and is not cut */
+    bool kept_whole;       /* leads: it is due to split, but that would part most of its writes */
+    bool worker_saturated; /* as stats/usage.c judges it */
     /* Leads: what large requests cost on top of the two rates, in small ones (stats/work.c). */
     uint32_t extra_writes_per_s, extra_reads_per_s;
     /* With a neighbour it may have so many bytes, or a split would undo the merge; 0: any number.

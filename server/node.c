@@ -249,6 +249,7 @@ static enum status open_store(struct node_process *process, struct buf *error) {
         .split_bytes = options->split_bytes,
         .follows_range_size = !options->split_bytes_given,
         .split_operations_per_s = options->split_operations_per_s,
+        .weighs_load_splits = !options->split_operations_given,
         .retention_ms = options->retention_s * 1000,
         .request_window_ms = options->request_window_s * 1000,
         .attempt_life_ms = attempt_life_ms(options),

@@ -100,7 +100,8 @@ static const struct config_option node_option_table[] = {
              "split a range that this node leads when it grows beyond this size; 0: never. Without "
              "this flag, the setting `range-size` applies"),
     NODE_U64("split-operations-per-s", split_operations_per_s, "20000", "/s", 0, 1000000000,
-             "split a range by load when it exceeds this rate for ten seconds; 0: never"),
+             "split a range by load when it exceeds this rate for ten seconds; 0: never. Without "
+             "this flag, keys that commit together are parted only if that adds capacity"),
     NODE_U64(
         "block-cache-bytes", block_cache_bytes, CONFIG_AUTO, "bytes", 1048576, UINT64_C(1) << 40,
         "size of the storage engine's block cache; auto: what the other shares of --memory leave"),
@@ -123,6 +124,7 @@ static const struct config_option node_option_table[] = {
 static void note_given(void *target, const char *name, bool on_command_line) {
     struct node_options *options = target;
     options->split_bytes_given |= strcmp(name, "split-bytes") == 0;
+    options->split_operations_given |= strcmp(name, "split-operations-per-s") == 0;
     options->retention_given |= strcmp(name, "retention-s") == 0;
     options->request_window_given |= strcmp(name, "request-window-s") == 0;
     options->reserve_given |= strcmp(name, "reserve-free-bytes") == 0;

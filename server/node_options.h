@@ -12,7 +12,7 @@ struct node_options {
     uint64_t workers, slow_ms, tick_ms, heartbeat_ms, election_timeout_ms, quiesce_ms, drain_ms;
     uint64_t loop_threads;
     bool lease_reads, serve_clients, testing_short_retention;
-    bool split_bytes_given;
+    bool split_bytes_given, split_operations_given;
     bool retention_given, request_window_given; /* until the log has said that it is overridden */
     bool reserve_given, log_limit_given;
     uint64_t lease_drift_ppm, log_entries_kept, log_bytes_kept, snapshot_bytes_per_s, split_bytes,

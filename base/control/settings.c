@@ -3,6 +3,7 @@
 #include <ctype.h>
 
 #include "base/codec.h"
+#include "base/control/cohesive_size.h"
 
 /* The help of each field stands here, because nearly everything includes the header. */
 #define HELP_balance_interval_ms \
@@ -146,4 +147,16 @@ void settings_set_list(struct cluster_settings *settings, struct slice list) {
         struct slice value = decode_bytes(&in);
         if (!in.failed) settings_set(settings, name, value);
     }
+}
+
+uint64_t settings_cohesive_bytes(struct slice list) {
+    struct cluster_settings found = {0};
+    struct decoder in = decoder_make(list);
+    while (!in.failed && !decoder_finished(&in)) {
+        struct slice name = decode_bytes(&in);
+        struct slice value = decode_bytes(&in);
+        if (!in.failed && slice_equal(name, COHESIVE_SIZE_KEY))
+            settings_set(&found, SLICE_LITERAL(SETTING_RANGE_SIZE), value);
+    }
+    return found.range_bytes;
 }

@@ -13,6 +13,7 @@
 #include "base/slice.h"
 
 #define NO_LIMIT UINT64_MAX
+#define MILLI UINT64_C(1000)
 #define AFFINITY_SETS 8u /* of 1,024 processors each: as many as Linux supports */
 
 /* A tree of control groups, and how one of its directories states a limit. */
@@ -43,9 +44,10 @@ static uint64_t read_number(const char *directory, const char *name, unsigned po
     return errno != 0 || number == 0 ? NO_LIMIT : number;
 }
 
+/* In thousandths of a processor, rounded up. */
 static uint64_t processors_of_quota(uint64_t quota_us, uint64_t period_us) {
-    if (quota_us == NO_LIMIT || period_us == NO_LIMIT) return NO_LIMIT;
-    return (quota_us - 1) / period_us + 1;
+    if (quota_us > NO_LIMIT / MILLI || period_us == NO_LIMIT) return NO_LIMIT;
+    return (quota_us * MILLI - 1) / period_us + 1;
 }
 
 static uint64_t memory_in_v1(const char *directory) {
@@ -189,11 +191,15 @@ static uint64_t least_limit(const char *root, struct hierarchy hierarchy) {
 
 /* ---- the machine ---- */
 
+static uint64_t quota_milli(const char *root) {
+    return min_u64(least_limit(root, (struct hierarchy){"cpu", processors_in_v1}),
+                   least_limit(root, (struct hierarchy){"", processors_in_v2}));
+}
+
 struct machine machine_within_cgroups(struct machine machine, const char *root) {
     uint64_t bytes = min_u64(least_limit(root, (struct hierarchy){"memory", memory_in_v1}),
                              least_limit(root, (struct hierarchy){"", memory_in_v2}));
-    uint64_t processors = min_u64(least_limit(root, (struct hierarchy){"cpu", processors_in_v1}),
-                                  least_limit(root, (struct hierarchy){"", processors_in_v2}));
+    uint64_t processors = (quota_milli(root) - 1) / MILLI + 1;
     machine.limit_bytes = min_u64(machine.limit_bytes, bytes);
     machine.processors = (uint32_t)min_u64(machine.processors, processors);
     return machine;
@@ -214,4 +220,8 @@ struct machine machine_read(void) {
     const struct machine whole = {
         .processors = processors_allowed(), .physical_bytes = bytes, .limit_bytes = bytes};
     return machine_within_cgroups(whole, "");
+}
+
+uint64_t machine_processors_milli(const char *root) {
+    return min_u64(processors_allowed() * MILLI, quota_milli(root));
 }

@@ -20,4 +20,8 @@ struct machine machine_read(void);
  * before every path that is read, /proc/self/cgroup and /proc/self/mountinfo included. */
 struct machine machine_within_cgroups(struct machine machine, const char *root);
 
+/* The processors that it may use now, in thousandths; at least 1. `root` and the cost are as above.
+ */
+uint64_t machine_processors_milli(const char *root);
+
 #endif

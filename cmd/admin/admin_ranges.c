@@ -190,6 +190,11 @@ static void add_row(struct table *table, const cJSON *range, struct buf *notes) 
     buf_done(&cell);
     if (cJSON_IsTrue(admin_item(range, "hot_key")))
         buf_printf(notes, "range %" PRIu64 ": nearly all of its load is on one key\n", id);
+    if (cJSON_IsTrue(admin_item(range, "kept_whole")))
+        buf_printf(notes,
+                   "range %" PRIu64
+                   ": kept whole, because a split would make most of its writes span two ranges\n",
+                   id);
     if (cJSON_IsTrue(admin_item(range, "oversized")))
         buf_printf(notes,
                    "OVERSIZED: range %" PRIu64

@@ -56,6 +56,7 @@ function condition(range) {
   const problem = range.problem && h("span.problem", format.sentence(range.problem));
   if (lack) return [lack, range.damaged && problem];
   if (problem) return problem;
+  if (range.kept_whole) return badge("good", "Kept whole");
   return range.hot_key ? badge("warn", "One hot key") : badge("good", "OK");
 }
 

@@ -14,6 +14,7 @@
 #define HOT_KEY_PER_S_MIN 10.0
 /* A long period lasts so many times merge-after: a day by default, so it sees a nightly job. */
 #define LONG_PERIOD_FACTOR 144U
+#define SATURATED_CPU_PERCENT 80U
 
 void plan_heats_done(struct plan_heats *heats) {
     memory_free(heats->rows);
@@ -66,6 +67,20 @@ static void follow_hot_key(struct plan_heat *heat, const struct plan_range *rang
     /* Its node has watched it for long enough, and a range that was just split off has no past. */
     heat->writes_per_s = writes_of(range);
     heat->reads_per_s = reads_of(range);
+}
+
+static bool is_saturated(const struct plan_view *view, const struct plan_range *range) {
+    return range->kept_whole && range->leader != PLAN_NOWHERE &&
+           (range->worker_saturated ||
+            view->nodes[range->leader].cpu_percent >= SATURATED_CPU_PERCENT);
+}
+
+static void follow_saturation(struct plan_heat *heat, const struct plan_view *view,
+                              const struct plan_range *range, uint64_t elapsed_ms) {
+    if (heat->span_ms < view->now_ms && is_saturated(view, range))
+        heat->saturated_ms += elapsed_ms;
+    else
+        heat->saturated_ms = 0;
 }
 
 static void follow_span(struct plan_heat *heat, const struct plan_range *range, uint64_t now_ms) {
@@ -122,6 +137,7 @@ void plan_heats_update(struct plan_heats *heats, const struct plan_view *view) {
         }
         follow_span(&heats->spare[i], range, view->now_ms);
         follow_hot_key(&heats->spare[i], range, view->now_ms);
+        follow_saturation(&heats->spare[i], view, range, view->now_ms - heats->updated_ms);
     }
     if (view->range_count > 0 && old < heats->count)
         add_long_peaks(&heats->spare[view->range_count - 1], &heats->rows[old], heats->count - old);

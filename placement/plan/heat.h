@@ -17,6 +17,7 @@ struct plan_heat {
     double long_peak_now, long_peak_before;
     uint64_t hot_key_until_ms; /* the last report of a hot key counts so long */
     bool hot_key;              /* it still does */
+    uint64_t saturated_ms;     /* for how long it has been kept whole on a saturated leader */
 };
 
 struct plan_heats {

@@ -13,7 +13,7 @@ plan_sources = files(
   'schedulers/balance_leaders.c', 'schedulers/balance_replicas.c', 'schedulers/colocate.c',
   'schedulers/consolidate.c',
   'schedulers/drain.c', 'schedulers/few_peers.c', 'schedulers/hot.c', 'schedulers/loss.c',
-  'schedulers/merge.c', 'schedulers/repair.c', 'schedulers/rules.c',
+  'schedulers/merge.c', 'schedulers/relieve.c', 'schedulers/repair.c', 'schedulers/rules.c',
   'sets.c', 'share.c', 'sizes.c',
   'stand_in.c', 'step.c',
   'target.c',

@@ -63,6 +63,8 @@ struct plan_node {
     enum plan_ailment ailment;       /* with one, it leads nothing and gets nothing */
     uint32_t workers;                /* 0: it has not said, nor the next field */
     uint64_t split_operations_per_s; /* the load at which it splits a range; 0: never */
+    uint32_t idle_workers;
+    uint32_t cpu_percent; /* of the CPU time that its process may use */
 };
 
 enum plan_role { PLAN_VOTER, PLAN_LEARNER, PLAN_CHANGING /* of a joint configuration */ };
@@ -78,6 +80,8 @@ struct plan_range {
     uint64_t bytes, log_bytes;          /* of data, and of its leader's log; approximate */
     uint32_t writes_per_s, reads_per_s; /* averages of the last minute, from its leader */
     bool hot_key;                       /* nearly all of its load is on one key: no split helps */
+    bool kept_whole;                    /* it is due to split, but that would part most writes */
+    bool worker_saturated;              /* on its leader; known only with kept_whole */
     uint64_t merge_bytes_max;           /* its leader would split a larger merge; 0: none */
     bool begins_at_birth_key;           /* the cluster was born with a boundary at its start */
     bool damaged;                       /* its replicas differ, or one cannot be read */

@@ -130,6 +130,7 @@ void planner_round(struct planner *planner, const struct plan_view *view) {
     plan_consolidate(&round);
     plan_colocate(&round);
     plan_balance_leaders(&round);
+    plan_relieve(&round);
     plan_hot(&round);
     plan_balance_replicas(&round);
     plan_few_peers(&round);

@@ -14,6 +14,7 @@ void plan_merge(struct plan_round *round);
 void plan_consolidate(struct plan_round *round); /* a part of the scheduler `merge` */
 void plan_colocate(struct plan_round *round);
 void plan_balance_leaders(struct plan_round *round);
+void plan_relieve(struct plan_round *round);
 void plan_hot(struct plan_round *round);
 void plan_balance_replicas(struct plan_round *round);
 void plan_few_peers(struct plan_round *round);

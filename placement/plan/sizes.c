@@ -79,3 +79,21 @@ uint64_t plan_choose_range_bytes(const struct plan_view *view, uint64_t last_byt
         bytes /= 2;
     return bytes;
 }
+
+static bool has_range_of(const struct plan_view *view, uint64_t bytes) {
+    for (uint32_t i = 0; i < view->range_count; i++)
+        if (view->ranges[i].bytes >= bytes) return true;
+    return false;
+}
+
+uint64_t plan_choose_cohesive_bytes(const struct plan_view *view, uint64_t last_bytes) {
+    const uint64_t most_bytes = largest_bytes(view);
+    uint64_t bytes = last_bytes;
+    if (!view->complete) return bytes;
+    while (2 * bytes <= most_bytes)
+        bytes *= 2;
+    while (bytes > max_u64(most_bytes, PLAN_RANGE_BYTES_MIN) &&
+           (depends_on_small_disks(view, bytes) || !has_range_of(view, bytes / 2)))
+        bytes /= 2;
+    return bytes;
+}

@@ -9,6 +9,7 @@
 
 #define PLAN_RANGE_BYTES_MIN (UINT64_C(128) << 20) /* the default of the setting range-size */
 #define PLAN_RANGE_BYTES_MAX (UINT64_C(4) << 30)
+#define PLAN_RANGE_SIZE_MAX "4GiB" /* the same, as a setting */
 /* A node needs room for a range's snapshot beside its old rows, and for the log meanwhile. */
 #define PLAN_RANGES_PER_DISK_MIN 16U
 
@@ -23,5 +24,8 @@ uint32_t plan_ranges_wanted(const struct plan_view *view);
 /* The size at which ranges should split from now on, given the last choice. It is
  * PLAN_RANGE_BYTES_MIN times a power of two, and stays as it is while the view is incomplete. */
 uint64_t plan_choose_range_bytes(const struct plan_view *view, uint64_t last_bytes);
+/* The same for ranges whose keys commit together: as large as the disks allow. A small disk that
+ * the cluster does not depend on lowers it only as far as that splits nothing. */
+uint64_t plan_choose_cohesive_bytes(const struct plan_view *view, uint64_t last_bytes);
 
 #endif

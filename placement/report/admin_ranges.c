@@ -2,7 +2,8 @@
  *
  *   {ranges: [{id, start, end, leader_node (0: unknown), leader_term, conf_version, span_version,
  *              joint, nodes: [id], roles: [name], bytes, log_bytes, writes_per_s, reads_per_s
- *              (null without a leader), hot_key, problem (null: none), severity (0: none),
+ *              (null without a leader), hot_key, kept_whole, problem (null: none),
+ *              severity (0: none),
  *              damaged, oversized, compared_ms_ago (null: never), availability, live: [bool]}],
  *    next (the start of the next page in hexadecimal; absent on the last)} */
 #include "placement/report/admin_ranges.h"
@@ -203,6 +204,7 @@ static void add_figures(cJSON *object, const struct plan_view *view, const struc
     json_add_known(object, "writes_per_s", led ? row->writes_per_s : UINT64_MAX);
     json_add_known(object, "reads_per_s", led ? row->reads_per_s : UINT64_MAX);
     json_add_bool(object, "hot_key", led && row->hot_key);
+    json_add_bool(object, "kept_whole", led && row->kept_whole);
     json_add_text(object, "problem", problem == PROBLEM_NONE ? NULL : problem_texts[problem]);
     json_add_u64(object, "severity", problem);
     placement_add_availability(view, row, descriptor, object);

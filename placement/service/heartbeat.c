@@ -192,10 +192,19 @@ static void add_wanted(const struct heartbeat_call *call) {
     call->reply->wanted = wanted;
 }
 
+/* A range size that a person has set holds for all ranges. */
+static void add_cohesive_size(const struct placement_state *state, struct buf *list) {
+    if (feature_is_on(FEATURE_SPLIT_COSTS, state->range_version) &&
+        placement_options_get(&state->options, SLICE_LITERAL(SETTING_RANGE_SIZE)).len == 0)
+        settings_list_add(list, COHESIVE_SIZE_KEY,
+                          placement_settings_cohesive_size(&state->options));
+}
+
 static void add_settings(const struct heartbeat_call *call) {
     struct cluster_settings set = {0};
     struct buf list = {0};
     placement_settings_list(&call->driver->state.options, &list);
+    add_cohesive_size(&call->driver->state, &list);
     settings_set_list(&set, slice_from_buf(&list));
     call->reply->spreading = set.spread_leases;
     if (feature_is_on(FEATURE_NODE_SETTINGS, call->driver->state.range_version))

@@ -172,21 +172,29 @@ static bool may_start(void *ctx, const struct plan_operator *planned) {
     return true;
 }
 
-/* The choice is kept up to date behind a size that a person has set, so that resetting that one
- * does not set off splits. Nodes tell their workers from cluster version 8 on. */
-static void choose_range_size(struct placement_driver *driver) {
+static void choose_size(struct placement_driver *driver, struct slice key, struct slice last,
+                        uint64_t (*choose)(const struct plan_view *view, uint64_t last_bytes)) {
     uint64_t last_bytes;
-    if (!setting_parse(setting_named(SLICE_LITERAL(SETTING_RANGE_SIZE)),
-                       placement_settings_chosen_size(&driver->state.options), &last_bytes))
+    if (!setting_parse(setting_named(SLICE_LITERAL(SETTING_RANGE_SIZE)), last, &last_bytes))
         last_bytes = PLAN_RANGE_BYTES_MIN;
-    uint64_t bytes = plan_choose_range_bytes(&driver->planning.survey.view, last_bytes);
+    uint64_t bytes = choose(&driver->planning.survey.view, last_bytes);
     if (bytes == last_bytes) return;
     struct buf value = {0};
     buf_printf(&value, "%" PRIu64 "MiB", bytes >> 20);
     /* If it is dropped, the next round proposes it again. */
-    (void)placement_driver_propose_setting(driver, PLACEMENT_CHOSEN_SIZE_KEY,
-                                           slice_from_buf(&value));
+    (void)placement_driver_propose_setting(driver, key, slice_from_buf(&value));
     buf_done(&value);
+}
+
+/* The choices are kept up to date behind a size that a person has set, so that resetting that one
+ * does not set off splits. Nodes tell their workers from cluster version 8 on. */
+static void choose_range_sizes(struct placement_driver *driver) {
+    const struct placement_option_set *options = &driver->state.options;
+    choose_size(driver, PLACEMENT_CHOSEN_SIZE_KEY, placement_settings_chosen_size(options),
+                plan_choose_range_bytes);
+    if (feature_is_on(FEATURE_SPLIT_COSTS, driver->state.range_version))
+        choose_size(driver, COHESIVE_SIZE_KEY, placement_settings_cohesive_size(options),
+                    plan_choose_cohesive_bytes);
 }
 
 static void finish_round(struct placement_driver *driver) {
@@ -197,7 +205,7 @@ static void finish_round(struct placement_driver *driver) {
     metric_add(&metric_placement_operators_withdrawn_total,
                planner_resume(planning->planner, stand_in, may_start, driver));
     placement_driver_log_operators(driver);
-    if (!planning->outdated) choose_range_size(driver);
+    if (!planning->outdated) choose_range_sizes(driver);
     placement_driver_end_pauses(driver);
     placement_driver_list_late_node(driver);
     placement_alarms_follow(driver);

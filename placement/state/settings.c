@@ -4,11 +4,17 @@
 
 #include "base/config/quantity.h"
 #include "base/numbers.h"
+#include "placement/plan/sizes.h"
 
 struct slice placement_settings_chosen_size(const struct placement_option_set *options) {
     struct slice chosen = placement_options_get(options, PLACEMENT_CHOSEN_SIZE_KEY);
     if (chosen.len > 0) return chosen;
     return slice_from_text(setting_named(SLICE_LITERAL(SETTING_RANGE_SIZE))->fallback);
+}
+
+struct slice placement_settings_cohesive_size(const struct placement_option_set *options) {
+    struct slice chosen = placement_options_get(options, COHESIVE_SIZE_KEY);
+    return chosen.len > 0 ? chosen : SLICE_LITERAL(PLAN_RANGE_SIZE_MAX);
 }
 
 void placement_settings_read(const struct placement_option_set *options,

@@ -3,6 +3,7 @@
 #ifndef FLOTILLA_PLACEMENT_SETTINGS_H
 #define FLOTILLA_PLACEMENT_SETTINGS_H
 
+#include "base/control/cohesive_size.h"
 #include "placement/plan/plan.h"
 #include "placement/state/options.h"
 #include "placement/state/pauses.h"
@@ -22,6 +23,8 @@ void placement_settings_read(const struct placement_option_set *options,
                              struct placement_settings *ret_settings);
 /* What range-size is unless a person sets it. Borrows from the options. */
 struct slice placement_settings_chosen_size(const struct placement_option_set *options);
+/* The same for ranges whose keys commit together. */
+struct slice placement_settings_cohesive_size(const struct placement_option_set *options);
 /* Appends those that are set and for nodes. */
 void placement_settings_list(const struct placement_option_set *options, struct buf *list);
 /* Whether the setting may have the value; empty always may. NOT_FOUND: there is no such setting;

@@ -72,6 +72,8 @@ static void take_node(struct placement_survey *survey, const struct placement_no
         .available_bytes = seen->figures.available_bytes,
         .workers = seen->figures.workers,
         .split_operations_per_s = seen->figures.split_operations_per_s,
+        .idle_workers = seen->figures.idle_workers,
+        .cpu_percent = seen->figures.cpu_percent,
         .started_ms_ago = seen->started_us ? (now_us - seen->started_us) / 1000 : UINT64_MAX,
     };
     for (uint32_t i = 0; i < settings->values.levels; i++)
@@ -199,6 +201,8 @@ bool placement_survey_range(const struct placement_survey *survey,
         .extra_writes_per_s = range->extra_writes_per_s,
         .extra_reads_per_s = range->extra_reads_per_s,
         .hot_key = range->hot_key,
+        .kept_whole = range->kept_whole,
+        .worker_saturated = range->worker_saturated,
         .merge_bytes_max = range->merge_bytes_max,
         .begins_at_birth_key = is_birth_key(state, slice_from_buf(&descriptor->start)),
         .damaged = range->compared.damaged_ms != 0,

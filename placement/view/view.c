@@ -196,6 +196,8 @@ static void merge_leadership(struct placement_view *view, struct placement_view_
     range->extra_reads_per_s = report->extra_reads_per_s;
     range->hot_key = report->hot_key;
     range->oversized = report->oversized;
+    range->kept_whole = report->kept_whole;
+    range->worker_saturated = report->worker_saturated;
     range->merge_bytes_max = report->merge_bytes_max;
 }
 

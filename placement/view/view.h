@@ -40,7 +40,7 @@ struct placement_view_range {
     /* As its leader said last (struct placement_replica_report). */
     uint64_t data_bytes, log_bytes;
     uint32_t writes_per_s, reads_per_s, extra_writes_per_s, extra_reads_per_s;
-    bool hot_key, oversized;
+    bool hot_key, oversized, kept_whole, worker_saturated;
     uint64_t merge_bytes_max;
     struct placement_partners partners;
     struct placement_compared compared; /* the newest that a replica has reported */

@@ -56,7 +56,8 @@ struct range_store {
     struct range_store_config config;
     struct {
         SETTINGS(RANGE_SETTING_FIELD)
-    } settings; /* in force; each may change between two reads */
+    } settings;                      /* in force; each may change between two reads */
+    _Atomic uint64_t cohesive_bytes; /* likewise: base/control/cohesive_size.h */
     struct storage_engine *engine;
     struct storage_engine *cached;   /* its view that never waits for the disk (storage/view.h) */
     struct txn_cache *counter_cache; /* of all workers (txn/newest_cache.h) */
@@ -257,11 +258,13 @@ struct range_replica {
     /* What components report to other threads (status.c). */
     struct {
         uint64_t approximate_bytes, writes_total, reads_total;
-        uint64_t split_bytes;   /* range_size_in_force, as of the last look */
-        bool size_measured;     /* approximate_bytes rests on its rows, and not on a guess */
-        bool oversized;         /* it has twice the size of a range, and is not cut */
-        bool hot_key;           /* one group of keys has nearly all of a high load */
-        bool drain_given_up;    /* draining, and nobody is left that might keep the leadership */
+        uint64_t split_bytes;    /* range_size_in_force, as of the last look */
+        bool size_measured;      /* approximate_bytes rests on its rows, and not on a guess */
+        bool oversized;          /* it has twice the size of a range, and is not cut */
+        bool hot_key;            /* one group of keys has nearly all of a high load */
+        bool whole_despite_size; /* only its cohesion keeps it from a split by size */
+        bool whole_despite_load; /* a split by load would part most of its requests */
+        bool drain_given_up;     /* draining, and nobody is left that might keep the leadership */
         uint32_t drain_offered; /* draining: the bit of the replica last asked to lead, by its place
                                  * in the descriptor; 0: none yet */
     } figures;

@@ -1,4 +1,5 @@
 /* What placement says about settings, forgetting and the cluster's phase (range/store.h). */
+#include "base/control/cohesive_size.h"
 #include "range/core/core.h"
 
 #define ROLE_SHIFT 62U
@@ -13,6 +14,7 @@ void range_store_set_settings(struct range_store *store, struct slice list) {
     settings.retention_ms = store->config.retention_ms;
     settings.request_window_ms = store->config.request_window_ms;
     settings_set_list(&settings, list);
+    atomic_store(&store->cohesive_bytes, settings_cohesive_bytes(list));
 #define STORE(field, ...) atomic_store(&store->settings.field, settings.field);
     SETTINGS(STORE)
 }

@@ -41,6 +41,7 @@ enum range_entry_kind {
     RANGE_ENTRY_EXPIRY = 12,      /* expiry.c */
     RANGE_ENTRY_IMPORT = 13,      /* import.c */
     RANGE_ENTRY_INCREMENT = 14,   /* increment.c; from cluster version 7 on */
+    RANGE_ENTRY_COHESION = 15,    /* cohesion.c; from cluster version 9 on */
     RANGE_ENTRY_KIND_COUNT,
 };
 

@@ -8,6 +8,7 @@
 #define HAS_EXPIRY 32u
 #define HAS_FORGOTTEN 64U
 #define HAS_HISTORY 128U
+#define IS_COHESIVE 256U
 
 static uint64_t mask_of(const struct range_state *state) {
     bool compared = state->compared.at_ms > 0 || state->compared.damaged_ms > 0;
@@ -16,7 +17,8 @@ static uint64_t mask_of(const struct range_state *state) {
     return (state->safe_point > 0 ? HAS_SAFE_POINT : 0) | (state->merge.id > 0 ? HAS_MERGE : 0) |
            (state->freeze.left_id > 0 ? HAS_FREEZE : 0) | (state->swept > 0 ? HAS_SWEPT : 0) |
            (compared ? HAS_COMPARED : 0) | (expiry ? HAS_EXPIRY : 0) |
-           (state->forgotten.kept ? HAS_FORGOTTEN : 0) | (state->history_ts > 0 ? HAS_HISTORY : 0);
+           (state->forgotten.kept ? HAS_FORGOTTEN : 0) | (state->history_ts > 0 ? HAS_HISTORY : 0) |
+           (state->cohesive ? IS_COHESIVE : 0);
 }
 
 bool range_state_is_empty(const struct range_state *state) {
@@ -26,6 +28,7 @@ bool range_state_is_empty(const struct range_state *state) {
 struct range_state range_state_inherited(const struct range_state *state) {
     return (struct range_state){.safe_point = state->safe_point,
                                 .swept = state->swept,
+                                .cohesive = state->cohesive,
                                 .history_ts = state->history_ts,
                                 .expiry = state->expiry,
                                 .compared = state->compared,
@@ -121,6 +124,7 @@ enum status range_state_decode(struct decoder *in, struct range_state *ret_state
     }
     if (mask & HAS_FORGOTTEN) range_forgotten_decode(in, &state.forgotten);
     if (mask & HAS_HISTORY) state.history_ts = decode_u64(in);
+    state.cohesive = (mask & IS_COHESIVE) != 0;
     sound = sound && state.swept <= state.safe_point;
     if (in->failed || !sound || mask == 0 || mask != mask_of(&state)) return STATUS_CORRUPTION;
     *ret_state = state;

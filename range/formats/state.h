@@ -15,6 +15,7 @@
  *     bit 5   expiry (likewise): requests, attempts, marks varints
  *     bit 6   what was forgotten (forgotten.h; from cluster version 6 on)
  *     bit 7   history_ts u64 (from cluster version 7 on)
+ *     bit 8   cohesive; no bytes (from cluster version 9 on)
  *
  * A field that is zero has no bit and costs nothing; a state without any is not written at all. */
 #ifndef FLOTILLA_RANGE_STATE_H
@@ -57,6 +58,8 @@ struct range_state {
      * the greater one. */
     uint64_t history_ts;
     struct txn_expiry expiry; /* who joins two ranges keeps the greater bounds */
+    /* A split would part most of its writes (cohesion.c). A merge keeps it if either has it. */
+    bool cohesive;
     struct range_merge merge;
     struct range_freeze freeze;
     struct range_compared compared;

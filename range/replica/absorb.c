@@ -82,6 +82,7 @@ static void take_over(struct range_replica *left, struct range_replica *right) {
         max_u64(left->range_state.history_ts, right->range_state.history_ts);
     range_locks_move(right, left->worker);
     range_forget_gained(left);
+    left->range_state.cohesive |= right->range_state.cohesive;
     range_size_merged(left, right);
     range_compared_join(&left->range_state.compared, &right->range_state.compared);
     left->range_state.merge = (struct range_merge){0};

@@ -103,7 +103,7 @@ bool range_size_may_split(const struct range_replica *replica) {
 
 void range_size_look(struct range_replica *replica) {
     const struct range_replica_size *size = replica->size;
-    uint64_t split_bytes = range_size_in_force(replica->worker->store);
+    uint64_t split_bytes = range_size_limit(replica);
     uint64_t quarter = size->measure.bytes / 4;
     bool measured = size->knowledge == RANGE_SIZE_MEASURED;
     bool knows_settings = range_store_version(replica->worker->store) != CLUSTER_VERSION_UNKNOWN;
@@ -111,7 +111,7 @@ void range_size_look(struct range_replica *replica) {
                     estimate(size) >= next_bound(size, split_bytes);
     sum_up(replica, estimate(size));
     replica->figures.approximate_bytes = estimate(size);
-    replica->figures.split_bytes = split_bytes;
+    replica->figures.split_bytes = range_size_in_force(replica->worker->store);
     replica->figures.size_measured = size->knowledge >= RANGE_SIZE_COUNTED;
     if (size->knowledge == RANGE_SIZE_GUESSED ||
         (outgrown && (!measured || size->written_bytes >= split_bytes / GROWTH_DIVISOR)) ||
@@ -236,6 +236,13 @@ bool range_size_spreads(const struct range_replica *replica, const struct range_
 uint64_t range_size_in_force(const struct range_store *store) {
     return store->config.follows_range_size ? store->settings.range_bytes
                                             : store->config.split_bytes;
+}
+
+uint64_t range_size_limit(const struct range_replica *replica) {
+    const struct range_store *store = replica->worker->store;
+    if (!replica->range_state.cohesive || !store->config.follows_range_size)
+        return range_size_in_force(store);
+    return max_u64(range_size_in_force(store), store->cohesive_bytes);
 }
 
 /* ---- garbage ---- */

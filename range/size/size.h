@@ -49,6 +49,8 @@ const struct range_measure *range_size_measure(const struct range_replica *repli
 bool range_size_spreads(const struct range_replica *replica, const struct range_measure *measure);
 /* The node's split_bytes, or the cluster's setting. */
 uint64_t range_size_in_force(const struct range_store *store);
+/* The size at which this range splits: that one, or more if the range is cohesive. */
+uint64_t range_size_limit(const struct range_replica *replica);
 /* It leads. During a restore it must also be very large, since a split voids staged tables. */
 bool range_size_may_split(const struct range_replica *replica);
 /* One that was begun at `since_us` or later. NULL: it is being made; ask again. */

@@ -14,6 +14,18 @@ struct range_absorb {
 /* The left range's leader, when all replicas of the right one have its log up to the freeze. */
 enum status range_absorb_propose(struct range_replica *left, struct raft_log_id freeze) MUST_CHECK;
 
+/* ---- cohesion.c ---- */
+
+/* The commands that a replica has applied as a leader since its last verdict. */
+struct range_cohesion_window {
+    uint64_t span_version;        /* under another one the window has not begun */
+    uint64_t wanted_bytes;        /* for the next verdict */
+    uint64_t bytes, parted_bytes; /* of all, and of those that a split would part */
+};
+
+/* A leader proposes its verdict, if that has changed. */
+void range_cohesion_look(struct range_replica *replica);
+
 /* ---- freeze.c ---- */
 
 /* The right range's leader: for a merge that the left one has begun, or rolled back. */
@@ -53,6 +65,7 @@ struct range_replica_splits {
     uint64_t load_warn_us; /* when it last said that no split helps its load; 0: never */
     uint64_t retry_us;     /* when it may split by itself again */
     uint64_t warn_us;      /* when it may say again that it cannot be split */
+    struct range_cohesion_window window;
 };
 
 /* split_journals.c. INVALID: the key lies in the head of a journal, as `text` says. BUSY: the rows

@@ -2,7 +2,10 @@
  * large request counts as several (work.c). If that stays above what its operator says
  * (split_operations_per_s), samples of the keys tell where the load is cut in two. A key that has
  * most of it is cut off from the others. Then no split helps any more: it is named in the log, and
- * placement gives its leader room. */
+ * placement gives its leader room.
+ *
+ * A cut that would part most requests adds more work than it divides. The leader only reports such
+ * a range, and placement splits it when that adds capacity. */
 #include "range/split_merge/internal.h"
 
 #include <inttypes.h>
@@ -38,7 +41,6 @@ static void cut(struct range_replica *replica, const struct range_heat_verdict *
     struct raft_log_id id;
     struct buf text = {0};
     const struct buf *key = verdict->cut;
-    replica->figures.hot_key = verdict->single;
     if (!key) {
         tell_no_cut(replica, verdict->hottest);
     } else if (range_split_propose(replica, slice_from_buf(key), &text, &id) == STATUS_OK) {
@@ -50,6 +52,15 @@ static void cut(struct range_replica *replica, const struct range_heat_verdict *
         log_info("range_split_later", "%s", replica->log_prefix);
     }
     buf_done(&text);
+}
+
+static void judge(struct range_replica *replica, const struct range_heat_verdict *verdict) {
+    const struct range_store *store = replica->worker->store;
+    replica->figures.whole_despite_load = verdict->cut && verdict->cohesive &&
+                                          store->config.weighs_load_splits &&
+                                          range_store_has(store, FEATURE_SPLIT_COSTS);
+    replica->figures.hot_key = verdict->single;
+    if (!replica->figures.whole_despite_load) cut(replica, verdict);
     range_heat_forget(replica); /* and it is looked at for as long as before */
 }
 
@@ -78,10 +89,11 @@ void range_split_load_look(struct range_replica *replica) {
     if (most == 0 || !replica->leads || load_per_s(replica) < most) {
         range_heat_forget(replica);
         replica->figures.hot_key = false;
+        replica->figures.whole_despite_load = false;
         return;
     }
     struct range_heat_verdict verdict;
     range_heat_begin_look(replica);
     sample_writes(replica);
-    if (range_heat_end_look(replica, &verdict)) cut(replica, &verdict);
+    if (range_heat_end_look(replica, &verdict)) judge(replica, &verdict);
 }

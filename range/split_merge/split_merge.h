@@ -16,6 +16,16 @@ enum status range_absorb_check(struct slice body, struct buf *why) MUST_CHECK;
 /* CORRUPTION. */
 enum status range_absorb_decode(struct slice body, struct range_absorb *ret_absorb) MUST_CHECK;
 
+/* ---- cohesion.c ---- */
+
+/* A leader applies the command, which has so many bytes. */
+void range_cohesion_note(struct range_replica *replica, const struct txn_command *command,
+                         size_t bytes);
+/* struct range_entry_type */
+enum status range_cohesion_check(struct slice body, struct buf *why) MUST_CHECK;
+void range_cohesion_apply(struct range_replica *replica, const struct raft_entry *entry,
+                          struct slice body);
+
 /* ---- freeze.c ---- */
 
 enum status range_thaw_propose(struct range_replica *right, uint64_t left_id,

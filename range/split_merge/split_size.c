@@ -1,5 +1,6 @@
 /* Ranges that hold too much. A leader splits between two groups of keys once it has split_bytes. If
  * one group has nearly all of that, it stays whole until it has twice as much; then it is cut.
+ * A cohesive range (cohesion.c) is not split before it has reached its own, larger limit.
  *
  * A cut turns writes that add to the group's counter and insert a row into transactions over two
  * ranges. Routers merge those from cluster version 5 on, so no group is cut before.
@@ -59,7 +60,7 @@ static const struct range_cut *choose_cut(const struct range_replica *replica,
                                           const char **ret_objection) {
     uint64_t split_bytes = range_size_in_force(replica->worker->store);
     uint64_t bytes = min_u64(measure->bytes, replica->figures.approximate_bytes);
-    if (split_bytes == 0 || bytes < split_bytes) return NULL;
+    if (split_bytes == 0 || bytes < range_size_limit(replica)) return NULL;
     if (measure->between_groups.smaller_bytes > split_bytes / PART_DIVISOR)
         return &measure->between_groups;
     if (range_size_spreads(replica, measure) &&
@@ -70,6 +71,12 @@ static const struct range_cut *choose_cut(const struct range_replica *replica,
     return *ret_objection ? NULL : &measure->between_keys;
 }
 
+static bool is_kept_whole(const struct range_replica *replica) {
+    uint64_t bytes = replica->figures.approximate_bytes;
+    return bytes >= range_size_in_force(replica->worker->store) &&
+           bytes < range_size_limit(replica);
+}
+
 void range_split_when_large(struct range_replica *replica) {
     const struct range_worker *worker = replica->worker;
     const struct range_measure *measure = range_size_measure(replica);
@@ -77,6 +84,8 @@ void range_split_when_large(struct range_replica *replica) {
     const struct range_cut *cut =
         range_size_may_split(replica) && measure ? choose_cut(replica, measure, &reason) : NULL;
     set_oversized(replica, reason != NULL);
+    replica->figures.whole_despite_size = is_kept_whole(replica);
+    range_cohesion_look(replica);
     if (reason) warn(replica, reason);
     if (!cut || worker->now_us < replica->splits->retry_us || !range_replica_may_propose(replica) ||
         !range_store_has(worker->store, FEATURE_SPLITS))

@@ -2,7 +2,10 @@
  *
  * A cut is checked before it is used: it must be a key of the first five seconds, and divide the
  * load of the last five. The middle of a load that moves on, as ascending keys do, fails that
- * check. A split there would leave an idle range behind, every ten seconds. */
+ * check. A split there would leave an idle range behind, every ten seconds.
+ *
+ * The last five seconds also show what a split would cost: they count the writes that have keys on
+ * both sides of the middle of the first five. */
 #include "range/stats/internal.h"
 
 #include <stdlib.h>
@@ -27,6 +30,9 @@ struct range_heat_log {
     uint32_t looks;
     uint64_t span_version;         /* of the range when the samples were taken */
     struct samples earlier, later; /* of the first half of the looks, and of the others */
+    struct buf middle;             /* of `earlier`, once that is complete; else empty */
+    uint64_t steps;                /* of all requests since then */
+    uint64_t parted_steps;         /* of the writes among them that a cut there would part */
 };
 
 /* Both are sorted, and neither is empty. */
@@ -41,6 +47,7 @@ void range_heat_forget(struct range_replica *replica) {
         buf_done(&hot->earlier.groups[i]);
         buf_done(&hot->later.groups[i]);
     }
+    buf_done(&hot->middle);
     memory_free(hot);
     replica->heat->hot = NULL;
 }
@@ -64,6 +71,32 @@ void range_heat_sample(struct range_replica *replica, struct slice key) {
 void range_heat_read(struct range_replica *replica, struct slice key) {
     if (replica->heat->hot && prng_below(&replica->worker->prng, RANGE_SAMPLE_OPERATIONS) == 0)
         range_heat_sample(replica, key);
+}
+
+/* The cluster's own rows do not count. They lie behind all keys, so idempotency keys and leases
+ * would tie independent keys to each other. */
+bool range_cut_parts(struct slice cut, const struct txn_command *command) {
+    bool has_left = false;
+    bool has_right = false;
+    if (command->part || command->op_count + command->guard_count < 2) return false;
+    for (uint32_t i = 0; i < command->op_count + command->guard_count; i++) {
+        struct slice key = i < command->op_count ? command->ops[i].key
+                                                 : command->guards[i - command->op_count].key;
+        if (txn_key_is_reserved(key)) continue;
+        if (slice_compare(key, cut) < 0)
+            has_left = true;
+        else
+            has_right = true;
+        if (has_left && has_right) return true;
+    }
+    return false;
+}
+
+void range_heat_write(struct range_replica *replica, const struct txn_command *command,
+                      uint64_t steps) {
+    struct range_heat_log *hot = replica->heat->hot;
+    if (hot->middle.len > 0 && range_cut_parts(slice_from_buf(&hot->middle), command))
+        hot->parted_steps += steps;
 }
 
 static int compare(const void *a, const void *b) {
@@ -155,13 +188,18 @@ void range_heat_begin_look(struct range_replica *replica) {
 }
 
 bool range_heat_end_look(struct range_replica *replica, struct range_heat_verdict *ret_verdict) {
-    if (++replica->heat->hot->looks < HOT_LOOKS || !has_samples(replica)) return false;
+    struct range_heat_log *hot = replica->heat->hot;
+    if (hot->middle.len > 0) hot->steps += range_rates_work_per_s(replica) * RANGE_OPERATION_STEPS;
+    if (++hot->looks == HOT_LOOKS / 2)
+        (void)range_heat_middle(replica, &hot->middle); /* without one, nothing is counted */
+    if (hot->looks < HOT_LOOKS || !has_samples(replica)) return false;
     const struct evidence evidence = sort_samples(replica->heat->hot);
     const struct buf *cut = find_cut(evidence), *hottest = median(evidence.load);
     if (!cut) cut = find_border(evidence);
     *ret_verdict = (struct range_heat_verdict){
         .cut = cut,
         .hottest = hottest,
+        .cohesive = 2 * hot->parted_steps > hot->steps,
         .single = !cut && count_equal(evidence.load, hottest) > evidence.load->count / 2};
     return true;
 }

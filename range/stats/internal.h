@@ -49,6 +49,10 @@ static inline uint32_t range_activity_pick(const struct range_worker_activity *a
 /* A busy range samples one key for so many operations. */
 #define RANGE_SAMPLE_OPERATIONS 64u
 
+/* A busy range has applied the command, which counts as so many steps. */
+void range_heat_write(struct range_replica *replica, const struct txn_command *command,
+                      uint64_t steps);
+
 /* Of a replica. */
 struct range_replica_heat {
     struct range_heat_log *hot; /* NULL: it has little to do */
@@ -79,6 +83,16 @@ struct range_replica_partners {
     uint32_t looks_apart; /* in a row, at which that one had another worker; worker/balance.c */
 };
 
+/* ---- usage.c ---- */
+
+struct range_worker_usage {
+    uint64_t since_us;             /* when the present window began */
+    uint64_t worked_us, synced_us; /* the worker's totals then */
+    _Atomic uint64_t busy_percent; /* of the last window; any thread reads it */
+};
+
+bool range_usage_is_saturated(const struct range_worker *worker);
+
 /* ---- rates.c ---- */
 
 /* So many steps cost a node about as much as one small request. */
@@ -102,6 +116,7 @@ struct range_replica_rates {
 /* Of a worker. */
 struct range_worker_rates {
     uint64_t looked_us;
+    struct range_worker_usage usage;
 };
 
 #define RANGE_RATES_US 60000000u

@@ -24,6 +24,7 @@ struct range_heat_verdict {
     const struct buf *cut;     /* before this key the load is divided; NULL: no cut helps */
     const struct buf *hottest; /* the group of keys in the middle of the load */
     bool single;               /* no cut helps, because that group has most of the load */
+    bool cohesive;             /* most of the load is writes that a cut in its middle would part */
 };
 
 /* A busy range is looked at once a second; reads are sampled from its first look on. */
@@ -35,6 +36,8 @@ void range_heat_read(struct range_replica *replica, struct slice key);
 /* Where its load is cut in two. False: it has little to do, or nobody knows. */
 bool range_heat_middle(struct range_replica *replica, struct buf *ret_key);
 void range_heat_forget(struct range_replica *replica);
+/* Whether a split at `cut` would turn a write within one range into a transaction over two. */
+bool range_cut_parts(struct slice cut, const struct txn_command *command);
 
 /* ---- partners.c ---- */
 
@@ -55,6 +58,10 @@ uint64_t range_rates_operations_per_s(const struct range_replica *replica);
 uint64_t range_rates_work_per_s(const struct range_replica *replica);
 /* Work in thousandths of operations per s, as an average over about a minute. */
 uint64_t range_rates_work_milli(const struct range_replica *replica);
+
+/* ---- usage.c ---- */
+
+void range_usage_look(struct range_worker *worker); /* whenever range_rates_due */
 
 /* ---- work.c ---- */
 

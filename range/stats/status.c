@@ -26,6 +26,12 @@ static uint64_t merge_bytes_max(const struct range_replica *replica) {
     return replica->figures.size_measured ? (replica->figures.split_bytes + 1) / 2 : 1;
 }
 
+/* A quiet range is not looked at, so the verdict on its load is an old one. */
+static bool is_kept_whole(const struct range_replica *replica) {
+    return replica->figures.whole_despite_size ||
+           (replica->figures.whole_despite_load && !raft_quiet(replica->raft));
+}
+
 /* Under the worker's published_lock. */
 static void publish(struct range_replica *replica) {
     struct range_worker *worker = replica->worker;
@@ -51,6 +57,7 @@ static void publish(struct range_replica *replica) {
         .reads_total = replica->figures.reads_total,
         .hot_key = replica->leads && replica->figures.hot_key,
         .oversized = replica->leads && replica->figures.oversized,
+        .kept_whole = replica->leads && is_kept_whole(replica),
         .merge_bytes_max = merge_bytes_max(replica),
         .compared = replica->range_state.compared,
         .followers_behind =
@@ -161,6 +168,7 @@ static void copy_more(struct range_worker *worker, struct range_published *curso
         range_descriptor_copy(&copy->descriptor, &published->descriptor);
         copy->status = published->status;
         copy->status.descriptor = &copy->descriptor;
+        copy->status.worker_saturated = range_usage_is_saturated(worker);
         copy_rates(published, now_us, &copy->status);
     }
     list_remove(&cursor->link);

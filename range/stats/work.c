@@ -6,6 +6,8 @@
  * not. */
 #include "range/stats/internal.h"
 
+#include "base/numbers.h"
+
 /* Every replica logs a row, stores it and compacts it, so a write costs four times a read. */
 #define WRITE_ROW_STEPS 4u
 #define WRITE_STEP_BYTES 256u
@@ -29,6 +31,8 @@ void range_work_write(struct range_replica *replica, const struct txn_command *c
                       size_t bytes) {
     uint64_t steps = (uint64_t)command->op_count * WRITE_ROW_STEPS + bytes / WRITE_STEP_BYTES;
     uint64_t samples = count(replica, RANGE_WRITES, steps, range_rates_weight(command));
+    if (replica->heat->hot)
+        range_heat_write(replica, command, max_u64(steps, RANGE_OPERATION_STEPS));
     for (; samples > 0 && command->op_count > 0; samples--)
         range_heat_sample(replica, command->ops[draw(replica, command->op_count)].key);
 }

@@ -135,6 +135,7 @@ static bool apply_command(struct range_replica *replica, const struct raft_entry
         range_apply_fail(replica, entry, "the storage engine: %s", status_text(status));
     note_write(replica, &command);
     range_work_write(replica, &command, encoded.len);
+    if (replica->leads) range_cohesion_note(replica, &command, encoded.len);
     range_partners_note(replica, &command);
     /* propose.c says why. A repetition here would give one key two versions of one timestamp. */
     if (command.commit_ts <= replica->apply.state.last_commit_ts)

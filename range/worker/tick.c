@@ -68,6 +68,7 @@ static void look_after_one(struct range_worker *worker) {
 
 static void look_at_load(struct range_worker *worker) {
     if (!range_rates_due(worker)) return;
+    range_usage_look(worker);
     LIST_FOR_EACH (node, &worker->awake) {
         struct range_replica *replica = CONTAINER_OF(node, struct range_replica, in_awake);
         range_rates_look(replica);

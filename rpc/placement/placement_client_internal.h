@@ -53,6 +53,10 @@ struct placement_heartbeats {
     struct range_syncs
         syncs; /* as last read with news, when, and the mean of those that were new */
     uint64_t syncs_read_us;
+    struct {
+        uint64_t since_us, used_us; /* when the present window began, and the CPU time until then */
+        uint32_t percent;           /* of what the process was allowed in the last one */
+    } cpu;
     uint32_t sync_mean_us;
     char *data_directory;
     struct rpc_timer timer;

@@ -11,6 +11,8 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/numbers.h"
+#include "base/resources/machine.h"
+#include "base/telemetry/process.h"
 #include "placement/forgotten.h"
 #include "placement/plan/sizes.h"
 #include "range/activity.h"
@@ -32,6 +34,7 @@
  * the next one may take as long, and the slowest disks would pass for idle ones. */
 #define SYNC_MEAN_AGE_US_MAX 1500000u
 #define NEXT_MS_DEFAULT 1000u
+#define CPU_WINDOW_US 10000000U
 
 #define TOLD_OF(node) CONTAINER_OF(node, struct placement_told, by_id)
 
@@ -159,6 +162,10 @@ static void report_range(void *ctx, const struct range_status *status) {
         report->extra_writes_per_s = status->extra_writes_per_s;
         report->extra_reads_per_s = status->extra_reads_per_s;
     }
+    if (status->kept_whole && range_store_has(heartbeats->node.store, FEATURE_SPLIT_COSTS)) {
+        report->kept_whole = true;
+        report->worker_saturated = status->worker_saturated;
+    }
     report->compared_ms = status->compared.at_ms;
     report->damaged_ms = status->compared.damaged_ms;
     report->unreadable_node = status->compared.unreadable_node;
@@ -260,6 +267,25 @@ static void add_workers(struct range_store *store, Flotilla__V1__HeartbeatReques
     request->split_operations_per_s = range_store_split_operations_per_s(store);
 }
 
+/* The quota is read each time, because a container can be resized while it runs. */
+static void measure_cpu(struct placement_heartbeats *heartbeats) {
+    const uint64_t elapsed_us = heartbeats->sent_us - heartbeats->cpu.since_us;
+    if (elapsed_us < CPU_WINDOW_US) return;
+    const uint64_t used_us = process_usage().processor_us;
+    const uint64_t allowed_us = elapsed_us / 1000 * machine_processors_milli("");
+    heartbeats->cpu.percent = at_most_u32(100 * (used_us - heartbeats->cpu.used_us) / allowed_us);
+    heartbeats->cpu.since_us = heartbeats->sent_us;
+    heartbeats->cpu.used_us = used_us;
+}
+
+static void add_usage(struct placement_heartbeats *heartbeats,
+                      Flotilla__V1__HeartbeatRequest *request) {
+    if (!range_store_has(heartbeats->node.store, FEATURE_SPLIT_COSTS)) return;
+    measure_cpu(heartbeats);
+    request->cpu_percent = heartbeats->cpu.percent;
+    request->idle_workers = range_store_idle_workers(heartbeats->node.store);
+}
+
 static enum placement_verdict on_answer(void *ctx, enum status status, struct slice text,
                                         struct slice response, bool last);
 
@@ -332,6 +358,7 @@ static void send_heartbeat(struct placement_client *client, bool leaving) {
     add_disk(heartbeats, &request);
     add_symptoms(&list, &request);
     add_workers(heartbeats->node.store, &request);
+    add_usage(heartbeats, &request);
     add_history(heartbeats->node.store, &request);
     request.stored_phase = atomic_load(&client->stored_phase);
     placement_distances_report(client, &list.arena, &request);

@@ -78,6 +78,7 @@ Test(machine, takes_the_least_limit_of_all_ancestors_in_version_2) {
     PUT("sys/fs/cgroup/pods/memory.high", "4294967296\n");
     PUT("sys/fs/cgroup/cpu.max", "5000 100000\n");
     expect(1, 4 * GIB);
+    cr_assert_eq(machine_processors_milli(root), 50);
 }
 
 Test(machine, reads_version_1_beside_an_empty_version_2) {

@@ -53,6 +53,8 @@ Test(range_format_rules, admin_entries) {
     check(entry, BYTES(1, 2, 3, 4), FLAWS({0, 0}, {1, 0}));
     entry_kind = RANGE_ENTRY_ABSORB;
     check(entry, BYTES(1, 2, 3), FLAWS({0, 0}, {1, 0}, {2, 0}));
+    entry_kind = RANGE_ENTRY_COHESION;
+    check(entry, BYTES(1), FLAWS({0, 2}));
     entry_kind = RANGE_ENTRY_RAISE_EPOCH;
     check(entry, BYTES(0, 0, 0, 0, 0, 0, 16, 0), FLAWS({0, 1}));
     entry_kind = RANGE_ENTRY_SPLIT;
@@ -88,6 +90,7 @@ Test(range_format_rules, range_states) {
     check(state, BYTES(4, 6, 0, 0, 0), FLAWS({3, 1}, {4, 1}));
     check(state, BYTES(1, U64(9)), FLAWS({1, 0}));
     check(state, BYTES(128, 1, U64(9)), FLAWS({2, 0}));
+    check(state, BYTES(128, 2), FLAWS({1, 4}));
     cr_assert_eq(state(BYTES(0)), STATUS_CORRUPTION);
 }
 

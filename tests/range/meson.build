@@ -64,6 +64,7 @@ test_sources = files(
   'snapshot/receive_rules_test.c',
   'snapshot/send_rules_test.c',
   'snapshot/snapshot_test.c',
+  'split_merge/cohesion_test.c',
   'split_merge/merge_rules_test.c',
   'split_merge/merge_test.c',
   'split_merge/split_race_test.c',

@@ -5,6 +5,7 @@
 #include "range/gc/gc.h"
 #include "range/limits.h"
 #include "range/protocol/import_message.h"
+#include "range/split_merge/split_merge.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -31,6 +32,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     if (kind == RANGE_ENTRY_EXPIRY) {
         struct buf why = {0};
         ASSERT((range_expiry_check(body, &why) == STATUS_OK) == (body.len == 3 * sizeof(uint64_t)));
+        buf_done(&why);
+    }
+    if (kind == RANGE_ENTRY_COHESION) {
+        struct buf why = {0};
+        ASSERT(range_cohesion_check(body, &why) == STATUS_OK ? body.len == 1 : why.len > 0);
         buf_done(&why);
     }
     if (kind != RANGE_ENTRY_COMMANDS || range_entry_decode(body, &entry) != STATUS_OK) return 0;

@@ -20,10 +20,11 @@ static uint32_t sync_us[NODES + 1];
 static uint64_t lagging_node; /* reports older epochs; 0: none does */
 static uint32_t leftovers;    /* replicas of each node, of ranges that are no more */
 static uint64_t range_bytes = 1 << 20;
-static uint64_t range_size;  /* as the last answer said */
-static bool all_current;     /* as the last answer said */
-static uint32_t order_count; /* since it was last set to 0 */
-static const char *refuses;  /* what nodes say to every order; NULL: they obey */
+static uint64_t cohesive_bytes; /* as nodes last heard it */
+static uint64_t range_size;     /* as the last answer said */
+static bool all_current;        /* as the last answer said */
+static uint32_t order_count;    /* since it was last set to 0 */
+static const char *refuses;     /* what nodes say to every order; NULL: they obey */
 
 static uint32_t replication_factor = 3;
 static bool newest; /* the cluster is born with the newest version */
@@ -143,6 +144,7 @@ static void beat(uint64_t node_id) {
     struct cluster_settings settings = settings_defaults();
     settings_set_list(&settings, reply.settings);
     range_size = settings.range_bytes;
+    cohesive_bytes = settings_cohesive_bytes(reply.settings);
     order_count += reply.order_count;
     for (uint32_t i = 0; i < reply.order_count; i++) {
         cr_assert_eq(leaders[reply.orders[i].range_id - 1], node_id, "another leads that range");
@@ -269,7 +271,9 @@ Test(placement_plans, ranges_grow_with_the_data_unless_their_size_is_set) {
     cr_assert_eq(mib_after_setting(""), 512);
     range_bytes = 1000 << 20;
     cr_assert_eq(mib_after_setting("64MiB"), 64);
+    cr_assert_eq(cohesive_bytes, 0);
     cr_assert_eq(mib_after_setting(""), 2048);
+    cr_assert_eq(cohesive_bytes, UINT64_C(4) << 30);
     cr_assert(group_leader(&group)->driver->planning.survey.ranges[1].begins_at_birth_key);
 }
 

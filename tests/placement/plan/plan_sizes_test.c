@@ -101,6 +101,17 @@ Test(plan_sizes, the_size_falls_only_for_small_disks_that_are_needed) {
     cr_assert_eq(chosen_mib(1024), 128);
 }
 
+Test(plan_sizes, cohesive_ranges_grow_as_far_as_the_disks_allow) {
+    cr_assert_eq(plan_choose_cohesive_bytes(&cluster.view, GIB), 4 * GIB);
+    cluster.nodes[2].capacity_bytes = 10 * GIB;
+    cr_assert_eq(plan_choose_cohesive_bytes(&cluster.view, 4 * GIB), GIB / 2);
+    cluster.ranges[0].bytes = 3 * GIB / 2;
+    cr_assert_eq(plan_choose_cohesive_bytes(&cluster.view, 4 * GIB), 2 * GIB,
+                 "one disk splits nothing");
+    cluster.nodes[3].capacity_bytes = 10 * GIB;
+    cr_assert_eq(plan_choose_cohesive_bytes(&cluster.view, 4 * GIB), GIB / 2);
+}
+
 Test(plan_sizes, busy_ranges_merge_in_steps_down_to_the_wanted_number) {
     cr_assert_eq(run_for(9), RANGES);
     cr_assert_geq(run_for(10), RANGES / 2, "a range rests between two merges");

@@ -99,6 +99,10 @@ uint32_t range_store_worker_count(const struct range_store *store) {
     return 1;
 }
 
+uint32_t range_store_idle_workers(const struct range_store *store) {
+    return 0;
+}
+
 uint64_t range_store_split_operations_per_s(const struct range_store *store) {
     return 0; /* it splits nothing */
 }

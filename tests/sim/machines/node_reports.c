@@ -90,6 +90,8 @@ static void report_range(void *ctx, const struct range_status *status) {
         .extra_reads_per_s = status->extra_reads_per_s,
         .hot_key = status->hot_key,
         .oversized = status->oversized,
+        .kept_whole = status->kept_whole,
+        .worker_saturated = status->worker_saturated,
         .merge_bytes_max = status->merge_bytes_max,
     };
     memcpy(report.partners, status->partners, sizeof(report.partners));
