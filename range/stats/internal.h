@@ -78,6 +78,8 @@ struct range_partner_window {
 /* Of a replica. */
 struct range_replica_partners {
     struct range_partner_window window;
+    /* Of the last few windows: all, and those with a range that this node has no replica of. */
+    uint64_t commits, commits_elsewhere;
     uint64_t range_ids[RANGE_PARTNERS_MAX]; /* of the last window: the busiest first, then zeros */
     bool first_has_most;                    /* it took part in more than half of the writes */
     uint32_t looks_apart; /* in a row, at which that one had another worker; worker/balance.c */

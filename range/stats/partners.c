@@ -2,14 +2,19 @@
  * and a node gives them one worker, so that one sync serves all parts of a transaction.
  *
  * A prewrite names a key of another part, and the node knows that key's range if it has a replica
- * of it. Followers count too, so partners are found wherever one node could lead both. */
+ * of it. Followers count too, so partners are found wherever one node could lead both.
+ *
+ * A replica names no partners while many prewrites name ranges that its node lacks. Under writes
+ * all over the cluster, the few ranges of each node would else look like a set of their own. */
 #include "range/stats/internal.h"
 
 #include "range/node/node.h"
 
 #define WINDOW_US_MIN 500000u
 #define COMMITS_PER_S_MIN 10u
-#define SHARE_DIVISOR 20u /* a partner takes part in at least this part of the range's writes */
+#define SHARE_DIVISOR 20u    /* a partner takes part in at least this part of the range's writes */
+#define ELSEWHERE_DIVISOR 4U /* more than this part of the commits are many */
+#define FADE_DIVISOR 4U      /* each window forgets this part of the earlier commits */
 
 /* Only the part at the anchor lists the others. */
 static struct slice key_of_other_part(const struct txn_part *part) {
@@ -45,6 +50,8 @@ void range_partners_note(struct range_replica *replica, const struct txn_command
     window->writes += weight;
     uint64_t range_id =
         range_spans_holder(replica->worker->store->spans, key_of_other_part(command->part));
+    replica->partners->commits += weight;
+    if (range_id == 0) replica->partners->commits_elsewhere += weight;
     if (range_id != 0 && range_id != range_replica_id(replica)) count(window, range_id, weight);
 }
 
@@ -60,10 +67,13 @@ void range_partners_look(struct range_replica *replica) {
     struct range_partner_window *window = &partners->window;
     uint64_t elapsed_us = replica->worker->now_us - window->since_us;
     if (window->writes > 0 ? elapsed_us < WINDOW_US_MIN : partners->range_ids[0] == 0) return;
+    bool is_local = partners->commits_elsewhere * ELSEWHERE_DIVISOR <= partners->commits;
+    partners->commits -= partners->commits / FADE_DIVISOR;
+    partners->commits_elsewhere -= (partners->commits_elsewhere + FADE_DIVISOR - 1) / FADE_DIVISOR;
     for (uint32_t i = 0; i < RANGE_PARTNERS_MAX; i++) {
         uint32_t at = busiest(window);
         uint64_t commits = window->commits[at];
-        bool often = commits * 1000000 >= COMMITS_PER_S_MIN * elapsed_us &&
+        bool often = is_local && commits * 1000000 >= COMMITS_PER_S_MIN * elapsed_us &&
                      commits * SHARE_DIVISOR >= window->writes;
         partners->range_ids[i] = often ? window->range_ids[at] : 0;
         if (i == 0) partners->first_has_most = often && 2 * commits > window->writes;

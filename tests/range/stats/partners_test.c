@@ -49,12 +49,23 @@ Test(range_partners, both_sides_count_and_the_busiest_comes_first) {
 
 Test(range_partners, rare_commits_and_keys_of_no_other_replica_here_do_not_count) {
     prewrite(2, "e", 9);
-    prewrite(2, "d", 20);
+    prewrite(2, "d", 60);
     prewrite(2, "g", 20);
     expect_partners(0, 0);
     prewrite(2, "e", 20);
     note(2, NULL, 400);
     expect_partners(0, 0);
+}
+
+/* Placement would gather the leaders of all ranges that happen to share this node. */
+Test(range_partners, a_range_that_commits_all_over_the_cluster_has_none) {
+    prewrite(2, "e", 20);
+    prewrite(2, "g", 60);
+    expect_partners(0, 0);
+    prewrite(2, "e", 20);
+    expect_partners(0, 0);
+    prewrite(2, "e", 200);
+    expect_partners(3, 0);
 }
 
 Test(range_partners, a_group_counts_for_its_members) {
