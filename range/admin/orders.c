@@ -33,6 +33,8 @@
 #define PATIENCE_US 3000000u
 /* A merge that is rolled back has held up the right range for a moment. */
 #define MERGES_MAX 3u
+/* An earlier cut serves if it had this part of the present bytes on each side. */
+#define MEASURED_PART_DIVISOR 16U
 
 enum outcome {
     REACHED,
@@ -244,12 +246,23 @@ static enum outcome lead(struct range_standing_order *standing, struct buf *text
     return HINDERED;
 }
 
+/* A range that is kept whole is large, and its leader may be saturated. Reading it again would put
+ * off the relief for minutes, so a measure of a good part of it will do. */
+static const struct range_measure *measure_for(const struct range_standing_order *standing) {
+    struct range_replica *replica = standing->replica;
+    const struct range_measure *last = range_size_measure(replica);
+    if (replica->figures.whole_despite_size && last &&
+        last->between_groups.smaller_bytes >=
+            replica->figures.approximate_bytes / MEASURED_PART_DIVISOR)
+        return last;
+    return range_size_measure_since(replica, standing->began_us);
+}
+
 /* Where the load is cut in two, if it has much to do; else in the middle of its bytes. BUSY: they
  * are being measured. NOT_FOUND: all are of one group. IO: they cannot be read. */
 static enum status find_cut(const struct range_standing_order *standing, struct buf *ret_key) {
     if (range_heat_middle(standing->replica, ret_key)) return STATUS_OK;
-    const struct range_measure *measure =
-        range_size_measure_since(standing->replica, standing->began_us);
+    const struct range_measure *measure = measure_for(standing);
     if (!measure) return STATUS_BUSY;
     if (measure->unreadable) return STATUS_IO;
     const struct range_cut *cut = range_size_spreads(standing->replica, measure)

@@ -100,6 +100,19 @@ Test(range_cohesion, a_size_that_is_set_for_the_node_stands) {
     cr_assert_not(is_whole());
 }
 
+Test(range_cohesion, an_ordered_split_does_not_wait_for_the_range_to_be_read) {
+    grow_whole();
+    solo.background_held = true;
+    range_store_order(
+        solo.store,
+        &(struct range_order){.operator_id = 1,
+                              .range_id = RANGE,
+                              .kind = RANGE_ORDER_SPLIT,
+                              .span_version = script_find(RANGE)->descriptor.epoch.span_version});
+    script_pass(SECOND_US);
+    cr_assert_not(is_whole());
+}
+
 Test(range_cohesion, no_verdict_enters_the_log_before_the_upgrade_is_finalized) {
     solo.store->version = 8;
     write_kib('e', 600);
