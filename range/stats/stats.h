@@ -62,6 +62,9 @@ uint64_t range_rates_work_milli(const struct range_replica *replica);
 /* ---- usage.c ---- */
 
 void range_usage_look(struct range_worker *worker); /* whenever range_rates_due */
+/* Whether the work of both, which may be the same, is too much for one thread. Never on a node with
+ * too few workers for a split to relieve one. */
+bool range_usage_needs_two(const struct range_worker *worker, const struct range_worker *other);
 
 /* ---- work.c ---- */
 

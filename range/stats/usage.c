@@ -8,6 +8,7 @@
 #define PERCENT 100U
 #define SATURATED_PERCENT 80U
 #define IDLE_PERCENT 40U
+#define JOINED_PERCENT 70U /* below saturation, or partners would join and part in turn */
 /* A worker that never sleeps still waits for its syncs. But a split does not help one that mostly
  * waits, so syncs count only up to this part of the work. */
 #define SYNC_DIVISOR 4U
@@ -27,6 +28,13 @@ void range_usage_look(struct range_worker *worker) {
 
 bool range_usage_is_saturated(const struct range_worker *worker) {
     return atomic_load(&worker->rates->usage.busy_percent) >= SATURATED_PERCENT;
+}
+
+bool range_usage_needs_two(const struct range_worker *worker, const struct range_worker *other) {
+    uint64_t percent = atomic_load(&worker->rates->usage.busy_percent);
+    if (other != worker) percent += atomic_load(&other->rates->usage.busy_percent);
+    return worker->store->worker_count > 2 &&
+           percent >= (other == worker ? SATURATED_PERCENT : JOINED_PERCENT);
 }
 
 uint32_t range_store_idle_workers(const struct range_store *store) {

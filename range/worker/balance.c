@@ -55,6 +55,7 @@ static uint32_t find_receiver(const struct range_worker *worker, uint64_t own, u
 static bool stays_with_partner(const struct range_replica *replica) {
     const uint64_t *partners = replica->partners->range_ids;
     if (atomic_load(&replica->worker->balance->load_milli) > TOGETHER_MILLI_MAX) return false;
+    if (range_usage_needs_two(replica->worker, replica->worker)) return false;
     for (uint32_t i = 0; i < RANGE_PARTNERS_MAX && partners[i] != 0; i++)
         if (range_worker_find(replica->worker, partners[i])) return true;
     return false;
@@ -73,6 +74,7 @@ static void join_partner(struct range_replica *replica) {
         partners->first_has_most ? range_owners_get(worker->store->owners, partner) : worker->index;
     bool may_join =
         to != worker->index && worker->now_us >= replica->settled_us &&
+        !range_usage_needs_two(worker, worker->store->workers[to]) &&
         atomic_load(&worker->store->workers[to]->balance->load_milli) + load_of(replica) <=
             JOIN_MILLI_MAX;
     partners->looks_apart = may_join ? partners->looks_apart + 1 : 0;

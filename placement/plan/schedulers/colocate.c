@@ -5,7 +5,9 @@
  *    ranges alone, and evens out the nodes with the others.
  * 2. Room does not depend on who leads what, so balancing cannot make a set fit or cease to.
  * 3. A set moves as a whole, like a hot key: only to where sets and hot keys have clearly less
- *    load. */
+ *    load.
+ * 4. A held set pins its replicas to its leader's node. So where other nodes could take some, a
+ * node that is short of CPU time holds none. */
 #include <inttypes.h>
 #include <math.h>
 
@@ -21,6 +23,10 @@
 #define STRAIN_TOGETHER_MAX 1.9
 /* A node's share counts as at least so many requests per s. */
 #define SHARE_PER_S_MIN 1000.0
+/* Of its CPU time: a node gathers a set up to the first figure, and keeps it up to the second. They
+ * differ by more than the cost of leading. */
+#define CPU_PERCENT_MAX 40U
+#define CPU_PERCENT_TOGETHER_MAX 80U
 /* What moving a set has to gain: parts of its own load and of its neighbours', and requests per s.
  */
 #define MARGIN_OF_SET 0.25
@@ -74,6 +80,13 @@ static bool has_room(const struct plan_round *round, const struct plan_set *set,
     return strain <= (host->led == set->count ? STRAIN_TOGETHER_MAX : STRAIN_MAX);
 }
 
+static bool has_cpu_time(const struct plan_view *view, const struct plan_set *set,
+                         const struct host *host) {
+    if (view->node_count <= view->ranges[set->ranges[0]].replica_count) return true;
+    return view->nodes[host->node].cpu_percent <=
+           (host->led == set->count ? CPU_PERCENT_TOGETHER_MAX : CPU_PERCENT_MAX);
+}
+
 static void consider(const struct plan_round *round, const struct plan_set *set, uint32_t node,
                      struct hosts *hosts) {
     struct host host = {.node = node, .others = plan_pinned_load(round, node)};
@@ -85,7 +98,8 @@ static void consider(const struct plan_round *round, const struct plan_set *set,
         host.others -= plan_leader_load(round, set->ranges[i]);
         host.awaited |= ours;
     }
-    if (has_room(round, set, &host, hosts->load)) hosts->items[hosts->count++] = host;
+    if (has_room(round, set, &host, hosts->load) && has_cpu_time(round->view, set, &host))
+        hosts->items[hosts->count++] = host;
 }
 
 /* Their `others` are right only once the set is held. */

@@ -53,6 +53,17 @@ Test(plan_colocate, the_node_is_fit_to_lead_all_and_needs_the_fewest_transfers) 
     }
 }
 
+Test(plan_colocate, busy_nodes_gather_nothing_if_others_could_take_replicas) {
+    static const char *const rows[][2] = {{"uuu", "2:>1"}, {"uuuuu", ""}};
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        give(PLAN_COLOCATE, rows[i][0], "123 213");
+        chain(0, 2, 400);
+        for (uint32_t node = 0; node < 3; node++)
+            given.nodes[node].cpu_percent = 70;
+        cr_assert_str_eq(planned(), rows[i][1]);
+    }
+}
+
 Test(plan_colocate, rules_for_leaders_come_first) {
     give(PLAN_COLOCATE, "uuu", "123 213");
     give_zones("123");

@@ -92,3 +92,20 @@ Test(range_partners, they_part_only_when_one_worker_is_not_enough) {
         cr_assert_eq(script_find(2)->worker == script_find(3)->worker, per_s == 5000);
     }
 }
+
+Test(range_partners, they_part_at_any_rate_if_their_worker_is_saturated) {
+    solo.config.workers = 3;
+    script_restart();
+    script_elect(script_find(2));
+    script_elect(script_find(3));
+    for (uint64_t percent = 10; percent <= 90; percent += 80) {
+        for (unsigned second = 0; second < 200; second++) {
+            for (uint64_t id = 2; id <= 3; id++) {
+                script_find(id)->figures.writes_total += 1000;
+                script_find(id)->worker->worked_total_us += percent * SECOND_US / 200;
+            }
+            commit_together_for(1);
+        }
+        cr_assert_eq(script_find(2)->worker == script_find(3)->worker, percent == 10);
+    }
+}
