@@ -3,6 +3,8 @@
 
 # Takes about 8 s.
 
+import asyncio
+import itertools
 import json
 import pathlib
 import queue
@@ -15,15 +17,17 @@ import grpc
 
 import cluster
 from lock_wait import locked
-from metrics import metric
+from metrics import Growth, metric
 
 sys.path.insert(0, f"{cluster.ROOT}/clients/python")
+import flotilla  # noqa: E402
 from flotilla.v1 import kv_pb2 as kv, ledger_pb2 as pb  # noqa: E402
 
 LEDGER = "/flotilla.v1.Ledger/"
 TRANSFER = LEDGER + "Transfer"
 INVALID, DENIED, BUSY = 3, 7, 8  # gRPC's codes
 CLIENT_CALLS_MAX = 7168
+PASSWORD = "correct horse battery"
 
 
 def transfer(id: str, ledger: str = "shop", credit: str = "1", key: bytes = b"") -> bytes:
@@ -35,6 +39,7 @@ def transfer(id: str, ledger: str = "shop", credit: str = "1", key: bytes = b"")
 
 class Pipe:
     def __init__(self, channel: Any) -> None:
+        self.ids = itertools.count()
         self.unsent: queue.SimpleQueue[bytes | None] = queue.SimpleQueue()
         self.stream = channel.stream_stream("/flotilla.v1.KeyValue/Pipe")(
             iter(self.unsent.get, None), timeout=120)
@@ -42,9 +47,9 @@ class Pipe:
                                        for reply in kv.PipeResponse.FromString(message).replies)
 
     def send(self, *requests: bytes, method: str = TRANSFER, timeout_us: int = 60_000_000) -> None:
-        calls = [kv.PipeCall(id=number, timeout_us=timeout_us,
+        calls = [kv.PipeCall(id=next(self.ids), timeout_us=timeout_us,
                              unary=kv.UnaryCall(method=method, request=request))
-                 for number, request in enumerate(requests)]
+                 for request in requests]
         self.unsent.put(kv.PipeRequest(calls=calls).SerializeToString())
 
     def ask(self, request: bytes, **options: Any) -> Any:
@@ -69,7 +74,7 @@ class Piped(unittest.TestCase):
                       "role grant till write order", "role grant till ledger @ledger:shop/"):
             c.admin(*words.split())
         with cluster.grpc_channel(c.router_address) as root:
-            for account in "bank", "ada":
+            for account in "bank", "ada", "bob":
                 request = pb.OpenAccountRequest(ledger="shop", id=account, currency="EUR",
                                                 floor="none")
                 root.unary_unary(LEDGER + "OpenAccount")(request.SerializeToString(), timeout=60)
@@ -117,8 +122,49 @@ class Piped(unittest.TestCase):
 
     def test_a_call_ends_at_its_own_deadline(self) -> None:
         with locked(self.node, "order-1"):
-            reply = self.pipe.ask(transfer("late", key=b"order-1"), timeout_us=200_000)
-        self.assertNotIn(reply.code, (0, INVALID, DENIED))
+            self.pipe.send(transfer("patient", key=b"order-1"))
+            late = self.pipe.ask(transfer("late", key=b"order-1"), timeout_us=200_000)
+        patient = next(self.pipe.replies)
+        self.assertEqual((late.id, patient.code), (1, 0), patient.text)
+        self.assertNotIn(late.code, (0, INVALID, DENIED))
+
+    def test_the_users_rate_limit_holds(self) -> None:
+        def refusal() -> Any:
+            reply = self.pipe.ask(transfer("first"), timeout_us=200_000)
+            return reply.code == BUSY and reply
+
+        self.servers.admin("user", "limit", "till", "--requests-per-s", "1")
+        self.addCleanup(self.servers.admin, "user", "limit", "till")
+        reply = cluster.wait_until("a transfer is over the limit", refusal)
+        self.assertIn("this user is over its limit", reply.text)
+        self.assertGreater(reply.retry_after_us, 0)
+
+    def test_a_client_pays_on_when_its_token_ends(self) -> None:
+        c, ids = self.servers, itertools.count()
+        pathlib.Path(c.path("password")).touch(0o600)
+        pathlib.Path(c.path("password")).write_text(PASSWORD)
+
+        def end_tokens() -> None:
+            c.admin("user", "password", "till", "--new-password-file", c.path("password"))
+
+        async def pay_until_a_pipe_opens(books: Any) -> None:
+            pipes = Growth("rpc_server_streams_total", c.router)
+            while pipes.so_far() == 0:
+                await asyncio.gather(*(books.transfer(f"paid-{next(ids)}", {"bank": -1, "bob": 1})
+                                       for _ in range(8)))
+
+        async def scene() -> None:
+            async with flotilla.AsyncClient(c.router_address, certs_dir=c.certs("till"),
+                                            user="till", password=PASSWORD, timeout=120) as db:
+                books = db.ledger("shop")
+                await pay_until_a_pipe_opens(books)
+                end_tokens()
+                await pay_until_a_pipe_opens(books)
+                self.assertEqual((await books.account("bob")).posted, next(ids))
+
+        self.pipe.stream.initial_metadata()  # so that this pipe is counted already
+        end_tokens()
+        asyncio.run(asyncio.wait_for(scene(), 120))
 
     def test_calls_count_against_the_servers_bound(self) -> None:
         self.servers.nodes[0].pause()
