@@ -81,6 +81,7 @@ range_sources = files(
   'protocol/close_message.c',
   'protocol/descriptor.c',
   'protocol/export_message.c',
+  'protocol/forward_message.c',
   'protocol/import_message.c',
   'protocol/renew_message.c',
   'protocol/reply.c',

@@ -3,6 +3,7 @@
 #include "router/coordinator/coordinator.h"
 #include "router/core/core.h"
 #include "router/entry.h"
+#include "router/gather.h"
 #include "router/once/once.h"
 #include "router/once/scoped.h"
 
@@ -28,6 +29,7 @@ void router_free(struct router *router) {
 
 static void dispatch(struct router *router, struct router_part *part) {
     struct router_call *call = part->call;
+    if (call->op == ROUTER_WRITE && router_coordinator_returns(call)) return;
     struct route *route = router_part_route(part);
     struct txn_command command;
     if (!route || !router_admit_call(part, route)) return;
@@ -91,7 +93,8 @@ void router_submit_narrowed(struct router *router, const struct router_request *
 
 /* Groups begin last, so that they have all writes of the batch. */
 static bool has_frames(struct router *router, bool outermost) {
-    while (outermost && router_coordinator_begin_group(router->coordinator))
+    while (outermost && (router_coordinator_send_forwards(router->coordinator) ||
+                         router_coordinator_begin_group(router->coordinator)))
         settle(router);
     return !list_empty(&router->unflushed);
 }
@@ -106,6 +109,7 @@ void router_flush(struct router *router, uint64_t now_us) {
                          CONTAINER_OF(router->unflushed.next, struct router_node, in_unflushed));
         if (outermost) settle(router);
     }
+    router_coordinator_answer_sources(router->coordinator);
     router_stages_flush(router);
     router_leave(router, outermost);
 }
@@ -126,9 +130,7 @@ bool router_drain(struct router *router, uint64_t now_us) {
     return router_coordinator_idle(router->coordinator);
 }
 
-enum status router_replies(struct router *router, uint64_t node_id, struct slice frame,
-                           uint64_t now_us) {
-    bool outermost = router_enter(router, now_us);
+static enum status hear_ranges(struct router *router, uint64_t node_id, struct slice frame) {
     router_node(router, node_id)->silent = false;
     struct decoder calls;
     struct slice call;
@@ -141,14 +143,31 @@ enum status router_replies(struct router *router, uint64_t node_id, struct slice
         if (status == STATUS_OK) status = router_on_reply(router, node_id, &reply, &locked);
         if (locked) router_coordinator_on_locked(router->coordinator, locked, reply.text);
     }
-    if (status == STATUS_OK && calls.failed) status = STATUS_CORRUPTION;
+    return status == STATUS_OK && !calls.failed ? STATUS_OK : STATUS_CORRUPTION;
+}
+
+enum status router_replies(struct router *router, uint64_t node_id, struct slice frame,
+                           uint64_t now_us) {
+    bool outermost = router_enter(router, now_us);
+    enum status status = range_is_forward_frame(frame)
+                             ? router_coordinator_hear_gatherer(router->coordinator, node_id, frame)
+                             : hear_ranges(router, node_id, frame);
     router_leave(router, outermost);
-    return status == STATUS_OK ? STATUS_OK : STATUS_CORRUPTION;
+    return status;
+}
+
+enum status router_gather(struct router *router, struct router_peer *peer, struct slice frame,
+                          uint64_t now_us) {
+    bool outermost = router_enter(router, now_us);
+    enum status status = router_coordinator_gather(router->coordinator, peer, frame);
+    router_leave(router, outermost);
+    return status;
 }
 
 void router_node_down(struct router *router, uint64_t node_id, uint64_t now_us) {
     bool outermost = router_enter(router, now_us);
     router_on_node_down(router, node_id);
+    router_coordinator_lose_gatherer(router->coordinator, node_id);
     router_leave(router, outermost);
 }
 

@@ -50,6 +50,9 @@ struct router_io {
     void (*scanned)(void *ctx, const struct router_scan_page *page);
 };
 
+/* For servers. A smaller cluster has few routers, and its writes are spared the hop. */
+#define ROUTER_FORWARD_NODES_MIN 4U
+
 struct router_config {
     uint64_t default_timeout_us; /* 5 s */
     uint64_t backoff_min_us;     /* 2 ms, doubled with jitter up to */
@@ -61,6 +64,9 @@ struct router_config {
     uint64_t slow_us;         /* calls that take so long are logged with their stages; 0: none */
     uint32_t lone_writes_max; /* of a lane, before they form groups; 8, or 1 if they conflict */
     uint32_t window_min;      /* prewrites that may be open at a node however slow it is; 128 */
+    /* Once it uses so many nodes, it may forward writes to a node's router, where they share groups
+     * with those of other routers. 0: it never does. */
+    uint32_t forward_nodes_min;
     /* The members of groups so far, at all routers of its process; NULL: it is the only one. */
     const _Atomic int64_t *process_group_members;
     bool plaintext; /* its callers may be anybody: users may repeat their keyed writes */

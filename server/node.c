@@ -113,6 +113,7 @@ static void drain_step(struct rpc_timer *timer) {
 
 static void hand_over(void *ctx) {
     struct node_process *process = ctx;
+    rpc_node_stop_gathering(process->node);
     range_drain_begin(&process->drain, process->store,
                       rpc_loop_now_us(process->daemon.loop) + process->options.drain_ms * 1000);
     process->drain_timer.fire = drain_step;
@@ -443,7 +444,9 @@ static enum status open_router(struct node_process *process, struct buf *error) 
         .placement = process->options.placement,
         .client = process->placement,
         .beside_store = true,
-        .router = {.seed = prng_seed_from_system(), .slow_us = process->options.slow_ms * 1000},
+        .router = {.seed = prng_seed_from_system(),
+                   .slow_us = process->options.slow_ms * 1000,
+                   .forward_nodes_min = ROUTER_FORWARD_NODES_MIN},
         .mapped = process->options.serve_clients ? range_map_came : NULL,
         .ctx = process,
     };
@@ -464,6 +467,8 @@ static enum status open_router(struct node_process *process, struct buf *error) 
         rpc_server_set_adds_local(process->daemon.server, false);
         kv_service_set_ready(process->local_service, false);
     }
+    rpc_node_set_gatherer(process->node, process->daemon.loop,
+                          router_runtime_router(process->router));
     console_data_serve(process->daemon.server);
     bool routes = process->service || process->options.daemon.etcd_listen[0];
     const struct client_loops_first first = {.loop = process->daemon.loop,

@@ -168,9 +168,13 @@ void admission_hear_slow_disk(struct admission_queue *queue, uint64_t now_us) {
     queue->slow_disk_until_us = now_us + ADMISSION_CALM_US;
 }
 
+bool admission_has_to_tell(const struct admission_queue *queue, uint64_t now_us) {
+    return now_us >= queue->tell_us && (queue->untold.load > 0 || queue->has_heavy);
+}
+
 bool admission_tell(struct admission_queue *queue, uint64_t now_us,
                     struct range_signal *ret_signal) {
-    if (now_us < queue->tell_us || (queue->untold.load == 0 && !queue->has_heavy)) return false;
+    if (!admission_has_to_tell(queue, now_us)) return false;
     *ret_signal = queue->untold;
     queue->untold = (struct range_signal){0};
     queue->has_heavy = false;

@@ -105,6 +105,7 @@ void admission_take(struct admission_queue *queue, struct admission_permit *perm
 void admission_give_back(struct admission_permit *permit);
 
 /* ---- congestion signals ---- */
+bool admission_has_to_tell(const struct admission_queue *queue, uint64_t now_us);
 /* Whether to send `ret_signal` to the node now. */
 bool admission_tell(struct admission_queue *queue, uint64_t now_us,
                     struct range_signal *ret_signal);

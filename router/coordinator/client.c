@@ -11,7 +11,9 @@ static void on_end(void *ctx, const struct router_reply *reply) {
     coordinator_member_leave(client);
     coordinator_client_stop_waiting(client);
     coordinator_sleep_done(client);
-    client->done(client->ctx, reply);
+    struct txn_outcome outcome;
+    const struct router_reply told = coordinator_forward_end(client, reply, &outcome);
+    client->done(client->ctx, &told);
 }
 
 struct coordinator_client *coordinator_client_of(const struct router_call *call) {

@@ -33,6 +33,8 @@ struct router_coordinator *router_coordinator_new(struct router *router) {
     list_init(&coordinator->handed_over);
     coordinator->shortcuts.port = (struct router_port){coordinator, port_submit, port_now_us};
     router_lanes_init(&coordinator->lanes, router, &coordinator->key_waits.table);
+    coordinator_forwards_init(&coordinator->forwards, router);
+    coordinator_gatherer_init(&coordinator->gatherer);
     return coordinator;
 }
 
@@ -44,6 +46,8 @@ void router_coordinator_free(struct router_coordinator *coordinator) {
     txn_wait_table_done(&coordinator->key_waits.table);
     coordinator_sleep_lines_done(&coordinator->sleep_lines);
     router_lanes_done(&coordinator->lanes);
+    coordinator_forwards_done(&coordinator->forwards);
+    coordinator_gatherer_done(&coordinator->gatherer);
     memory_free(coordinator);
 }
 
@@ -233,7 +237,7 @@ static void await_turn(struct coordinator_client *client) {
 }
 
 static void begin_attempt(struct coordinator_client *client, const struct txn_command *command) {
-    if (waits_in_lane(client, command))
+    if (coordinator_forward(client, command) || waits_in_lane(client, command))
         router_call_part(client->call)->state = PART_HELD;
     else if (router_key_wait_take_turn(&client->coordinator->key_waits, &client->key_wait,
                                        client->call->age, command))

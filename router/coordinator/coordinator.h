@@ -7,6 +7,7 @@
 #include "router/core/core.h"
 
 struct router_fence;
+struct router_peer;
 
 struct router_coordinator *router_coordinator_new(struct router *router);
 void router_coordinator_free(struct router_coordinator *coordinator); /* it is idle */
@@ -46,5 +47,22 @@ void router_coordinator_on_locked(struct router_coordinator *coordinator, struct
                                   struct slice detail);
 /* As router_resolve_locks. */
 void router_coordinator_resolve(struct router_coordinator *coordinator, struct slice locks);
+
+/* ---- as a router that forwards writes ---- */
+/* Before frames are sent. False: no write waits to be forwarded. */
+bool router_coordinator_send_forwards(struct router_coordinator *coordinator);
+/* As router_replies, for a frame of range/protocol/forward_message.h. */
+enum status router_coordinator_hear_gatherer(struct router_coordinator *coordinator,
+                                             uint64_t node_id, struct slice frame) MUST_CHECK;
+/* The node will not answer. Any writes that it has are repeated here. */
+void router_coordinator_lose_gatherer(struct router_coordinator *coordinator, uint64_t node_id);
+
+/* ---- as a gatherer ---- */
+/* As router_gather. */
+enum status router_coordinator_gather(struct router_coordinator *coordinator,
+                                      struct router_peer *peer, struct slice frame) MUST_CHECK;
+/* For a call that is ready. True: it was another router's write, and is gone. */
+bool router_coordinator_returns(struct router_call *call);
+void router_coordinator_answer_sources(struct router_coordinator *coordinator);
 
 #endif

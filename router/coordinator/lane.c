@@ -5,6 +5,9 @@
 
 /* Escrow adds share their key, so it counts as less contended than one that is overwritten. */
 #define ESCROW_HEAT_DIVISOR 8U
+/* Forwarded writes have taken a hop for the sake of full groups, and their clients need longer to
+ * write again. So their lane's waits may last so many times as long. */
+#define GATHERING_WAIT_FACTOR 5U
 
 static void free_lane(struct router_lane *lane) {
     ASSERT_CMP(lane->writes, ==, 0);
@@ -18,9 +21,13 @@ static bool is_held(const struct router_lane *lane) {
     return lane->lanes->router->now_us < lane->held_until_us && lane->waiting < lane->expected;
 }
 
+static uint64_t wait_factor(const struct router_lane *lane) {
+    return lane->departure < lane->gathers_until ? GATHERING_WAIT_FACTOR : 1;
+}
+
 /* A group that sets out while the last one stands in a queue would only stand there too. */
 static uint64_t patience_end_us(const struct router_lane *lane) {
-    return lane->departed_us + ROUTER_LANE_PATIENCE_US +
+    return lane->departed_us + wait_factor(lane) * ROUTER_LANE_PATIENCE_US +
            min_u64(2 * lane->lanes->queue_us, ROUTER_GROUP_SILENCE_US);
 }
 
@@ -267,6 +274,16 @@ enum router_alone_cause router_lane_enter(struct router_lanes *lanes,
     return ROUTER_ALONE_NO_CAUSE;
 }
 
+bool router_lane_enter_crowd(struct router_lanes *lanes, struct router_lane_place *place,
+                             const struct router_call *call, const struct txn_command *command) {
+    if (router_lane_enter(lanes, place, call, command) == ROUTER_ALONE_QUIET) {
+        vacate(place);
+        wait_before(place, &place->lane->queue);
+    }
+    if (place->waits) place->lane->gathers_until = place->lane->departure + 2;
+    return place->waits;
+}
+
 bool router_lane_enter_sequence(struct router_lanes *lanes, struct router_lane_place *place,
                                 const struct router_call *call, const struct txn_command *command,
                                 uint64_t sequence) {
@@ -334,7 +351,8 @@ void router_lane_expect_return(const struct router_lane_place *place) {
     uint64_t now_us = lane->lanes->router->now_us;
     if (place->departure != lane->departure) return;
     lane->expected = (uint32_t)min_u64(lane->waiting + lane->under_way, TXN_PART_MEMBERS_MAX);
-    lane->held_until_us = now_us + min_u64((now_us - lane->departed_us) / 2, ROUTER_LANE_RETURN_US);
+    lane->held_until_us = now_us + min_u64((now_us - lane->departed_us) / 2,
+                                           wait_factor(lane) * ROUTER_LANE_RETURN_US);
 }
 
 void router_lane_wait_again(struct router_lane_place *place, uint64_t pause_us) {

@@ -50,6 +50,7 @@ struct router_lane {
     uint64_t held_until_us;
     uint32_t expected;
     uint64_t crowded_until_us;
+    uint64_t gathers_until;  /* the first departure after those with forwarded writes */
     uint8_t priority;        /* of its writes, as in their ages */
     uint64_t mixed_until_us; /* one of another priority has wanted its key */
     uint8_t name[];
@@ -77,6 +78,9 @@ enum router_alone_cause router_lane_enter(struct router_lanes *lanes,
                                           struct router_lane_place *place,
                                           const struct router_call *call,
                                           const struct txn_command *command);
+/* Likewise for a forwarded write. It is one of many, so it always waits. False: it cannot. */
+bool router_lane_enter_crowd(struct router_lanes *lanes, struct router_lane_place *place,
+                             const struct router_call *call, const struct txn_command *command);
 /* The write waits for the next flush, in the lane of its sequence. False: it cannot be a member. */
 bool router_lane_enter_sequence(struct router_lanes *lanes, struct router_lane_place *place,
                                 const struct router_call *call, const struct txn_command *command,

@@ -8,12 +8,21 @@
 
 #include "router/claims/shortcuts.h"
 #include "router/coordinator/coordinator.h"
+#include "router/coordinator/forward.h"
 #include "router/coordinator/key_wait.h"
 #include "router/coordinator/lane.h"
 #include "router/coordinator/sleep.h"
 #include "router/coordinator/state.h"
 #include "router/core/core.h"
 #include "txn/locks/locks.h"
+
+/* Of gather.c, which explains the words. */
+struct coordinator_gatherer {
+    struct list_node sources;
+    struct list_node unflushed; /* sources that have replies */
+    uint32_t source_count, guests;
+    bool has_scout;
+};
 
 struct router_coordinator {
     struct router *router;
@@ -22,6 +31,8 @@ struct router_coordinator {
     struct router_key_waits key_waits;
     struct coordinator_sleep_lines sleep_lines;
     struct router_lanes lanes;
+    struct coordinator_forwards forwards;
+    struct coordinator_gatherer gatherer;
     uint64_t stall_us;                /* after which an unanswered participant is stalled */
     struct list_node lingering;       /* transactions */
     struct router_alarm linger_alarm; /* when the first has waited long enough */
@@ -68,6 +79,7 @@ struct coordinator_client {
     struct router_key_wait key_wait;
     struct coordinator_sleep sleep;
     struct coordinator_member member;
+    struct coordinator_forward forward;
     struct coordinator_large large;
     struct router_fence *fence; /* NULL: it is none */
     bool was_uncertain;         /* before that transaction began */
@@ -218,6 +230,10 @@ void coordinator_form_lines(struct router_transaction *transaction);
 void coordinator_submit_large(struct router_coordinator *coordinator,
                               const struct router_request *request, router_done_fn *done,
                               void *ctx);
+
+/* ---- gather.c ---- */
+void coordinator_gatherer_init(struct coordinator_gatherer *gatherer);
+void coordinator_gatherer_done(struct coordinator_gatherer *gatherer); /* no guest is left */
 
 /* ---- blame.c ---- */
 bool coordinator_blame(const struct router_call *call, struct buf *text); /* as router.blame */

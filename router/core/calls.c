@@ -104,12 +104,16 @@ void router_call_answer(struct router_call *call, const struct txn_outcome *outc
     router_call_finish(call, &(struct router_reply){.code = ROUTER_OK, .outcome = outcome});
 }
 
+static bool has_clients_id(const struct router_call *call) {
+    return call->has_request_id && !call->has_drawn_id;
+}
+
 /* What a failure says of the state. An attempt that has not reached the record of its request id
  * speaks for itself alone. A step leaves the verdict to its sender. */
 static const char *verdict_of(const struct router_call *call, enum router_code code) {
     bool unchanged = code == ROUTER_BUSY || code == ROUTER_TIMEOUT || code == ROUTER_UNAVAILABLE;
     if (!unchanged || call->op != ROUTER_WRITE || call->service != CALL_CLIENT) return NULL;
-    return call->has_request_id ? "this attempt changed nothing" : "nothing was changed";
+    return has_clients_id(call) ? "this attempt changed nothing" : "nothing was changed";
 }
 
 void router_call_fail(struct router_call *call, enum router_code code, struct slice text) {
@@ -120,7 +124,7 @@ void router_call_fail(struct router_call *call, enum router_code code, struct sl
     if (verdict) {
         buf_append(&told, text);
         buf_printf(&told, "; %s", verdict);
-        if (call->has_request_id) {
+        if (has_clients_id(call)) {
             reply.advice_offset = (uint32_t)told.len;
             buf_printf(&told, "; retry with the same request id");
         }
@@ -285,7 +289,7 @@ static const char *uncertain_advice(const struct router_call *call) {
         return "; the outcome is unknown: check the range's replicas";
     if (call->op == ROUTER_SPLIT || call->op == ROUTER_MERGE)
         return "; the outcome is unknown: try again, or check the ranges";
-    return call->has_request_id ? "; the outcome is unknown"
+    return has_clients_id(call) ? "; the outcome is unknown"
                                 : "; the outcome is unknown: it may or may not have been written "
                                   "(a request id would make a retry safe)";
 }
@@ -294,7 +298,7 @@ static const char *uncertain_advice(const struct router_call *call) {
 static void fail_uncertain(struct router_call *call, struct buf *text) {
     struct router_reply reply = {.code = ROUTER_UNKNOWN};
     buf_printf(text, "%s", uncertain_advice(call));
-    if (call->op == ROUTER_WRITE && call->has_request_id) {
+    if (call->op == ROUTER_WRITE && has_clients_id(call)) {
         reply.advice_offset = (uint32_t)text->len;
         buf_printf(text, ": retry with the same request id, or ask Status with the anchor %s",
                    log_bytes(call->anchor));

@@ -28,6 +28,9 @@ void router_call_abandon(struct router_call *call, struct slice text);
 /* Likewise, and the text names the part's range, or the failing one that the call waits for. */
 void router_part_abandon(struct router_part *part, const char *why);
 
+/* Gives a write without a request id, `command`, one of its own, so that it can be repeated. */
+void router_write_draw_id(struct router_call *call, const struct txn_command *command);
+
 /* The first part; a write has no other. */
 static inline struct router_part *router_call_part(const struct router_call *call) {
     return CONTAINER_OF(call->parts.next, struct router_part, in_call);
@@ -47,6 +50,7 @@ bool router_write_fits(struct router_part *part, const struct route *route,
                        struct txn_command *ret_command);
 void router_part_dispatch(struct router_part *part, struct route *route); /* a write must fit */
 void router_part_ready(struct router_part *part);
+void router_part_hold(struct router_part *part);
 void router_part_await_map(struct router_part *part);
 void router_part_pause(struct router_part *part, uint64_t pause_us);
 void router_part_back_off(struct router_part *part); /* each pause is longer than the last */
@@ -65,6 +69,8 @@ void router_on_ranges(struct router *router, const struct router_range *ranges, 
 void router_on_no_range(struct router *router, uint64_t range_id);
 struct router_node *router_node(struct router *router, uint64_t node_id); /* made on first use */
 void router_node_send(struct router *router, struct router_node *node);
+/* Congestion signals travel with requests. This sends those that are due without any. */
+void router_exchange_signals(struct router *router);
 void router_stages_flush(struct router *router);
 
 /* ---- time and keys ---- */

@@ -48,6 +48,14 @@ struct buf *router_node_frame(struct router *router, struct router_node *node) {
     return &node->frame;
 }
 
+void router_exchange_signals(struct router *router) {
+    for (struct idmap_node *each = NULL; (each = idmap_next(&router->nodes, each));) {
+        struct router_node *node = CONTAINER_OF(each, struct router_node, by_id);
+        if (!node->down && admission_has_to_tell(&node->queue.admission, router->now_us))
+            router_queue_tell(&node->queue, router_node_frame(router, node));
+    }
+}
+
 static void frame_drop(struct router_node *node) {
     buf_clear(&node->frame);
     list_remove(&node->in_unflushed);

@@ -33,6 +33,11 @@ void router_part_ready(struct router_part *part) {
     list_push_back(&part->call->router->ready, &part->link);
 }
 
+void router_part_hold(struct router_part *part) {
+    router_part_detach(part);
+    part->state = PART_HELD;
+}
+
 void router_part_pause(struct router_part *part, uint64_t pause_us) {
     struct router *router = part->call->router;
     router_part_detach(part);

@@ -280,6 +280,7 @@ struct router_call {
     struct slice missing; /* a key of which no range is known, if not the anchor */
     bool has_private_id;  /* as in its request, while no attempt with that id is in doubt */
     bool has_request_id;  /* or is a step: it may come twice */
+    bool has_drawn_id;    /* its client gave none, and does not know this one */
     /* ---- operators ---- */
     uint64_t range_id;
     uint64_t to_node;         /* TRANSFER, CLOSE */

@@ -56,6 +56,21 @@ bool router_write_begin(struct router_call *call, const struct router_request *r
     return true;
 }
 
+void router_write_draw_id(struct router_call *call, const struct txn_command *command) {
+    struct router *router = call->router;
+    ASSERT(!call->has_request_id && !router_call_part(call)->uncertain);
+    uint64_t words[2];
+    words[0] = prng_next(&router->prng);
+    words[1] = prng_next(&router->prng);
+    struct txn_command named = *command;
+    named.request_id = slice_make(words, sizeof(words));
+    named.short_lived = true;
+    encode(call, &named);
+    call->command = arena_copy(&call->arena, slice_from_buf(&router->encoded));
+    call->has_request_id = call->has_drawn_id = true;
+    router_call_charge(call);
+}
+
 bool router_write_fits(struct router_part *part, const struct route *route,
                        struct txn_command *ret_command) {
     const struct router_call *call = part->call;

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/resources/reached.h"
+#include "router/gather.h"
 #include "rpc/limits.h"
 #include "rpc/link/frame.h"
 #include "rpc/metrics.h"
@@ -21,6 +22,7 @@ struct node_door {
     struct list_node in_node;
     struct rpc_loop *loop;
     struct range_store *store; /* NULL before start and after stop */
+    struct router *gatherer;   /* of this loop; NULL: forwarded writes are declined */
     uint64_t node_id;
     bool stopped;
     struct list_node sessions; /* open */
@@ -28,6 +30,7 @@ struct node_door {
 
 struct node_session {
     struct range_session base;
+    struct router_peer peer;
     _Atomic uint32_t refs; /* one is the stream's, dropped by its on_close */
     struct node_door *door;
     struct rpc_stream *stream; /* counted */
@@ -76,6 +79,26 @@ static bool session_is_behind(struct range_session *base) {
            (held >= BEHIND_BYTES || held >= account_room(account, ACCOUNT_ANSWERS));
 }
 
+static void peer_send(struct router_peer *peer, struct slice frame) {
+    session_send(&CONTAINER_OF(peer, struct node_session, peer)->base, frame);
+}
+
+static void peer_retain(struct router_peer *peer) {
+    session_retain(&CONTAINER_OF(peer, struct node_session, peer)->base);
+}
+
+static void peer_release(struct router_peer *peer) {
+    session_release(&CONTAINER_OF(peer, struct node_session, peer)->base);
+}
+
+/* A gatherer writes for whichever user a frame names, so it takes none from a user's session. */
+static enum status gather(struct node_session *session, struct slice frame) {
+    const struct node_door *door = session->door;
+    if (!door->gatherer || session->base.user.len > 0)
+        return router_gather_decline(&session->peer, frame);
+    return router_gather(door->gatherer, &session->peer, frame, rpc_loop_now_us(door->loop));
+}
+
 static void session_message(void *ctx, struct rpc_stream *stream, struct slice message) {
     struct node_session *session = ctx;
     struct range_store *store = session->door->store;
@@ -83,7 +106,8 @@ static void session_message(void *ctx, struct rpc_stream *stream, struct slice m
     struct slice frame;
     enum status status = rpc_frame_open(message, &in) ? STATUS_OK : STATUS_CORRUPTION;
     while (store && status == STATUS_OK && rpc_frame_next(&in, &frame)) {
-        status = range_store_requests(store, &session->base, frame);
+        status = range_is_forward_frame(frame) ? gather(session, frame)
+                                               : range_store_requests(store, &session->base, frame);
         if (status != STATUS_BUSY) continue;
         metric_add(&metric_rpc_node_request_frames_refused_total, 1);
         limit_reached(LIMIT_RANGE_REQUESTS);
@@ -141,6 +165,7 @@ static void open_session(void *ctx, struct rpc_stream *stream) {
                                            .retain = session_retain,
                                            .release = session_release,
                                            .is_behind = session_is_behind};
+    session->peer = (struct router_peer){peer_send, peer_retain, peer_release};
     const struct principal *principal = rpc_stream_principal(stream); /* lives as the stream does */
     if (principal->kind == PRINCIPAL_USER) session->base.user = slice_from_text(principal->name);
     session->base.of_server =
@@ -167,6 +192,25 @@ void rpc_node_serve_requests(struct rpc_node *node, struct rpc_loop *loop,
     list_init(&door->sessions);
     list_push_back(&node->doors, &door->in_node);
     rpc_server_add(server, &method, 1, door);
+}
+
+void rpc_node_set_gatherer(struct rpc_node *node, const struct rpc_loop *loop,
+                           struct router *router) {
+    LIST_FOR_EACH (at, &node->doors) {
+        struct node_door *door = CONTAINER_OF(at, struct node_door, in_node);
+        if (door->loop == loop) door->gatherer = router;
+    }
+}
+
+static void unset_gatherer(void *door) {
+    ((struct node_door *)door)->gatherer = NULL;
+}
+
+void rpc_node_stop_gathering(struct rpc_node *node) {
+    LIST_FOR_EACH (at, &node->doors) {
+        struct node_door *door = CONTAINER_OF(at, struct node_door, in_node);
+        rpc_loop_call_and_wait(door->loop, unset_gatherer, door);
+    }
 }
 
 static void follow(void *ctx) {

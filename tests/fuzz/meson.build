@@ -33,6 +33,7 @@ fuzz_targets = [
   ['raft_message', [raft_dep]],
   ['range_descriptor', [range_dep]],
   ['range_entry', [range_dep]],
+  ['range_forward', [router_dep]],
   ['range_lane_frame', [range_dep]],
   ['range_membership', [range_dep]],
   ['range_peer', [range_cluster_dep]],

@@ -15,6 +15,7 @@ test_sources = files(
   'coordinator/coordinator_stall_test.c',
   'coordinator/coordinator_test.c',
   'coordinator/forms_test.c',
+  'coordinator/forward_test.c',
   'coordinator/group_test.c',
   'coordinator/large_group_test.c',
   'coordinator/hand_over_test.c',

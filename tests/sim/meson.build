@@ -60,6 +60,7 @@ sim_sources = sim_backup_sources + sim_etcd_sources + files(
   'machines/addresses.c',
   'machines/disk.c',
   'machines/disk_threads.c',
+  'machines/gatherer.c',
   'machines/host.c',
   'machines/links.c',
   'machines/member.c',

@@ -63,6 +63,9 @@ struct sim_options {
     X(write_skews, "snapshot-isolated runs with write skew")          \
     X(programs_committed, "programs committed")                       \
     X(programs_refused, "programs refused for a reason")              \
+    X(forwarded_writes, "writes that reached a gatherer")             \
+    X(gathered_writes, "outcomes that came from a gatherer")          \
+    X(returned_writes, "writes that a gatherer returned")             \
     X(early_steps, "commits announced to a range early")              \
     X(reads_from_locks, "reads served from their locks")              \
     X(programs_resent, "copies of their requests")                    \
@@ -89,13 +92,13 @@ struct sim_options {
     X(promotions_undoing, "that removed half an increment")           \
     X(promotions_planned, "that followed a switch")                   \
     X(switches_cancelled, "switches cancelled")                       \
-    X(ledger_done, "transfers that ledgers have booked") \
-    X(ledger_postings, "postings among them") \
-    X(ledger_reversals, "reversals among them") \
-    X(ledger_imports, "imported ones among them") \
-    X(ledger_declined, "transfers that they have declined") \
-    X(ledger_expiries, "pending transfers that expired") \
-    X(ledger_closed, "accounts closed") \
+    X(ledger_done, "transfers that ledgers have booked")              \
+    X(ledger_postings, "postings among them")                         \
+    X(ledger_reversals, "reversals among them")                       \
+    X(ledger_imports, "imported ones among them")                     \
+    X(ledger_declined, "transfers that they have declined")           \
+    X(ledger_expiries, "pending transfers that expired")              \
+    X(ledger_closed, "accounts closed")                               \
     X(busy, "requests refused by a full queue")                       \
     X(memory_mib, "MiB at most, all processes, summed over seeds")
 

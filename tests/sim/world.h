@@ -66,6 +66,8 @@ enum sim_message_kind {
     SIM_GRANT,
     SIM_MAP_ASKED,
     SIM_MAP,
+    SIM_FORWARDS, /* between routers (machines/gatherer.h) */
+    SIM_FORWARD_REPLIES,
     SIM_MESSAGE_KIND_COUNT,
 };
 
@@ -333,6 +335,7 @@ struct sim_router {
     uint64_t version_due_us;
     struct sim_watcher *watcher; /* of a client that outlives the process; NULL: none */
     struct sim_guest *guest;     /* NULL: none */
+    struct sim_peer *peer;       /* the newest stream of forwarded writes; NULL: none */
 };
 
 /* ---- scenarios ---- */

@@ -10,7 +10,7 @@
 static bool keeps_order(const struct sim *sim, enum sim_message_kind kind) {
     if (kind == SIM_RAFT) return sim->config.raft_in_order;
     return kind == SIM_SNAPSHOT || kind == SIM_REQUESTS || kind == SIM_REPLIES ||
-           kind == SIM_TIMESTAMPS;
+           kind == SIM_TIMESTAMPS || kind == SIM_FORWARDS || kind == SIM_FORWARD_REPLIES;
 }
 
 /* What may arrive twice. */

@@ -1,7 +1,9 @@
 /* A router's process: the router library of production, its streams to nodes, and its questions to
  * placement. Clients (clients.c) live in the same process. */
 #include "router/core/state.h"
+#include "router/gather.h"
 #include "router/time_of_day.h"
+#include "tests/sim/machines/gatherer.h"
 #include "tests/sim/world.h"
 
 #define MAP_TIMEOUT_US 300000u
@@ -17,7 +19,10 @@ static enum status send_requests(void *ctx, uint64_t node_id, struct slice frame
     if (!sim_way_up(router, node)) return STATUS_UNAVAILABLE;
     /* A process that is not there refuses the connection; a machine that is not there does not. */
     if (!node->host.up && sim_chance(sim, 500)) return STATUS_UNAVAILABLE;
-    sim_send(sim, SIM_REQUESTS, router->host.index, node->host.index, frame, NULL, 0);
+    if (range_is_forward_frame(frame))
+        sim_gatherer_send(router, node_id, frame);
+    else
+        sim_send(sim, SIM_REQUESTS, router->host.index, node->host.index, frame, NULL, 0);
     return STATUS_OK;
 }
 
@@ -64,6 +69,9 @@ void sim_router_start(struct sim_router *router) {
     if (router->host.sim->config.programs == SIM_PROGRAMS_DISTANCE ||
         router->host.sim->config.programs == SIM_PROGRAMS_WAITING)
         config.window_min = 0;
+    config.forward_nodes_min = config.seed % 7 > 1; /* most forward, however few the nodes */
+    if (router->host.sim->config.programs == SIM_PROGRAMS_CRASH_POINTS)
+        config.forward_nodes_min = 0;
     struct router_io io = {.ctx = router, .send = send_requests, .refresh = refresh};
     router->book = (struct sim_book){0};
     router->map_asked = false;
@@ -169,6 +177,8 @@ void sim_router_receive(struct sim_router *router, struct sim_message *message) 
                 sim_broken(sim, "nodes send frames that routers understand", "from node %u: %s",
                            from->number, status_name(status));
         }
+    } else if (message->kind == SIM_FORWARDS || message->kind == SIM_FORWARD_REPLIES) {
+        sim_gatherer_receive(router, message);
     } else if (message->kind == SIM_STREAM_DOWN) {
         if (node_id) router_node_down(router->router, node_id, host_us);
     } else if (message->kind == SIM_STREAM_UP) {

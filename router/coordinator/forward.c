@@ -1,0 +1,234 @@
+#include "router/coordinator/forward.h"
+
+#include "base/numbers.h"
+#include "router/coordinator/transaction.h"
+#include "router/metrics.h"
+
+static struct coordinator_client *client_at(struct list_node *link) {
+    return CONTAINER_OF(link, struct coordinator_client, forward.link);
+}
+
+static void detach(struct coordinator_client *client) {
+    struct coordinator_forward *forward = &client->forward;
+    if (forward->state != FORWARD_QUEUED && forward->state != FORWARD_SENT) return;
+    if (forward->state == FORWARD_SENT)
+        ASSERT(idmap_remove(&client->coordinator->forwards.by_id, forward->by_id.id));
+    list_remove(&forward->link);
+    router_timer_clear(client->call->router, &forward->alarm.timer);
+    forward->state = FORWARD_OVER;
+}
+
+/* The write goes on at this router. */
+static void take_back(struct coordinator_client *client, bool is_in_doubt) {
+    struct router_part *part = router_call_part(client->call);
+    ASSERT_CMP(part->state, ==, PART_HELD);
+    detach(client);
+    if (is_in_doubt) client->forward.state = FORWARD_IN_DOUBT;
+    part->uncertain = is_in_doubt;
+    router_admit_release(client->call);
+    router_part_ready(part);
+}
+
+static void give_up(struct coordinator_client *client) {
+    metric_add(&metric_router_forwards_lost_total, 1);
+    router_offers_pass_over(&client->coordinator->forwards.offers, client->forward.node_id);
+    take_back(client, true);
+}
+
+static void on_alarm(struct router_alarm *alarm) {
+    give_up(CONTAINER_OF(alarm, struct coordinator_client, forward.alarm));
+}
+
+void router_coordinator_lose_gatherer(struct router_coordinator *coordinator, uint64_t node_id) {
+    router_offers_pass_over(&coordinator->forwards.offers, node_id);
+    LIST_FOR_EACH_SAFE (link, &coordinator->forwards.sent)
+        if (client_at(link)->forward.node_id == node_id) give_up(client_at(link));
+}
+
+static void on_silence(struct router_offers *offers, uint64_t node_id) {
+    router_coordinator_lose_gatherer(offers->router->coordinator, node_id);
+}
+
+void coordinator_forwards_init(struct coordinator_forwards *forwards, struct router *router) {
+    router_offers_init(&forwards->offers, router, on_silence);
+    list_init(&forwards->queued);
+    list_init(&forwards->sent);
+}
+
+void coordinator_forwards_done(struct coordinator_forwards *forwards) {
+    ASSERT_CMP(forwards->offers.open, ==, 0);
+    router_timer_clear(forwards->offers.router, &forwards->offers.alarm.timer);
+    idmap_done(&forwards->by_id);
+    buf_done(&forwards->frame);
+}
+
+/* ---- the way out ---- */
+
+static bool is_first_attempt(const struct coordinator_client *client) {
+    const struct coordinator_member *member = &client->member;
+    return client->call->attempts == 0 && !router_call_part(client->call)->uncertain &&
+           !member->alone && !member->skips_lane && member->misses == 0;
+}
+
+static bool is_fit(const struct coordinator_client *client, const struct txn_command *command) {
+    const struct router *router = client->call->router;
+    const uint32_t nodes_min = router->config.forward_nodes_min;
+    return nodes_min > 0 && router->nodes.count >= nodes_min &&
+           router_has(router, FEATURE_GATHERED_WRITES) && is_first_attempt(client) &&
+           client->member.sequence == 0 && !client->call->holds_claims &&
+           router_alone_cause_of(command, router->cluster_version) == ROUTER_ALONE_NO_CAUSE;
+}
+
+/* A write with less time could not be repeated if the gatherer were silent. */
+static bool has_time(const struct router_call *call) {
+    const struct router *router = call->router;
+    return call->deadline.node.key >
+           router->now_us + router->config.attempt_timeout_us + 2 * ROUTER_OFFER_US;
+}
+
+bool coordinator_forward(struct coordinator_client *client, const struct txn_command *command) {
+    struct coordinator_forwards *forwards = &client->coordinator->forwards;
+    struct coordinator_forward *forward = &client->forward;
+    if (forward->state != FORWARD_NEW) return false;
+    forward->state = is_fit(client, command) ? FORWARD_KEPT : FORWARD_UNFIT;
+    if (forward->state == FORWARD_UNFIT) return false;
+    forward->node_id = router_offers_enter(&forwards->offers, client->call);
+    if (forward->node_id == 0 || !has_time(client->call)) return false;
+    if (!client->call->has_request_id) router_write_draw_id(client->call, command);
+    client->call->has_private_id = false;
+    forward->state = FORWARD_QUEUED;
+    list_push_back(&forwards->queued, &forward->link);
+    return true;
+}
+
+/* The gatherer has the time to roll back a group that stalls, and to say so. Its deadline is on its
+ * own clock, so a write that reaches it after this router has given up costs nothing. */
+static void encode_write(struct coordinator_forwards *forwards, struct coordinator_client *client) {
+    const struct router_call *call = client->call;
+    struct router *router = call->router;
+    struct coordinator_forward *forward = &client->forward;
+    const uint64_t patience_end_us =
+        router->now_us + client->coordinator->stall_us + router->config.attempt_timeout_us;
+    const uint64_t end_us = min_u64(patience_end_us, call->deadline.node.key);
+    const struct range_forward_message write = {
+        .kind = RANGE_FORWARD_WRITE,
+        .id = router->next_attempt_id++,
+        .deadline_us = end_us - ROUTER_ANSWER_MARGIN_US_MAX + forwards->offers.clock_offset_us,
+        .age = call->age,
+        .user = call->user,
+        .command = call->command};
+    range_forward_encode(&forwards->frame, &write);
+    forward->state = FORWARD_SENT;
+    idmap_put(&forwards->by_id, &forward->by_id, write.id);
+    forward->alarm.fire = on_alarm;
+    router_timer_set(router, &forward->alarm.timer, patience_end_us);
+    router_call_part(call)->uncertain = true;
+}
+
+/* False: nothing was sent. */
+static bool send_queued(struct coordinator_forwards *forwards) {
+    const struct router_io *io = &forwards->offers.router->io;
+    if (!forwards->offers.is_accepted) return false;
+    const uint64_t node_id = forwards->offers.node_id;
+    buf_clear(&forwards->frame);
+    LIST_FOR_EACH (link, &forwards->queued) {
+        client_at(link)->forward.node_id = node_id;
+        encode_write(forwards, client_at(link));
+    }
+    if (io->send(io->ctx, node_id, slice_from_buf(&forwards->frame)) == STATUS_OK) return true;
+    router_offers_pass_over(&forwards->offers, node_id);
+    return false;
+}
+
+bool router_coordinator_send_forwards(struct router_coordinator *coordinator) {
+    struct coordinator_forwards *forwards = &coordinator->forwards;
+    if (list_empty(&forwards->queued)) return false;
+    const bool is_sent = send_queued(forwards);
+    while (!list_empty(&forwards->queued)) {
+        if (is_sent)
+            list_push_back(&forwards->sent, list_pop_front(&forwards->queued));
+        else
+            take_back(client_at(forwards->queued.next), false);
+        metric_add(&metric_router_forwards_total, is_sent);
+    }
+    return true;
+}
+
+/* ---- the way back ---- */
+
+static void hear_of_write(struct coordinator_forwards *forwards, uint64_t node_id,
+                          const struct range_forward_message *reply) {
+    struct idmap_node *by_id = idmap_get(&forwards->by_id, reply->id);
+    if (!by_id) return; /* it was given up */
+    struct coordinator_client *client =
+        CONTAINER_OF(by_id, struct coordinator_client, forward.by_id);
+    struct router *router = client->call->router;
+    if (client->forward.node_id != node_id) return;
+    if (reply->kind == RANGE_FORWARD_DECIDED) {
+        router->logical_ts = max_u64(router->logical_ts, reply->outcome.commit_ts);
+        router_call_answer(client->call, &reply->outcome);
+    } else if (reply->kind == RANGE_FORWARD_RETURNED) {
+        metric_add(&metric_router_forwards_returned_total, 1);
+        take_back(client, false);
+    } else {
+        give_up(client);
+    }
+}
+
+enum status router_coordinator_hear_gatherer(struct router_coordinator *coordinator,
+                                             uint64_t node_id, struct slice frame) {
+    struct arena *arena = &coordinator->router->reply_arena;
+    struct decoder in = range_forward_open(frame);
+    struct range_forward_message reply;
+    for (arena_reset(arena); range_forward_next(&in, arena, &reply); arena_reset(arena)) {
+        switch (reply.kind) {
+        case RANGE_FORWARD_ACCEPTED:
+        case RANGE_FORWARD_UNSHARED:
+        case RANGE_FORWARD_FULL:
+            router_offers_hear(&coordinator->forwards.offers, node_id, &reply);
+            break;
+        case RANGE_FORWARD_DECIDED:
+        case RANGE_FORWARD_RETURNED:
+        case RANGE_FORWARD_UNKNOWN:
+            hear_of_write(&coordinator->forwards, node_id, &reply);
+            break;
+        case RANGE_FORWARD_OFFER:
+        case RANGE_FORWARD_WRITE:
+            return STATUS_CORRUPTION;
+        }
+    }
+    return in.failed ? STATUS_CORRUPTION : STATUS_OK;
+}
+
+/* Nothing records that a presumed guard has failed, and it may hold again for the gatherer. */
+static bool may_be_overturned(const struct coordinator_client *client,
+                              const struct txn_outcome *outcome) {
+    if (client->forward.state != FORWARD_IN_DOUBT) return false;
+    const struct txn_command command = coordinator_client_command(client, &client->call->arena);
+    return txn_guess_was_wrong(&command, outcome);
+}
+
+struct router_reply coordinator_forward_end(struct coordinator_client *client,
+                                            const struct router_reply *reply,
+                                            struct txn_outcome *storage) {
+    const struct router_call *call = client->call;
+    struct router_reply told = *reply;
+    if (client->forward.state == FORWARD_NEW || client->forward.state == FORWARD_UNFIT) return told;
+    const bool is_own = client->forward.state == FORWARD_KEPT && reply->code == ROUTER_OK;
+    router_offers_leave(&client->coordinator->forwards.offers,
+                        is_own ? call->router->now_us - call->begun_us : 0);
+    detach(client);
+    if (reply->code != ROUTER_OK) return told;
+    if (may_be_overturned(client, reply->outcome))
+        return (struct router_reply){
+            .code = ROUTER_UNKNOWN,
+            .text = SLICE_LITERAL("the node that coordinated the write did not answer; the outcome "
+                                  "is unknown"),
+            .anchor = reply->anchor};
+    if (call->has_drawn_id) { /* its client has sent it once */
+        *storage = *reply->outcome;
+        storage->replayed = false;
+        told.outcome = storage;
+    }
+    return told;
+}

@@ -1,0 +1,50 @@
+/* Writes that this router forwards to a gatherer (gather.c), which offer.h has chosen.
+ *
+ * Invariants:
+ * 1. Only a write's first attempt is forwarded, after its admission. It keeps its permits here.
+ * 2. It has a request id, whose outcome the gatherer records. So this router may repeat it.
+ * 3. It is `uncertain` from then on, unless it was never sent or the gatherer has returned it.
+ * 4. Only outcomes come from the gatherer. Every failure that a client hears is this router's own.
+ *
+ * Private to router/coordinator/. */
+#ifndef FLOTILLA_ROUTER_COORDINATOR_FORWARD_H
+#define FLOTILLA_ROUTER_COORDINATOR_FORWARD_H
+
+#include "router/coordinator/offer.h"
+
+struct coordinator_client;
+
+struct coordinator_forwards {
+    struct router_offers offers;
+    struct list_node queued, sent; /* writes */
+    struct idmap by_id;            /* those that are sent */
+    struct buf frame;              /* scratch */
+};
+
+/* Of a write; zeroed at first. Its state only advances. */
+struct coordinator_forward {
+    enum {
+        FORWARD_NEW,
+        FORWARD_UNFIT, /* it can join no group; in all later states it counts in the load */
+        FORWARD_KEPT,
+        FORWARD_QUEUED, /* until the flush */
+        FORWARD_SENT,
+        FORWARD_OVER,     /* the gatherer does nothing more with it */
+        FORWARD_IN_DOUBT, /* the gatherer may still make it */
+    } state;
+    struct list_node link;
+    struct idmap_node by_id;
+    struct router_alarm alarm; /* the patience with the gatherer */
+    uint64_t node_id;
+};
+
+void coordinator_forwards_init(struct coordinator_forwards *forwards, struct router *router);
+void coordinator_forwards_done(struct coordinator_forwards *forwards); /* no write is left */
+/* Before each attempt. True: the write is forwarded, and is answered or becomes ready again. */
+bool coordinator_forward(struct coordinator_client *client, const struct txn_command *command);
+/* The call is over. Returns what its client hears, which may point to `storage`. */
+struct router_reply coordinator_forward_end(struct coordinator_client *client,
+                                            const struct router_reply *reply,
+                                            struct txn_outcome *storage);
+
+#endif
