@@ -6,6 +6,7 @@ import dataclasses
 import functools
 import os
 import statistics
+import subprocess
 import time
 from collections.abc import Iterator, Mapping, Sequence
 
@@ -125,7 +126,7 @@ class Run:
     def _rows(self, form: Form, ours: Mapping[int, Store], peer: Store) -> list[Row]:
         trial_s = min(TRIAL_S, self.options.seconds)
         best = max((Calls(clients, form.calls.batch) for clients in form.tried),
-                   key=lambda calls: self._turn(peer, calls, trial_s, "trial")["per_s"])
+                   key=lambda calls: float(self._turn(peer, calls, trial_s, "trial")["per_s"]))
         for store in ours.values():
             self._turn(store, form.calls, trial_s, "warm-up")
         rounds: dict[Store, list[Figures]] = {store: [] for store in (*ours.values(), peer)}
@@ -189,7 +190,7 @@ def report(options: argparse.Namespace, data: str) -> int:
             continue
         try:
             rows = Run(table, options).measure(data)
-        except (measure.Failed, fleet.Failed, AssertionError) as error:
+        except (measure.Failed, fleet.Failed, AssertionError, subprocess.TimeoutExpired) as error:
             say(f"the table {table.name} has failed: {error}")
             failed.append(table.name)
             continue

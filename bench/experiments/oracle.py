@@ -131,7 +131,7 @@ def measure(name: str, options: argparse.Namespace) -> tuple[Worker, list[dict[s
 
 def figures_of(name: str, steps: list[dict[str, float]]) -> Iterator[Figure]:
     served = [one for one in steps if one["p99_ms"] <= P99_MS_MAX]
-    most = max(served, key=lambda one: one["nodes"], default={})
+    most: dict[str, float] = max(served, key=lambda one: one["nodes"], default={})
     yield Figure(f"{name}_nodes", f"{name}: busy nodes that get a p99 of {P99_MS_MAX} ms",
                  most.get("nodes", 0), LOADS[name].bounds)
     yield Figure(f"{name}_cpu_percent_per_node", "Placement's CPU for each of them, % of a core",

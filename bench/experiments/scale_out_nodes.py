@@ -29,6 +29,7 @@ BOUNDS = {"get": (0.75, 0.95), "put": (0.75, 0.95), "reserve": (0.75, 0.95),
           "transfer": (0.7, 0.95), "ledger": (0.55, 0.9)}
 MESSAGE_BOUNDS = {"get": (0.1, 0.02), "put": (1.5, 0.8)}
 QUOTA_USED_MIN = 0.8
+CHECK_S_MAX = 1800  # the nodes are still under their quotas
 COLORS = ("#1f77b4", "#d95f02", "#1b9e77", "#7570b3", "#e7298a")
 PICTURE = "scale-out.svg"
 
@@ -90,7 +91,8 @@ def start(stack: contextlib.ExitStack, shape: Shape, kinds: list[fleet.Kind],
 
 
 def check_ledger(one: fleet.Fleet) -> None:
-    fleet.flotilla("ledger", "check", "bench", "--router", one.addresses, "--timeout-ms", 60_000)
+    fleet.flotilla("ledger", "check", "bench", "--router", one.addresses, "--timeout-ms", 60_000,
+                   timeout_s=CHECK_S_MAX)
 
 
 def measure_space(names: list[str], options: argparse.Namespace) -> dict[str, list[Round]]:

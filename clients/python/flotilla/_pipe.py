@@ -82,7 +82,8 @@ class Pipe:
         call.id = number = next(self._ids)
         call.timeout_us = int(timeout_s * 1e6) + 1
         self._unsent[number] = encode_call(call)
-        self._waiting[number] = reply = self._loop.create_future()
+        reply: asyncio.Future[kv.PipeReply] = self._loop.create_future()
+        self._waiting[number] = reply
         self._has_unsent.set()
         timer = self._loop.call_later(timeout_s + grace_s, self._time_out, number)
         try:
