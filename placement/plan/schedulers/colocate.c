@@ -6,8 +6,8 @@
  * 2. Room does not depend on who leads what, so balancing cannot make a set fit or cease to.
  * 3. A set moves as a whole, like a hot key: only to where sets and hot keys have clearly less
  *    load.
- * 4. A held set pins its replicas to its leader's node. So where other nodes could take some, a
- * node that is short of CPU time holds none. */
+ * 4. A held set pins its replicas to its leader's node. So where other nodes could take some,
+ *    a node that is short of CPU time holds none. */
 #include <inttypes.h>
 #include <math.h>
 
@@ -23,9 +23,9 @@
 #define STRAIN_TOGETHER_MAX 1.9
 /* A node's share counts as at least so many requests per s. */
 #define SHARE_PER_S_MIN 1000.0
-/* Of its CPU time: a node gathers a set up to the first figure, and keeps it up to the second. They
- * differ by more than the cost of leading. */
-#define CPU_PERCENT_MAX 40U
+/* Of its CPU time, with the whole set: a node gathers it up to the first figure, and keeps it up to
+ * the second. */
+#define CPU_PERCENT_MAX 70U
 #define CPU_PERCENT_TOGETHER_MAX 80U
 /* What moving a set has to gain: parts of its own load and of its neighbours', and requests per s.
  */
@@ -80,11 +80,35 @@ static bool has_room(const struct plan_round *round, const struct plan_set *set,
     return strain <= (host->led == set->count ? STRAIN_TOGETHER_MAX : STRAIN_MAX);
 }
 
-static bool has_cpu_time(const struct plan_view *view, const struct plan_set *set,
+static bool has_spare_nodes(const struct plan_view *view, const struct plan_set *set) {
+    const uint32_t replicas = view->rules[view->ranges[set->ranges[0]].rule].replicas;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < view->node_count && count <= replicas; i++)
+        count += view->nodes[i].alive && view->nodes[i].state != PLAN_NODE_REMOVING;
+    return count > replicas;
+}
+
+/* The range's part of its leader's CPU time. That includes what followers do too, so it errs on the
+ * high side. */
+static double cpu_percent_of(const struct plan_round *round, uint32_t range) {
+    const uint32_t leader = round->view->ranges[range].leader;
+    const double load = plan_leader_load(round, range) + round->heats[range].writes_per_s;
+    if (leader == PLAN_NOWHERE || load <= 0) return 0;
+    return round->view->nodes[leader].cpu_percent * load /
+           fmax(round->tallies[leader].has[PLAN_MEASURE_LOAD], load);
+}
+
+/* What the node would take over counts, or a set that saturates any leader would go round its idle
+ * followers. */
+static bool has_cpu_time(const struct plan_round *round, const struct plan_set *set,
                          const struct host *host) {
-    if (view->node_count <= view->ranges[set->ranges[0]].replica_count) return true;
-    return view->nodes[host->node].cpu_percent <=
-           (host->led == set->count ? CPU_PERCENT_TOGETHER_MAX : CPU_PERCENT_MAX);
+    double percent = round->view->nodes[host->node].cpu_percent;
+    if (!has_spare_nodes(round->view, set)) return true;
+    if (host->led == set->count) return percent <= CPU_PERCENT_TOGETHER_MAX;
+    for (uint32_t i = 0; i < set->count; i++)
+        if (round->view->ranges[set->ranges[i]].leader != host->node)
+            percent += cpu_percent_of(round, set->ranges[i]);
+    return percent <= CPU_PERCENT_MAX;
 }
 
 static void consider(const struct plan_round *round, const struct plan_set *set, uint32_t node,
@@ -98,7 +122,7 @@ static void consider(const struct plan_round *round, const struct plan_set *set,
         host.others -= plan_leader_load(round, set->ranges[i]);
         host.awaited |= ours;
     }
-    if (has_room(round, set, &host, hosts->load) && has_cpu_time(round->view, set, &host))
+    if (has_room(round, set, &host, hosts->load) && has_cpu_time(round, set, &host))
         hosts->items[hosts->count++] = host;
 }
 
@@ -145,6 +169,7 @@ static uint32_t choose(const struct hosts *hosts) {
 static void gather(struct plan_round *round, const struct plan_set *set) {
     const struct plan_view *view = round->view;
     struct hosts hosts = find_hosts(round, set);
+    if (hosts.count == 0) return; /* the transfers of other sets have changed the estimates */
     uint32_t to = choose(&hosts);
     for (uint32_t i = 0; i < set->count; i++) {
         uint32_t range = set->ranges[i];

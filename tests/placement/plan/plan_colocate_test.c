@@ -54,7 +54,7 @@ Test(plan_colocate, the_node_is_fit_to_lead_all_and_needs_the_fewest_transfers) 
 }
 
 Test(plan_colocate, busy_nodes_gather_nothing_if_others_could_take_replicas) {
-    static const char *const rows[][2] = {{"uuu", "2:>1"}, {"uuuuu", ""}};
+    static const char *const rows[][2] = {{"uuu", "2:>1"}, {"uuua", "2:>1"}, {"uuuuu", ""}};
     for (size_t i = 0; i < COUNT(rows); i++) {
         give(PLAN_COLOCATE, rows[i][0], "123 213");
         chain(0, 2, 400);
@@ -62,6 +62,31 @@ Test(plan_colocate, busy_nodes_gather_nothing_if_others_could_take_replicas) {
             given.nodes[node].cpu_percent = 70;
         cr_assert_str_eq(planned(), rows[i][1]);
     }
+}
+
+Test(plan_colocate, a_set_that_saturates_any_leader_does_not_go_round) {
+    static const char *const layouts[] = {"123 123", "123 213"};
+    for (size_t i = 0; i < COUNT(layouts); i++) {
+        give(PLAN_COLOCATE, "uuuuu", layouts[i]);
+        chain(0, 2, 300);
+        uint64_t transfers = 0;
+        for (uint32_t window = 0; window < 30; window++) {
+            for (uint32_t node = 0; node < 3; node++)
+                given.nodes[node].cpu_percent = 30;
+            for (uint32_t range = 0; range < 2; range++)
+                given.nodes[given.ranges[range].leader].cpu_percent += 30;
+            transfers += pass(10);
+        }
+        cr_assert_eq(transfers, 0, "%s: %u transfers", layouts[i], (unsigned)transfers);
+    }
+}
+
+Test(plan_colocate, a_set_that_fits_into_the_cpu_time_is_gathered) {
+    give(PLAN_COLOCATE, "uuuuu", "123 213");
+    chain(0, 2, 400);
+    for (uint32_t node = 0; node < 3; node++)
+        given.nodes[node].cpu_percent = 40;
+    cr_assert_str_eq(planned(), "2:>1");
 }
 
 Test(plan_colocate, rules_for_leaders_come_first) {
