@@ -11,5 +11,5 @@ void range_store_set_version(struct range_store *store, uint32_t version) {
 }
 
 uint32_t range_store_version(const struct range_store *store) {
-    return atomic_load_explicit(&store->version, memory_order_relaxed);
+    return atomic_load_explicit(&store->version, memory_order_acquire);
 }
