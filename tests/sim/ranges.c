@@ -6,6 +6,7 @@
  *   in the end every key has one range, and nothing is left of those that were absorbed */
 #include <inttypes.h>
 
+#include "range/split_merge/internal.h"
 #include "tests/sim/clients/clients.h"
 #include "tests/sim/clients/programs.h"
 #include "tests/sim/clients/transactions.h"
@@ -217,6 +218,19 @@ static void ask(struct sim *sim) {
     sim_router_settle(router);
 }
 
+/* Few runs write enough for a verdict on cohesion. So a leader is given a full window that
+ * contradicts its last one. */
+static void sway_cohesion(struct sim *sim) {
+    const uint64_t range_id = sim_some_range(sim);
+    const struct sim_node *leader = sim_rules_leader(sim, range_id);
+    if (!leader) return;
+    struct range_replica *replica = sim_replica_on(leader, range_id);
+    replica->splits->window =
+        (struct range_cohesion_window){.span_version = replica->descriptor.epoch.span_version,
+                                       .bytes = 1,
+                                       .parted_bytes = replica->range_state.cohesive ? 0 : 1};
+}
+
 static void act(struct sim *sim, struct sim_timer *timer) {
     if (!sim->hurting || sim->range_count >= SIM_RANGES_ENOUGH) return;
     /* The other places are for ranges that split by themselves. */
@@ -224,6 +238,7 @@ static void act(struct sim *sim, struct sim_timer *timer) {
         sim->range_count >= SIM_RANGES_MAX / 2)
         return;
     ask(sim);
+    if (sim->options.seed % 3 == 0) sway_cohesion(sim);
     sim_timer_start(sim, timer, sim->now_us + sim_around(sim, sim->config.split_pause_us));
 }
 

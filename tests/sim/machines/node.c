@@ -168,6 +168,8 @@ void sim_node_open(struct sim_node *node) {
         .tombstone_pause_us = 4000000,
         .split_bytes = config->split_bytes,
         .split_operations_per_s = config->split_operations_per_s,
+        .follows_range_size = config->delay_min_us % 3 != 1,
+        .weighs_load_splits = config->delay_min_us % 3 != 1,
         .retention_ms = config->retention_ms,
         .request_window_ms = sim_window_is_set(node->host.sim) ? 1 : config->request_window_ms,
         .attempt_life_ms = config->attempt_life_ms,
@@ -370,6 +372,9 @@ static void follow_settings(struct sim_node *node) {
             sim_programs_window_ms(sim);
     if (sim->range_count >= SIM_RANGES_ENOUGH)
         config->split_bytes = config->split_operations_per_s = 0;
+    /* No run has the data to reach the sizes that placement chooses. */
+    node->store->settings.range_bytes = config->split_bytes;
+    node->store->cohesive_bytes = 4 * config->split_bytes;
 }
 
 static void end_sync(struct sim_node *node, struct range_worker *worker, uint64_t host_us) {

@@ -229,7 +229,7 @@ static void check_applied(struct sim *sim, struct sim_node *node,
 uint64_t sim_rules_content_hash(struct sim_node *node, const struct range_descriptor *descriptor,
                                 const struct range_state *state) {
     static const enum storage_family families[] = {STORAGE_DATA, STORAGE_LOCK, STORAGE_META};
-    uint64_t hash = 0;
+    uint64_t hash = state->cohesive;
     for (size_t i = 0; i < 3; i++) {
         struct buf begin = {0}, end = {0};
         mvcc_span_bounds(families[i], slice_from_buf(&descriptor->start),
