@@ -163,8 +163,8 @@ check_library() { # file folder included
 }
 
 check_purity() { # file folder included
-    # All workers of a node share its table of locks, behind a mutex. That starts no thread.
-    local table='^txn/locks/(heads\.c|locks\.c|lock_search\.c|open_parts\.c|lock_table\.h)$'
+    # All workers of a node share its locks and its cache, behind mutexes. That starts no thread.
+    local table='^txn/(newest_cache\.c|locks/((heads|locks|lock_search|open_parts)\.c|lock_table\.h))$'
     [[ ! $1 =~ $table || ($3 != pthread.h && $3 != base/mutex.h) ]] || return 0
     if contains "$pure_folders" "$2" && [[ $3 =~ $impure_headers ]]; then
         complain "$1" "$2/ is a deterministic state machine and must not include $3"
