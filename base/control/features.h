@@ -100,7 +100,7 @@
     X(RESTORED_PLACEMENT, 9, "what nodes tell a restored placement")                       \
     X(SPLIT_COSTS, 9, "reports of the writes that a split would part")                     \
     X(GATHERED_WRITES, 9, "writes that routers pass on to form groups")                    \
-    X(PIPED_TRANSFERS, 9, "transfers in a pipe")
+    X(DRAFT_IMPORTS, 9, "loads and discards of imports")
 
 #define FEATURE_ENUMERATOR(name, version, what) FEATURE_##name,
 enum feature { FEATURES(FEATURE_ENUMERATOR) };
