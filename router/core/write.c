@@ -56,6 +56,8 @@ bool router_write_begin(struct router_call *call, const struct router_request *r
     return true;
 }
 
+/* The id is not `short_lived`: with a high priority, that marks the write of a fence's owner, which
+ * passes locks for update (range/locks/update_locks.c). */
 void router_write_draw_id(struct router_call *call, const struct txn_command *command) {
     struct router *router = call->router;
     ASSERT(!call->has_request_id && !router_call_part(call)->uncertain);
@@ -64,7 +66,6 @@ void router_write_draw_id(struct router_call *call, const struct txn_command *co
     words[1] = prng_next(&router->prng);
     struct txn_command named = *command;
     named.request_id = slice_make(words, sizeof(words));
-    named.short_lived = true;
     encode(call, &named);
     call->command = arena_copy(&call->arena, slice_from_buf(&router->encoded));
     call->has_request_id = call->has_drawn_id = true;

@@ -40,6 +40,7 @@ static void expect_prewrites_of_caller(struct slice frame) {
         if (!command.part || command.part->phase != TXN_PREWRITE) continue;
         cr_assert(slice_equal(request.user, SLICE_LITERAL("ada")));
         cr_assert_geq(command.part->age, txn_age(TXN_PRIORITY_LOW, 0));
+        cr_assert(!command.short_lived, "at a high priority it would pass locks for update");
     }
     arena_done(&arena);
 }
