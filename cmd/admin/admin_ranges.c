@@ -193,7 +193,8 @@ static void add_row(struct table *table, const cJSON *range, struct buf *notes) 
     if (cJSON_IsTrue(admin_item(range, "kept_whole")))
         buf_printf(notes,
                    "range %" PRIu64
-                   ": kept whole, because a split would make most of its writes span two ranges\n",
+                   ": kept whole, because a split would make most of its writes span two ranges; "
+                   "`admin settings set range-size SIZE` overrides that\n",
                    id);
     if (cJSON_IsTrue(admin_item(range, "oversized")))
         buf_printf(notes,
