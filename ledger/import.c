@@ -3,9 +3,7 @@
  *
  * 1. Only an import changes the amounts of an importing account, and it changes the terms with
  * them. So a guard on the terms' version covers all that was read.
- * 2. A transfer's version is the least that lies above the beginning of its date, and above the
- *    newest entries of all its accounts. So each journal grows at its head, and below the oracle's
- *    time. A transfer at midnight belongs to the day that begins, not to the one that ends.
+ * 2. Each journal grows at its head, and below the oracle's time (past.h).
  * 3. If a transfer is refused, none is written. Later entries would otherwise shut it out for good.
  * 4. Under a change id, the first refused transfer stays refused, and so no late attempt writes.
  */
@@ -15,20 +13,16 @@
 #include "base/containers/list.h"
 #include "ledger/booking.h"
 #include "ledger/decision.h"
+#include "ledger/past.h"
 #include "ledger/repeat.h"
 #include "ledger/validate.h"
-#include "storage/mvcc.h"
-#include "txn/journal/entry.h"
 
 enum { TERMS, AVAILABLE, ACCOUNT_ROWS };
 
 struct account {
-    struct slice id;
+    struct ledger_past_account past;
     const struct slice *keys;
     uint64_t terms_version; /* 0: it does not exist */
-    struct ledger_terms terms;
-    txn_amount available;
-    bool has_changed;
 };
 
 struct item {
@@ -53,133 +47,36 @@ struct run {
 
 static void read_rows(struct ledger_call *call);
 
-/* ---- judging a transfer ---- */
-
-static struct ledger_reply refusal_take(struct arena *arena, enum ledger_result result,
-                                        struct buf *text) {
-    const struct ledger_reply reply = {result, arena_copy(arena, slice_from_buf(text))};
-    buf_done(text);
-    return reply;
-}
-
-static struct ledger_reply declined(struct arena *arena, struct ledger_decline decline) {
-    return (struct ledger_reply){LEDGER_DECLINED, ledger_decline_text(arena, &decline),
-                                 .decline = decline};
-}
-
-static enum ledger_cause objection_of(const struct account *account, const struct item *item,
-                                      txn_amount amount) {
-    txn_amount sum;
-    if (account->terms_version == 0) return LEDGER_CAUSE_NO_ACCOUNT;
-    if (account->terms.state != LEDGER_IMPORTING) return LEDGER_CAUSE_NOT_IMPORTING;
-    if (amount != 0 && item->asked->time_ms < account->terms.imported_ms)
-        return LEDGER_CAUSE_OUT_OF_ORDER;
-    if (__builtin_add_overflow(account->available, amount, &sum) || !ledger_amount_fits(sum))
-        return LEDGER_CAUSE_OVERFLOW;
-    return LEDGER_CAUSE_NONE;
-}
-
-/* Invariant 2. */
-static uint64_t version_of(const struct run *run, const struct item *item) {
-    uint64_t version = (item->asked->time_ms << MVCC_TS_COUNTER_BITS) + 1;
-    for (uint32_t i = 0; i < item->asked->leg_count; i++) {
-        const uint64_t newest = run->accounts[item->accounts[i]].terms.imported_version;
-        if (item->asked->legs[i].amount != 0 && newest >= version) version = newest + 1;
-    }
-    return version;
-}
-
-static struct ledger_reply judge_new(struct ledger_call *call, const struct item *item) {
-    const struct run *run = call->state;
-    const struct ledger_transfer *asked = item->asked;
-    struct ledger_terms terms[LEDGER_LEGS_MAX];
-    struct ledger_decline decline = {0};
-    struct buf text = {0};
-    if (asked->time_ms >= call->as_of >> MVCC_TS_COUNTER_BITS ||
-        version_of(run, item) >= call->as_of) {
-        buf_printf(&text, "the date lies in the future; import only what has happened");
-        return refusal_take(&call->arena, LEDGER_INVALID, &text);
-    }
-    /* A missing account is named last, so that a trial can do without those that it would open. */
-    for (uint32_t i = 0; i < asked->leg_count; i++) {
-        const struct account *account = &run->accounts[item->accounts[i]];
-        const enum ledger_cause cause = objection_of(account, item, asked->legs[i].amount);
-        if (cause != LEDGER_CAUSE_NONE &&
-            (decline.cause == LEDGER_CAUSE_NONE || decline.cause == LEDGER_CAUSE_NO_ACCOUNT))
-            decline = (struct ledger_decline){cause, account->id};
-        terms[i] = account->terms;
-    }
-    if (decline.cause != LEDGER_CAUSE_NONE) return declined(&call->arena, decline);
-    if (!ledger_validate_balance(asked->legs, terms, asked->leg_count, &text))
-        return refusal_take(&call->arena, LEDGER_INVALID, &text);
-    return (struct ledger_reply){LEDGER_DONE, .transfer_count = 1, .transfers = &item->history};
-}
-
 /* ---- the write ---- */
 
-static void add_op(struct run *run, enum txn_op_kind kind, struct slice key, struct slice value) {
-    run->command.ops[run->command.op_count++] = ledger_op_on(kind, key, value);
+static void add_op(void *ctx, struct txn_op op) {
+    struct run *run = ctx;
+    run->command.ops[run->command.op_count++] = op;
 }
 
-static void enter(struct ledger_call *call, struct account *account,
-                  const struct ledger_record *record, txn_amount amount) {
-    struct buf value = {0};
-    ASSERT(account->terms.state == LEDGER_IMPORTING);                /* invariant 1 */
-    ASSERT_CMP(record->version, >, account->terms.imported_version); /* invariant 2 */
-    ASSERT_CMP(record->version, <, call->as_of);
-    account->available += amount;
-    const struct txn_journal_entry entry = {
-        .name.version = record->version,
-        .origin = TXN_JOURNAL_IMPORTED,
-        .delta = amount,
-        .sum = account->available,
-        .previous = account->terms.imported_version,
-        .note = ledger_note_encode(&call->arena, &(struct ledger_note){.transfer = record->id})};
-    txn_journal_value_encode(&value, &entry);
-    /* By invariants 1 and 2 the key is new, and an insert would make every replica look for it. */
-    add_op(call->state, TXN_OP_PUT,
-           txn_journal_key(&call->arena, account->keys[AVAILABLE], entry.name),
-           arena_copy(&call->arena, slice_from_buf(&value)));
-    buf_done(&value);
-    account->terms.imported_ms = record->moment_ms;
-    account->terms.imported_version = record->version;
-    account->has_changed = true;
+static struct ledger_past past_of(struct ledger_call *call) {
+    return (struct ledger_past){
+        &call->arena, call->request->ledger, call->env.user, call->as_of, add_op, call->state};
 }
 
-static void book(struct ledger_call *call, struct item *item) {
-    struct run *run = call->state;
-    const struct ledger_transfer *asked = item->asked;
-    struct ledger_record *record = &item->history.record;
-    *record = (struct ledger_record){
-        .imported = true,
-        .version = version_of(run, item),
-        .moment_ms = asked->time_ms,
-        .id = asked->id,
-        .data = asked->data,
-        .user = call->env.user,
-        .leg_count = asked->leg_count,
-        .legs = ARENA_NEW_ARRAY(&call->arena, struct ledger_leg, asked->leg_count)};
-    ledger_digest(asked, record->digest);
-    for (uint32_t i = 0; i < asked->leg_count; i++) {
-        struct account *account = &run->accounts[item->accounts[i]];
-        record->legs[i] = (struct ledger_leg){account->id, asked->legs[i].amount,
-                                              slice_from_text(account->terms.currency)};
-        if (asked->legs[i].amount != 0) enter(call, account, record, asked->legs[i].amount);
-    }
-    add_op(run, TXN_OP_INSERT, run->keys[item->row], ledger_record_encode(&call->arena, record));
+static struct ledger_reply book(struct ledger_call *call, struct item *item) {
+    const struct run *run = call->state;
+    const struct ledger_past past = past_of(call);
+    struct ledger_past_account *accounts[LEDGER_LEGS_MAX] = {0};
+    for (uint32_t i = 0; i < item->asked->leg_count; i++)
+        accounts[i] = &run->accounts[item->accounts[i]].past;
+    const struct ledger_reply outcome =
+        ledger_past_book(&past, item->asked, accounts, &item->history.record);
+    if (outcome.result != LEDGER_DONE) return outcome;
+    return (struct ledger_reply){LEDGER_DONE, .transfer_count = 1, .transfers = &item->history};
 }
 
 static void store_account(struct ledger_call *call, const struct account *account) {
     struct run *run = call->state;
-    uint8_t *digits = arena_alloc(&call->arena, TXN_AMOUNT_TEXT_BYTES_MAX);
-    const struct slice amount = slice_make(digits, txn_amount_format(account->available, digits));
+    const struct ledger_past past = past_of(call);
     run->command.guards[run->command.guard_count++] =
         ledger_guard_version(account->keys[TERMS], account->terms_version);
-    add_op(run, TXN_OP_PUT, account->keys[TERMS],
-           ledger_terms_encode(&call->arena, &account->terms));
-    add_op(run, TXN_OP_PUT, account->keys[AVAILABLE], amount);
-    if (account->terms.counts_posted)
-        add_op(run, TXN_OP_PUT, ledger_account_key(call, LEDGER_ROW_POSTED, account->id), amount);
+    ledger_past_store(&past, &account->past);
 }
 
 static int compare_ops(const void *a, const void *b) {
@@ -243,9 +140,10 @@ static bool replay_refusal(struct ledger_call *call) {
 static bool take_accounts(struct ledger_call *call, const struct range_row *rows) {
     const struct run *run = call->state;
     for (uint32_t i = 0; i < run->account_count; i++, rows += ACCOUNT_ROWS) {
-        struct account *account = &run->accounts[i];
-        *account = (struct account){account->id, account->keys, rows[TERMS].version};
-        if (account->terms_version > 0 &&
+        struct ledger_past_account *account = &run->accounts[i].past;
+        *account = (struct ledger_past_account){account->id};
+        run->accounts[i].terms_version = rows[TERMS].version;
+        if (rows[TERMS].version > 0 &&
             (!ledger_call_take_terms(call, &rows[TERMS], account->id, &account->terms) ||
              !ledger_call_take_counter(call, &rows[AVAILABLE], account->id, &account->available)))
             return false;
@@ -275,8 +173,7 @@ static bool judge_item(struct ledger_call *call, uint32_t index, const struct ra
                                                "id, and other content or another date")};
         return true;
     }
-    *outcome = judge_new(call, item);
-    if (outcome->result == LEDGER_DONE) book(call, item);
+    *outcome = book(call, item);
     return true;
 }
 
@@ -302,7 +199,7 @@ static void judge_all(struct ledger_call *call, const struct range_row *rows) {
     }
     is_refused |= replay_refusal(call);
     for (uint32_t i = 0; i < run->account_count; i++)
-        if (run->accounts[i].has_changed) store_account(call, &run->accounts[i]);
+        if (run->accounts[i].past.has_moved) store_account(call, &run->accounts[i]);
     if (is_refused && !call->request->dry_run) withhold_new(call, rows);
     if (is_refused && is_undecided(call)) {
         store_refusal(call);
@@ -362,7 +259,7 @@ static void find_accounts(struct ledger_call *call, struct item *item, struct by
         const struct slice id = item->asked->legs[i].account;
         item->accounts[i] = number_of(&call->arena, by_id, id, run->account_count);
         if (item->accounts[i] < run->account_count) continue;
-        run->accounts[run->account_count++] = (struct account){id, &run->keys[run->key_count]};
+        run->accounts[run->account_count++] = (struct account){{id}, &run->keys[run->key_count]};
         run->keys[run->key_count++] = ledger_account_key(call, LEDGER_ROW_TERMS, id);
         run->keys[run->key_count++] = ledger_account_key(call, LEDGER_ROW_AVAILABLE, id);
     }

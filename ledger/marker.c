@@ -12,7 +12,8 @@ static const char *const names[] = {
     [LEDGER_MARKER_PAUSED] = "paused", [LEDGER_MARKER_PREPARING] = "preparing",
     [LEDGER_MARKER_IMPORT] = "import", [LEDGER_MARKER_RESTORE] = "restore",
     [LEDGER_MARKER_REPAIR] = "repair", [LEDGER_MARKER_GO_BACK] = "go-back",
-    [LEDGER_MARKER_DROP] = "drop",     [LEDGER_MARKER_UNKNOWN] = "unknown"};
+    [LEDGER_MARKER_DROP] = "drop",     [LEDGER_MARKER_UNKNOWN] = "unknown",
+    [LEDGER_MARKER_LOAD] = "load"};
 
 const char *ledger_marker_name(enum ledger_marker_kind kind) {
     return names[kind];
@@ -82,6 +83,13 @@ void ledger_marker_explain(struct buf *out, struct slice ledger,
         break;
     case LEDGER_MARKER_IMPORT:
         buf_printf(out, "is half copied; if its import has stopped, import the same file again");
+        break;
+    case LEDGER_MARKER_LOAD:
+        buf_printf(out,
+                   "is half loaded, and has nothing but that import. If its `flotilla ledger "
+                   "import` has stopped, repeat it with the same files, flags and user, or give it "
+                   "up with `flotilla ledger drop %.*s`",
+                   len, name);
         break;
     case LEDGER_MARKER_RESTORE:
     case LEDGER_MARKER_REPAIR:

@@ -6,6 +6,8 @@
  *   preparing                 a repair that has changed nothing yet
  *   import SOURCE             a copy into a ledger that had no books
  *   restore SOURCE MOMENT     likewise. Release 0.5.0 wrote only the first word.
+ *   load SOURCE               likewise, by `ledger import`, from cluster version 9. SOURCE covers
+ *                             the values too. The marker is renewed while the load runs.
  *   repair SOURCE MOMENT      a restore into a ledger that has books
  *   go-back SOURCE MOMENT
  *   drop
@@ -19,12 +21,15 @@
 
 #include "ledger/keys.h"
 
+#define LEDGER_MARKER_RENEWAL_US UINT64_C(2000000)
+
 enum ledger_marker_kind {
     LEDGER_MARKER_NONE,
     LEDGER_MARKER_PAUSING,
     LEDGER_MARKER_PAUSED,
     LEDGER_MARKER_PREPARING,
     LEDGER_MARKER_IMPORT,
+    LEDGER_MARKER_LOAD,
     LEDGER_MARKER_RESTORE,
     LEDGER_MARKER_REPAIR,
     LEDGER_MARKER_GO_BACK,

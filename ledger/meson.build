@@ -40,6 +40,7 @@ ledger_sources = files(
   'lists.c',
   'marker.c',
   'memory.c',
+  'past.c',
   'redact.c',
   'repeat.c',
   'rows.c',

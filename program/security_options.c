@@ -133,6 +133,13 @@ static enum status log_in(const struct security_options *options, const struct c
     return status;
 }
 
+struct slice security_user(void) {
+    const struct certificate *own = applied.tls ? rpc_tls_certificate(applied.tls) : NULL;
+    if (applied.login) return slice_from_buf(&applied.user);
+    if (!own || own->principal.kind != PRINCIPAL_USER) return SLICE_EMPTY;
+    return slice_from_text(own->principal.name);
+}
+
 struct slice security_password(void) {
     return slice_from_secret(&applied.password);
 }

@@ -80,6 +80,8 @@ enum status security_use_directory(const char *certs_dir, struct buf *error) MUS
 struct rpc_loop *security_loop_new(void);
 struct flotilla *security_connect(const char *addresses, struct buf *error);
 
+/* Whom servers take this client for: --user, or the user of its certificate; else empty. */
+struct slice security_user(void);
 /* What --user has logged in with, until security_log_out; else empty. */
 struct slice security_password(void);
 

@@ -82,8 +82,10 @@ static bool is_of_repair(struct fact marker) {
     return kind == LEDGER_MARKER_REPAIR || kind == LEDGER_MARKER_GO_BACK;
 }
 
-/* Of a row that a copy writes. A repair may come after the deletion has been forgotten. */
+/* Of a row that a copy writes. A repair may come after the deletion has been forgotten. A load
+ * books new transfers, even under the ids of deleted ones. */
 static bool is_copied_back(const struct backup_review *review, struct fact marker) {
+    if (ledger_marker_decode(marker.value).kind == LEDGER_MARKER_LOAD) return false;
     return next_event(review)->previous_version > 0 || is_of_repair(marker);
 }
 

@@ -55,6 +55,22 @@ static bool await_turn(struct kv_copying *copying) {
     return !library_client_interrupted(client);
 }
 
+/* A new copy passes over its rows three times. */
+static void show_progress(const struct kv_copying *copying, enum ledger_stage stage,
+                          struct progress *progress) {
+    const struct ledger_copier_report *report = ledger_copier_report(copying->copier);
+    uint64_t rows = report->rows_read;
+    if (copying->source_rows > 0 && stage > LEDGER_STAGE_JUDGE) {
+        const bool checks = report->rows_checked > 0;
+        const char *verb = checks ? "checked" : "loaded";
+        if (strcmp(verb, progress->verb) != 0) progress_init(progress, verb);
+        rows = checks ? report->rows_checked : report->rows_written + report->rows_kept;
+    }
+    progress->rows = progress->parts = rows;
+    progress->total_parts = copying->source_rows;
+    progress_show(progress);
+}
+
 int kv_copying_run(struct kv_copying *copying, enum ledger_stage stage) {
     const struct ledger_copier_report *report = ledger_copier_report(copying->copier);
     uint64_t well_us = now_us(copying);
@@ -63,8 +79,7 @@ int kv_copying_run(struct kv_copying *copying, enum ledger_stage stage) {
     progress_init(&progress, "compared");
     while (!stop && !ledger_copier_poll(copying->copier, stage) && !report->error) {
         if (!report->trouble) well_us = now_us(copying);
-        progress.rows = report->rows_read;
-        progress_show(&progress);
+        show_progress(copying, stage, &progress);
         if (!await_turn(copying))
             stop = "interrupted";
         else if (now_us(copying) - well_us >= timeout_us(copying))
@@ -72,7 +87,7 @@ int kv_copying_run(struct kv_copying *copying, enum ledger_stage stage) {
     }
     progress_erase(&progress);
     if (report->error) {
-        common_complain_text(copying->command, "%s", report->error);
+        if (!copying->keeps_error) common_complain_text(copying->command, "%s", report->error);
         return report->is_denied ? CMD_DENIED : CMD_FAILED;
     }
     if (!stop) return CMD_OK;

@@ -5,11 +5,13 @@
 #include "cmd/kv/kv.h"
 #include "ledger/copier/copier.h"
 
-/* Zeroed, but for the first two. It must not move. */
+/* Zeroed, but for the first two and the owner's choices. It must not move. */
 struct kv_copying {
     struct kv_session *session;
     const char *command;
     struct ledger_copier *copier; /* the owner frees it */
+    uint64_t source_rows;         /* of a new copy, for its progress; 0: unknown */
+    bool keeps_error;             /* the owner tells the report's error */
     /* ---- of the request under way ---- */
     router_done_fn *done;
     void *done_ctx;

@@ -39,6 +39,11 @@ static struct txn_guard own_marker(const struct ledger_claim *claim) {
         .kind = TXN_GUARD_VERSION, .key = claim->span.start, .version = claim->version};
 }
 
+static uint64_t now_us(const struct ledger_claim *claim) {
+    const struct router_port *port = &claim->link->config.port;
+    return port->now_us(port->ctx);
+}
+
 static bool write_marker(struct ledger_claim *claim, struct txn_command command,
                          struct ledger_marker marker) {
     const bool opens = marker.kind == LEDGER_MARKER_NONE;
@@ -49,8 +54,11 @@ static bool write_marker(struct ledger_claim *claim, struct txn_command command,
     command.ops = &op;
     const bool is_done = commit(claim, command);
     arena_reset(&claim->arena);
-    if (is_done) claim->version = opens ? 0 : claim->link->outcome.commit_ts;
-    return is_done;
+    if (!is_done) return false;
+    claim->version = opens ? 0 : claim->link->outcome.commit_ts;
+    claim->written = marker;
+    claim->written_us = now_us(claim);
+    return true;
 }
 
 /* A guard on the marker's absence would let a late write pass after another run has ended. */
@@ -69,6 +77,17 @@ bool ledger_claim_take(struct ledger_claim *claim, struct ledger_marker marker, 
 bool ledger_claim_change(struct ledger_claim *claim, struct ledger_marker marker) {
     struct txn_guard own = own_marker(claim);
     return write_marker(claim, (struct txn_command){.guard_count = 1, .guards = &own}, marker);
+}
+
+/* It begins only between requests, and not while a write waits to be repeated under its id. */
+bool ledger_claim_renew(struct ledger_claim *claim) {
+    if (claim->written.kind == LEDGER_MARKER_LOAD && claim->batch.op_count == 0 &&
+        claim->link->state == LEDGER_LINK_IDLE &&
+        now_us(claim) >= claim->written_us + LEDGER_MARKER_RENEWAL_US)
+        claim->is_renewing = true;
+    if (claim->is_renewing && !ledger_claim_change(claim, claim->written)) return false;
+    claim->is_renewing = false;
+    return true;
 }
 
 bool ledger_claim_confirm_open(struct ledger_claim *claim) {

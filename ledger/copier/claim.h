@@ -13,9 +13,12 @@ struct ledger_claim {
     struct ledger_span span; /* of all its rows, which begin with the marker */
     struct ledger_marker found;
     uint64_t found_version;
-    uint64_t found_at; /* the snapshot of the last look */
-    uint64_t version;  /* of the marker that this run has written; 0: it has none */
-    uint64_t stamp;    /* of its first; the `copy` of all terms that it writes */
+    uint64_t found_at;            /* the snapshot of the last look */
+    uint64_t version;             /* of the marker that this run has written; 0: it has none */
+    uint64_t stamp;               /* of its first; the `copy` of all terms that it writes */
+    struct ledger_marker written; /* the last one */
+    uint64_t written_us;
+    bool is_renewing;
     /* ---- the next write ---- */
     struct arena arena;
     struct txn_command batch;
@@ -25,6 +28,9 @@ bool ledger_claim_look(struct ledger_claim *claim); /* sets `found` */
 /* Replaces what it has found by this marker. With `is_bare`, no account may have changed since. */
 bool ledger_claim_take(struct ledger_claim *claim, struct ledger_marker marker, bool is_bare);
 bool ledger_claim_change(struct ledger_claim *claim, struct ledger_marker marker); /* NONE opens */
+/* Writes a load's marker again when that is due, so that other imports can tell that it runs. Poll
+ * it before each row. */
+bool ledger_claim_renew(struct ledger_claim *claim);
 /* Proves that the ledger has no marker. A look does not, since a standby's rows may be old. */
 bool ledger_claim_confirm_open(struct ledger_claim *claim);
 

@@ -16,6 +16,7 @@ enum ledger_task {
     LEDGER_TASK_DROP,
     /* These have a source. */
     LEDGER_TASK_IMPORT,
+    LEDGER_TASK_LOAD, /* an import of rows that ledger/past.h has made; they state no versions */
     LEDGER_TASK_RESTORE,
     LEDGER_TASK_GO_BACK,
 };
@@ -73,7 +74,7 @@ struct ledger_copier_report {
     uint64_t due_us;     /* poll again then, or after the port or the source has answered */
     const char *trouble; /* why a request is being repeated, or NULL */
     uint64_t answers;    /* that the port has given; it grows with any progress */
-    uint64_t rows_read, rows_written, rows_deleted, rows_kept;
+    uint64_t rows_read, rows_written, rows_deleted, rows_kept, rows_checked;
     uint64_t rebooked, left_out; /* transfers, their ends, and changes of accounts */
     uint64_t unchanged;          /* ledgers that needed nothing */
     bool has_begun;              /* a ledger may be paused by this run */

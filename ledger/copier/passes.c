@@ -244,12 +244,12 @@ enum ledger_step ledger_step_write(struct ledger_copier *copier, struct ledger_j
     enum ledger_read read = LEDGER_READ_WAIT;
     ASSERT(job->is_committed && job->is_new_copy == !copier->survey.claim);
     if (ledger_step_begins(copier)) begin_walk(copier, job);
-    while (ledger_claim_make_room(&job->claim) &&
+    while (ledger_claim_make_room(&job->claim) && ledger_claim_renew(&job->claim) &&
            (read = ledger_walk_next(&copier->walk, &pair)) == LEDGER_READ_ROW)
         write_pair(copier, &job->claim, &pair);
     if (read != LEDGER_READ_END || !ledger_claim_flush(&job->claim)) return job->step;
     if (fault_of_source(copier, job)) return refuse_source(copier, job);
-    if (copier->link->config.task != LEDGER_TASK_IMPORT &&
+    if (copier->link->config.task >= LEDGER_TASK_RESTORE &&
         (job->is_new_copy || copier->survey.lacking_transfers > 0))
         ledger_link_note(
             copier->link,

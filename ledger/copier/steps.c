@@ -156,6 +156,7 @@ static struct ledger_marker working_marker(const struct ledger_copier *copier,
     if (job->is_new_copy)
         marker.kind =
             task_of(copier) == LEDGER_TASK_IMPORT ? LEDGER_MARKER_IMPORT : LEDGER_MARKER_RESTORE;
+    if (task_of(copier) == LEDGER_TASK_LOAD) marker.kind = LEDGER_MARKER_LOAD;
     return marker;
 }
 
@@ -246,13 +247,15 @@ static enum ledger_step judge_damage(struct ledger_copier *copier, const struct 
 enum ledger_step ledger_step_check(struct ledger_copier *copier, struct ledger_job *job) {
     const struct range_row *row;
     if (ledger_step_begins(copier)) ledger_step_open_rows(copier, job);
-    while (ledger_cursor_peek(&copier->cursor, copier->link, &row)) {
+    while (ledger_claim_renew(&job->claim) &&
+           ledger_cursor_peek(&copier->cursor, copier->link, &row)) {
         if (!row) {
             (void)ledger_proof_end(&copier->proof); /* the verdict is enough */
             return copier->proof.is_unsound ? judge_damage(copier, job) : LEDGER_STEP_OPEN;
         }
         ledger_proof_take(&copier->proof, row);
         copier->cursor.taken++;
+        copier->link->report.rows_checked++;
     }
     return job->step;
 }

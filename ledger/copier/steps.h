@@ -89,7 +89,7 @@ ledger_copier_step_fn ledger_step_look, ledger_step_probe, ledger_step_confirm,
 
 /* A copy into an empty ledger, whose source is known. */
 static inline bool ledger_marker_is_of_new_copy(const struct ledger_marker *marker) {
-    return marker->kind == LEDGER_MARKER_IMPORT ||
+    return marker->kind == LEDGER_MARKER_IMPORT || marker->kind == LEDGER_MARKER_LOAD ||
            (marker->kind == LEDGER_MARKER_RESTORE && marker->source != 0);
 }
 

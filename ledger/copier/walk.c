@@ -24,6 +24,8 @@ static void admit_source_row(struct ledger_walk *walk, struct buf *error) {
     } else if (row->key.len > claim->span.start.len) {
         walk->rows++;
         walk->checksum = checksum64_seeded(row->key, walk->checksum + row->version);
+        if (claim->link->config.task == LEDGER_TASK_LOAD)
+            walk->checksum = checksum64_seeded(row->value, walk->checksum);
         walk->newest_moment = max_u64(walk->newest_moment, ledger_copy_moment(row));
         walk->source_read = LEDGER_READ_ROW;
         claim->link->report.rows_read++;

@@ -122,9 +122,30 @@ static void complete_new_terms(const struct import_job *job, struct ledger_terms
 
 int import_look_up_accounts(struct import_job *job) {
     struct round round = {job, "looked up", ask_to_look_up, take_look_up};
-    const int exit_code = list_accounts(&round) ? CMD_OK : run_round(&round);
+    /* A half loaded ledger answers no call, and had no accounts before. */
+    const int exit_code =
+        job->stopped_load > 0 || list_accounts(&round) ? CMD_OK : run_round(&round);
     for (size_t i = 0; i < job->account_count; i++)
         if (!job->accounts[i]->exists) complete_new_terms(job, &job->accounts[i]->terms);
+    return exit_code;
+}
+
+int import_look_up_accounts_again(struct import_job *job) {
+    struct ledger_terms *assumed = memory_alloc((job->account_count + 1) * sizeof(*assumed));
+    for (size_t i = 0; i < job->account_count; i++) {
+        assumed[i] = job->accounts[i]->terms;
+        job->accounts[i]->posted = job->accounts[i]->turnover = 0;
+    }
+    int exit_code = import_look_up_accounts(job);
+    for (size_t i = 0; i < job->account_count && exit_code == CMD_OK; i++) {
+        if (ledger_same_currency(&assumed[i], &job->accounts[i]->terms)) continue;
+        common_complain_text(job->session->command,
+                             "another command has opened account %.*s meanwhile, with another "
+                             "currency or other decimals",
+                             IMPORT_TEXT(job->accounts[i]->node.key));
+        exit_code = CMD_FAILED;
+    }
+    memory_free(assumed);
     return exit_code;
 }
 

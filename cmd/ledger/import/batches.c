@@ -254,9 +254,29 @@ static int send_all(struct import_job *job, bool is_trial) {
     return exit_code;
 }
 
-int import_try_transfers(struct import_job *job) {
+static void begin_counting(struct import_job *job) {
+    memory_free(job->is_there);
     job->is_there = memory_zalloc(job->transfer_count / 8 + 1);
+    job->new_count = 0;
+}
+
+int import_try_transfers(struct import_job *job) {
+    begin_counting(job);
     return send_all(job, true);
+}
+
+int import_count_as_new(struct import_job *job) {
+    struct buf error = {0};
+    struct slice record;
+    begin_counting(job);
+    enum status status = import_sorter_rewind(job->transfers, &error);
+    while (status == STATUS_OK &&
+           (status = import_sorter_next(job->transfers, &error, &record)) == STATUS_OK) {
+        struct import_transfer *transfer = import_transfer_decode(job, record);
+        count_new(job, transfer);
+        memory_free(transfer);
+    }
+    return status == STATUS_IO ? import_job_fail_take(job, &error) : CMD_OK;
 }
 
 int import_write_transfers(struct import_job *job) {

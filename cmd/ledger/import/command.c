@@ -255,7 +255,7 @@ static int read_file(const struct options *options, struct import_job *job) {
     ASSERT(fstat(job->reader.lines.fd, &before) == 0); /* it has succeeded on this file */
     int exit_code = import_survey(job);
     if (exit_code == CMD_OK) lift_floors(options, job);
-    if (exit_code == CMD_OK) exit_code = import_look_up_accounts(job);
+    if (exit_code == CMD_OK) exit_code = import_find_accounts(job);
     if (exit_code == CMD_OK) exit_code = import_read_movements(job);
     return check_unchanged(job, &before) == CMD_OK ? exit_code : CMD_FAILED;
 }
@@ -270,7 +270,7 @@ static int judge(const struct options *options, struct import_job *job) {
     int exit_code = read_file(options, job);
     if (exit_code == CMD_OK) exit_code = import_make_transfers(job);
     if (exit_code == CMD_OK) exit_code = import_check_balances(job);
-    if (exit_code == CMD_OK) exit_code = import_try_transfers(job);
+    if (exit_code == CMD_OK) exit_code = import_judge_transfers(job);
     if (exit_code != CMD_OK) return exit_code;
     if (job->refused > 0) {
         common_complain_text(job->session->command,
@@ -284,8 +284,7 @@ static int judge(const struct options *options, struct import_job *job) {
 }
 
 static int write_all(const struct options *options, struct import_job *job) {
-    int exit_code = import_open_accounts(job);
-    if (exit_code == CMD_OK) exit_code = import_write_transfers(job);
+    int exit_code = import_book_transfers(job);
     if (exit_code == CMD_OK && options->seal) exit_code = import_seal_accounts(job);
     if (exit_code == CMD_OK) return CMD_OK;
     common_complain_text(job->session->command,
@@ -342,6 +341,7 @@ static int run(struct ledger_session *session, void *target) {
     job->movements = import_sorter_new(SORTER_MEMORY_BYTES);
     job->transfers = import_sorter_new(SORTER_MEMORY_BYTES);
     const int exit_code = run_job(target, job);
+    import_forget_load(job);
     import_job_done(job);
     memory_free(job);
     return exit_code;

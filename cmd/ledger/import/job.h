@@ -1,10 +1,11 @@
 /* One run of `ledger import`, and its steps in their order. Folder-private.
  *
- * 1. Nothing is written before every row has passed here, and every transfer a trial at the server.
+ * 1. Nothing is written before every row has passed here, and every transfer the ledger's rules.
  *    An account takes no entry before its newest, so a refused row could not be added later.
  * 2. What is written comes from the sorted copy that was judged, never from the file again.
  * 3. An account's transfers are written in their order, and never by two calls at once. So wherever
- *    a run ends, each account has the oldest of them, and another run adds the rest.
+ *    a run ends, each account has the oldest of them, and another run adds the rest. A load
+ *    (load.c) keeps the ledger paused instead, until it has all rows.
  * 4. An id that is made up depends only on what the row says, and on how many equal rows are older.
  *    Later releases must make the same ids.
  *
@@ -61,6 +62,11 @@ struct import_job {
     struct import_sorter *transfers; /* oldest first */
     uint8_t *is_there;               /* a bit for each of those: the ledger has it already */
 
+    struct import_load *load; /* NULL: the transfers go by calls */
+    uint64_t stopped_load;    /* the version of the marker that a load has left; 0: there is none */
+    uint64_t as_of;           /* the cluster's time at the last look at the marker */
+    bool is_overtaken;        /* another command may have opened accounts since their look-up */
+
     uint64_t refused, empty_rows, transfer_count, new_count, written, opened, sealed;
     uint64_t refused_as_live; /* those of `refused` whose account is not importing */
     uint64_t unsealed;        /* the ledger's accounts that are importing after --seal */
@@ -95,15 +101,25 @@ void import_job_done(struct import_job *job);
 
 /* ---- the steps ---- */
 
-int import_survey(struct import_job *job);           /* survey.c */
-int import_look_up_accounts(struct import_job *job); /* accounts.c */
-int import_read_movements(struct import_job *job);   /* movements.c */
-int import_make_transfers(struct import_job *job);   /* transfers.c */
-int import_check_balances(struct import_job *job);   /* transfers.c */
-int import_try_transfers(struct import_job *job);    /* batches.c */
-int import_open_accounts(struct import_job *job);    /* accounts.c */
-int import_write_transfers(struct import_job *job);  /* batches.c */
-int import_seal_accounts(struct import_job *job);    /* accounts.c */
+int import_survey(struct import_job *job);          /* survey.c */
+int import_find_accounts(struct import_job *job);   /* load.c */
+int import_read_movements(struct import_job *job);  /* movements.c */
+int import_make_transfers(struct import_job *job);  /* transfers.c */
+int import_check_balances(struct import_job *job);  /* transfers.c */
+int import_judge_transfers(struct import_job *job); /* load.c */
+int import_book_transfers(struct import_job *job);  /* load.c */
+int import_seal_accounts(struct import_job *job);   /* accounts.c */
+void import_forget_load(struct import_job *job);    /* load.c */
+
+/* ---- accounts.c and batches.c, for load.c ---- */
+
+int import_look_up_accounts(struct import_job *job);
+/* Forgets what the transfers have added. It fails if an account now has another currency. */
+int import_look_up_accounts_again(struct import_job *job);
+int import_try_transfers(struct import_job *job);
+int import_count_as_new(struct import_job *job); /* in place of the trial */
+int import_open_accounts(struct import_job *job);
+int import_write_transfers(struct import_job *job);
 
 /* ---- report.c ---- */
 

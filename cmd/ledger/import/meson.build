@@ -6,6 +6,8 @@ cmd_sources += files(
   'date.c',
   'job.c',
   'json_line.c',
+  'load.c',
+  'load_rows.c',
   'movements.c',
   'number.c',
   'reader.c',

@@ -27,7 +27,8 @@ struct import_sorter {
     struct arena arena; /* of the records in memory */
     struct slice *records;
     size_t count, cap, next;
-    int fd; /* -1: all records are in memory */
+    bool is_sorted; /* the records in memory are */
+    int fd;         /* -1: all records are in memory */
     uint64_t file_bytes;
     struct run *runs;
     size_t run_count, run_cap;
@@ -63,8 +64,9 @@ static int compare_records(const void *a, const void *b) {
 }
 
 static void sort_memory(struct import_sorter *sorter) {
-    if (sorter->count > 1)
+    if (sorter->count > 1 && !sorter->is_sorted)
         qsort(sorter->records, sorter->count, sizeof(struct slice), compare_records);
+    sorter->is_sorted = true;
 }
 
 static enum status write_run(struct import_sorter *sorter, struct buf *error) {
@@ -94,6 +96,7 @@ enum status import_sorter_add(struct import_sorter *sorter, struct slice record,
     ASSERT(record.len > 0 && record.len <= IMPORT_SORTER_RECORD_BYTES_MAX);
     MEMORY_RESERVE(sorter->records, sorter->cap, sorter->count + 1);
     sorter->records[sorter->count++] = arena_copy(&sorter->arena, record);
+    sorter->is_sorted = false;
     const size_t used_bytes = sorter->arena.used_bytes + sorter->count * sizeof(struct slice);
     return used_bytes < sorter->memory_bytes ? STATUS_OK : write_run(sorter, error);
 }

@@ -231,6 +231,8 @@ class Import(unittest.TestCase):
             expected[payee] += cents
             lines.append(f"{draw.randint(1500000000, 1600000000)},{payer},{payee},0.{cents:02}")
         self.file.write_text("\n".join(lines))
+        self.ledger("open", "a", "EUR")  # so the import goes by calls
+        expected["a"] = 0
         oldest = min(lines[1:]).split(",")[1]
         flags = (str(self.file), *EUR, "--date-format", "unix", "--seal")
         with subprocess.Popen([cluster.BIN, "ledger", "import", self.name, *flags],

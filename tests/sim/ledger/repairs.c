@@ -76,7 +76,7 @@ static void start(struct site_job *job) {
                                           .port = {repairs, submit, now_us},
                                           .cluster_version = CLUSTER_VERSION_NEWEST,
                                           .source = ledger_snapshot_source(&repairs->snapshot),
-                                          .may_repair = repairs->task != LEDGER_TASK_IMPORT,
+                                          .may_repair = repairs->task >= LEDGER_TASK_RESTORE,
                                           .timeout_us = SIM_SECOND_US,
                                           .batch_rows = site_some_size(job->site, 3, 100)};
     config.entropy[0] = prng_next(prng);
@@ -171,10 +171,12 @@ static void pause_a_while(struct repairs *repairs) {
 }
 
 static void drop_and_copy_back(struct repairs *repairs) {
+    static const enum ledger_task copies[] = {LEDGER_TASK_IMPORT, LEDGER_TASK_LOAD,
+                                              LEDGER_TASK_RESTORE};
     run_copier(repairs, LEDGER_TASK_PAUSE);
     do_chore(repairs, CHORE_SNAPSHOT);
     run_copier(repairs, LEDGER_TASK_DROP);
-    run_copier(repairs, sim_chance(repairs->sim, 500) ? LEDGER_TASK_IMPORT : LEDGER_TASK_RESTORE);
+    run_copier(repairs, copies[prng_below(&repairs->sim->prng, sizeof(copies) / sizeof(*copies))]);
 }
 
 /* Only amounts, entries and indexes are harmed. Without other rows, a ledger may give a second

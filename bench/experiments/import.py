@@ -1,0 +1,109 @@
+#!/usr/bin/python3
+"""What does it cost to import history into a new ledger?
+
+Each run starts three nodes with default settings, and imports transfers between random accounts,
+with ten transfers for each account. It counts the CPU time of the command, and of all servers until
+they rest. This build, --previous, and this build at ten times the size take turns. The accounts are
+not sealed. Takes about two minutes."""
+
+import argparse
+import json
+import os
+import pathlib
+import random
+import sys
+import tempfile
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+sys.path[:1] = [str(ROOT / "bench/harness")]  # not queue.py's folder
+
+import cluster  # noqa: E402
+import costs  # noqa: E402
+import experiment  # noqa: E402
+import floors  # noqa: E402
+import manual  # noqa: E402
+from fleet import Failed  # noqa: E402
+
+TRANSFERS_PER_ACCOUNT = 10
+SCALE = 10
+
+
+def write_history(file: pathlib.Path, transfers: int) -> None:
+    draw = random.Random(1)
+    with file.open("w") as out:
+        out.write("id,date,from,to,amount\n")
+        for number in range(transfers):
+            payer, payee = draw.sample(range(transfers // TRANSFERS_PER_ACCOUNT), 2)
+            out.write(f"t{number},{draw.randint(1_400_000_000, 1_700_000_000)},a{payer},a{payee},"
+                      f"{draw.randint(1, 99_999)}\n")
+
+
+def import_cpu_s(binary: str, file: pathlib.Path, transfers: int) -> float:
+    servers = cluster.Cluster(ranges=1, schedulers=True, secure=False)
+    for process in servers.processes():
+        process.program = binary
+    with servers:
+        ledger = ["books", "--router", servers.router_address, "--timeout-ms", "60000"]
+        before_s = costs.processor_s(servers.processes())
+        cost = costs.of_command([binary, "ledger", "import", *ledger, str(file), "--currency",
+                                 "EUR", "--minor-units", "--date-format", "unix"])
+        costs.wait_rested(servers)
+        servers_s = costs.processor_s(servers.processes()) - before_s
+        code, printed, said = cluster.run(["ledger", "check", *ledger, "--json"], costs.STEP_S_MAX)
+        if code != 0 or json.loads(printed)["transfers"] != transfers:
+            raise Failed(f"the ledger is not what was imported: {printed}{said}")
+    experiment.say(f"{binary}: {transfers:,} transfers in {cost.seconds:.1f} s and "
+                   f"{cost.memory_mib:.0f} MiB; CPU: command {cost.processor_s:.2f} s, "
+                   f"servers {servers_s:.2f} s")
+    return cost.processor_s + servers_s
+
+
+def measure(options: argparse.Namespace, directory: pathlib.Path) -> list[floors.Figure]:
+    small, large = options.transfers, SCALE * options.transfers
+    for size in small, large:
+        write_history(directory / f"{size}.csv", size)
+    sides = {"previous": (options.previous, small), "small": (cluster.BIN, small),
+             "large": (cluster.BIN, large)}
+    rounds: floors.Rounds = {name: [] for name in sides}
+    for _ in range(options.rounds):
+        for name, (binary, size) in sides.items():
+            rounds[name].append(import_cpu_s(binary, directory / f"{size}.csv", size))
+    return [floors.ratio("against_previous", f"CPU time for {small:,} transfers, against 0.5.0",
+                         rounds["small"], rounds["previous"], floors.at_most(0.4), " s"),
+            floors.ratio("ten_times", "CPU time for ten times the transfers and accounts",
+                         rounds["large"], rounds["small"], floors.at_most(14), " s")]
+
+
+def parse_options() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog="./dev bench import", description=__doc__)
+    add = parser.add_argument
+    add("--previous", type=os.path.abspath, required=True, metavar="BINARY",
+        help="the flotilla of release 0.5.0")
+    add("--transfers", type=int, default=15_000, help="of the smaller file; default 15,000")
+    add("--rounds", type=experiment.positive, default=3, help="default 3")
+    add("--publish", action="store_true", help="write the table into docs/performance.md")
+    options = parser.parse_args()
+    if not os.access(options.previous, os.X_OK):
+        parser.error(f"--previous: {options.previous} is not an executable")
+    if options.transfers < 2000:
+        parser.error("give at least 2,000 transfers; fewer are not loaded in bulk")
+    if options.publish:
+        manual.check_options(parser, options.rounds)
+    return options
+
+
+def main() -> int:
+    options = parse_options()
+    try:
+        with tempfile.TemporaryDirectory(prefix="flotilla-import-") as directory:
+            figures = measure(options, pathlib.Path(directory))
+    except Failed as error:
+        experiment.say(f"import: {error}")
+        return floors.report([], ["import"])
+    if options.publish:
+        manual.publish("import", manual.this_command("import"), floors.results_table(figures))
+    return floors.report(figures)
+
+
+if __name__ == "__main__":
+    experiment.run(main)
