@@ -13,6 +13,7 @@ import pathlib
 import random
 import sys
 import tempfile
+import time
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path[:1] = [str(ROOT / "bench/harness")]  # not queue.py's folder
@@ -38,6 +39,18 @@ def write_history(file: pathlib.Path, transfers: int) -> None:
                       f"{draw.randint(1, 99_999)}\n")
 
 
+def cpu_s_at_rest(servers: cluster.Cluster) -> float:
+    """Includes flushes and compactions, but not the idle second that proves their end."""
+    def written_bytes() -> int:
+        return sum(node.written_bytes() for node in servers.nodes)
+    for _ in range(costs.STEP_S_MAX):
+        cpu_s, before = costs.processor_s(servers.processes()), written_bytes()
+        time.sleep(1)
+        if written_bytes() - before < costs.MIB:
+            return cpu_s
+    raise Failed("the nodes do not stop writing")
+
+
 def import_cpu_s(binary: str, file: pathlib.Path, transfers: int) -> float:
     servers = cluster.Cluster(ranges=1, schedulers=True, secure=False)
     for process in servers.processes():
@@ -47,8 +60,7 @@ def import_cpu_s(binary: str, file: pathlib.Path, transfers: int) -> float:
         before_s = costs.processor_s(servers.processes())
         cost = costs.of_command([binary, "ledger", "import", *ledger, str(file), "--currency",
                                  "EUR", "--minor-units", "--date-format", "unix"])
-        costs.wait_rested(servers)
-        servers_s = costs.processor_s(servers.processes()) - before_s
+        servers_s = cpu_s_at_rest(servers) - before_s
         code, printed, said = cluster.run(["ledger", "check", *ledger, "--json"], costs.STEP_S_MAX)
         if code != 0 or json.loads(printed)["transfers"] != transfers:
             raise Failed(f"the ledger is not what was imported: {printed}{said}")
@@ -79,7 +91,7 @@ def parse_options() -> argparse.Namespace:
     add = parser.add_argument
     add("--previous", type=os.path.abspath, required=True, metavar="BINARY",
         help="the flotilla of release 0.5.0")
-    add("--transfers", type=int, default=15_000, help="of the smaller file; default 15,000")
+    add("--transfers", type=int, default=20_000, help="of the smaller file; default 20,000")
     add("--rounds", type=experiment.positive, default=3, help="default 3")
     add("--publish", action="store_true", help="write the table into docs/performance.md")
     options = parser.parse_args()

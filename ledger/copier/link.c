@@ -15,7 +15,7 @@
 struct ledger_link *ledger_link_new(const struct ledger_copier_config *config) {
     struct ledger_link *link = MEMORY_NEW(struct ledger_link);
     link->config = *config;
-    link->config.batch_rows = limit_or_max(config->batch_rows, BATCH_ROWS_DEFAULT);
+    if (config->batch_rows == 0) link->config.batch_rows = BATCH_ROWS_DEFAULT;
     return link;
 }
 

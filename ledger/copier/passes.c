@@ -35,6 +35,11 @@ static void prove_unwritten(struct ledger_copier *copier, struct slice key, stru
 
 /* ---- a ledger without books ---- */
 
+/* A load's rows come from the ledger's own rules, so the check of the stored rows will do. */
+static bool checks_source(const struct ledger_copier *copier) {
+    return copier->link->config.task != LEDGER_TASK_LOAD;
+}
+
 static enum ledger_step judge_new_copy(struct ledger_copier *copier, struct ledger_job *job) {
     const struct ledger_copier_config *config = &copier->link->config;
     const struct slice ledger = job->claim.ledger;
@@ -58,7 +63,7 @@ static enum ledger_step judge_new_copy(struct ledger_copier *copier, struct ledg
             copier, job, "no copy of the ledger %.*s has begun here; leave out --from-line",
             LEDGER_SLICE(ledger));
     (void)ledger_proof_end(&copier->proof); /* the verdict is enough */
-    if (copier->proof.is_unsound && !config->accepts_damage)
+    if (checks_source(copier) && copier->proof.is_unsound && !config->accepts_damage)
         return ledger_step_refuse(copier, job,
                                   "the ledger %.*s is damaged at the source (%s); choose a moment "
                                   "at which it was sound, or copy it as it is with --accept-damage",
@@ -79,7 +84,8 @@ enum ledger_step ledger_step_inspect(struct ledger_copier *copier, struct ledger
     }
     while ((read = ledger_walk_next(&copier->walk, &pair)) == LEDGER_READ_ROW) {
         if (pair.present && !ledger_pair_is_refusal(&pair)) return LEDGER_STEP_SURVEY;
-        if (pair.wanted) prove_unwritten(copier, pair.bytes, pair.wanted->value);
+        if (pair.wanted && checks_source(copier))
+            prove_unwritten(copier, pair.bytes, pair.wanted->value);
     }
     return read == LEDGER_READ_END ? judge_new_copy(copier, job) : job->step;
 }

@@ -13,6 +13,7 @@
 #include "ledger/marker.h"
 
 #define LOAD_TRANSFERS_MIN 2000U /* fewer are not worth a pause of the ledger */
+#define BATCH_ROWS 2500U         /* about half of what a full call writes */
 #define LOOK_US 200000U
 #define STOPPED_AFTER_US (3 * LEDGER_MARKER_RENEWAL_US)
 
@@ -129,9 +130,10 @@ static int inspect_load(struct import_job *job, uint32_t cluster_version) {
     struct import_load *load = job->load;
     load->copying = (struct kv_copying){session->kv, session->command,
                                         .source_rows = load->rows.count, .keeps_error = true};
-    kv_copying_start(&load->copying, (struct ledger_copier_config){
-                                         LEDGER_TASK_LOAD, .cluster_version = cluster_version,
-                                         .source = import_rows_source(&load->rows)});
+    kv_copying_start(&load->copying,
+                     (struct ledger_copier_config){
+                         LEDGER_TASK_LOAD, .cluster_version = cluster_version,
+                         .source = import_rows_source(&load->rows), .batch_rows = BATCH_ROWS});
     ledger_copier_add(load->copying.copier, session->ledger, LEDGER_EARLIER_UNKNOWN);
     const int exit_code = kv_copying_run(&load->copying, LEDGER_STAGE_JUDGE);
     job->is_overtaken = ledger_copier_report(load->copying.copier)->error != NULL;
