@@ -38,6 +38,13 @@ static void check_date(struct slice text) {
     }
 }
 
+static void check_words(struct slice text) {
+    ASSERT(!import_words_say_settled(text) || !import_words_say_unsettled(text));
+    ASSERT(import_words_currency(text).len <= text.len);
+    ASSERT(import_words_summary(text) == IMPORT_NO_SUMMARY || text.len > 0);
+    ASSERT(!import_words_are_damaged(text) || !import_date_zone_is_unclear(text));
+}
+
 static void check_rows(int fd, bool is_statement) {
     const struct import_reader_options options = {
         .names = {.has_account = is_statement, .has_counter_account = is_statement}};
@@ -52,6 +59,8 @@ static void check_rows(int fd, bool is_statement) {
         buf_clear(&error);
         check_number(row.fields[IMPORT_AMOUNT]);
         check_date(row.fields[IMPORT_DATE]);
+        for (size_t i = 0; i < reader.header_count && row.kind == IMPORT_ROW; i++)
+            check_words(import_reader_field(&reader, i));
     }
     ASSERT((status == STATUS_NOT_FOUND) == (error.len == 0));
     import_reader_done(&reader);

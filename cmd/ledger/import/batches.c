@@ -10,6 +10,7 @@
 #include "base/numbers.h"
 #include "cmd/cli/progress.h"
 #include "cmd/ledger/import/job.h"
+#include "storage/mvcc.h"
 
 #define BATCHES_MAX 4U /* under way */
 #define WAITING_MAX (3U * LEDGER_IMPORT_TRANSFERS_MAX)
@@ -132,9 +133,41 @@ static void adjust_size(struct sender *sender, const struct batch *batch) {
         sender->legs_max = min_u64(batch->legs_max * 2, LEDGER_IMPORT_LEGS_MAX);
 }
 
+/* A row without a time is booked at noon, or at the start of its day while noon is still to come.
+ * Where an earlier run has done the latter, the row takes that time. False: there is no such row.
+ */
+static bool adopt_early_times(const struct batch *batch, const struct ledger_reply *outcomes) {
+    bool has_any = false;
+    for (uint32_t i = 0; i < batch->count; i++) {
+        struct import_transfer *transfer = batch->items[i].transfer;
+        if (outcomes[i].result != LEDGER_MISMATCH || outcomes[i].transfer_count == 0) continue;
+        const uint64_t booked_ms = outcomes[i].transfers->record.version >> MVCC_TS_COUNTER_BITS;
+        if (booked_ms != transfer->day_start_ms || booked_ms == transfer->content.time_ms) continue;
+        transfer->content.time_ms = booked_ms;
+        has_any = true;
+    }
+    return has_any;
+}
+
+static void submit(struct batch *batch, ledger_done_fn *done) {
+    struct sender *sender = batch->sender;
+    for (uint32_t i = 0; i < batch->count; i++)
+        sender->contents[i] = batch->items[i].transfer->content;
+    const struct ledger_request request = {.op = LEDGER_IMPORT,
+                                           .transfer_count = batch->count,
+                                           .transfers = sender->contents,
+                                           .dry_run = sender->is_trial};
+    import_job_submit(sender->job, request, done, batch);
+}
+
 static void on_reply(void *ctx, const struct ledger_reply *reply) {
     struct batch *batch = ctx;
     struct sender *sender = batch->sender;
+    if (reply->result == LEDGER_DONE && sender->is_trial &&
+        adopt_early_times(batch, reply->outcomes)) {
+        submit(batch, on_reply);
+        return;
+    }
     if (reply->result != LEDGER_DONE)
         import_job_note_failure(sender->job, reply, &sender->exit_code);
     else if (!sender->is_trial)
@@ -213,16 +246,11 @@ static bool send_batch(struct sender *sender) {
             continue;
         }
         set_busy(item.transfer, true);
-        sender->contents[batch->count] = item.transfer->content;
         batch->items[batch->count++] = item;
     }
     sender->waiting_count = left;
     sender->open++;
-    const struct ledger_request request = {.op = LEDGER_IMPORT,
-                                           .transfer_count = batch->count,
-                                           .transfers = sender->contents,
-                                           .dry_run = sender->is_trial};
-    import_job_submit(sender->job, request, on_reply, batch);
+    submit(batch, on_reply);
     return true;
 }
 

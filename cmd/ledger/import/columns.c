@@ -2,8 +2,6 @@
 
 #include "cmd/ledger/import/scan.h"
 
-#define NAME_BYTES_MAX 128U
-
 /* Appends the sentence, and is false. */
 #define REJECT(error, ...) (buf_printf(error, __VA_ARGS__), false)
 
@@ -31,16 +29,17 @@ static const struct {
     [IMPORT_CURRENCY] = {"currency", "currency,ccy,währung,waehrung,devise,moneda"},
     [IMPORT_DATA] = {"data", "data,description,memo,note,narrative,verwendungszweck,libellé,"
                              "concepto,omschrijving"},
+    [IMPORT_FEE] = {"fee", ""},
 };
 
 const char *import_role_name(enum import_role role) {
     return roles[role].name;
 }
 
-/* Its letters and digits, up to a bracket if `drops_remark`. Capitals of Latin-1 become small. */
-static struct slice simplify(struct slice name, bool drops_remark, uint8_t room[NAME_BYTES_MAX]) {
+struct slice import_name_simplify(struct slice name, bool drops_remark,
+                                  uint8_t room[IMPORT_NAME_BYTES_MAX]) {
     size_t len = 0;
-    for (scan_blanks(&name); name.len > 0 && len < NAME_BYTES_MAX; scan_blanks(&name)) {
+    for (scan_blanks(&name); name.len > 0 && len < IMPORT_NAME_BYTES_MAX; scan_blanks(&name)) {
         uint8_t byte = scan_bytes(&name, 1).data[0];
         if (drops_remark && (byte == '(' || byte == '[')) break;
         if (len > 0 && room[len - 1] == 0xc3 && byte < 0x9f) byte += 0x20;
@@ -57,20 +56,21 @@ static bool is_off(const struct import_names *names, enum import_role role) {
     return is_given(names, role) && strcmp(names->given[role], "none") == 0;
 }
 
-static bool is_same_name(struct slice name, const char *given) {
-    uint8_t rooms[2][NAME_BYTES_MAX];
-    const struct slice a = simplify(name, false, rooms[0]);
-    const struct slice b = simplify(slice_from_text(given), false, rooms[1]);
-    if (b.len == 0) return slice_equal(name, slice_from_text(given));
+bool import_name_is(struct slice name, struct slice given) {
+    uint8_t rooms[2][IMPORT_NAME_BYTES_MAX];
+    const struct slice a = import_name_simplify(name, false, rooms[0]);
+    const struct slice b = import_name_simplify(given, false, rooms[1]);
+    if (b.len == 0) return slice_equal(name, given);
     return a.len == b.len && strncasecmp((const char *)a.data, (const char *)b.data, a.len) == 0;
 }
 
 enum import_role import_role_of(const struct import_names *names, struct slice name) {
-    uint8_t room[NAME_BYTES_MAX];
+    uint8_t room[IMPORT_NAME_BYTES_MAX];
     for (enum import_role role = 0; role < IMPORT_ROLES; role++)
-        if (is_given(names, role) && !is_off(names, role) && is_same_name(name, names->given[role]))
+        if (is_given(names, role) && !is_off(names, role) &&
+            import_name_is(name, slice_from_text(names->given[role])))
             return role;
-    const struct slice simple = simplify(name, true, room);
+    const struct slice simple = import_name_simplify(name, true, room);
     for (enum import_role role = 0; role < IMPORT_ROLES; role++)
         if (!is_given(names, role) && scan_is_among(simple, roles[role].usual)) return role;
     return IMPORT_ROLES;

@@ -19,6 +19,7 @@ enum import_role {
     IMPORT_BALANCE,
     IMPORT_CURRENCY,
     IMPORT_DATA,
+    IMPORT_FEE, /* only by its flag */
     IMPORT_ROLES,
 };
 
@@ -34,11 +35,17 @@ struct import_names {
 };
 
 #define IMPORT_NO_COLUMN SIZE_MAX
+#define IMPORT_NAME_BYTES_MAX 128U
 
 struct import_columns {
     enum import_shape shape;
     size_t at[IMPORT_ROLES];
 };
+
+/* Its letters and digits, up to a bracket if `drops_remark`. Capitals of Latin-1 become small. */
+struct slice import_name_simplify(struct slice name, bool drops_remark,
+                                  uint8_t room[IMPORT_NAME_BYTES_MAX]);
+bool import_name_is(struct slice name, struct slice given);
 
 const char *import_role_name(enum import_role role); /* as in --NAME-column */
 /* IMPORT_ROLES: it has none. */

@@ -11,6 +11,7 @@
 #include "base/config/config_text.h"
 #include "base/memory.h"
 #include "cmd/ledger/group.h"
+#include "cmd/ledger/import/decisions.h"
 #include "cmd/ledger/import/job.h"
 #include "cmd/ledger/import/scan.h"
 #include "cmd/moment.h"
@@ -27,6 +28,7 @@ struct options {
     char *decimal_mark, *date_format, *time_zone, *ambiguous_time, *order;
     char *encoding, *delimiter, *columns, *skip_lines;
     char *column_names[IMPORT_ROLES];
+    struct import_decisions decisions;
 };
 
 #define TEXT(name, field, help) \
@@ -81,6 +83,8 @@ static const struct config_option option_table[] = {
     COLUMN("balance", IMPORT_BALANCE, "the balances of a statement, which are checked"),
     COLUMN("currency", IMPORT_CURRENCY, "the currencies"),
     COLUMN("data", IMPORT_DATA, "a text to keep as the transfer's data"),
+    COLUMN("fee", IMPORT_FEE, "the fees, each of which becomes a leg"),
+    IMPORT_DECISION_OPTIONS(struct options),
     LEDGER_OPTIONS(struct options),
 };
 
@@ -143,6 +147,9 @@ static const char *choose_forms(const struct options *options, struct import_for
     if (!options->time_zone[0]) return NULL;
     zone->kind = IMPORT_ZONE_OFFSET;
     if (import_date_parse_offset(slice_from_text(options->time_zone), &zone->offset_s)) return NULL;
+    if (import_date_zone_is_unclear(slice_from_text(options->time_zone)))
+        return "the offset in --time-zone may mean east or west; give it alone, like -05:00, or "
+               "give a name like America/New_York";
     zone->kind = IMPORT_ZONE_LOCAL;
     ASSERT(setenv("TZ", options->time_zone, 1) == 0);
     tzset();
@@ -319,6 +326,7 @@ static int run_job(const struct options *options, struct import_job *job) {
     const char *wrong = choose_forms(options, &job->forms);
     if (!wrong) wrong = choose_reading(options, &job->session->arena, &reading);
     if (!wrong) wrong = choose_accounts(options, job);
+    if (!wrong) wrong = import_decisions_apply(&options->decisions, job, &reading);
     if (wrong) {
         common_complain_text(table.command, "%s", wrong);
         return CMD_USAGE;

@@ -310,3 +310,26 @@ const char *import_date_moment(const struct import_date *date, const struct impo
     *ret_ms = (uint64_t)ms;
     return NULL;
 }
+
+uint64_t import_date_day_start(const struct import_date *date, const struct import_zone *zone) {
+    if (date->has_time) return 0;
+    const struct import_date midnight = {date->shown_ms, .has_time = true,
+                                         .has_offset = zone->kind == IMPORT_ZONE_UNKNOWN};
+    const struct import_zone lenient = {zone->kind, zone->offset_s, IMPORT_LATER_TIME};
+    bool needs_zone;
+    uint64_t ms = 0;
+    return import_date_moment(&midnight, &lenient, &needs_zone, &ms) ? 0 : ms;
+}
+
+bool import_date_zone_is_unclear(struct slice zone) {
+    /* Rules for summer time show that POSIX is meant, and so does a name that fits its reading. */
+    if (memmem(zone.data, zone.len, ",M", 2) || memmem(zone.data, zone.len, ",J", 2) ||
+        scan_is_among(zone, "UTC0,GMT0,CET-1,CEST-2,EET-2,MSK-3,IST-5:30,CST-8,HKT-8,SGT-8,JST-9,"
+                            "KST-9,AEST-10,EST+5,CST+6,MST+7,PST+8"))
+        return false;
+    const struct slice name = take_letters(&zone);
+    if (name.len == 0) return false;
+    if (scan_word(&zone, "+") || scan_word(&zone, "-")) return scan_at_digit(zone);
+    return scan_at_digit(zone) &&
+           !scan_is_among(name, "NST,AST,EST,EDT,CST,CDT,MST,MDT,PST,PDT,AKST,HST,BRT,ART");
+}

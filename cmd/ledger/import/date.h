@@ -47,5 +47,9 @@ bool import_date_parse_offset(struct slice text, int32_t *ret_offset_s);
  * unknown: that is the same day nearly everywhere. `ret_needs_zone`: the zone is what is wrong. */
 const char *import_date_moment(const struct import_date *date, const struct import_zone *zone,
                                bool *ret_needs_zone, uint64_t *ret_ms);
+/* When the day of a date without a time begins. 0: it has a time, or is too early. */
+uint64_t import_date_day_start(const struct import_date *date, const struct import_zone *zone);
+/* Whether people and POSIX read the zone's offset in opposite directions, as in "EST-5". */
+bool import_date_zone_is_unclear(struct slice zone);
 
 #endif

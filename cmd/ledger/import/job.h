@@ -35,6 +35,14 @@ struct import_account {
     struct ledger_terms terms; /* its own, or those that it would be opened with */
     txn_amount posted;         /* with the new transfers that have been judged */
     txn_amount turnover;       /* the sum of the same amounts, without their signs */
+    txn_amount money_in, money_out; /* by all rows, also those that the ledger has already */
+};
+
+struct import_fees {
+    struct import_account *account; /* it receives them; NULL: none are booked */
+    enum { IMPORT_PAYER_UNKNOWN, IMPORT_SENDER_PAYS, IMPORT_RECIPIENT_PAYS } payer;
+    bool are_included;
+    int sign; /* of a fee that is charged; 0: it is not known */
 };
 
 /* How the file is to be read. The flags begin it, and the survey settles the rest. */
@@ -44,6 +52,13 @@ struct import_forms {
     enum { IMPORT_ORDER_UNKNOWN, IMPORT_OLDEST_FIRST, IMPORT_NEWEST_FIRST } order;
     bool debits_have_minus;
     struct import_zone zone;
+    enum { IMPORT_UNMARKED_UNKNOWN, IMPORT_UNMARKED_DEBIT, IMPORT_UNMARKED_CREDIT } unmarked;
+    bool balances_mark_credits; /* so `unmarked` holds for them too */
+    bool negates, negates_balances;
+    const char *kept_lines; /* their numbers, with commas */
+    struct import_fees fees;
+    struct slice
+        unbooked_fees; /* their column; the balances must prove that amounts include them */
 };
 
 struct import_job {
@@ -72,6 +87,7 @@ struct import_job {
     uint64_t unsealed;        /* the ledger's accounts that are importing after --seal */
     struct slice unsealed_ids[IMPORT_ACCOUNTS_SHOWN_MAX]; /* the first of those */
     uint64_t first_ms, last_ms;
+    uint64_t unselected_rows;
     bool has_closing;
     txn_amount closing; /* what the balance column implies for the time after the last row */
 };
@@ -139,6 +155,8 @@ struct import_movement {
     struct import_account *other;   /* it pays the amount; NULL: the row is a leg */
     txn_amount amount, balance;
     struct slice data;
+    txn_amount fee;        /* `other` pays it too, to the account of the fees */
+    uint64_t day_start_ms; /* 0: the row has a time */
 };
 
 struct import_transfer {
@@ -147,6 +165,7 @@ struct import_transfer {
     txn_amount balance; /* of its first leg's account, after it */
     struct ledger_transfer content;
     struct import_account *const *accounts; /* of its legs */
+    uint64_t day_start_ms;                  /* 0: its row has a time */
 };
 
 /* These two replace what `out` holds. */
@@ -159,6 +178,13 @@ struct import_movement import_movement_decode(const struct import_job *job, stru
 /* One block with a copy of everything, for memory_free. */
 struct import_transfer *import_transfer_decode(const struct import_job *job, struct slice record);
 
+/* ---- totals.c ---- */
+
+/* Each transfer of the job that reports, once, except for opening balances. */
+void import_totals_count(struct import_job *job, const struct import_transfer *transfer);
+void import_totals_append(const struct import_job *job, struct buf *out);
+void import_totals_add_json(const struct import_job *job, cJSON *object);
+
 /* ---- survey.c ---- */
 
 /* False: the field is no amount. A number of JSON has a decimal point, whatever the file has. */
@@ -167,5 +193,6 @@ bool import_row_number(const struct import_row *row, enum import_role role,
 bool import_row_is_json_number(const struct import_row *row, enum import_role role);
 /* What the column `direction` says: -1 for a debit, 1 for a credit, and otherwise 0. */
 int import_row_direction(const struct import_row *row);
+int import_direction_of(struct slice word);
 
 #endif

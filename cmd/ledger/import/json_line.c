@@ -102,6 +102,18 @@ bool import_json_line_find(const struct import_json_line *line, const cJSON *leg
     return true;
 }
 
+struct slice import_json_line_text(const struct import_json_line *line, const cJSON *leg,
+                                   const char *name) {
+    const cJSON *member = cJSON_GetObjectItemCaseSensitive(leg, name);
+    if (!member) member = cJSON_GetObjectItemCaseSensitive(line->object, name);
+    if (cJSON_IsObject(member))
+        member =
+            cJSON_GetObjectItem(member, cJSON_HasObjectItem(member, "amount") ? "amount" : "value");
+    if (cJSON_IsBool(member)) return slice_from_text(cJSON_IsTrue(member) ? "true" : "false");
+    if (!member || !member->valuestring) return SLICE_EMPTY;
+    return config_text_trim(slice_from_text(member->valuestring));
+}
+
 static const char *text_of(const struct import_json_line *line, const char *name) {
     const char *text = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(line->object, name));
     return text ? text : "";

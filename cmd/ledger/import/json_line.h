@@ -15,6 +15,10 @@ bool import_json_line_parse(struct import_json_line *line, struct slice text, st
  * sentence. */
 bool import_json_line_find(const struct import_json_line *line, const cJSON *leg, const char *name,
                            struct buf *error, const cJSON **ret_member);
+/* The same member as a text, also if it is true or false. Of an object, it is its "amount" or
+ * "value". Empty: it has none. */
+struct slice import_json_line_text(const struct import_json_line *line, const cJSON *leg,
+                                   const char *name);
 /* Whether the member is the `id` or `time` of a feed's line, and only repeats another member. */
 bool import_json_line_repeats(const struct import_json_line *line, const cJSON *member);
 void import_json_line_done(struct import_json_line *line);

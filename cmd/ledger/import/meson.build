@@ -1,9 +1,11 @@
 cmd_sources += files(
   'accounts.c',
   'batches.c',
+  'clues.c',
   'columns.c',
   'command.c',
   'date.c',
+  'decisions.c',
   'job.c',
   'json_line.c',
   'load.c',
@@ -14,6 +16,9 @@ cmd_sources += files(
   'records.c',
   'report.c',
   'sorter.c',
+  'summaries.c',
   'survey.c',
+  'totals.c',
   'transfers.c',
+  'words.c',
 )

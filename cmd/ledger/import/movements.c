@@ -6,10 +6,12 @@
 #include <time.h>
 
 #include "base/assert.h"
+#include "base/clock.h"
 #include "base/codec.h"
 #include "base/numbers.h"
 #include "cmd/ledger/import/job.h"
 #include "cmd/ledger/import/scan.h"
+#include "cmd/ledger/import/summaries.h"
 
 #define SHOWN_BYTES_MAX 60U
 #define REMARKS_SHOWN_MAX 20U
@@ -25,6 +27,10 @@ struct pass {
     struct buf error, id, record;
     bool needs_flag;
     uint64_t remarks;
+    uint64_t now_ms; /* when the pass began */
+    /* For each role, the last terms that the name of its column was found to fit. */
+    struct ledger_terms fitting[IMPORT_ROLES];
+    struct import_summaries summaries;
 };
 
 static struct slice shortened(struct slice text) {
@@ -50,7 +56,11 @@ static bool take_date(struct pass *pass, struct import_movement *movement) {
     if (!wrong)
         wrong =
             import_date_moment(&pass->date, &forms->zone, &pass->needs_flag, &movement->time_ms);
-    return !wrong || reject_field(pass, IMPORT_DATE, wrong);
+    if (wrong) return reject_field(pass, IMPORT_DATE, wrong);
+    movement->day_start_ms = import_date_day_start(&pass->date, &forms->zone);
+    if (movement->day_start_ms > 0 && movement->time_ms >= pass->now_ms)
+        movement->time_ms = movement->day_start_ms;
+    return true;
 }
 
 static bool check_currency(struct pass *pass, const struct import_account *account) {
@@ -66,8 +76,16 @@ static bool check_currency(struct pass *pass, const struct import_account *accou
                   IMPORT_TEXT(shortened(currency)), IMPORT_TEXT(id), account->terms.currency);
 }
 
+static bool check_intact(struct pass *pass, enum import_role role) {
+    return !import_words_are_damaged(pass->row->fields[role]) ||
+           reject_field(pass, role,
+                        "was rounded or lost by a spreadsheet; export the file again, and keep "
+                        "that column as text");
+}
+
 static bool take_account(struct pass *pass, enum import_role role,
                          struct import_account **ret_account) {
+    if (!check_intact(pass, role)) return false;
     *ret_account = import_job_account(pass->job, pass->row->fields[role]);
     return *ret_account ||
            reject_field(pass, role, "must have at most 128 bytes, and no control characters");
@@ -96,6 +114,53 @@ static bool take_accounts(struct pass *pass, struct import_movement *movement) {
                   IMPORT_TEXT(other->node.key), other->terms.currency, other->terms.decimals);
 }
 
+/* ---- units that the file names ---- */
+
+static bool check_named_currency(struct pass *pass, struct slice where, struct slice currency,
+                                 const struct ledger_terms *terms) {
+    pass->needs_flag = !import_number_fits_currency(currency, terms->currency);
+    return !pass->needs_flag ||
+           REJECT(pass,
+                  "'%.*s' says %.*s, but the account is in %s; give the file's currency with "
+                  "--currency or --currency-column, and use accounts in that currency",
+                  IMPORT_TEXT(shortened(where)), IMPORT_TEXT(currency), terms->currency);
+}
+
+static bool check_heading(struct pass *pass, enum import_role role,
+                          const struct ledger_terms *terms) {
+    const struct import_reader *reader = &pass->job->reader;
+    if (ledger_same_currency(&pass->fitting[role], terms)) return true;
+    const struct slice name = import_reader_name(reader, role);
+    if (!check_named_currency(pass, name, import_words_currency(name), terms)) return false;
+    if (!import_columns_have(&reader->columns, IMPORT_CURRENCY) &&
+        !check_named_currency(pass, SLICE_LITERAL("Currency"),
+                              slice_from_buf(&reader->title_currency), terms))
+        return false;
+    const char *wrong = NULL;
+    if (import_words_include(name, "thousands,millions,tsd,teur,keur,kusd,mio") ||
+        memmem(name.data, name.len, "000", strlen("000")))
+        wrong = "counts thousands or millions; export the full amounts";
+    else if (pass->job->forms.units == IMPORT_UNITS_MAJOR && terms->decimals > 0 &&
+             import_words_include(name, "cent,cents,pence,minor"))
+        wrong = "counts the currency's smallest unit; give --minor-units";
+    pass->needs_flag = wrong != NULL;
+    if (wrong) return REJECT(pass, "'%.*s' %s", IMPORT_TEXT(shortened(name)), wrong);
+    pass->fitting[role] = *terms;
+    return true;
+}
+
+/* The columns on that topic are not imported, but may name a currency. */
+static bool check_other_currencies(struct pass *pass, enum import_topic topic,
+                                   const struct ledger_terms *terms) {
+    const struct import_reader *reader = &pass->job->reader;
+    for (size_t i = 0; i < reader->header_count; i++)
+        if (reader->topics[i] == topic &&
+            !check_named_currency(pass, reader->header[i],
+                                  import_words_currency(import_reader_field(reader, i)), terms))
+            return false;
+    return true;
+}
+
 /* ---- amounts ---- */
 
 static bool take_number(struct pass *pass, enum import_role role, const struct ledger_terms *terms,
@@ -105,6 +170,10 @@ static bool take_number(struct pass *pass, enum import_role role, const struct l
     struct import_number number;
     if (!import_row_number(pass->row, role, &number))
         return reject_field(pass, role, "is not a number; write it like -1234.50");
+    if (!check_heading(pass, role, terms)) return false;
+    if (!number.has_sign &&
+        (role == IMPORT_AMOUNT || (role == IMPORT_BALANCE && forms->balances_mark_credits)))
+        number.is_negative = forms->unmarked == IMPORT_UNMARKED_DEBIT;
     if (!import_number_fits_currency(number.currency, terms->currency)) {
         reject_field(pass, role, "is not in its account's currency");
         return REJECT(pass, ", %s", terms->currency);
@@ -171,21 +240,58 @@ static bool take_direction(struct pass *pass, txn_amount *amount) {
     return true;
 }
 
-static bool take_amounts(struct pass *pass, struct import_movement *movement) {
+static bool take_amount(struct pass *pass, const struct ledger_terms *terms,
+                        txn_amount *ret_amount) {
     const struct import_columns *columns = &pass->job->reader.columns;
+    if (import_columns_have(columns, IMPORT_DEBIT))
+        return take_debit_and_credit(pass, terms, ret_amount);
+    return take_number(pass, IMPORT_AMOUNT, terms, ret_amount) &&
+           (!import_columns_have(columns, IMPORT_DIRECTION) || take_direction(pass, ret_amount));
+}
+
+static bool take_amounts(struct pass *pass, struct import_movement *movement) {
+    const struct import_job *job = pass->job;
     const struct ledger_terms *terms = &movement->account->terms;
+    if (!check_other_currencies(pass, IMPORT_ABOUT_CURRENCY, terms)) return false;
     movement->has_balance = pass->row->fields[IMPORT_BALANCE].len > 0;
     if (movement->has_balance && !take_number(pass, IMPORT_BALANCE, terms, &movement->balance))
         return false;
-    if (import_columns_have(columns, IMPORT_DEBIT))
-        return take_debit_and_credit(pass, terms, &movement->amount);
-    if (!take_number(pass, IMPORT_AMOUNT, terms, &movement->amount)) return false;
-    if (columns->shape == IMPORT_TRANSFERS && movement->amount < 0)
-        return reject_field(pass, IMPORT_AMOUNT,
-                            "is negative, so it is unclear who pays; swap the accounts, or remove "
-                            "the sign");
-    return !import_columns_have(columns, IMPORT_DIRECTION) ||
-           take_direction(pass, &movement->amount);
+    if (!take_amount(pass, terms, &movement->amount)) return false;
+    if (job->forms.negates) movement->amount = -movement->amount;
+    if (job->forms.negates_balances) movement->balance = -movement->balance;
+    if (job->reader.columns.shape != IMPORT_TRANSFERS || movement->amount >= 0) return true;
+    return reject_field(
+        pass, IMPORT_AMOUNT,
+        job->forms.negates
+            ? "is negative with --negate, so it is unclear who pays; swap --from-column and "
+              "--to-column instead"
+            : "is negative, so it is unclear who pays; swap the accounts, or remove the sign");
+}
+
+/* It follows the id, so a file that was imported without its fees meets a mismatch. */
+static bool take_fee(struct pass *pass, struct import_movement *movement) {
+    const struct import_reader *reader = &pass->job->reader;
+    const struct import_fees *fees = &pass->job->forms.fees;
+    const struct ledger_terms *terms = &movement->account->terms;
+    const struct slice text = pass->row->fields[IMPORT_FEE];
+    if (!fees->account) return true;
+    if (!fees->account->terms.currency[0]) return check_currency(pass, fees->account);
+    if (text.len == 0 || scan_is_among(text, "-,--")) return true;
+    if (!take_number(pass, IMPORT_FEE, terms, &movement->fee)) return false;
+    if (movement->fee == 0) return true;
+    if (reader->leg && !cJSON_HasObjectItem(
+                           reader->leg, (const char *)import_reader_name(reader, IMPORT_FEE).data))
+        return reject_field(pass, IMPORT_FEE, "has no payer; move it into the leg that pays it");
+    if (!check_other_currencies(pass, IMPORT_ABOUT_FEE_CURRENCY, terms)) return false;
+    if (!ledger_same_currency(terms, &fees->account->terms))
+        return reject_field(
+            pass, IMPORT_FEE,
+            "is not in the currency of --fee-account; import one currency at a time with --only");
+    movement->fee *= fees->sign;
+    if (!fees->are_included && fees->payer != IMPORT_SENDER_PAYS) movement->amount -= movement->fee;
+    return (ledger_amount_fits(movement->amount) &&
+            ledger_amount_fits(movement->amount + movement->fee)) ||
+           reject_field(pass, IMPORT_FEE, "is too large");
 }
 
 /* ---- ids ---- */
@@ -213,13 +319,6 @@ static void make_up_id(struct pass *pass, const struct import_movement *movement
     }
 }
 
-/* A spreadsheet saves a long number as 1.23457E+15. */
-static bool has_lost_digits(struct slice id) {
-    return scan_digits(&id).len == 1 && (scan_word(&id, ".") || scan_word(&id, ",")) &&
-           scan_digits(&id).len > 0 && scan_word(&id, "E+") && scan_digits(&id).len > 0 &&
-           id.len == 0;
-}
-
 static bool take_id_and_data(struct pass *pass, struct import_movement *movement) {
     const struct slice id = pass->row->fields[IMPORT_ID];
     buf_assign(&pass->id, pass->job->id_prefix);
@@ -232,8 +331,7 @@ static bool take_id_and_data(struct pass *pass, struct import_movement *movement
         return reject_field(pass, IMPORT_ID,
                             "must have at most 128 bytes with its prefix, and no control "
                             "characters");
-    if (has_lost_digits(id))
-        return reject_field(pass, IMPORT_ID, "was rounded by a spreadsheet; save it as text");
+    if (!check_intact(pass, IMPORT_ID)) return false;
     return movement->data.len <= LEDGER_DATA_BYTES_MAX ||
            reject_field(pass, IMPORT_DATA,
                         "has more than 1,024 bytes; shorten it, or give --data-column none");
@@ -249,35 +347,52 @@ static void note_remark(struct pass *pass) {
                              IMPORT_TEXT(shortened(row->fields[IMPORT_DATA])));
 }
 
+static int add_movement(struct pass *pass, const struct import_movement *movement) {
+    struct import_job *job = pass->job;
+    import_movement_encode(job, movement, &pass->record);
+    if (import_sorter_add(job->movements, slice_from_buf(&pass->record), &pass->error) != STATUS_OK)
+        return import_job_fail_take(job, &pass->error);
+    return CMD_OK;
+}
+
+/* The fee of a leg is another leg. */
+static int add_row(struct pass *pass, struct import_movement movement) {
+    const int exit_code = add_movement(pass, &movement);
+    if (exit_code != CMD_OK || movement.other || movement.fee == 0) return exit_code;
+    movement.account = pass->job->forms.fees.account;
+    movement.amount = movement.fee;
+    return add_movement(pass, &movement);
+}
+
 static int take_row(void *ctx, const struct import_row *row, struct slice wrong) {
     struct pass *pass = ctx;
     struct import_job *job = pass->job;
     struct import_movement movement = {.line = row->line};
     pass->row = row;
-    if (row->kind == IMPORT_REMARK) {
+    if (row->kind == IMPORT_REMARK || row->kind == IMPORT_UNSELECTED) {
+        job->unselected_rows += row->kind == IMPORT_UNSELECTED;
         note_remark(pass);
         return CMD_OK;
     }
     buf_assign(&pass->error, wrong);
     if (row->kind == IMPORT_WRONG_ROW || !take_date(pass, &movement) ||
         !take_accounts(pass, &movement) || !take_amounts(pass, &movement) ||
-        !take_id_and_data(pass, &movement)) {
+        !take_id_and_data(pass, &movement) || !take_fee(pass, &movement)) {
         import_job_refuse(job, row->line, "%s", buf_text(&pass->error));
         return pass->needs_flag ? CMD_FAILED : CMD_OK;
     }
-    if (movement.amount == 0) {
+    if (movement.amount == 0 && movement.fee == 0) {
         job->empty_rows++;
         return CMD_OK;
     }
-    import_movement_encode(job, &movement, &pass->record);
-    if (import_sorter_add(job->movements, slice_from_buf(&pass->record), &pass->error) != STATUS_OK)
-        return import_job_fail_take(job, &pass->error);
-    return CMD_OK;
+    const int exit_code = import_summaries_take(&pass->summaries, &movement);
+    return exit_code == CMD_OK ? add_row(pass, movement) : exit_code;
 }
 
 int import_read_movements(struct import_job *job) {
-    struct pass pass = {job};
+    struct pass pass = {job, .now_ms = clock_wall_ms(clock_system()), .summaries.job = job};
     const int exit_code = import_job_read_rows(job, "read", take_row, &pass);
+    if (exit_code == CMD_OK) import_summaries_end(&pass.summaries);
     if (pass.remarks > REMARKS_SHOWN_MAX)
         common_complain_text(job->session->command, "%" PRIu64 " more such lines are skipped",
                              pass.remarks - REMARKS_SHOWN_MAX);

@@ -109,8 +109,8 @@ bool import_number_parse(struct slice text, struct import_number *ret_number) {
     const unsigned marks = (can_be_read(digits, '.') ? IMPORT_POINT : 0) |
                            (can_be_read(digits, ',') ? IMPORT_COMMA : 0);
     if (marks == 0 || found.signs > 1 || found.opened != found.closed) return false;
-    *ret_number =
-        (struct import_number){found.is_negative, found.says_credit, digits, found.currency, marks};
+    *ret_number = (struct import_number){
+        found.is_negative, found.says_credit, digits, found.currency, marks, found.signs > 0};
     return true;
 }
 

@@ -20,6 +20,7 @@ struct import_number {
     struct slice digits;   /* with the marks between them; borrowed */
     struct slice currency; /* its sign or code; empty: it has none */
     unsigned marks;        /* the decimal marks with which it can be read */
+    bool has_sign;         /* of any kind, also "+" or "CR" */
 };
 
 bool import_number_parse(struct slice text, struct import_number *ret_number);

@@ -58,6 +58,93 @@ static struct slice field_at(const struct import_reader *reader, size_t index) {
     return config_text_trim(csv_record_field(&reader->record, index));
 }
 
+struct slice import_reader_field(const struct import_reader *reader, size_t index) {
+    if (!reader->is_json) return field_at(reader, index);
+    return import_json_line_text(&reader->json, reader->leg,
+                                 (const char *)reader->header[index].data);
+}
+
+struct slice import_reader_name(const struct import_reader *reader, enum import_role role) {
+    return import_columns_have(&reader->columns, role) ? reader->header[reader->columns.at[role]]
+                                                       : SLICE_EMPTY;
+}
+
+/* ---- selecting rows ---- */
+
+static void find_topics(struct import_reader *reader) {
+    const char *const *given = reader->options.names.given;
+    const bool has_no_fees = given[IMPORT_FEE] && strcmp(given[IMPORT_FEE], "none") == 0;
+    const bool has_currencies = import_columns_have(&reader->columns, IMPORT_CURRENCY) ||
+                                (given[IMPORT_CURRENCY] && given[IMPORT_CURRENCY][0]);
+    for (size_t i = 0; i < reader->header_count; i++) {
+        const enum import_topic topic = import_words_topic(reader->header[i]);
+        bool is_decided = (topic == IMPORT_ABOUT_FEE && has_no_fees) ||
+                          (topic == IMPORT_ABOUT_CURRENCY && has_currencies);
+        /* A status still counts if it is kept as data. */
+        for (enum import_role role = 0; role < IMPORT_ROLES; role++)
+            is_decided |= reader->columns.at[role] == i &&
+                          (role != IMPORT_DATA || topic == IMPORT_ABOUT_ANYTHING);
+        reader->topics[i] = is_decided ? IMPORT_ABOUT_NO_MONEY : topic;
+    }
+}
+
+static bool find_selected(struct import_reader *reader, struct buf *error) {
+    reader->selected = ARENA_NEW_ARRAY(&reader->arena, size_t, reader->options.selector_count + 1);
+    for (size_t i = 0; i < reader->options.selector_count; i++) {
+        const struct import_selector *selector = &reader->options.selectors[i];
+        size_t found = 0;
+        for (size_t at = 0; at < reader->header_count; at++) {
+            if (!import_name_is(reader->header[at], selector->column)) continue;
+            found++;
+            reader->selected[i] = at;
+            /* Rows that count may still have another sign or currency. */
+            const enum import_topic topic = reader->topics[at];
+            if (selector->kind == IMPORT_IGNORE ||
+                (selector->kind == IMPORT_ONLY && topic != IMPORT_ABOUT_TYPE &&
+                 topic != IMPORT_ABOUT_CURRENCY))
+                reader->topics[at] = IMPORT_ABOUT_NO_MONEY;
+        }
+        if (found == 0 || (found > 1 && selector->kind != IMPORT_IGNORE))
+            return REJECT(
+                error,
+                "%s column is called '%.*s'; correct the flag, or name all columns with --columns",
+                found == 0 ? "no" : "more than one", (int)selector->column.len,
+                (const char *)selector->column.data);
+    }
+    return true;
+}
+
+static bool is_same_value(struct slice value, struct slice given) {
+    given = config_text_trim(given);
+    return value.len == given.len &&
+           (value.len == 0 ||
+            strncasecmp((const char *)value.data, (const char *)given.data, value.len) == 0);
+}
+
+bool import_reader_selects(const struct import_reader *reader, enum import_selector_kind kind,
+                           size_t index) {
+    const struct slice value = import_reader_field(reader, index);
+    for (size_t i = 0; i < reader->options.selector_count; i++) {
+        if (reader->selected[i] != index || reader->options.selectors[i].kind != kind) continue;
+        struct slice list = slice_from_text(reader->options.selectors[i].values);
+        if (is_same_value(value, list)) return true;
+        while (list.len > 0)
+            if (is_same_value(value, slice_next_item(&list))) return true;
+    }
+    return false;
+}
+
+static void select_row(const struct import_reader *reader, struct import_row *row) {
+    for (size_t i = 0; i < reader->options.selector_count && row->kind == IMPORT_ROW; i++) {
+        const enum import_selector_kind kind = reader->options.selectors[i].kind;
+        if (import_reader_selects(reader, kind, reader->selected[i]) ? kind != IMPORT_EXCEPT
+                                                                     : kind != IMPORT_ONLY)
+            continue;
+        row->kind = IMPORT_UNSELECTED;
+        row->fields[IMPORT_DATA] = import_reader_field(reader, reader->selected[i]);
+    }
+}
+
 /* ---- the header ---- */
 
 static void add_name(struct import_reader *reader, struct slice name) {
@@ -78,6 +165,19 @@ struct candidate {
     struct buf error;
 };
 
+/* The line that was tried as a header is none. */
+static void note_title(struct import_reader *reader) {
+    if (reader->header_count == 0) return;
+    struct slice label = reader->header[0];
+    const uint8_t *colon = memchr(label.data, ':', label.len);
+    if (colon) label.len = (size_t)(colon - label.data);
+    if (import_role_of(&(struct import_names){0}, label) != IMPORT_CURRENCY &&
+        import_words_topic(label) != IMPORT_ABOUT_CURRENCY)
+        return;
+    for (size_t i = 0; i < reader->header_count && reader->title_currency.len == 0; i++)
+        buf_assign(&reader->title_currency, import_words_currency(reader->header[i]));
+}
+
 /* With --columns, any record that has their number of fields shows the delimiter. */
 static bool is_header(void *ctx, const struct csv_record *record) {
     struct candidate *best = ctx;
@@ -92,6 +192,7 @@ static bool is_header(void *ctx, const struct csv_record *record) {
     const size_t known =
         import_columns_count_known(&reader->options.names, reader->header, reader->header_count);
     const bool is_complete = find_columns(reader, &lack);
+    if (!is_complete) note_title(reader);
     if (!is_complete && known > best->known && record->count > 1) {
         best->known = known;
         buf_clear(&best->error);
@@ -197,7 +298,10 @@ enum status import_reader_open(struct import_reader *reader, int fd,
     if (status == STATUS_OK) status = next_filled_line(reader, error, &line);
     if (status != STATUS_OK) return status;
     reader->is_json = begins_json(line);
-    return reader->is_json ? find_members(reader, line, error) : find_table(reader, line, error);
+    status = reader->is_json ? find_members(reader, line, error) : find_table(reader, line, error);
+    if (status != STATUS_OK) return status;
+    find_topics(reader);
+    return find_selected(reader, error) ? STATUS_OK : STATUS_INVALID;
 }
 
 void import_reader_done(struct import_reader *reader) {
@@ -207,6 +311,7 @@ void import_reader_done(struct import_reader *reader) {
     import_json_line_done(&reader->json);
     buf_done(&reader->date);
     buf_done(&reader->data);
+    buf_done(&reader->title_currency);
 }
 
 /* ---- rows of CSV ---- */
@@ -370,6 +475,7 @@ static enum status next_json_row(struct import_reader *reader, struct buf *error
     }
     if (!leg && !import_json_line_parse(&reader->json, line, error)) return STATUS_OK;
     if (!leg && reader->json.legs) leg = reader->json.legs->child;
+    reader->leg = leg;
     reader->next_leg = leg ? leg->next : NULL;
     for (enum import_role role = 0; role < IMPORT_ROLES; role++)
         if (import_columns_have(&reader->columns, role) &&
@@ -383,6 +489,8 @@ static enum status next_json_row(struct import_reader *reader, struct buf *error
 enum status import_reader_next(struct import_reader *reader, struct buf *error,
                                struct import_row *ret_row) {
     *ret_row = (struct import_row){.kind = IMPORT_WRONG_ROW};
-    return reader->is_json ? next_json_row(reader, error, ret_row)
-                           : next_csv_row(reader, error, ret_row);
+    const enum status status = reader->is_json ? next_json_row(reader, error, ret_row)
+                                               : next_csv_row(reader, error, ret_row);
+    if (status == STATUS_OK) select_row(reader, ret_row);
+    return status;
 }

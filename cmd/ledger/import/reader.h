@@ -9,10 +9,19 @@
 #include "base/containers/arena.h"
 #include "cmd/ledger/import/columns.h"
 #include "cmd/ledger/import/json_line.h"
+#include "cmd/ledger/import/words.h"
 #include "cmd/rows/csv.h"
 #include "cmd/rows/line_reader.h"
 
 #define IMPORT_COLUMNS_MAX 256U
+
+enum import_selector_kind { IMPORT_ONLY, IMPORT_EXCEPT, IMPORT_IGNORE };
+
+struct import_selector {
+    enum import_selector_kind kind;
+    struct slice column;
+    const char *values; /* with commas between them */
+};
 
 struct import_reader_options {
     struct import_names names;
@@ -20,13 +29,15 @@ struct import_reader_options {
     const char *columns; /* names with commas, in place of a header; NULL: the file has one */
     size_t skipped_count;
     const uint64_t *skipped_lines; /* they are remarks, whatever they hold */
+    size_t selector_count;
+    const struct import_selector *selectors;
 };
 
 struct import_row {
     uint64_t line; /* where it begins */
-    enum { IMPORT_ROW, IMPORT_REMARK, IMPORT_WRONG_ROW } kind;
+    enum { IMPORT_ROW, IMPORT_REMARK, IMPORT_WRONG_ROW, IMPORT_UNSELECTED } kind;
     /* Without blanks around them. The date includes the time. Of a remark, IMPORT_DATA has the
-     * first field that is filled. */
+     * first field that is filled, and of an unselected row the value that excludes it. */
     struct slice fields[IMPORT_ROLES];
     unsigned json_numbers; /* a bit for each role whose field is one */
 };
@@ -39,13 +50,17 @@ struct import_reader {
     uint64_t header_line; /* 0: the file has none */
     uint64_t title_lines; /* those above it that are not blank */
     bool is_json, has_json_legs;
+    /* Of each column. One that is imported, or that a flag has decided, is about no money. */
+    enum import_topic topics[IMPORT_COLUMNS_MAX];
+    struct buf title_currency; /* of a line like "Currency;USD" above the header */
 
     struct import_reader_options options;
     struct arena arena; /* of the header */
     struct line_reader lines;
     struct csv_record record;
     struct import_json_line json;
-    const cJSON *next_leg;
+    const cJSON *leg, *next_leg;
+    size_t *selected; /* the column of each selector */
     struct buf date, data;
     uint64_t first_row_line, last_row_line; /* of all passes; 0: there was none */
     size_t first_row_fields;
@@ -62,6 +77,13 @@ enum status import_reader_rewind(struct import_reader *reader, struct buf *error
  * more. With a sentence, and for good: INVALID, IO, TOO_LARGE. */
 enum status import_reader_next(struct import_reader *reader, struct buf *error,
                                struct import_row *ret_row) MUST_CHECK;
+/* Any field of the current row, by its place in the header. */
+struct slice import_reader_field(const struct import_reader *reader, size_t index);
+/* Whether a selector of that kind lists that field's value. */
+bool import_reader_selects(const struct import_reader *reader, enum import_selector_kind kind,
+                           size_t index);
+/* The name of the role's column; empty: it has none. */
+struct slice import_reader_name(const struct import_reader *reader, enum import_role role);
 void import_reader_done(struct import_reader *reader);
 
 #endif

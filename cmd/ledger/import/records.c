@@ -1,9 +1,9 @@
 /* Records sort by their first fields. They never outlive the process.
  *
  *   movement  made up u8 ‖ id ‖ place u64be ‖ time varint ‖ account varint ‖ other account + 1
- *             varint ‖ amount ‖ has balance u8 ‖ balance ‖ data
+ *             varint ‖ amount ‖ has balance u8 ‖ balance ‖ data ‖ fee ‖ day's start varint
  *   transfer  time u64be ‖ place u64be ‖ has balance u8 ‖ balance ‖ id ‖ data ‖ leg count varint ‖
- *             each: account varint ‖ amount
+ *             each: (account varint ‖ amount) ‖ day's start varint
  *
  * The place is the line, counted so that it grows with time. */
 #include "base/assert.h"
@@ -29,6 +29,8 @@ void import_movement_encode(const struct import_job *job, const struct import_mo
     encode_u8(out, movement->has_balance);
     txn_amount_encode(out, movement->balance);
     encode_bytes(out, movement->data);
+    txn_amount_encode(out, movement->fee);
+    encode_varint(out, movement->day_start_ms);
 }
 
 static struct import_account *account_at(const struct import_job *job, uint64_t number) {
@@ -49,6 +51,8 @@ struct import_movement import_movement_decode(const struct import_job *job, stru
     movement.has_balance = decode_u8(&in);
     movement.balance = txn_amount_decode(&in);
     movement.data = decode_bytes(&in);
+    movement.fee = txn_amount_decode(&in);
+    movement.day_start_ms = decode_varint(&in);
     ASSERT(decoder_finished(&in));
     return movement;
 }
@@ -68,6 +72,7 @@ void import_transfer_encode(const struct import_job *job, const struct import_tr
         encode_varint(out, transfer->accounts[i]->number);
         txn_amount_encode(out, content->legs[i].amount);
     }
+    encode_varint(out, transfer->day_start_ms);
 }
 
 static struct slice copy_to(uint8_t *room, struct slice text) {
@@ -95,6 +100,7 @@ struct import_transfer *import_transfer_decode(const struct import_job *job, str
         accounts[i] = account_at(job, decode_varint(&in));
         legs[i] = (struct ledger_leg){accounts[i]->node.key, txn_amount_decode(&in)};
     }
+    head.day_start_ms = decode_varint(&in);
     ASSERT(decoder_finished(&in));
     content->id = copy_to(texts, id);
     content->data = copy_to(texts + id.len, data);

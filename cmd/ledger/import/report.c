@@ -95,6 +95,8 @@ static void print_json(const struct import_job *job, bool is_dry_run, struct cou
     json_add_u64(object, "opened", counts.new_accounts);
     json_add_u64(object, "sealed", job->sealed);
     json_add_u64(object, "importing", counts.importing);
+    json_add_u64(object, "unselected_rows", job->unselected_rows);
+    import_totals_add_json(job, object);
     kv_print_json_take(job->session->kv, object);
 }
 
@@ -141,6 +143,9 @@ static void print_text(const struct import_job *job, bool is_dry_run, struct cou
     if (job->empty_rows > 0)
         buf_printf(&text, "\nskipped %" PRIu64 " row%s with an amount of 0", job->empty_rows,
                    plural(job->empty_rows));
+    if (job->unselected_rows > 0)
+        buf_printf(&text, "\nskipped %" PRIu64 " row%s because of --only or --except",
+                   job->unselected_rows, plural(job->unselected_rows));
     if (job->sealed > 0)
         buf_printf(&text, "\nsealed %" PRIu64 " account%s", job->sealed, plural(job->sealed));
     if (job->unsealed > 0)
@@ -151,6 +156,7 @@ static void print_text(const struct import_job *job, bool is_dry_run, struct cou
                    "this command again with --seal",
                    counts.importing, counts.importing == 1 ? "account takes" : "accounts take");
     buf_append_byte(&text, '\n');
+    import_totals_append(job, &text);
     kv_print_take(job->session->kv, &text);
 }
 

@@ -53,6 +53,12 @@ static inline struct slice scan_digits(struct slice *rest) {
     return scan_bytes(rest, len);
 }
 
+static inline bool scan_has_nonzero_digit(struct slice text) {
+    for (size_t i = 0; i < text.len; i++)
+        if (text.data[i] >= '1' && text.data[i] <= '9') return true;
+    return false;
+}
+
 /* Whether the word is one of those in the list, which has a comma between them. */
 static inline bool scan_is_among(struct slice word, const char *list) {
     for (struct slice rest = slice_from_text(list); rest.len > 0;) {

@@ -3,6 +3,7 @@
  * second pass. */
 #include <ctype.h>
 
+#include "cmd/ledger/import/clues.h"
 #include "cmd/ledger/import/job.h"
 #include "cmd/ledger/import/scan.h"
 
@@ -15,8 +16,10 @@ struct trend {
 
 struct survey {
     struct import_job *job;
+    struct import_clues *clues;
     unsigned fraction_marks; /* those with which some amount has a fraction */
     bool has_currency_sign, has_json_fraction, has_debit, has_minus;
+    bool has_cr, has_plus, has_unmarked, has_positive_fee, has_negative_fee;
     uint64_t row_count;
     struct trend trends[ORDERS];
 };
@@ -26,7 +29,10 @@ bool import_row_is_json_number(const struct import_row *row, enum import_role ro
 }
 
 int import_row_direction(const struct import_row *row) {
-    const struct slice word = row->fields[IMPORT_DIRECTION];
+    return import_direction_of(row->fields[IMPORT_DIRECTION]);
+}
+
+int import_direction_of(struct slice word) {
     if (scan_is_among(word, "debit,d,dr,db,dbit,out,withdrawal,s,soll,af,-")) return -1;
     return scan_is_among(word, "credit,c,cr,crdt,in,deposit,h,haben,bij,+") ? 1 : 0;
 }
@@ -42,10 +48,19 @@ static void narrow(unsigned *forms, unsigned possible) {
     if (*forms & possible) *forms &= possible;
 }
 
-static bool is_zero(const struct import_number *number) {
-    for (size_t i = 0; i < number->digits.len; i++)
-        if (number->digits.data[i] >= '1' && number->digits.data[i] <= '9') return false;
-    return true;
+static void survey_sign(struct survey *survey, enum import_role role,
+                        const struct import_number *number) {
+    if (role == IMPORT_BALANCE) {
+        survey->job->forms.balances_mark_credits |= number->says_credit;
+    } else if (role == IMPORT_FEE) {
+        survey->has_negative_fee |= number->is_negative;
+        survey->has_positive_fee |= !number->is_negative;
+    } else if (role == IMPORT_AMOUNT) {
+        survey->has_minus |= number->is_negative;
+        survey->has_plus |= number->has_sign && !number->is_negative;
+        survey->has_unmarked |= !number->has_sign;
+        survey->has_cr |= number->says_credit;
+    }
 }
 
 /* A number of JSON proves nothing about how the amounts in strings are written. */
@@ -56,12 +71,12 @@ static void survey_amount(struct survey *survey, const struct import_row *row,
     if (row->fields[role].len == 0 || !import_row_number(row, role, &number)) return;
     const bool is_json = import_row_is_json_number(row, role);
     if (!is_json) narrow(&forms->marks, number.marks);
-    if (is_zero(&number)) return;
+    if (!scan_has_nonzero_digit(number.digits)) return;
     for (unsigned mark = IMPORT_POINT; mark <= IMPORT_COMMA && !is_json; mark++)
         if (!import_number_is_whole(&number, mark)) survey->fraction_marks |= mark;
     survey->has_json_fraction |= is_json && !import_number_is_whole(&number, IMPORT_POINT);
     survey->has_currency_sign |= number.currency.len > 0;
-    survey->has_minus |= role == IMPORT_AMOUNT && number.is_negative;
+    survey_sign(survey, role, &number);
     const bool is_debit =
         role == IMPORT_DEBIT || (role == IMPORT_AMOUNT && import_row_direction(row) < 0);
     if (is_debit && !survey->has_debit) forms->debits_have_minus = number.is_negative;
@@ -102,6 +117,7 @@ static int survey_row(void *ctx, const struct import_row *row, struct slice wron
     struct survey *survey = ctx;
     struct import_job *job = survey->job;
     const struct slice currency = row->fields[IMPORT_CURRENCY];
+    if (row->kind == IMPORT_UNSELECTED) survey_date(survey, row->fields[IMPORT_DATE]);
     if (row->kind != IMPORT_ROW) return CMD_OK;
     survey->row_count++;
     survey_date(survey, row->fields[IMPORT_DATE]);
@@ -109,11 +125,14 @@ static int survey_row(void *ctx, const struct import_row *row, struct slice wron
     survey_amount(survey, row, IMPORT_DEBIT);
     survey_amount(survey, row, IMPORT_CREDIT);
     survey_amount(survey, row, IMPORT_BALANCE);
+    survey_amount(survey, row, IMPORT_FEE);
+    import_clues_take(survey->clues, row);
     note_currency(import_job_account(job, row->fields[IMPORT_FROM]), currency);
     note_currency(import_job_account(job, row->fields[IMPORT_TO]), currency);
     note_currency(import_job_account(job, row->fields[IMPORT_ACCOUNT]), currency);
     note_currency(job->account, currency);
     note_currency(job->counter_account, currency);
+    note_currency(job->forms.fees.account, currency);
     return CMD_OK;
 }
 
@@ -130,22 +149,65 @@ static bool may_lack_signs(const struct survey *survey) {
            !import_columns_have(columns, IMPORT_DIRECTION) && !given[0];
 }
 
-int import_survey(struct import_job *job) {
-    struct import_forms *forms = &job->forms;
-    struct survey survey = {job};
-    const int exit_code = import_job_read_rows(job, "surveyed", survey_row, &survey);
-    if (exit_code != CMD_OK) return exit_code;
+/* These two return NULL, or which flag is needed. */
+static const char *check_signs(const struct survey *survey) {
+    const struct import_columns *columns = &survey->job->reader.columns;
+    const bool has_signs = import_columns_have(columns, IMPORT_AMOUNT) &&
+                           !import_columns_have(columns, IMPORT_DIRECTION);
+    if (survey->job->forms.unmarked != IMPORT_UNMARKED_UNKNOWN)
+        return has_signs ? NULL : "its columns tell debits from credits; leave out --unmarked";
+    if (has_signs && columns->shape != IMPORT_TRANSFERS && survey->has_unmarked &&
+        (survey->has_cr || (survey->has_plus && !survey->has_minus)))
+        return "some amounts are marked as credits, and others have no mark; say what those are "
+               "with --unmarked debit or --unmarked credit";
+    if (may_lack_signs(survey))
+        return "no amount is negative; if a column tells debits from credits, name it with "
+               "--direction-column, and otherwise give --unmarked debit or --unmarked credit";
+    return NULL;
+}
+
+static const char *check_fees(const struct import_job *job) {
+    const struct import_fees *fees = &job->forms.fees;
+    const bool has_payer = fees->payer != IMPORT_PAYER_UNKNOWN;
+    if (!fees->account) return NULL;
+    if (fees->sign == 0)
+        return "its fees have both signs; give that of a fee that is charged, as --fee-sign plus "
+               "or --fee-sign minus";
+    if (job->reader.columns.shape != IMPORT_TRANSFERS)
+        return has_payer ? "each row's own account pays its fee; leave out --fee-payer" : NULL;
+    if (!has_payer || fees->are_included)
+        return "give --fee-payer from if the sender pays the fee on top of the amount, or "
+               "--fee-payer to if the recipient gets that much less; --fee-included does not apply";
+    return NULL;
+}
+
+static void settle_forms(struct survey *survey) {
+    struct import_forms *forms = &survey->job->forms;
     if (forms->units == IMPORT_UNITS_UNKNOWN &&
-        ((survey.fraction_marks & forms->marks) || survey.has_json_fraction ||
-         survey.has_currency_sign))
+        ((survey->fraction_marks & forms->marks) || survey->has_json_fraction ||
+         survey->has_currency_sign))
         forms->units = IMPORT_UNITS_MAJOR;
     const unsigned format = forms->date_formats & -forms->date_formats;
-    if (forms->order == IMPORT_ORDER_UNKNOWN && trend_of(&survey, format)->rises_less_falls < 0)
+    if (forms->order == IMPORT_ORDER_UNKNOWN && trend_of(survey, format)->rises_less_falls < 0)
         forms->order = IMPORT_NEWEST_FIRST;
-    if (!may_lack_signs(&survey)) return CMD_OK;
-    common_complain_text(job->session->command,
-                         "%s: no amount is negative; if a column tells debits from credits, name "
-                         "it with --direction-column, and otherwise give --direction-column none",
-                         job->name);
-    return CMD_FAILED;
+    if (forms->fees.sign == 0 && !(survey->has_negative_fee && survey->has_positive_fee))
+        forms->fees.sign = survey->has_negative_fee ? -1 : 1;
+}
+
+static int conclude(struct survey *survey) {
+    const struct import_job *job = survey->job;
+    settle_forms(survey);
+    const bool is_clear = import_clues_judge(survey->clues);
+    const char *wrong = check_signs(survey);
+    if (!wrong) wrong = check_fees(job);
+    if (wrong) common_complain_text(job->session->command, "%s: %s", job->name, wrong);
+    return is_clear && !wrong ? CMD_OK : CMD_FAILED;
+}
+
+int import_survey(struct import_job *job) {
+    struct survey survey = {job, import_clues_new(job)};
+    int exit_code = import_job_read_rows(job, "surveyed", survey_row, &survey);
+    if (exit_code == CMD_OK) exit_code = conclude(&survey);
+    import_clues_free(survey.clues);
+    return exit_code;
 }

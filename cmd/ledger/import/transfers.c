@@ -21,6 +21,7 @@ struct group {
     struct buf id, data;
     uint64_t count;
     bool is_refused;
+    uint64_t earliest_ms; /* at which any run may have booked a row; 0: there is no row yet */
     struct leg_row rows[GROUP_ROWS_MAX];
     struct buf text, record;
     struct buf error; /* of the sorters */
@@ -31,6 +32,10 @@ static enum status add_transfer(struct group *group, const struct import_transfe
     const uint64_t time_ms = transfer->content.time_ms;
     job->first_ms = job->transfer_count++ == 0 ? time_ms : min_u64(job->first_ms, time_ms);
     job->last_ms = max_u64(job->last_ms, time_ms);
+    const uint64_t earliest_ms = transfer->day_start_ms > 0 ? transfer->day_start_ms : time_ms;
+    if (group->earliest_ms == 0 || earliest_ms < group->earliest_ms)
+        group->earliest_ms = earliest_ms;
+    if (transfer->line > 0) import_totals_count(job, transfer);
     import_transfer_encode(job, transfer, &group->record);
     return import_sorter_add(job->transfers, slice_from_buf(&group->record), &group->error);
 }
@@ -39,15 +44,22 @@ static enum status add_transfer(struct group *group, const struct import_transfe
 
 static enum status add_pair(struct group *group, const struct import_movement *movement,
                             struct slice id) {
-    struct import_account *const accounts[] = {movement->account, movement->other};
-    const struct ledger_leg legs[] = {{.amount = movement->amount}, {.amount = -movement->amount}};
+    struct import_account *const accounts[] = {movement->account, movement->other,
+                                               group->job->forms.fees.account};
+    struct ledger_leg legs[] = {
+        {.amount = movement->amount}, {.amount = -movement->amount - movement->fee}, {.amount = 0}};
+    uint32_t fee_leg = 0; /* one of the pair may receive the fee */
+    while (accounts[fee_leg] != accounts[2])
+        fee_leg++;
+    legs[fee_leg].amount += movement->fee;
     const struct ledger_transfer content = {.id = id,
                                             .data = movement->data,
-                                            .leg_count = 2,
+                                            .leg_count = legs[2].amount != 0 ? 3 : 2,
                                             .legs = legs,
                                             .time_ms = movement->time_ms};
     return add_transfer(group, &(struct import_transfer){movement->line, movement->has_balance,
-                                                         movement->balance, content, accounts});
+                                                         movement->balance, content, accounts,
+                                                         movement->day_start_ms});
 }
 
 static void refuse_repeated_id(struct group *group, uint64_t line) {
@@ -82,6 +94,7 @@ static enum status add_opening_balance(struct group *group) {
         import_job_refuse(job, 0, "write it like %s", buf_text(&group->text));
     }
     if (movement.amount == 0) return STATUS_OK;
+    movement.day_start_ms = group->earliest_ms - 1;
     buf_assign(&group->text, SLICE_LITERAL("opening-"));
     buf_append(&group->text, ledger_hash(&job->session->arena, job->account->node.key));
     return add_pair(group, &movement, slice_from_buf(&group->text));
@@ -165,8 +178,10 @@ static enum status end_legs(struct group *group) {
     buf_clear(&group->text);
     if (!wrong && ledger_validate_balance(sums.legs, sums.terms, sums.count, &group->text) &&
         ledger_validate_transfer(&content, true, &group->text))
-        return add_transfer(group, &(struct import_transfer){group->first.line, .content = content,
-                                                             .accounts = sums.accounts});
+        return add_transfer(group,
+                            &(struct import_transfer){group->first.line, .content = content,
+                                                      .accounts = sums.accounts,
+                                                      .day_start_ms = group->first.day_start_ms});
     import_job_refuse(group->job, group->first.line, "transfer '%.*s': %s", IMPORT_TEXT(content.id),
                       wrong ? wrong : buf_text(&group->text));
     return STATUS_OK;
@@ -222,10 +237,18 @@ static void refuse_balance(struct import_job *job, const struct import_transfer 
                            txn_amount expected) {
     struct buf text = {0};
     ledger_decimal_append(&text, expected, job->account->terms.decimals);
-    import_job_refuse(job, transfer->line,
-                      "its balance would be %s after the older rows; a row may be missing or have "
-                      "the wrong sign. Correct that, or give --order or --balance-column none",
-                      buf_text(&text));
+    buf_printf(&text, " after the older rows; ");
+    if (job->forms.unbooked_fees.len > 0)
+        buf_printf(&text, "book the fees with --fee-column '%.*s' --fee-account ACCOUNT",
+                   IMPORT_TEXT(job->forms.unbooked_fees));
+    else if (job->forms.fees.account)
+        buf_printf(&text, "a row may be missing. Give --fee-included if the amounts are net of "
+                          "their fees, and only then");
+    else
+        buf_printf(&text,
+                   "a row may be missing. If not, give --order for the rows of one day, --negate "
+                   "or --negate-balances for reversed signs, or --only if some rows do not count");
+    import_job_refuse(job, transfer->line, "its balance would be %s", buf_text(&text));
     buf_done(&text);
 }
 

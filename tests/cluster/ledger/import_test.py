@@ -204,7 +204,7 @@ class Import(unittest.TestCase):
         rows = head + "2024-01-01,bank,new,1.00\n"
         said = self.ledger("import", "-", *EUR, "--seal", text=rows)[0]
         self.assertIn("1 other account takes no live transfers", said)
-        advice = shlex.split(said.partition("run: flotilla ")[2])
+        advice = shlex.split(said.partition("run: flotilla ")[2].splitlines()[0])
         subprocess.run([cluster.BIN, *advice], env=self.environment, timeout=300, check=True,
                        stdout=subprocess.DEVNULL)
         self.assertEqual(self.load(rows, "--seal")["importing"], 0)

@@ -1,0 +1,254 @@
+#include "cmd/ledger/import/clues.h"
+
+#include "base/memory.h"
+#include "cmd/ledger/import/scan.h"
+
+/* The rows whose value in one column casts doubt on the reading. */
+struct doubt {
+    uint64_t count, line; /* the line and the value are the first one's */
+    struct buf value;
+    bool lacks_balance;  /* any of them */
+    bool starts_at_zero; /* the first one's balance is its amount */
+};
+
+struct column {
+    struct doubt unsettled, other; /* the column's topic tells what the other doubt is */
+    struct buf first_value;
+    bool varies, has_settled;
+    uint64_t fitting_signs;
+    struct doubt positive_purchases;
+    bool has_negative_payment;
+};
+
+struct import_clues {
+    struct import_job *job;
+    uint64_t first_balance_line, last_balance_line;
+    bool has_minus, is_net, explains_net;
+    struct column columns[IMPORT_COLUMNS_MAX];
+};
+
+struct import_clues *import_clues_new(struct import_job *job) {
+    const struct import_reader *reader = &job->reader;
+    struct import_clues *clues = MEMORY_NEW(struct import_clues);
+    clues->job = job;
+    clues->is_net = import_words_include(import_reader_name(reader, IMPORT_AMOUNT), "net,netto");
+    for (size_t i = 0; i < reader->header_count; i++)
+        clues->explains_net |= import_words_topic(reader->header[i]) == IMPORT_ABOUT_TAX;
+    clues->explains_net |= clues->is_net || import_columns_have(&reader->columns, IMPORT_FEE);
+    return clues;
+}
+
+void import_clues_free(struct import_clues *clues) {
+    for (size_t i = 0; i < IMPORT_COLUMNS_MAX; i++) {
+        struct column *column = &clues->columns[i];
+        buf_done(&column->unsettled.value);
+        buf_done(&column->other.value);
+        buf_done(&column->positive_purchases.value);
+        buf_done(&column->first_value);
+    }
+    memory_free(clues);
+}
+
+/* ---- rows ---- */
+
+static bool moves_money(const struct import_row *row) {
+    return scan_has_nonzero_digit(row->fields[IMPORT_AMOUNT]) ||
+           scan_has_nonzero_digit(row->fields[IMPORT_DEBIT]) ||
+           scan_has_nonzero_digit(row->fields[IMPORT_CREDIT]) ||
+           scan_has_nonzero_digit(row->fields[IMPORT_FEE]);
+}
+
+static void note(struct doubt *doubt, const struct import_row *row, struct slice value) {
+    doubt->lacks_balance |= row->fields[IMPORT_BALANCE].len == 0 || !moves_money(row);
+    if (doubt->count++ > 0) return;
+    doubt->line = row->line;
+    doubt->starts_at_zero = slice_equal(row->fields[IMPORT_BALANCE], row->fields[IMPORT_AMOUNT]);
+    buf_assign(&doubt->value, value);
+}
+
+static bool is_yes(struct slice value) {
+    return scan_is_among(value, "true,t,yes,y,1,x,ja,wahr,oui");
+}
+
+static bool is_unsettled(enum import_topic topic, struct slice value) {
+    if (topic == IMPORT_ABOUT_FAILURE && is_yes(value)) return true;
+    if (topic == IMPORT_ABOUT_SUCCESS && scan_is_among(value, "false,f,no,n,nein,falsch,non"))
+        return true;
+    if ((topic == IMPORT_ABOUT_STATUS || topic == IMPORT_ABOUT_STATE) &&
+        import_words_include(value, "pending,failed,declined,processing,scheduled,authorized,"
+                                    "authorised,draft,error,not,requires,awaiting"))
+        return true;
+    return import_words_say_unsettled(value);
+}
+
+/* Whether the type of a statement's row contradicts the sign that its amount would get. */
+static bool take_type(struct import_clues *clues, struct column *column,
+                      const struct import_row *row, struct slice type) {
+    const struct import_forms *forms = &clues->job->forms;
+    struct import_number number;
+    if (!import_row_number(row, IMPORT_AMOUNT, &number)) return false;
+    const bool is_debit =
+        number.has_sign ? number.is_negative : forms->unmarked == IMPORT_UNMARKED_DEBIT;
+    clues->has_minus |= number.is_negative;
+    if (!is_debit && scan_is_among(type, "purchase")) note(&column->positive_purchases, row, type);
+    column->has_negative_payment |= is_debit && scan_is_among(type, "payment");
+    const int direction = import_direction_of(type);
+    const bool fits = direction == (is_debit ? -1 : 1);
+    column->fitting_signs += fits;
+    return direction != 0 && !fits;
+}
+
+static bool has_other_digits(struct slice value, const struct import_row *row) {
+    struct import_number net, amount;
+    return import_number_parse(value, &net) && import_row_number(row, IMPORT_AMOUNT, &amount) &&
+           !slice_equal(net.digits, amount.digits);
+}
+
+static bool casts_doubt(struct import_clues *clues, size_t index, const struct import_row *row,
+                        struct slice value) {
+    struct column *column = &clues->columns[index];
+    switch (clues->job->reader.topics[index]) {
+    case IMPORT_ABOUT_STATUS:
+    case IMPORT_ABOUT_STATE:
+        if (!import_words_say_settled(value)) return true;
+        column->has_settled = true;
+        return false;
+    case IMPORT_ABOUT_TYPE:
+        return take_type(clues, column, row, value);
+    case IMPORT_ABOUT_FEE:
+        return !clues->is_net && scan_has_nonzero_digit(value);
+    case IMPORT_ABOUT_REFUND:
+        return !clues->is_net && (scan_has_nonzero_digit(value) || is_yes(value));
+    case IMPORT_ABOUT_NET:
+        return !clues->explains_net && has_other_digits(value, row);
+    case IMPORT_ABOUT_ACCOUNT:
+        return clues->job->account && !slice_equal(value, slice_from_buf(&column->first_value));
+    default:
+        return false;
+    }
+}
+
+void import_clues_take(struct import_clues *clues, const struct import_row *row) {
+    const struct import_reader *reader = &clues->job->reader;
+    const bool moves = moves_money(row);
+    if (moves && row->fields[IMPORT_BALANCE].len > 0) {
+        if (clues->first_balance_line == 0) clues->first_balance_line = row->line;
+        clues->last_balance_line = row->line;
+    }
+    for (size_t i = 0; i < reader->header_count; i++) {
+        if (reader->topics[i] == IMPORT_ABOUT_NO_MONEY) continue;
+        struct column *column = &clues->columns[i];
+        const struct slice value = import_reader_field(reader, i);
+        if (value.len == 0) continue;
+        if (column->first_value.len == 0) buf_assign(&column->first_value, value);
+        column->varies |= !slice_equal(value, slice_from_buf(&column->first_value));
+        if (moves && is_unsettled(reader->topics[i], value) &&
+            !import_reader_selects(reader, IMPORT_ONLY, i))
+            note(&column->unsettled, row, value);
+        else if ((moves || reader->topics[i] == IMPORT_ABOUT_FEE) &&
+                 casts_doubt(clues, i, row, value))
+            note(&column->other, row, value);
+    }
+}
+
+/* ---- the verdict ---- */
+
+/* A row's balance proves its amount, if the balance before it is known too. */
+static bool is_left_to_balances(const struct import_clues *clues, const struct doubt *doubt) {
+    const uint64_t oldest = clues->job->forms.order == IMPORT_NEWEST_FIRST
+                                ? clues->last_balance_line
+                                : clues->first_balance_line;
+    return !doubt->lacks_balance &&
+           (doubt->count > 1 || doubt->line != oldest || doubt->starts_at_zero);
+}
+
+static bool are_signs_open(const struct import_job *job) {
+    const struct import_columns *columns = &job->reader.columns;
+    return columns->shape == IMPORT_STATEMENT && !import_columns_have(columns, IMPORT_DIRECTION) &&
+           !job->reader.options.names.given[IMPORT_DIRECTION][0] && !job->forms.negates;
+}
+
+/* In advice, @ stands for the column's name, and # for the value. NULL: the doubt is unfounded. */
+static const char *advice_on(const struct import_clues *clues, size_t index) {
+    static const char on_status[] = "which may not mean settled; leave such rows out with --except "
+                                    "'@=#', or list the values that count in --only '@=A,B'";
+    const struct column *column = &clues->columns[index];
+    switch (clues->job->reader.topics[index]) {
+    case IMPORT_ABOUT_STATUS:
+        return column->varies || clues->job->reader.options.selector_count > 0 ? on_status : NULL;
+    case IMPORT_ABOUT_STATE:
+        return column->has_settled ? on_status : NULL;
+    case IMPORT_ABOUT_TYPE:
+        /* Some banks give a refund the type of the purchase. */
+        if (!are_signs_open(clues->job) ||
+            (clues->has_minus && column->other.count <= column->fitting_signs))
+            return NULL;
+        return "but the amount has the opposite sign; give --direction-column '@' if the amounts "
+               "have no signs, --negate if theirs are reversed, or --ignore-column '@' if it is "
+               "no direction";
+    case IMPORT_ABOUT_FEE:
+        return "and that fee would be lost; book it with --fee-column '@' --fee-account ACCOUNT, "
+               "and add --fee-included if the amounts are net of it";
+    case IMPORT_ABOUT_REFUND:
+        return "so money went back on a date that the row does not give; export the refunds as "
+               "rows of their own, and then give --ignore-column '@'";
+    case IMPORT_ABOUT_NET:
+        return clues->job->reader.options.names.given[IMPORT_AMOUNT][0]
+                   ? NULL
+                   : "which differs from the amount; choose one of them with --amount-column, or "
+                     "book the difference with --fee-column";
+    default:
+        return "unlike in earlier rows, but --account books all rows to one account; give "
+               "--account-column '@' in its place, select rows with --only '@=#', or give "
+               "--ignore-column '@' if it names the other side";
+    }
+}
+
+/* Advice has it between the single quotes of a shell. */
+static void append_quoted(struct buf *out, struct slice text) {
+    for (size_t i = 0; i < text.len; i++) {
+        if (text.data[i] == '\'') buf_printf(out, "'\\'");
+        buf_append_byte(out, text.data[i]);
+    }
+}
+
+static void refuse(struct import_job *job, size_t index, const struct doubt *doubt,
+                   const char *advice) {
+    const struct slice name = job->reader.header[index], value = slice_from_buf(&doubt->value);
+    struct buf text = {0};
+    for (; *advice; advice++) {
+        if (*advice == '@' || *advice == '#')
+            append_quoted(&text, *advice == '@' ? name : value);
+        else
+            buf_append_byte(&text, (uint8_t)*advice);
+    }
+    import_job_refuse(job, doubt->line, "'%.*s' is '%.*s', %s", IMPORT_TEXT(name),
+                      IMPORT_TEXT(value), buf_text(&text));
+    buf_done(&text);
+}
+
+static void judge_column(const struct import_clues *clues, size_t index) {
+    struct import_job *job = clues->job;
+    const struct column *column = &clues->columns[index];
+    if (column->unsettled.count > 0)
+        refuse(job, index, &column->unsettled,
+               "so this money may never have moved; leave such rows out with --except '@=#', or "
+               "list the values that count in --only '@=A,B'");
+    if (column->positive_purchases.count > 0 && column->has_negative_payment && are_signs_open(job))
+        refuse(job, index, &column->positive_purchases,
+               "but the account would receive the amount; give --negate for a card's statement, or "
+               "--ignore-column '@' if the account is the seller's");
+    const char *advice = column->other.count > 0 ? advice_on(clues, index) : NULL;
+    if (!advice) return;
+    if (!is_left_to_balances(clues, &column->other))
+        refuse(job, index, &column->other, advice);
+    else if (job->reader.topics[index] == IMPORT_ABOUT_FEE)
+        job->forms.unbooked_fees = job->reader.header[index];
+}
+
+bool import_clues_judge(const struct import_clues *clues) {
+    const uint64_t refused = clues->job->refused;
+    for (size_t i = 0; i < clues->job->reader.header_count; i++)
+        judge_column(clues, i);
+    return clues->job->refused == refused;
+}

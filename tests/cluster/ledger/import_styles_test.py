@@ -1,0 +1,256 @@
+#!/usr/bin/python3
+"""Known books in many banks' styles give their true balances, or a refusal that names the cause."""
+
+# Takes about 10 s.
+
+import csv
+import dataclasses
+import datetime
+import io
+import json
+import random
+import subprocess
+import unittest
+from typing import Any
+
+import cluster
+
+SEEDS = 25
+GIRO = ("--account", "giro", "--counter-account", "world")
+FEES = ("--fee-column", "Fee", "--fee-account", "fees")
+
+
+@dataclasses.dataclass
+class Row:
+    cents: int
+    fee: int = 0
+    text: str = "Shop"
+    is_settled: bool = True
+
+
+class Export:
+    """A statement in a random style. `needs` has the flags that decide each cause of a refusal."""
+
+    def __init__(self, seed: int) -> None:
+        self.draw = draw = random.Random(seed)
+        self.needs: dict[str, tuple[str, ...]] = {}
+        self.marks = draw.choice([",.", ".,", " ,", "'."])
+        self.minus = draw.choice(["-{}", "{}-", "({})", "{} DR"])
+        self.currency = draw.choice(["EUR", "EUR", "USD"])
+        signs = [1, -1, *draw.choices([1, -1], k=draw.randint(1, 9))]
+        self.books = [Row(sign * draw.randint(1000, 500000),
+                          text=draw.choice(["Café; bar", "TOTAL", "New Balance", "Rent, May"]))
+                      for sign in signs]
+        self.rows = list(self.books)
+        self.columns: dict[str, list[str]] = {}
+        self.add_statuses()
+        self.add_fees()
+        self.add_amounts()
+        if draw.random() < 0.4:
+            self.add_balances()
+        form = draw.choice(["%Y-%m-%d", "%d.%m.%Y", "%m/%d/%Y", "%d %b %Y"])
+        self.columns[draw.choice(["Date", "Buchungstag"])] = [
+            datetime.date(2024, 3, 13 + i).strftime(form) for i in range(len(self.rows))]
+        self.columns[draw.choice(["Description", "Details"])] = [row.text for row in self.rows]
+
+    def money(self, cents: int) -> str:
+        digits = f"{abs(cents) // 100:,}.{abs(cents) % 100:02}"
+        digits = digits.translate(str.maketrans(",.", self.marks))
+        return self.minus.format(digits) if cents < 0 else digits
+
+    def add_statuses(self) -> None:
+        name, good, bad = self.draw.choice([
+            ("Status", "succeeded", "failed"), ("State", "COMPLETED", "REVERTED"),
+            ("Info", "Umsatz gebucht", "Umsatz vorgemerkt"), ("kind", "transfer", "pending"),
+            ("Captured", "true", "false"), ("Status", "Wykonana", "Odrzucona")])
+        if self.draw.random() < 0.4:
+            self.rows.insert(self.draw.randrange(len(self.rows)), Row(90000, is_settled=False))
+            self.needs[f"--except '{name}="] = ("--only", f"{name}={good}")
+        if self.draw.random() < 0.3:
+            self.rows.append(Row(sum(row.cents for row in self.books), text=self.draw.choice(
+                ["Closing balance", "Ending balance as of 03/31", "Endsaldo"])))
+        self.columns[name] = [good if row.is_settled else bad for row in self.rows]
+
+    def add_fees(self) -> None:
+        name, sign = self.draw.choice([("Fee", 1), ("Gebühr", -1), ("feeAmount", 1)])
+        for row in self.draw.sample(self.books, self.draw.randrange(3)):
+            row.fee = self.draw.randint(1, 999)
+            self.needs[f"--fee-column '{name}'"] = ("--fee-column", name, "--fee-account", "fees")
+        self.columns[name] = [self.money(sign * row.fee) for row in self.rows]
+
+    def add_amounts(self) -> None:
+        unit = f" ({self.currency})"
+        if self.currency != "EUR":
+            self.needs["says USD"] = ("--currency", "USD")
+        cents = [row.cents for row in self.rows]
+        style = self.draw.choice(["signs", "two columns", "marks", "types", "card"])
+        if style == "two columns":
+            self.columns["Paid in" + unit] = [self.money(one) if one > 0 else "" for one in cents]
+            self.columns["Paid out" + unit] = [self.money(-one) if one < 0 else "" for one in cents]
+            return
+        texts = [self.money(one) for one in cents]
+        if style == "marks":
+            credit = self.draw.choice(["{} CR", "+{}"])
+            texts = [(credit if one > 0 else "{}").format(self.money(abs(one))) for one in cents]
+            self.needs["marked as credits"] = ("--unmarked", "debit")
+        elif style == "types":
+            texts = [self.money(abs(one)) for one in cents]
+            self.columns["Type"] = ["credit" if one > 0 else "debit" for one in cents]
+            self.needs["--direction-column"] = ("--direction-column", "Type")
+        elif style == "card":
+            texts = [self.money(-one) for one in cents]
+            self.columns["Type"] = ["Payment" if one > 0 else "Purchase" for one in cents]
+            self.needs["--negate"] = ("--negate",)
+        self.columns["Amount" + unit] = texts
+
+    def add_balances(self) -> None:
+        balance = 0
+        self.columns["Balance"] = []
+        for row in self.rows:
+            balance += row.cents - row.fee if row in self.books else 0
+            self.columns["Balance"].append(self.money(balance) if row in self.books else "")
+
+    def write(self) -> str:
+        names = self.draw.sample(list(self.columns), len(self.columns))
+        step = self.draw.choice([1, -1])
+        records = list(zip(*(self.columns[name] for name in names)))[::step]
+        is_json = self.draw.random() < 0.25
+        if self.rows[-1] not in self.books:
+            line = (len(records) if step == 1 else 1) + (not is_json)
+            self.needs[f"--skip-lines {line},"] = ("--skip-lines", str(line))
+        if is_json:
+            return "".join(json.dumps(dict(zip(names, record))) + "\n" for record in records)
+        out = io.StringIO()
+        csv.writer(out, delimiter=self.draw.choice(",;\t")).writerows([names, *records])
+        return out.getvalue()
+
+
+class Styles(unittest.TestCase):
+    servers: cluster.Cluster
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.servers = cls.enterClassContext(cluster.Cluster(nodes=1, ranges=1, secure=False))
+
+    def setUp(self) -> None:
+        self.name = self.id().rpartition(".")[2][:64]
+
+    def ledger(self, command: str, *words: str, text: str = "") -> subprocess.CompletedProcess[str]:
+        return subprocess.run(
+            [cluster.BIN, "ledger", command, self.name, "--json", *words], input=text, text=True,
+            capture_output=True, timeout=300, check=False,
+            env={**cluster.environment(), "FLOTILLA_TIMEOUT_MS": "60000",
+                 "FLOTILLA_CURRENCY": "EUR", "FLOTILLA_ROUTER": self.servers.router_address})
+
+    def load(self, text: str, *flags: str) -> Any:
+        done = self.ledger("import", "-", *flags, text=text)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        return json.loads(done.stdout)
+
+    def closing(self, text: str, *flags: str) -> dict[str, int]:
+        return {one["id"]: int(one["closing_balance"])
+                for one in self.load(text, "--dry-run", *flags)["accounts"]}
+
+    def refusal(self, text: str, *flags: str) -> str:
+        done = self.ledger("import", "-", *flags, text=text)
+        self.assertIn(done.returncode, (1, 2), text)
+        return done.stderr
+
+    def check_export(self, export: Export) -> None:
+        text, flags = export.write(), list(GIRO)
+        while (done := self.ledger("import", "-", *flags, text=text)).returncode != 0:
+            causes = [cause for cause in export.needs if cause in done.stderr]
+            self.assertTrue(causes, f"{flags}\n{text}{done.stderr}")
+            self.assertNotIn("-column none", done.stderr)
+            flags += export.needs.pop(causes[0])
+        nets = [row.cents - row.fee for row in export.books]
+        self.assertEqual(json.loads(done.stdout)["accounts"][0], {
+            "id": "giro", "currency": export.currency, "decimals": 2,
+            "money_in": str(sum(net for net in nets if net > 0)),
+            "money_out": str(-sum(net for net in nets if net < 0)),
+            "closing_balance": str(sum(nets))}, text)
+        posted = {one["id"]: int(one["posted"])
+                  for one in map(json.loads, self.ledger("accounts").stdout.splitlines())}
+        self.assertEqual((posted["giro"], posted.get("fees", 0)),
+                         (sum(nets), sum(row.fee for row in export.books)))
+
+    def test_any_style_gives_the_true_balances_or_names_the_cause(self) -> None:
+        for seed in range(SEEDS):
+            with self.subTest(seed=seed):
+                self.name = f"seed-{seed}"
+                self.check_export(Export(seed))
+
+    def test_harmless_columns_need_no_flag(self) -> None:
+        for head, first, second in [("State", "CA", "NY"), ("Fee,Balance", "0,9.00", "1.00,7.00"),
+                                    ("Status,Balance", "Refunded,9.00", "Completed,7.00"),
+                                    ("Net,VAT", "8.00,1.00", "-2.00,0"),
+                                    ("Memo", "Opening balance", "pending")]:
+            rows = f"Date,Amount,{head}\n2024-01-01,9.00,{first}\n2024-01-02,-2.00,{second}\n"
+            self.assertEqual(self.closing(rows, *GIRO)["giro"], 700)
+
+    def test_other_values_that_change_the_money_are_named(self) -> None:
+        for head, first, second in [("Amount Refunded", "3.00", "0"), ("Net", "8.00", "-2.00"),
+                                    ("Account Name", "Giro", "Savings"), ("Munt", "EUR", "USD")]:
+            rows = f"Date,Amount,{head}\n2024-01-01,9.00,{first}\n2024-01-02,-2.00,{second}\n"
+            self.assertIn(f"'{head}'", self.refusal(rows, *GIRO).splitlines()[-1])
+            self.assertEqual(self.closing(rows, *GIRO, "--ignore-column", head)["giro"], 700)
+        rows = "Date,Amount (cents)\n2024-01-01,-9\n"
+        self.assertIn("--minor-units", self.refusal(rows, *GIRO, "--major-units"))
+        self.assertIn("says USD", self.refusal("Currency:,USD\n" + rows, *GIRO, "--minor-units"))
+        self.assertIn("east or west", self.refusal(rows, *GIRO, "--time-zone", "EST-5"))
+        self.assertIn("no column is called", self.refusal(rows, *GIRO, "--except", "Status=x"))
+        for account in "4.00012E+15", "4E+15", "#N/A":
+            self.assertIn("spreadsheet",
+                          self.refusal(f"date,from,to,amount\n2024-01-01,a,{account},1.00\n"))
+
+    def test_the_kind_and_state_of_a_ledgers_own_lines_count(self) -> None:
+        rows = "".join(json.dumps({"id": kind, "kind": kind, "state": state, "date": "2024-01-01",
+                                   "legs": {"a": "-1.00", "b": "1.00"}}) + "\n" for kind, state in
+                       [("pending", "posted"), ("posting", "posted"), ("transfer", "declined")])
+        flags = ["--except=kind=pending", "--except=state=declined"]
+        self.assertIn("state=declined", self.refusal(rows, flags[0]))
+        self.assertIn("kind=pending", self.refusal(rows, flags[1]))
+        self.assertEqual(self.closing(rows, *flags)["b"], 100)
+
+    def test_a_fee_is_a_leg_in_every_shape(self) -> None:
+        less = {"giro": 970, "world": -1000, "fees": 30}
+        on_top = {"giro": 1000, "world": -1030, "fees": 30}
+        rows = "date,from,to,amount,fee\n2024-01-01,world,giro,10.00,0.30\n"
+        self.assertIn("--fee-payer", self.refusal(rows, *FEES))
+        self.assertEqual(self.closing(rows, *FEES, "--fee-payer=to"), less)
+        self.assertEqual(self.closing(rows, *FEES, "--fee-payer=from"), on_top)
+        rows = ("id,date,account,amount,fee\n"
+                "1,2024-01-01,giro,10.00,0.30\n1,2024-01-01,world,-10.00,\n")
+        self.assertEqual(self.closing(rows, *FEES), less)
+        rows = "date,amount,fee\n2024-01-01,10.00,0.10\n2024-01-02,0.00,-0.40\n"
+        self.assertIn("--fee-sign", self.refusal(rows, *GIRO, *FEES))
+        flags = (*GIRO, *FEES, "--fee-sign=minus")
+        self.assertEqual(self.closing(rows, *flags), less)
+        self.assertEqual(self.closing(rows, *flags, "--fee-included"), on_top)
+
+    def test_a_balance_is_brought_forward_only_once(self) -> None:
+        rows = "date,memo,amount\n2024-{0}-01,Opening balance,{1}.00\n2024-{0}-02,Shop,-1.00\n"
+        self.load(rows.format("01", 9), *GIRO)
+        self.assertEqual(self.load(rows.format("01", 9), *GIRO)["replayed"], 2)
+        later = rows.format("02", 8)
+        self.assertIn("--skip-lines 2", self.refusal(later, *GIRO))
+        self.assertEqual(self.closing(later, *GIRO, "--keep-lines=2")["giro"], 1500)
+        total = later + "2024-02-29,Total,7.00\n"
+        self.assertIn("--skip-lines 4", self.refusal(total, *GIRO, "--keep-lines=2"))
+
+    def test_a_row_of_today_is_taken_before_noon_and_recognized_after_it(self) -> None:
+        now = datetime.datetime.now(datetime.timezone.utc)
+        hours = (6 - now.hour + 12) % 24 - 12
+        today = (now + datetime.timedelta(hours=hours)).date()
+        flags = (*GIRO, f"--time-zone={hours:+03}:00", "--opening-balance=5.00")
+        self.load("date,amount\n2024-01-01 00:00,-1.00\n", *flags)  # as a run on that morning
+        told = self.load(f"date,amount\n2024-01-01,-1.00\n{today},-1.00\n", *flags)
+        self.assertEqual((told["imported"], told["replayed"]), (1, 2))
+        self.assertIn("other content", self.refusal("date,amount,memo\n2024-01-01,-1.00,x", *flags))
+        tomorrow = today + datetime.timedelta(days=1)
+        self.assertIn("future", self.refusal(f"date,amount\n{tomorrow},-1.00\n", *flags))
+
+
+if __name__ == "__main__":
+    cluster.need_binary()
+    unittest.main(verbosity=2)
