@@ -3,8 +3,8 @@
 
 Each run starts three nodes with default settings, and imports transfers between random accounts,
 with ten transfers for each account. It counts the CPU time of the command, and of all servers until
-they rest. This build, --previous, and this build at ten times the size take turns. The accounts are
-not sealed. Takes about two minutes."""
+they rest. This build and --previous take turns, with a small file and one ten times its size. The
+accounts are not sealed. Takes about three minutes."""
 
 import argparse
 import json
@@ -74,14 +74,16 @@ def measure(options: argparse.Namespace, directory: pathlib.Path) -> list[floors
     small, large = options.transfers, SCALE * options.transfers
     for size in small, large:
         write_history(directory / f"{size}.csv", size)
-    sides = {"previous": (options.previous, small), "small": (cluster.BIN, small),
-             "large": (cluster.BIN, large)}
+    sides = {"old_small": (options.previous, small), "small": (cluster.BIN, small),
+             "old_large": (options.previous, large), "large": (cluster.BIN, large)}
     rounds: floors.Rounds = {name: [] for name in sides}
     for _ in range(options.rounds):
         for name, (binary, size) in sides.items():
             rounds[name].append(import_cpu_s(binary, directory / f"{size}.csv", size))
-    return [floors.ratio("against_previous", f"CPU time for {small:,} transfers, against 0.5.0",
-                         rounds["small"], rounds["previous"], floors.at_most(0.4), " s"),
+    return [floors.ratio("small", f"CPU time for {small:,} transfers, against 0.5.0",
+                         rounds["small"], rounds["old_small"], floors.Bounds(goal=0.4), " s"),
+            floors.ratio("large", f"CPU time for {large:,} transfers, against 0.5.0",
+                         rounds["large"], rounds["old_large"], floors.at_most(0.4), " s"),
             floors.ratio("ten_times", "CPU time for ten times the transfers and accounts",
                          rounds["large"], rounds["small"], floors.at_most(14), " s")]
 
