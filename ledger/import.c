@@ -6,6 +6,7 @@
  * 2. Each journal grows at its head, and below the oracle's time (past.h).
  * 3. If a transfer is refused, none is written. Later entries would otherwise shut it out for good.
  * 4. Under a change id, the first refused transfer stays refused, and so no late attempt writes.
+ * 5. A change id books only once, even if its transfers have been discarded since.
  */
 #include <stdlib.h>
 
@@ -23,6 +24,7 @@ struct account {
     struct ledger_past_account past;
     const struct slice *keys;
     uint64_t terms_version; /* 0: it does not exist */
+    bool is_named; /* by a new transfer, even with 0; a discard must see its terms change */
 };
 
 struct item {
@@ -63,11 +65,18 @@ static struct ledger_reply book(struct ledger_call *call, struct item *item) {
     const struct run *run = call->state;
     const struct ledger_past past = past_of(call);
     struct ledger_past_account *accounts[LEDGER_LEGS_MAX] = {0};
+    if (run->decision.result == LEDGER_DONE) /* invariant 5 */
+        return (struct ledger_reply){
+            LEDGER_DECLINED,
+            SLICE_LITERAL("it was imported under this change id, and has been taken back since"),
+            .replayed = true, .decline.cause = LEDGER_CAUSE_WITHHELD};
     for (uint32_t i = 0; i < item->asked->leg_count; i++)
         accounts[i] = &run->accounts[item->accounts[i]].past;
     const struct ledger_reply outcome =
         ledger_past_book(&past, item->asked, accounts, &item->history.record);
     if (outcome.result != LEDGER_DONE) return outcome;
+    for (uint32_t i = 0; i < item->asked->leg_count; i++)
+        run->accounts[item->accounts[i]].is_named = true;
     return (struct ledger_reply){LEDGER_DONE, .transfer_count = 1, .transfers = &item->history};
 }
 
@@ -107,6 +116,13 @@ static void on_written(struct ledger_call *call, const struct router_reply *repl
 static bool is_undecided(const struct ledger_call *call) {
     const struct run *run = call->state;
     return ledger_call_has_id(call) && run->key_count > 0 && run->decision.result == 0;
+}
+
+/* Invariant 5. Until they are sealed, even transfers that were there already need a decision. */
+static bool names_importing(const struct run *run) {
+    for (uint32_t i = 0; i < run->account_count; i++)
+        if (run->accounts[i].past.terms.state == LEDGER_IMPORTING) return true;
+    return false;
 }
 
 static void store_refusal(struct ledger_call *call) {
@@ -199,13 +215,13 @@ static void judge_all(struct ledger_call *call, const struct range_row *rows) {
     }
     is_refused |= replay_refusal(call);
     for (uint32_t i = 0; i < run->account_count; i++)
-        if (run->accounts[i].past.has_moved) store_account(call, &run->accounts[i]);
+        if (run->accounts[i].is_named) store_account(call, &run->accounts[i]);
     if (is_refused && !call->request->dry_run) withhold_new(call, rows);
     if (is_refused && is_undecided(call)) {
         store_refusal(call);
         return;
     }
-    if (run->command.op_count > 0 && is_undecided(call))
+    if (names_importing(run) && is_undecided(call))
         run->command.ops[run->command.op_count++] =
             ledger_decision_insert(call, (struct ledger_decision){.result = LEDGER_DONE});
     if (!call->request->dry_run) sort_ops(&run->command);

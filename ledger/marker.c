@@ -13,7 +13,7 @@ static const char *const names[] = {
     [LEDGER_MARKER_IMPORT] = "import", [LEDGER_MARKER_RESTORE] = "restore",
     [LEDGER_MARKER_REPAIR] = "repair", [LEDGER_MARKER_GO_BACK] = "go-back",
     [LEDGER_MARKER_DROP] = "drop",     [LEDGER_MARKER_UNKNOWN] = "unknown",
-    [LEDGER_MARKER_LOAD] = "load"};
+    [LEDGER_MARKER_LOAD] = "load",     [LEDGER_MARKER_DISCARD] = "discard"};
 
 const char *ledger_marker_name(enum ledger_marker_kind kind) {
     return names[kind];
@@ -79,7 +79,7 @@ void ledger_marker_explain(struct buf *out, struct slice ledger,
         buf_printf(out, "is paused;");
         break;
     case LEDGER_MARKER_PREPARING:
-        buf_printf(out, "is paused while a repair is prepared; if that has stopped,");
+        buf_printf(out, "is paused while a repair or a discard is prepared; if that has stopped,");
         break;
     case LEDGER_MARKER_IMPORT:
         buf_printf(out, "is half copied; if its import has stopped, import the same file again");
@@ -101,6 +101,12 @@ void ledger_marker_explain(struct buf *out, struct slice ledger,
         buf_printf(out,
                    "is half repaired; if its go-back has stopped, repeat that with --to %" PRIu64,
                    marker->moment);
+        break;
+    case LEDGER_MARKER_DISCARD:
+        buf_printf(out,
+                   "has a half-discarded import; if that has stopped, `flotilla ledger discard "
+                   "%.*s` deletes the rest",
+                   len, name);
         break;
     case LEDGER_MARKER_DROP:
         buf_printf(out, "is half dropped; `flotilla ledger drop %.*s --yes` deletes the rest", len,

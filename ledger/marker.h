@@ -3,13 +3,14 @@
  *
  *   pausing                   an operator's pause that has not reached every account yet
  *   paused                    an operator's pause
- *   preparing                 a repair that has changed nothing yet
+ *   preparing                 a repair or a discard that has changed nothing yet
  *   import SOURCE             a copy into a ledger that had no books
  *   restore SOURCE MOMENT     likewise. Release 0.5.0 wrote only the first word.
  *   load SOURCE               likewise, by `ledger import`, from cluster version 9. SOURCE covers
  *                             the values too. The marker is renewed while the load runs.
  *   repair SOURCE MOMENT      a restore into a ledger that has books
  *   go-back SOURCE MOMENT
+ *   discard STAMP             of the importing accounts whose terms have that stamp, as `source`
  *   drop
  *
  * SOURCE is a checksum of the source's keys and versions, and MOMENT a version. Each has 16
@@ -33,6 +34,7 @@ enum ledger_marker_kind {
     LEDGER_MARKER_RESTORE,
     LEDGER_MARKER_REPAIR,
     LEDGER_MARKER_GO_BACK,
+    LEDGER_MARKER_DISCARD,
     LEDGER_MARKER_DROP,
     LEDGER_MARKER_UNKNOWN, /* of a raw write, or of a later release */
 };

@@ -13,6 +13,8 @@ ledger_sources = files(
   'check/transfers.c',
   'copier/claim.c',
   'copier/copier.c',
+  'copier/discard.c',
+  'copier/drafts.c',
   'copier/link.c',
   'copier/losses.c',
   'copier/merge.c',

@@ -82,6 +82,10 @@ static bool is_of_repair(struct fact marker) {
     return kind == LEDGER_MARKER_REPAIR || kind == LEDGER_MARKER_GO_BACK;
 }
 
+static bool removes_entries(struct fact marker) {
+    return is_of_repair(marker) || ledger_marker_decode(marker.value).kind == LEDGER_MARKER_DISCARD;
+}
+
 /* Of a row that a copy writes. A repair may come after the deletion has been forgotten. A load
  * books new transfers, even under the ids of deleted ones. */
 static bool is_copied_back(const struct backup_review *review, struct fact marker) {
@@ -103,7 +107,7 @@ static bool is_removed_entry(struct backup_review *review, struct slice counter,
                              struct txn_journal_name name) {
     return name.version > 0 &&
            !is_put_along(review, txn_journal_key(&review->scratch, counter, TXN_JOURNAL_POINTER)) &&
-           is_of_repair(need_marker(review)) && !was_archived(review, counter, name);
+           removes_entries(need_marker(review)) && !was_archived(review, counter, name);
 }
 
 /* An import of history puts the counter too. */

@@ -175,7 +175,7 @@ static void append_summary(struct buf *out, const struct run *run) {
 static int conclude(const struct run *run) {
     const struct ledger_check_summary *summary = ledger_check_summary(run->check);
     struct buf out = {0};
-    if (summary->rows == 0) {
+    if (summary->rows == summary->decisions) {
         common_complain_text(run->session->command, "there is no ledger %s at version %" PRIu64,
                              run->session->options->operands.items[0].text, run->as_of);
         return CMD_FAILED;

@@ -28,6 +28,7 @@ static const struct command *const parts[] = {
     &command_ledger_check,
     &command_ledger_archive,
     &command_ledger_import,
+    &command_ledger_discard,
     &command_ledger_pause,
     &command_ledger_resume,
     &command_ledger_go_back,

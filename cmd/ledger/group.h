@@ -15,6 +15,6 @@ extern const struct command command_ledger_transfer, command_ledger_authorize, c
     command_ledger_void, command_ledger_reverse, command_ledger_show, command_ledger_pending;
 extern const struct command command_ledger_check, command_ledger_archive, command_ledger_import;
 extern const struct command command_ledger_pause, command_ledger_resume, command_ledger_go_back,
-    command_ledger_drop;
+    command_ledger_drop, command_ledger_discard;
 
 #endif

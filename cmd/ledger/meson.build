@@ -5,6 +5,7 @@ cmd_sources += files(
   'changes.c',
   'check.c',
   'decimal.c',
+  'discard.c',
   'entries.c',
   'go_back.c',
   'group.c',

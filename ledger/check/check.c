@@ -66,6 +66,7 @@ static bool is_of_account(enum ledger_row row) {
 static void take_decision(struct ledger_pass *pass, const struct ledger_key *key,
                           const struct range_row *row) {
     struct ledger_decision decision;
+    pass->summary.decisions++;
     if (!ledger_decision_decode(row->value, &decision) ||
         !slice_equal(key->hash,
                      ledger_decision_hash(&pass->scratch, decision.subject, decision.id)))
@@ -123,7 +124,8 @@ static void end_second_pass(struct ledger_check *check) {
 bool ledger_check_end_pass(struct ledger_check *check) {
     ledger_pass_end_transfers(&check->pass);
     ledger_pass_end_accounts(&check->pass);
-    if (check->config.needs_accounts && check->pass.summary.rows > 0 &&
+    /* Decisions are all that a discard leaves of a ledger without sealed accounts. */
+    if (check->config.needs_accounts && check->pass.summary.rows > check->pass.summary.decisions &&
         check->pass.summary.accounts == 0)
         ledger_pass_report(
             &check->pass, (struct ledger_finding){LEDGER_DAMAGE_MISSING},

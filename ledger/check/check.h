@@ -58,8 +58,9 @@ struct ledger_check_currency {
 };
 
 struct ledger_check_summary {
-    uint64_t findings; /* 0: the ledger is sound, or has no rows */
-    bool has_more;     /* there is more damage than the second pass could name */
+    uint64_t findings;  /* 0: the ledger is sound, or has no rows */
+    bool has_more;      /* there is more damage than the second pass could name */
+    uint64_t decisions; /* under change ids */
     bool is_paused;
     uint64_t rows, accounts, entries;
     uint64_t transfers, declined, open_pending; /* the first includes the others */

@@ -127,7 +127,7 @@ bool ledger_claim_make_room(struct ledger_claim *claim) {
 
 /* Terms that cannot be read pass no guard as they are. A server of release 0.5.0 may still change
  * terms that it has read before the pause, so their version is guarded. */
-static void stamp_terms(struct ledger_claim *claim, const struct range_row *row) {
+void ledger_claim_stamp(struct ledger_claim *claim, const struct range_row *row) {
     struct txn_command *batch = &claim->batch;
     struct ledger_terms terms;
     if (!ledger_terms_decode(row->value, &terms)) return;
@@ -162,7 +162,7 @@ bool ledger_claim_fence(struct ledger_claim *claim, struct ledger_cursor *accoun
         const uint8_t *slash = memchr(row->key.data + prefix_len, '/', row->key.len - prefix_len);
         if (!slash) continue;
         const struct slice group = slice_make(row->key.data, (size_t)(slash + 1 - row->key.data));
-        if (group.len == row->key.len) stamp_terms(claim, row);
+        if (group.len == row->key.len) ledger_claim_stamp(claim, row);
         if (accounts->taken == accounts->count)
             ledger_cursor_skip(accounts, ledger_span_of(&claim->arena, group).end);
     }

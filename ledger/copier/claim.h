@@ -39,6 +39,8 @@ void ledger_claim_add(struct ledger_claim *claim, struct txn_op op);
 bool ledger_claim_make_room(struct ledger_claim *claim);
 bool ledger_claim_flush(struct ledger_claim *claim);
 
+/* Adds these terms with the stamp to the next write, which must have room. */
+void ledger_claim_stamp(struct ledger_claim *claim, const struct range_row *row);
 /* Stamps all terms among the cursor's rows. After that, no guessed or earlier guard passes. */
 bool ledger_claim_fence(struct ledger_claim *claim, struct ledger_cursor *accounts);
 bool ledger_claim_erase(struct ledger_claim *claim, struct ledger_cursor *rows);

@@ -17,6 +17,10 @@ static ledger_copier_step_fn *const steps[LEDGER_STEP_OVER] = {
     [LEDGER_STEP_CLAIM] = ledger_step_claim,
     [LEDGER_STEP_FENCE] = ledger_step_fence,
     [LEDGER_STEP_ERASE] = ledger_step_erase,
+    [LEDGER_STEP_FIND_DRAFTS] = ledger_step_find_drafts,
+    [LEDGER_STEP_STAMP_DRAFTS] = ledger_step_stamp_drafts,
+    [LEDGER_STEP_ERASE_DRAFTS] = ledger_step_erase_drafts,
+    [LEDGER_STEP_ERASE_TERMS] = ledger_step_erase_terms,
     [LEDGER_STEP_SAVE] = ledger_step_save,
     [LEDGER_STEP_COMMIT] = ledger_step_commit,
     [LEDGER_STEP_WRITE] = ledger_step_write,
@@ -41,6 +45,7 @@ void ledger_copier_free(struct ledger_copier *copier) {
     ledger_walk_done(&copier->walk);
     ledger_proof_clear(&copier->proof);
     ledger_survey_done(&copier->survey);
+    ledger_drafts_done(&copier->drafts);
     buf_done(&copier->merge.counter);
     buf_done(&copier->refusal);
     arena_done(&copier->arena);

@@ -14,6 +14,7 @@ enum ledger_task {
     LEDGER_TASK_PAUSE,
     LEDGER_TASK_RESUME,
     LEDGER_TASK_DROP,
+    LEDGER_TASK_DISCARD, /* of imports that are not sealed, in one ledger */
     /* These have a source. */
     LEDGER_TASK_IMPORT,
     LEDGER_TASK_LOAD, /* an import of rows that ledger/past.h has made; they state no versions */
@@ -48,6 +49,8 @@ struct ledger_copier_config {
     bool may_be_empty;   /* a pause takes a name that has no rows */
     uint32_t left_out_count;
     const struct slice *left_out; /* ids that a repair does not book again */
+    uint32_t account_count;
+    const struct slice *accounts; /* whose drafts a discard deletes; none: all drafts */
 
     void *ctx;
     /* Before a repair's first change, while the ledger is paused. It may block. False, with a
@@ -70,6 +73,16 @@ enum ledger_stage {
     LEDGER_STAGE_OPEN,
 };
 
+#define LEDGER_DRAFT_IDS_MAX 10U
+
+/* What a discard deletes, once it is judged. */
+struct ledger_draft_report {
+    uint64_t accounts, transfers;
+    uint64_t pinned; /* accounts that stay, since transfers connect them to a sealed one */
+    struct slice ids[LEDGER_DRAFT_IDS_MAX]; /* of the first accounts */
+    bool is_beside_live;                    /* the ledger has accounts that are not importing */
+};
+
 struct ledger_copier_report {
     uint64_t due_us;     /* poll again then, or after the port or the source has answered */
     const char *trouble; /* why a request is being repeated, or NULL */
@@ -78,6 +91,7 @@ struct ledger_copier_report {
     uint64_t rebooked, left_out; /* transfers, their ends, and changes of accounts */
     uint64_t unchanged;          /* ledgers that needed nothing */
     bool has_begun;              /* a ledger may be paused by this run */
+    struct ledger_draft_report draft;
     /* ---- after a failure ---- */
     const char *error; /* NULL: there is none */
     bool is_denied;

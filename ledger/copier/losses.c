@@ -76,12 +76,15 @@ static void object_for_accounts(const struct ledger_survey *survey, struct buf *
     struct names archived = {0};
     struct names changed = {0};
     struct names returned = {0};
+    struct names discarded = {0};
     LEDGER_EACH(node, &survey->accounts) {
         const struct ledger_surveyed_account *account =
             CONTAINER_OF(node, struct ledger_surveyed_account, node);
         if (has_lost_archived(account)) add_name(&archived, node->key);
         if (account->has_lost_change && !account->is_left_out) add_name(&changed, node->key);
         if (has_partly_returned(account)) add_name(&returned, node->key);
+        if (account->is_reopened && account->source.state == LEDGER_IMPORTING)
+            add_name(&discarded, node->key);
     }
     object_take(out,
                 "These accounts would lose later transfers whose records are gone and whose "
@@ -93,6 +96,8 @@ static void object_for_accounts(const struct ledger_survey *survey, struct buf *
                 "These accounts have only a part of an archive back, and would return to their "
                 "opening entries",
                 &returned, "Import all its files first");
+    object_take(out, "These accounts were opened anew, and would get a discarded import back",
+                &discarded, "Choose a moment after the discard");
 }
 
 void ledger_survey_object(const struct ledger_survey *survey, struct buf *out) {

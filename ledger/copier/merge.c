@@ -125,7 +125,8 @@ bool ledger_pair_is_refusal(const struct ledger_pair *pair) {
     struct ledger_record record;
     if (pair->is_foreign) return false;
     if (pair->key.row == LEDGER_ROW_DECISION)
-        return ledger_pair_decision(pair, &decision) && decision.result != LEDGER_DONE;
+        return ledger_pair_decision(pair, &decision) &&
+               (decision.result != LEDGER_DONE || decision.subject.len == 0);
     return pair->key.row == LEDGER_ROW_RECORD && ledger_pair_record(pair, &record) &&
            record.decline.cause != LEDGER_CAUSE_NONE;
 }

@@ -21,7 +21,8 @@ struct ledger_fate {
 };
 
 struct ledger_fate ledger_merge_take(struct ledger_merge *merge, const struct ledger_pair *pair);
-/* Whether the present row is a refusal, as a ledger stores them even if it has no accounts. */
+/* Whether the present row is a refusal, as a ledger stores them even if it has no accounts. The
+ * decision of an import counts too, since it refuses late attempts after a discard. */
 bool ledger_pair_is_refusal(const struct ledger_pair *pair);
 
 #endif

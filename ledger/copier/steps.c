@@ -63,8 +63,8 @@ enum ledger_step ledger_step_refuse_marker(struct ledger_copier *copier,
     return ledger_step_give_up(copier, job);
 }
 
-static enum ledger_step refuse_as_changed(struct ledger_copier *copier,
-                                          const struct ledger_job *job) {
+enum ledger_step ledger_step_refuse_as_changed(struct ledger_copier *copier,
+                                               const struct ledger_job *job) {
     return ledger_step_refuse(copier, job, "the ledger %.*s has changed meanwhile; run it again",
                               LEDGER_SLICE(job->claim.ledger));
 }
@@ -82,9 +82,19 @@ static enum ledger_step judge_for_source(struct ledger_copier *copier, struct le
     if (job->earlier == LEDGER_EARLIER_WRITTEN) return LEDGER_STEP_OVER;
     if (ledger_marker_leaves_whole(found->kind))
         return goes_back ? LEDGER_STEP_SURVEY : LEDGER_STEP_INSPECT;
-    if (found->kind == LEDGER_MARKER_DROP || !config->may_repair)
+    if (found->kind == LEDGER_MARKER_DROP || found->kind == LEDGER_MARKER_DISCARD ||
+        !config->may_repair)
         return ledger_step_refuse_marker(copier, job);
     return LEDGER_STEP_SURVEY;
+}
+
+/* A discard has no fence, so it cannot finish a pause. */
+static enum ledger_step judge_for_discard(struct ledger_copier *copier,
+                                          const struct ledger_job *job) {
+    const enum ledger_marker_kind found = job->claim.found.kind;
+    if (found == LEDGER_MARKER_PAUSING || (job->is_committed && found != LEDGER_MARKER_DISCARD))
+        return ledger_step_refuse_marker(copier, job);
+    return LEDGER_STEP_FIND_DRAFTS;
 }
 
 enum ledger_step ledger_step_look(struct ledger_copier *copier, struct ledger_job *job) {
@@ -94,6 +104,7 @@ enum ledger_step ledger_step_look(struct ledger_copier *copier, struct ledger_jo
     job->judged_version = job->claim.found_version;
     job->is_committed = !ledger_marker_leaves_whole(found);
     if (task >= LEDGER_TASK_IMPORT) return judge_for_source(copier, job);
+    if (task == LEDGER_TASK_DISCARD) return judge_for_discard(copier, job);
     if (found == LEDGER_MARKER_NONE) return LEDGER_STEP_PROBE;
     if (task == LEDGER_TASK_RESUME && (!job->is_committed || found == LEDGER_MARKER_UNKNOWN))
         return copier->link->config.accepts_damage ? LEDGER_STEP_OPEN : LEDGER_STEP_CHECK;
@@ -128,7 +139,8 @@ enum ledger_step ledger_step_confirm(struct ledger_copier *copier, struct ledger
 /* The first look may be too old for the claim's guard. */
 enum ledger_step ledger_step_look_again(struct ledger_copier *copier, struct ledger_job *job) {
     if (!ledger_claim_look(&job->claim)) return job->step;
-    if (job->claim.found_version != job->judged_version) return refuse_as_changed(copier, job);
+    if (job->claim.found_version != job->judged_version)
+        return ledger_step_refuse_as_changed(copier, job);
     return job->is_new_copy && !job->is_committed ? LEDGER_STEP_PROBE_AGAIN : LEDGER_STEP_CLAIM;
 }
 
@@ -136,7 +148,7 @@ enum ledger_step ledger_step_probe_again(struct ledger_copier *copier, struct le
     const struct range_row *row;
     if (ledger_step_begins(copier)) open_accounts(copier, job, 1);
     if (!ledger_cursor_peek(&copier->cursor, copier->link, &row)) return job->step;
-    return row ? refuse_as_changed(copier, job) : LEDGER_STEP_CLAIM;
+    return row ? ledger_step_refuse_as_changed(copier, job) : LEDGER_STEP_CLAIM;
 }
 
 static bool was_paused(const struct ledger_job *job) {
@@ -151,6 +163,9 @@ static struct ledger_marker working_marker(const struct ledger_copier *copier,
                                            const struct ledger_job *job) {
     struct ledger_marker marker = {LEDGER_MARKER_REPAIR, job->checksum, copier->link->config.moment,
                                    was_paused(job)};
+    if (task_of(copier) == LEDGER_TASK_DISCARD)
+        return (struct ledger_marker){LEDGER_MARKER_DISCARD, job->claim.stamp,
+                                      .stays_paused = marker.stays_paused};
     if (job->claim.found.kind == LEDGER_MARKER_RESTORE) return job->claim.found;
     if (task_of(copier) == LEDGER_TASK_GO_BACK) marker.kind = LEDGER_MARKER_GO_BACK;
     if (job->is_new_copy)
@@ -178,6 +193,8 @@ enum ledger_step ledger_step_claim(struct ledger_copier *copier, struct ledger_j
         copier->link->report.unchanged++;
         return LEDGER_STEP_OVER;
     }
+    if (task_of(copier) == LEDGER_TASK_DISCARD)
+        return job->is_committed ? LEDGER_STEP_ERASE_DRAFTS : LEDGER_STEP_STAMP_DRAFTS;
     return job->is_new_copy ? LEDGER_STEP_WRITE : LEDGER_STEP_FENCE;
 }
 
@@ -209,6 +226,7 @@ enum ledger_step ledger_step_save(struct ledger_copier *copier, struct ledger_jo
 enum ledger_step ledger_step_commit(struct ledger_copier *copier, struct ledger_job *job) {
     if (!ledger_claim_change(&job->claim, working_marker(copier, job))) return job->step;
     job->is_committed = true;
+    if (task_of(copier) == LEDGER_TASK_DISCARD) return LEDGER_STEP_ERASE_DRAFTS;
     copier->link->report.rebooked += copier->survey.later_transfers + copier->survey.later_changes;
     copier->link->report.left_out += copier->survey.left_out;
     return LEDGER_STEP_WRITE;
@@ -260,10 +278,10 @@ enum ledger_step ledger_step_check(struct ledger_copier *copier, struct ledger_j
     return job->step;
 }
 
-/* It ends this run's claim. An operator's pause outlasts a copy or a repair. */
+/* It ends this run's claim. An operator's pause outlasts a discard, a copy or a repair. */
 enum ledger_step ledger_step_open(struct ledger_copier *copier, struct ledger_job *job) {
     const enum ledger_task task = task_of(copier);
-    const bool stays_paused = task >= LEDGER_TASK_IMPORT && was_paused(job);
+    const bool stays_paused = task >= LEDGER_TASK_DISCARD && was_paused(job);
     struct ledger_marker marker = {LEDGER_MARKER_NONE};
     if (task == LEDGER_TASK_PAUSE || stays_paused) marker.kind = LEDGER_MARKER_PAUSED;
     if (task == LEDGER_TASK_RESUME) job->claim.version = job->judged_version;

@@ -5,6 +5,8 @@
  *   pause     LOOK PROBE                    | LOOK_AGAIN CLAIM FENCE OPEN
  *   resume    LOOK CHECK                    | OPEN
  *   drop      LOOK PROBE                    | LOOK_AGAIN CLAIM FENCE ERASE OPEN
+ *   discard   LOOK FIND_DRAFTS              | LOOK_AGAIN CLAIM STAMP_DRAFTS COMMIT ERASE_DRAFTS
+ *                                             ERASE_TERMS OPEN
  *   new copy  LOOK INSPECT                  | LOOK_AGAIN PROBE_AGAIN CLAIM WRITE CHECK | OPEN
  *   repair    LOOK INSPECT SURVEY REHEARSE  | LOOK_AGAIN CLAIM FENCE SURVEY REHEARSE SAVE COMMIT
  *                                             WRITE CHECK OPEN
@@ -14,6 +16,7 @@
 #ifndef FLOTILLA_LEDGER_COPIER_STEPS_H
 #define FLOTILLA_LEDGER_COPIER_STEPS_H
 
+#include "ledger/copier/drafts.h"
 #include "ledger/copier/merge.h"
 #include "ledger/copier/proof.h"
 
@@ -30,6 +33,10 @@ enum ledger_step {
     LEDGER_STEP_CLAIM,
     LEDGER_STEP_FENCE,
     LEDGER_STEP_ERASE,
+    LEDGER_STEP_FIND_DRAFTS,
+    LEDGER_STEP_STAMP_DRAFTS,
+    LEDGER_STEP_ERASE_DRAFTS,
+    LEDGER_STEP_ERASE_TERMS,
     LEDGER_STEP_SAVE,
     LEDGER_STEP_COMMIT,
     LEDGER_STEP_WRITE,
@@ -66,6 +73,8 @@ struct ledger_copier {
     struct ledger_merge merge;
     struct ledger_proof proof;
     struct ledger_survey survey; /* from SURVEY to WRITE */
+    struct ledger_drafts drafts; /* from FIND_DRAFTS on */
+    const struct ledger_draft_account *next_draft;
 };
 
 typedef enum ledger_step ledger_copier_step_fn(struct ledger_copier *copier,
@@ -76,12 +85,14 @@ typedef enum ledger_step ledger_copier_step_fn(struct ledger_copier *copier,
 bool ledger_step_begins(struct ledger_copier *copier); /* true at a step's first poll */
 /* Opens the cursor on all rows but the marker. */
 void ledger_step_open_rows(struct ledger_copier *copier, const struct ledger_job *job);
-/* These end the run with `refusal`, to which the last two add. They return the next step. */
+/* These end the run with `refusal`, to which all but the first add. They return the next step. */
 enum ledger_step ledger_step_give_up(struct ledger_copier *copier, const struct ledger_job *job);
 enum ledger_step ledger_step_refuse(struct ledger_copier *copier, const struct ledger_job *job,
                                     const char *format, ...) __attribute__((format(printf, 3, 4)));
 enum ledger_step ledger_step_refuse_marker(struct ledger_copier *copier,
                                            const struct ledger_job *job);
+enum ledger_step ledger_step_refuse_as_changed(struct ledger_copier *copier,
+                                               const struct ledger_job *job);
 void ledger_step_tell_damage(struct ledger_copier *copier, const struct ledger_job *job);
 ledger_copier_step_fn ledger_step_look, ledger_step_probe, ledger_step_confirm,
     ledger_step_look_again, ledger_step_probe_again, ledger_step_claim, ledger_step_fence,
@@ -92,6 +103,11 @@ static inline bool ledger_marker_is_of_new_copy(const struct ledger_marker *mark
     return marker->kind == LEDGER_MARKER_IMPORT || marker->kind == LEDGER_MARKER_LOAD ||
            (marker->kind == LEDGER_MARKER_RESTORE && marker->source != 0);
 }
+
+/* ---- discard.c ---- */
+
+ledger_copier_step_fn ledger_step_find_drafts, ledger_step_stamp_drafts, ledger_step_erase_drafts,
+    ledger_step_erase_terms;
 
 /* ---- passes.c: the steps that read the source ---- */
 

@@ -13,7 +13,8 @@
 static struct ledger_snapshot past;
 static uint64_t runs, writes;
 static struct ledger_copier_report last;
-static const char *notes; /* of the last run */
+static const char *notes;      /* of the last run */
+static const char *overtaking; /* calls that are made just before the next write of a run */
 
 static void set_up(void) {
     rig_start(RIG_MANY_RANGES);
@@ -105,6 +106,10 @@ static void forge(const char *rest, const char *value) {
 static void count_and_submit(void *ctx, const struct router_request *request, router_done_fn *done,
                              void *done_ctx) {
     writes += request->op == ROUTER_WRITE;
+    if (overtaking && writes > 0) {
+        make(overtaking);
+        overtaking = NULL;
+    }
     rig_port().submit(ctx, request, done, done_ctx);
 }
 
@@ -265,6 +270,89 @@ Test(ledger_copier, a_deleted_ledger_can_be_paused_until_it_is_restored) {
     succeed(TASK(RESTORE));
     succeed(TASK(RESUME));
     expect(view(), before);
+}
+
+/* ---- discards ---- */
+
+#define OPEN_DRAFT \
+    "open x EUR state=importing;open y EUR state=importing;open z EUR state=importing"
+#define OTHER_DRAFT \
+    "open p EUR state=importing;open q EUR state=importing;import o p:-1 q:1 on=2020-01-01"
+#define DISCARD_X(...) \
+    TASK(DISCARD, .account_count = 1, .accounts = (struct slice[]){SLICE_LITERAL("x")}, __VA_ARGS__)
+
+static void book_a_draft(void) {
+    expect(make(OPEN_DRAFT ";import i1 x:-5 y:5 on=2020-01-01;import i2 y:-2 z:2 on=2020-01-02"),
+           "done;done;done;done;done;");
+}
+
+Test(ledger_copier, a_discard_may_be_killed_at_every_write_and_touches_no_other_row) {
+    book_the_past();
+    make(OTHER_DRAFT ";transfer early bank:-1 x:1");
+    const struct rig_rows before = rig_scan(PREFIX);
+    bool was_killed = true;
+    for (uint64_t limit = 1; was_killed; limit++) {
+        book_a_draft();
+        make("archive y until=i1 copied=now");
+        was_killed = strcmp(run_until(DISCARD_X(.batch_rows = 2), limit), KILLED) == 0;
+        if (has_marker()) expect(make("seal z"), "unknown;");
+        if (rig_check() != 0) {
+            expect_refusal(TASK(RESUME, .accepts_damage = true), "half-discarded");
+            expect_refusal(TASK(GO_BACK), "half-discarded");
+            succeed(TASK(DISCARD));
+        }
+        succeed(DISCARD_X());
+        const struct rig_rows after = rig_scan(PREFIX);
+        cr_assert_eq(after.count, before.count);
+        for (uint32_t i = 0; i < after.count; i++)
+            cr_assert_eq(after.rows[i].version, before.rows[i].version);
+    }
+}
+
+Test(ledger_copier, a_sealed_account_keeps_all_that_is_connected_to_it) {
+    book_a_draft();
+    make(OTHER_DRAFT ";seal z");
+    expect_refusal(DISCARD_X(), "y shares a transfer with the sealed account z");
+    succeed(TASK(PAUSE));
+    succeed(TASK(DISCARD));
+    cr_assert(has_marker() && strstr(notes, "sealed account z"));
+    expect(make("accounts"), "x -5 inexact, y 3 inexact, z 2;");
+    erase(record_of("i2"));
+    expect_refusal(DISCARD_X(), "is damaged");
+}
+
+Test(ledger_copier, a_discard_deletes_only_what_it_has_judged) {
+    const char *const calls[] = {"import i3 p:-1 q:1 x:0 on=2020-02-01", "seal z"};
+    book_a_draft();
+    make(OTHER_DRAFT);
+    for (size_t i = 0; i < COUNT_OF(calls); i++) {
+        overtaking = calls[i];
+        cr_assert(strstr(run_until(DISCARD_X(), UINT64_MAX), "has changed meanwhile"));
+        cr_assert(!has_marker() && rig_check() == 0 && last.rows_deleted == 0);
+    }
+}
+
+Test(ledger_copier, no_late_attempt_reaches_the_next_draft) {
+    const char *const late = "import i1 x:-5 y:5 on=2020-01-01 id=a;import i3 x:-1 y:1 "
+                             "on=2020-02-01 id=b;update x floor=-9 id=c";
+    book_a_draft();
+    expect(make(late), "done;done;done;");
+    succeed(TASK(DISCARD));
+    cr_assert_eq(rig_check(), 0);
+    make(OPEN_DRAFT);
+    expect(make(late), "declined withheld;declined withheld;declined withheld x;");
+    expect(make("import i1 x:-7 y:7 on=2019-01-01 id=d;balance y"), "done;7 inexact;");
+}
+
+Test(ledger_copier, going_back_undoes_a_discard_but_adds_no_draft_to_its_successor) {
+    book_a_draft();
+    take_snapshot();
+    succeed(TASK(DISCARD));
+    succeed(TASK(GO_BACK));
+    expect(make("balance y"), "3 inexact;");
+    succeed(TASK(DISCARD));
+    make(OPEN_DRAFT ";import right x:-5 y:5 on=2021-01-01");
+    expect_refusal(TASK(GO_BACK), "discarded import back");
 }
 
 /* ---- copies ---- */

@@ -35,6 +35,7 @@ sim_sources = sim_backup_sources + sim_etcd_sources + files(
   'ledger/books.c',
   'ledger/changes.c',
   'ledger/check.c',
+  'ledger/drafter.c',
   'ledger/history.c',
   'ledger/payers.c',
   'ledger/repairs.c',

@@ -6,6 +6,7 @@
 #include "ledger/marker.h"
 #include "storage/mvcc.h"
 #include "tests/sim/ledger/clients.h"
+#include "tests/sim/ledger/drafter.h"
 #include "tests/sim/ledger/payers.h"
 #include "tests/sim/rules/rules.h"
 
@@ -27,6 +28,9 @@ struct repairs {
     struct site_job job;
     struct sim *sim;
     struct payers *payers;
+    struct drafter *drafter;
+    struct slice drafted; /* the account that a discard names */
+    bool is_sealing;      /* so the discard may find no draft, and refuse */
     struct arena arena;
     uint64_t heal_us;
     struct ledger_snapshot snapshot;
@@ -77,6 +81,8 @@ static void start(struct site_job *job) {
                                           .cluster_version = CLUSTER_VERSION_NEWEST,
                                           .source = ledger_snapshot_source(&repairs->snapshot),
                                           .may_repair = repairs->task >= LEDGER_TASK_RESTORE,
+                                          .account_count = 1,
+                                          .accounts = &repairs->drafted,
                                           .timeout_us = SIM_SECOND_US,
                                           .batch_rows = site_some_size(job->site, 3, 100)};
     config.entropy[0] = prng_next(prng);
@@ -122,6 +128,8 @@ static uint64_t tick(struct site_job *job, uint64_t host_us) {
         report = ledger_copier_report(repairs->copier);
         job->retired =
             ledger_copier_poll(repairs->copier, LEDGER_STAGE_OPEN) || report->unchanged > 0;
+        if (repairs->task == LEDGER_TASK_DISCARD && report->error)
+            job->retired = repairs->is_sealing && report->draft.pinned > 0;
     } else {
         job->retired =
             repairs->chore == CHORE_SNAPSHOT ? take_snapshot(repairs) : do_damage(repairs);
@@ -143,15 +151,19 @@ static bool is_done(void *ctx) {
     return ((const struct repairs *)ctx)->job.retired;
 }
 
-static void do_chore(struct repairs *repairs, enum chore chore) {
+static void await(struct repairs *repairs, bool (*holds)(void *), void *ctx) {
     struct sim *sim = repairs->sim;
+    while (!holds(ctx) && sim->now_us < repairs->heal_us)
+        sim_run_us(sim, LOOK_US);
+    if (sim->hurting && sim->now_us >= repairs->heal_us) sim_nemesis_heal(sim, 0);
+    site_await(repairs->job.site, holds, ctx, RULE_COMPLETES);
+}
+
+static void do_chore(struct repairs *repairs, enum chore chore) {
     repairs->chore = chore;
     repairs->job.retired = false;
     site_hasten(&repairs->job, LOOK_US);
-    while (!is_done(repairs) && sim->now_us < repairs->heal_us)
-        sim_run_us(sim, LOOK_US);
-    if (sim->hurting && sim->now_us >= repairs->heal_us) sim_nemesis_heal(sim, 0);
-    site_await(repairs->job.site, is_done, repairs, RULE_COMPLETES);
+    await(repairs, is_done, repairs);
 }
 
 static void run_copier(struct repairs *repairs, enum ledger_task task) {
@@ -207,9 +219,26 @@ static void damage_and_repair(struct repairs *repairs) {
     run_copier(repairs, sim_chance(repairs->sim, 500) ? LEDGER_TASK_GO_BACK : LEDGER_TASK_RESTORE);
 }
 
+static void import_and_discard(struct repairs *repairs) {
+    struct drafter *drafter = repairs->drafter;
+    for (unsigned round = 0; round < 2; round++) {
+        drafter_import(drafter);
+        await(repairs, drafter_is_idle, drafter);
+        repairs->drafted = drafter_account(drafter);
+        repairs->is_sealing = sim_chance(repairs->sim, 400);
+        if (repairs->is_sealing) drafter_seal_one(drafter);
+        run_copier(repairs, LEDGER_TASK_DISCARD);
+        /* A killed run may have paused the ledger after the seal. */
+        if (repairs->is_sealing) pause_a_while(repairs);
+        await(repairs, drafter_is_idle, drafter);
+        do_chore(repairs, CHORE_SNAPSHOT);
+        drafter_judge(drafter, &repairs->snapshot);
+    }
+}
+
 void repairs_run(struct repairs *repairs) {
     static void (*const procedures[])(struct repairs *) = {pause_a_while, drop_and_copy_back,
-                                                           damage_and_repair};
+                                                           damage_and_repair, import_and_discard};
     struct sim *sim = repairs->sim;
     repairs->heal_us = sim->now_us + sim->options.hurt_us;
     do {
@@ -223,17 +252,18 @@ void repairs_run(struct repairs *repairs) {
 
 /* ---- judging ---- */
 
-/* The marker of a drop precedes its fence, as those of a pause and of a preparation do. */
+/* The marker of a drop precedes its fence, as those of a pause and of a preparation do. A discard
+ * has no fence. */
 static bool note_marker(void *ctx, const struct mvcc_change *change) {
     struct repairs *repairs = ctx;
     if (!slice_equal(change->key, MARKER)) return true;
     const enum ledger_marker_kind kind = ledger_marker_decode(change->version.value).kind;
     MEMORY_RESERVE(repairs->markers, repairs->marker_cap, repairs->marker_count + 1);
-    repairs->markers[repairs->marker_count++] =
-        (struct marker_version){change->version.commit_ts, change->version.kind != MVCC_DELETE &&
-                                                               kind != LEDGER_MARKER_PAUSING &&
-                                                               kind != LEDGER_MARKER_PREPARING &&
-                                                               kind != LEDGER_MARKER_DROP};
+    repairs->markers[repairs->marker_count++] = (struct marker_version){
+        change->version.commit_ts, change->version.kind != MVCC_DELETE &&
+                                       kind != LEDGER_MARKER_PAUSING &&
+                                       kind != LEDGER_MARKER_PREPARING &&
+                                       kind != LEDGER_MARKER_DISCARD && kind != LEDGER_MARKER_DROP};
     return true;
 }
 
@@ -279,6 +309,7 @@ struct repairs *repairs_new(struct site *site) {
     struct repairs *repairs = MEMORY_NEW(struct repairs);
     repairs->sim = site->sim;
     repairs->payers = payers_start(site);
+    repairs->drafter = drafter_new(site);
     repairs->job = (struct site_job){&kind, .life_us = UINT64_C(3) * SIM_SECOND_US,
                                      .pause_us = LOOK_US, .retired = true};
     site_add(site, &repairs->job);
@@ -287,6 +318,7 @@ struct repairs *repairs_new(struct site *site) {
 
 uint64_t repairs_free(struct repairs *repairs) {
     const uint64_t calls = payers_free(repairs->payers);
+    drafter_free(repairs->drafter);
     ledger_snapshot_clear(&repairs->snapshot);
     ledger_cursor_done(&repairs->cursor);
     idmap_done(&repairs->written);
