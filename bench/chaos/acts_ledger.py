@@ -64,6 +64,34 @@ def import_history(world: World) -> None:
                                     terms={(saver, "state"): "open"}))
 
 
+@act("ledger import", "ledger discard", weight=2)
+def import_twice(world: World) -> None:
+    """Cents are taken as euros. Late duplicates of that import may meet the corrected one."""
+    operator, source = world.operator, world.new_id("old-bank")
+    savers = world.new_id("saver"), world.new_id("saver")
+    files = [world.pair.new_path("statement").with_suffix(".csv") for _ in savers]
+    for saver, file in zip(savers, files):
+        file.write_text("id,date,amount\n" + "".join(
+            f"{saver}.{day},{datetime.date(2024, 1, 1) + datetime.timedelta(day)},100\n"
+            for day in range(HISTORY_ROWS)))
+
+    def load(*flags: str) -> None:
+        flags += "--currency", "EUR", "--counter-account", source
+        operator.must("ledger", "import", LEDGER, files[0], "--account", savers[0], *flags,
+                      "--and", files[1], "--account", savers[1], *flags)
+    load("--major-units")
+    discarded = operator.must("ledger", "discard", LEDGER, savers[0], "--yes")
+    left = world.pair.primary.rows(f"{PREFIX}a:{savers[1]}/available")
+    Rule.TRUTH.require(not left, f"{len(left)} rows are left, but {discarded}")
+    load("--minor-units", "--seal")
+    refused = operator.once("ledger", "discard", LEDGER, savers[0], "--yes")
+    Rule.ONCE.require(refused.code != 0, f"the account is sealed, but {refused}")
+    for saver in savers:
+        world.crowd.note(saver, Outcome(
+            posted={f"{saver}.{day}": {source: -100, saver: 100} for day in range(HISTORY_ROWS)},
+            terms={(saver, "state"): "open"}))
+
+
 @act("ledger redact")
 def redact(world: World) -> None:
     """The transfer's id must still count."""

@@ -138,6 +138,8 @@ def counted_entries(lines: list[dict[str, Any]]) -> list[dict[str, Any]]:
         kind = line.get("type")
         if kind == "entry" or (kind == "restored_entry" and key not in counted):
             counted[key].append(line)
+        elif kind == "removed_entry":
+            counted.pop(key, None)
         elif line.get("deleted") or line.get("state") == "declined":
             transfers.pop(key, None)
         elif kind in ("transfer", "restored_transfer"):

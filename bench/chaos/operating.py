@@ -22,7 +22,7 @@ KILLED_SHARE = 0.6
 REQUESTS = collections.defaultdict(lambda: 3, {
     "restore": 12, "import": 20, "ledger go-back": 30, "ledger archive": 15, "ledger import": 6,
     "ledger pause": 6, "ledger resume": 6, "ledger drop": 10, "standby switch": 8,
-    "standby promote": 10, "admin erase": 10})
+    "standby promote": 10, "admin erase": 10, "ledger discard": 10})
 RERUNS_MAX = 8
 ADVICE_DEPTH_MAX = 3
 USAGE_ERROR, TIMED_OUT = 2, 3

@@ -60,7 +60,7 @@ static const char *advice_for(const struct ledger_reply *outcome) {
         return "; a live transfer with this id was declined. Give this row alone another id, "
                "unless its sender has paid again since";
     if (outcome->decline.cause == LEDGER_CAUSE_OUT_OF_ORDER)
-        return "; import older files first, and files that interleave as one";
+        return "; import older files first, and files of the same days together";
     if (outcome->decline.cause == LEDGER_CAUSE_NOT_IMPORTING)
         return ", until it is sealed; import into a new account";
     return "";
@@ -71,6 +71,10 @@ static void refuse(struct import_job *job, const struct item *item,
     import_job_refuse(job, item->transfer->line, "%.*s%s", IMPORT_TEXT(outcome->text),
                       advice_for(outcome));
     job->refused_as_live += outcome->decline.cause == LEDGER_CAUSE_NOT_IMPORTING;
+    const struct import_account *account = item->transfer->accounts[0];
+    job->refused_by_draft +=
+        outcome->decline.cause == LEDGER_CAUSE_OUT_OF_ORDER ||
+        (outcome->result == LEDGER_MISMATCH && account->terms.state == LEDGER_IMPORTING);
 }
 
 /* While its turnover fits, so does each balance of an account. */
@@ -197,7 +201,7 @@ static void read_more(struct sender *sender) {
         if (status == STATUS_IO) sender->exit_code = import_job_fail_take(job, &error);
         if (status != STATUS_OK) return;
         const uint64_t number = sender->read_count++;
-        if (job->is_there[number / 8] >> number % 8 & 1) continue;
+        if (import_job_is_there(job, number)) continue;
         sender->waiting[sender->waiting_count++] =
             (struct item){import_transfer_decode(job, record), number};
     }

@@ -24,7 +24,8 @@ struct options {
     struct kv_options kv;
     bool dry_run, seal, minor_units, major_units;
     char *currency, *decimals, *account, *counter_account, *opening_balance, *id_prefix;
-    struct config_list outside;
+    struct config_list outside, more_files;
+    const struct command_args *args;
     char *decimal_mark, *date_format, *time_zone, *ambiguous_time, *order;
     char *encoding, *delimiter, *columns, *skip_lines;
     char *column_names[IMPORT_ROLES];
@@ -43,6 +44,9 @@ static const struct config_option option_table[] = {
     FLAG("dry-run", dry_run, "judge the file, but write nothing"),
     FLAG("seal", seal,
          "at the end, let the file's accounts take live transfers, and never an import again"),
+    OPTION_OF(
+        struct options, "and", CONFIG_LIST, more_files, "", "", 0, 0,
+        "one more file, merged by date; the flags for reading it follow, and none carry over"),
     TEXT("currency", currency,
          "the currency of the rows that name none, and of their new accounts"),
     TEXT("decimals", decimals, "the decimals of new accounts in --currency; if empty, the usual"),
@@ -109,9 +113,11 @@ static const struct config_table table = {
     .examples = "  flotilla ledger import shop 2024.csv --currency EUR --outside bank --dry-run\n"
                 "  flotilla ledger import shop 2024.csv --currency EUR --outside bank --seal\n"
                 "  flotilla ledger import home giro.csv --account giro --counter-account world\n"
+                "  flotilla ledger import home giro.csv --account giro --counter-account world \\\n"
+                "      --and card.csv --account card --counter-account world\n"
                 "  zcat legs.jsonl.gz | flotilla ledger import shop - --minor-units\n",
     TABLE_OPTIONS(option_table),
-    LEDGER_OPERANDS(struct options, " FILE", 2, 2),
+    LEDGER_OPERANDS(struct options, " FILE [--and FILE]...", 2, 2),
 };
 
 /* ---- options: these return NULL, or what is wrong ---- */
@@ -273,21 +279,25 @@ static const char *advice_on_refusals(const struct import_job *job) {
            "new accounts or a new ledger, and let the import open them";
 }
 
-static int judge(const struct options *options, struct import_job *job) {
-    int exit_code = read_file(options, job);
-    if (exit_code == CMD_OK) exit_code = import_make_transfers(job);
-    if (exit_code == CMD_OK) exit_code = import_check_balances(job);
-    if (exit_code == CMD_OK) exit_code = import_judge_transfers(job);
+static void advise_on_draft(const struct import_job *job) {
+    common_complain_text(job->session->command,
+                         "an earlier import that is not sealed can be taken back with `flotilla "
+                         "ledger discard %.*s`. Then import the right files; for several of the "
+                         "same days, give each further one with --and FILE and its flags",
+                         IMPORT_TEXT(job->session->ledger));
+}
+
+static int judge(struct import_job *job) {
+    const int exit_code = import_judge_transfers(job);
     if (exit_code != CMD_OK) return exit_code;
     if (job->refused > 0) {
         common_complain_text(job->session->command,
                              "%" PRIu64 " %s refused, so nothing was written; %s", job->refused,
                              job->refused == 1 ? "row is" : "rows are", advice_on_refusals(job));
+        if (job->refused_by_draft > 0) advise_on_draft(job);
         return CMD_FAILED;
     }
-    if (job->transfer_count > 0) return import_report_closing(job) ? CMD_OK : CMD_FAILED;
-    common_complain_text(job->session->command, "%s has no transfers", job->name);
-    return CMD_FAILED;
+    return import_check_closings(job);
 }
 
 static int write_all(const struct options *options, struct import_job *job) {
@@ -320,8 +330,10 @@ static int open_file(const char *path) {
     return fd;
 }
 
-static int run_job(const struct options *options, struct import_job *job) {
-    const char *path = options->kv.operands.items[1].text;
+/* From a file to its sorted transfers. */
+static int prepare_file(const struct options *options, struct import_job *job) {
+    const char *path = options->more_files.count > 0 ? options->more_files.items[0].text
+                                                     : options->kv.operands.items[1].text;
     struct import_reader_options reading = {0};
     const char *wrong = choose_forms(options, &job->forms);
     if (!wrong) wrong = choose_reading(options, &job->session->arena, &reading);
@@ -336,27 +348,90 @@ static int run_job(const struct options *options, struct import_job *job) {
     if (text.fd < 0) return CMD_USAGE;
     job->name = strcmp(path, "-") == 0 ? "standard input" : path;
     int exit_code = open_input(job, &reading, &text);
-    if (exit_code == CMD_OK) exit_code = judge(options, job);
+    if (exit_code == CMD_OK) exit_code = read_file(options, job);
     (void)close(text.fd); /* only read from */
-    if (exit_code == CMD_OK && !options->dry_run) exit_code = write_all(options, job);
-    if (exit_code == CMD_OK) import_report_result(job, options->dry_run);
-    return exit_code;
+    if (exit_code == CMD_OK) exit_code = import_make_transfers(job);
+    if (exit_code == CMD_OK) exit_code = import_check_balances(job);
+    if (exit_code != CMD_OK || job->transfer_count + job->refused > 0) return exit_code;
+    common_complain_text(job->session->command, "%s has no transfers", job->name);
+    return CMD_FAILED;
 }
 
-static int run(struct ledger_session *session, void *target) {
+static struct import_job *job_new(struct ledger_session *session) {
     struct import_job *job = MEMORY_NEW(struct import_job);
     job->session = session;
     job->movements = import_sorter_new(SORTER_MEMORY_BYTES);
     job->transfers = import_sorter_new(SORTER_MEMORY_BYTES);
-    const int exit_code = run_job(target, job);
+    return job;
+}
+
+/* ---- several files ---- */
+
+static bool begins_file(const char *word) {
+    return strcmp(word, "--and") == 0 ||
+           slice_has_prefix(slice_from_text(word), SLICE_LITERAL("--and="));
+}
+
+/* Loads the words from `*next` up to the following --and, as if they were a command of their own.
+ * False: it has said why. */
+static bool load_part(const struct options *all, struct arena *arena, size_t *next,
+                      struct options *part) {
+    static char operand[] = "-"; /* the table asks for two */
+    struct command_args args = *all->args;
+    args.words = ARENA_NEW_ARRAY(arena, char *, args.count + table.operands_min);
+    args.count = 0;
+    while (*next > 0 && args.count < table.operands_min)
+        args.words[args.count++] = operand;
+    do
+        args.words[args.count++] = all->args->words[(*next)++];
+    while (*next < all->args->count && !begins_file(all->args->words[*next]));
+    return common_load(&table, &args, part, NULL) == COMMON_GO_ON;
+}
+
+/* `parts` gets the options of each file. */
+static int prepare_files(const struct options *all, struct options *parts, struct import_job *job) {
+    const size_t count = all->more_files.count + 1;
+    int exit_code = CMD_OK;
+    size_t next = 0;
+    if (begins_file(all->args->words[0])) {
+        common_complain_text(table.command, "--and must follow the ledger and the first file");
+        return CMD_USAGE;
+    }
+    job->name = "the files";
+    job->files = (struct import_job **)memory_zalloc(count * sizeof(*job->files));
+    for (size_t i = 0; i < count && exit_code == CMD_OK; i++) {
+        if (!load_part(all, &job->session->arena, &next, &parts[i])) return CMD_USAGE;
+        job->files[job->file_count++] = job_new(job->session);
+        job->files[i]->stopped_load = job->stopped_load;
+        exit_code = prepare_file(&parts[i], job->files[i]);
+        if (exit_code == CMD_OK) exit_code = import_join_file(job);
+    }
+    return exit_code == CMD_OK ? import_join_transfers(job) : exit_code;
+}
+
+/* ---- the command ---- */
+
+static int run(struct ledger_session *session, void *target) {
+    const struct options *options = target;
+    const size_t count = options->more_files.count + 1;
+    struct options *parts = memory_zalloc(count * sizeof(*parts));
+    struct import_job *job = job_new(session);
+    int exit_code = count > 1 ? prepare_files(options, parts, job) : prepare_file(options, job);
+    if (exit_code == CMD_OK) exit_code = judge(job);
+    if (exit_code == CMD_OK) exit_code = import_warn_of_restating(job);
+    if (exit_code == CMD_OK && !options->dry_run) exit_code = write_all(options, job);
+    if (exit_code == CMD_OK) import_report_result(job, options->dry_run);
+    for (size_t i = 0; i < job->file_count; i++)
+        config_free_values(&table, &parts[i]);
     import_forget_load(job);
     import_job_done(job);
     memory_free(job);
+    memory_free(parts);
     return exit_code;
 }
 
 static int cmd_import(const struct command_args *args) {
-    struct options options = {0};
+    struct options options = {.args = args};
     reserve_time_zone();
     return ledger_main(args, &options, &options.kv, run);
 }

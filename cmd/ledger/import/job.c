@@ -11,6 +11,8 @@
 
 #define SENTENCE_BYTES_MAX 1024U
 #define ROWS_PER_LOOK 4096U /* at the clock and at signals */
+#define LINE_BITS 40U       /* of a joint line; the file lies above */
+#define LINE_MASK ((UINT64_C(1) << LINE_BITS) - 1)
 
 struct import_account *import_job_account(struct import_job *job, struct slice id) {
     struct arena *arena = &job->session->arena;
@@ -27,6 +29,22 @@ struct import_account *import_job_account(struct import_job *job, struct slice i
     return account;
 }
 
+/* It also turns the result back. */
+static uint64_t oldest_first(const struct import_job *file, uint64_t line) {
+    return (file->forms.order == IMPORT_NEWEST_FIRST ? ~line : line) & LINE_MASK;
+}
+
+uint64_t import_job_joint_line(const struct import_job *job, uint64_t line) {
+    const uint64_t index = job->file_count - 1;
+    return index << LINE_BITS | oldest_first(job->files[index], line);
+}
+
+struct import_origin import_job_origin(const struct import_job *job, uint64_t line) {
+    if (!job->files) return (struct import_origin){job, 0, line};
+    const size_t index = line >> LINE_BITS;
+    return (struct import_origin){job->files[index], index, oldest_first(job->files[index], line)};
+}
+
 void import_job_refuse(struct import_job *job, uint64_t line, const char *format, ...) {
     char sentence[SENTENCE_BYTES_MAX];
     va_list arguments;
@@ -34,11 +52,13 @@ void import_job_refuse(struct import_job *job, uint64_t line, const char *format
     (void)vsnprintf(sentence, sizeof(sentence), format, arguments); /* a longer one is cut */
     va_end(arguments);
     job->refused++;
-    if (line == 0)
-        common_complain_text(job->session->command, "--opening-balance: %s", sentence);
-    else
-        common_complain_text(job->session->command, "%s, line %" PRIu64 ": %s", job->name, line,
+    const struct import_origin origin = import_job_origin(job, line);
+    if (origin.line == 0)
+        common_complain_text(job->session->command, "%s, --opening-balance: %s", origin.file->name,
                              sentence);
+    else
+        common_complain_text(job->session->command, "%s, line %" PRIu64 ": %s", origin.file->name,
+                             origin.line, sentence);
 }
 
 int import_job_fail_take(const struct import_job *job, struct buf *error) {
@@ -99,7 +119,32 @@ int import_job_read_rows(struct import_job *job, const char *verb, import_row_fn
     return exit_code;
 }
 
+int import_job_each_transfer(const struct import_job *job, import_transfer_fn *take, void *ctx) {
+    struct buf error = {0};
+    struct slice record;
+    uint64_t number = 0;
+    int exit_code = CMD_OK;
+    enum status status = import_sorter_rewind(job->transfers, &error);
+    while (status == STATUS_OK && exit_code == CMD_OK &&
+           (status = import_sorter_next(job->transfers, &error, &record)) == STATUS_OK) {
+        struct import_transfer *transfer = import_transfer_decode(job, record);
+        exit_code = take(ctx, transfer, number++);
+        memory_free(transfer);
+        if (exit_code == CMD_OK) exit_code = import_job_check_signals(job);
+    }
+    return status == STATUS_IO ? import_job_fail_take(job, &error) : exit_code;
+}
+
+bool import_job_is_there(const struct import_job *job, uint64_t number) {
+    return job->is_there[number / 8] >> number % 8 & 1;
+}
+
 void import_job_done(struct import_job *job) {
+    for (size_t i = 0; i < job->file_count; i++) {
+        import_job_done(job->files[i]);
+        memory_free(job->files[i]);
+    }
+    memory_free((void *)job->files);
     import_reader_done(&job->reader);
     import_sorter_free(job->movements);
     import_sorter_free(job->transfers);

@@ -26,6 +26,8 @@
 
 #define IMPORT_ACCOUNTS_SHOWN_MAX 10U
 
+struct import_transfer;
+
 struct import_account {
     struct bytesmap_node node; /* its key is the id */
     uint32_t number;           /* its place in the job's list */
@@ -69,6 +71,8 @@ struct import_job {
     struct import_account *account, *counter_account; /* of a statement; NULL: not given */
     struct import_forms forms;
     struct import_reader reader;
+    struct import_job **files; /* owned; not NULL: it reads nothing, but joins these (join.c) */
+    size_t file_count;
 
     struct bytesmap accounts_by_id;
     struct import_account **accounts;
@@ -83,8 +87,9 @@ struct import_job {
     bool is_overtaken;        /* another command may have opened accounts since their look-up */
 
     uint64_t refused, empty_rows, transfer_count, new_count, written, opened, sealed;
-    uint64_t refused_as_live; /* those of `refused` whose account is not importing */
-    uint64_t unsealed;        /* the ledger's accounts that are importing after --seal */
+    uint64_t refused_as_live;  /* those of `refused` whose account is not importing */
+    uint64_t refused_by_draft; /* those that conflict with an import which is not sealed */
+    uint64_t unsealed;         /* the ledger's accounts that are importing after --seal */
     struct slice unsealed_ids[IMPORT_ACCOUNTS_SHOWN_MAX]; /* the first of those */
     uint64_t first_ms, last_ms;
     uint64_t unselected_rows;
@@ -113,7 +118,21 @@ void import_job_note_failure(const struct import_job *job, const struct ledger_r
 /* Calls `take` for each row of a pass, until it returns something other than CMD_OK. */
 typedef int import_row_fn(void *ctx, const struct import_row *row, struct slice wrong);
 int import_job_read_rows(struct import_job *job, const char *verb, import_row_fn *take, void *ctx);
+/* Likewise for the transfers, oldest first. They are numbered from 0. */
+typedef int import_transfer_fn(void *ctx, const struct import_transfer *transfer, uint64_t number);
+int import_job_each_transfer(const struct import_job *job, import_transfer_fn *take, void *ctx);
+bool import_job_is_there(const struct import_job *job, uint64_t number); /* after the trial */
 void import_job_done(struct import_job *job);
+
+/* A line of a joint job names a file too, and sorts as that file's rows do. */
+struct import_origin {
+    const struct import_job *file;
+    size_t index; /* of the file */
+    uint64_t line;
+};
+
+uint64_t import_job_joint_line(const struct import_job *job, uint64_t line); /* of its last file */
+struct import_origin import_job_origin(const struct import_job *job, uint64_t line); /* any job */
 
 /* ---- the steps ---- */
 
@@ -136,6 +155,13 @@ int import_try_transfers(struct import_job *job);
 int import_count_as_new(struct import_job *job); /* in place of the trial */
 int import_open_accounts(struct import_job *job);
 int import_write_transfers(struct import_job *job);
+
+/* ---- join.c and restated.c ---- */
+
+int import_join_file(struct import_job *job);         /* its last one, whose balances are checked */
+int import_join_transfers(struct import_job *job);    /* after all files */
+int import_check_closings(struct import_job *job);    /* of any job, after the trial */
+int import_warn_of_restating(struct import_job *job); /* likewise */
 
 /* ---- report.c ---- */
 

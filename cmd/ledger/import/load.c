@@ -102,14 +102,20 @@ static bool note_rows(void *ctx, const struct router_reply *page) {
     return *is_new;
 }
 
-/* The trial of no transfers checks the permission, which a dry run would otherwise not need. */
+/* The trial of no transfers checks the permission, which a dry run would otherwise not need.
+ * Decisions do not count, since a discard leaves them. */
 static int check_is_new(struct ledger_session *session, bool *ret_is_new) {
-    const struct ledger_span span =
-        ledger_span_of(&session->arena, ledger_prefix(&session->arena, session->ledger));
-    struct router_request scan = {.op = ROUTER_SCAN, .start = span.start, .end = span.end};
-    const int exit_code = ledger_complain(
+    struct arena *arena = &session->arena;
+    const struct ledger_span all = ledger_span_of(arena, ledger_prefix(arena, session->ledger));
+    const struct ledger_span decisions =
+        ledger_span_of(arena, ledger_section(arena, session->ledger, LEDGER_ROW_DECISION));
+    struct router_request below = {.op = ROUTER_SCAN, .start = all.start, .end = decisions.start};
+    struct router_request above = {.op = ROUTER_SCAN, .start = decisions.end, .end = all.end};
+    int exit_code = ledger_complain(
         session, ledger_ask(session, (struct ledger_request){LEDGER_IMPORT, .dry_run = true}));
-    return exit_code == CMD_OK ? kv_scan(session->kv, &scan, 1, note_rows, ret_is_new) : exit_code;
+    if (exit_code == CMD_OK) exit_code = kv_scan(session->kv, &below, 1, note_rows, ret_is_new);
+    if (exit_code != CMD_OK || !*ret_is_new) return exit_code;
+    return kv_scan(session->kv, &above, 1, note_rows, ret_is_new);
 }
 
 /* Sets `job->load`, unless there is an obstacle. */
@@ -184,7 +190,7 @@ static int run_load(struct import_job *job) {
 static int judge_again(struct import_job *job) {
     const int exit_code = judge_by_calls(job);
     if (exit_code != CMD_OK) return exit_code;
-    return job->refused == 0 && import_report_closing(job) ? CMD_OK : CMD_FAILED;
+    return job->refused == 0 ? import_check_closings(job) : CMD_FAILED;
 }
 
 int import_book_transfers(struct import_job *job) {

@@ -137,7 +137,8 @@ static void print_text(const struct import_job *job, bool is_dry_run, struct cou
         buf_printf(&text, "; %" PRIu64 " %s there already", replayed,
                    replayed == 1 ? "transfer was" : "transfers were");
     if (job->transfer_count > 0)
-        buf_printf(&text, "\nthe file runs from %.*s to %.*s (UTC)", DAY_BYTES,
+        buf_printf(&text, "\nthe %s from %.*s to %.*s (UTC)",
+                   job->files ? "files run" : "file runs", DAY_BYTES,
                    moment_format(job->first_ms << MVCC_TS_COUNTER_BITS).text, DAY_BYTES,
                    moment_format(job->last_ms << MVCC_TS_COUNTER_BITS).text);
     if (job->empty_rows > 0)
