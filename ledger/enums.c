@@ -32,6 +32,18 @@ const char *ledger_kind_name(enum ledger_kind value) {
     return ledger_kind_names[value];
 }
 
+const char *const ledger_choice_names[] = {
+    [LEDGER_CHOICE_FIXED] = "fixed",
+    [LEDGER_CHOICE_UP_TO] = "up_to",
+    [LEDGER_CHOICE_ALL] = "all",
+    [LEDGER_CHOICE_REST] = "rest",
+};
+
+const char *ledger_choice_name(enum ledger_choice value) {
+    ASSERT(value <= LEDGER_CHOICE_LAST && ledger_choice_names[value]);
+    return ledger_choice_names[value];
+}
+
 const char *const ledger_transfer_state_names[] = {
     [LEDGER_IS_POSTED] = "posted",
     [LEDGER_IS_DECLINED] = "declined",

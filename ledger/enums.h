@@ -22,13 +22,17 @@ const char *ledger_account_state_name(enum ledger_state value);
 /* The kind of a transfer, or of an entry. */
 enum ledger_kind {
     LEDGER_TRANSFER = 0,
-    /* It sets its debits aside, until it is posted, voided or expires. */
+    /* It sets its debits aside, until it is posted, voided or expires. With `of`, it is an
+     * *adjustment* of that pending transfer: its legs are added to what remains of that, and its
+     * timeout sets a new deadline. */
     LEDGER_PENDING = 1,
-    /* It ends the pending transfer `of`. Without legs it moves what that named. Otherwise it may
-     * debit less and credit differently, among the same accounts. The rest returns. */
+    /* It ends the pending transfer `of`, unless it says `keep_open`. Without legs it moves what
+     * remains of that. Otherwise it may debit less and credit differently, among the same
+     * accounts. The rest returns. */
     LEDGER_POSTING = 2,
     /* It moves back a part of the transfer `of`, or without legs all that is left. Its legs have
-     * the opposite signs. `of` may also be a pending transfer, and then stands for its posting. */
+     * the opposite signs. `of` may also be a pending transfer, and then stands for its only
+     * posting. */
     LEDGER_REVERSAL = 3,
     /* The entry of a pending transfer's void. */
     LEDGER_VOID = 4,
@@ -41,6 +45,22 @@ enum ledger_kind {
 
 extern const char *const ledger_kind_names[LEDGER_KIND_LAST + 1];
 const char *ledger_kind_name(enum ledger_kind value);
+
+/* Who chooses the amount of a leg. */
+enum ledger_choice {
+    /* The request does. */
+    LEDGER_CHOICE_FIXED = 0,
+    /* It debits as much as is available above the floor, up to its amount, which is negative. */
+    LEDGER_CHOICE_UP_TO = 1,
+    /* It debits all that is available above the floor. It has no amount. */
+    LEDGER_CHOICE_ALL = 2,
+    /* It debits or credits what balances its currency. It has no amount. */
+    LEDGER_CHOICE_REST = 3,
+};
+#define LEDGER_CHOICE_LAST LEDGER_CHOICE_REST
+
+extern const char *const ledger_choice_names[LEDGER_CHOICE_LAST + 1];
+const char *ledger_choice_name(enum ledger_choice value);
 
 /* What has become of a transfer. */
 enum ledger_transfer_state {

@@ -34,16 +34,18 @@ enum ledger_op {
     LEDGER_OPEN_ACCOUNT,   /* id, change_id, change: `terms` and `data` */
     LEDGER_UPDATE_ACCOUNT, /* id, change_id, change */
     LEDGER_GET_ACCOUNT,    /* id, until */
-    LEDGER_LIST_ACCOUNTS,  /* id, which is a prefix of theirs; limit, cursor */
+    LEDGER_LIST_ACCOUNTS,  /* id, which is a prefix of theirs, or names; until, limit, cursor */
     LEDGER_MAKE_TRANSFER,  /* transfers, of which there is one */
     LEDGER_VOID_TRANSFER,  /* id, change_id */
     LEDGER_GET_TRANSFER,   /* id */
-    LEDGER_LIST_PENDING,   /* id of the account, limit, cursor */
-    LEDGER_STATEMENT,      /* id, after, until, newest_first, with_pending, limit, cursor */
+    LEDGER_LIST_PENDING,   /* id of the account, until, limit, cursor */
+    LEDGER_STATEMENT,      /* id, after, until, newest_first, with_*, limit, cursor */
     LEDGER_IMPORT,         /* transfers, dry_run, change_id */
     LEDGER_ARCHIVE,        /* id of the account, until, copied_at */
     LEDGER_LIST_CHANGES,   /* id of the account, limit, cursor */
     LEDGER_REDACT,         /* id of the account, change_id, limit, cursor */
+    LEDGER_TRIAL_BALANCE,  /* names, which are prefixes; until, cursor */
+    LEDGER_LIST_TRANSFERS, /* after, until, with_pending, limit, cursor */
     /* For the expirer: as VOID, but NOT_FOUND before the deadline. */
     LEDGER_EXPIRE_TRANSFER,
 };
@@ -53,12 +55,13 @@ struct ledger_transfer {
     enum ledger_kind kind;
     struct slice of, data;
     uint32_t leg_count;
-    const struct ledger_leg *legs; /* account and amount */
+    const struct ledger_leg *legs; /* account, amount and choice */
     uint64_t timeout_ms;           /* PENDING */
     uint64_t time_ms;              /* of an import */
     uint32_t guard_count, op_count;
     const struct txn_guard *guards;
     const struct txn_op *ops;
+    bool forced, keep_open, may_exceed;
 };
 
 struct ledger_change {
@@ -78,7 +81,9 @@ struct ledger_request {
     const struct ledger_transfer *transfers;
     bool dry_run;
     uint64_t after, until, copied_at;
-    bool newest_first, with_pending;
+    bool newest_first, with_pending, with_transfers;
+    uint32_t name_count;
+    const struct slice *names;
     uint32_t limit;
     struct slice cursor;
     struct slice change_id;  /* empty: it has none */
@@ -114,6 +119,10 @@ struct ledger_history {
     uint32_t reversal_count;
     const struct slice *reversals;
     bool more_reversals;
+    /* Of a pending transfer that was adjusted or posted in parts, if that was read. */
+    uint32_t posting_count, adjustment_count;
+    const struct slice *postings, *adjustments;
+    const struct ledger_leg *remaining; /* as many as the record's; NULL: those, or it has ended */
 };
 
 enum ledger_transfer_state ledger_history_state(const struct ledger_history *history);
@@ -124,7 +133,15 @@ struct ledger_entry {
     enum ledger_kind kind;
     bool imported;
     struct ledger_movement movement;
-    txn_amount available, held; /* after it */
+    txn_amount available, held;          /* after it */
+    const struct ledger_history *record; /* NULL unless it was asked for */
+};
+
+struct ledger_total {
+    struct slice currency, prefix;
+    uint8_t decimals;
+    uint64_t accounts;
+    txn_amount debits, credits, held;
 };
 
 /* Valid during the callback. */
@@ -143,7 +160,10 @@ struct ledger_reply {
     const struct ledger_history *transfers;
     uint32_t entry_count;
     const struct ledger_entry *entries;
-    bool exact;                          /* of a statement */
+    bool exact;  /* of a statement or a report */
+    uint64_t at; /* the moment of a report */
+    uint32_t total_count;
+    const struct ledger_total *totals;
     struct slice cursor;                 /* text; empty: this is the last page */
     const struct ledger_reply *outcomes; /* IMPORT, if DONE: one for each of its transfers */
     uint32_t change_count;

@@ -71,8 +71,9 @@ static inline bool ledger_amount_fits(txn_amount amount) {
 struct ledger_leg {
     struct slice account;
     txn_amount amount;
-    struct slice currency; /* empty in a request, and if the transfer is declined */
-    txn_amount released;   /* of a posting: what its pending transfer had set aside there */
+    struct slice currency;     /* empty in a request, and if the transfer is declined */
+    txn_amount released;       /* of a posting: what its pending transfer had set aside there */
+    enum ledger_choice choice; /* in a request */
 };
 
 struct ledger_decline {
@@ -97,6 +98,7 @@ struct ledger_record {
     struct ledger_leg *legs; /* a posting has all accounts of its pending transfer */
     struct slice user;       /* who has asked for it; empty: that is not known */
     bool redacted;           /* its data is removed, but still part of its digest */
+    bool forced, keep_open;
 };
 
 struct slice ledger_record_encode(struct arena *arena, const struct ledger_record *record);

@@ -230,6 +230,8 @@ bool ledger_validate_request(const struct ledger_request *request, struct buf *e
     case LEDGER_REDACT:
         return validate_id("an account's id", request->id, error);
     case LEDGER_LIST_ACCOUNTS:
+    case LEDGER_TRIAL_BALANCE:
+    case LEDGER_LIST_TRANSFERS:
         return request->id.len == 0 || validate_id("the prefix", request->id, error);
     case LEDGER_MAKE_TRANSFER:
         ASSERT_CMP(request->transfer_count, ==, 1);

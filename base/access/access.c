@@ -36,6 +36,8 @@ const char *access_permission_name(enum access_permission permission) {
         return "ledger";
     case ACCESS_LEDGER_ADMIN:
         return "ledger-admin";
+    case ACCESS_LEDGER_FORCE:
+        return "ledger-force";
     }
     return "unknown";
 }

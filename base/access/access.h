@@ -26,9 +26,11 @@ enum access_permission {
     /* Since cluster version 8, and only on ledgers. Each implies READ. */
     ACCESS_LEDGER = 64,        /* their calls, but for those that could make money */
     ACCESS_LEDGER_ADMIN = 128, /* all of them */
+    ACCESS_LEDGER_FORCE = 256, /* LEDGER, and forced transfers; from cluster version 9 */
 };
-#define ACCESS_ALL 31u                                          /* root's; they imply the others */
-#define ACCESS_OF_LEDGERS (ACCESS_LEDGER | ACCESS_LEDGER_ADMIN) /* WRITE implies them */
+#define ACCESS_ALL 31u /* root's; they imply the others */
+/* WRITE implies them. */
+#define ACCESS_OF_LEDGERS (ACCESS_LEDGER | ACCESS_LEDGER_ADMIN | ACCESS_LEDGER_FORCE)
 #define ACCESS_KNOWN (ACCESS_ALL | ACCESS_APPEND | ACCESS_OF_LEDGERS)
 /* The keys of all ledgers begin with the first, and lie before the second. */
 #define ACCESS_LEDGER_PREFIX "@ledger:"

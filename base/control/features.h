@@ -100,7 +100,8 @@
     X(RESTORED_PLACEMENT, 9, "what nodes tell a restored placement")                       \
     X(SPLIT_COSTS, 9, "reports of the writes that a split would part")                     \
     X(GATHERED_WRITES, 9, "writes that routers pass on to form groups")                    \
-    X(DRAFT_IMPORTS, 9, "loads and discards of imports")
+    X(DRAFT_IMPORTS, 9, "loads and discards of imports")                                   \
+    X(CARD_PAYMENTS, 9, "adjustments, postings in parts, forcing and chosen amounts")
 
 #define FEATURE_ENUMERATOR(name, version, what) FEATURE_##name,
 enum feature { FEATURES(FEATURE_ENUMERATOR) };

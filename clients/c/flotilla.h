@@ -448,13 +448,17 @@ enum flotilla_account_state {
 /* The kind of a transfer, or of an entry. */
 enum flotilla_transfer_kind {
     FLOTILLA_KIND_TRANSFER = 0,
-    /* It sets its debits aside, until it is posted, voided or expires. */
+    /* It sets its debits aside, until it is posted, voided or expires. With `of`, it is an
+     * *adjustment* of that pending transfer: its legs are added to what remains of that, and its
+     * timeout sets a new deadline. */
     FLOTILLA_KIND_PENDING = 1,
-    /* It ends the pending transfer `of`. Without legs it moves what that named. Otherwise it may
-     * debit less and credit differently, among the same accounts. The rest returns. */
+    /* It ends the pending transfer `of`, unless it says `keep_open`. Without legs it moves what
+     * remains of that. Otherwise it may debit less and credit differently, among the same
+     * accounts. The rest returns. */
     FLOTILLA_KIND_POSTING = 2,
     /* It moves back a part of the transfer `of`, or without legs all that is left. Its legs have
-     * the opposite signs. `of` may also be a pending transfer, and then stands for its posting. */
+     * the opposite signs. `of` may also be a pending transfer, and then stands for its only
+     * posting. */
     FLOTILLA_KIND_REVERSAL = 3,
     /* The entry of a pending transfer's void. */
     FLOTILLA_KIND_VOID = 4,
@@ -462,6 +466,18 @@ enum flotilla_transfer_kind {
     FLOTILLA_KIND_EXPIRY = 5,
     /* An entry that stands for those that were archived. */
     FLOTILLA_KIND_OPENING = 6,
+};
+
+/* Who chooses the amount of a leg. */
+enum flotilla_leg_choice {
+    /* The request does. */
+    FLOTILLA_LEG_CHOICE_FIXED = 0,
+    /* It debits as much as is available above the floor, up to its amount, which is negative. */
+    FLOTILLA_LEG_CHOICE_UP_TO = 1,
+    /* It debits all that is available above the floor. It has no amount. */
+    FLOTILLA_LEG_CHOICE_ALL = 2,
+    /* It debits or credits what balances its currency. It has no amount. */
+    FLOTILLA_LEG_CHOICE_REST = 3,
 };
 
 /* What has become of a transfer. */
@@ -594,6 +610,20 @@ struct flotilla_transfer {
     const char *user;
     /* Its data has been removed. A repeat must still have that data. */
     bool redacted;
+    /* It was allowed to pass floors, ceilings and freezes. */
+    bool forced;
+    /* Of a posting: it has left the rest held. */
+    bool keep_open;
+    /* Of a pending transfer that was adjusted or posted in parts: the ids of its postings,
+     * oldest first. Only look-ups and lists of pending transfers tell this and the next two. */
+    const char *const *postings;
+    size_t posting_count;
+    /* The ids of its adjustments, oldest first. */
+    const char *const *adjustments;
+    size_t adjustment_count;
+    /* What remains of its legs while it is open, if that is not `legs`. */
+    const struct flotilla_booked_leg *remaining;
+    size_t remaining_count;
 };
 
 /* One line of an account's statement. */
@@ -612,6 +642,8 @@ struct flotilla_account_entry {
     const char *held;
     const char *available;
     bool imported;
+    /* With `with_transfers`: its transfer, with the data and all legs, in its first state. */
+    const struct flotilla_transfer *record;
 };
 
 /* One line of an account's history. It never has the account's data. */
@@ -637,6 +669,20 @@ struct flotilla_recorded_change {
     const char *floor;
     /* The greatest posted amount. It may be "none". */
     const char *ceiling;
+};
+
+/* The sums of the accounts that have one currency and one prefix. */
+struct flotilla_ledger_total {
+    const char *currency;
+    uint32_t decimals;
+    const char *prefix;
+    /* How many accounts it covers. */
+    uint64_t accounts;
+    /* The sum of the negative posted balances, without a sign. */
+    const char *debits;
+    /* The sum of the positive ones. */
+    const char *credits;
+    const char *held;
 };
 
 /* End of the generated section. */

@@ -16,6 +16,7 @@ NOTES = {"bound": ' It may be "none".', "time": " In Unix time."}
 # and in ledger/ its tag, the prefix of its constants, and the stem of its function.
 LIBRARY_PREFIXES = {"AccountState": "ACCOUNT", "TransferKind": "KIND", "TransferState": "TRANSFER"}
 CORE_NAMES = {"AccountState": ("ledger_state", "LEDGER", "ledger_account_state"),
+              "LegChoice": ("ledger_choice", "LEDGER_CHOICE", "ledger_choice"),
               "TransferKind": ("ledger_kind", "LEDGER", "ledger_kind"),
               "TransferState": ("ledger_transfer_state", "LEDGER_IS", "ledger_transfer_state")}
 

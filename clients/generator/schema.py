@@ -17,7 +17,7 @@ COLUMNS = 100
 # The messages that clients hand out, each after those that it contains. The number is that of its
 # last field when it was first released. Later fields must leave that shape as it is.
 RESULTS = {"Decline": 4, "Balances": 5, "Account": 8, "Leg": 4, "TransferRecord": 14,
-           "AccountEntry": 9, "RecordedChange": 14}
+           "AccountEntry": 9, "RecordedChange": 14, "LedgerTotal": 7}
 # Only C hands these out as they are. The others turn them into an error's key and reason.
 STEP_FIELDS = {"Decline.index", "Decline.refusal"}
 

@@ -35,13 +35,17 @@ type TransferKind string
 // The values of TransferKind.
 const (
 	KindTransfer TransferKind = "transfer"
-	// It sets its debits aside, until it is posted, voided or expires.
+	// It sets its debits aside, until it is posted, voided or expires. With `of`, it is an
+	// *adjustment* of that pending transfer: its legs are added to what remains of that, and its
+	// timeout sets a new deadline.
 	KindPending TransferKind = "pending"
-	// It ends the pending transfer `of`. Without legs it moves what that named. Otherwise it may
-	// debit less and credit differently, among the same accounts. The rest returns.
+	// It ends the pending transfer `of`, unless it says `keep_open`. Without legs it moves what
+	// remains of that. Otherwise it may debit less and credit differently, among the same accounts.
+	// The rest returns.
 	KindPosting TransferKind = "posting"
 	// It moves back a part of the transfer `of`, or without legs all that is left. Its legs have
-	// the opposite signs. `of` may also be a pending transfer, and then stands for its posting.
+	// the opposite signs. `of` may also be a pending transfer, and then stands for its only
+	// posting.
 	KindReversal TransferKind = "reversal"
 	// The entry of a pending transfer's void.
 	KindVoid TransferKind = "void"
@@ -53,6 +57,25 @@ const (
 
 func transferKindOf(value kv.TransferKind) TransferKind {
 	return nameOf[TransferKind](value, kv.TransferKind_name, "TRANSFER_KIND_")
+}
+
+// Who chooses the amount of a leg. "other" stands for those of later servers.
+type LegChoice string
+
+// The values of LegChoice.
+const (
+	// The request does.
+	LegChoiceFixed LegChoice = "fixed"
+	// It debits as much as is available above the floor, up to its amount, which is negative.
+	LegChoiceUpTo LegChoice = "up_to"
+	// It debits all that is available above the floor. It has no amount.
+	LegChoiceAll LegChoice = "all"
+	// It debits or credits what balances its currency. It has no amount.
+	LegChoiceRest LegChoice = "rest"
+)
+
+func legChoiceOf(value kv.LegChoice) LegChoice {
+	return nameOf[LegChoice](value, kv.LegChoice_name, "LEG_CHOICE_")
 }
 
 // What has become of a transfer. "other" stands for those of later servers.
@@ -245,6 +268,17 @@ type Transfer struct {
 	User string
 	// Its data has been removed. A repeat must still have that data.
 	Redacted bool
+	// It was allowed to pass floors, ceilings and freezes.
+	Forced bool
+	// Of a posting: it has left the rest held.
+	KeepOpen bool
+	// Of a pending transfer that was adjusted or posted in parts: the ids of its postings, oldest
+	// first. Only look-ups and lists of pending transfers tell this and the next two.
+	Postings []string
+	// The ids of its adjustments, oldest first.
+	Adjustments []string
+	// What remains of its legs while it is open, if that is not `legs`.
+	Remaining []Leg
 }
 
 func transferOf(m *kv.TransferRecord) Transfer {
@@ -265,6 +299,11 @@ func transferOf(m *kv.TransferRecord) Transfer {
 		MoreReversals: m.GetMoreReversals(),
 		User:          m.GetUser(),
 		Redacted:      m.GetRedacted(),
+		Forced:        m.GetForced(),
+		KeepOpen:      m.GetKeepOpen(),
+		Postings:      m.GetPostings(),
+		Adjustments:   m.GetAdjustments(),
+		Remaining:     convert(m.GetRemaining(), legOf),
 	}
 }
 
@@ -284,6 +323,8 @@ type AccountEntry struct {
 	Held      *big.Int
 	Available *big.Int
 	Imported  bool
+	// With `with_transfers`: its transfer, with the data and all legs, in its first state.
+	Record *Transfer
 }
 
 func accountEntryOf(m *kv.AccountEntry) AccountEntry {
@@ -297,6 +338,7 @@ func accountEntryOf(m *kv.AccountEntry) AccountEntry {
 		Held:       amountOf(m.GetHeld()),
 		Available:  amountOf(m.GetAvailable()),
 		Imported:   m.GetImported(),
+		Record:     convertOrNil(m.GetRecord(), transferOf),
 	}
 }
 
@@ -341,5 +383,31 @@ func recordedChangeOf(m *kv.RecordedChange) RecordedChange {
 		State:          accountStateOf(m.GetState()),
 		Floor:          amountOf(m.GetFloor()),
 		Ceiling:        amountOf(m.GetCeiling()),
+	}
+}
+
+// The sums of the accounts that have one currency and one prefix.
+type LedgerTotal struct {
+	Currency string
+	Decimals int
+	Prefix   string
+	// How many accounts it covers.
+	Accounts uint64
+	// The sum of the negative posted balances, without a sign.
+	Debits *big.Int
+	// The sum of the positive ones.
+	Credits *big.Int
+	Held    *big.Int
+}
+
+func ledgerTotalOf(m *kv.LedgerTotal) LedgerTotal {
+	return LedgerTotal{
+		Currency: m.GetCurrency(),
+		Decimals: int(m.GetDecimals()),
+		Prefix:   m.GetPrefix(),
+		Accounts: m.GetAccounts(),
+		Debits:   amountOf(m.GetDebits()),
+		Credits:  amountOf(m.GetCredits()),
+		Held:     amountOf(m.GetHeld()),
 	}
 }

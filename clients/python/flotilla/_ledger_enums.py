@@ -23,13 +23,16 @@ EntryKind = Literal[
     "transfer", "pending", "posting", "reversal", "void", "expiry", "opening"]
 TRANSFER_KINDS: dict[int, Any] = {
     0: "transfer",
-    # It sets its debits aside, until it is posted, voided or expires.
+    # It sets its debits aside, until it is posted, voided or expires. With `of`, it is an
+    # *adjustment* of that pending transfer: its legs are added to what remains of that, and its
+    # timeout sets a new deadline.
     1: "pending",
-    # It ends the pending transfer `of`. Without legs it moves what that named. Otherwise it may
-    # debit less and credit differently, among the same accounts. The rest returns.
+    # It ends the pending transfer `of`, unless it says `keep_open`. Without legs it moves what
+    # remains of that. Otherwise it may debit less and credit differently, among the same accounts.
+    # The rest returns.
     2: "posting",
     # It moves back a part of the transfer `of`, or without legs all that is left. Its legs have the
-    # opposite signs. `of` may also be a pending transfer, and then stands for its posting.
+    # opposite signs. `of` may also be a pending transfer, and then stands for its only posting.
     3: "reversal",
     # The entry of a pending transfer's void.
     4: "void",
@@ -37,6 +40,20 @@ TRANSFER_KINDS: dict[int, Any] = {
     5: "expiry",
     # An entry that stands for those that were archived.
     6: "opening",
+}
+
+# Who chooses the amount of a leg.
+LegChoice = Literal[
+    "fixed", "up_to", "all", "rest"]
+LEG_CHOICES: dict[int, Any] = {
+    # The request does.
+    0: "fixed",
+    # It debits as much as is available above the floor, up to its amount, which is negative.
+    1: "up_to",
+    # It debits all that is available above the floor. It has no amount.
+    2: "all",
+    # It debits or credits what balances its currency. It has no amount.
+    3: "rest",
 }
 
 # What has become of a transfer.

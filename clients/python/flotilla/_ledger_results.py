@@ -2,8 +2,8 @@
 """Makes the results of a ledger from its messages."""
 
 from ._ledger_enums import (ACCOUNT_STATES, CAUSES, TRANSFER_KINDS, TRANSFER_STATES)
-from ._ledger_values import (Account, AccountChange, AccountEntry, Balances, RecordedChange,
-                             Transfer)
+from ._ledger_values import (Account, AccountChange, AccountEntry, Balances, LedgerTotal,
+                             RecordedChange, Transfer)
 from ._values import EPOCH, MILLISECOND
 from .v1 import ledger_pb2 as pb
 
@@ -74,6 +74,12 @@ def transfer_of(message: pb.TransferRecord, replayed: bool = False) -> Transfer:
     )._extend({
         "user": message.user or None,
         "redacted": message.redacted or None,
+        "forced": message.forced or None,
+        "keep_open": message.keep_open or None,
+        "postings": tuple(message.postings) if message.postings else None,
+        "adjustments": tuple(message.adjustments) if message.adjustments else None,
+        "remaining": {leg.account: int(leg.amount) for leg in message.remaining} if
+        message.remaining else None,
     })
 
 
@@ -88,7 +94,9 @@ def account_entry_of(message: pb.AccountEntry) -> AccountEntry:
         held=int(message.held),
         available=int(message.available),
         imported=message.imported,
-    )
+    )._extend({
+        "record": transfer_of(message.record) if message.HasField("record") else None,
+    })
 
 
 def recorded_change_of(message: pb.RecordedChange) -> RecordedChange:
@@ -107,4 +115,16 @@ def recorded_change_of(message: pb.RecordedChange) -> RecordedChange:
         state=ACCOUNT_STATES.get(message.state, "other"),
         floor=None if message.floor == "none" else int(message.floor),
         ceiling=None if message.ceiling == "none" else int(message.ceiling),
+    )
+
+
+def ledger_total_of(message: pb.LedgerTotal) -> LedgerTotal:
+    return LedgerTotal(
+        currency=message.currency,
+        decimals=message.decimals,
+        prefix=message.prefix,
+        accounts=message.accounts,
+        debits=int(message.debits),
+        credits=int(message.credits),
+        held=int(message.held),
     )

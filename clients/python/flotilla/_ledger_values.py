@@ -159,6 +159,17 @@ class Transfer(Extended):
     """Who has made it. It has none without TLS, or from before cluster version 9."""
     redacted: typing.ClassVar[bool | None] = None
     """Its data has been removed. A repeat must still have that data."""
+    forced: typing.ClassVar[bool | None] = None
+    """It was allowed to pass floors, ceilings and freezes."""
+    keep_open: typing.ClassVar[bool | None] = None
+    """Of a posting: it has left the rest held."""
+    postings: typing.ClassVar[tuple[str, ...] | None] = None
+    """Of a pending transfer that was adjusted or posted in parts: the ids of its postings,
+    oldest first. Only look-ups and lists of pending transfers tell this and the next two."""
+    adjustments: typing.ClassVar[tuple[str, ...] | None] = None
+    """The ids of its adjustments, oldest first."""
+    remaining: typing.ClassVar[dict[str, int] | None] = None
+    """What remains of its legs while it is open, if that is not `legs`."""
 
     @property
     def time(self) -> datetime.datetime:
@@ -167,7 +178,7 @@ class Transfer(Extended):
 
 
 @dataclasses.dataclass(frozen=True, slots=True)
-class AccountEntry:
+class AccountEntry(Extended):
     """One line of an account's statement."""
 
     version: int
@@ -184,6 +195,8 @@ class AccountEntry:
     held: int
     available: int
     imported: bool
+    record: typing.ClassVar[Transfer | None] = None
+    """With `with_transfers`: its transfer, with the data and all legs, in its first state."""
 
     @property
     def time(self) -> datetime.datetime:
@@ -221,6 +234,22 @@ class RecordedChange:
     def time(self) -> datetime.datetime:
         """That of `version`, in UTC, to the millisecond."""
         return time_of(self.version)
+
+
+@dataclasses.dataclass(frozen=True, slots=True)
+class LedgerTotal:
+    """The sums of the accounts that have one currency and one prefix."""
+
+    currency: str
+    decimals: int
+    prefix: str
+    accounts: int
+    """How many accounts it covers."""
+    debits: int
+    """The sum of the negative posted balances, without a sign."""
+    credits: int
+    """The sum of the positive ones."""
+    held: int
 
 
 # End of the generated section.

@@ -273,6 +273,8 @@ ProtobufCMessage *ledger_reply_to_proto(struct arena *arena, const struct ledger
     case LEDGER_ARCHIVE:
         return write_account_response(arena, reply);
     case LEDGER_LIST_ACCOUNTS:
+    case LEDGER_TRIAL_BALANCE:
+    case LEDGER_LIST_TRANSFERS:
         return write_accounts(arena, reply);
     case LEDGER_LIST_CHANGES:
         return write_changes(arena, reply);

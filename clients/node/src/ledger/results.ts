@@ -4,6 +4,7 @@ import type { Account__Output } from "../generated/flotilla/v1/Account";
 import type { AccountEntry__Output } from "../generated/flotilla/v1/AccountEntry";
 import type { Balances__Output } from "../generated/flotilla/v1/Balances";
 import type { Decline__Output } from "../generated/flotilla/v1/Decline";
+import type { LedgerTotal__Output } from "../generated/flotilla/v1/LedgerTotal";
 import type { Leg__Output } from "../generated/flotilla/v1/Leg";
 import type { RecordedChange__Output } from "../generated/flotilla/v1/RecordedChange";
 import type { TransferRecord__Output } from "../generated/flotilla/v1/TransferRecord";
@@ -52,16 +53,21 @@ export type DeclineCause =
 /** The kinds of a new transfer. */
 export const KINDS = {
   transfer: "TRANSFER_KIND_TRANSFER",
-  /** It sets its debits aside, until it is posted, voided or expires. */
+  /**
+   * It sets its debits aside, until it is posted, voided or expires. With `of`, it is an
+   * *adjustment* of that pending transfer: its legs are added to what remains of that, and its
+   * timeout sets a new deadline.
+   */
   pending: "TRANSFER_KIND_PENDING",
   /**
-   * It ends the pending transfer `of`. Without legs it moves what that named. Otherwise it may
-   * debit less and credit differently, among the same accounts. The rest returns.
+   * It ends the pending transfer `of`, unless it says `keep_open`. Without legs it moves what
+   * remains of that. Otherwise it may debit less and credit differently, among the same accounts.
+   * The rest returns.
    */
   posting: "TRANSFER_KIND_POSTING",
   /**
    * It moves back a part of the transfer `of`, or without legs all that is left. Its legs have the
-   * opposite signs. `of` may also be a pending transfer, and then stands for its posting.
+   * opposite signs. `of` may also be a pending transfer, and then stands for its only posting.
    */
   reversal: "TRANSFER_KIND_REVERSAL",
 } as const;
@@ -189,6 +195,19 @@ export interface Transfer {
   user?: string;
   /** Its data has been removed. A repeat must still have that data. */
   redacted?: boolean;
+  /** It was allowed to pass floors, ceilings and freezes. */
+  forced?: boolean;
+  /** Of a posting: it has left the rest held. */
+  keepOpen?: boolean;
+  /**
+   * Of a pending transfer that was adjusted or posted in parts: the ids of its postings, oldest
+   * first. Only look-ups and lists of pending transfers tell this and the next two.
+   */
+  postings?: string[];
+  /** The ids of its adjustments, oldest first. */
+  adjustments?: string[];
+  /** What remains of its legs while it is open, if that is not `legs`. */
+  remaining?: Leg[];
 }
 
 export function transferOf(message: TransferRecord__Output): Transfer {
@@ -210,6 +229,11 @@ export function transferOf(message: TransferRecord__Output): Transfer {
     moreReversals: message.moreReversals,
     ...message.user && { user: message.user },
     ...message.redacted && { redacted: message.redacted },
+    ...message.forced && { forced: message.forced },
+    ...message.keepOpen && { keepOpen: message.keepOpen },
+    ...message.postings.length > 0 && { postings: message.postings },
+    ...message.adjustments.length > 0 && { adjustments: message.adjustments },
+    ...message.remaining.length > 0 && { remaining: message.remaining.map(legOf) },
   });
 }
 
@@ -233,6 +257,8 @@ export interface AccountEntry {
   held: bigint;
   available: bigint;
   imported: boolean;
+  /** With `with_transfers`: its transfer, with the data and all legs, in its first state. */
+  record?: Transfer;
 }
 
 export function accountEntryOf(message: AccountEntry__Output): AccountEntry {
@@ -247,6 +273,7 @@ export function accountEntryOf(message: AccountEntry__Output): AccountEntry {
     held: BigInt(message.held),
     available: BigInt(message.available),
     imported: message.imported,
+    ...message.record && { record: transferOf(message.record) },
   });
 }
 
@@ -294,5 +321,31 @@ export function recordedChangeOf(message: RecordedChange__Output): RecordedChang
     state: wordOf(message.state, "ACCOUNT_STATE_") as RecordedChange["state"],
     floor: message.floor === "none" ? "none" : BigInt(message.floor),
     ceiling: message.ceiling === "none" ? "none" : BigInt(message.ceiling),
+  });
+}
+
+/** The sums of the accounts that have one currency and one prefix. */
+export interface LedgerTotal {
+  currency: string;
+  decimals: number;
+  prefix: string;
+  /** How many accounts it covers. */
+  accounts: bigint;
+  /** The sum of the negative posted balances, without a sign. */
+  debits: bigint;
+  /** The sum of the positive ones. */
+  credits: bigint;
+  held: bigint;
+}
+
+export function ledgerTotalOf(message: LedgerTotal__Output): LedgerTotal {
+  return withJson({
+    currency: message.currency,
+    decimals: message.decimals,
+    prefix: message.prefix,
+    accounts: BigInt(message.accounts),
+    debits: BigInt(message.debits),
+    credits: BigInt(message.credits),
+    held: BigInt(message.held),
   });
 }

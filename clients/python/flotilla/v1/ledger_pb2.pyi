@@ -19,6 +19,10 @@ LEDGER_RESULT_INVALID: LedgerResult
 LEDGER_RESULT_MISMATCH: LedgerResult
 LEDGER_RESULT_NOT_FOUND: LedgerResult
 LEDGER_RESULT_UNSPECIFIED: LedgerResult
+LEG_CHOICE_ALL: LegChoice
+LEG_CHOICE_FIXED: LegChoice
+LEG_CHOICE_REST: LegChoice
+LEG_CHOICE_UP_TO: LegChoice
 TRANSFER_KIND_EXPIRY: TransferKind
 TRANSFER_KIND_OPENING: TransferKind
 TRANSFER_KIND_PENDING: TransferKind
@@ -54,7 +58,7 @@ class Account(_message.Message):
     def __init__(self, id: _Optional[str] = ..., currency: _Optional[str] = ..., decimals: _Optional[int] = ..., state: _Optional[_Union[AccountState, str]] = ..., floor: _Optional[str] = ..., ceiling: _Optional[str] = ..., data: _Optional[bytes] = ..., balances: _Optional[_Union[Balances, _Mapping]] = ...) -> None: ...
 
 class AccountEntry(_message.Message):
-    __slots__ = ["amount", "available", "held", "held_amount", "imported", "kind", "posted", "transfer", "version"]
+    __slots__ = ["amount", "available", "held", "held_amount", "imported", "kind", "posted", "record", "transfer", "version"]
     AMOUNT_FIELD_NUMBER: _ClassVar[int]
     AVAILABLE_FIELD_NUMBER: _ClassVar[int]
     HELD_AMOUNT_FIELD_NUMBER: _ClassVar[int]
@@ -62,6 +66,7 @@ class AccountEntry(_message.Message):
     IMPORTED_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
     POSTED_FIELD_NUMBER: _ClassVar[int]
+    RECORD_FIELD_NUMBER: _ClassVar[int]
     TRANSFER_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     amount: str
@@ -71,9 +76,10 @@ class AccountEntry(_message.Message):
     imported: bool
     kind: TransferKind
     posted: str
+    record: TransferRecord
     transfer: str
     version: int
-    def __init__(self, version: _Optional[int] = ..., transfer: _Optional[str] = ..., kind: _Optional[_Union[TransferKind, str]] = ..., amount: _Optional[str] = ..., held_amount: _Optional[str] = ..., posted: _Optional[str] = ..., held: _Optional[str] = ..., available: _Optional[str] = ..., imported: bool = ...) -> None: ...
+    def __init__(self, version: _Optional[int] = ..., transfer: _Optional[str] = ..., kind: _Optional[_Union[TransferKind, str]] = ..., amount: _Optional[str] = ..., held_amount: _Optional[str] = ..., posted: _Optional[str] = ..., held: _Optional[str] = ..., available: _Optional[str] = ..., imported: bool = ..., record: _Optional[_Union[TransferRecord, _Mapping]] = ...) -> None: ...
 
 class AccountResponse(_message.Message):
     __slots__ = ["account", "decline", "replayed", "result", "text"]
@@ -90,7 +96,7 @@ class AccountResponse(_message.Message):
     def __init__(self, result: _Optional[_Union[LedgerResult, str]] = ..., text: _Optional[str] = ..., replayed: bool = ..., decline: _Optional[_Union[Decline, _Mapping]] = ..., account: _Optional[_Union[Account, _Mapping]] = ...) -> None: ...
 
 class AccountStatementRequest(_message.Message):
-    __slots__ = ["account", "after", "cursor", "ledger", "limit", "newest_first", "until", "with_pending"]
+    __slots__ = ["account", "after", "cursor", "ledger", "limit", "newest_first", "until", "with_pending", "with_transfers"]
     ACCOUNT_FIELD_NUMBER: _ClassVar[int]
     AFTER_FIELD_NUMBER: _ClassVar[int]
     CURSOR_FIELD_NUMBER: _ClassVar[int]
@@ -99,6 +105,7 @@ class AccountStatementRequest(_message.Message):
     NEWEST_FIRST_FIELD_NUMBER: _ClassVar[int]
     UNTIL_FIELD_NUMBER: _ClassVar[int]
     WITH_PENDING_FIELD_NUMBER: _ClassVar[int]
+    WITH_TRANSFERS_FIELD_NUMBER: _ClassVar[int]
     account: str
     after: int
     cursor: str
@@ -107,7 +114,8 @@ class AccountStatementRequest(_message.Message):
     newest_first: bool
     until: int
     with_pending: bool
-    def __init__(self, ledger: _Optional[str] = ..., account: _Optional[str] = ..., after: _Optional[int] = ..., until: _Optional[int] = ..., newest_first: bool = ..., limit: _Optional[int] = ..., cursor: _Optional[str] = ..., with_pending: bool = ...) -> None: ...
+    with_transfers: bool
+    def __init__(self, ledger: _Optional[str] = ..., account: _Optional[str] = ..., after: _Optional[int] = ..., until: _Optional[int] = ..., newest_first: bool = ..., limit: _Optional[int] = ..., cursor: _Optional[str] = ..., with_pending: bool = ..., with_transfers: bool = ...) -> None: ...
 
 class AccountStatementResponse(_message.Message):
     __slots__ = ["closing", "currency", "cursor", "decimals", "entries", "exact", "result", "text"]
@@ -212,29 +220,53 @@ class ImportTransfersRequest(_message.Message):
     transfers: _containers.RepeatedCompositeFieldContainer[NewTransfer]
     def __init__(self, ledger: _Optional[str] = ..., transfers: _Optional[_Iterable[_Union[NewTransfer, _Mapping]]] = ..., dry_run: bool = ..., change_id: _Optional[str] = ...) -> None: ...
 
+class LedgerTotal(_message.Message):
+    __slots__ = ["accounts", "credits", "currency", "debits", "decimals", "held", "prefix"]
+    ACCOUNTS_FIELD_NUMBER: _ClassVar[int]
+    CREDITS_FIELD_NUMBER: _ClassVar[int]
+    CURRENCY_FIELD_NUMBER: _ClassVar[int]
+    DEBITS_FIELD_NUMBER: _ClassVar[int]
+    DECIMALS_FIELD_NUMBER: _ClassVar[int]
+    HELD_FIELD_NUMBER: _ClassVar[int]
+    PREFIX_FIELD_NUMBER: _ClassVar[int]
+    accounts: int
+    credits: str
+    currency: str
+    debits: str
+    decimals: int
+    held: str
+    prefix: str
+    def __init__(self, currency: _Optional[str] = ..., decimals: _Optional[int] = ..., prefix: _Optional[str] = ..., accounts: _Optional[int] = ..., debits: _Optional[str] = ..., credits: _Optional[str] = ..., held: _Optional[str] = ...) -> None: ...
+
 class Leg(_message.Message):
-    __slots__ = ["account", "amount", "currency", "reversed"]
+    __slots__ = ["account", "amount", "choice", "currency", "reversed"]
     ACCOUNT_FIELD_NUMBER: _ClassVar[int]
     AMOUNT_FIELD_NUMBER: _ClassVar[int]
+    CHOICE_FIELD_NUMBER: _ClassVar[int]
     CURRENCY_FIELD_NUMBER: _ClassVar[int]
     REVERSED_FIELD_NUMBER: _ClassVar[int]
     account: str
     amount: str
+    choice: LegChoice
     currency: str
     reversed: str
-    def __init__(self, account: _Optional[str] = ..., amount: _Optional[str] = ..., currency: _Optional[str] = ..., reversed: _Optional[str] = ...) -> None: ...
+    def __init__(self, account: _Optional[str] = ..., amount: _Optional[str] = ..., currency: _Optional[str] = ..., reversed: _Optional[str] = ..., choice: _Optional[_Union[LegChoice, str]] = ...) -> None: ...
 
 class ListAccountsRequest(_message.Message):
-    __slots__ = ["cursor", "ledger", "limit", "prefix"]
+    __slots__ = ["at", "cursor", "ids", "ledger", "limit", "prefix"]
+    AT_FIELD_NUMBER: _ClassVar[int]
     CURSOR_FIELD_NUMBER: _ClassVar[int]
+    IDS_FIELD_NUMBER: _ClassVar[int]
     LEDGER_FIELD_NUMBER: _ClassVar[int]
     LIMIT_FIELD_NUMBER: _ClassVar[int]
     PREFIX_FIELD_NUMBER: _ClassVar[int]
+    at: int
     cursor: str
+    ids: _containers.RepeatedScalarFieldContainer[str]
     ledger: str
     limit: int
     prefix: str
-    def __init__(self, ledger: _Optional[str] = ..., prefix: _Optional[str] = ..., limit: _Optional[int] = ..., cursor: _Optional[str] = ...) -> None: ...
+    def __init__(self, ledger: _Optional[str] = ..., prefix: _Optional[str] = ..., limit: _Optional[int] = ..., cursor: _Optional[str] = ..., at: _Optional[int] = ..., ids: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class ListAccountsResponse(_message.Message):
     __slots__ = ["accounts", "cursor"]
@@ -269,16 +301,18 @@ class ListChangesResponse(_message.Message):
     def __init__(self, result: _Optional[_Union[LedgerResult, str]] = ..., text: _Optional[str] = ..., changes: _Optional[_Iterable[_Union[RecordedChange, _Mapping]]] = ..., cursor: _Optional[str] = ...) -> None: ...
 
 class ListPendingRequest(_message.Message):
-    __slots__ = ["account", "cursor", "ledger", "limit"]
+    __slots__ = ["account", "at", "cursor", "ledger", "limit"]
     ACCOUNT_FIELD_NUMBER: _ClassVar[int]
+    AT_FIELD_NUMBER: _ClassVar[int]
     CURSOR_FIELD_NUMBER: _ClassVar[int]
     LEDGER_FIELD_NUMBER: _ClassVar[int]
     LIMIT_FIELD_NUMBER: _ClassVar[int]
     account: str
+    at: int
     cursor: str
     ledger: str
     limit: int
-    def __init__(self, ledger: _Optional[str] = ..., account: _Optional[str] = ..., limit: _Optional[int] = ..., cursor: _Optional[str] = ...) -> None: ...
+    def __init__(self, ledger: _Optional[str] = ..., account: _Optional[str] = ..., limit: _Optional[int] = ..., cursor: _Optional[str] = ..., at: _Optional[int] = ...) -> None: ...
 
 class ListPendingResponse(_message.Message):
     __slots__ = ["cursor", "result", "text", "transfers"]
@@ -292,27 +326,61 @@ class ListPendingResponse(_message.Message):
     transfers: _containers.RepeatedCompositeFieldContainer[TransferRecord]
     def __init__(self, result: _Optional[_Union[LedgerResult, str]] = ..., text: _Optional[str] = ..., transfers: _Optional[_Iterable[_Union[TransferRecord, _Mapping]]] = ..., cursor: _Optional[str] = ...) -> None: ...
 
+class ListTransfersRequest(_message.Message):
+    __slots__ = ["after", "cursor", "ledger", "limit", "until", "with_pending"]
+    AFTER_FIELD_NUMBER: _ClassVar[int]
+    CURSOR_FIELD_NUMBER: _ClassVar[int]
+    LEDGER_FIELD_NUMBER: _ClassVar[int]
+    LIMIT_FIELD_NUMBER: _ClassVar[int]
+    UNTIL_FIELD_NUMBER: _ClassVar[int]
+    WITH_PENDING_FIELD_NUMBER: _ClassVar[int]
+    after: int
+    cursor: str
+    ledger: str
+    limit: int
+    until: int
+    with_pending: bool
+    def __init__(self, ledger: _Optional[str] = ..., after: _Optional[int] = ..., until: _Optional[int] = ..., limit: _Optional[int] = ..., cursor: _Optional[str] = ..., with_pending: bool = ...) -> None: ...
+
+class ListTransfersResponse(_message.Message):
+    __slots__ = ["cursor", "exact", "transfers", "until"]
+    CURSOR_FIELD_NUMBER: _ClassVar[int]
+    EXACT_FIELD_NUMBER: _ClassVar[int]
+    TRANSFERS_FIELD_NUMBER: _ClassVar[int]
+    UNTIL_FIELD_NUMBER: _ClassVar[int]
+    cursor: str
+    exact: bool
+    transfers: _containers.RepeatedCompositeFieldContainer[TransferRecord]
+    until: int
+    def __init__(self, transfers: _Optional[_Iterable[_Union[TransferRecord, _Mapping]]] = ..., cursor: _Optional[str] = ..., until: _Optional[int] = ..., exact: bool = ...) -> None: ...
+
 class NewTransfer(_message.Message):
-    __slots__ = ["data", "guards", "id", "kind", "legs", "of", "operations", "time_ms", "timeout_ms"]
+    __slots__ = ["data", "forced", "guards", "id", "keep_open", "kind", "legs", "may_exceed", "of", "operations", "time_ms", "timeout_ms"]
     DATA_FIELD_NUMBER: _ClassVar[int]
+    FORCED_FIELD_NUMBER: _ClassVar[int]
     GUARDS_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
+    KEEP_OPEN_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
     LEGS_FIELD_NUMBER: _ClassVar[int]
+    MAY_EXCEED_FIELD_NUMBER: _ClassVar[int]
     OF_FIELD_NUMBER: _ClassVar[int]
     OPERATIONS_FIELD_NUMBER: _ClassVar[int]
     TIMEOUT_MS_FIELD_NUMBER: _ClassVar[int]
     TIME_MS_FIELD_NUMBER: _ClassVar[int]
     data: bytes
+    forced: bool
     guards: _containers.RepeatedCompositeFieldContainer[_kv_pb2.Guard]
     id: str
+    keep_open: bool
     kind: TransferKind
     legs: _containers.RepeatedCompositeFieldContainer[Leg]
+    may_exceed: bool
     of: str
     operations: _containers.RepeatedCompositeFieldContainer[_kv_pb2.Operation]
     time_ms: int
     timeout_ms: int
-    def __init__(self, id: _Optional[str] = ..., kind: _Optional[_Union[TransferKind, str]] = ..., legs: _Optional[_Iterable[_Union[Leg, _Mapping]]] = ..., of: _Optional[str] = ..., timeout_ms: _Optional[int] = ..., data: _Optional[bytes] = ..., guards: _Optional[_Iterable[_Union[_kv_pb2.Guard, _Mapping]]] = ..., operations: _Optional[_Iterable[_Union[_kv_pb2.Operation, _Mapping]]] = ..., time_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, id: _Optional[str] = ..., kind: _Optional[_Union[TransferKind, str]] = ..., legs: _Optional[_Iterable[_Union[Leg, _Mapping]]] = ..., of: _Optional[str] = ..., timeout_ms: _Optional[int] = ..., data: _Optional[bytes] = ..., guards: _Optional[_Iterable[_Union[_kv_pb2.Guard, _Mapping]]] = ..., operations: _Optional[_Iterable[_Union[_kv_pb2.Operation, _Mapping]]] = ..., time_ms: _Optional[int] = ..., forced: bool = ..., keep_open: bool = ..., may_exceed: bool = ...) -> None: ...
 
 class OpenAccountRequest(_message.Message):
     __slots__ = ["ceiling", "change_id", "currency", "data", "decimals", "floor", "id", "ledger", "state"]
@@ -417,40 +485,50 @@ class TransferName(_message.Message):
     def __init__(self, ledger: _Optional[str] = ..., id: _Optional[str] = ..., change_id: _Optional[str] = ...) -> None: ...
 
 class TransferRecord(_message.Message):
-    __slots__ = ["data", "deadline_ms", "decline", "ended_at", "id", "imported", "kind", "legs", "more_reversals", "of", "posting", "redacted", "reversals", "state", "user", "version"]
+    __slots__ = ["adjustments", "data", "deadline_ms", "decline", "ended_at", "forced", "id", "imported", "keep_open", "kind", "legs", "more_reversals", "of", "posting", "postings", "redacted", "remaining", "reversals", "state", "user", "version"]
+    ADJUSTMENTS_FIELD_NUMBER: _ClassVar[int]
     DATA_FIELD_NUMBER: _ClassVar[int]
     DEADLINE_MS_FIELD_NUMBER: _ClassVar[int]
     DECLINE_FIELD_NUMBER: _ClassVar[int]
     ENDED_AT_FIELD_NUMBER: _ClassVar[int]
+    FORCED_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     IMPORTED_FIELD_NUMBER: _ClassVar[int]
+    KEEP_OPEN_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
     LEGS_FIELD_NUMBER: _ClassVar[int]
     MORE_REVERSALS_FIELD_NUMBER: _ClassVar[int]
     OF_FIELD_NUMBER: _ClassVar[int]
+    POSTINGS_FIELD_NUMBER: _ClassVar[int]
     POSTING_FIELD_NUMBER: _ClassVar[int]
     REDACTED_FIELD_NUMBER: _ClassVar[int]
+    REMAINING_FIELD_NUMBER: _ClassVar[int]
     REVERSALS_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
     USER_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
+    adjustments: _containers.RepeatedScalarFieldContainer[str]
     data: bytes
     deadline_ms: int
     decline: Decline
     ended_at: int
+    forced: bool
     id: str
     imported: bool
+    keep_open: bool
     kind: TransferKind
     legs: _containers.RepeatedCompositeFieldContainer[Leg]
     more_reversals: bool
     of: str
     posting: str
+    postings: _containers.RepeatedScalarFieldContainer[str]
     redacted: bool
+    remaining: _containers.RepeatedCompositeFieldContainer[Leg]
     reversals: _containers.RepeatedScalarFieldContainer[str]
     state: TransferState
     user: str
     version: int
-    def __init__(self, id: _Optional[str] = ..., kind: _Optional[_Union[TransferKind, str]] = ..., state: _Optional[_Union[TransferState, str]] = ..., legs: _Optional[_Iterable[_Union[Leg, _Mapping]]] = ..., of: _Optional[str] = ..., data: _Optional[bytes] = ..., version: _Optional[int] = ..., deadline_ms: _Optional[int] = ..., imported: bool = ..., decline: _Optional[_Union[Decline, _Mapping]] = ..., ended_at: _Optional[int] = ..., posting: _Optional[str] = ..., reversals: _Optional[_Iterable[str]] = ..., more_reversals: bool = ..., user: _Optional[str] = ..., redacted: bool = ...) -> None: ...
+    def __init__(self, id: _Optional[str] = ..., kind: _Optional[_Union[TransferKind, str]] = ..., state: _Optional[_Union[TransferState, str]] = ..., legs: _Optional[_Iterable[_Union[Leg, _Mapping]]] = ..., of: _Optional[str] = ..., data: _Optional[bytes] = ..., version: _Optional[int] = ..., deadline_ms: _Optional[int] = ..., imported: bool = ..., decline: _Optional[_Union[Decline, _Mapping]] = ..., ended_at: _Optional[int] = ..., posting: _Optional[str] = ..., reversals: _Optional[_Iterable[str]] = ..., more_reversals: bool = ..., user: _Optional[str] = ..., redacted: bool = ..., forced: bool = ..., keep_open: bool = ..., postings: _Optional[_Iterable[str]] = ..., adjustments: _Optional[_Iterable[str]] = ..., remaining: _Optional[_Iterable[_Union[Leg, _Mapping]]] = ...) -> None: ...
 
 class TransferRequest(_message.Message):
     __slots__ = ["ledger", "transfer"]
@@ -475,6 +553,30 @@ class TransferResponse(_message.Message):
     transfer: TransferRecord
     version: int
     def __init__(self, result: _Optional[_Union[LedgerResult, str]] = ..., text: _Optional[str] = ..., replayed: bool = ..., decline: _Optional[_Union[Decline, _Mapping]] = ..., transfer: _Optional[_Union[TransferRecord, _Mapping]] = ..., version: _Optional[int] = ...) -> None: ...
+
+class TrialBalanceRequest(_message.Message):
+    __slots__ = ["at", "cursor", "ledger", "prefixes"]
+    AT_FIELD_NUMBER: _ClassVar[int]
+    CURSOR_FIELD_NUMBER: _ClassVar[int]
+    LEDGER_FIELD_NUMBER: _ClassVar[int]
+    PREFIXES_FIELD_NUMBER: _ClassVar[int]
+    at: int
+    cursor: str
+    ledger: str
+    prefixes: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, ledger: _Optional[str] = ..., at: _Optional[int] = ..., prefixes: _Optional[_Iterable[str]] = ..., cursor: _Optional[str] = ...) -> None: ...
+
+class TrialBalanceResponse(_message.Message):
+    __slots__ = ["at", "cursor", "exact", "totals"]
+    AT_FIELD_NUMBER: _ClassVar[int]
+    CURSOR_FIELD_NUMBER: _ClassVar[int]
+    EXACT_FIELD_NUMBER: _ClassVar[int]
+    TOTALS_FIELD_NUMBER: _ClassVar[int]
+    at: int
+    cursor: str
+    exact: bool
+    totals: _containers.RepeatedCompositeFieldContainer[LedgerTotal]
+    def __init__(self, totals: _Optional[_Iterable[_Union[LedgerTotal, _Mapping]]] = ..., cursor: _Optional[str] = ..., at: _Optional[int] = ..., exact: bool = ...) -> None: ...
 
 class UpdateAccountRequest(_message.Message):
     __slots__ = ["ceiling", "change_id", "data", "floor", "id", "ledger", "seal", "state"]
@@ -503,6 +605,9 @@ class AccountState(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []
 
 class TransferKind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = []
+
+class LegChoice(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []
 
 class TransferState(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
