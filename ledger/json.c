@@ -130,25 +130,47 @@ void ledger_json_end(cJSON *object, enum ledger_json_place place, const struct l
     add_end(object, place, end);
 }
 
+static cJSON *add_leg(cJSON *legs, enum ledger_json_place place, const struct ledger_leg *leg) {
+    cJSON *fields = json_add_object(legs, NULL);
+    add_id(fields, place, "account", leg->account);
+    ledger_json_amount(fields, "amount", leg->amount);
+    if (leg->currency.len > 0) json_add_bytes(fields, "currency", leg->currency, false);
+    return fields;
+}
+
 static void add_legs(cJSON *object, enum ledger_json_place place,
                      const struct ledger_history *history) {
     cJSON *legs = json_add_array(object, "legs");
     for (uint32_t i = 0; i < history->record.leg_count; i++) {
-        const struct ledger_leg *leg = &history->record.legs[i];
-        cJSON *fields = json_add_object(legs, NULL);
-        add_id(fields, place, "account", leg->account);
-        ledger_json_amount(fields, "amount", leg->amount);
-        if (leg->currency.len > 0) json_add_bytes(fields, "currency", leg->currency, false);
+        cJSON *fields = add_leg(legs, place, &history->record.legs[i]);
         if (history->reversed) ledger_json_amount(fields, "reversed", history->reversed[i]);
     }
 }
 
+static void add_ids(cJSON *object, enum ledger_json_place place, const char *name,
+                    const struct slice *ids, uint32_t count) {
+    cJSON *array = json_add_array(object, name);
+    for (uint32_t i = 0; i < count; i++)
+        add_id(array, place, NULL, ids[i]);
+}
+
 static void add_reversals(cJSON *object, enum ledger_json_place place,
                           const struct ledger_history *history) {
-    cJSON *reversals = json_add_array(object, "reversals");
-    for (uint32_t i = 0; i < history->reversal_count; i++)
-        add_id(reversals, place, NULL, history->reversals[i]);
+    add_ids(object, place, "reversals", history->reversals, history->reversal_count);
     json_add_bool(object, "more_reversals", history->more_reversals);
+}
+
+/* Of a pending transfer that was adjusted or posted in parts. */
+static void add_progress(cJSON *object, enum ledger_json_place place,
+                         const struct ledger_history *history) {
+    if (history->posting_count > 0)
+        add_ids(object, place, "postings", history->postings, history->posting_count);
+    if (history->adjustment_count > 0)
+        add_ids(object, place, "adjustments", history->adjustments, history->adjustment_count);
+    if (!history->remaining) return;
+    cJSON *remaining = json_add_array(object, "remaining");
+    for (uint32_t i = 0; i < history->record.leg_count; i++)
+        add_leg(remaining, place, &history->remaining[i]);
 }
 
 void ledger_json_transfer(cJSON *object, enum ledger_json_place place,
@@ -164,10 +186,13 @@ void ledger_json_transfer(cJSON *object, enum ledger_json_place place,
     if (record->redacted) json_add_bool(object, "redacted", true);
     add_id(object, place, "user", record->user);
     json_add_bool(object, "imported", record->imported);
+    if (record->forced) json_add_bool(object, "forced", true);
+    if (record->keep_open) json_add_bool(object, "keep_open", true);
     ledger_json_decline(object, place, &record->decline);
     if (record->kind == LEDGER_PENDING && record->moment_ms > 0)
         json_add_u64(object, "deadline_ms", record->moment_ms);
     if (history->end) add_end(object, place, history->end);
+    add_progress(object, place, history);
     if (history->reversed) add_reversals(object, place, history);
     ledger_json_transfer_aliases(object, place, history);
 }
@@ -191,5 +216,23 @@ void ledger_json_entry(cJSON *object, enum ledger_json_place place, struct slice
         ledger_json_balances(object, &after, with_pending);
     else if (with_pending)
         ledger_json_amount(object, "available", entry->available);
+    if (entry->record)
+        ledger_json_transfer(json_add_object(object, "record"), place, entry->record);
     ledger_json_entry_aliases(object, place, entry);
+}
+
+/* ---- totals ---- */
+
+void ledger_json_total(cJSON *object, enum ledger_json_place place,
+                       const struct ledger_total *total) {
+    json_add_bytes(object, "currency", total->currency, false);
+    json_add_u64(object, "decimals", total->decimals);
+    if (total->prefix.len > 0)
+        add_id(object, place, "prefix", total->prefix);
+    else
+        json_add_text(object, "prefix", "");
+    json_add_u64(object, "accounts", total->accounts);
+    ledger_json_amount(object, "debits", total->debits);
+    ledger_json_amount(object, "credits", total->credits);
+    ledger_json_amount(object, "held", total->held);
 }

@@ -1,4 +1,4 @@
-/* The JSON form of accounts, transfers and entries (docs/reference/ledger-json.md).
+/* The JSON form of accounts, transfers, entries and totals (docs/reference/ledger-json.md).
  *
  * A new field goes into json.c, and so reaches every place. Each function adds fields to `object`,
  * and copies what it needs. Threads: any. */
@@ -26,6 +26,9 @@ void ledger_json_decision(cJSON *object, enum ledger_json_place place,
 /* Without `with_pending`, nothing reveals what is held: such a statement is for a customer. */
 void ledger_json_entry(cJSON *object, enum ledger_json_place place, struct slice account,
                        const struct ledger_entry *entry, bool with_pending);
+/* A line of a trial balance. */
+void ledger_json_total(cJSON *object, enum ledger_json_place place,
+                       const struct ledger_total *total);
 
 /* ---- parts, for the objects around those ---- */
 
