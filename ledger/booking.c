@@ -5,13 +5,6 @@
                       */
 #define OTHER_OPS 3U /* the record; an end and a deadline, or a reversal's id */
 
-uint32_t ledger_find_leg(const struct ledger_record *record, struct slice account) {
-    uint32_t at = 0;
-    while (at < record->leg_count && !slice_equal(record->legs[at].account, account))
-        at++;
-    return at;
-}
-
 static struct ledger_booking booking_make(struct ledger_call *call, uint32_t legs,
                                           const struct ledger_transfer *own_steps) {
     const size_t ops = OTHER_OPS + (size_t)OPS_PER_LEG * legs;

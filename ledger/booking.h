@@ -34,8 +34,6 @@ struct ledger_booking ledger_book_transfer(struct ledger_call *call,
  * since it may arrive after a drop. */
 struct ledger_booking ledger_book_return(struct ledger_call *call, enum ledger_kind kind,
                                          const struct ledger_original *pending);
-/* The position of the account's leg, or the record's `leg_count`. */
-uint32_t ledger_find_leg(const struct ledger_record *record, struct slice account);
 
 static inline struct txn_op ledger_op_on(enum txn_op_kind kind, struct slice key,
                                          struct slice value) {

@@ -11,7 +11,7 @@
  *   @ledger:NAME/e:DEADLINE:HASH            the id of an open pending transfer that expires
  *   @ledger:NAME/i:HASH/                    the decision under a change id, likewise (decision.h)
  *   @ledger:NAME/t:HASH/                    a transfer's record
- *   @ledger:NAME/t:HASH/end                 how a pending transfer has ended
+ *   @ledger:NAME/t:HASH/end                 how a pending transfer has changed or ended
  *   @ledger:NAME/t:HASH/reversed/LEG        a counter: how much of that leg is reversed
  *   @ledger:NAME/t:HASH/reversed_by/HASH    the id of a reversal
  *

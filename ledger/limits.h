@@ -15,6 +15,8 @@
 #define LEDGER_TIMEOUT_MS_MAX (UINT64_C(3660) * 24 * 60 * 60 * 1000)
 /* The caller's own guards and operations of one transfer. */
 #define LEDGER_OWN_STEPS_MAX 9000U
+/* Of one pending transfer: its adjustments, and the postings that keep it open. */
+#define LEDGER_OPEN_STEPS_MAX 100U
 #define LEDGER_BATCH_MAX 1000U
 #define LEDGER_IMPORT_TRANSFERS_MAX 800U
 #define LEDGER_IMPORT_LEGS_MAX 1600U
@@ -25,7 +27,7 @@
 #define LEDGER_PENDING_PAGE_MAX 100U
 #define LEDGER_REVERSALS_SHOWN_MAX 1000U
 
-_Static_assert(LEDGER_OWN_STEPS_MAX + 6 * LEDGER_LEGS_MAX + 4 <= TXN_COMMAND_PARTS_MAX,
+_Static_assert(LEDGER_OWN_STEPS_MAX + 6 * LEDGER_LEGS_MAX + 6 <= TXN_COMMAND_PARTS_MAX,
                "a transfer is one write");
 _Static_assert(LEDGER_IMPORT_TRANSFERS_MAX + 5 * LEDGER_IMPORT_LEGS_MAX <= TXN_COMMAND_PARTS_MAX,
                "an import is one write");

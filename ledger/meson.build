@@ -2,6 +2,7 @@ ledger_sources = files(
   'accounts.c',
   'archive.c',
   'archiver.c',
+  'authorization.c',
   'balances.c',
   'batch.c',
   'booking.c',

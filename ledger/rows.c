@@ -2,6 +2,8 @@
 
 #define FORMAT 1U
 #define FORMAT_WITH_USER 2U
+#define FORMAT_WITH_FLAGS 3U
+#define FORMAT_WITH_PROGRESS 2U
 #define NO_BOUND "none"
 #define COPY "copy"
 #define COUNTING "counting"
@@ -160,7 +162,36 @@ bool ledger_terms_equal(const struct ledger_terms *a, const struct ledger_terms 
 
 /* ---- transfers ---- */
 
+uint32_t ledger_find_leg(const struct ledger_record *record, struct slice account) {
+    uint32_t at = 0;
+    while (at < record->leg_count && !slice_equal(record->legs[at].account, account))
+        at++;
+    return at;
+}
+
+enum { FORCED = 1, KEEP_OPEN = 2, MAY_EXCEED = 4, IS_LATE = 8 };
+
+static uint8_t flags_of(const struct ledger_record *record) {
+    return (uint8_t)((record->forced ? FORCED : 0) | (record->keep_open ? KEEP_OPEN : 0) |
+                     (record->may_exceed ? MAY_EXCEED : 0) | (record->is_late ? IS_LATE : 0));
+}
+
+static void decode_flags(struct decoder *in, struct ledger_record *record) {
+    const uint8_t flags = decode_u8(in);
+    const bool is_posting = record->kind == LEDGER_POSTING;
+    record->forced = (flags & FORCED) && record->kind != LEDGER_PENDING;
+    record->keep_open = (flags & KEEP_OPEN) && is_posting;
+    record->may_exceed = (flags & MAY_EXCEED) && is_posting;
+    record->is_late = (flags & IS_LATE) && is_posting && record->forced && !record->keep_open;
+    if (flags != flags_of(record)) in->failed = true;
+}
+
+static bool releases(const struct ledger_record *record) {
+    return record->kind == LEDGER_POSTING || ledger_is_adjustment(record);
+}
+
 static uint8_t format_of(const struct ledger_record *record) {
+    if (flags_of(record) != 0 || ledger_is_adjustment(record)) return FORMAT_WITH_FLAGS;
     return record->user.len > 0 || record->redacted ? FORMAT_WITH_USER : FORMAT;
 }
 
@@ -187,12 +218,13 @@ struct slice ledger_record_encode(struct arena *arena, const struct ledger_recor
         encode_bytes(&out, record->legs[i].account);
         encode_bytes(&out, record->legs[i].currency);
         txn_amount_encode(&out, record->legs[i].amount);
-        if (record->kind == LEDGER_POSTING) txn_amount_encode(&out, record->legs[i].released);
+        if (releases(record)) txn_amount_encode(&out, record->legs[i].released);
     }
-    if (format_of(record) == FORMAT_WITH_USER) {
+    if (format_of(record) >= FORMAT_WITH_USER) {
         encode_bytes(&out, record->user);
         encode_u8(&out, record->redacted);
     }
+    if (format_of(record) == FORMAT_WITH_FLAGS) encode_u8(&out, flags_of(record));
     return keep_take(arena, &out);
 }
 
@@ -213,11 +245,12 @@ static uint64_t decode_version(struct decoder *in, uint64_t row_version) {
     return stated > 0 ? stated : row_version;
 }
 
-static void decode_leg(struct decoder *in, enum ledger_kind kind, struct ledger_leg *leg) {
+static void decode_leg(struct decoder *in, const struct ledger_record *record,
+                       struct ledger_leg *leg) {
     *leg = (struct ledger_leg){.account = decode_id(in, false)};
     leg->currency = decode_bytes(in);
     leg->amount = txn_amount_decode(in);
-    if (kind == LEDGER_POSTING) leg->released = txn_amount_decode(in);
+    if (releases(record)) leg->released = txn_amount_decode(in);
     if ((leg->currency.len > 0 && !ledger_currency_is_valid(leg->currency)) ||
         !ledger_amount_fits(leg->amount) || !ledger_amount_fits(leg->released))
         in->failed = true;
@@ -249,11 +282,12 @@ bool ledger_record_decode(struct arena *arena, struct slice value, uint64_t row_
     record.leg_count = (uint32_t)leg_count;
     record.legs = ARENA_NEW_ARRAY(arena, struct ledger_leg, leg_count + 1);
     for (uint32_t i = 0; i < record.leg_count; i++)
-        decode_leg(&in, record.kind, &record.legs[i]);
-    if (format == FORMAT_WITH_USER) {
+        decode_leg(&in, &record, &record.legs[i]);
+    if (format >= FORMAT_WITH_USER) {
         record.user = decode_id(&in, true);
         record.redacted = decode_up_to(&in, 1);
     }
+    if (format == FORMAT_WITH_FLAGS) decode_flags(&in, &record);
     if (!decoder_finished(&in) || format != format_of(&record) ||
         (record.redacted && record.data.len > 0))
         return false;
@@ -261,23 +295,31 @@ bool ledger_record_decode(struct arena *arena, struct slice value, uint64_t row_
     return true;
 }
 
+static uint8_t format_of_end(const struct ledger_end *end) {
+    return end->progress.len > 0 ? FORMAT_WITH_PROGRESS : FORMAT;
+}
+
 struct slice ledger_end_encode(struct arena *arena, const struct ledger_end *end) {
     struct buf out = {0};
-    encode_u8(&out, FORMAT);
+    encode_u8(&out, format_of_end(end));
     encode_u8(&out, (uint8_t)end->kind);
     encode_varint(&out, end->version);
     encode_bytes(&out, end->posting);
+    if (end->progress.len > 0) encode_bytes(&out, end->progress);
     return keep_take(arena, &out);
 }
 
 bool ledger_end_decode(struct slice value, uint64_t row_version, struct ledger_end *ret_end) {
     struct decoder in = decoder_make(value);
     struct ledger_end end = {0};
-    if (decode_u8(&in) != FORMAT) return false;
+    const uint8_t format = decode_u8(&in);
     end.kind = (enum ledger_kind)decode_up_to(&in, LEDGER_EXPIRY);
     end.version = decode_version(&in, row_version);
     end.posting = decode_id(&in, end.kind != LEDGER_POSTING);
-    if (!decoder_finished(&in) || (end.kind != LEDGER_POSTING && end.kind < LEDGER_VOID))
+    if (format == FORMAT_WITH_PROGRESS) end.progress = decode_bytes(&in);
+    const bool is_open = end.kind == LEDGER_PENDING && end.progress.len > 0 && end.posting.len == 0;
+    if (!decoder_finished(&in) || format != format_of_end(&end) ||
+        (!is_open && end.kind != LEDGER_POSTING && end.kind < LEDGER_VOID))
         return false;
     *ret_end = end;
     return true;
@@ -367,7 +409,7 @@ bool ledger_decision_decode(struct slice value, struct ledger_decision *ret_deci
 
 struct ledger_movement ledger_movement_of(enum ledger_kind kind, const struct ledger_leg *leg) {
     const txn_amount debit = leg->amount < 0 ? -leg->amount : 0;
-    if (kind == LEDGER_PENDING) return (struct ledger_movement){.held = debit};
+    if (kind == LEDGER_PENDING) return (struct ledger_movement){.held = debit - leg->released};
     if (kind == LEDGER_VOID || kind == LEDGER_EXPIRY)
         return (struct ledger_movement){.held = -debit};
     return (struct ledger_movement){.posted = leg->amount, .held = -leg->released};

@@ -14,6 +14,11 @@
  * From cluster version 9:
  *
  *   record    with a user, or redacted: format u8 (2) ‖ as above ‖ user ‖ redacted u8
+ *   record    of an adjustment, or with a flag: format u8 (3) ‖ as format 2 ‖ flags u8 (1 forced,
+ *             2 keep_open, 4 may_exceed, 8 is_late). An adjustment's legs have `released` too.
+ *   end       with progress: format u8 (2) ‖ as above ‖ progress, as a text
+ *   progress  deadline varint ‖ leg count varint ‖ each: the amount that remains ‖
+ *             count varint ‖ each: a posting's id ‖ count varint ‖ each: an adjustment's id
  *   change    format u8 (1) ‖ version varint ‖ what u8 ‖ change id ‖ user ‖ terms
  *   decision  format u8 (1) ‖ snapshot varint ‖ digest (16) ‖ subject ‖ change id ‖ result u8 ‖
  *             cause u8 ‖ account ‖ index varint ‖ text
@@ -71,8 +76,10 @@ static inline bool ledger_amount_fits(txn_amount amount) {
 struct ledger_leg {
     struct slice account;
     txn_amount amount;
-    struct slice currency;     /* empty in a request, and if the transfer is declined */
-    txn_amount released;       /* of a posting: what its pending transfer had set aside there */
+    struct slice currency; /* empty in a request, and if the transfer is declined */
+    /* Of a posting: how much it has taken out of the held amount. Of an adjustment: by how much it
+     * has lowered the leg, be that a debit or a credit. */
+    txn_amount released;
     enum ledger_choice choice; /* in a request */
 };
 
@@ -98,18 +105,37 @@ struct ledger_record {
     struct ledger_leg *legs; /* a posting has all accounts of its pending transfer */
     struct slice user;       /* who has asked for it; empty: that is not known */
     bool redacted;           /* its data is removed, but still part of its digest */
-    bool forced, keep_open;
+    bool forced;
+    bool keep_open, may_exceed; /* of a posting */
+    bool is_late;               /* of a forced posting: it has followed an expiry */
 };
+
+/* It has only the legs that were asked for, perhaps none, and a `moment_ms` if it sets a deadline.
+ * It has no other rows of its own. */
+static inline bool ledger_is_adjustment(const struct ledger_record *record) {
+    return record->kind == LEDGER_PENDING && record->of.len > 0;
+}
+
+/* A pending transfer that was done, and is no adjustment. Only such a one has an end or indexes. */
+static inline bool ledger_is_authorization(const struct ledger_record *record) {
+    return record->kind == LEDGER_PENDING && record->of.len == 0 &&
+           record->decline.cause == LEDGER_CAUSE_NONE;
+}
+
+/* The position of the account's leg, or the record's `leg_count`. */
+uint32_t ledger_find_leg(const struct ledger_record *record, struct slice account);
 
 struct slice ledger_record_encode(struct arena *arena, const struct ledger_record *record);
 bool ledger_record_decode(struct arena *arena, struct slice value, uint64_t row_version,
                           struct ledger_record *ret_record);
 
-/* Of a pending transfer. */
+/* Of a pending transfer. One that is still open has this row from its first step on, so that the
+ * insert of a call that knows nothing of that step fails, in any release. */
 struct ledger_end {
-    enum ledger_kind kind; /* POSTING, VOID or EXPIRY */
-    uint64_t version;      /* as in a record */
-    struct slice posting;
+    enum ledger_kind kind; /* POSTING, VOID or EXPIRY; with progress also PENDING: it is open */
+    uint64_t version;      /* as in a record. While it is open, that of its last step. */
+    struct slice posting;  /* the last one; of an EXPIRY, the late one if there is one */
+    struct slice progress; /* authorization.h reads it; empty: it has none */
 };
 
 struct slice ledger_end_encode(struct arena *arena, const struct ledger_end *end);
@@ -181,7 +207,7 @@ struct ledger_movement {
     txn_amount posted, held;
 };
 
-/* For VOID and EXPIRY, the leg is that of the pending transfer. */
+/* For VOID and EXPIRY, the leg is what remained of the pending transfer (authorization.h). */
 struct ledger_movement ledger_movement_of(enum ledger_kind kind, const struct ledger_leg *leg);
 
 /* If so, the journal of `available` has an entry. That of `held` has one if that amount changes. */
