@@ -48,6 +48,7 @@ ledger_sources = files(
   'repeat.c',
   'rows.c',
   'statement.c',
+  'totals.c',
   'transfer.c',
   'undecided.c',
   'validate.c',

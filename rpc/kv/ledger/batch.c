@@ -9,10 +9,19 @@ struct ledger_served_batch {
     size_t *places; /* in the response, of the transfers that could be read */
 };
 
+static bool has_chosen_amounts(const struct ledger_transfer *transfer) {
+    for (uint32_t i = 0; i < transfer->leg_count; i++)
+        if (transfer->legs[i].choice != LEDGER_CHOICE_FIXED) return true;
+    return false;
+}
+
 static bool on_outcome(void *ctx, uint32_t index, const struct ledger_reply *reply) {
     struct ledger_serving *serving = ctx;
     const struct ledger_served_batch *batch = serving->batch;
-    batch->response.results[batch->places[index]] = ledger_outcome_to_proto(&serving->arena, reply);
+    Flotilla__V1__TransferResponse *outcome = ledger_outcome_to_proto(&serving->arena, reply);
+    if (reply->result == LEDGER_DONE && has_chosen_amounts(&serving->request.transfers[index]))
+        outcome->transfer = ledger_record_to_proto(&serving->arena, reply->transfers);
+    batch->response.results[batch->places[index]] = outcome;
     return !rpc_call_is_cut_off(serving->caller.call);
 }
 

@@ -15,7 +15,8 @@
  *   - `failure.reason` is that of the last attempt. A standby's refusal ends the call as INVALID,
  *     with REASON_STANDBY.
  *   - A record has no digest, no `released` amounts, and a `moment_ms` only if it is pending.
- *   - The record of one outcome among several has only its version.
+ *   - The record of one outcome among several has only its version, unless amounts were chosen.
+ *   - A list of accounts has its moment and its exactness only in their balances.
  *   - The account of a statement has only its currency, decimals and closing balances.
  * A reply is valid until the client's next callback begins, or the client is freed.
  *

@@ -91,6 +91,34 @@ static struct ledger_reply read_account_list(struct reader *reader,
     return reply;
 }
 
+static struct ledger_total read_total(struct reader *reader,
+                                      const Flotilla__V1__LedgerTotal *from) {
+    struct ledger_total total = {.currency = slice_from_text(from->currency),
+                                 .prefix = slice_from_text(from->prefix),
+                                 .decimals = (uint8_t)from->decimals,
+                                 .accounts = from->accounts};
+    reader->is_sound &=
+        total.currency.len <= LEDGER_CURRENCY_BYTES_MAX && from->decimals <= LEDGER_DECIMALS_MAX;
+    total.debits = read_amount(reader, from->debits);
+    total.credits = read_amount(reader, from->credits);
+    total.held = read_amount(reader, from->held);
+    return total;
+}
+
+static struct ledger_reply read_totals(struct reader *reader,
+                                       const Flotilla__V1__TrialBalanceResponse *from) {
+    struct ledger_total *totals =
+        ARENA_NEW_ARRAY(reader->arena, struct ledger_total, from->n_totals + 1);
+    for (size_t i = 0; i < from->n_totals; i++)
+        totals[i] = read_total(reader, from->totals[i]);
+    return (struct ledger_reply){.result = LEDGER_DONE,
+                                 .total_count = (uint32_t)from->n_totals,
+                                 .totals = totals,
+                                 .cursor = slice_from_text(from->cursor),
+                                 .at = from->at,
+                                 .exact = from->exact};
+}
+
 /* ---- changes ---- */
 
 static struct ledger_change_record read_change(struct reader *reader,
@@ -136,22 +164,24 @@ static struct ledger_reply read_redaction(struct reader *reader,
 
 /* ---- transfers ---- */
 
-static void read_legs(struct reader *reader, const Flotilla__V1__TransferRecord *from,
-                      struct ledger_history *history) {
-    struct ledger_leg *legs = ARENA_NEW_ARRAY(reader->arena, struct ledger_leg, from->n_legs + 1);
-    txn_amount *reversed = NULL;
-    if (from->n_legs > 0 && from->legs[0]->reversed[0])
-        reversed = ARENA_NEW_ARRAY(reader->arena, txn_amount, from->n_legs);
-    for (size_t i = 0; i < from->n_legs; i++) {
-        const Flotilla__V1__Leg *leg = from->legs[i];
-        legs[i] = (struct ledger_leg){.account = slice_from_text(leg->account),
-                                      .amount = read_amount(reader, leg->amount),
-                                      .currency = slice_from_text(leg->currency)};
-        if (reversed) reversed[i] = read_amount(reader, leg->reversed);
-    }
-    history->record.leg_count = (uint32_t)from->n_legs;
-    history->record.legs = legs;
-    history->reversed = reversed;
+static struct ledger_leg *read_legs(struct reader *reader, Flotilla__V1__Leg *const *from,
+                                    size_t count) {
+    struct ledger_leg *legs = ARENA_NEW_ARRAY(reader->arena, struct ledger_leg, count + 1);
+    for (size_t i = 0; i < count; i++)
+        legs[i] = (struct ledger_leg){.account = slice_from_text(from[i]->account),
+                                      .amount = read_amount(reader, from[i]->amount),
+                                      .currency = slice_from_text(from[i]->currency)};
+    return legs;
+}
+
+/* NULL: the legs do not tell it. */
+static const txn_amount *read_reversed(struct reader *reader,
+                                       const Flotilla__V1__TransferRecord *from) {
+    if (from->n_legs == 0 || !from->legs[0]->reversed[0]) return NULL;
+    txn_amount *reversed = ARENA_NEW_ARRAY(reader->arena, txn_amount, from->n_legs);
+    for (size_t i = 0; i < from->n_legs; i++)
+        reversed[i] = read_amount(reader, from->legs[i]->reversed);
+    return reversed;
 }
 
 /* NULL: it is no pending transfer that has ended. */
@@ -167,35 +197,58 @@ static const struct ledger_end *read_end(struct reader *reader,
     return end;
 }
 
-static void read_records(struct reader *reader, Flotilla__V1__TransferRecord *const *list,
-                         size_t count, struct ledger_reply *reply) {
+static struct ledger_record read_record(struct reader *reader,
+                                        const Flotilla__V1__TransferRecord *from) {
+    struct ledger_record record = {.kind = read_enum(reader, from->kind, LEDGER_REVERSAL),
+                                   .imported = from->imported,
+                                   .version = from->version,
+                                   .moment_ms = from->deadline_ms,
+                                   .id = slice_from_text(from->id),
+                                   .of = slice_from_text(from->of),
+                                   .user = slice_from_text(from->user),
+                                   .redacted = from->redacted,
+                                   .forced = from->forced,
+                                   .keep_open = from->keep_open,
+                                   .leg_count = (uint32_t)from->n_legs,
+                                   .data = rpc_slice_from_bytes(from->data)};
+    record.decline = read_decline(reader, from->decline);
+    record.legs = read_legs(reader, from->legs, from->n_legs);
+    return record;
+}
+
+static struct ledger_history read_history(struct reader *reader,
+                                          const Flotilla__V1__TransferRecord *from) {
+    struct arena *arena = reader->arena;
+    struct ledger_history history = {.record = read_record(reader, from),
+                                     .reversal_count = (uint32_t)from->n_reversals,
+                                     .more_reversals = from->more_reversals,
+                                     .posting_count = (uint32_t)from->n_postings,
+                                     .adjustment_count = (uint32_t)from->n_adjustments};
+    history.end = read_end(reader, from);
+    history.reversed = read_reversed(reader, from);
+    history.reversals = ledger_texts_from_proto(arena, from->reversals, from->n_reversals);
+    history.postings = ledger_texts_from_proto(arena, from->postings, from->n_postings);
+    history.adjustments = ledger_texts_from_proto(arena, from->adjustments, from->n_adjustments);
+    if (from->n_remaining > 0) {
+        reader->is_sound &= from->n_remaining == from->n_legs;
+        history.remaining = read_legs(reader, from->remaining, from->n_remaining);
+    }
+    return history;
+}
+
+static const struct ledger_history *
+read_histories(struct reader *reader, Flotilla__V1__TransferRecord *const *list, size_t count) {
     struct ledger_history *histories =
         ARENA_NEW_ARRAY(reader->arena, struct ledger_history, count + 1);
-    for (size_t i = 0; i < count; i++) {
-        const Flotilla__V1__TransferRecord *from = list[i];
-        struct slice *reversals =
-            ARENA_NEW_ARRAY(reader->arena, struct slice, from->n_reversals + 1);
-        for (size_t j = 0; j < from->n_reversals; j++)
-            reversals[j] = slice_from_text(from->reversals[j]);
-        histories[i] = (struct ledger_history){
-            .record = {.kind = read_enum(reader, from->kind, LEDGER_REVERSAL),
-                       .imported = from->imported,
-                       .version = from->version,
-                       .moment_ms = from->deadline_ms,
-                       .id = slice_from_text(from->id),
-                       .of = slice_from_text(from->of),
-                       .user = slice_from_text(from->user),
-                       .redacted = from->redacted,
-                       .data = rpc_slice_from_bytes(from->data)},
-            .reversal_count = (uint32_t)from->n_reversals,
-            .reversals = reversals,
-            .more_reversals = from->more_reversals};
-        histories[i].record.decline = read_decline(reader, from->decline);
-        histories[i].end = read_end(reader, from);
-        read_legs(reader, from, &histories[i]);
-    }
+    for (size_t i = 0; i < count; i++)
+        histories[i] = read_history(reader, list[i]);
+    return histories;
+}
+
+static void read_records(struct reader *reader, Flotilla__V1__TransferRecord *const *list,
+                         size_t count, struct ledger_reply *reply) {
     reply->transfer_count = (uint32_t)count;
-    reply->transfers = histories;
+    reply->transfers = read_histories(reader, list, count);
 }
 
 static struct ledger_reply read_transfer_response(struct reader *reader,
@@ -233,6 +286,16 @@ static struct ledger_reply read_pending_list(struct reader *reader,
     return reply;
 }
 
+static struct ledger_reply read_period(struct reader *reader,
+                                       const Flotilla__V1__ListTransfersResponse *from) {
+    struct ledger_reply reply = {.result = LEDGER_DONE,
+                                 .cursor = slice_from_text(from->cursor),
+                                 .at = from->until,
+                                 .exact = from->exact};
+    read_records(reader, from->transfers, from->n_transfers, &reply);
+    return reply;
+}
+
 /* ---- statements ---- */
 
 static struct ledger_entry read_entry(struct reader *reader,
@@ -245,6 +308,7 @@ static struct ledger_entry read_entry(struct reader *reader,
     entry.movement.held = read_amount(reader, from->held_amount);
     entry.available = read_amount(reader, from->available);
     entry.held = read_amount(reader, from->held);
+    if (from->record) entry.record = read_histories(reader, &from->record, 1);
     return entry;
 }
 
@@ -284,6 +348,9 @@ static struct ledger_reply read_any(struct reader *reader, const ProtobufCMessag
     if (type == &flotilla__v1__list_pending_response__descriptor)
         return read_pending_list(reader, from);
     if (type == &flotilla__v1__list_changes_response__descriptor) return read_changes(reader, from);
+    if (type == &flotilla__v1__trial_balance_response__descriptor) return read_totals(reader, from);
+    if (type == &flotilla__v1__list_transfers_response__descriptor)
+        return read_period(reader, from);
     if (type == &flotilla__v1__redact_account_response__descriptor)
         return read_redaction(reader, from);
     ASSERT(type == &flotilla__v1__account_statement_response__descriptor);

@@ -27,6 +27,8 @@ const struct ledger_method *ledger_method_of(enum ledger_op op, bool is_batch) {
         [LEDGER_ARCHIVE] = METHOD("ArchiveEntries", account_response),
         [LEDGER_LIST_CHANGES] = METHOD("ListChanges", list_changes_response),
         [LEDGER_REDACT] = METHOD("RedactAccount", redact_account_response),
+        [LEDGER_TRIAL_BALANCE] = METHOD("TrialBalance", trial_balance_response),
+        [LEDGER_LIST_TRANSFERS] = METHOD("ListTransfers", list_transfers_response),
     };
     ASSERT_CMP(op, <, LEDGER_EXPIRE_TRANSFER);
     ASSERT(!is_batch || op == LEDGER_MAKE_TRANSFER);
@@ -113,6 +115,17 @@ static ProtobufCMessage *write_redaction(struct writer *writer, const struct led
 
 /* ---- transfers ---- */
 
+static Flotilla__V1__Leg *write_leg(struct writer *writer, const struct ledger_leg *from) {
+    Flotilla__V1__Leg *leg = KV_NEW(writer->arena, Flotilla__V1__Leg, flotilla__v1__leg);
+    const bool needs_amount =
+        from->choice != LEDGER_CHOICE_ALL && from->choice != LEDGER_CHOICE_REST;
+    leg->account = write_text(writer, from->account);
+    leg->choice = (Flotilla__V1__LegChoice)from->choice;
+    if (needs_amount || from->amount != 0)
+        leg->amount = kv_amount_text(writer->arena, from->amount);
+    return leg;
+}
+
 static Flotilla__V1__NewTransfer *write_new_transfer(struct writer *writer,
                                                      const struct ledger_transfer *from) {
     struct arena *arena = writer->arena;
@@ -122,11 +135,8 @@ static Flotilla__V1__NewTransfer *write_new_transfer(struct writer *writer,
     transfer->kind = (Flotilla__V1__TransferKind)from->kind;
     transfer->n_legs = from->leg_count;
     transfer->legs = ARENA_NEW_ARRAY(arena, Flotilla__V1__Leg *, from->leg_count + 1);
-    for (uint32_t i = 0; i < from->leg_count; i++) {
-        transfer->legs[i] = KV_NEW(arena, Flotilla__V1__Leg, flotilla__v1__leg);
-        transfer->legs[i]->account = write_text(writer, from->legs[i].account);
-        transfer->legs[i]->amount = kv_amount_text(arena, from->legs[i].amount);
-    }
+    for (uint32_t i = 0; i < from->leg_count; i++)
+        transfer->legs[i] = write_leg(writer, &from->legs[i]);
     transfer->of = write_text(writer, from->of);
     transfer->timeout_ms = from->timeout_ms;
     transfer->time_ms = from->time_ms;
@@ -135,6 +145,9 @@ static Flotilla__V1__NewTransfer *write_new_transfer(struct writer *writer,
     transfer->guards = kv_guards_to_proto(arena, from->guards, from->guard_count);
     transfer->n_operations = from->op_count;
     transfer->operations = kv_ops_to_proto(arena, from->ops, from->op_count);
+    transfer->forced = from->forced;
+    transfer->keep_open = from->keep_open;
+    transfer->may_exceed = from->may_exceed;
     return transfer;
 }
 
@@ -188,14 +201,48 @@ static ProtobufCMessage *write_name(struct writer *writer, const struct ledger_r
 
 /* ---- lists ---- */
 
+static char **write_names(struct writer *writer, const struct ledger_request *from) {
+    char **names = ARENA_NEW_ARRAY(writer->arena, char *, (size_t)from->name_count + 1);
+    for (uint32_t i = 0; i < from->name_count; i++)
+        names[i] = write_text(writer, from->names[i]);
+    return names;
+}
+
 static ProtobufCMessage *write_list_accounts(struct writer *writer,
                                              const struct ledger_request *from) {
     Flotilla__V1__ListAccountsRequest *list = KV_NEW(
         writer->arena, Flotilla__V1__ListAccountsRequest, flotilla__v1__list_accounts_request);
     list->ledger = write_text(writer, from->ledger);
     list->prefix = write_text(writer, from->id);
+    list->at = from->until;
+    list->n_ids = from->name_count;
+    list->ids = write_names(writer, from);
     list->limit = from->limit;
     list->cursor = write_text(writer, from->cursor);
+    return &list->base;
+}
+
+static ProtobufCMessage *write_trial_balance(struct writer *writer,
+                                             const struct ledger_request *from) {
+    Flotilla__V1__TrialBalanceRequest *report = KV_NEW(
+        writer->arena, Flotilla__V1__TrialBalanceRequest, flotilla__v1__trial_balance_request);
+    report->ledger = write_text(writer, from->ledger);
+    report->at = from->until;
+    report->n_prefixes = from->name_count;
+    report->prefixes = write_names(writer, from);
+    report->cursor = write_text(writer, from->cursor);
+    return &report->base;
+}
+
+static ProtobufCMessage *write_period(struct writer *writer, const struct ledger_request *from) {
+    Flotilla__V1__ListTransfersRequest *list = KV_NEW(
+        writer->arena, Flotilla__V1__ListTransfersRequest, flotilla__v1__list_transfers_request);
+    list->ledger = write_text(writer, from->ledger);
+    list->after = from->after;
+    list->until = from->until;
+    list->limit = from->limit;
+    list->cursor = write_text(writer, from->cursor);
+    list->with_pending = from->with_pending;
     return &list->base;
 }
 
@@ -204,6 +251,7 @@ static ProtobufCMessage *write_list_pending(struct writer *writer,
     Flotilla__V1__ListPendingRequest *list =
         KV_NEW(writer->arena, Flotilla__V1__ListPendingRequest, flotilla__v1__list_pending_request);
     list->ledger = write_text(writer, from->ledger);
+    list->at = from->until;
     list->account = write_text(writer, from->id);
     list->limit = from->limit;
     list->cursor = write_text(writer, from->cursor);
@@ -233,6 +281,7 @@ static ProtobufCMessage *write_statement(struct writer *writer, const struct led
     statement->limit = from->limit;
     statement->cursor = write_text(writer, from->cursor);
     statement->with_pending = from->with_pending;
+    statement->with_transfers = from->with_transfers;
     return &statement->base;
 }
 
@@ -245,7 +294,8 @@ ledger_request_to_proto(struct arena *arena, const struct ledger_request *reques
         [LEDGER_GET_TRANSFER] = write_name,       [LEDGER_LIST_PENDING] = write_list_pending,
         [LEDGER_STATEMENT] = write_statement,     [LEDGER_IMPORT] = write_import,
         [LEDGER_ARCHIVE] = write_archive,         [LEDGER_LIST_CHANGES] = write_list_changes,
-        [LEDGER_REDACT] = write_redaction,
+        [LEDGER_REDACT] = write_redaction,        [LEDGER_TRIAL_BALANCE] = write_trial_balance,
+        [LEDGER_LIST_TRANSFERS] = write_period,
     };
     struct writer writer = {.arena = arena};
     ASSERT_CMP(request->op, <, LEDGER_EXPIRE_TRANSFER);

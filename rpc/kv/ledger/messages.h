@@ -8,6 +8,14 @@
 
 #define LEDGER_METHOD(name) "/flotilla.v1.Ledger/" name
 
+static inline struct slice *ledger_texts_from_proto(struct arena *arena, char *const *from,
+                                                    size_t count) {
+    struct slice *texts = ARENA_NEW_ARRAY(arena, struct slice, count + 1);
+    for (size_t i = 0; i < count; i++)
+        texts[i] = slice_from_text(from[i]);
+    return texts;
+}
+
 /* ---- requests.c ---- */
 
 /* Fills in what the message says; `request->op` is set. False: a field cannot be read, and `error`
@@ -24,5 +32,7 @@ ProtobufCMessage *ledger_reply_to_proto(struct arena *arena, const struct ledger
 /* Of one transfer among several, so without its record. */
 Flotilla__V1__TransferResponse *ledger_outcome_to_proto(struct arena *arena,
                                                         const struct ledger_reply *reply);
+Flotilla__V1__TransferRecord *ledger_record_to_proto(struct arena *arena,
+                                                     const struct ledger_history *history);
 
 #endif

@@ -13,6 +13,13 @@ static bool read_leg(const Flotilla__V1__Leg *from, struct ledger_leg *leg, stru
                    "a new leg has only an account and an amount; the account has the currency");
         return false;
     }
+    if ((unsigned)from->choice > LEDGER_CHOICE_LAST) {
+        buf_printf(error, "a leg's choice is one of FIXED, UP_TO, ALL and REST");
+        return false;
+    }
+    leg->choice = (enum ledger_choice)from->choice;
+    if (amount.len == 0 && (leg->choice == LEDGER_CHOICE_ALL || leg->choice == LEDGER_CHOICE_REST))
+        return true;
     if (txn_amount_parse(amount, &leg->amount)) return true;
     buf_printf(error,
                "the amount %s is no integer; give it in the currency's smallest unit, such as "
@@ -45,7 +52,10 @@ bool ledger_transfer_from_proto(struct arena *arena, const Flotilla__V1__NewTran
                                              .guard_count = (uint32_t)from->n_guards,
                                              .op_count = (uint32_t)from->n_operations,
                                              .guards = guards,
-                                             .ops = ops};
+                                             .ops = ops,
+                                             .forced = from->forced,
+                                             .keep_open = from->keep_open,
+                                             .may_exceed = from->may_exceed};
     return true;
 }
 
@@ -127,14 +137,11 @@ static void read_look_up(const void *message, struct ledger_request *request) {
         const Flotilla__V1__GetAccountRequest *from = message;
         set_names(request, from->ledger, from->id);
         request->until = from->at;
-    } else if (request->op == LEDGER_LIST_ACCOUNTS) {
-        const Flotilla__V1__ListAccountsRequest *from = message;
-        set_names(request, from->ledger, from->prefix);
-        set_page(request, from->limit, from->cursor);
     } else if (request->op == LEDGER_LIST_PENDING) {
         const Flotilla__V1__ListPendingRequest *from = message;
         set_names(request, from->ledger, from->account);
         set_page(request, from->limit, from->cursor);
+        request->until = from->at;
     } else if (request->op == LEDGER_LIST_CHANGES) {
         const Flotilla__V1__ListChangesRequest *from = message;
         set_names(request, from->ledger, from->account);
@@ -147,12 +154,42 @@ static void read_look_up(const void *message, struct ledger_request *request) {
         request->until = from->until;
         request->newest_first = from->newest_first;
         request->with_pending = from->with_pending;
+        request->with_transfers = from->with_transfers;
     } else {
         const Flotilla__V1__TransferName *from = message;
         ASSERT(from->base.descriptor == &flotilla__v1__transfer_name__descriptor);
         request->change_id = slice_from_text(from->change_id);
         set_names(request, from->ledger, from->id);
     }
+}
+
+/* False: the request is for no report. */
+static bool read_report(struct arena *arena, const void *message, struct ledger_request *request) {
+    if (request->op == LEDGER_LIST_ACCOUNTS) {
+        const Flotilla__V1__ListAccountsRequest *from = message;
+        set_names(request, from->ledger, from->prefix);
+        set_page(request, from->limit, from->cursor);
+        request->until = from->at;
+        request->name_count = (uint32_t)from->n_ids;
+        request->names = ledger_texts_from_proto(arena, from->ids, from->n_ids);
+    } else if (request->op == LEDGER_TRIAL_BALANCE) {
+        const Flotilla__V1__TrialBalanceRequest *from = message;
+        request->ledger = slice_from_text(from->ledger);
+        request->cursor = slice_from_text(from->cursor);
+        request->until = from->at;
+        request->name_count = (uint32_t)from->n_prefixes;
+        request->names = ledger_texts_from_proto(arena, from->prefixes, from->n_prefixes);
+    } else if (request->op == LEDGER_LIST_TRANSFERS) {
+        const Flotilla__V1__ListTransfersRequest *from = message;
+        request->ledger = slice_from_text(from->ledger);
+        set_page(request, from->limit, from->cursor);
+        request->after = from->after;
+        request->until = from->until;
+        request->with_pending = from->with_pending;
+    } else {
+        return false;
+    }
+    return true;
 }
 
 bool ledger_request_from_proto(struct arena *arena, const ProtobufCMessage *message,
@@ -180,7 +217,7 @@ bool ledger_request_from_proto(struct arena *arena, const ProtobufCMessage *mess
         set_names(request, archive->ledger, archive->account);
         request->until = archive->until;
         request->copied_at = archive->copied_at;
-    } else {
+    } else if (!read_report(arena, from, request)) {
         read_look_up(from, request);
     }
     return true;

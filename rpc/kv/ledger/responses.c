@@ -92,6 +92,33 @@ static ProtobufCMessage *write_accounts(struct arena *arena, const struct ledger
     return &page->base;
 }
 
+static Flotilla__V1__LedgerTotal *write_total(struct arena *arena,
+                                              const struct ledger_total *from) {
+    Flotilla__V1__LedgerTotal *total =
+        KV_NEW(arena, Flotilla__V1__LedgerTotal, flotilla__v1__ledger_total);
+    total->currency = arena_copy_text(arena, from->currency);
+    total->decimals = from->decimals;
+    total->prefix = arena_copy_text(arena, from->prefix);
+    total->accounts = from->accounts;
+    total->debits = kv_amount_text(arena, from->debits);
+    total->credits = kv_amount_text(arena, from->credits);
+    total->held = kv_amount_text(arena, from->held);
+    return total;
+}
+
+static ProtobufCMessage *write_totals(struct arena *arena, const struct ledger_reply *reply) {
+    Flotilla__V1__TrialBalanceResponse *page =
+        KV_NEW(arena, Flotilla__V1__TrialBalanceResponse, flotilla__v1__trial_balance_response);
+    page->n_totals = reply->total_count;
+    page->totals = ARENA_NEW_ARRAY(arena, Flotilla__V1__LedgerTotal *, reply->total_count + 1);
+    for (uint32_t i = 0; i < reply->total_count; i++)
+        page->totals[i] = write_total(arena, &reply->totals[i]);
+    page->cursor = arena_copy_text(arena, reply->cursor);
+    page->at = reply->at;
+    page->exact = reply->exact;
+    return &page->base;
+}
+
 /* ---- changes ---- */
 
 static Flotilla__V1__RecordedChange *write_change(struct arena *arena,
@@ -140,19 +167,50 @@ static ProtobufCMessage *write_redaction(struct arena *arena, const struct ledge
 
 /* ---- transfers ---- */
 
-static Flotilla__V1__Leg *write_leg(struct arena *arena, const struct ledger_history *history,
-                                    uint32_t index) {
-    const struct ledger_leg *from = &history->record.legs[index];
-    Flotilla__V1__Leg *leg = KV_NEW(arena, Flotilla__V1__Leg, flotilla__v1__leg);
-    leg->account = arena_copy_text(arena, from->account);
-    leg->amount = kv_amount_text(arena, from->amount);
-    leg->currency = arena_copy_text(arena, from->currency);
-    if (history->reversed) leg->reversed = kv_amount_text(arena, history->reversed[index]);
-    return leg;
+/* `reversed` may be NULL. */
+static Flotilla__V1__Leg **write_legs(struct arena *arena, const struct ledger_leg *from,
+                                      uint32_t count, const txn_amount *reversed) {
+    Flotilla__V1__Leg **legs = ARENA_NEW_ARRAY(arena, Flotilla__V1__Leg *, count + 1);
+    for (uint32_t i = 0; i < count; i++) {
+        legs[i] = KV_NEW(arena, Flotilla__V1__Leg, flotilla__v1__leg);
+        legs[i]->account = arena_copy_text(arena, from[i].account);
+        legs[i]->amount = kv_amount_text(arena, from[i].amount);
+        legs[i]->currency = arena_copy_text(arena, from[i].currency);
+        if (reversed) legs[i]->reversed = kv_amount_text(arena, reversed[i]);
+    }
+    return legs;
 }
 
-static Flotilla__V1__TransferRecord *write_record(struct arena *arena,
-                                                  const struct ledger_history *history) {
+static char **write_ids(struct arena *arena, const struct slice *from, uint32_t count) {
+    if (count == 0) return NULL;
+    char **ids = ARENA_NEW_ARRAY(arena, char *, count);
+    for (uint32_t i = 0; i < count; i++)
+        ids[i] = arena_copy_text(arena, from[i]);
+    return ids;
+}
+
+/* What has become of the transfer. */
+static void write_history(struct arena *arena, const struct ledger_history *history,
+                          Flotilla__V1__TransferRecord *record) {
+    if (history->end) {
+        record->ended_at = history->end->version;
+        record->posting = arena_copy_text(arena, history->end->posting);
+    }
+    record->n_reversals = history->reversal_count;
+    record->reversals = write_ids(arena, history->reversals, history->reversal_count);
+    record->more_reversals = history->more_reversals;
+    record->n_postings = history->posting_count;
+    record->postings = write_ids(arena, history->postings, history->posting_count);
+    record->n_adjustments = history->adjustment_count;
+    record->adjustments = write_ids(arena, history->adjustments, history->adjustment_count);
+    if (history->remaining) {
+        record->n_remaining = history->record.leg_count;
+        record->remaining = write_legs(arena, history->remaining, history->record.leg_count, NULL);
+    }
+}
+
+Flotilla__V1__TransferRecord *ledger_record_to_proto(struct arena *arena,
+                                                     const struct ledger_history *history) {
     const struct ledger_record *from = &history->record;
     Flotilla__V1__TransferRecord *record =
         KV_NEW(arena, Flotilla__V1__TransferRecord, flotilla__v1__transfer_record);
@@ -160,9 +218,7 @@ static Flotilla__V1__TransferRecord *write_record(struct arena *arena,
     record->kind = (Flotilla__V1__TransferKind)from->kind;
     record->state = (Flotilla__V1__TransferState)ledger_history_state(history);
     record->n_legs = from->leg_count;
-    record->legs = ARENA_NEW_ARRAY(arena, Flotilla__V1__Leg *, from->leg_count + 1);
-    for (uint32_t i = 0; i < from->leg_count; i++)
-        record->legs[i] = write_leg(arena, history, i);
+    record->legs = write_legs(arena, from->legs, from->leg_count, history->reversed);
     record->of = arena_copy_text(arena, from->of);
     record->data = copy_bytes(arena, from->data);
     record->version = from->version;
@@ -170,17 +226,20 @@ static Flotilla__V1__TransferRecord *write_record(struct arena *arena,
     record->imported = from->imported;
     record->user = arena_copy_text(arena, from->user);
     record->redacted = from->redacted;
+    record->forced = from->forced;
+    record->keep_open = from->keep_open;
     record->decline = write_decline(arena, &from->decline);
-    if (history->end) {
-        record->ended_at = history->end->version;
-        record->posting = arena_copy_text(arena, history->end->posting);
-    }
-    record->n_reversals = history->reversal_count;
-    record->reversals = ARENA_NEW_ARRAY(arena, char *, history->reversal_count + 1);
-    for (uint32_t i = 0; i < history->reversal_count; i++)
-        record->reversals[i] = arena_copy_text(arena, history->reversals[i]);
-    record->more_reversals = history->more_reversals;
+    write_history(arena, history, record);
     return record;
+}
+
+static Flotilla__V1__TransferRecord **write_records(struct arena *arena,
+                                                    const struct ledger_reply *reply) {
+    Flotilla__V1__TransferRecord **records =
+        ARENA_NEW_ARRAY(arena, Flotilla__V1__TransferRecord *, reply->transfer_count + 1);
+    for (uint32_t i = 0; i < reply->transfer_count; i++)
+        records[i] = ledger_record_to_proto(arena, &reply->transfers[i]);
+    return records;
 }
 
 Flotilla__V1__TransferResponse *ledger_outcome_to_proto(struct arena *arena,
@@ -199,7 +258,8 @@ Flotilla__V1__TransferResponse *ledger_outcome_to_proto(struct arena *arena,
 static ProtobufCMessage *write_transfer_response(struct arena *arena,
                                                  const struct ledger_reply *reply) {
     Flotilla__V1__TransferResponse *response = ledger_outcome_to_proto(arena, reply);
-    if (reply->transfer_count > 0) response->transfer = write_record(arena, reply->transfers);
+    if (reply->transfer_count > 0)
+        response->transfer = ledger_record_to_proto(arena, reply->transfers);
     return &response->base;
 }
 
@@ -209,11 +269,19 @@ static ProtobufCMessage *write_pending(struct arena *arena, const struct ledger_
     page->result = (Flotilla__V1__LedgerResult)reply->result;
     page->text = kv_printable(arena, reply->text);
     page->n_transfers = reply->transfer_count;
-    page->transfers =
-        ARENA_NEW_ARRAY(arena, Flotilla__V1__TransferRecord *, reply->transfer_count + 1);
-    for (uint32_t i = 0; i < reply->transfer_count; i++)
-        page->transfers[i] = write_record(arena, &reply->transfers[i]);
+    page->transfers = write_records(arena, reply);
     page->cursor = arena_copy_text(arena, reply->cursor);
+    return &page->base;
+}
+
+static ProtobufCMessage *write_period(struct arena *arena, const struct ledger_reply *reply) {
+    Flotilla__V1__ListTransfersResponse *page =
+        KV_NEW(arena, Flotilla__V1__ListTransfersResponse, flotilla__v1__list_transfers_response);
+    page->n_transfers = reply->transfer_count;
+    page->transfers = write_records(arena, reply);
+    page->cursor = arena_copy_text(arena, reply->cursor);
+    page->until = reply->at;
+    page->exact = reply->exact;
     return &page->base;
 }
 
@@ -243,6 +311,7 @@ static Flotilla__V1__AccountEntry *write_entry(struct arena *arena,
     entry->held = kv_amount_text(arena, from->held);
     entry->available = kv_amount_text(arena, from->available);
     entry->imported = from->imported;
+    if (from->record) entry->record = ledger_record_to_proto(arena, from->record);
     return entry;
 }
 
@@ -273,9 +342,11 @@ ProtobufCMessage *ledger_reply_to_proto(struct arena *arena, const struct ledger
     case LEDGER_ARCHIVE:
         return write_account_response(arena, reply);
     case LEDGER_LIST_ACCOUNTS:
-    case LEDGER_TRIAL_BALANCE:
-    case LEDGER_LIST_TRANSFERS:
         return write_accounts(arena, reply);
+    case LEDGER_TRIAL_BALANCE:
+        return write_totals(arena, reply);
+    case LEDGER_LIST_TRANSFERS:
+        return write_period(arena, reply);
     case LEDGER_LIST_CHANGES:
         return write_changes(arena, reply);
     case LEDGER_REDACT:

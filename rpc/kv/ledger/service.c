@@ -25,6 +25,7 @@ static const struct method methods[] = {
     METHOD("UpdateAccount", update_account_request, LEDGER_UPDATE_ACCOUNT),
     METHOD("GetAccount", get_account_request, LEDGER_GET_ACCOUNT),
     METHOD("ListAccounts", list_accounts_request, LEDGER_LIST_ACCOUNTS),
+    METHOD("TrialBalance", trial_balance_request, LEDGER_TRIAL_BALANCE),
     METHOD("ListChanges", list_changes_request, LEDGER_LIST_CHANGES),
     METHOD("RedactAccount", redact_account_request, LEDGER_REDACT),
     METHOD("Transfer", transfer_request, LEDGER_MAKE_TRANSFER),
@@ -32,6 +33,7 @@ static const struct method methods[] = {
     METHOD("VoidTransfer", transfer_name, LEDGER_VOID_TRANSFER),
     METHOD("GetTransfer", transfer_name, LEDGER_GET_TRANSFER),
     METHOD("ListPending", list_pending_request, LEDGER_LIST_PENDING),
+    METHOD("ListTransfers", list_transfers_request, LEDGER_LIST_TRANSFERS),
     METHOD("AccountStatement", account_statement_request, LEDGER_STATEMENT),
     METHOD("ImportTransfers", import_transfers_request, LEDGER_IMPORT),
     METHOD("ArchiveEntries", archive_entries_request, LEDGER_ARCHIVE),
@@ -233,7 +235,7 @@ static void on_call(void *ctx, struct rpc_call *call, struct slice bytes) {
 static enum rpc_call_kind kind_of(enum ledger_op op) {
     if (op == LEDGER_GET_ACCOUNT || op == LEDGER_GET_TRANSFER) return RPC_KIND_READ;
     if (op == LEDGER_LIST_ACCOUNTS || op == LEDGER_LIST_PENDING || op == LEDGER_STATEMENT ||
-        op == LEDGER_LIST_CHANGES)
+        op == LEDGER_LIST_CHANGES || op == LEDGER_TRIAL_BALANCE || op == LEDGER_LIST_TRANSFERS)
         return RPC_KIND_SCAN;
     return op == LEDGER_IMPORT || op == LEDGER_ARCHIVE || op == LEDGER_REDACT ? RPC_KIND_BULK
                                                                               : RPC_KIND_LEDGER;
