@@ -5,6 +5,7 @@ import pkgutil
 from . import tuples
 from ._blocking import (AccountStatement, Client, Lease, Ledger, Listing, Lock, Scan, Transaction,
                         Watch)
+from ._blocking import TransferListing as TransferListing  # noqa: F401
 from ._client import AsyncClient
 from ._errors import (Compacted, Conflict, Damaged, Declined, Denied, Ended, Error,
                       HistoryBroken, HoldState, Invalid, Mismatch, NotDone, NotFound, Refused,
@@ -13,10 +14,14 @@ from ._holds import OpenHolds
 from ._journals import Balance, Entry, Statement
 from ._leases import AsyncLease, AsyncLock
 from ._ledger import AsyncLedger
+from ._ledger_choices import ALL as ALL, REST as REST, up_to as up_to  # noqa: F401
+from ._ledger_choices import Chosen as Chosen, NewLegs as NewLegs  # noqa: F401
 from ._ledger_enums import Cause
 from ._ledger_lists import AsyncAccountStatement, AsyncListing
+from ._ledger_lists import AsyncTransferListing as AsyncTransferListing  # noqa: F401
 from ._ledger_values import (Account, AccountChange, AccountEntry, Balances, Legs, NewTransfer,
                              Transfer, TransferOutcome)
+from ._ledger_values import LedgerTotal as LedgerTotal, TrialBalance as TrialBalance  # noqa: F401
 from ._ledger_values import RecordedChange as RecordedChange  # noqa: F401
 from ._reads import AsyncScan
 from ._transaction import AsyncTransaction

@@ -11,7 +11,7 @@ from ._background import background, run
 from ._client import AsyncClient
 from ._leases import AsyncLease, AsyncLock, never
 from ._ledger import AsyncLedger
-from ._ledger_lists import AsyncAccountStatement, AsyncListing
+from ._ledger_lists import AsyncAccountStatement, AsyncListing, AsyncTransferListing
 from ._ledger_values import (Account, AccountEntry, Balances, NewTransfer, RecordedChange, Transfer,
                              TransferOutcome)
 from ._reads import AsyncScan
@@ -258,6 +258,22 @@ class AccountStatement(Listing[AccountEntry]):
         return self._twin.exact
 
 
+class TransferListing(Listing[Transfer]):
+    """The transfers of a period. Its other attributes are known once the iteration has begun."""
+
+    _twin: AsyncTransferListing
+
+    @property
+    def until(self) -> int:
+        """The end of the period, and so the `after` of the next one."""
+        return self._twin.until
+
+    @property
+    def exact(self) -> bool:
+        """As of a statement, but for all accounts. It is final once the iteration has ended."""
+        return self._twin.exact
+
+
 class Ledger:
     """Accounts and transfers. Amounts are ints in the currency's smallest unit, such as cents.
 
@@ -275,14 +291,17 @@ class Ledger:
     close_account = blocking(AsyncLedger.close_account)
     account = blocking(AsyncLedger.account)
     accounts = wrapping(AsyncLedger.accounts, Listing[Account])
+    trial_balance = blocking(AsyncLedger.trial_balance)
     changes = wrapping(AsyncLedger.changes, Listing[RecordedChange])
     statement = wrapping(AsyncLedger.statement, AccountStatement)
     transfer = blocking(AsyncLedger.transfer)
     authorize = blocking(AsyncLedger.authorize)
+    adjust = blocking(AsyncLedger.adjust)
     post = blocking(AsyncLedger.post)
     void = blocking(AsyncLedger.void)
     reverse = blocking(AsyncLedger.reverse)
     look_up = blocking(AsyncLedger.look_up)
+    transfers = wrapping(AsyncLedger.transfers, TransferListing)
     pending = wrapping(AsyncLedger.pending, Listing[Transfer])
 
     def batch(self, transfers: Iterable[NewTransfer], *,

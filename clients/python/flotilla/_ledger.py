@@ -7,12 +7,13 @@ from typing import Any
 from . import _ledger_calls as calls
 from ._errors import Invalid, Unknown
 from ._journals import to_moment_or_zero
-from ._ledger_lists import AsyncAccountStatement, AsyncListing
+from ._ledger_choices import NewLegs
+from ._ledger_lists import AsyncAccountStatement, AsyncListing, AsyncTransferListing, add_up
 from ._ledger_messages import (batch_requests, change_of, check, error_of, fill, outcomes_of,
-                               to_bound, to_text)
+                               to_bound, to_text, to_texts)
 from ._ledger_results import account_of, recorded_change_of, transfer_of
 from ._ledger_values import (Account, AccountChange, Legs, NewTransfer, RecordedChange, Transfer,
-                             TransferOutcome)
+                             TransferOutcome, TrialBalance)
 from ._session import Session
 from ._values import Data, Moment, to_bytes, to_flag, to_int
 from ._writes import Step
@@ -115,19 +116,42 @@ class AsyncLedger:
         check(answer)
         return account_of(answer.account)
 
-    def accounts(self, prefix: str = "", *, limit: int | None = None, cursor: str | None = None,
-                 timeout: float | None = None) -> AsyncListing[Account]:
-        """The accounts whose ids begin with `prefix`, in their order. It reads them in pages, each
-        at its own moment and with its own `timeout`."""
-        to_text(prefix, "a prefix")
+    def accounts(self, prefix: str = "", *, at: Moment | None = None,
+                 ids: Iterable[str] | None = None, limit: int | None = None,
+                 cursor: str | None = None, timeout: float | None = None) -> AsyncListing[Account]:
+        """The accounts whose ids begin with `prefix`, in their order, or those of up to 1,000 `ids`
+        that exist. All amounts are of one moment: now, or `at`. `timeout` applies to each page."""
+        if ids is not None and (prefix or limit or cursor):
+            raise Invalid("ids exclude a prefix, a limit and a cursor")
+        request = pb.ListAccountsRequest(
+            prefix=to_text(prefix, "a prefix"), at=to_moment_or_zero(at),
+            ids=None if ids is None else to_texts(ids, ACCOUNT))
 
         async def read(cursor: str, limit: int) -> tuple[Iterable[Account], str]:
-            request = pb.ListAccountsRequest(prefix=prefix, limit=limit, cursor=cursor)
+            if ids is None:
+                request.cursor, request.limit = cursor, limit
+            elif not request.ids:  # the server would list all
+                return (), ""
             page = pb.ListAccountsResponse.FromString(
                 await self._read("ListAccounts", request, timeout))
             return map(account_of, page.accounts), page.cursor
 
         return AsyncListing(read, limit, cursor)
+
+    async def trial_balance(self, prefixes: Iterable[str] = (), *, at: Moment | None = None,
+                            timeout: float | None = None) -> TrialBalance:
+        """Sums all balances of one moment, by currency and prefix. An account counts under the
+        longest of the `prefixes` that its id has, or under "". `timeout` applies to each page."""
+        request = pb.TrialBalanceRequest(prefixes=to_texts(prefixes, "a prefix"),
+                                         at=to_moment_or_zero(at))
+
+        async def ask(cursor: str) -> pb.TrialBalanceResponse:
+            request.cursor = cursor
+            page: pb.TrialBalanceResponse = pb.TrialBalanceResponse.FromString(
+                await self._read("TrialBalance", request, timeout))
+            return page
+
+        return await add_up(ask)
 
     def changes(self, account: str, *, limit: int | None = None, cursor: str | None = None,
                 timeout: float | None = None) -> AsyncListing[RecordedChange]:
@@ -145,14 +169,16 @@ class AsyncLedger:
         return AsyncListing(read, limit, cursor)
 
     def statement(self, account: str, *, after: Moment | None = None, until: Moment | None = None,
-                  newest_first: bool = False, with_pending: bool = False, limit: int | None = None,
-                  cursor: str | None = None, timeout: float | None = None) -> AsyncAccountStatement:
+                  newest_first: bool = False, with_pending: bool = False,
+                  with_transfers: bool = False, limit: int | None = None, cursor: str | None = None,
+                  timeout: float | None = None) -> AsyncAccountStatement:
         """The account's entries `after` one version or time, and up to `until`. Those of pending
-        transfers, voids and expiries come only `with_pending`. Iterating can raise NotFound."""
+        transfers, voids and expiries come only `with_pending`. `with_transfers` gives each entry
+        its `record`, with the data and all legs. Iterating can raise NotFound."""
         request = pb.AccountStatementRequest(
             account=to_text(account, ACCOUNT), after=to_moment_or_zero(after),
             until=to_moment_or_zero(until), newest_first=to_flag(newest_first),
-            with_pending=to_flag(with_pending))
+            with_pending=to_flag(with_pending), with_transfers=to_flag(with_transfers))
 
         async def ask(cursor: str, limit: int) -> pb.AccountStatementResponse:
             request.cursor, request.limit = cursor, limit
@@ -171,13 +197,17 @@ class AsyncLedger:
         check(answer, request.transfer)
         return transfer_of(answer.transfer, answer.replayed)
 
-    async def transfer(self, id: str, legs: Legs, *, data: Data = b"", also: Iterable[Step] = (),
-                       timeout: float | None = None) -> Transfer:
+    async def transfer(self, id: str, legs: NewLegs, *, data: Data = b"", also: Iterable[Step] = (),
+                       forced: bool = False, timeout: float | None = None) -> Transfer:
         """Moves the amounts of `legs`, such as {"ada": -1000, "seller": 970, "fees": 30}. The
-        guards and operations in `also` commit with it, on keys outside the ledger."""
-        return await self._make(NewTransfer(id, legs, data=data, also=also), timeout)
+        guards and operations in `also` commit with it, on keys outside the ledger.
 
-    async def authorize(self, id: str, legs: Legs, *, expires_in: float | None = None,
+        The ledger chooses an amount that is `up_to(n)`, `ALL` or `REST`, and the result's `legs`
+        have it. A `forced` transfer passes floors, ceilings and freezes, and needs the permission
+        ledger-force."""
+        return await self._make(NewTransfer(id, legs, data=data, also=also, forced=forced), timeout)
+
+    async def authorize(self, id: str, legs: NewLegs, *, expires_in: float | None = None,
                         data: Data = b"", also: Iterable[Step] = (),
                         timeout: float | None = None) -> Transfer:
         """Makes a pending transfer. It holds its debits until it is posted or voided, or for
@@ -185,11 +215,27 @@ class AsyncLedger:
         return await self._make(NewTransfer(id, legs, "pending", None, expires_in, data, also),
                                 timeout)
 
+    async def adjust(self, id: str, of: str, legs: Legs | None = None, *,
+                     expires_in: float | None = None, data: Data = b"", also: Iterable[Step] = (),
+                     timeout: float | None = None) -> Transfer:
+        """Adds `legs` to what remains of the pending transfer `of`: {"ada": -500, "hotel": 500}
+        holds 500 more. With `expires_in`, that now expires so many seconds from now."""
+        if not to_text(of, TRANSFER):  # the server would make a new pending transfer
+            raise Invalid("an adjustment needs the id of its pending transfer")
+        return await self._make(NewTransfer(id, legs, "pending", of, expires_in, data, also),
+                                timeout)
+
     async def post(self, id: str, of: str, legs: Legs | None = None, *, data: Data = b"",
-                   also: Iterable[Step] = (), timeout: float | None = None) -> Transfer:
-        """Ends the pending transfer `of`, and moves what that named. With `legs`, it may debit less
-        and credit differently among the same accounts, and the rest returns."""
-        return await self._make(NewTransfer(id, legs, "posting", of, None, data, also), timeout)
+                   also: Iterable[Step] = (), keep_open: bool = False, may_exceed: bool = False,
+                   forced: bool = False, timeout: float | None = None) -> Transfer:
+        """Ends the pending transfer `of`, and moves what remains of that. With `legs`, it may debit
+        less and credit differently among the same accounts, and the rest returns.
+
+        With `keep_open` the rest stays held, for further postings. With `may_exceed` it may debit
+        more than is held. `forced` is as in `transfer`, and may also follow an expiry, once."""
+        posting = NewTransfer(id, legs, "posting", of, None, data, also, forced=forced,
+                              keep_open=keep_open, may_exceed=may_exceed)
+        return await self._make(posting, timeout)
 
     async def void(self, id: str, *, timeout: float | None = None) -> Transfer:
         """Returns what the pending transfer holds, unless it is voided or expired already. Raises
@@ -201,10 +247,13 @@ class AsyncLedger:
         return transfer_of(answer.transfer, answer.replayed)
 
     async def reverse(self, id: str, of: str, legs: Legs | None = None, *, data: Data = b"",
-                      also: Iterable[Step] = (), timeout: float | None = None) -> Transfer:
+                      also: Iterable[Step] = (), forced: bool = False,
+                      timeout: float | None = None) -> Transfer:
         """Moves back all that is left of the transfer `of`, or the part in `legs`, whose signs are
-        the opposite of the original's. Together, the reversals never exceed any of its legs."""
-        return await self._make(NewTransfer(id, legs, "reversal", of, None, data, also), timeout)
+        the opposite of the original's. Together, the reversals never exceed any of its legs, even
+        if they are `forced` as in `transfer`."""
+        reversal = NewTransfer(id, legs, "reversal", of, None, data, also, forced=forced)
+        return await self._make(reversal, timeout)
 
     async def batch(self, transfers: Iterable[NewTransfer], *,
                     timeout: float | None = None) -> list[TransferOutcome]:
@@ -250,15 +299,33 @@ class AsyncLedger:
         check(answer)
         return transfer_of(answer.transfer)
 
-    def pending(self, account: str, *, limit: int | None = None, cursor: str | None = None,
-                timeout: float | None = None) -> AsyncListing[Transfer]:
-        """The open pending transfers that name the account, in no particular order. Iterating can
-        raise NotFound."""
+    def transfers(self, *, after: Moment | None = None, until: Moment | None = None,
+                  with_pending: bool = False, limit: int | None = None, cursor: str | None = None,
+                  timeout: float | None = None) -> AsyncTransferListing:
+        """The transfers `after` one version or time and up to `until`, each once and in no
+        particular order. Pending ones and adjustments come only `with_pending`, declines never."""
+        request = pb.ListTransfersRequest(
+            after=to_moment_or_zero(after), until=to_moment_or_zero(until),
+            with_pending=to_flag(with_pending))
+
+        async def ask(cursor: str, limit: int) -> pb.ListTransfersResponse:
+            request.cursor, request.limit = cursor, limit
+            page: pb.ListTransfersResponse = pb.ListTransfersResponse.FromString(
+                await self._read("ListTransfers", request, timeout))
+            return page
+
+        return AsyncTransferListing(ask, limit, cursor)
+
+    def pending(self, account: str, *, at: Moment | None = None, limit: int | None = None,
+                cursor: str | None = None, timeout: float | None = None) -> AsyncListing[Transfer]:
+        """The pending transfers that name the account, in no particular order: those open now, or
+        `at` a moment within the retention, such as an Account's. Iterating can raise NotFound."""
         to_text(account, ACCOUNT)
+        moment = to_moment_or_zero(at)
 
         async def read(cursor: str, limit: int) -> tuple[Iterable[Transfer], str]:
             request = pb.ListPendingRequest(account=account, limit=min(limit, PENDING_PAGE_MAX),
-                                            cursor=cursor)
+                                            cursor=cursor, at=moment)
             page = pb.ListPendingResponse.FromString(
                 await self._read("ListPending", request, timeout))
             if page.result != pb.LEDGER_RESULT_DONE:

@@ -15,7 +15,8 @@ from .v1 import ledger_pb2 as pb
 SERVICE = "/flotilla.v1.Ledger/"
 BATCH_CALLS_MAX = 2  # at a time, so that the server has work while an answer travels and is read
 UPGRADE = "; ledgers need a later release than 0.4.0, so upgrade the cluster"
-UPGRADE_FOR_CHANGES = "; this call needs a later release than 0.5.0, so upgrade the cluster"
+LATER_METHODS = "ListChanges", "ListTransfers", "TrialBalance"
+UPGRADE_FOR_LATER = "; this call needs a later release than 0.5.0, so upgrade the cluster"
 
 
 class Damage(Failure):
@@ -49,7 +50,7 @@ async def call(session: Session, method: str, request: bytes, attempts: Attempts
             if failure.code is Code.FAILED_PRECONDITION:
                 raise Damage(str(failure)) from None
             if failure.code is Code.UNIMPLEMENTED:
-                advice = UPGRADE_FOR_CHANGES if method == "ListChanges" else UPGRADE
+                advice = UPGRADE_FOR_LATER if method in LATER_METHODS else UPGRADE
                 raise Failure(failure.code, f"{failure}{advice}") from None
             # Its reason may be that of a later step, and say nothing about an earlier one.
             failure.in_doubt = not failure.is_final

@@ -1,13 +1,14 @@
 """A ledger's lists, which read page after page."""
 
 import collections
+import dataclasses
 from collections.abc import Awaitable, Callable, Iterable
 from typing import Generic, Self
 
 from ._errors import Invalid
 from ._ledger_messages import error_of, to_text
-from ._ledger_results import account_entry_of, balances_of
-from ._ledger_values import AccountEntry, Balances
+from ._ledger_results import account_entry_of, balances_of, ledger_total_of, transfer_of
+from ._ledger_values import AccountEntry, Balances, LedgerTotal, Transfer, TrialBalance
 from ._values import T, to_int
 from .v1 import ledger_pb2 as pb
 
@@ -100,3 +101,57 @@ class AsyncAccountStatement(AsyncListing[AccountEntry]):
         if page.HasField("closing"):
             self._closing = balances_of(page.closing)
         return map(account_entry_of, page.entries), page.cursor
+
+
+class AsyncTransferListing(AsyncListing[Transfer]):
+    """The transfers of a period. Its other attributes are known once the iteration has begun."""
+
+    def __init__(self, ask: Callable[[str, int], Awaitable[pb.ListTransfersResponse]],
+                 limit: int | None, cursor: str | None) -> None:
+        super().__init__(self._read_page, limit, cursor)
+        self._ask = ask
+        self._has_begun = False
+        self._until = 0
+        self._exact = True
+
+    @property
+    def until(self) -> int:
+        """The end of the period, and so the `after` of the next one."""
+        self._check_begun()
+        return self._until
+
+    @property
+    def exact(self) -> bool:
+        """As of a statement, but for all accounts. It is final once the iteration has ended."""
+        self._check_begun()
+        return self._exact
+
+    def _check_begun(self) -> None:
+        if not self._has_begun:
+            raise Invalid("the list has read nothing yet; iterate it first")
+
+    async def _read_page(self, cursor: str, limit: int) -> tuple[Iterable[Transfer], str]:
+        page = await self._ask(cursor, limit)
+        self._has_begun, self._until = True, page.until
+        self._exact &= page.exact
+        return map(transfer_of, page.transfers), page.cursor
+
+
+def sum_of(one: LedgerTotal, other: LedgerTotal) -> LedgerTotal:
+    return dataclasses.replace(
+        one, accounts=one.accounts + other.accounts, debits=one.debits + other.debits,
+        credits=one.credits + other.credits, held=one.held + other.held)
+
+
+async def add_up(ask: Callable[[str], Awaitable[pb.TrialBalanceResponse]]) -> TrialBalance:
+    """`ask` reads the page of a cursor."""
+    totals: dict[tuple[str, int, str], LedgerTotal] = {}
+    cursor, exact = "", True
+    while True:
+        page = await ask(cursor)
+        for total in map(ledger_total_of, page.totals):
+            key = total.currency, total.decimals, total.prefix
+            totals[key] = sum_of(totals[key], total) if key in totals else total
+        cursor, exact = page.cursor, exact and page.exact
+        if not cursor:
+            return TrialBalance(tuple(totals[key] for key in sorted(totals)), page.at, exact)

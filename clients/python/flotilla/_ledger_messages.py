@@ -6,10 +6,11 @@ from collections.abc import Iterable, Mapping
 from typing import Any, get_args
 
 from ._errors import Damaged, Declined, Denied, Error, Invalid, Mismatch, NotFound, quoted
-from ._ledger_enums import CAUSES, TRANSFER_KINDS, TransferKind
+from ._ledger_choices import Chosen, NewLegs
+from ._ledger_enums import CAUSES, LEG_CHOICES, TRANSFER_KINDS, TransferKind
 from ._ledger_results import account_change_of, transfer_of
-from ._ledger_values import AccountChange, Legs, NewTransfer, TransferOutcome
-from ._values import COUNTER_BITS, to_bytes, to_moment, to_seconds, to_wide
+from ._ledger_values import AccountChange, ChosenOutcome, NewTransfer, TransferOutcome
+from ._values import COUNTER_BITS, to_bytes, to_flag, to_moment, to_seconds, to_wide
 from ._writes import reason_of
 from .v1 import kv_pb2 as kv
 from .v1 import ledger_pb2 as pb
@@ -29,6 +30,7 @@ RESULTS: dict[int, Any] = {number: name.removeprefix("LEDGER_RESULT_").lower()
                            for name, number in pb.LedgerResult.items()}
 NEW_KINDS: dict[str, Any] = {name: number for number, name in TRANSFER_KINDS.items()
                              if name in get_args(TransferKind)}
+CHOICES: dict[str, Any] = {name: number for number, name in LEG_CHOICES.items()}
 
 
 # ---- requests ----
@@ -37,6 +39,12 @@ def to_text(text: str, what: str) -> str:
     if not isinstance(text, str):
         raise TypeError(f"expected {what} as str, not {type(text).__name__}")
     return text
+
+
+def to_texts(texts: Iterable[str], what: str) -> list[str]:
+    if isinstance(texts, str):
+        raise TypeError(f"expected a list, such as [{texts!r}]")
+    return [to_text(text, what) for text in texts]
 
 
 def to_amount(amount: int) -> str:
@@ -56,14 +64,26 @@ def to_time_ms(time: datetime.datetime) -> int:
     return to_moment(time) >> COUNTER_BITS
 
 
-def add_legs(message: pb.NewTransfer, legs: Legs) -> None:
+def to_limit(chosen: Chosen) -> str:
+    if chosen.choice != "up_to":
+        return ""
+    if to_amount(chosen.limit).startswith("-"):
+        raise Invalid(f"up_to always debits, so give its limit without a sign: {-chosen.limit}")
+    return to_amount(-chosen.limit)
+
+
+def add_legs(message: pb.NewTransfer, legs: NewLegs) -> None:
     if not isinstance(legs, (dict, Mapping)):  # the first is much faster
         raise TypeError(f"expected legs as a dict of accounts and amounts, not {legs!r}")
     if not legs:  # the server would post or reverse everything
         raise Invalid("the legs are empty; give some, or None to post or reverse a whole transfer")
     add = message.legs.add
     for account, amount in legs.items():
-        add(account=to_text(account, "an account's id"), amount=to_amount(amount))
+        to_text(account, "an account's id")
+        if isinstance(amount, Chosen):
+            add(account=account, amount=to_limit(amount), choice=CHOICES[amount.choice])
+        else:
+            add(account=account, amount=to_amount(amount))
 
 
 def fill(message: pb.NewTransfer, transfer: NewTransfer) -> None:
@@ -86,6 +106,12 @@ def fill(message: pb.NewTransfer, transfer: NewTransfer) -> None:
         message.data = to_bytes(data)
     if time is not None:
         message.time_ms = to_time_ms(time)
+    if transfer.forced:
+        message.forced = to_flag(transfer.forced)
+    if transfer.keep_open:
+        message.keep_open = to_flag(transfer.keep_open)
+    if transfer.may_exceed:
+        message.may_exceed = to_flag(transfer.may_exceed)
     for step in also:
         if isinstance(step, kv.Operation):
             message.operations.append(step)
@@ -151,7 +177,11 @@ def outcome_of(transfer_id: str, answer: pb.TransferResponse, in_doubt: bool) ->
     if in_doubt and answer.result in (pb.LEDGER_RESULT_DENIED, pb.LEDGER_RESULT_DAMAGED):
         return TransferOutcome(transfer_id, "unknown", 0, False, text=UNKNOWN + answer.text)
     if answer.result == pb.LEDGER_RESULT_DONE:
-        return TransferOutcome(transfer_id, "done", answer.version, answer.replayed)
+        if not answer.HasField("transfer"):
+            return TransferOutcome(transfer_id, "done", answer.version, answer.replayed)
+        chosen = ChosenOutcome(transfer_id, "done", answer.version, answer.replayed)
+        chosen._transfer = transfer_of(answer.transfer, answer.replayed)
+        return chosen
     decline = answer.decline
     return TransferOutcome(transfer_id, RESULTS.get(answer.result, "other"),
                            answer.version, answer.replayed,

@@ -5,6 +5,7 @@ import datetime
 import typing
 from collections.abc import Iterable, Mapping
 
+from ._ledger_choices import NewLegs
 from ._ledger_enums import AccountState, Cause, EntryKind, TransferKind, TransferState
 from ._values import Data, time_of
 from ._writes import Step
@@ -13,20 +14,58 @@ Legs = Mapping[str, int]
 """Accounts and their amounts, which sum to zero in each currency. A negative amount is paid."""
 TransferResult = typing.Literal[
     "done", "declined", "mismatch", "invalid", "denied", "damaged", "unknown"]
+FLAGS = "forced", "keep_open", "may_exceed"
 
 
-class NewTransfer(typing.NamedTuple):
-    """One transfer of a batch or an import. `kind` stands for the calls `transfer`, `authorize`,
-    `post` and `reverse`, and the other fields for their arguments. Only an import has a `time`."""
+class TransferFields(typing.NamedTuple):
+    """The items of a NewTransfer. Programs unpack them, so there will be no more."""
 
     id: str
-    legs: Legs | None = None
+    legs: NewLegs | None = None
     kind: TransferKind = "transfer"
     of: str | None = None
     expires_in: float | None = None
     data: Data = b""
     also: Iterable[Step] = ()
     time: datetime.datetime | None = None
+
+
+class NewTransfer(TransferFields):
+    """One transfer of a batch or an import. `kind` stands for the calls `transfer`, `authorize`,
+    `post` and `reverse`, and the other fields for their arguments. "pending" with `of` stands for
+    `adjust`. Only an import has a `time`. The three flags are no items of the tuple."""
+
+    forced = False
+    keep_open = False
+    may_exceed = False
+
+    def __new__(cls, id: str, legs: NewLegs | None = None, kind: TransferKind = "transfer",
+                of: str | None = None, expires_in: float | None = None, data: Data = b"",
+                also: Iterable[Step] = (), time: datetime.datetime | None = None, *,
+                forced: bool = False, keep_open: bool = False,
+                may_exceed: bool = False) -> typing.Self:
+        self = tuple.__new__(cls, (id, legs, kind, of, expires_in, data, also, time))
+        if forced or keep_open or may_exceed:
+            self.forced, self.keep_open, self.may_exceed = forced, keep_open, may_exceed
+        return self
+
+    def _flags(self) -> dict[str, bool]:
+        return {name: getattr(self, name) for name in FLAGS if getattr(self, name)}
+
+    def _asdict(self) -> dict[str, typing.Any]:
+        return super()._asdict() | self._flags()
+
+    def _replace(self, /, **changes: typing.Any) -> typing.Self:
+        flags = self._flags() | {name: changes.pop(name) for name in FLAGS if name in changes}
+        changed = super()._replace(**changes)
+        vars(changed).update(flags)
+        return changed
+
+    __replace__ = _replace
+
+    def __repr__(self) -> str:
+        fields = ", ".join(f"{name}={value!r}" for name, value in self._asdict().items())
+        return f"{type(self).__name__}({fields})"
 
 
 class TransferOutcome(typing.NamedTuple):
@@ -46,6 +85,29 @@ class TransferOutcome(typing.NamedTuple):
     @property
     def done(self) -> bool:
         return self.result == "done"
+
+    @property
+    def transfer(self) -> "Transfer | None":
+        """If it is done and the ledger has chosen amounts: the transfer, whose `legs` have them."""
+        return getattr(self, "_transfer", None)
+
+
+class ChosenOutcome(TransferOutcome):
+    """An outcome with room for its transfer. Programs unpack the tuple, so that cannot grow."""
+
+    _transfer: "Transfer"
+
+
+@dataclasses.dataclass(frozen=True, slots=True)
+class TrialBalance:
+    """The sums of all accounts' balances at one moment."""
+
+    totals: tuple["LedgerTotal", ...]
+    """By currency, and then by prefix."""
+    at: int
+    """The moment that the sums are of."""
+    exact: bool
+    """All balances in the sums are exact."""
 
 
 # Generated from ledger.proto by ./dev clients --generate. Do not edit this section.
