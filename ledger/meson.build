@@ -12,6 +12,7 @@ ledger_sources = files(
   'check/facts.c',
   'check/findings.c',
   'check/transfers.c',
+  'choice.c',
   'copier/claim.c',
   'copier/copier.c',
   'copier/discard.c',
