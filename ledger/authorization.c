@@ -162,8 +162,9 @@ bool ledger_authorization_advance(struct arena *arena, struct ledger_authorizati
     struct ledger_leg *legs = copy_legs(arena, rest);
     for (uint32_t i = 0; i < step->leg_count; i++) {
         const struct ledger_leg *leg = &step->legs[i];
-        const uint32_t at = ledger_find_leg(rest, leg->account);
-        if (at == rest->leg_count || leg->released < 0 ||
+        const uint32_t at = step->kind == LEDGER_POSTING ? i : ledger_find_leg(rest, leg->account);
+        if (at == rest->leg_count || !slice_equal(leg->account, rest->legs[at].account) ||
+            leg->released < 0 ||
             leg->released != ledger_authorization_release(authorization, step, at, leg->amount))
             return false;
         legs[at].amount = rest_after(step, rest->legs[at].amount, leg->amount);

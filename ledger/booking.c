@@ -3,7 +3,7 @@
 #define OPS_PER_LEG                                                                            \
     4U               /* available, held, posted, and a row of its pending transfer or reversal \
                       */
-#define OTHER_OPS 3U /* the record; an end and a deadline, or a reversal's id */
+#define OTHER_OPS 4U /* the record; an end and two deadlines, or a reversal's id */
 
 static struct ledger_booking booking_make(struct ledger_call *call, uint32_t legs,
                                           const struct ledger_transfer *own_steps) {
@@ -11,7 +11,8 @@ static struct ledger_booking booking_make(struct ledger_call *call, uint32_t leg
     struct arena *arena = &call->arena;
     return (struct ledger_booking){
         .call = call,
-        .command.guards = ARENA_NEW_ARRAY(arena, struct txn_guard, legs + own_steps->guard_count),
+        .command.guards =
+            ARENA_NEW_ARRAY(arena, struct txn_guard, legs + 1 + own_steps->guard_count),
         .command.ops = ARENA_NEW_ARRAY(arena, struct txn_op, ops + own_steps->op_count),
         .meanings = ARENA_NEW_ARRAY(arena, struct ledger_bound_meaning, ops)};
 }
@@ -48,8 +49,9 @@ static void move_available(struct ledger_booking *booking, struct slice account,
     if (movement.posted > 0) add.maximum = LEDGER_AMOUNT_MAX;
     if (add.delta < 0) {
         ASSERT(terms);
-        add.minimum = terms->floor.is_set ? terms->floor.amount : -LEDGER_AMOUNT_MAX;
-        if (terms->floor.is_set) meaning.cause = LEDGER_CAUSE_INSUFFICIENT_FUNDS;
+        const bool has_floor = terms->floor.is_set && !booking->is_forced;
+        add.minimum = has_floor ? terms->floor.amount : -LEDGER_AMOUNT_MAX;
+        if (has_floor) meaning.cause = LEDGER_CAUSE_INSUFFICIENT_FUNDS;
     }
     append_bounded(booking, add, meaning);
 }
@@ -58,7 +60,8 @@ static void move_posted(struct ledger_booking *booking, struct slice account, tx
                         const struct ledger_terms *terms) {
     struct txn_op add =
         ledger_op_add(ledger_account_key(booking->call, LEDGER_ROW_POSTED, account), delta);
-    if (delta > 0 && terms->ceiling.is_set) add.maximum = terms->ceiling.amount;
+    if (delta > 0 && terms->ceiling.is_set && !booking->is_forced)
+        add.maximum = terms->ceiling.amount;
     append_bounded(booking, add, (struct ledger_bound_meaning){LEDGER_CAUSE_OVER_CEILING, account});
 }
 
@@ -67,8 +70,6 @@ static void move(struct ledger_booking *booking, enum ledger_kind kind, struct s
                  const struct ledger_leg *leg, const struct ledger_terms *terms) {
     const struct ledger_movement movement = ledger_movement_of(kind, leg);
     if (!ledger_movement_is_entered(movement)) return;
-    /* A posting pays only from what was set aside. */
-    ASSERT(kind != LEDGER_POSTING || movement.posted >= movement.held);
     const struct slice note = ledger_note_encode(
         &booking->call->arena, &(struct ledger_note){kind, movement.held, transfer});
     move_available(booking, leg->account, movement, terms, note);
@@ -85,37 +86,67 @@ static void move(struct ledger_booking *booking, enum ledger_kind kind, struct s
 
 /* ---- pending transfers ---- */
 
+static void index_deadline(struct ledger_booking *booking, enum txn_op_kind kind,
+                           const struct ledger_record *pending, struct slice hash) {
+    const struct ledger_key key = {
+        .row = LEDGER_ROW_DEADLINE, .hash = hash, .deadline_ms = pending->moment_ms};
+    if (pending->moment_ms > 0)
+        append(booking, kind, key, kind == TXN_OP_INSERT ? pending->id : SLICE_EMPTY);
+}
+
 /* Inserts or deletes the rows by which an open one is found. */
 static void index_pending(struct ledger_booking *booking, enum txn_op_kind kind,
                           const struct ledger_record *pending, struct slice hash) {
     const struct slice value = kind == TXN_OP_INSERT ? pending->id : SLICE_EMPTY;
-    struct ledger_key key = {
-        .row = LEDGER_ROW_DEADLINE, .hash = hash, .deadline_ms = pending->moment_ms};
-    if (pending->moment_ms > 0) append(booking, kind, key, value);
-    key.row = LEDGER_ROW_PENDING;
+    struct ledger_key key = {.row = LEDGER_ROW_PENDING, .hash = hash};
+    index_deadline(booking, kind, pending, hash);
     for (uint32_t i = 0; i < pending->leg_count; i++) {
         key.account = pending->legs[i].account;
         append(booking, kind, key, value);
     }
 }
 
-/* The end is inserted, so a pending transfer ends in one way only. */
-static void end_pending(struct ledger_booking *booking, const struct ledger_original *pending,
-                        const struct ledger_end *end) {
-    append(booking, TXN_OP_INSERT,
+static void guard_end(struct ledger_booking *booking, const struct ledger_pending *pending) {
+    booking->ledger_guards++;
+    booking->command.guards[booking->command.guard_count++] = ledger_guard_version(
+        ledger_transfer_key(booking->call, LEDGER_ROW_END, pending->hash), pending->end_version);
+}
+
+/* The end row is inserted, or replaced under a guard. So of all calls that have read the same
+ * state, only one commits. */
+static void change_pending(struct ledger_booking *booking, const struct ledger_pending *pending,
+                           const struct ledger_authorization *next) {
+    const struct ledger_authorization *now = &pending->now;
+    if (pending->end_version > 0) guard_end(booking, pending);
+    append(booking, pending->end_version > 0 ? TXN_OP_PUT : TXN_OP_INSERT,
            (struct ledger_key){.row = LEDGER_ROW_END, .hash = pending->hash},
-           ledger_end_encode(&booking->call->arena, end));
-    index_pending(booking, TXN_OP_DELETE, &pending->record, pending->hash);
+           ledger_end_encode(&booking->call->arena, &next->end));
+    if (next->end.kind != now->end.kind) {
+        index_pending(booking, TXN_OP_DELETE, &now->rest, pending->hash);
+    } else if (next->rest.moment_ms != now->rest.moment_ms) {
+        index_deadline(booking, TXN_OP_DELETE, &now->rest, pending->hash);
+        index_deadline(booking, TXN_OP_INSERT, &next->rest, pending->hash);
+    }
+}
+
+static void take_step(struct ledger_booking *booking, const struct ledger_pending *pending,
+                      const struct ledger_record *step) {
+    struct ledger_authorization next = pending->now;
+    ASSERT(ledger_authorization_advance(&booking->call->arena, &next, step));
+    change_pending(booking, pending, &next);
 }
 
 struct ledger_booking ledger_book_return(struct ledger_call *call, enum ledger_kind kind,
-                                         const struct ledger_original *pending) {
-    const struct ledger_record *record = &pending->record;
+                                         const struct ledger_pending *pending) {
+    const struct ledger_record *record = &pending->now.rest;
+    struct ledger_authorization next = pending->now;
     ASSERT(kind == LEDGER_VOID || kind == LEDGER_EXPIRY);
-    ASSERT(record->kind == LEDGER_PENDING && record->decline.cause == LEDGER_CAUSE_NONE);
+    ASSERT(ledger_is_authorization(record) && next.end.kind == LEDGER_PENDING);
     struct ledger_booking booking =
         booking_make(call, record->leg_count, &(struct ledger_transfer){.guard_count = 1});
-    end_pending(&booking, pending, &(struct ledger_end){.kind = kind});
+    next.end.kind = kind;
+    next.end.version = 0;
+    change_pending(&booking, pending, &next);
     for (uint32_t i = 0; i < record->leg_count; i++)
         move(&booking, kind, record->id, &record->legs[i], NULL);
     booking.command.guards[booking.command.guard_count++] =
@@ -135,6 +166,8 @@ static void count_reversal(struct ledger_booking *booking, const struct ledger_r
     struct ledger_key key = {
         .row = LEDGER_ROW_REVERSAL, .hash = original->hash, .reversal_hash = hash};
     append(booking, TXN_OP_INSERT, key, reversal->id);
+    /* A pending transfer stands for its posting only until it has a second. */
+    if (original->named.now.posting_count > 0) guard_end(booking, &original->named);
     key.row = LEDGER_ROW_REVERSED;
     for (uint32_t i = 0; i < reversal->leg_count; i++) {
         const struct ledger_leg *leg = &reversal->legs[i];
@@ -167,15 +200,17 @@ struct ledger_booking ledger_book_transfer(struct ledger_call *call,
     struct txn_command *command = &booking.command;
     append(&booking, TXN_OP_INSERT, (struct ledger_key){.row = LEDGER_ROW_RECORD, .hash = hash},
            ledger_record_encode(&call->arena, record));
-    if (record->kind == LEDGER_PENDING) index_pending(&booking, TXN_OP_INSERT, record, hash);
-    if (record->kind == LEDGER_POSTING)
-        end_pending(&booking, original,
-                    &(struct ledger_end){.kind = LEDGER_POSTING, .posting = record->id});
-    if (record->kind == LEDGER_REVERSAL) count_reversal(&booking, record, hash, original);
-    for (uint32_t i = 0; i < record->leg_count; i++) {
+    booking.is_forced = record->forced;
+    for (uint32_t i = 0; i < record->leg_count; i++)
         guard_terms(&booking, record->legs[i].account, &terms[i]);
+    if (record->kind == LEDGER_REVERSAL)
+        count_reversal(&booking, record, hash, original);
+    else if (original)
+        take_step(&booking, &original->named, record);
+    else if (record->kind == LEDGER_PENDING)
+        index_pending(&booking, TXN_OP_INSERT, record, hash);
+    for (uint32_t i = 0; i < record->leg_count; i++)
         move(&booking, record->kind, record->id, &record->legs[i], &terms[i]);
-    }
     for (uint32_t i = 0; i < asked->guard_count; i++)
         command->guards[command->guard_count++] = asked->guards[i];
     for (uint32_t i = 0; i < asked->op_count; i++)

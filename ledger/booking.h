@@ -2,7 +2,7 @@
 #ifndef FLOTILLA_LEDGER_BOOKING_H
 #define FLOTILLA_LEDGER_BOOKING_H
 
-#include "ledger/call.h"
+#include "ledger/original.h"
 
 /* What it means if an operation is refused for its bounds. */
 struct ledger_bound_meaning {
@@ -16,24 +16,19 @@ struct ledger_booking {
     struct txn_command command;
     struct ledger_bound_meaning *meanings; /* for each of the ledger's own operations */
     uint32_t ledger_guards, ledger_ops;    /* the caller's follow these */
-};
-
-/* The transfer that a posting or a reversal names. */
-struct ledger_original {
-    struct ledger_record record;
-    struct slice hash;
+    bool is_forced;
 };
 
 /* `terms` has those of each leg's account, which the write guards. Its first operation inserts the
- * record. `original` is NULL for a plain or pending transfer. */
+ * record. `original` is NULL if it names none. */
 struct ledger_booking ledger_book_transfer(struct ledger_call *call,
                                            const struct ledger_record *record, struct slice hash,
                                            const struct ledger_terms *terms,
                                            const struct ledger_original *original);
-/* A VOID or an EXPIRY. Its first operation inserts the end. It guards only that the record exists,
- * since it may arrive after a drop. */
+/* A VOID or an EXPIRY. Its first operation writes the end. It guards no terms, but that the
+ * record exists, since it may arrive after a drop. */
 struct ledger_booking ledger_book_return(struct ledger_call *call, enum ledger_kind kind,
-                                         const struct ledger_original *pending);
+                                         const struct ledger_pending *pending);
 
 static inline struct txn_op ledger_op_on(enum txn_op_kind kind, struct slice key,
                                          struct slice value) {

@@ -44,7 +44,8 @@ static void end_wait(struct ledger_visit *visit) {
     if (--visit->open == 0) finish(visit);
 }
 
-/* A transfer that has ended otherwise has deleted its deadline too. */
+/* A transfer that has ended otherwise has deleted its deadline too. So has one that was just
+ * extended, but that looks like a stray deadline, and costs one more pass. */
 static void on_expired(void *ctx, const struct ledger_reply *reply) {
     const struct ledger_expiry *expiry = ctx;
     struct ledger_visit *visit = expiry->visit;
@@ -99,6 +100,7 @@ static void take_page(struct ledger_visit *visit, const struct router_reply *pag
         const struct ledger_request request = {.op = LEDGER_EXPIRE_TRANSFER,
                                                .ledger = visit->ledger,
                                                .id = arena_copy(&visit->arena, page->rows[i].value),
+                                               .until = key.deadline_ms << MVCC_TS_COUNTER_BITS,
                                                .is_admitted = true};
         visit->expiries[visit->count++] = (struct ledger_expiry){visit, key.deadline_ms, request};
     }

@@ -1,4 +1,5 @@
 /* A transfer with what has become of it: one scan of its group of keys. */
+#include "ledger/authorization.h"
 #include "ledger/call.h"
 
 #define PAGE_ROWS 512U /* an audit rule would take 1,000 for an export */
@@ -21,7 +22,16 @@ static void take_reversal(struct ledger_call *call, struct slice id) {
         run->reversals[history->reversal_count++] = arena_copy(&call->arena, id);
 }
 
-/* False: the call is answered. */
+/* These two are false if the call is answered. */
+static bool take_end(struct ledger_call *call, const struct range_row *row) {
+    const struct run *run = call->state;
+    const struct ledger_end *end;
+    if (!ledger_call_take_end(call, row, call->request->id, &end)) return false;
+    if (ledger_history_follow(&call->arena, run->history, end)) return true;
+    ledger_call_damaged(call, "end of transfer", call->request->id);
+    return false;
+}
+
 static bool take_row(struct ledger_call *call, const struct range_row *row) {
     struct run *run = call->state;
     const struct slice id = call->request->id;
@@ -33,7 +43,7 @@ static bool take_row(struct ledger_call *call, const struct range_row *row) {
         ledger_call_damaged(call, "rows of transfer", id);
         return false;
     }
-    if (key.row == LEDGER_ROW_END) return ledger_call_take_end(call, row, id, &run->history->end);
+    if (key.row == LEDGER_ROW_END) return take_end(call, row);
     if (key.row == LEDGER_ROW_REVERSED)
         return ledger_call_take_counter(call, row, id, &run->reversed[key.leg]);
     if (key.row == LEDGER_ROW_REVERSAL) {

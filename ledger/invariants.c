@@ -23,8 +23,16 @@ bool ledger_write_is_confined(const struct txn_command *write, struct slice ledg
     return true;
 }
 
+static bool begins_by_deciding(const struct txn_command *write) {
+    if (write->op_count == 0) return false;
+    if (write->ops->kind == TXN_OP_INSERT) return true;
+    return write->ops->kind == TXN_OP_PUT && write->guard_count > 0 &&
+           write->guards->kind == TXN_GUARD_VERSION &&
+           slice_equal(write->guards->key, write->ops->key);
+}
+
 bool ledger_write_is_conditional(const struct txn_command *write) {
-    if (write->op_count > 0 && write->ops[0].kind == TXN_OP_INSERT) return true;
+    if (begins_by_deciding(write)) return true;
     for (uint32_t i = 0; i < write->op_count; i++)
         if (write->ops[i].journal) return false;
     return write->guard_count > 0;

@@ -8,7 +8,8 @@
 
 /* Its own operations lie in the ledger, and the caller's outside all ledgers. */
 bool ledger_write_is_confined(const struct txn_command *write, struct slice ledger);
-/* It begins by inserting a row that decides. Or it has a guard, and adds to no journal. */
+/* It begins by inserting a row that decides, or by replacing it under a guard on its version. Or it
+ * has a guard, and adds to no journal. */
 bool ledger_write_is_conditional(const struct txn_command *write);
 /* Its entries sum to zero in each currency, by the terms that the write itself guards or puts. An
  * account without such terms neither gains nor loses. The write must be confined. */

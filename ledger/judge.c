@@ -1,7 +1,5 @@
 #include "ledger/judge.h"
 
-#include "ledger/booking.h"
-
 static struct ledger_decline because(enum ledger_cause cause, struct slice account) {
     return (struct ledger_decline){.cause = cause, .account = account};
 }
@@ -14,32 +12,58 @@ struct ledger_decline ledger_judge_pending(const struct ledger_record *pending,
                                            const struct ledger_end *end) {
     if (pending->decline.cause != LEDGER_CAUSE_NONE)
         return because(LEDGER_CAUSE_NO_TRANSFER, SLICE_EMPTY);
-    if (pending->kind != LEDGER_PENDING) return because(LEDGER_CAUSE_NOT_PENDING, SLICE_EMPTY);
-    if (!end) return no_objection();
-    if (end->kind == LEDGER_POSTING) return because(LEDGER_CAUSE_ALREADY_POSTED, SLICE_EMPTY);
+    if (!ledger_is_authorization(pending)) return because(LEDGER_CAUSE_NOT_PENDING, SLICE_EMPTY);
+    if (!end || end->kind == LEDGER_PENDING) return no_objection();
+    if (end->kind == LEDGER_POSTING || end->posting.len > 0)
+        return because(LEDGER_CAUSE_ALREADY_POSTED, SLICE_EMPTY);
     return because(end->kind == LEDGER_VOID ? LEDGER_CAUSE_ALREADY_VOIDED : LEDGER_CAUSE_EXPIRED,
                    SLICE_EMPTY);
 }
 
-struct ledger_decline ledger_judge_posting(struct arena *arena, const struct ledger_transfer *asked,
-                                           const struct ledger_record *pending,
-                                           struct ledger_record *record) {
-    record->leg_count = pending->leg_count;
-    record->legs = ARENA_NEW_ARRAY(arena, struct ledger_leg, pending->leg_count + 1);
-    for (uint32_t i = 0; i < pending->leg_count; i++) {
-        const struct ledger_leg *leg = &pending->legs[i];
-        record->legs[i] = (struct ledger_leg){.account = leg->account,
-                                              .amount = asked->leg_count == 0 ? leg->amount : 0,
-                                              .released = leg->amount < 0 ? -leg->amount : 0};
-    }
+struct ledger_decline ledger_judge_adjustment(struct arena *arena,
+                                              const struct ledger_transfer *asked,
+                                              const struct ledger_authorization *pending,
+                                              struct ledger_record *record) {
+    record->leg_count = asked->leg_count;
+    record->legs = ARENA_NEW_ARRAY(arena, struct ledger_leg, asked->leg_count + 1);
     for (uint32_t i = 0; i < asked->leg_count; i++) {
-        const struct ledger_leg *leg = &asked->legs[i];
-        const uint32_t at = ledger_find_leg(pending, leg->account);
-        if (at == pending->leg_count || -leg->amount > record->legs[at].released)
-            return because(LEDGER_CAUSE_EXCEEDS_ORIGINAL, leg->account);
-        record->legs[at].amount = leg->amount;
+        struct ledger_leg leg = {asked->legs[i].account, asked->legs[i].amount};
+        const uint32_t at = ledger_find_leg(&pending->rest, leg.account);
+        if (at == pending->rest.leg_count)
+            return because(LEDGER_CAUSE_EXCEEDS_ORIGINAL, leg.account);
+        if (!ledger_amount_fits(pending->rest.legs[at].amount + leg.amount))
+            return because(LEDGER_CAUSE_OVERFLOW, leg.account);
+        leg.released = ledger_authorization_release(pending, record, at, leg.amount);
+        if (leg.released < 0) return because(LEDGER_CAUSE_EXCEEDS_ORIGINAL, leg.account);
+        record->legs[i] = leg;
     }
     return no_objection();
+}
+
+struct ledger_decline ledger_judge_posting(struct arena *arena, const struct ledger_transfer *asked,
+                                           const struct ledger_authorization *pending,
+                                           struct ledger_record *record) {
+    const struct ledger_record *rest = &pending->rest;
+    struct ledger_leg *legs = ARENA_NEW_ARRAY(arena, struct ledger_leg, rest->leg_count + 1);
+    bool moves = false;
+    record->leg_count = rest->leg_count;
+    record->legs = legs;
+    for (uint32_t i = 0; i < rest->leg_count; i++)
+        legs[i] = (struct ledger_leg){rest->legs[i].account,
+                                      asked->leg_count == 0 ? rest->legs[i].amount : 0};
+    for (uint32_t i = 0; i < asked->leg_count; i++) {
+        const struct ledger_leg *leg = &asked->legs[i];
+        const uint32_t at = ledger_find_leg(rest, leg->account);
+        if (at == rest->leg_count ||
+            ledger_authorization_release(pending, record, at, leg->amount) < 0)
+            return because(LEDGER_CAUSE_EXCEEDS_ORIGINAL, leg->account);
+        legs[at].amount = leg->amount;
+    }
+    for (uint32_t i = 0; i < rest->leg_count; i++) {
+        legs[i].released = ledger_authorization_release(pending, record, i, legs[i].amount);
+        moves |= legs[i].amount != 0;
+    }
+    return moves ? no_objection() : because(LEDGER_CAUSE_EXCEEDS_ORIGINAL, SLICE_EMPTY);
 }
 
 /* What would undo the rest of the leg. */
@@ -78,16 +102,21 @@ struct ledger_decline ledger_judge_reversal(struct arena *arena,
 }
 
 /* A posting keeps the accounts of its pending transfer, so one without an amount may have closed.
- */
+ * Lowering is like a void, which no state forbids. */
+static bool ignores_state(const struct ledger_record *record, const struct ledger_leg *leg) {
+    if (ledger_is_adjustment(record)) return leg->amount == 0 || leg->released > 0;
+    return record->kind == LEDGER_POSTING && leg->amount == 0;
+}
+
 struct ledger_decline ledger_judge_states(const struct ledger_record *record,
                                           const struct ledger_terms *terms) {
     for (uint32_t i = 0; i < record->leg_count; i++) {
         const struct ledger_leg *leg = &record->legs[i];
-        if (leg->amount == 0 && record->kind == LEDGER_POSTING) continue;
+        if (ignores_state(record, leg)) continue;
         if (terms[i].state == LEDGER_CLOSED) return because(LEDGER_CAUSE_CLOSED, leg->account);
         if (terms[i].state == LEDGER_IMPORTING)
             return because(LEDGER_CAUSE_IMPORTING, leg->account);
-        if (terms[i].state == LEDGER_FROZEN && leg->amount < 0)
+        if (terms[i].state == LEDGER_FROZEN && leg->amount < 0 && !record->forced)
             return because(LEDGER_CAUSE_FROZEN, leg->account);
     }
     return no_objection();

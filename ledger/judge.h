@@ -2,17 +2,21 @@
 #ifndef FLOTILLA_LEDGER_JUDGE_H
 #define FLOTILLA_LEDGER_JUDGE_H
 
-#include "ledger/ledger.h"
+#include "ledger/authorization.h"
 
 /* Each of these returns the cause NONE if it has no objection. */
 
 /* Whether the pending transfer can still end. `end` may be NULL. */
 struct ledger_decline ledger_judge_pending(const struct ledger_record *pending,
                                            const struct ledger_end *end);
-/* These two give `record` its legs, in the arena. `reversed` has an amount for each leg of the
- * original. */
+/* These three give `record`, which has its kind and flags, its legs, in the arena. `reversed` has
+ * an amount for each leg of the original. */
+struct ledger_decline ledger_judge_adjustment(struct arena *arena,
+                                              const struct ledger_transfer *asked,
+                                              const struct ledger_authorization *pending,
+                                              struct ledger_record *record);
 struct ledger_decline ledger_judge_posting(struct arena *arena, const struct ledger_transfer *asked,
-                                           const struct ledger_record *pending,
+                                           const struct ledger_authorization *pending,
                                            struct ledger_record *record);
 struct ledger_decline ledger_judge_reversal(struct arena *arena,
                                             const struct ledger_transfer *asked,

@@ -35,6 +35,9 @@ enum access_permission ledger_permission(const struct ledger_request *request) {
     if (request->op == LEDGER_UPDATE_ACCOUNT &&
         (terms->state != 0 || change->seals || change->sets_floor || change->sets_ceiling))
         return ACCESS_LEDGER_ADMIN;
+    if (request->op == LEDGER_MAKE_TRANSFER && request->transfer_count == 1 &&
+        request->transfers->forced)
+        return ACCESS_LEDGER_FORCE;
     return ops[request->op].permission;
 }
 
@@ -42,13 +45,16 @@ enum ledger_transfer_state ledger_history_state(const struct ledger_history *his
     if (history->record.decline.cause != LEDGER_CAUSE_NONE) return LEDGER_IS_DECLINED;
     if (history->record.kind != LEDGER_PENDING) return LEDGER_IS_POSTED;
     if (!history->end) return LEDGER_IS_PENDING;
-    if (history->end->kind == LEDGER_POSTING) return LEDGER_IS_POSTED;
+    if (history->end->kind == LEDGER_POSTING || history->end->posting.len > 0)
+        return LEDGER_IS_POSTED;
     return history->end->kind == LEDGER_VOID ? LEDGER_IS_VOIDED : LEDGER_IS_EXPIRED;
 }
 
 /* The owner admits no call while the cluster's version is unknown. */
 static bool has_features(const struct ledger_request *request, uint32_t version,
                          struct buf *error) {
+    if (request->op == LEDGER_MAKE_TRANSFER && ledger_needs_card_payments(request->transfers))
+        return feature_check(FEATURE_CARD_PAYMENTS, version, error) == STATUS_OK;
     if (request->op == LEDGER_REDACT)
         return feature_check(FEATURE_REDACTIONS, version, error) == STATUS_OK;
     if (request->op != LEDGER_LIST_CHANGES && request->change_id.len == 0) return true;

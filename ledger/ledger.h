@@ -46,7 +46,7 @@ enum ledger_op {
     LEDGER_REDACT,         /* id of the account, change_id, limit, cursor */
     LEDGER_TRIAL_BALANCE,  /* names, which are prefixes; until, cursor */
     LEDGER_LIST_TRANSFERS, /* after, until, with_pending, limit, cursor */
-    /* For the expirer: as VOID, but NOT_FOUND before the deadline. */
+    /* For the expirer: as VOID, but NOT_FOUND before the deadline, or if that is after `until`. */
     LEDGER_EXPIRE_TRANSFER,
 };
 
@@ -174,8 +174,9 @@ struct ledger_reply {
 };
 typedef void ledger_done_fn(void *ctx, const struct ledger_reply *reply);
 
-/* The permission that the request needs on the ledger's prefix: READ, LEDGER or LEDGER_ADMIN. The
- * port cannot tell the last from the second, so the owner checks it. */
+/* The permission that the request needs on the ledger's prefix: READ, or one of
+ * ACCESS_OF_LEDGERS. The port cannot tell those apart, so the owner checks it, and in a batch does
+ * so for each transfer. */
 enum access_permission ledger_permission(const struct ledger_request *request);
 /* The callback comes exactly once, possibly before this returns. The owner flushes the router. */
 void ledger_submit(const struct ledger_env *env, const struct ledger_request *request,

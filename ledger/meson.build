@@ -44,6 +44,7 @@ ledger_sources = files(
   'lists.c',
   'marker.c',
   'memory.c',
+  'original.c',
   'past.c',
   'redact.c',
   'repeat.c',

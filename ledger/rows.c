@@ -252,7 +252,8 @@ static void decode_leg(struct decoder *in, const struct ledger_record *record,
     leg->amount = txn_amount_decode(in);
     if (releases(record)) leg->released = txn_amount_decode(in);
     if ((leg->currency.len > 0 && !ledger_currency_is_valid(leg->currency)) ||
-        !ledger_amount_fits(leg->amount) || !ledger_amount_fits(leg->released))
+        !ledger_amount_fits(leg->amount) || !ledger_amount_fits(leg->released) ||
+        (record->kind == LEDGER_PENDING && leg->released < 0))
         in->failed = true;
 }
 

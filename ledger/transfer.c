@@ -6,8 +6,8 @@
  * 3. A guess gives no answer but DONE. Every other answer follows a read, of one snapshot, and a
  *    record that this read finds comes before all else.
  * 4. A refused write becomes a decline only if that read shows that the terms it has used were in
- *    force from before it was sent, and that the transfer still has the same legs. Otherwise the
- *    call writes again.
+ *    force from before it was sent, and that the transfer still has the same legs, and its
+ *    pending transfer the same end row. Otherwise the call writes again.
  * 5. Nothing is declined while the id's record may still arrive (undecided.h).
  *
  *   begin ─ guesses ─────▶ book ─ done ──────────────────────────────▶ answer
@@ -17,7 +17,7 @@
  *                └─ declined ─▶ record_decline ─ done ───────────────▶ answer
  *                                     └─ the id has a record ─▶ read_facts
  *
- * A posting or a reversal first reads its original, which names the accounts. */
+ * An adjustment, a posting or a reversal first reads its original, which names the accounts. */
 #include "base/numbers.h"
 #include "ledger/booking.h"
 #include "ledger/judge.h"
@@ -27,8 +27,6 @@
 #include "storage/mvcc.h"
 
 #define OWN_ROW 0U
-#define ORIGINAL_ROW 1U
-#define END_ROW 2U
 
 /* Of the last write. */
 struct refusal {
@@ -36,6 +34,7 @@ struct refusal {
     bool is_cut;                   /* that is, a range begins in the head of a journal */
     struct ledger_decline decline; /* NONE: only a read can say what it means */
     uint64_t sent_after_ts;        /* the oracle had issued this before it was sent */
+    uint64_t end_version;          /* that it has assumed */
     uint32_t leg_count;
     const struct ledger_leg *legs;
     const struct ledger_terms *terms;
@@ -46,8 +45,7 @@ struct run {
     struct slice hash;
     struct ledger_record record;      /* to be stored */
     struct ledger_terms *terms;       /* of each of its legs */
-    struct slice original_id;         /* `of`, or the posting that it stands for */
-    struct ledger_original original;  /* without a hash until it has been read */
+    struct ledger_original *original; /* NULL: it names none */
     const struct ledger_record *read; /* the terms of its legs are being read; NULL: none are */
     struct ledger_booking booking;
     struct refusal refusal;
@@ -60,7 +58,12 @@ struct run {
 static void read_facts(struct ledger_call *call);
 
 static bool has_original(const struct run *run) {
-    return run->asked->of.len > 0;
+    return run->original != NULL;
+}
+
+/* Of the pending transfer that it names. 0: there is no such row. */
+static uint64_t end_version_of(const struct run *run) {
+    return has_original(run) ? run->original->named.end_version : 0;
 }
 
 static void take_asked_legs(struct ledger_call *call) {
@@ -111,6 +114,8 @@ static void record_decline(struct ledger_call *call, struct ledger_decline decli
     take_asked_legs(call);
     run->record.of = run->asked->of;
     run->record.moment_ms = 0;
+    run->record.is_late = false;
+    run->record.keep_open = run->asked->keep_open;
     run->record.decline = decline;
     struct txn_op insert =
         ledger_op_on(TXN_OP_INSERT, ledger_transfer_key(call, LEDGER_ROW_RECORD, run->hash),
@@ -138,8 +143,8 @@ static void explain_refusal(struct run *run, const struct txn_outcome *outcome) 
         refusal->decline.cause = meaning->cause;
         refusal->decline.account = meaning->account;
     } else if (!is_of_guard) {
-        /* A row may exist because another call has the id or has ended the pending transfer. The
-         * read then finds that first. */
+        /* A row may exist because another call has the id or has changed the pending transfer.
+         * The read then finds that first. */
         refusal->is_damage = true;
         refusal->is_cut = result == TXN_REFUSED_JOURNAL_BOUND;
         refusal->decline.account = booking->meanings[outcome->index].account;
@@ -203,11 +208,11 @@ static void book(struct ledger_call *call, uint64_t now_ms) {
         record->legs[i].currency = slice_from_text(run->terms[i].currency);
     if (run->asked->timeout_ms > 0)
         record->moment_ms = timeout_start_ms(call, now_ms) + run->asked->timeout_ms;
-    record->of = run->original_id;
-    run->booking = ledger_book_transfer(call, record, run->hash, run->terms,
-                                        has_original(run) ? &run->original : NULL);
-    ASSERT_CMP(run->booking.ledger_guards, ==, record->leg_count); /* invariant 2 */
+    if (has_original(run)) record->of = run->original->id;
+    run->booking = ledger_book_transfer(call, record, run->hash, run->terms, run->original);
+    ASSERT_CMP(run->booking.ledger_guards, >=, record->leg_count); /* invariant 2 */
     run->refusal = (struct refusal){.sent_after_ts = ledger_memory_issued_ts(call->env.memory),
+                                    .end_version = end_version_of(run),
                                     .leg_count = record->leg_count,
                                     .legs = record->legs,
                                     .terms = run->terms};
@@ -248,7 +253,8 @@ static void guess_or_read(struct ledger_call *call) {
 /* Invariant 4. `rows` has the terms of the legs of `run->read`. */
 static bool refusal_stands(const struct run *run, const struct range_row *rows) {
     const struct refusal *refusal = &run->refusal;
-    if (refusal->leg_count != run->record.leg_count) return false;
+    if (refusal->leg_count != run->record.leg_count || refusal->end_version != end_version_of(run))
+        return false;
     for (uint32_t i = 0; i < refusal->leg_count; i++) {
         /* What is left for a reversal may have shrunk. */
         if (refusal->legs[i].amount != run->record.legs[i].amount) return false;
@@ -313,6 +319,15 @@ static void refuse_at_primary(struct ledger_call *call, enum ledger_result resul
     ledger_call_refuse(call, result, "%.*s", LEDGER_TEXT(text));
 }
 
+/* Postings in parts may leave a rest that does not balance. A further one may change that. */
+static void refuse_unbalanced(struct ledger_call *call, struct slice text) {
+    const struct run *run = call->state;
+    if (run->asked->kind == LEDGER_POSTING && run->asked->leg_count == 0 && end_version_of(run) > 0)
+        record_decline(call, (struct ledger_decline){.cause = LEDGER_CAUSE_EXCEEDS_ORIGINAL});
+    else
+        refuse_at_primary(call, LEDGER_INVALID, text);
+}
+
 static void judge_terms(struct ledger_call *call, const struct range_row *rows) {
     struct run *run = call->state;
     const struct ledger_record *record = &run->record;
@@ -321,7 +336,7 @@ static void judge_terms(struct ledger_call *call, const struct range_row *rows) 
     if (!take_terms(call, rows)) return;
     const struct ledger_decline decline = ledger_judge_states(record, run->terms);
     if (!ledger_validate_balance(record->legs, run->terms, record->leg_count, &error))
-        refuse_at_primary(call, LEDGER_INVALID, slice_from_buf(&error));
+        refuse_unbalanced(call, slice_from_buf(&error));
     else if (decline.cause != LEDGER_CAUSE_NONE)
         record_decline(call, decline);
     else if (!refusal_stands(run, rows))
@@ -340,77 +355,25 @@ static void judge_terms(struct ledger_call *call, const struct range_row *rows) 
     buf_done(&error);
 }
 
-/* False: the call has gone on otherwise. */
-static bool passes(struct ledger_call *call, struct ledger_decline decline) {
-    if (decline.cause == LEDGER_CAUSE_NONE) return true;
-    decline_if_live(call, decline);
-    return false;
-}
-
-static void judge_posting(struct ledger_call *call, const struct ledger_end *end,
-                          const struct range_row *terms_rows) {
+/* The original's rows follow the terms. */
+static void judge_original(struct ledger_call *call, const struct range_row *terms_rows) {
     struct run *run = call->state;
-    const struct ledger_record *pending = &run->original.record;
-    if (!passes(call, ledger_judge_pending(pending, end)) ||
-        !passes(call, ledger_judge_posting(&call->arena, run->asked, pending, &run->record)))
-        return;
-    if (run->read)
+    const struct range_row *rows = terms_rows + (run->read ? run->read->leg_count : 0);
+    const struct ledger_verdict verdict =
+        ledger_original_judge(call, run->original, rows, &run->record);
+    if (verdict.kind == LEDGER_VERDICT_ANSWERED) return;
+    if (verdict.kind == LEDGER_VERDICT_READ_MORE)
+        read_facts(call);
+    else if (verdict.kind == LEDGER_VERDICT_INVALID)
+        refuse_at_primary(call, LEDGER_INVALID, slice_from_text(verdict.text));
+    else if (run->original->record.decline.cause != LEDGER_CAUSE_NONE)
+        record_decline(call, verdict.decline);
+    else if (verdict.kind == LEDGER_VERDICT_DECLINED)
+        decline_if_live(call, verdict.decline);
+    else if (run->read)
         judge_terms(call, terms_rows);
     else
         guess_or_read(call);
-}
-
-/* The counters of what is reversed follow the terms. */
-static void judge_reversal(struct ledger_call *call, const struct range_row *terms_rows) {
-    struct run *run = call->state;
-    const struct ledger_record *original = &run->original.record;
-    txn_amount *reversed = ARENA_NEW_ARRAY(&call->arena, txn_amount, original->leg_count + 1);
-    for (uint32_t i = 0; i < original->leg_count; i++)
-        if (!ledger_call_take_counter(call, &terms_rows[original->leg_count + i], original->id,
-                                      &reversed[i]))
-            return;
-    if (passes(call,
-               ledger_judge_reversal(&call->arena, run->asked, original, reversed, &run->record)))
-        judge_terms(call, terms_rows);
-}
-
-/* A reversal of a pending transfer is one of its posting. */
-static void follow_to_posting(struct ledger_call *call, const struct ledger_end *end) {
-    struct run *run = call->state;
-    if (!end || end->kind != LEDGER_POSTING || !slice_equal(run->original_id, run->asked->of)) {
-        decline_if_live(call, (struct ledger_decline){.cause = LEDGER_CAUSE_NOT_POSTED});
-        return;
-    }
-    run->original_id = end->posting;
-    run->original.hash = SLICE_EMPTY;
-    read_facts(call);
-}
-
-static void judge_original(struct ledger_call *call, const struct range_row *rows) {
-    struct run *run = call->state;
-    struct ledger_record *original = &run->original.record;
-    const struct ledger_end *end;
-    if (rows[ORIGINAL_ROW].version == 0) {
-        decline_if_live(call, (struct ledger_decline){.cause = LEDGER_CAUSE_NO_TRANSFER});
-        return;
-    }
-    if (!run->read &&
-        !ledger_call_take_record(call, &rows[ORIGINAL_ROW], run->original_id, original))
-        return;
-    if (original->decline.cause != LEDGER_CAUSE_NONE) {
-        record_decline(call, (struct ledger_decline){.cause = LEDGER_CAUSE_NO_TRANSFER});
-        return;
-    }
-    if (!ledger_call_take_end(call, &rows[END_ROW], run->original_id, &end)) return;
-    run->original.hash = ledger_hash(&call->arena, run->original_id);
-    if (run->record.kind == LEDGER_POSTING)
-        judge_posting(call, end, rows + END_ROW + 1);
-    else if (original->kind == LEDGER_PENDING)
-        follow_to_posting(call, end);
-    else if (run->read)
-        judge_reversal(call, rows + END_ROW + 1);
-    else
-        read_facts(call);
 }
 
 static void on_facts(struct ledger_call *call, const struct router_reply *reply) {
@@ -420,32 +383,24 @@ static void on_facts(struct ledger_call *call, const struct router_reply *reply)
     else if (run->rejection != 0)
         refuse_at_primary(call, run->rejection, run->rejection_text);
     else if (has_original(run))
-        judge_original(call, reply->rows);
+        judge_original(call, reply->rows + OWN_ROW + 1);
     else
         judge_terms(call, reply->rows + OWN_ROW + 1);
 }
 
-/* The own record; the original and its end, if there is one; then, once the accounts are known,
- * their terms, and what is reversed of each. */
+/* The own record; the terms, once the accounts are known; and the original's rows. */
 static void read_facts(struct ledger_call *call) {
     struct run *run = call->state;
     run->read = &run->record;
-    if (has_original(run)) run->read = run->original.hash.len > 0 ? &run->original.record : NULL;
+    if (has_original(run)) run->read = run->original->is_known ? &run->original->record : NULL;
     const uint32_t legs = run->read ? run->read->leg_count : 0;
-    struct slice *keys = ARENA_NEW_ARRAY(&call->arena, struct slice, END_ROW + 1 + 2 * legs);
+    struct slice *keys =
+        ARENA_NEW_ARRAY(&call->arena, struct slice, 1 + LEDGER_ORIGINAL_KEYS + 2 * legs);
     uint32_t count = 0;
     keys[count++] = ledger_transfer_key(call, LEDGER_ROW_RECORD, run->hash);
-    if (has_original(run)) {
-        const struct slice hash = ledger_hash(&call->arena, run->original_id);
-        keys[count++] = ledger_transfer_key(call, LEDGER_ROW_RECORD, hash);
-        keys[count++] = ledger_transfer_key(call, LEDGER_ROW_END, hash);
-    }
     for (uint32_t i = 0; i < legs; i++)
         keys[count++] = ledger_account_key(call, LEDGER_ROW_TERMS, run->read->legs[i].account);
-    for (uint32_t i = 0; run->record.kind == LEDGER_REVERSAL && i < legs; i++)
-        keys[count++] = ledger_call_key(
-            call,
-            (struct ledger_key){.row = LEDGER_ROW_REVERSED, .hash = run->original.hash, .leg = i});
+    if (has_original(run)) count += ledger_original_keys(call, run->original, keys + count);
     ledger_call_get(call, LEDGER_NEW_SNAPSHOT, keys, count, on_facts);
 }
 
@@ -454,9 +409,14 @@ void ledger_transfer_begin(struct ledger_call *call) {
     struct run *run = LEDGER_CALL_STATE(call, struct run);
     run->asked = asked;
     run->hash = ledger_hash(&call->arena, asked->id);
-    run->original_id = asked->of;
-    run->record = (struct ledger_record){.kind = asked->kind, .id = asked->id, .data = asked->data};
-    run->record.user = call->env.user;
+    if (asked->of.len > 0) run->original = ledger_original_new(call);
+    run->record = (struct ledger_record){.kind = asked->kind,
+                                         .id = asked->id,
+                                         .of = asked->of,
+                                         .data = asked->data,
+                                         .user = call->env.user,
+                                         .forced = asked->forced,
+                                         .may_exceed = asked->may_exceed};
     ledger_digest(asked, run->record.digest);
     take_asked_legs(call);
     if (has_original(run))

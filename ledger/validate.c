@@ -79,9 +79,40 @@ static bool validate_own_steps(const struct ledger_transfer *transfer, struct bu
     return txn_command_check(&steps, error) == STATUS_OK;
 }
 
+/* A digest has them in the byte of the kind. */
+enum { FORCED = 16, KEEP_OPEN = 32, MAY_EXCEED = 64, CHOOSES = 128 };
+
+static unsigned options_of(const struct ledger_transfer *transfer) {
+    unsigned options = (transfer->forced ? FORCED : 0U) | (transfer->keep_open ? KEEP_OPEN : 0U) |
+                       (transfer->may_exceed ? MAY_EXCEED : 0U);
+    for (uint32_t i = 0; i < transfer->leg_count; i++)
+        if (transfer->legs[i].choice != LEDGER_CHOICE_FIXED) options |= CHOOSES;
+    return options;
+}
+
+static bool adjusts(const struct ledger_transfer *transfer) {
+    return transfer->kind == LEDGER_PENDING && transfer->of.len > 0;
+}
+
+bool ledger_needs_card_payments(const struct ledger_transfer *transfer) {
+    return options_of(transfer) != 0 || adjusts(transfer);
+}
+
+static bool validate_options(const struct ledger_transfer *transfer, struct buf *error) {
+    if (transfer->forced && transfer->kind == LEDGER_PENDING)
+        return REJECT(error, "only a transfer, a posting or a reversal can be forced");
+    if ((transfer->keep_open || transfer->may_exceed) && transfer->kind != LEDGER_POSTING)
+        return REJECT(error, "only a posting can keep a pending transfer open, or exceed it");
+    if (adjusts(transfer) && transfer->leg_count == 0 && transfer->timeout_ms == 0)
+        return REJECT(error, "an adjustment needs legs, a timeout, or both");
+    return true;
+}
+
 static bool validate_import(const struct ledger_transfer *transfer, struct buf *error) {
     if (transfer->kind != LEDGER_TRANSFER || transfer->guard_count + transfer->op_count > 0)
         return REJECT(error, "an imported transfer is a plain one, without guards or operations");
+    if (options_of(transfer) != 0)
+        return REJECT(error, "an imported transfer states its amounts, and needs no forcing");
     return transfer->time_ms >= LEDGER_IMPORT_TIME_MS_MIN ||
            REJECT(error, "an imported transfer needs a date in 1971 or later, in milliseconds");
 }
@@ -90,21 +121,23 @@ bool ledger_validate_transfer(const struct ledger_transfer *transfer, bool is_im
                               struct buf *error) {
     if (transfer->kind > LEDGER_REVERSAL)
         return REJECT(error, "a transfer is a plain or pending one, a posting or a reversal");
-    const bool follows = transfer->kind == LEDGER_POSTING || transfer->kind == LEDGER_REVERSAL;
+    const bool follows =
+        transfer->kind == LEDGER_POSTING || transfer->kind == LEDGER_REVERSAL || adjusts(transfer);
     if (!validate_id("a transfer's id", transfer->id, error)) return false;
     if (is_imported && !validate_import(transfer, error)) return false;
     if (!is_imported && transfer->time_ms > 0)
         return REJECT(error, "only an imported transfer has a date; put yours into its data");
     if (!follows && transfer->of.len > 0)
-        return REJECT(error, "only a posting or a reversal names another transfer");
+        return REJECT(error, "only an adjustment, a posting or a reversal names another transfer");
     if (follows && !validate_id("`of`, the id of the original,", transfer->of, error)) return false;
     if (follows && slice_equal(transfer->of, transfer->id))
-        return REJECT(error, "a %s needs an id of its own", ledger_kind_name(transfer->kind));
+        return REJECT(error, "%s %s needs an id of its own", adjusts(transfer) ? "an" : "a",
+                      adjusts(transfer) ? "adjustment" : ledger_kind_name(transfer->kind));
     if (transfer->timeout_ms > 0 && transfer->kind != LEDGER_PENDING)
         return REJECT(error, "only a pending transfer has a timeout");
     if (transfer->timeout_ms > LEDGER_TIMEOUT_MS_MAX)
         return REJECT(error, "a timeout is at most ten years; leave it out for none");
-    return validate_data(transfer->data, error) &&
+    return validate_options(transfer, error) && validate_data(transfer->data, error) &&
            ((follows && transfer->leg_count == 0) || validate_legs(transfer, error)) &&
            validate_own_steps(transfer, error);
 }
@@ -143,8 +176,10 @@ void ledger_digest(const struct ledger_transfer *transfer,
     ASSERT_CMP(transfer->leg_count, <=, LEDGER_LEGS_MAX);
     for (uint32_t i = 0; i < transfer->leg_count; i++)
         sorted[i] = &transfer->legs[i];
-    qsort((void *)sorted, transfer->leg_count, sizeof(const struct ledger_leg *), compare_legs);
-    encode_u8(&content, (uint8_t)transfer->kind);
+    const unsigned options = options_of(transfer);
+    if (!(options & CHOOSES))
+        qsort((void *)sorted, transfer->leg_count, sizeof(const struct ledger_leg *), compare_legs);
+    encode_u8(&content, (uint8_t)(transfer->kind | options));
     encode_bytes(&content, transfer->of);
     encode_bytes(&content, transfer->data);
     encode_varint(&content, transfer->timeout_ms);
@@ -152,6 +187,7 @@ void ledger_digest(const struct ledger_transfer *transfer,
     for (uint32_t i = 0; i < transfer->leg_count; i++) {
         encode_bytes(&content, sorted[i]->account);
         txn_amount_encode(&content, sorted[i]->amount);
+        if (options & CHOOSES) encode_u8(&content, (uint8_t)sorted[i]->choice);
     }
     if (transfer->guard_count + transfer->op_count > 0) {
         const struct txn_command steps = own_steps_of(transfer);

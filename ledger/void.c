@@ -1,4 +1,4 @@
-/* Voids a pending transfer, or lets it expire: one read, and one write that inserts its end. */
+/* Voids a pending transfer, or lets it expire: one read, and one write of its end. */
 #include "ledger/booking.h"
 #include "ledger/decision.h"
 #include "ledger/judge.h"
@@ -6,12 +6,18 @@
 #include "storage/mvcc.h"
 
 struct run {
-    struct ledger_original pending;
-    struct ledger_end end; /* that it writes */
+    struct ledger_pending pending;
+    enum ledger_kind kind; /* VOID or EXPIRY */
     bool was_refused;
 };
 
 static void read_pending(struct ledger_call *call);
+
+static void tell(struct ledger_call *call) {
+    const struct run *run = call->state;
+    struct ledger_history *history = ledger_call_tell_record(call, &run->pending.record);
+    ASSERT(ledger_history_follow(&call->arena, history, &run->pending.now.end));
+}
 
 static void on_returned(struct ledger_call *call, const struct router_reply *reply) {
     struct run *run = call->state;
@@ -20,12 +26,16 @@ static void on_returned(struct ledger_call *call, const struct router_reply *rep
         read_pending(call);
         return;
     }
-    run->end.version = reply->outcome->commit_ts;
-    ledger_call_tell_record(call, &run->pending.record)->end = &run->end;
+    run->pending.now.end.kind = run->kind;
+    run->pending.now.end.version = reply->outcome->commit_ts;
+    tell(call);
     ledger_call_answer(call, LEDGER_DONE);
 }
 
+/* The expirer's wall clock has passed the deadline that it saw, but perhaps not an extended one. */
 static bool is_due(const struct ledger_call *call, const struct ledger_record *pending) {
+    const uint64_t seen = call->request->until;
+    if (seen > 0 && pending->moment_ms > seen >> MVCC_TS_COUNTER_BITS) return false;
     return pending->moment_ms > 0 && pending->moment_ms <= call->as_of >> MVCC_TS_COUNTER_BITS;
 }
 
@@ -54,30 +64,30 @@ static void decline_unknown_id(struct ledger_call *call) {
 
 static void on_pending(struct ledger_call *call, const struct router_reply *reply) {
     struct run *run = call->state;
-    struct ledger_record *pending = &run->pending.record;
+    const struct ledger_record *pending = &run->pending.now.rest;
     const struct slice id = call->request->id;
-    const struct ledger_end *end;
+    if (reply->rows[1].version != run->pending.end_version) run->was_refused = false;
     if (reply->rows[0].version == 0) {
         ledger_call_if_live(call, decline_unknown_id);
         return;
     }
-    if (!ledger_call_take_record(call, &reply->rows[0], id, pending) ||
-        !ledger_call_take_end(call, &reply->rows[1], id, &end))
+    if (!ledger_call_take_record(call, &reply->rows[0], id, &run->pending.record) ||
+        !ledger_pending_take_end(call, &reply->rows[1], &run->pending))
         return;
-    ledger_call_tell_record(call, pending)->end = end;
-    const struct ledger_decline decline = ledger_judge_pending(pending, end);
+    tell(call);
+    const struct ledger_decline decline = ledger_judge_pending(pending, &run->pending.now.end);
     call->reply.replayed =
         decline.cause == LEDGER_CAUSE_ALREADY_VOIDED || decline.cause == LEDGER_CAUSE_EXPIRED;
     if (call->reply.replayed)
         ledger_call_answer(call, LEDGER_DONE);
     else if (decline.cause != LEDGER_CAUSE_NONE)
         ledger_call_decline(call, decline);
-    else if (run->end.kind == LEDGER_EXPIRY && !is_due(call, pending))
+    else if (run->kind == LEDGER_EXPIRY && !is_due(call, pending))
         ledger_call_refuse(call, LEDGER_NOT_FOUND, "the transfer is not due yet");
-    else if (run->was_refused) /* only another end can refuse the write of a sound ledger */
+    else if (run->was_refused) /* only a changed end row can refuse the write of a sound ledger */
         ledger_call_damaged(call, "accounts of transfer", id);
     else
-        ledger_call_write(call, ledger_book_return(call, run->end.kind, &run->pending).command,
+        ledger_call_write(call, ledger_book_return(call, run->kind, &run->pending).command,
                           on_returned);
 }
 
@@ -108,6 +118,6 @@ static void read_pending(struct ledger_call *call) {
 void ledger_void_begin(struct ledger_call *call) {
     struct run *run = LEDGER_CALL_STATE(call, struct run);
     run->pending.hash = ledger_hash(&call->arena, call->request->id);
-    run->end.kind = call->request->op == LEDGER_EXPIRE_TRANSFER ? LEDGER_EXPIRY : LEDGER_VOID;
+    run->kind = call->request->op == LEDGER_EXPIRE_TRANSFER ? LEDGER_EXPIRY : LEDGER_VOID;
     read_pending(call);
 }

@@ -47,7 +47,10 @@ static struct ledger_transfer between(struct slice other, txn_amount amount) {
 
 static struct ledger_decline post(struct slice other, txn_amount amount) {
     const struct ledger_transfer asked = between(other, amount);
-    return ledger_judge_posting(&arena, &asked, &sale, &made);
+    struct ledger_authorization pending;
+    cr_assert(ledger_authorization_of(&arena, &sale, NULL, &pending));
+    made.kind = LEDGER_POSTING;
+    return ledger_judge_posting(&arena, &asked, &pending, &made);
 }
 
 static struct ledger_decline reverse(struct slice other, txn_amount amount, txn_amount so_far) {
