@@ -159,6 +159,7 @@ static bool take_accounts(struct ledger_call *call, const struct range_row *rows
         struct ledger_past_account *account = &run->accounts[i].past;
         *account = (struct ledger_past_account){account->id};
         run->accounts[i].terms_version = rows[TERMS].version;
+        run->accounts[i].is_named = false;
         if (rows[TERMS].version > 0 &&
             (!ledger_call_take_terms(call, &rows[TERMS], account->id, &account->terms) ||
              !ledger_call_take_counter(call, &rows[AVAILABLE], account->id, &account->available)))

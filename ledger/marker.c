@@ -88,7 +88,7 @@ void ledger_marker_explain(struct buf *out, struct slice ledger,
         buf_printf(out,
                    "is half loaded, and has nothing but that import. If its `flotilla ledger "
                    "import` has stopped, repeat it with the same files, flags and user, or give it "
-                   "up with `flotilla ledger drop %.*s`",
+                   "up with `flotilla ledger discard %.*s`",
                    len, name);
         break;
     case LEDGER_MARKER_RESTORE:

@@ -48,6 +48,7 @@ struct run {
     struct ledger_terms *terms;       /* of each of its legs */
     struct slice original_id;         /* `of`, or the posting that it stands for */
     struct ledger_original original;  /* without a hash until it has been read */
+    uint64_t original_version;        /* of its row */
     const struct ledger_record *read; /* the terms of its legs are being read; NULL: none are */
     struct ledger_booking booking;
     struct refusal refusal;
@@ -266,11 +267,15 @@ static void on_live(struct ledger_call *call) {
     record_decline(call, run->record.decline);
 }
 
+static void on_no_account(struct ledger_call *call) {
+    ledger_call_if_live(call, on_live);
+}
+
 /* Invariant 5, for a cause that rests on no account's terms. */
 static void decline_if_live(struct ledger_call *call, struct ledger_decline decline) {
     struct run *run = call->state;
     run->record.decline = decline;
-    if (decline.cause == LEDGER_CAUSE_NO_ACCOUNT || decline.cause == LEDGER_CAUSE_NO_TRANSFER)
+    if (decline.cause == LEDGER_CAUSE_NO_TRANSFER)
         ledger_call_if_live(call, on_live);
     else
         ledger_call_if_any_account(call, on_live); /* an import changes no original */
@@ -280,14 +285,14 @@ static void decline_if_live(struct ledger_call *call, struct ledger_decline decl
 static bool take_terms(struct ledger_call *call, const struct range_row *rows) {
     struct run *run = call->state;
     const struct ledger_record *record = &run->record;
-    struct slice missing = SLICE_EMPTY;
-    bool is_live = false;
+    struct slice missing[LEDGER_LEGS_MAX];
+    uint32_t missing_count = 0;
     run->terms = ARENA_NEW_ARRAY(&call->arena, struct ledger_terms, record->leg_count + 1);
     for (uint32_t i = 0; i < record->leg_count; i++) {
         const struct slice account = record->legs[i].account;
         const struct range_row *row = &rows[ledger_find_leg(run->read, account)];
         if (row->version == 0) {
-            if (missing.len == 0) missing = account;
+            missing[missing_count++] = account;
             continue;
         }
         if (!ledger_call_take_terms(call, row, account, &run->terms[i])) return false;
@@ -296,13 +301,11 @@ static bool take_terms(struct ledger_call *call, const struct range_row *rows) {
             ledger_call_await_seal(call, account);
             return false;
         }
-        is_live = true;
     }
-    if (missing.len == 0) return true;
-    if (is_live)
-        record_decline(call, (struct ledger_decline){LEDGER_CAUSE_NO_ACCOUNT, missing});
-    else
-        decline_if_live(call, (struct ledger_decline){LEDGER_CAUSE_NO_ACCOUNT, missing});
+    if (missing_count == 0) return true;
+    run->record.decline = (struct ledger_decline){LEDGER_CAUSE_NO_ACCOUNT, missing[0]};
+    ledger_call_unless_discarded(call, missing, missing_count,
+                                 missing_count < record->leg_count ? on_live : on_no_account);
     return false;
 }
 
@@ -394,6 +397,13 @@ static void judge_original(struct ledger_call *call, const struct range_row *row
         decline_if_live(call, (struct ledger_decline){.cause = LEDGER_CAUSE_NO_TRANSFER});
         return;
     }
+    /* A discard and another import may have replaced it. */
+    if (run->read && original->imported && rows[ORIGINAL_ROW].version != run->original_version) {
+        run->original.hash = SLICE_EMPTY;
+        read_facts(call);
+        return;
+    }
+    run->original_version = rows[ORIGINAL_ROW].version;
     if (!run->read &&
         !ledger_call_take_record(call, &rows[ORIGINAL_ROW], run->original_id, original))
         return;

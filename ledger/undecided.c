@@ -2,6 +2,7 @@
 
 #define RETRY_AFTER_US 250000U
 #define ACCOUNTS_SAMPLED 32U
+#define TRACE_ID SLICE_LITERAL("flotilla:discarded") /* it is stored */
 
 static const struct router_reply not_yet = {.code = ROUTER_UNAVAILABLE,
                                             .retry_after_us = RETRY_AFTER_US};
@@ -86,4 +87,52 @@ void ledger_call_if_live(struct ledger_call *call, ledger_step_fn *then) {
 
 void ledger_call_if_any_account(struct ledger_call *call, ledger_step_fn *then) {
     take_sample(call, then, true);
+}
+
+/* ---- discarded accounts ---- */
+
+static struct slice trace_key(struct arena *arena, struct slice ledger, struct slice account) {
+    const struct ledger_key key = {LEDGER_ROW_DECISION, ledger,
+                                   .hash = ledger_decision_hash(arena, account, TRACE_ID)};
+    return ledger_key_encode(arena, &key);
+}
+
+struct txn_op ledger_trace_put(struct arena *arena, struct slice ledger, struct slice account) {
+    const struct ledger_decision trace = {.subject = account,
+                                          .id = TRACE_ID,
+                                          .result = LEDGER_DECLINED,
+                                          .decline = {LEDGER_CAUSE_WITHHELD, account},
+                                          .text = SLICE_LITERAL("the account was discarded")};
+    return (struct txn_op){TXN_OP_PUT, .key = trace_key(arena, ledger, account),
+                           .value = ledger_decision_encode(arena, &trace)};
+}
+
+/* A caller's change under the same id leaves another cause. */
+static void on_traces(struct ledger_call *call, const struct router_reply *reply) {
+    const struct sample *sample = call->state;
+    call->state = sample->state;
+    for (uint32_t i = 0; i < reply->row_count; i++) {
+        struct ledger_decision trace;
+        if (!ledger_decision_decode(reply->rows[i].value, &trace) ||
+            trace.decline.cause != LEDGER_CAUSE_WITHHELD)
+            continue;
+        call->reply = (struct ledger_reply){.failure = not_yet, .awaits_seal = true};
+        ledger_call_refuse(call, LEDGER_FAILED,
+                           "the import of account %.*s was discarded; repeat the call when the "
+                           "account is imported again and sealed, or opened without history",
+                           LEDGER_TEXT(trace.subject));
+        return;
+    }
+    sample->then(call);
+}
+
+void ledger_call_unless_discarded(struct ledger_call *call, const struct slice *accounts,
+                                  uint32_t count, ledger_step_fn *then) {
+    struct slice *keys = ARENA_NEW_ARRAY(&call->arena, struct slice, count);
+    struct sample *sample = arena_alloc(&call->arena, sizeof(*sample));
+    for (uint32_t i = 0; i < count; i++)
+        keys[i] = trace_key(&call->arena, call->request->ledger, accounts[i]);
+    *sample = (struct sample){call->state, then};
+    call->state = sample;
+    ledger_call_get(call, call->as_of, keys, count, on_traces);
 }

@@ -15,4 +15,11 @@ void ledger_call_if_live(struct ledger_call *call, ledger_step_fn *then);
 /* Likewise, but an importing account will do: an import brings no changes of accounts. */
 void ledger_call_if_any_account(struct ledger_call *call, ledger_step_fn *then);
 
+/* A discard leaves a *trace* of each account: a decision under a change id of its own. It counts
+ * only while the account is missing. */
+struct txn_op ledger_trace_put(struct arena *arena, struct slice ledger, struct slice account);
+/* For accounts that the call's last read has not found. Fails the call if one has a trace. */
+void ledger_call_unless_discarded(struct ledger_call *call, const struct slice *accounts,
+                                  uint32_t count, ledger_step_fn *then);
+
 #endif

@@ -79,10 +79,6 @@ static int run_copier(const struct options *options, struct kv_copying *copying)
     const struct ledger_copier_report *report = ledger_copier_report(copying->copier);
     const int exit_code = kv_copying_run(copying, LEDGER_STAGE_JUDGE);
     if (exit_code != CMD_OK || report->unchanged > 0) return exit_code;
-    if (report->draft.is_beside_live)
-        common_complain_text(
-            table.command, "the ledger is in use, so it declines a live transfer of a discarded "
-                           "account for good; hold those back until the account is imported anew");
     if (options->dry_run) return CMD_OK;
     if (!is_confirmed(options, &report->draft)) return CMD_FAILED;
     return kv_copying_run(copying, LEDGER_STAGE_OPEN);

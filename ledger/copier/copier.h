@@ -80,7 +80,6 @@ struct ledger_draft_report {
     uint64_t accounts, transfers;
     uint64_t pinned; /* accounts that stay, since transfers connect them to a sealed one */
     struct slice ids[LEDGER_DRAFT_IDS_MAX]; /* of the first accounts */
-    bool is_beside_live;                    /* the ledger has accounts that are not importing */
 };
 
 struct ledger_copier_report {

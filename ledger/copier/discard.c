@@ -6,8 +6,12 @@
  *    no row of another account. Guessed transfers between sealed accounts may go on meanwhile.
  * 3. The chosen accounts get a stamp, which the marker then names. Their terms are deleted last, so
  *    the next run finds the same choice.
- * 4. Declines and decisions stay, so that no late attempt takes effect in the next draft. */
+ * 4. Declines and decisions stay, so that no late attempt takes effect in the next draft. Each
+ *    account leaves a trace (undecided.h), so that its live transfers go on waiting.
+ * 5. A half loaded ledger is one draft, whose terms have the stamp 0. The load may write more of it
+ *    until it loses the marker, so the accounts are found again after that. */
 #include "ledger/copier/steps.h"
+#include "ledger/undecided.h"
 
 /* ---- judging ---- */
 
@@ -20,6 +24,7 @@ static enum ledger_step judge_drafts(struct ledger_copier *copier, struct ledger
         return ledger_step_refuse_marker(copier, job);
     }
     if (copier->refusal.len > 0) return ledger_step_give_up(copier, job);
+    if (job->claim.version > 0) return LEDGER_STEP_ERASE_DRAFTS; /* invariant 5 */
     if (job->is_committed) return LEDGER_STEP_LOOK_AGAIN;
     if (report->draft.accounts == 0) {
         if (job->claim.found.kind == LEDGER_MARKER_NONE) return LEDGER_STEP_CONFIRM;
@@ -39,7 +44,9 @@ enum ledger_step ledger_step_find_drafts(struct ledger_copier *copier, struct le
     const struct range_row *row;
     if (ledger_step_begins(copier)) {
         ASSERT_CMP(copier->count, ==, 1);
-        copier->drafts.claim = &job->claim;
+        ledger_drafts_done(&copier->drafts);
+        copier->drafts = (struct ledger_drafts){&job->claim};
+        copier->link->report.draft = (struct ledger_draft_report){0};
         ledger_step_open_rows(copier, job);
     }
     for (; ledger_cursor_peek(&copier->cursor, copier->link, &row); copier->cursor.taken++) {
@@ -135,6 +142,8 @@ static void erase_if_drafted(struct ledger_copier *copier, struct ledger_claim *
     if (key.row == LEDGER_ROW_DECISION) withhold_change(drafts, claim, row);
     if (key.row == LEDGER_ROW_RECORD && is_drafted_transfer(drafts, row))
         delete_row(claim, row->key);
+    if (key.row == LEDGER_ROW_TERMS && ledger_drafts_chosen(drafts, key.account))
+        ledger_claim_add(claim, ledger_trace_put(&drafts->scratch, claim->ledger, key.account));
     if (key.row == LEDGER_ROW_TERMS || key.row > LEDGER_ROW_DIRECTORY) return;
     if (ledger_drafts_chosen(drafts, key.account))
         delete_row(claim, row->key);

@@ -15,30 +15,31 @@ static struct ledger_draft_account *root_of(struct ledger_draft_account *account
 }
 
 static bool is_continued(const struct ledger_drafts *drafts) {
-    return drafts->claim->found.kind == LEDGER_MARKER_DISCARD;
+    return !ledger_marker_leaves_whole(drafts->claim->found.kind);
 }
 
 /* ---- rows ---- */
 
 static void take_sealed(struct ledger_drafts *drafts, struct slice id) {
-    struct ledger_link *link = drafts->claim->link;
-    link->report.draft.is_beside_live = true;
+    const struct ledger_link *link = drafts->claim->link;
     for (uint32_t i = 0; i < link->config.account_count; i++)
         if (slice_equal(link->config.accounts[i], id))
             drafts->named_sealed = link->config.accounts[i];
 }
 
 static void take_terms(struct ledger_drafts *drafts, struct slice id, const struct range_row *row) {
+    const struct ledger_marker *found = &drafts->claim->found;
+    const uint64_t stamp = found->kind == LEDGER_MARKER_LOAD ? 0 : found->source;
     struct ledger_terms terms;
     if (!ledger_terms_decode(row->value, &terms) || terms.state != LEDGER_IMPORTING) {
         take_sealed(drafts, id);
         return;
     }
     struct ledger_draft_account *account = arena_alloc(&drafts->arena, sizeof(*account));
-    *account = (struct ledger_draft_account){
-        .parent = account,
-        .terms_version = row->version,
-        .is_chosen = is_continued(drafts) && terms.copy == drafts->claim->found.source};
+    *account =
+        (struct ledger_draft_account){.parent = account,
+                                      .terms_version = row->version,
+                                      .is_chosen = is_continued(drafts) && terms.copy == stamp};
     bytesmap_put(&drafts->accounts, &account->node, arena_copy(&drafts->arena, id));
     if (drafts->last)
         drafts->last->next = account;

@@ -92,6 +92,8 @@ static enum ledger_step judge_for_source(struct ledger_copier *copier, struct le
 static enum ledger_step judge_for_discard(struct ledger_copier *copier,
                                           const struct ledger_job *job) {
     const enum ledger_marker_kind found = job->claim.found.kind;
+    if (found == LEDGER_MARKER_LOAD && copier->link->config.account_count == 0)
+        return LEDGER_STEP_FIND_DRAFTS;
     if (found == LEDGER_MARKER_PAUSING || (job->is_committed && found != LEDGER_MARKER_DISCARD))
         return ledger_step_refuse_marker(copier, job);
     return LEDGER_STEP_FIND_DRAFTS;
@@ -175,10 +177,14 @@ static struct ledger_marker working_marker(const struct ledger_copier *copier,
     return marker;
 }
 
+static bool discards_load(const struct ledger_copier *copier, const struct ledger_job *job) {
+    return task_of(copier) == LEDGER_TASK_DISCARD && job->claim.found.kind == LEDGER_MARKER_LOAD;
+}
+
 static struct ledger_marker first_marker(const struct ledger_copier *copier,
                                          const struct ledger_job *job) {
     if (task_of(copier) == LEDGER_TASK_DROP) return (struct ledger_marker){LEDGER_MARKER_DROP};
-    if (job->is_new_copy) return working_marker(copier, job);
+    if (job->is_new_copy || discards_load(copier, job)) return working_marker(copier, job);
     if (job->is_committed || was_paused(job)) return job->claim.found;
     return (struct ledger_marker){task_of(copier) == LEDGER_TASK_PAUSE ? LEDGER_MARKER_PAUSING
                                                                        : LEDGER_MARKER_PREPARING};
@@ -193,6 +199,7 @@ enum ledger_step ledger_step_claim(struct ledger_copier *copier, struct ledger_j
         copier->link->report.unchanged++;
         return LEDGER_STEP_OVER;
     }
+    if (discards_load(copier, job)) return LEDGER_STEP_FIND_DRAFTS;
     if (task_of(copier) == LEDGER_TASK_DISCARD)
         return job->is_committed ? LEDGER_STEP_ERASE_DRAFTS : LEDGER_STEP_STAMP_DRAFTS;
     return job->is_new_copy ? LEDGER_STEP_WRITE : LEDGER_STEP_FENCE;

@@ -12,7 +12,8 @@
  *                                             WRITE CHECK OPEN
  *
  * ORIGINALS follows SURVEY if there are later reversals. CONFIRM ends a resume or a drop that finds
- * nothing to do. A repair that is refused between CLAIM and COMMIT goes to OPEN. */
+ * nothing to do. A repair that is refused between CLAIM and COMMIT goes to OPEN. The discard of a
+ * half loaded ledger has FIND_DRAFTS in place of STAMP_DRAFTS and COMMIT. */
 #ifndef FLOTILLA_LEDGER_COPIER_STEPS_H
 #define FLOTILLA_LEDGER_COPIER_STEPS_H
 

@@ -303,10 +303,26 @@ Test(ledger_copier, a_discard_may_be_killed_at_every_write_and_touches_no_other_
         }
         succeed(DISCARD_X());
         const struct rig_rows after = rig_scan(PREFIX);
-        cr_assert_eq(after.count, before.count);
-        for (uint32_t i = 0; i < after.count; i++)
-            cr_assert_eq(after.rows[i].version, before.rows[i].version);
+        cr_assert_eq(after.count, before.count + 3); /* the traces */
+        for (uint32_t i = 0, old = 0; i < after.count; i++)
+            if (!slice_has_prefix(after.rows[i].key, key_of("i:")))
+                cr_assert_eq(after.rows[i].version, before.rows[old++].version);
     }
+}
+
+Test(ledger_copier, live_transfers_of_discarded_accounts_wait_for_the_next_import) {
+    const char *const live = "transfer i1 x:-5 y:5;transfer new bank:-1 y:1";
+    book_the_past();
+    book_a_draft();
+    succeed(TASK(DISCARD));
+    expect(make(live), "unknown;unknown;");
+    expect(make("transfer a nobody:-1 z:1;transfer b bank:-1 nobody:1"),
+           "unknown;declined no_account nobody;");
+    book_a_draft();
+    make("seal x;seal y");
+    expect(make(live), "done;done;");
+    expect(make("balance y"), "4;");
+    cr_assert_eq(rig_check(), 0);
 }
 
 Test(ledger_copier, a_sealed_account_keeps_all_that_is_connected_to_it) {

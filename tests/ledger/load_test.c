@@ -93,7 +93,8 @@ static void expect_source(void) {
 static void count_and_submit(void *ctx, const struct router_request *request, router_done_fn *done,
                              void *done_ctx) {
     writes += request->op == ROUTER_WRITE;
-    marker_writes += request->op == ROUTER_WRITE && slice_equal(request->command->ops->key, PREFIX);
+    marker_writes += request->op == ROUTER_WRITE && request->command->op_count > 0 &&
+                     slice_equal(request->command->ops->key, PREFIX);
     rig_port().submit(ctx, request, done, done_ctx);
 }
 
@@ -149,6 +150,19 @@ Test(ledger_load, goes_on_after_any_write_and_repeats_none) {
         cr_assert_eq(last + writes, all_writes + 1); /* the second claim */
         expect_source();
     }
+}
+
+Test(ledger_load, a_stopped_one_is_discarded_by_runs_that_are_killed_too) {
+    const struct slice traces = SLICE_LITERAL(RIG_PREFIX "i:");
+    make_source(1);
+    for (uint64_t last = 1; last <= source.count / BATCH_ROWS + 1; last++) {
+        cr_assert_not(run((struct plan){LEDGER_TASK_LOAD, last}));
+        run((struct plan){LEDGER_TASK_DISCARD, last / 2});
+        cr_assert(run((struct plan){LEDGER_TASK_DISCARD}));
+        cr_assert_eq(rig_scan(PREFIX).count, rig_scan(traces).count);
+    }
+    make_source(2);
+    cr_assert(run((struct plan){LEDGER_TASK_LOAD}));
 }
 
 Test(ledger_load, only_the_same_amounts_continue_it) {

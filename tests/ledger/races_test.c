@@ -13,6 +13,7 @@ static struct range_row rows[ROWS_MAX];
 static uint32_t row_count, writes;
 static bool is_standby;
 static void (*at_first_write)(const struct txn_command *command, struct txn_outcome *outcome);
+static void (*after_get)(void);
 static struct ledger_reply told;
 static txn_amount first_leg; /* of the transfer that it has told */
 
@@ -39,6 +40,7 @@ static struct router_reply get(const struct router_request *request) {
         for (uint32_t row = 0; row < row_count; row++)
             if (slice_equal(rows[row].key, request->keys[i])) found[i] = rows[row];
     }
+    if (after_get) after_get();
     return (struct router_reply){.row_count = request->key_count, .rows = found, .as_of = NOW};
 }
 
@@ -179,4 +181,51 @@ Test(ledger_races, a_refund_of_the_rest_is_not_declined_for_an_amount_that_has_s
               told.decline.cause == LEDGER_CAUSE_INSUFFICIENT_FUNDS);
     at_first_write = refund_a_part_first;
     cr_expect(call(request) == LEDGER_DONE && first_leg == 60);
+}
+
+/* ---- discards ---- */
+
+static void discard_all(const struct txn_command *command, struct txn_outcome *outcome) {
+    *outcome = (struct txn_outcome){.result = TXN_REFUSED_GUARD};
+    row_count = 0;
+}
+
+Test(ledger_races, an_import_whose_accounts_are_discarded_writes_no_more) {
+    const struct ledger_leg legs[] = {{TEXT("ada"), -1}, {TEXT("bob"), 1}};
+    const struct ledger_transfer past = {TEXT("t"), .leg_count = 2, .legs = legs,
+                                         .time_ms = LEDGER_IMPORT_TIME_MS_MIN};
+    open_account(TEXT("ada"), TEXT("EUR 2 importing 0 none 0 0"));
+    open_account(TEXT("bob"), TEXT("EUR 2 importing 0 none 0 0"));
+    at_first_write = discard_all;
+    call((struct ledger_request){LEDGER_IMPORT, .transfer_count = 1, .transfers = &past});
+    cr_assert(row_count == 0 && writes == 1);
+}
+
+static void put_imported(txn_amount amount) {
+    struct ledger_leg legs[] = {{TEXT("ada"), -amount, TEXT("EUR")},
+                                {TEXT("bob"), amount, TEXT("EUR")}};
+    const struct ledger_record record = {.imported = true,
+                                         .version = 1,
+                                         .moment_ms = LEDGER_IMPORT_TIME_MS_MIN,
+                                         .id = TEXT("t"),
+                                         .leg_count = 2,
+                                         .legs = legs};
+    put((struct ledger_key){LEDGER_ROW_RECORD, .hash = ledger_hash(&arena, record.id)},
+        ledger_record_encode(&arena, &record));
+}
+
+static void import_anew(void) {
+    after_get = NULL;
+    put_imported(5);
+    rows[row_count - 1].version++;
+}
+
+Test(ledger_races, a_reversal_does_not_take_the_amounts_of_a_discarded_original) {
+    const struct ledger_transfer undo = {TEXT("undo"), .kind = LEDGER_REVERSAL, .of = TEXT("t")};
+    open_account(TEXT("ada"), TEXT("EUR 2 open 0 none"));
+    open_account(TEXT("bob"), TEXT("EUR 2 open 0 none"));
+    put_imported(500);
+    after_get = import_anew;
+    call((struct ledger_request){LEDGER_MAKE_TRANSFER, .transfer_count = 1, .transfers = &undo});
+    cr_assert(told.result == LEDGER_DONE && first_leg == 5);
 }

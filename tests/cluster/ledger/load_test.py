@@ -1,12 +1,13 @@
 #!/usr/bin/python3
 """`flotilla ledger import` loads a new ledger in bulk, and goes by calls where it cannot."""
 
-# Takes about 20 s.
+# Takes about 25 s.
 
 import json
 import pathlib
 import subprocess
 import unittest
+from collections import Counter
 from typing import Any
 
 import cluster
@@ -63,13 +64,35 @@ class Load(unittest.TestCase):
         return not any(key.startswith("i:") for key in self.rows())
 
     def user(self, permission: str) -> list[str]:
-        certs = self.servers.issue(permission, f"user:{permission}")
-        self.servers.admin("role", "add", permission)
-        self.servers.admin("role", "grant", permission, permission, f"@ledger:{self.name}/")
-        self.servers.admin("user", "add", permission)
-        self.servers.admin("user", "grant", permission, permission)
-        self.servers.wait_granted(permission, f"@ledger:{self.name}/")
+        name = permission.replace(",", "-")
+        certs = self.servers.issue(name, f"user:{name}")
+        self.servers.admin("role", "add", name)
+        self.servers.admin("role", "grant", name, permission, f"@ledger:{self.name}/")
+        self.servers.admin("user", "add", name)
+        self.servers.admin("user", "grant", name, name)
+        self.servers.wait_granted(name, f"@ledger:{self.name}/")
         return ["--certs-dir", certs]
+
+    def fed(self) -> Counter[str]:
+        """The types of the changes since the last run."""
+        code, out, error = cluster.run(["feed", "run", "fed", "--ledger", self.name, "--once",
+                                        "--to", "-", "--placement", self.servers.placement_address])
+        self.assertEqual(code, 0, error)
+        changes = {(line.get("key") or line["key_hex"], line["version"]): line.get("type", "")
+                   for line in map(json.loads, out.splitlines()) if "version" in line}
+        return Counter(kind for kind in changes.values() if kind != "pause")
+
+    def test_a_feed_gets_each_transfer_even_after_a_discard(self) -> None:
+        loaded = {"transfer": TRANSFERS, "entry": 2 * TRANSFERS, "account": ACCOUNTS + 1,
+                  "change": ACCOUNTS + 1}
+        self.fed()
+        self.ledger("import", *self.history("a"))
+        self.assertTrue(self.was_loaded())
+        self.assertEqual(self.fed(), loaded)
+        self.ledger("discard", "--yes")
+        self.assertEqual(self.fed()["removed_entry"], 2 * TRANSFERS)
+        self.ledger("import", *self.history("a"))
+        self.assertEqual(self.fed(), loaded)
 
     def test_it_leaves_what_calls_leave(self) -> None:
         def books() -> dict[str, str]:
@@ -100,9 +123,12 @@ class Load(unittest.TestCase):
     def test_it_needs_only_ledger_admin(self) -> None:
         flags = self.history("a")
         self.ledger("import", *flags, "--dry-run", *self.user("read"), code=5)
-        [told] = self.ledger("import", *flags, *self.user("ledger-admin"))
+        [told] = self.ledger("import", *flags, *(admin := self.user("ledger-admin")))
         self.assertEqual(told["imported"], TRANSFERS)
+        self.ledger("discard", "--yes", *admin, code=5, says="write")
         self.assertEqual(self.ledger("check")[-1]["transfers"], TRANSFERS)
+        [told] = self.ledger("discard", "--yes", *self.user("read,write"))
+        self.assertEqual(told["transfers"], TRANSFERS)
 
     def test_imports_run_at_once(self) -> None:
         first, second = self.history("a"), self.history("b")
