@@ -103,6 +103,11 @@ struct ledger_verdict ledger_original_judge(struct ledger_call *call,
                                             struct ledger_record *record) {
     const bool was_known = original->is_known;
     if (rows[RECORD_ROW].version == 0) return declined(LEDGER_CAUSE_NO_TRANSFER);
+    if (was_known && original->record.imported && rows[RECORD_ROW].version != original->version) {
+        original->is_known = false; /* a discard and another import may have replaced it */
+        return (struct ledger_verdict){LEDGER_VERDICT_READ_MORE};
+    }
+    original->version = rows[RECORD_ROW].version;
     if (!was_known &&
         !ledger_call_take_record(call, &rows[RECORD_ROW], original->id, &original->record))
         return (struct ledger_verdict){LEDGER_VERDICT_ANSWERED};

@@ -17,6 +17,7 @@ struct ledger_pending {
 struct ledger_original {
     struct slice id, hash; /* of `of`, or of the posting that it stands for */
     bool is_known;         /* its record has been read */
+    uint64_t version;      /* of the row of `record` */
     struct ledger_record record;
     struct ledger_pending named; /* `of` itself, of whatever kind */
 };

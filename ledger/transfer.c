@@ -272,11 +272,15 @@ static void on_live(struct ledger_call *call) {
     record_decline(call, run->record.decline);
 }
 
+static void on_no_account(struct ledger_call *call) {
+    ledger_call_if_live(call, on_live);
+}
+
 /* Invariant 5, for a cause that rests on no account's terms. */
 static void decline_if_live(struct ledger_call *call, struct ledger_decline decline) {
     struct run *run = call->state;
     run->record.decline = decline;
-    if (decline.cause == LEDGER_CAUSE_NO_ACCOUNT || decline.cause == LEDGER_CAUSE_NO_TRANSFER)
+    if (decline.cause == LEDGER_CAUSE_NO_TRANSFER)
         ledger_call_if_live(call, on_live);
     else
         ledger_call_if_any_account(call, on_live); /* an import changes no original */
@@ -286,14 +290,14 @@ static void decline_if_live(struct ledger_call *call, struct ledger_decline decl
 static bool take_terms(struct ledger_call *call, const struct range_row *rows) {
     struct run *run = call->state;
     const struct ledger_record *record = &run->record;
-    struct slice missing = SLICE_EMPTY;
-    bool is_live = false;
+    struct slice missing[LEDGER_LEGS_MAX];
+    uint32_t missing_count = 0;
     run->terms = ARENA_NEW_ARRAY(&call->arena, struct ledger_terms, record->leg_count + 1);
     for (uint32_t i = 0; i < record->leg_count; i++) {
         const struct slice account = record->legs[i].account;
         const struct range_row *row = &rows[ledger_find_leg(run->read, account)];
         if (row->version == 0) {
-            if (missing.len == 0) missing = account;
+            missing[missing_count++] = account;
             continue;
         }
         if (!ledger_call_take_terms(call, row, account, &run->terms[i])) return false;
@@ -302,13 +306,11 @@ static bool take_terms(struct ledger_call *call, const struct range_row *rows) {
             ledger_call_await_seal(call, account);
             return false;
         }
-        is_live = true;
     }
-    if (missing.len == 0) return true;
-    if (is_live)
-        record_decline(call, (struct ledger_decline){LEDGER_CAUSE_NO_ACCOUNT, missing});
-    else
-        decline_if_live(call, (struct ledger_decline){LEDGER_CAUSE_NO_ACCOUNT, missing});
+    if (missing_count == 0) return true;
+    run->record.decline = (struct ledger_decline){LEDGER_CAUSE_NO_ACCOUNT, missing[0]};
+    ledger_call_unless_discarded(call, missing, missing_count,
+                                 missing_count < record->leg_count ? on_live : on_no_account);
     return false;
 }
 
