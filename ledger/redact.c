@@ -115,9 +115,10 @@ static bool names_account(const struct ledger_call *call, const struct ledger_re
     return ledger_find_leg(record, call->request->id) < record->leg_count;
 }
 
-/* A reversal or a declined posting may lack some accounts of its original, or all. */
+/* A reversal, an adjustment or a declined posting may lack some accounts of its original, or all.
+ */
 static bool may_lack_accounts(const struct ledger_record *record) {
-    return record->kind == LEDGER_REVERSAL ||
+    return record->kind == LEDGER_REVERSAL || ledger_is_adjustment(record) ||
            (record->kind == LEDGER_POSTING && record->decline.cause != LEDGER_CAUSE_NONE);
 }
 

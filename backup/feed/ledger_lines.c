@@ -60,6 +60,7 @@ static void add_decision(cJSON *object, const struct range_event *event) {
 static void add_end(cJSON *object, const struct range_event *event) {
     struct ledger_end end;
     if (event->deleted || !ledger_end_decode(event->value, event->version, &end)) return;
+    if (end.kind == LEDGER_PENDING) return; /* it is still open, and its step has a line */
     json_add_text(object, "type", "end");
     ledger_json_end(object, LEDGER_JSON_FEED, &end);
 }

@@ -216,7 +216,10 @@ static void take_movement(struct ledger_pass *pass, size_t journal,
     const char *rule =
         journal == LEDGER_JOURNAL_AVAILABLE ? broken_rule(account, entry, note) : NULL;
     finding.damage = LEDGER_DAMAGE_BROKEN_TERMS;
-    if (rule) ledger_pass_report(pass, finding, "%s", rule);
+    if (rule && account->terms.state == LEDGER_CLOSED)
+        ledger_pass_report(pass, finding, "%s", rule);
+    else if (rule)
+        ledger_pass_note_breach(pass, &finding, rule);
     const struct ledger_fact fact = {.row = journals[journal].row,
                                      .account = account->node.key,
                                      .transfer = note->transfer,

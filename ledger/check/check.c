@@ -16,11 +16,15 @@ struct ledger_check {
 static void pass_init(struct ledger_check *check) {
     check->pass = (struct ledger_pass){.config = &check->config, .facts = check->facts};
     list_init(&check->pass.accounts);
+    list_init(&check->pass.changed_transfers);
+    list_init(&check->pass.breaches);
     buf_clear(&check->last_key);
 }
 
 static void pass_done(struct ledger_pass *pass) {
     bytesmap_done(&pass->by_id);
+    bytesmap_done(&pass->open_transfers);
+    bytesmap_done(&pass->suspects);
     arena_done(&pass->arena);
     arena_done(&pass->scratch);
     arena_done(&pass->transfer_rows.arena);
@@ -123,6 +127,8 @@ static void end_second_pass(struct ledger_check *check) {
 
 bool ledger_check_end_pass(struct ledger_check *check) {
     ledger_pass_end_transfers(&check->pass);
+    ledger_pass_replay_steps(&check->pass);
+    ledger_pass_report_breaches(&check->pass);
     ledger_pass_end_accounts(&check->pass);
     /* Decisions are all that a discard leaves of a ledger without sealed accounts. */
     if (check->config.needs_accounts && check->pass.summary.rows > check->pass.summary.decisions &&

@@ -6,7 +6,8 @@
  *   while (!ledger_check_end_pass(check));
  *
  * A sound ledger takes one pass. A second one names the rows that lack their counterparts. Memory
- * grows with the number of accounts, but not with that of transfers or entries.
+ * grows with the accounts, the open pending transfers, and the entries that were forced past their
+ * accounts' present terms, but not with the rest of the history.
  *
  * The same rows and seed give the same findings. One owner thread. */
 #ifndef FLOTILLA_LEDGER_CHECK_CHECK_H

@@ -11,14 +11,15 @@
 
 /* Fields that a kind of row lacks are zero. */
 struct ledger_fact {
-    /* AVAILABLE and HELD stand for an entry of that journal, and END for a posting. */
+    /* AVAILABLE and HELD stand for an entry of that journal, and END for a step of a pending
+     * transfer. END with an account is weighted by how the steps have changed its debit. */
     enum ledger_row row;
     struct slice account, transfer;
-    struct slice other; /* END: the posting; REVERSAL: the reversal */
+    struct slice other; /* END: the step; REVERSAL: the reversal */
     enum ledger_kind kind;
     uint64_t version; /* DEADLINE: the deadline */
-    /* An entry: its delta, and what its note says. END: a checksum of what is released. REVERSED:
-     * the sign of the original's leg. */
+    /* An entry: its delta, and what its note says. END: a checksum of what a last posting releases.
+     * REVERSED: the sign of the original's leg. */
     txn_amount amount, held;
 };
 

@@ -65,7 +65,8 @@ static void report_index(struct ledger_pass *pass, struct ledger_finding finding
 
 static void report_link(struct ledger_pass *pass, struct ledger_finding finding,
                         const struct ledger_fact *fact) {
-    const char *kind = fact->row == LEDGER_ROW_END ? "posting" : "reversal";
+    const char *step = fact->kind == LEDGER_PENDING ? "adjustment" : "posting";
+    const char *kind = fact->row == LEDGER_ROW_END ? step : "reversal";
     const char *other = arena_copy_text(&pass->scratch, fact->other);
     if (finding.damage == LEDGER_DAMAGE_MISSING)
         ledger_pass_report(pass, finding, "the %s %s names the transfer, but no row of that agrees",
@@ -80,6 +81,15 @@ static void report_reversed(struct ledger_pass *pass, struct ledger_finding find
     finding.damage = LEDGER_DAMAGE_WRONG_AMOUNT;
     ledger_pass_report(pass, finding,
                        "the leg's counter of reversed amounts differs by %s from its reversals",
+                       ledger_pass_digits(pass, excess));
+}
+
+static void report_rest(struct ledger_pass *pass, struct ledger_finding finding,
+                        txn_amount excess) {
+    finding.damage = LEDGER_DAMAGE_WRONG_AMOUNT;
+    ledger_pass_report(pass, finding,
+                       "the remaining debit differs by %s from what the adjustments and postings "
+                       "have left",
                        ledger_pass_digits(pass, excess));
 }
 
@@ -105,6 +115,8 @@ void ledger_pass_report_unmatched(void *ctx, const struct ledger_fact *fact, txn
     finding.key = ledger_pass_key(pass, key);
     if (fact->row == LEDGER_ROW_PENDING || fact->row == LEDGER_ROW_DEADLINE)
         report_index(pass, finding, fact);
+    else if (fact->account.len > 0)
+        report_rest(pass, finding, weight);
     else
         report_link(pass, finding, fact);
 }

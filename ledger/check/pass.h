@@ -7,6 +7,7 @@
 
 #include "base/containers/hashmap.h"
 #include "base/containers/list.h"
+#include "ledger/authorization.h"
 #include "ledger/check/check.h"
 #include "ledger/check/facts.h"
 #include "txn/journal/entry.h"
@@ -63,7 +64,7 @@ struct ledger_pass {
     bool is_silent; /* an earlier pass has reported the same */
     struct ledger_facts *facts;
     struct ledger_check_summary summary;
-    struct arena arena;   /* of the accounts */
+    struct arena arena;   /* of what lasts for the pass */
     struct arena scratch; /* of one row or finding */
     struct bytesmap by_id;
     struct list_node accounts; /* in key order */
@@ -71,6 +72,10 @@ struct ledger_pass {
     struct ledger_transfer_rows transfer_rows;
     struct ledger_check_currency *currencies;
     size_t currency_cap;
+    struct bytesmap open_transfers; /* these two belong to authorizations.c */
+    struct list_node changed_transfers;
+    struct bytesmap suspects; /* and these to breaches.c */
+    struct list_node breaches;
 };
 
 /* ---- findings.c ---- */
@@ -82,6 +87,24 @@ void ledger_pass_report_unmatched(void *ctx, const struct ledger_fact *fact, txn
 /* These two lie in `scratch`. */
 struct slice ledger_pass_key(struct ledger_pass *pass, struct ledger_key key);
 const char *ledger_pass_digits(struct ledger_pass *pass, txn_amount amount);
+
+/* ---- breaches.c ---- */
+
+/* The finding stands unless its transfer turns out to be forced. `rule` is a literal. */
+void ledger_pass_note_breach(struct ledger_pass *pass, const struct ledger_finding *finding,
+                             const char *rule);
+void ledger_pass_note_forced(struct ledger_pass *pass, struct slice id);
+void ledger_pass_report_breaches(struct ledger_pass *pass); /* after the last row */
+
+/* ---- authorizations.c ---- */
+
+/* An index lists this pending transfer. Indexes come before all records. */
+void ledger_pass_note_open(struct ledger_pass *pass, struct slice id);
+/* The transfer whose rows are arriving is an adjustment or a posting, and was done. */
+void ledger_pass_step(struct ledger_pass *pass);
+/* It is a pending transfer with an end row. False: that row contradicts itself. */
+bool ledger_pass_progress(struct ledger_pass *pass, const struct ledger_authorization *now);
+void ledger_pass_replay_steps(struct ledger_pass *pass); /* after the last row */
 
 /* ---- accounts.c ---- */
 

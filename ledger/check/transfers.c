@@ -35,8 +35,8 @@ static void expect_entry(struct ledger_pass *pass, struct ledger_checked_account
 }
 
 /* An entry's origin does not count: a lost entry or record may have been restored by itself. */
-static void expect_entries(struct ledger_pass *pass, enum ledger_kind kind, uint64_t version) {
-    const struct ledger_record *record = &pass->transfer_rows.record;
+static void expect_entries(struct ledger_pass *pass, const struct ledger_record *record,
+                           enum ledger_kind kind, uint64_t version) {
     struct ledger_fact entry = {.transfer = record->id, .kind = kind, .version = version};
     for (uint32_t i = 0; i < record->leg_count; i++) {
         const struct ledger_movement movement = ledger_movement_of(kind, &record->legs[i]);
@@ -53,8 +53,7 @@ static void expect_entries(struct ledger_pass *pass, enum ledger_kind kind, uint
     }
 }
 
-static void expect_open(struct ledger_pass *pass) {
-    const struct ledger_record *pending = &pass->transfer_rows.record;
+static void expect_open(struct ledger_pass *pass, const struct ledger_record *pending) {
     const struct ledger_fact deadline = {
         .row = LEDGER_ROW_DEADLINE, .transfer = pending->id, .version = pending->moment_ms};
     pass->summary.open_pending++;
@@ -68,29 +67,6 @@ static void expect_open(struct ledger_pass *pass) {
             account->pending_sum = ledger_wrapping_add(
                 account->pending_sum, ledger_movement_of(LEDGER_PENDING, leg).held);
     }
-}
-
-/* The same for a pending transfer and its posting: their accounts, and what each has held. */
-static txn_amount checksum_of_held(const struct ledger_pass *pass) {
-    const struct ledger_record *record = &pass->transfer_rows.record;
-    uint64_t checksum = pass->config->seed;
-    for (uint32_t i = 0; i < record->leg_count; i++) {
-        const txn_amount change = ledger_movement_of(record->kind, &record->legs[i]).held;
-        const txn_amount held = record->kind == LEDGER_POSTING ? -change : change;
-        checksum = checksum64_seeded(record->legs[i].account, checksum);
-        checksum = checksum64_seeded(slice_make(&held, sizeof(held)), checksum);
-    }
-    return checksum;
-}
-
-static void expect_end(struct ledger_pass *pass) {
-    const struct ledger_record *posting = &pass->transfer_rows.record;
-    const struct ledger_fact end = {.row = LEDGER_ROW_END,
-                                    .transfer = posting->of,
-                                    .other = posting->id,
-                                    .version = posting->version,
-                                    .amount = checksum_of_held(pass)};
-    ledger_facts_add(pass->facts, &end, -1);
 }
 
 static void expect_reversed(struct ledger_pass *pass) {
@@ -119,14 +95,22 @@ static bool is_sound_import(const struct ledger_record *record) {
            (record->redacted || memcmp(digest, record->digest, LEDGER_DIGEST_BYTES) == 0);
 }
 
+static bool has_sound_release(const struct ledger_record *record, const struct ledger_leg *leg) {
+    if (ledger_is_adjustment(record))
+        return leg->released == 0 || leg->released == magnitude(leg->amount);
+    if (record->kind != LEDGER_POSTING || record->is_late) return leg->released == 0;
+    const txn_amount debit = leg->amount < 0 ? -leg->amount : 0;
+    if (leg->released < debit) return leg->released >= 0 && record->may_exceed;
+    return leg->released == debit || !record->keep_open;
+}
+
 static bool has_sound_legs(const struct ledger_record *record) {
-    bool moves = false;
+    bool moves = ledger_is_adjustment(record) && record->moment_ms > 0;
     for (uint32_t i = 0; i < record->leg_count; i++) {
         const struct ledger_leg *leg = &record->legs[i];
         for (uint32_t earlier = 0; earlier < i; earlier++)
             if (slice_equal(record->legs[earlier].account, leg->account)) return false;
-        if (record->kind == LEDGER_POSTING && (leg->released < 0 || -leg->amount > leg->released))
-            return false;
+        if (!has_sound_release(record, leg)) return false;
         moves |= leg->amount != 0;
     }
     return moves;
@@ -193,9 +177,10 @@ static void take_record(struct ledger_pass *pass, const struct range_row *row) {
         pass->summary.declined++;
         return;
     }
-    check_balance(pass, row);
-    expect_entries(pass, record->kind, record->version);
-    if (record->kind == LEDGER_POSTING) expect_end(pass);
+    if (record->leg_count > 0) check_balance(pass, row);
+    expect_entries(pass, record, record->kind, record->version);
+    if (record->forced) ledger_pass_note_forced(pass, record->id);
+    if (record->kind == LEDGER_POSTING || ledger_is_adjustment(record)) ledger_pass_step(pass);
     if (record->kind == LEDGER_REVERSAL) expect_reversed(pass);
 }
 
@@ -203,24 +188,19 @@ static void take_record(struct ledger_pass *pass, const struct range_row *row) {
 
 static void take_end(struct ledger_pass *pass, const struct range_row *row) {
     const struct ledger_record *pending = &pass->transfer_rows.record;
+    struct ledger_authorization now;
     struct ledger_end end;
     pass->transfer_rows.has_end = true;
     if (!ledger_end_decode(row->value, row->version, &end) || end.version > row->version ||
-        end.version < pending->version) {
+        end.version < pending->version ||
+        !ledger_authorization_of(&pass->scratch, pending, &end, &now) ||
+        !ledger_pass_progress(pass, &now))
         ledger_pass_report(pass, at_row(pass, LEDGER_DAMAGE_MALFORMED, row),
                            "the row is no end of this pending transfer");
-        return;
-    }
-    if (end.kind != LEDGER_POSTING) {
-        expect_entries(pass, end.kind, end.version);
-        return;
-    }
-    const struct ledger_fact posted = {.row = LEDGER_ROW_END,
-                                       .transfer = pending->id,
-                                       .other = end.posting,
-                                       .version = end.version,
-                                       .amount = checksum_of_held(pass)};
-    ledger_facts_add(pass->facts, &posted, 1);
+    else if (end.kind == LEDGER_PENDING)
+        expect_open(pass, &now.rest);
+    else if (end.kind != LEDGER_POSTING)
+        expect_entries(pass, &now.rest, end.kind, end.version);
 }
 
 static void take_reversed(struct ledger_pass *pass, uint32_t index, const struct range_row *row) {
@@ -256,7 +236,7 @@ static void take_reversal(struct ledger_pass *pass, struct slice hash,
 
 static bool may_have(const struct ledger_record *record, const struct ledger_key *key) {
     if (!is_done(record)) return false;
-    if (key->row == LEDGER_ROW_END) return record->kind == LEDGER_PENDING;
+    if (key->row == LEDGER_ROW_END) return ledger_is_authorization(record);
     return record->kind != LEDGER_PENDING && key->leg < record->leg_count;
 }
 
@@ -282,19 +262,20 @@ static void take_index_row(struct ledger_pass *pass, const struct ledger_key *ke
                            const struct range_row *row) {
     const struct ledger_fact listed = {key->row, key->account, row->value,
                                        .version = key->deadline_ms};
-    if (is_hash_of(pass, key->hash, row->value))
-        ledger_facts_add(pass->facts, &listed, 1);
-    else
+    if (!is_hash_of(pass, key->hash, row->value)) {
         ledger_pass_report(
             pass, (struct ledger_finding){LEDGER_DAMAGE_MALFORMED, key->account, .key = row->key},
             "the row does not hold the id of its pending transfer");
+        return;
+    }
+    ledger_facts_add(pass->facts, &listed, 1);
+    ledger_pass_note_open(pass, row->value);
 }
 
 void ledger_pass_end_transfers(struct ledger_pass *pass) {
     struct ledger_transfer_rows *rows = &pass->transfer_rows;
-    if (rows->has_record && is_done(&rows->record) && rows->record.kind == LEDGER_PENDING &&
-        !rows->has_end)
-        expect_open(pass);
+    if (rows->has_record && ledger_is_authorization(&rows->record) && !rows->has_end)
+        expect_open(pass, &rows->record);
     arena_reset(&rows->arena);
     *rows = (struct ledger_transfer_rows){.arena = rows->arena};
 }

@@ -6,12 +6,13 @@
 #define IDS_NAMED_MAX 10U
 
 static bool is_lost(const struct ledger_later *later) {
+    if (later->is_named && !later->booking.is_rebooked && !later->was_withheld) return true;
     return later->was_reused || ledger_movement_is_lost(&later->booking) ||
            ledger_movement_is_lost(&later->ending);
 }
 
 static bool has_something_to_leave_out(const struct ledger_later *later) {
-    if (is_lost(later) || later->end.version > 0) return true;
+    if (is_lost(later) || later->ended) return true;
     return later->record.id.len > 0 && !later->booking.is_in_source;
 }
 
@@ -102,6 +103,7 @@ static void object_for_accounts(const struct ledger_survey *survey, struct buf *
 
 void ledger_survey_object(const struct ledger_survey *survey, struct buf *out) {
     struct names lost = {0};
+    struct names misfits = {0};
     if (survey->has_other_history)
         buf_printf(
             out,
@@ -111,11 +113,16 @@ void ledger_survey_object(const struct ledger_survey *survey, struct buf *out) {
     LEDGER_EACH(node, &survey->transfers) {
         const struct ledger_later *later = CONTAINER_OF(node, struct ledger_later, node);
         if (is_lost(later) && !later->is_left_out) add_name(&lost, later->id);
+        if (later->booking.is_misfit || later->ending.is_misfit) add_name(&misfits, later->id);
     }
     object_take(
         out,
         "These later transfers would be lost, since their records are gone or their ids are taken",
         &lost, "Choose a moment that has them, or give each to --leave-out");
+    object_take(out,
+                "These later postings and adjustments, or the voids or expiries of these pending "
+                "transfers, do not fit what would be held before them",
+                &misfits, "Keep the transfers that they rest on, or give each to --leave-out");
     object_for_accounts(survey, out);
 }
 

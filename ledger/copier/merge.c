@@ -162,9 +162,12 @@ static struct ledger_fate fate_of_record(const struct ledger_survey *survey,
 
 /* ---- all rows ---- */
 
-static bool has_ended_later(const struct ledger_survey *survey, struct slice hash) {
-    const struct ledger_later *later = ledger_survey_transfer(survey, hash);
-    return later && (later->is_posted || later->ending.is_rebooked);
+/* Of a row in either index of pending transfers. */
+static bool is_outdated(const struct ledger_survey *survey, const struct ledger_key *key) {
+    const struct ledger_later *later = ledger_survey_transfer(survey, key->hash);
+    if (!later || !later->now) return false;
+    return later->now->end.kind != LEDGER_PENDING ||
+           (key->row == LEDGER_ROW_DEADLINE && key->deadline_ms != later->now->rest.moment_ms);
 }
 
 static bool has_stopped_counting(const struct ledger_survey *survey, struct slice id) {
@@ -181,7 +184,7 @@ struct ledger_fate ledger_merge_take(struct ledger_merge *merge, const struct le
         return fate_in_journal(merge, pair);
     case LEDGER_ROW_PENDING:
     case LEDGER_ROW_DEADLINE:
-        return has_ended_later(survey, pair->key.hash) ? absent : plain_fate(pair);
+        return is_outdated(survey, &pair->key) ? absent : plain_fate(pair);
     case LEDGER_ROW_POSTED:
         return has_stopped_counting(survey, pair->key.account) ? absent : plain_fate(pair);
     case LEDGER_ROW_DECISION:

@@ -133,7 +133,7 @@ static enum ledger_step judge_books(struct ledger_copier *copier, struct ledger_
     survey->has_other_history =
         !goes_back && survey->later_transfers > 0 && survey->lacking_transfers > 0 &&
         (is_sound || survey->shared == 0) && !job->is_committed && survey->has_accounts;
-    return survey->has_reversals ? LEDGER_STEP_ORIGINALS : LEDGER_STEP_REHEARSE;
+    return survey->needs_originals ? LEDGER_STEP_ORIGINALS : LEDGER_STEP_REHEARSE;
 }
 
 enum ledger_step ledger_step_survey(struct ledger_copier *copier, struct ledger_job *job) {

@@ -41,12 +41,12 @@ static void want_amount(struct ledger_survey *survey, struct ledger_key key, txn
 
 static void add_moves(const struct ledger_survey *survey, const struct ledger_later *later,
                       bool is_ending, struct moves *moves) {
-    const struct ledger_record *record = &later->record;
-    const enum ledger_kind kind = is_ending ? later->end.kind : record->kind;
+    const struct ledger_record *record = is_ending ? &later->ended->rest : &later->record;
+    const enum ledger_kind kind = is_ending ? later->ended->end.kind : record->kind;
     for (uint32_t i = 0; i < record->leg_count; i++) {
         const struct ledger_movement movement = ledger_movement_of(kind, &record->legs[i]);
         struct move move = {.account = ledger_survey_account(survey, record->legs[i].account),
-                            .name.version = is_ending ? later->end.version : record->version,
+                            .name.version = is_ending ? later->ended->end.version : record->version,
                             .note = {kind, movement.held, record->id},
                             .available = movement.posted - movement.held};
         if (!move.account || !ledger_movement_is_entered(movement)) continue;
@@ -59,13 +59,8 @@ static void add_moves(const struct ledger_survey *survey, const struct ledger_la
     }
 }
 
-static void want_end(struct ledger_survey *survey, struct slice hash, struct ledger_end end) {
-    want(survey, (struct ledger_key){.row = LEDGER_ROW_END, .hash = hash},
-         ledger_end_encode(&survey->arena, &end));
-}
-
 static void index_pending(struct ledger_survey *survey, const struct ledger_later *pending) {
-    const struct ledger_record *record = &pending->record;
+    const struct ledger_record *record = &pending->now->rest;
     struct ledger_key key = {
         .row = LEDGER_ROW_DEADLINE, .hash = pending->node.key, .deadline_ms = record->moment_ms};
     if (record->moment_ms > 0) want(survey, key, record->id);
@@ -91,21 +86,25 @@ static void count_reversal(struct ledger_survey *survey, const struct ledger_lat
     }
 }
 
-/* The merge drops the indexes of pending transfers that have ended. */
-static void rebook_transfer(struct ledger_survey *survey, const struct ledger_later *later,
+/* The merge drops the source's index rows that no longer hold. */
+static void rebook_pending(struct ledger_survey *survey, struct ledger_later *pending) {
+    ledger_survey_replay(survey, pending);
+    const struct ledger_end *end = &pending->now->end;
+    if (end->kind != LEDGER_PENDING || end->progress.len > 0)
+        want(survey, (struct ledger_key){.row = LEDGER_ROW_END, .hash = pending->node.key},
+             ledger_end_encode(&survey->arena, end));
+    if (end->kind == LEDGER_PENDING && ledger_is_authorization(&pending->record))
+        index_pending(survey, pending);
+}
+
+static void rebook_transfer(struct ledger_survey *survey, struct ledger_later *later,
                             struct moves *moves) {
-    const struct ledger_record *record = &later->record;
-    if (later->ending.is_rebooked) {
-        add_moves(survey, later, true, moves);
-        want_end(survey, later->node.key, later->end);
-    }
+    const bool is_new = later->booking.is_rebooked && ledger_is_authorization(&later->record);
+    if (is_new || later->steps || later->ending.is_rebooked) rebook_pending(survey, later);
+    if (later->ending.is_rebooked) add_moves(survey, later, true, moves);
     if (!later->booking.is_rebooked) return;
     add_moves(survey, later, false, moves);
-    if (record->kind == LEDGER_PENDING) index_pending(survey, later);
-    if (record->kind == LEDGER_REVERSAL) count_reversal(survey, later);
-    if (record->kind == LEDGER_POSTING)
-        want_end(survey, ledger_hash(&survey->arena, record->of),
-                 (struct ledger_end){LEDGER_POSTING, record->version, record->id});
+    if (later->record.kind == LEDGER_REVERSAL) count_reversal(survey, later);
 }
 
 static void want_reversed(struct ledger_survey *survey, const struct ledger_later *later) {

@@ -296,6 +296,14 @@ static void drop_record(struct ledger_survey *survey, struct ledger_later *later
     leave_out_movement(survey, record, record->kind, record->version);
 }
 
+static void add_step(struct ledger_later *pending, struct ledger_later *step) {
+    struct ledger_later **place = &pending->steps;
+    while (*place && (*place)->record.version < step->record.version)
+        place = &(*place)->next_step;
+    step->next_step = *place;
+    *place = step;
+}
+
 static void take_later_record(struct ledger_survey *survey, const struct ledger_pair *pair) {
     struct ledger_later *later = ledger_survey_transfer(survey, pair->key.hash);
     struct ledger_record record;
@@ -309,14 +317,17 @@ static void take_later_record(struct ledger_survey *survey, const struct ledger_
         survey->left_out++;
         return;
     }
+    if (ledger_is_adjustment(&record) && record.decline.cause == LEDGER_CAUSE_WITHHELD)
+        add_transfer(survey, record.id)->was_withheld = true;
     if (!is_done(&record)) return;
     later = add_transfer(survey, record.id);
     later->booking.is_rebooked =
         learn_record(survey, later, want_copy(survey, pair->bytes, ledger_pair_restated(pair)));
     ASSERT(later->booking.is_rebooked);
-    if (record.kind == LEDGER_POSTING) add_transfer(survey, record.of)->is_posted = true;
+    if (record.kind == LEDGER_POSTING || ledger_is_adjustment(&record))
+        add_step(add_transfer(survey, record.of), later);
     if (record.kind == LEDGER_REVERSAL) add_transfer(survey, record.of)->is_reversed = true;
-    survey->has_reversals |= record.kind == LEDGER_REVERSAL;
+    survey->needs_originals |= record.of.len > 0;
     survey->later_transfers++;
 }
 
@@ -333,28 +344,62 @@ static struct ledger_later *find_ended(struct ledger_survey *survey,
     return learn_record(survey, later, value) ? later : NULL;
 }
 
-/* The end that a later posting has made follows from the posting's record. */
-static void take_end(struct ledger_survey *survey, const struct ledger_pair *pair) {
-    struct ledger_later *later = ledger_survey_transfer(survey, pair->key.hash);
-    const struct range_row *row = pair->present;
+/* NULL: the present row is no end of that record. */
+static struct ledger_authorization *read_present_end(struct ledger_survey *survey,
+                                                     const struct ledger_record *pending,
+                                                     const struct range_row *row) {
+    struct arena *arena = &survey->arena;
+    struct ledger_authorization *present = arena_alloc(arena, sizeof(*present));
     struct ledger_end end;
-    if (pair->wanted) {
-        if (later) later->ending.is_in_source = true;
-        survey->lacking_rows += !row;
-        return;
-    }
-    if (!ledger_end_decode(row->value, row->version, &end) || end.kind == LEDGER_POSTING ||
-        end.version > row->version)
-        return;
-    if (later && later->dropped && later->dropped->kind == LEDGER_PENDING)
-        leave_out_movement(survey, later->dropped, end.kind, end.version);
-    later = find_ended(survey, pair);
-    if (!later || later->record.kind != LEDGER_PENDING || !is_done(&later->record)) return;
-    later->end = (struct ledger_end){end.kind, end.version};
-    if (later->is_left_out) leave_out_movement(survey, &later->record, end.kind, end.version);
+    const bool is_read = ledger_is_authorization(pending) &&
+                         ledger_end_decode(arena_copy(arena, row->value), row->version, &end) &&
+                         end.version <= row->version &&
+                         ledger_authorization_of(arena, pending, &end, present);
+    return is_read ? present : NULL;
+}
+
+static void leave_out_ending(const struct ledger_survey *survey,
+                             const struct ledger_authorization *ended) {
+    if (ended && ended->end.kind >= LEDGER_VOID)
+        leave_out_movement(survey, &ended->rest, ended->end.kind, ended->end.version);
+}
+
+/* Only a void or an expiry is a fact. The rest of the row follows from the steps' records. */
+static void take_later_end(struct ledger_survey *survey, struct ledger_later *later,
+                           const struct ledger_pair *pair) {
+    struct ledger_authorization *present = read_present_end(survey, &later->record, pair->present);
+    if (!present) return;
+    if (pair->wanted) later->source_end = arena_copy(&survey->arena, pair->wanted->value);
+    const uint32_t earlier = ledger_survey_first_state(survey, later).adjustment_count;
+    for (uint32_t i = earlier; i < present->adjustment_count; i++)
+        add_transfer(survey, present->adjustments[i])->is_named = true;
+    if (present->end.kind < LEDGER_VOID) return;
+    later->ended = present;
+    if (later->is_left_out) leave_out_ending(survey, present);
     later->ending.is_rebooked = !later->is_left_out;
     survey->left_out += later->is_left_out;
     survey->later_transfers += !later->is_left_out;
+}
+
+static bool is_still_open(struct slice value) {
+    struct ledger_end end;
+    return ledger_end_decode(value, 0, &end) && end.kind == LEDGER_PENDING;
+}
+
+static void take_end(struct ledger_survey *survey, const struct ledger_pair *pair) {
+    struct ledger_later *later = ledger_survey_transfer(survey, pair->key.hash);
+    survey->lacking_rows += !pair->present;
+    if (pair->wanted && !is_still_open(pair->wanted->value)) {
+        if (later) later->ending.is_in_source = true;
+        return;
+    }
+    if (!pair->present ||
+        (pair->wanted && slice_equal(ledger_pair_restated(pair), pair->wanted->value)))
+        return;
+    if (later && later->dropped)
+        leave_out_ending(survey, read_present_end(survey, later->dropped, pair->present));
+    later = find_ended(survey, pair);
+    if (later) take_later_end(survey, later, pair);
 }
 
 /* ---- passes ---- */
@@ -409,16 +454,17 @@ void ledger_survey_take(struct ledger_survey *survey, const struct ledger_pair *
     }
 }
 
-/* A reversal's original may lie before it. */
+/* The original of a reversal or a step may lie before it. */
 void ledger_survey_take_again(struct ledger_survey *survey, const struct ledger_pair *pair) {
     if (pair->is_foreign || !pair->wanted || pair->key.row < LEDGER_ROW_RECORD) return;
     struct ledger_later *later = ledger_survey_transfer(survey, pair->key.hash);
     const struct slice value = pair->wanted->value;
-    if (!later || !later->is_reversed) return;
+    if (!later || (!later->is_reversed && !later->steps)) return;
+    if (pair->key.row == LEDGER_ROW_END) later->source_end = arena_copy(&survey->arena, value);
     if (pair->key.row == LEDGER_ROW_RECORD)
-        later->is_reversed = learn_record(survey, later, arena_copy(&survey->arena, value));
+        later->is_reversed &= learn_record(survey, later, arena_copy(&survey->arena, value));
     if (pair->key.row == LEDGER_ROW_REVERSED && pair->key.leg < later->record.leg_count)
-        later->is_reversed = txn_amount_parse(value, &later->reversed[pair->key.leg]);
+        later->is_reversed &= txn_amount_parse(value, &later->reversed[pair->key.leg]);
 }
 
 void ledger_survey_done(struct ledger_survey *survey) {

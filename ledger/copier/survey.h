@@ -6,6 +6,7 @@
 #define FLOTILLA_LEDGER_COPIER_SURVEY_H
 
 #include "base/containers/list.h"
+#include "ledger/authorization.h"
 #include "ledger/copier/walk.h"
 
 struct ledger_journal_head {
@@ -58,6 +59,7 @@ struct ledger_later_movement {
     struct ledger_position *positions; /* not NULL: later entries tell of it */
     uint64_t version;                  /* of the newest of those */
     bool is_in_source, is_rebooked;
+    bool is_misfit; /* see progress.c */
 };
 
 /* A transfer that something later concerns. */
@@ -66,15 +68,22 @@ struct ledger_later {
     struct slice id;
     struct ledger_record record; /* without an id, it is unknown */
     struct ledger_later_movement booking, ending;
-    struct ledger_end end; /* if its ending is rebooked */
-    bool is_posted;        /* by a later posting */
-    bool is_reversed;      /* by a later reversal */
-    txn_amount *reversed;  /* then for each leg, once the record is known */
+    bool is_reversed;     /* by a later reversal */
+    txn_amount *reversed; /* then for each leg, once the record is known */
     bool is_left_out;
     bool is_withheld;              /* and so its record becomes a decline, or has become one */
     bool was_reused;               /* the source has another transfer under its id */
     bool was_doubled;              /* it was booked a second time */
     struct ledger_record *dropped; /* the later record, if it was done and is left out */
+    /* ---- of a pending transfer ---- */
+    struct slice source_end;            /* that row; empty: the source has none */
+    struct ledger_later *steps;         /* the later ones that are rebooked, by version */
+    struct ledger_authorization *ended; /* as a later void or expiry has left it, or NULL */
+    struct ledger_authorization *now;   /* after the repair; NULL: as in the source */
+    /* ---- of a step ---- */
+    struct ledger_later *next_step;
+    bool is_named;     /* as a later adjustment, by its pending transfer; it may have no entries */
+    bool was_withheld; /* by an earlier run */
 };
 
 /* Zeroed, but for the first two. */
@@ -89,7 +98,7 @@ struct ledger_survey {
     uint64_t lacking_rows;      /* of the source, among those that no other row can replace */
     uint64_t lacking_transfers; /* likewise, that were done */
     uint64_t later_transfers, later_changes, left_out;
-    bool has_reversals;     /* so it needs the source's rows once more */
+    bool needs_originals;   /* of reversals or steps, and so the source's rows once more */
     bool has_accounts;      /* at present */
     bool has_other_history; /* it has begun anew, or is another ledger; set by passes.c */
     struct buf last_hash, last_record; /* of the source */
@@ -124,6 +133,14 @@ static inline bool ledger_movement_is_lost(const struct ledger_later_movement *m
 #define LEDGER_EACH(node, map)                                        \
     for (struct bytesmap_node *node = bytesmap_next(map, NULL); node; \
          node = bytesmap_next(map, node))
+
+/* ---- progress.c ---- */
+
+/* Of a pending transfer, before anything later. */
+struct ledger_authorization ledger_survey_first_state(struct ledger_survey *survey,
+                                                      const struct ledger_later *pending);
+/* Sets its `now`, and marks the misfits. */
+void ledger_survey_replay(struct ledger_survey *survey, struct ledger_later *pending);
 
 /* ---- rebook.c ---- */
 

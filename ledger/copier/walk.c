@@ -86,7 +86,8 @@ static bool needs_version_9(const struct ledger_pair *pair) {
     if (pair->key.row == LEDGER_ROW_CHANGE || pair->key.row == LEDGER_ROW_DECISION) return true;
     return pair->key.row == LEDGER_ROW_RECORD &&
            ledger_record_decode(pair->scratch, pair->wanted->value, 0, &record) &&
-           (record.user.len > 0 || record.redacted);
+           (record.user.len > 0 || record.redacted || record.forced || record.keep_open ||
+            record.may_exceed || ledger_is_adjustment(&record));
 }
 
 enum ledger_read ledger_walk_next(struct ledger_walk *walk, struct ledger_pair *ret_pair) {
