@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "base/numbers.h"
 #include "ledger/invariants.h"
+#include "ledger/locks.h"
 #include "ledger/marker.h"
 #include "router/reply_text.h"
 
@@ -42,6 +43,7 @@ void ledger_call_answer(struct ledger_call *call, enum ledger_result result) {
     ASSERT((result == LEDGER_DECLINED) == (call->reply.decline.cause != LEDGER_CAUSE_NONE));
     ASSERT(!call->reply.replayed || result == LEDGER_DONE || result == LEDGER_DECLINED);
     call->reply.result = result;
+    ledger_locks_release(call->locks);
     call->done(call->ctx, &call->reply);
     drop_page(call);
     arena_done(&call->arena);
@@ -232,7 +234,10 @@ static void send(struct ledger_call *call, struct router_request request, ledger
     call->asked_us = now_us(call);
     call->key_count = request.key_count;
     call->then = then;
-    call->env.port.submit(call->env.port.ctx, &request, on_reply, call);
+    if (ledger_locks_are_active(call->locks))
+        ledger_locks_submit(call->locks, &request, on_reply, call);
+    else
+        call->env.port.submit(call->env.port.ctx, &request, on_reply, call);
 }
 
 /* The marker is the last key of each get. */

@@ -37,6 +37,7 @@ struct ledger_call {
     struct router_request *scan;   /* to be sent once the marker has been read; NULL: none */
     struct router_statement *page; /* of a journal; NULL: none has been begun */
     ledger_step_fn *after_page, *after_pause;
+    struct ledger_locks *locks; /* its requests go through them while they are active; or NULL */
 };
 
 /* Its answer frees it. */

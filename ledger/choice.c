@@ -63,9 +63,9 @@ static bool validate_leg(const struct ledger_leg *leg, struct buf *error) {
 
 bool ledger_validate_choices(const struct ledger_transfer *transfer, struct buf *error) {
     struct currency all = {0};
-    if (transfer->of.len > 0 || transfer->time_ms > 0)
-        return REJECT(error, "the ledger chooses no amounts for a posting, a reversal, an "
-                             "adjustment or an import; give each leg its amount");
+    if (transfer->of.len > 0)
+        return REJECT(error, "the ledger chooses no amounts for a posting, a reversal or an "
+                             "adjustment; give each leg its amount");
     for (uint32_t i = 0; i < transfer->leg_count; i++) {
         if (!validate_leg(&transfer->legs[i], error)) return false;
         count_leg(&all, &transfer->legs[i], i);

@@ -2,6 +2,7 @@
 
 #include "base/containers/list.h"
 #include "base/numbers.h"
+#include "ledger/choice.h"
 
 #define ACCOUNTS_MAX 128U
 /* Of each sign. Fewer adds soon settle each other's doubts. */
@@ -29,9 +30,9 @@ static txn_amount plus(txn_amount guess, txn_amount more) {
     return __builtin_add_overflow(guess, more, &sum) ? guess : sum;
 }
 
-/* The legs of a posting or a reversal depend on its original. */
+/* The legs of a posting or a reversal depend on its original, and chosen amounts on a read. */
 static uint32_t known_legs(const struct ledger_transfer *transfer) {
-    return transfer->of.len == 0 ? transfer->leg_count : 0;
+    return transfer->of.len == 0 && !ledger_has_choices(transfer) ? transfer->leg_count : 0;
 }
 
 /* Of the available amount. */
@@ -77,7 +78,8 @@ struct ledger_funds *ledger_funds_new(struct ledger_call *call, uint32_t window)
     if (request->transfer_count < 2 * LEGS_MIN) return NULL;
     for (uint32_t i = 0; i < request->transfer_count; i++) {
         const struct ledger_transfer *transfer = &request->transfers[i];
-        for (uint32_t leg = 0; leg < known_legs(transfer); leg++)
+        const uint32_t legs = known_legs(transfer);
+        for (uint32_t leg = 0; leg < legs; leg++)
             count_leg(&census, transfer->legs[leg].account, change_of(transfer, leg));
     }
     if (census.count > 0) {
@@ -168,7 +170,7 @@ bool ledger_funds_concern(const struct ledger_funds *funds,
 bool ledger_funds_spend(struct ledger_funds *funds, const struct ledger_transfer *transfer) {
     for (uint32_t leg = 0; leg < known_legs(transfer); leg++) {
         const txn_amount change = change_of(transfer, leg);
-        if (change >= 0) continue;
+        if (change >= 0 || transfer->forced) continue;
         const uint32_t at = find(funds, transfer->legs[leg].account);
         if (at < funds->count && funds->payers[at].room < -change) return false;
     }

@@ -17,9 +17,12 @@
  *                └─ declined ─▶ record_decline ─ done ───────────────▶ answer
  *                                     └─ the id has a record ─▶ read_facts
  *
- * An adjustment, a posting or a reversal first reads its original, which names the accounts. */
+ * An adjustment, a posting or a reversal first reads its original, which names the accounts. A
+ * transfer with chosen amounts never guesses, and keeps the rules of chooser.c too. */
 #include "base/numbers.h"
 #include "ledger/booking.h"
+#include "ledger/choice.h"
+#include "ledger/chooser.h"
 #include "ledger/judge.h"
 #include "ledger/repeat.h"
 #include "ledger/undecided.h"
@@ -46,6 +49,7 @@ struct run {
     struct ledger_record record;      /* to be stored */
     struct ledger_terms *terms;       /* of each of its legs */
     struct ledger_original *original; /* NULL: it names none */
+    struct ledger_chooser *chooser;   /* NULL: its amounts are fixed */
     const struct ledger_record *read; /* the terms of its legs are being read; NULL: none are */
     struct ledger_booking booking;
     struct refusal refusal;
@@ -211,6 +215,7 @@ static void book(struct ledger_call *call, uint64_t now_ms) {
     if (has_original(run)) record->of = run->original->id;
     run->booking = ledger_book_transfer(call, record, run->hash, run->terms, run->original);
     ASSERT_CMP(run->booking.ledger_guards, >=, record->leg_count); /* invariant 2 */
+    if (run->chooser) ledger_chooser_bind(run->chooser, run->terms, &run->booking);
     run->refusal = (struct refusal){.sent_after_ts = ledger_memory_issued_ts(call->env.memory),
                                     .end_version = end_version_of(run),
                                     .leg_count = record->leg_count,
@@ -256,8 +261,8 @@ static bool refusal_stands(const struct run *run, const struct range_row *rows) 
     if (refusal->leg_count != run->record.leg_count || refusal->end_version != end_version_of(run))
         return false;
     for (uint32_t i = 0; i < refusal->leg_count; i++) {
-        /* What is left for a reversal may have shrunk. */
-        if (refusal->legs[i].amount != run->record.legs[i].amount) return false;
+        /* What is left for a reversal may have shrunk. A chooser judges its amounts itself. */
+        if (!run->chooser && refusal->legs[i].amount != run->record.legs[i].amount) return false;
         const struct range_row *row = &rows[ledger_find_leg(run->read, refusal->legs[i].account)];
         struct ledger_terms terms;
         if (row->version > refusal->sent_after_ts || !ledger_terms_decode(row->value, &terms) ||
@@ -330,12 +335,40 @@ static void refuse_unbalanced(struct ledger_call *call, struct slice text) {
         refuse_at_primary(call, LEDGER_INVALID, text);
 }
 
+/* Gives the legs their amounts. The chooser's rows follow the terms. False: the call has gone on
+ * otherwise. */
+static bool choose_amounts(struct ledger_call *call, const struct range_row *terms_rows) {
+    struct run *run = call->state;
+    struct buf error = {0};
+    if (!ledger_validate_choices_balance(run->asked, run->terms, &error)) {
+        refuse_at_primary(call, LEDGER_INVALID, slice_from_buf(&error));
+        buf_done(&error);
+        return false;
+    }
+    if (!ledger_chooser_take(run->chooser, terms_rows + run->record.leg_count)) return false;
+    const struct ledger_decline lack =
+        ledger_chooser_choose(run->chooser, run->terms, &run->record);
+    struct ledger_decline decline = ledger_judge_states(&run->record, run->terms);
+    if (decline.cause == LEDGER_CAUSE_NONE) decline = lack;
+    if (decline.cause != LEDGER_CAUSE_NONE) {
+        record_decline(call, decline);
+        return false;
+    }
+    if (ledger_chooser_doubts(run->chooser, run->refusal.decline.account))
+        run->refusal.decline.cause = LEDGER_CAUSE_NONE;
+    if (refusal_stands(run, terms_rows) || !ledger_chooser_lock_if_due(run->chooser, run->hash))
+        return true;
+    read_facts(call);
+    return false;
+}
+
 static void judge_terms(struct ledger_call *call, const struct range_row *rows) {
     struct run *run = call->state;
     const struct ledger_record *record = &run->record;
     const struct ledger_decline *refused = &run->refusal.decline;
     struct buf error = {0};
     if (!take_terms(call, rows)) return;
+    if (run->chooser && !choose_amounts(call, rows)) return;
     const struct ledger_decline decline = ledger_judge_states(record, run->terms);
     if (!ledger_validate_balance(record->legs, run->terms, record->leg_count, &error))
         refuse_unbalanced(call, slice_from_buf(&error));
@@ -390,7 +423,7 @@ static void on_facts(struct ledger_call *call, const struct router_reply *reply)
         judge_terms(call, reply->rows + OWN_ROW + 1);
 }
 
-/* The own record; the terms, once the accounts are known; and the original's rows. */
+/* The own record; the terms, once the accounts are known; and the original's or chooser's rows. */
 static void read_facts(struct ledger_call *call) {
     struct run *run = call->state;
     run->read = &run->record;
@@ -403,6 +436,7 @@ static void read_facts(struct ledger_call *call) {
     for (uint32_t i = 0; i < legs; i++)
         keys[count++] = ledger_account_key(call, LEDGER_ROW_TERMS, run->read->legs[i].account);
     if (has_original(run)) count += ledger_original_keys(call, run->original, keys + count);
+    if (run->chooser) count += ledger_chooser_keys(run->chooser, keys + count);
     ledger_call_get(call, LEDGER_NEW_SNAPSHOT, keys, count, on_facts);
 }
 
@@ -421,7 +455,8 @@ void ledger_transfer_begin(struct ledger_call *call) {
                                          .may_exceed = asked->may_exceed};
     ledger_digest(asked, run->record.digest);
     take_asked_legs(call);
-    if (has_original(run))
+    run->chooser = ledger_chooser_new(call);
+    if (has_original(run) || run->chooser)
         read_facts(call);
     else
         guess_or_read(call);

@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "ledger/call.h"
+#include "ledger/choice.h"
 #include "txn/reserved.h"
 
 /* Appends the sentence, and is false. */
@@ -24,9 +25,7 @@ static bool validate_data(struct slice data, struct buf *error) {
 
 /* ---- transfers ---- */
 
-static bool validate_legs(const struct ledger_transfer *transfer, struct buf *error) {
-    txn_amount sum = 0;
-    bool moves = false;
+static bool validate_accounts(const struct ledger_transfer *transfer, struct buf *error) {
     if (transfer->leg_count < 2 || transfer->leg_count > LEDGER_LEGS_MAX)
         return REJECT(error, "a transfer has 2 to %u legs, and this one has %u", LEDGER_LEGS_MAX,
                       transfer->leg_count);
@@ -37,6 +36,17 @@ static bool validate_legs(const struct ledger_transfer *transfer, struct buf *er
             if (slice_equal(transfer->legs[earlier].account, leg->account))
                 return REJECT(error, "account %.*s has two legs; give it one with their sum",
                               LEDGER_TEXT(leg->account));
+    }
+    return true;
+}
+
+static bool validate_legs(const struct ledger_transfer *transfer, struct buf *error) {
+    txn_amount sum = 0;
+    bool moves = false;
+    if (!validate_accounts(transfer, error)) return false;
+    if (ledger_has_choices(transfer)) return ledger_validate_choices(transfer, error);
+    for (uint32_t i = 0; i < transfer->leg_count; i++) {
+        const struct ledger_leg *leg = &transfer->legs[i];
         if (!ledger_amount_fits(leg->amount) || __builtin_add_overflow(sum, leg->amount, &sum))
             return REJECT(error, "the amounts must lie between -2^126 and 2^126");
         moves |= leg->amount != 0;
@@ -85,8 +95,7 @@ enum { FORCED = 16, KEEP_OPEN = 32, MAY_EXCEED = 64, CHOOSES = 128 };
 static unsigned options_of(const struct ledger_transfer *transfer) {
     unsigned options = (transfer->forced ? FORCED : 0U) | (transfer->keep_open ? KEEP_OPEN : 0U) |
                        (transfer->may_exceed ? MAY_EXCEED : 0U);
-    for (uint32_t i = 0; i < transfer->leg_count; i++)
-        if (transfer->legs[i].choice != LEDGER_CHOICE_FIXED) options |= CHOOSES;
+    if (ledger_has_choices(transfer)) options |= CHOOSES;
     return options;
 }
 

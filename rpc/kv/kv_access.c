@@ -88,9 +88,19 @@ static enum router_code deny(const struct kv_caller *caller,
     return ROUTER_DENIED;
 }
 
+/* No client can say that its id is private, so such a claim is one of a ledger's own calls. */
+static bool permits_ledger_claim(struct range_permission_check *check,
+                                 const struct router_request *request) {
+    if (!request->claim || !request->has_private_id) return false;
+    for (uint32_t i = 0; i < request->key_count; i++)
+        if (!range_permits_key(check, ACCESS_LEDGER, request->keys[i])) return false;
+    return true;
+}
+
 static bool permits(struct range_permission_check *check, const struct router_request *request) {
     if (request->op == ROUTER_GET)
-        return range_permits_get(check, request->keys, request->key_count, request->claim);
+        return permits_ledger_claim(check, request) ||
+               range_permits_get(check, request->keys, request->key_count, request->claim);
     if (request->op == ROUTER_SCAN) return range_permits_scan(check, request->start, request->end);
     ASSERT_CMP(request->op, ==, ROUTER_WRITE);
     return range_permits_command(check, request->command);

@@ -1,6 +1,7 @@
 /* Ledger.TransferBatch: its messages, around ledger/batch.h. */
 #include "ledger/batch.h"
 
+#include "ledger/choice.h"
 #include "rpc/kv/kv_messages.h"
 #include "rpc/kv/ledger/serving.h"
 
@@ -9,17 +10,11 @@ struct ledger_served_batch {
     size_t *places; /* in the response, of the transfers that could be read */
 };
 
-static bool has_chosen_amounts(const struct ledger_transfer *transfer) {
-    for (uint32_t i = 0; i < transfer->leg_count; i++)
-        if (transfer->legs[i].choice != LEDGER_CHOICE_FIXED) return true;
-    return false;
-}
-
 static bool on_outcome(void *ctx, uint32_t index, const struct ledger_reply *reply) {
     struct ledger_serving *serving = ctx;
     const struct ledger_served_batch *batch = serving->batch;
     Flotilla__V1__TransferResponse *outcome = ledger_outcome_to_proto(&serving->arena, reply);
-    if (reply->result == LEDGER_DONE && has_chosen_amounts(&serving->request.transfers[index]))
+    if (reply->result == LEDGER_DONE && ledger_has_choices(&serving->request.transfers[index]))
         outcome->transfer = ledger_record_to_proto(&serving->arena, reply->transfers);
     batch->response.results[batch->places[index]] = outcome;
     return !rpc_call_is_cut_off(serving->caller.call);
