@@ -72,6 +72,7 @@ rpc_sources = grpc_compat_sources + files(
   'kv/lock/service.c',
   'kv/role_service.c',
   'kv/span_service.c',
+  'kv/ledger/admission.c',
   'kv/ledger/amounts.c',
   'kv/ledger/batch.c',
   'kv/ledger/client.c',

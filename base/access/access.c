@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "base/access/access_grant.h"
 #include "base/access/access_limits.h"
 #include "base/access/access_parts.h"
 #include "base/memory.h"
@@ -110,7 +111,8 @@ static void encode(struct buf *out, const struct access_policy *policy, enum acc
     encode_u8(out, ACCESS_POLICY_VERSION);
     for (size_t i = 0; i < count && rows[i].kind <= last; i++) {
         struct access_row row = for_router ? access_row_without_salt(rows[i]) : rows[i];
-        const uint8_t permissions = row.kind == ACCESS_ROW_GRANT ? row.value.data[0] & known : 0;
+        const uint8_t permissions = access_permissions_encode(
+            row.kind == ACCESS_ROW_GRANT ? access_grant_permissions(&row) & known : 0);
         if (permissions) row.value = slice_make(&permissions, 1);
         if (permissions || row.kind != ACCESS_ROW_GRANT) access_row_encode(out, &row);
     }
@@ -190,6 +192,7 @@ bool access_has_user(const struct access_policy *policy, struct slice user) {
 /* Those of which any one gives the permission. */
 static unsigned implying(enum access_permission permission) {
     if (permission == ACCESS_READ) return ACCESS_READ | ACCESS_OF_LEDGERS;
+    if (permission == ACCESS_LEDGER) return ACCESS_OF_LEDGERS | ACCESS_WRITE;
     if (permission & ACCESS_OF_LEDGERS) return permission | ACCESS_LEDGER_ADMIN | ACCESS_WRITE;
     return permission;
 }
@@ -202,7 +205,7 @@ static const struct access_row *find_grant(const struct access_policy *policy, s
         struct access_rows grants = access_rows_of(policy, ACCESS_ROW_GRANT, roles.items[i].item);
         for (size_t j = 0; j < grants.count; j++) {
             const struct access_row *grant = &grants.items[j];
-            if ((grant->value.data[0] & implying(permission)) &&
+            if ((access_grant_permissions(grant) & implying(permission)) &&
                 (!key || slice_has_prefix(*key, grant->item)))
                 /* cppcheck-suppress returnDanglingLifetime ; the rows are the policy's */
                 return grant;

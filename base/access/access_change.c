@@ -1,6 +1,7 @@
 /* Each change puts or deletes one row (base/access/access_rows.h). */
 #include "base/access/access_change.h"
 
+#include "base/access/access_grant.h"
 #include "base/access/access_limits.h"
 #include "base/access/access_parts.h"
 #include "base/assert.h"
@@ -37,7 +38,7 @@ const char *access_change_name(enum access_change_kind kind) {
 
 void access_change_encode(struct buf *out, const struct access_change *change) {
     encode_u8(out, (uint8_t)change->kind);
-    encode_u8(out, (uint8_t)change->permissions);
+    encode_u8(out, access_permissions_encode(change->permissions));
     encode_bytes(out, change->user);
     encode_bytes(out, change->role);
     encode_bytes(out, change->prefix);
@@ -47,10 +48,11 @@ void access_change_encode(struct buf *out, const struct access_change *change) {
 
 void access_change_decode(struct decoder *in, struct access_change *ret_change) {
     ret_change->kind = (enum access_change_kind)decode_u8(in);
-    ret_change->permissions = decode_u8(in);
+    const uint8_t permissions = decode_u8(in);
     ret_change->user = decode_bytes(in);
     ret_change->role = decode_bytes(in);
     ret_change->prefix = decode_bytes(in);
+    ret_change->permissions = access_permissions_decode(permissions, ret_change->prefix);
     ret_change->verifier = decode_bytes(in);
     ret_change->limits = ret_change->kind == ACCESS_USER_LIMIT ? decode_bytes(in) : SLICE_EMPTY;
     if (!is_kind(ret_change->kind)) in->failed = true;
@@ -191,7 +193,8 @@ static enum status change_row(struct access_policy **policy, const struct access
     const struct access_row *old = find(*policy, &row);
     bool removes = kinds[change->kind].removes;
     uint8_t held = old && row.kind == ACCESS_ROW_GRANT ? old->value.data[0] : 0;
-    uint8_t kept = (uint8_t)(removes ? held & ~change->permissions : held | change->permissions);
+    uint8_t named = access_permissions_encode(change->permissions);
+    uint8_t kept = (uint8_t)(removes ? held & ~named : held | named);
     if (removes && !old && row.kind == ACCESS_ROW_AUDIT) {
         buf_printf(error, "no audit rule has exactly that prefix: see `flotilla admin audit list`");
         return STATUS_NOT_FOUND;

@@ -61,7 +61,7 @@ static const char *operand(const struct session *session, size_t idx) {
 static uint32_t parse_permissions(const char *list) {
     for (uint32_t permissions = 0;;) {
         struct slice name = slice_make(list, strcspn(list, ","));
-        uint32_t bit = ACCESS_LEDGER_ADMIN;
+        uint32_t bit = ACCESS_LEDGER_FORCE;
         while (bit && !slice_equal(name, slice_from_text(access_permission_name(bit))))
             bit >>= 1;
         if (!bit) return 0;
@@ -86,7 +86,8 @@ static void read_grant(struct session *session) {
     change->permissions = parse_permissions(operand(session, 1));
     if (!change->permissions)
         buf_printf(&session->error, "PERMISSIONS is a list of read, write, append, ledger, "
-                                    "ledger-admin, admin, backup and monitor, such as read,write");
+                                    "ledger-force, ledger-admin, admin, backup and monitor, "
+                                    "such as read,write");
     else
         read_prefix(session, 2);
 }
@@ -247,13 +248,12 @@ COMMAND(role, add, CHANGE(ACCESS_ROLE_ADD), plain_options, OPERANDS("ROLE", 1, 1
         "Adds a role, which has no permissions yet.", "shop");
 COMMAND(role, remove, CHANGE(ACCESS_ROLE_REMOVE), plain_options, OPERANDS("ROLE", 1, 1),
         "remove a role", "Removes a role, and revokes it from its users.", "shop");
-COMMAND(
-    role, grant, CHANGE(ACCESS_ROLE_GRANT), grant_options,
-    OPERANDS("ROLE PERMISSIONS PREFIX", 3, 3), "grant a role permissions on a key prefix",
-    "Grants a role permissions on the keys that begin with PREFIX: read, write, append, "
-    "ledger, ledger-admin, admin, backup, monitor. The empty prefix, '', means every key and the "
-    "cluster itself. A ledger's prefix is @ledger:NAME/.",
-    "shop read,write shop/");
+COMMAND(role, grant, CHANGE(ACCESS_ROLE_GRANT), grant_options,
+        OPERANDS("ROLE PERMISSIONS PREFIX", 3, 3), "grant a role permissions on a key prefix",
+        "Grants a role permissions on the keys that begin with PREFIX: read, write, append, "
+        "ledger, ledger-force, ledger-admin, admin, backup, monitor. The empty prefix, '', means "
+        "every key and the cluster itself. A ledger's prefix is @ledger:NAME/.",
+        "shop read,write shop/");
 COMMAND(role, revoke, CHANGE(ACCESS_ROLE_REVOKE), grant_options,
         OPERANDS("ROLE PERMISSIONS PREFIX", 3, 3), "revoke permissions from a role",
         "Revokes permissions that a role was granted on exactly this prefix.", "shop write shop/");

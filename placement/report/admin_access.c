@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "base/access/access_grant.h"
 #include "base/access/access_limits.h"
 #include "base/memory.h"
 #include "base/printable.h"
@@ -42,7 +43,7 @@ static void add_role(const struct access_policy *policy, const struct access_row
     for (size_t i = 0; i < grants.count; i++) {
         struct buf permissions = {0};
         cJSON *grant = json_add_object(array, NULL);
-        access_permissions_print(&permissions, grants.items[i].value.data[0]);
+        access_permissions_print(&permissions, access_grant_permissions(&grants.items[i]));
         json_add_bytes(grant, "prefix", grants.items[i].item, false);
         json_add_escaped(grant, "permissions", slice_from_buf(&permissions));
         buf_printf(lines, "%s %.*s on '", i ? ";" : " ", (int)permissions.len,

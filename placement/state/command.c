@@ -48,6 +48,12 @@ static bool needs_ledgers(const struct placement_command *command) {
                                                  command->access.permissions & ACCESS_APPEND);
 }
 
+static uint32_t version_of_ledger_grant(uint32_t permissions) {
+    const enum feature feature =
+        permissions & ACCESS_LEDGER_FORCE ? FEATURE_CARD_PAYMENTS : FEATURE_ACCOUNTS;
+    return PLACEMENT_COMMAND_VERSION_OF(feature_version(feature));
+}
+
 static uint32_t version_of_body(const struct placement_command *command) {
     if (command->kind == PLACEMENT_RELOCATE ||
         (command->kind == PLACEMENT_REGISTER && command->registration.predecessor))
@@ -59,7 +65,7 @@ static uint32_t version_of_body(const struct placement_command *command) {
     if (command->kind == PLACEMENT_CONTROL && control_op_is_of_role(command->control.request.op))
         return PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_STANDBYS));
     if (command->kind == PLACEMENT_ACCESS && command->access.permissions & ACCESS_OF_LEDGERS)
-        return PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_ACCOUNTS));
+        return version_of_ledger_grant(command->access.permissions);
     if (needs_ledgers(command))
         return PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_LEDGERS));
     if (command->kind == PLACEMENT_PERMIT || command->kind == PLACEMENT_CONTROL)

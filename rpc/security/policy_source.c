@@ -1,6 +1,7 @@
 #include "rpc/security/policy_source.h"
 
 #include "base/access/access_change.h"
+#include "base/access/access_grant.h"
 #include "base/access/access_parts.h"
 #include "base/assert.h"
 #include "base/memory.h"
@@ -46,7 +47,8 @@ static const struct access_policy *policy_without_ledgers(struct policy_source *
     struct access_row *grants = access_rows_list(policy, ACCESS_ROW_GRANT, SLICE_EMPTY, &count);
     for (size_t i = 0; i < count; i++) {
         struct access_row grant = grants[i];
-        const uint8_t kept = grant.value.data[0] & (uint8_t)~ACCESS_OF_LEDGERS;
+        const uint8_t kept = access_permissions_encode(access_grant_permissions(&grant) &
+                                                       ~(uint32_t)ACCESS_OF_LEDGERS);
         if (kept == grant.value.data[0]) continue;
         grant.value = slice_make(&kept, 1);
         if (kept)

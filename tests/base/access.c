@@ -48,6 +48,27 @@ Test(access, a_span_is_covered_without_a_gap) {
     cr_assert(scans("", ""));
 }
 
+Test(access, forcing_lies_between_the_other_permissions_of_a_ledger) {
+    const char *shop = "@ledger:shop/";
+    policy_allow(&policy, "till", ACCESS_LEDGER, shop);
+    policy_allow(&policy, "cards", ACCESS_LEDGER_FORCE, shop);
+    policy_allow(&policy, "boss", ACCESS_LEDGER_ADMIN, shop);
+    policy_allow(&policy, "loader", ACCESS_WRITE, shop);
+    cr_assert(may("cards", ACCESS_LEDGER_FORCE, shop) && may("cards", ACCESS_LEDGER, shop));
+    cr_assert(!may("cards", ACCESS_LEDGER_ADMIN, shop) && !may("cards", ACCESS_MONITOR, shop));
+    cr_assert(may("boss", ACCESS_LEDGER_FORCE, shop) && may("loader", ACCESS_LEDGER_FORCE, shop));
+    cr_assert(!may("till", ACCESS_LEDGER_FORCE, shop) &&
+              !may("monitor", ACCESS_LEDGER_FORCE, shop));
+    cr_assert_eq(CHANGE(ACCESS_ROLE_GRANT, .role = S("till"), .prefix = S(shop),
+                        .permissions = ACCESS_MONITOR),
+                 STATUS_INVALID);
+    cr_assert_eq(CHANGE(ACCESS_ROLE_GRANT, .role = S("till"), .permissions = ACCESS_LEDGER_FORCE),
+                 STATUS_INVALID);
+    cr_assert(!CHANGE(ACCESS_ROLE_REVOKE, .role = S("cards"), .prefix = S(shop),
+                      .permissions = ACCESS_LEDGER_FORCE));
+    cr_assert(!may("cards", ACCESS_READ, shop));
+}
+
 Test(access, what_is_built_in_stays) {
     cr_assert(access_allows_key(NULL, S("root"), ACCESS_ADMIN, S("")));
     cr_assert(!access_allows_key(NULL, S("monitor"), ACCESS_MONITOR, S("")));

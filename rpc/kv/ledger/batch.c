@@ -28,8 +28,22 @@ static void on_done(void *ctx, const struct ledger_reply *reply) {
         ledger_serving_fail(serving, reply);
 }
 
-/* A transfer that cannot be read gets its outcome here. */
-static void read_transfers(struct ledger_serving *serving,
+/* The batch as a whole was admitted only for transfers that are not forced. */
+static enum router_code read_transfer(struct ledger_serving *serving,
+                                      const Flotilla__V1__NewTransfer *asked,
+                                      struct ledger_transfer *transfer, struct buf *error) {
+    if (!ledger_transfer_from_proto(&serving->arena, asked, transfer, error)) return ROUTER_INVALID;
+    if (!transfer->forced) return ROUTER_OK;
+    const struct ledger_request alone = {.op = LEDGER_MAKE_TRANSFER,
+                                         .ledger = serving->request.ledger,
+                                         .transfer_count = 1,
+                                         .transfers = transfer};
+    return ledger_serving_admit(serving, &alone, error);
+}
+
+/* A transfer that cannot be read, or is denied, gets its outcome here. False: the call is answered.
+ */
+static bool read_transfers(struct ledger_serving *serving,
                            const Flotilla__V1__TransferBatchRequest *asked) {
     struct arena *arena = &serving->arena;
     struct ledger_transfer *transfers =
@@ -38,15 +52,24 @@ static void read_transfers(struct ledger_serving *serving,
     uint32_t count = 0;
     for (size_t i = 0; i < asked->n_transfers; i++) {
         buf_clear(&error);
-        if (ledger_transfer_from_proto(arena, asked->transfers[i], &transfers[count], &error))
+        const enum router_code code =
+            read_transfer(serving, asked->transfers[i], &transfers[count], &error);
+        if (code == ROUTER_OK) {
             serving->batch->places[count++] = i;
-        else
-            serving->batch->response.results[i] = ledger_outcome_to_proto(
-                arena, &(struct ledger_reply){LEDGER_INVALID, slice_from_buf(&error)});
+            continue;
+        }
+        const struct ledger_reply refusal = ledger_refusal(code, slice_from_buf(&error));
+        if (refusal.result == LEDGER_FAILED) {
+            ledger_serving_fail(serving, &refusal);
+            buf_done(&error);
+            return false;
+        }
+        serving->batch->response.results[i] = ledger_outcome_to_proto(arena, &refusal);
     }
     buf_done(&error);
     serving->request.transfers = transfers;
     serving->request.transfer_count = count;
+    return true;
 }
 
 void ledger_serve_batch(struct ledger_serving *serving,
@@ -59,7 +82,7 @@ void ledger_serve_batch(struct ledger_serving *serving,
     batch->response.n_results = count;
     batch->response.results = ARENA_NEW_ARRAY(arena, Flotilla__V1__TransferResponse *, count + 1);
     serving->batch = batch;
-    read_transfers(serving, asked);
+    if (!read_transfers(serving, asked)) return;
     ledger_submit_batch(&serving->env, &serving->request,
                         (struct ledger_batch_events){on_outcome, on_done}, serving);
 }

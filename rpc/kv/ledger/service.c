@@ -189,22 +189,14 @@ static bool read_request(struct ledger_serving *serving, const ProtobufCMessage 
     return false;
 }
 
-/* A name that is not valid is left for the ledger to refuse. */
 static enum router_code admit(struct ledger_serving *serving, struct buf *error) {
-    const struct ledger_request *request = &serving->request;
     const enum router_code code =
         router_check_feature(serving->service->backend->router, FEATURE_ACCOUNTS, error);
-    if (code != ROUTER_OK || !ledger_name_is_valid(request->ledger)) return code;
-    const struct ledger_span span =
-        ledger_span_of(&serving->arena, ledger_prefix(&serving->arena, request->ledger));
-    return kv_access_check_span(&serving->caller, ledger_permission(request), span.start, span.end,
-                                error);
+    return code != ROUTER_OK ? code : ledger_serving_admit(serving, &serving->request, error);
 }
 
 static void refuse(struct ledger_serving *serving, enum router_code code, struct slice text) {
-    struct ledger_reply failure = {.result = LEDGER_FAILED, .text = text, .failure.code = code};
-    if (code == ROUTER_INVALID) failure.result = LEDGER_INVALID;
-    if (code == ROUTER_DENIED) failure.result = LEDGER_DENIED;
+    const struct ledger_reply failure = ledger_refusal(code, text);
     ledger_serving_fail(serving, &failure);
 }
 

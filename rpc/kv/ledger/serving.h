@@ -1,4 +1,4 @@
-/* One call of flotilla.v1.Ledger, from its arrival to its answer. For service.c and batch.c. */
+/* One call of flotilla.v1.Ledger, from its arrival to its answer. Folder-private. */
 #ifndef FLOTILLA_RPC_KV_LEDGER_SERVING_H
 #define FLOTILLA_RPC_KV_LEDGER_SERVING_H
 
@@ -16,11 +16,18 @@ struct ledger_serving {
     struct rpc_timer timer;            /* ends the pause */
     struct list_node link;             /* in the service's list, during the pause */
     struct ledger_served_batch *batch; /* of batch.c; NULL: it is another call */
+    bool has_audit_room;               /* asked once, so that no batch is too large for the log */
 };
 
 /* These answer the call, and free it. The second takes FAILED, INVALID, DENIED or DAMAGED. */
 void ledger_serving_reply(struct ledger_serving *serving, const ProtobufCMessage *response);
 void ledger_serving_fail(struct ledger_serving *serving, const struct ledger_reply *failure);
+
+/* admission.c: checks the caller's permission, and audits a forced transfer. A ledger's name that
+ * is not valid is left for the ledger to refuse. */
+enum router_code ledger_serving_admit(struct ledger_serving *serving,
+                                      const struct ledger_request *request, struct buf *error);
+struct ledger_reply ledger_refusal(enum router_code code, struct slice text); /* it borrows */
 
 /* batch.c: makes the transfers, and answers. `serving->request` has all but the transfers. */
 void ledger_serve_batch(struct ledger_serving *serving,

@@ -4,6 +4,7 @@
 
 # Takes about 5 s.
 
+import hashlib
 import json
 import pathlib
 import sys
@@ -17,8 +18,8 @@ from flotilla import add, if_absent, put  # noqa: E402
 
 SHOP = "@ledger:shop/"
 GRANTS = {"boss": [("ledger-admin", SHOP)], "support": [("read", SHOP)],
-          "clerk": [("read,append", "")],
-          "till": [("ledger", SHOP), ("write", "order/")]}
+          "clerk": [("read,append", "")], "cards": [("ledger-force", "@ledger:cards/")],
+          "till": [("ledger", SHOP), ("ledger", "@ledger:cards/"), ("write", "order/")]}
 
 
 class Users(unittest.TestCase):
@@ -100,6 +101,25 @@ class Users(unittest.TestCase):
             self.assertRaisesRegex(flotilla.Denied, "ledger-admin", call, self.till)
             call(self.boss)
 
+    def test_forcing_needs_its_permission_and_is_audited_without_a_rule(self):
+        till, cards = self.db["till"].ledger("cards"), self.db["cards"].ledger("cards")
+        cards.open("ada", "EUR")
+        cards.open("toll", "EUR")
+        self.assertRaises(flotilla.Denied, cards.freeze, "ada")
+        self.assertIn("ledger-force", str(self.c.admin("role", "list")))
+        legs = {"ada": -1, "toll": 1}
+        batch = [flotilla.NewTransfer("f2", legs, forced=True), flotilla.NewTransfer("plain", legs)]
+        with self.assertRaisesRegex(flotilla.Denied, "ledger-force"):
+            till.transfer("f1", legs, forced=True)
+        self.assertEqual([each.result for each in till.batch(batch)], ["denied", "declined"])
+        self.assertTrue(cards.transfer("f1", legs, forced=True).forced)
+        self.assertEqual([each.result for each in cards.batch(batch)], ["done", "declined"])
+        self.assertEqual(till.account("ada").posted, -2)
+        due = {("user:cards", f"@ledger:cards/t:{hashlib.sha256(id).hexdigest()[:32]}/")
+               for id in (b"f1", b"f2")}
+        cluster.wait_until("both are audited", lambda: due <= set(self.audited()))
+        self.assertEqual({each for each in self.audited() if "cards/" in each[1]}, due)
+
     def test_a_reader_only_looks_and_a_grant_ends_with_its_ledger(self):
         self.assertEqual(self.support.account("ada").currency, "EUR")
         self.assertRaises(flotilla.Denied, self.support.transfer, "no", {"bank": -1, "ada": 1})
@@ -110,6 +130,9 @@ class Users(unittest.TestCase):
         legs = {"bank": -1, "ada": 1}
         for step in put("secret/1", ""), if_absent("order/1"):
             self.assertRaises(flotilla.Denied, self.till.transfer, "own", legs, also=[step])
+        self.till.authorize("steps", legs)
+        self.till.adjust("steps-1", "steps", legs)
+        self.till.post("steps-2", "steps")
         self.assertFalse(self.till.transfer("own", legs, also=[put("order/1", "paid")]).replayed)
         self.assertTrue(self.boss.transfer("own", legs, also=[put("order/1", "paid")]).replayed)
         self.boss.update("ada", floor=-1)

@@ -316,3 +316,11 @@ Test(placement_formats, only_what_people_set_needs_the_newer_version) {
                          PLACEMENT_COMMAND_VERSION_FIRST,
                      kind >= PLACEMENT_NODE_SET);
 }
+
+Test(placement_formats, a_grant_of_forcing_needs_cluster_version_9) {
+    struct placement_command grant = {.kind = PLACEMENT_ACCESS,
+                                      .access = {ACCESS_ROLE_GRANT, .permissions = ACCESS_LEDGER}};
+    cr_assert_eq(placement_command_version(&grant), PLACEMENT_COMMAND_VERSION_OF(8));
+    grant.access.permissions |= ACCESS_LEDGER_FORCE;
+    cr_assert_eq(placement_command_version(&grant), PLACEMENT_COMMAND_VERSION_OF(9));
+}
