@@ -139,7 +139,7 @@ struct ledger_account *ledger_call_tell_account(struct ledger_call *call,
 }
 
 /* A standby cannot know what its primary has decided, so its refusal is no final answer. */
-static void fail(struct ledger_call *call, const struct router_reply *failure) {
+void ledger_call_fail(struct ledger_call *call, const struct router_reply *failure) {
     const struct slice text = router_failure_cause(failure);
     const bool is_standby = failure->reason == REASON_STANDBY;
     call->read_again = NULL;
@@ -158,14 +158,15 @@ static void fail(struct ledger_call *call, const struct router_reply *failure) {
 }
 
 void ledger_call_cancel(struct ledger_call *call) {
-    fail(call, &(struct router_reply){.code = ROUTER_UNAVAILABLE,
-                                      .text = SLICE_LITERAL("the server has ended the call")});
+    ledger_call_fail(
+        call, &(struct router_reply){.code = ROUTER_UNAVAILABLE,
+                                     .text = SLICE_LITERAL("the server has ended the call")});
 }
 
 /* Repeats that kept guessing would write in vain, and their locks would hold up the pause. */
 static void fail_as_paused(struct ledger_call *call, struct slice text) {
     ledger_memory_forget(call->env.memory, call->request->ledger);
-    fail(call, &(struct router_reply){.code = ROUTER_UNAVAILABLE, .text = text});
+    ledger_call_fail(call, &(struct router_reply){.code = ROUTER_UNAVAILABLE, .text = text});
 }
 
 void ledger_call_paused(struct ledger_call *call) {
@@ -206,7 +207,7 @@ static void on_reply(void *ctx, const struct router_reply *reply) {
         return;
     }
     if (reply->code != ROUTER_OK) {
-        fail(call, reply);
+        ledger_call_fail(call, reply);
         return;
     }
     if (reply->row_count < call->key_count) {
@@ -324,10 +325,11 @@ static bool guard_marker(struct ledger_call *call, struct txn_command *command) 
 void ledger_call_write(struct ledger_call *call, struct txn_command command,
                        ledger_reply_fn *then) {
     if (++call->writes > WRITES_MAX) {
-        fail(call, &(struct router_reply){
-                       .code = ROUTER_BUSY,
-                       .text = SLICE_LITERAL("other calls keep changing what this one has read"),
-                       .retry_after_us = OVERTAKEN_PAUSE_US});
+        ledger_call_fail(
+            call, &(struct router_reply){
+                      .code = ROUTER_BUSY,
+                      .text = SLICE_LITERAL("other calls keep changing what this one has read"),
+                      .retry_after_us = OVERTAKEN_PAUSE_US});
         return;
     }
     command.request_id = ledger_memory_draw_id(call->env.memory, &call->arena);

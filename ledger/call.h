@@ -1,5 +1,6 @@
 /* One call of ledger.h, and the steps that all kinds share. Folder-private. A call has one request
- * under way. Any function that sends or answers may free the call, so it is the last of its step.
+ * under way, or one round of reports/journals.h. Any function that sends or answers may free the
+ * call, so it is the last of its step.
  */
 #ifndef FLOTILLA_LEDGER_CALL_H
 #define FLOTILLA_LEDGER_CALL_H
@@ -37,7 +38,9 @@ struct ledger_call {
     struct router_request *scan;   /* to be sent once the marker has been read; NULL: none */
     struct router_statement *page; /* of a journal; NULL: none has been begun */
     ledger_step_fn *after_page, *after_pause;
-    struct ledger_locks *locks; /* its requests go through them while they are active; or NULL */
+    struct ledger_locks *locks;   /* its requests go through them while they are active; or NULL */
+    struct ledger_report *report; /* reports/report.h */
+    struct ledger_records *records; /* reports/records.h */
 };
 
 /* Its answer frees it. */
@@ -56,6 +59,7 @@ struct ledger_call *ledger_call_new(const struct ledger_env *env,
 void ledger_call_answer(struct ledger_call *call, enum ledger_result result);
 void ledger_call_refuse(struct ledger_call *call, enum ledger_result result, const char *format,
                         ...) __attribute__((format(printf, 3, 4)));
+void ledger_call_fail(struct ledger_call *call, const struct router_reply *failure);
 void ledger_call_decline(struct ledger_call *call, struct ledger_decline decline);
 void ledger_call_lacks_account(struct ledger_call *call); /* the one of the request's `id` */
 void ledger_call_paused(struct ledger_call *call);        /* the ledger has a marker (marker.h) */
@@ -104,18 +108,20 @@ bool ledger_call_take_counter(struct ledger_call *call, const struct range_row *
 
 /* ---- the first steps ---- */
 
-void ledger_open_begin(struct ledger_call *call);          /* accounts.c */
-void ledger_update_begin(struct ledger_call *call);        /* accounts.c */
-void ledger_get_account_begin(struct ledger_call *call);   /* balances.c */
-void ledger_list_accounts_begin(struct ledger_call *call); /* lists.c */
-void ledger_list_pending_begin(struct ledger_call *call);  /* lists.c */
-void ledger_list_changes_begin(struct ledger_call *call);  /* lists.c */
-void ledger_redact_begin(struct ledger_call *call);        /* redact.c */
-void ledger_transfer_begin(struct ledger_call *call);      /* transfer.c */
-void ledger_void_begin(struct ledger_call *call);          /* void.c */
-void ledger_get_transfer_begin(struct ledger_call *call);  /* history.c */
-void ledger_statement_begin(struct ledger_call *call);     /* statement.c */
-void ledger_import_begin(struct ledger_call *call);        /* import.c */
-void ledger_archive_begin(struct ledger_call *call);       /* archive.c */
+void ledger_open_begin(struct ledger_call *call);         /* accounts.c */
+void ledger_update_begin(struct ledger_call *call);       /* accounts.c */
+void ledger_get_account_begin(struct ledger_call *call);  /* balances.c */
+void ledger_redact_begin(struct ledger_call *call);       /* redact.c */
+void ledger_transfer_begin(struct ledger_call *call);     /* transfer.c */
+void ledger_void_begin(struct ledger_call *call);         /* void.c */
+void ledger_get_transfer_begin(struct ledger_call *call); /* history.c */
+void ledger_statement_begin(struct ledger_call *call);    /* statement.c */
+void ledger_import_begin(struct ledger_call *call);       /* import.c */
+void ledger_archive_begin(struct ledger_call *call);      /* archive.c */
+/* reports/: */
+void ledger_list_accounts_begin(struct ledger_call *call); /* also of a trial balance */
+void ledger_list_changes_begin(struct ledger_call *call);
+void ledger_list_pending_begin(struct ledger_call *call);
+void ledger_list_transfers_begin(struct ledger_call *call);
 
 #endif

@@ -23,6 +23,8 @@ static const struct {
     [LEDGER_ARCHIVE] = {ledger_archive_begin, ACCESS_LEDGER_ADMIN},
     [LEDGER_LIST_CHANGES] = {ledger_list_changes_begin, ACCESS_READ},
     [LEDGER_REDACT] = {ledger_redact_begin, ACCESS_LEDGER_ADMIN},
+    [LEDGER_TRIAL_BALANCE] = {ledger_list_accounts_begin, ACCESS_READ},
+    [LEDGER_LIST_TRANSFERS] = {ledger_list_transfers_begin, ACCESS_READ},
     [LEDGER_EXPIRE_TRANSFER] = {ledger_void_begin, ACCESS_LEDGER},
 };
 

@@ -3,6 +3,7 @@
  * Every movement has an entry in the journal of `available`, whose note says what it did to `held`.
  * So a page of that journal, and the held amount at its newest entry, give all balances. */
 #include "ledger/call.h"
+#include "ledger/reports/records.h"
 #include "txn/journal/entry.h"
 
 struct run {
@@ -46,6 +47,39 @@ static void answer(struct ledger_call *call) {
     ledger_call_answer(call, LEDGER_DONE);
 }
 
+static bool needs_record(const struct ledger_call *call, const struct ledger_entry *entry) {
+    return is_shown(call, entry) && entry->transfer.len > 0;
+}
+
+static void read_page(struct ledger_call *call, uint32_t limit);
+
+/* If the records do not fit into one answer, this reads a shorter page. */
+static void on_records(struct ledger_call *call) {
+    const struct run *run = call->state;
+    uint32_t taken = 0;
+    for (uint32_t i = 0; i < run->count; i++) {
+        struct ledger_entry *entry = &run->entries[i];
+        if (!needs_record(call, entry)) continue;
+        if (taken == call->records->count) {
+            ASSERT_CMP(i, >, 0);
+            read_page(call, i);
+            return;
+        }
+        entry->record = call->records->items[taken++];
+        if (!entry->record) call->reply.exact = false;
+    }
+    answer(call);
+}
+
+static void read_records(struct ledger_call *call) {
+    const struct run *run = call->state;
+    struct slice *ids = ARENA_NEW_ARRAY(&call->arena, struct slice, run->count + 1);
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < run->count; i++)
+        if (needs_record(call, &run->entries[i])) ids[count++] = run->entries[i].transfer;
+    ledger_read_records(call, call->page->as_of, ids, count, on_records);
+}
+
 static void on_held(struct ledger_call *call) {
     const struct run *run = call->state;
     const struct router_balance held = call->page->closing;
@@ -53,7 +87,10 @@ static void on_held(struct ledger_call *call) {
     run->account->balances.exact &= held.exact;
     if (run->count > 0) call->reply.exact &= held.exact && !held.gap;
     fill_in_held(call, held.sum);
-    answer(call);
+    if (call->request->with_transfers)
+        read_records(call);
+    else
+        answer(call);
 }
 
 /* An entry that the ledger has not written counts as a transfer without an id. */
@@ -102,6 +139,18 @@ static void on_page(struct ledger_call *call) {
         answer(call);
 }
 
+static void read_page(struct ledger_call *call, uint32_t limit) {
+    const struct ledger_request *request = call->request;
+    const struct router_statement_request page = {
+        .key = ledger_account_key(call, LEDGER_ROW_AVAILABLE, request->id),
+        .after = request->after,
+        .until = request->until,
+        .newest_first = request->newest_first,
+        .limit = limit,
+        .cursor = request->cursor};
+    ledger_call_read_journal(call, &page, on_page);
+}
+
 static void on_terms(struct ledger_call *call, const struct router_reply *reply) {
     const struct ledger_request *request = call->request;
     struct run *run = LEDGER_CALL_STATE(call, struct run);
@@ -113,14 +162,7 @@ static void on_terms(struct ledger_call *call, const struct router_reply *reply)
     if (!ledger_call_take_terms(call, reply->rows, request->id, &terms)) return;
     run->account = ledger_call_tell_account(call, &terms, SLICE_EMPTY);
     call->reply.exact = terms.state != LEDGER_IMPORTING;
-    const struct router_statement_request page = {
-        .key = ledger_account_key(call, LEDGER_ROW_AVAILABLE, request->id),
-        .after = request->after,
-        .until = request->until,
-        .newest_first = request->newest_first,
-        .limit = request->limit,
-        .cursor = request->cursor};
-    ledger_call_read_journal(call, &page, on_page);
+    read_page(call, request->limit);
 }
 
 void ledger_statement_begin(struct ledger_call *call) {

@@ -250,6 +250,32 @@ static bool validate_import_size(const struct ledger_request *request, struct bu
                   LEDGER_IMPORT_TRANSFERS_MAX, LEDGER_IMPORT_LEGS_MAX);
 }
 
+static bool validate_prefix(struct slice prefix, struct buf *error) {
+    return prefix.len == 0 || validate_id("the prefix", prefix, error);
+}
+
+static bool validate_named_accounts(const struct ledger_request *request, struct buf *error) {
+    if (request->name_count > LEDGER_PAGE_MAX)
+        return REJECT(error,
+                      "one call names at most %u accounts; ask for the others at the same moment",
+                      LEDGER_PAGE_MAX);
+    if (request->name_count > 0 &&
+        (request->id.len > 0 || request->limit > 0 || request->cursor.len > 0))
+        return REJECT(error, "named accounts come in one page; give no prefix, limit or cursor");
+    for (uint32_t i = 0; i < request->name_count; i++)
+        if (!validate_id("an account's id", request->names[i], error)) return false;
+    return true;
+}
+
+static bool validate_report(const struct ledger_request *request, struct buf *error) {
+    if (request->id.len > 0) return REJECT(error, "this report is of all accounts; name none");
+    if (request->name_count > LEDGER_PREFIXES_MAX)
+        return REJECT(error, "a trial balance has at most %u prefixes", LEDGER_PREFIXES_MAX);
+    for (uint32_t i = 0; i < request->name_count; i++)
+        if (!validate_prefix(request->names[i], error)) return false;
+    return true;
+}
+
 bool ledger_validate_request(const struct ledger_request *request, struct buf *error) {
     const uint32_t page_max =
         request->op == LEDGER_LIST_PENDING ? LEDGER_PENDING_PAGE_MAX : LEDGER_PAGE_MAX;
@@ -275,9 +301,10 @@ bool ledger_validate_request(const struct ledger_request *request, struct buf *e
     case LEDGER_REDACT:
         return validate_id("an account's id", request->id, error);
     case LEDGER_LIST_ACCOUNTS:
+        return validate_prefix(request->id, error) && validate_named_accounts(request, error);
     case LEDGER_TRIAL_BALANCE:
     case LEDGER_LIST_TRANSFERS:
-        return request->id.len == 0 || validate_id("the prefix", request->id, error);
+        return validate_report(request, error);
     case LEDGER_MAKE_TRANSFER:
         ASSERT_CMP(request->transfer_count, ==, 1);
         return ledger_validate_transfer(request->transfers, false, error);
