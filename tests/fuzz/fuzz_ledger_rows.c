@@ -1,10 +1,19 @@
 /* Any bytes as a key or a value of a ledger. Keys, terms and notes have one form each. What a
  * record or an end says survives being written again. */
 #include "base/assert.h"
+#include "ledger/cursor.h"
 #include "ledger/marker.h"
 #include "ledger/rows.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void try_cursor(struct arena *arena, struct slice text) {
+    struct ledger_position position, again;
+    if (!ledger_position_decode(arena, text, &position) || position.key.len > LEDGER_ID_BYTES_MAX)
+        return;
+    ASSERT(ledger_position_decode(arena, ledger_position_encode(arena, &position), &again));
+    ASSERT(slice_equal(again.key, position.key) && again.moment == position.moment);
+}
 
 static void try_record(struct arena *arena, struct slice bytes) {
     struct ledger_record record;
@@ -43,6 +52,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     ASSERT(again.kind == marker.kind && again.source == marker.source &&
            again.moment == marker.moment);
     try_record(&arena, bytes);
+    try_cursor(&arena, bytes);
+    try_cursor(&arena, ledger_cursor_encode(&arena, bytes));
     arena_done(&arena);
     return 0;
 }

@@ -24,6 +24,8 @@ static const struct verb {
     {"terms", LEDGER_GET_ACCOUNT},
     {"balance", LEDGER_GET_ACCOUNT},
     {"accounts", LEDGER_LIST_ACCOUNTS},
+    {"trial-balance", LEDGER_TRIAL_BALANCE},
+    {"transfers", LEDGER_LIST_TRANSFERS},
     {"changes", LEDGER_LIST_CHANGES},
     {"redact", LEDGER_REDACT},
     {"transfer", LEDGER_MAKE_TRANSFER, LEDGER_TRANSFER},
@@ -148,6 +150,14 @@ static bool take_term(struct parser *parser, const char *name, const char *value
     return true;
 }
 
+static void set_names(struct parser *parser, char *list) {
+    struct ledger_request *request = &parser->call.sent.request;
+    struct slice *names = ARENA_NEW_ARRAY(&rig.arena, struct slice, strlen(list) + 1);
+    while (*list)
+        names[request->name_count++] = text_of(parser, calls_take(&list, ','));
+    request->names = names;
+}
+
 static bool take_option(struct parser *parser, const char *name, char *value) {
     struct rig_call *sent = &parser->call.sent;
     struct ledger_request *request = &sent->request;
@@ -170,6 +180,8 @@ static bool take_option(struct parser *parser, const char *name, char *value) {
         request->cursor = text_of(parser, value);
     else if (is(name, "prefix"))
         request->id = text_of(parser, value);
+    else if (is(name, "names"))
+        set_names(parser, value);
     else if (is(name, "ledger"))
         request->ledger = text_of(parser, value);
     else if (is(name, "id"))
@@ -188,6 +200,8 @@ static bool take_flag(struct rig_call *sent, const char *name) {
         sent->request.newest_first = true;
     else if (is(name, "with-pending"))
         sent->request.with_pending = true;
+    else if (is(name, "with-transfers"))
+        sent->request.with_transfers = true;
     else if (is(name, "dry-run"))
         sent->request.dry_run = true;
     else if (is(name, "write-lost"))
@@ -269,7 +283,8 @@ struct call *calls_parse(const char *text) {
         if (is(name, verbs[i].name)) parser = parser_new(&verbs[i]);
     if (!parser) return NULL;
     struct ledger_request *request = &parser->call.sent.request;
-    if (request->op != LEDGER_LIST_ACCOUNTS)
+    if (request->op != LEDGER_LIST_ACCOUNTS && request->op != LEDGER_TRIAL_BALANCE &&
+        request->op != LEDGER_LIST_TRANSFERS)
         request->id = parser->call.transfer.id = text_of(parser, calls_take(&rest, ' '));
     if (request->op == LEDGER_OPEN_ACCOUNT)
         set_currency(parser, slice_from_text(calls_take(&rest, ' ')));

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "ledger/call.h"
+#include "ledger/totals.h"
 #include "tests/ledger/calls.h"
 
 #define IDS_MAX 64U
@@ -13,6 +14,8 @@ struct answer {
     struct call *const *calls; /* one, or those of an import */
     struct buf text, closing;
     bool is_inexact;
+    struct ledger_totals totals;
+    bool is_too_large; /* one of those */
     uint32_t id_count;
     struct slice ids[IDS_MAX]; /* that come in no particular order */
 };
@@ -158,15 +161,53 @@ static void show_entries(struct answer *answer, const struct ledger_reply *page)
         show_amount(out, "", entry->movement.posted);
         buf_printf(out, " ->");
         show_balance(out, entry->available, entry->held);
+        if (!entry->record) continue;
+        show_legs(out, entry->record);
+        show_text(out, "data=", entry->record->record.data);
     }
     answer->is_inexact |= !page->exact;
     if (page->accounts->has_balances)
         show_balance(&answer->closing, closing->available, closing->held);
 }
 
+static void show_totals(struct answer *answer, const struct ledger_reply *page) {
+    struct buf *out = &answer->text;
+    answer->is_inexact |= !page->exact;
+    answer->is_too_large |=
+        !ledger_totals_add(&rig.arena, &answer->totals, page->totals, page->total_count);
+    if (page->cursor.len > 0) return;
+    if (answer->is_too_large) buf_printf(out, " too large");
+    for (uint32_t i = 0; !answer->is_too_large && i < answer->totals.count; i++) {
+        const struct ledger_total *total = &answer->totals.items[i];
+        if (i > 0) buf_printf(out, ",");
+        show_text(out, "", total->currency);
+        show_text(out, "", total->prefix);
+        show_amount(out, "", total->accounts);
+        show_amount(out, "", total->debits);
+        show_amount(out, "", total->credits);
+        if (total->held != 0) show_amount(out, "held=", total->held);
+    }
+}
+
+static void show_listed(struct answer *answer, const struct ledger_history *history) {
+    const bool in_full = answer->sent.request.with_transfers;
+    struct buf line = buf_from_slice(history->record.id);
+    if (in_full) show_text(&line, "data=", history->record.data);
+    if (in_full && history->remaining) {
+        buf_printf(&line, " remaining");
+        for (uint32_t i = 0; i < history->record.leg_count; i++) {
+            const struct ledger_leg *leg = &history->remaining[i];
+            show_amount(&line, calls_format("%.*s:", LEDGER_TEXT(leg->account)), leg->amount);
+        }
+    }
+    add_id(answer, slice_from_buf(&line));
+    buf_done(&line);
+}
+
 /* False: the call is no read. */
 static bool show_read(struct answer *answer, const struct ledger_reply *reply) {
     const enum ledger_op op = answer->sent.request.op;
+    if (op == LEDGER_LIST_TRANSFERS) answer->is_inexact |= !reply->exact;
     if (answer->calls[0]->shows_terms)
         show_terms(&answer->text, reply->accounts);
     else if (op == LEDGER_GET_ACCOUNT)
@@ -179,9 +220,11 @@ static bool show_read(struct answer *answer, const struct ledger_reply *reply) {
         show_history(answer, reply->transfers);
     else if (op == LEDGER_STATEMENT)
         show_entries(answer, reply);
-    else if (op == LEDGER_LIST_PENDING)
+    else if (op == LEDGER_TRIAL_BALANCE)
+        show_totals(answer, reply);
+    else if (op == LEDGER_LIST_PENDING || op == LEDGER_LIST_TRANSFERS)
         for (uint32_t i = 0; i < reply->transfer_count; i++)
-            add_id(answer, reply->transfers[i].record.id);
+            show_listed(answer, &reply->transfers[i]);
     else
         return false;
     return true;

@@ -181,7 +181,7 @@ static void run_calls(struct table *table, uint32_t first, uint32_t end) {
             expect(table, i, "", "a call or a step", "a word that rules/README.md does not have");
             return;
         }
-        if (calls[i]->sent.request.limit == 0)
+        if (calls[i]->sent.request.limit == 0 && calls[i]->sent.request.name_count == 0)
             calls[i]->sent.request.limit = table->mode.page_limit;
     }
     if (table->mode.forgets) rig_forget();

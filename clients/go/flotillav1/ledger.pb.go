@@ -976,7 +976,7 @@ type ListAccountsRequest struct {
 	Limit uint32 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
 	// That of the page before. It has the first page's moment, and never expires.
 	Cursor string `protobuf:"bytes,4,opt,name=cursor,proto3" json:"cursor,omitempty"`
-	// The moment of the balances, as in GetAccountRequest.
+	// The moment of the balances, as in GetAccountRequest. The accounts and terms are the present ones.
 	At uint64 `protobuf:"varint,5,opt,name=at,proto3" json:"at,omitempty"`
 	// Only these accounts, up to 1,000, in one page. Those that do not exist are left out. It excludes
 	// `prefix`, `limit` and `cursor`.
@@ -2461,7 +2461,8 @@ type TransferResponse struct {
 	// An earlier call had decided.
 	Replayed bool     `protobuf:"varint,3,opt,name=replayed,proto3" json:"replayed,omitempty"`
 	Decline  *Decline `protobuf:"bytes,4,opt,name=decline,proto3" json:"decline,omitempty"`
-	// What the id stands for, also after MISMATCH. Left out if it stands for nothing, and in a batch.
+	// What the id stands for, also after MISMATCH. Left out if it stands for nothing. A batch has it only
+	// for a transfer that is done with chosen amounts.
 	Transfer *TransferRecord `protobuf:"bytes,5,opt,name=transfer,proto3" json:"transfer,omitempty"`
 	// That of the transfer.
 	Version              uint64   `protobuf:"varint,6,opt,name=version,proto3" json:"version,omitempty"`
@@ -2583,7 +2584,8 @@ type ListPendingRequest struct {
 	// Up to 100; 0: 100.
 	Limit  uint32 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
 	Cursor string `protobuf:"bytes,4,opt,name=cursor,proto3" json:"cursor,omitempty"`
-	// Those that were open at this moment, which lies within the retention. 0: now.
+	// Those that were open at this moment, which lies within the retention. 0: now. NOT_FOUND if the
+	// cluster did not have the account then.
 	At                   uint64   `protobuf:"varint,5,opt,name=at,proto3" json:"at,omitempty"`
 	XXX_NoUnkeyedLiteral struct{} `json:"-"`
 	XXX_unrecognized     []byte   `json:"-"`
@@ -2724,7 +2726,8 @@ type ListTransfersRequest struct {
 	Limit uint32 `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`
 	// That of the page before. It has the first page's `until`, and never expires.
 	Cursor string `protobuf:"bytes,5,opt,name=cursor,proto3" json:"cursor,omitempty"`
-	// Also those that move only held amounts: pending transfers and their adjustments.
+	// Also those that move only held amounts: pending transfers and their adjustments. An adjustment that
+	// moves none, such as an extension, is not listed.
 	WithPending          bool     `protobuf:"varint,6,opt,name=with_pending,json=withPending,proto3" json:"with_pending,omitempty"`
 	XXX_NoUnkeyedLiteral struct{} `json:"-"`
 	XXX_unrecognized     []byte   `json:"-"`
