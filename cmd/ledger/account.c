@@ -8,6 +8,7 @@
 
 struct account_options {
     struct kv_options kv;
+    struct config_list ids;
     bool csv;
 };
 
@@ -30,6 +31,10 @@ static const struct config_table account_table = {
 };
 
 static const struct config_option accounts_options[] = {
+    KV_ENTRY(struct account_options, "at", CONFIG_TEXT, at, "", "", 0, 0,
+             "now, a version, a time (2026-12-26 14:05) or an age (-30d), however long ago"),
+    OPTION_OF(struct account_options, "account", CONFIG_LIST, ids, "", "", 0, 0,
+              "only this account, in place of a PREFIX; up to 1,000"),
     LEDGER_CSV_OPTION(struct account_options),
     LEDGER_OPTIONS(struct account_options),
 };
@@ -38,10 +43,12 @@ static const struct config_table accounts_table = {
     .command = "ledger accounts",
     .synopsis =
         "Lists the accounts whose ids begin with PREFIX, with their balances, in the order "
-        "of their ids. Each 1,000 accounts are read at a moment of their own. Exit codes: 0 "
-        "done, 2 usage error, 3 timed out, 5 permission denied.",
+        "of their ids. All balances are of one moment. With --at, each row of CSV or tabs ends "
+        "with that moment, and whether it is exact. Exit codes: 0 done, 1 an --account does not "
+        "exist, or the list --at a moment is not exact, 2 usage error, 3 timed out, 5 permission "
+        "denied.",
     .examples = "  flotilla ledger accounts shop\n"
-                "  flotilla ledger accounts shop seller/ --csv >sellers.csv\n",
+                "  flotilla ledger accounts shop seller/ --at '2026-12-01 00:00' --csv\n",
     TABLE_OPTIONS(accounts_options),
     LEDGER_OPERANDS(struct account_options, " [PREFIX]", 1, 2),
 };
@@ -112,12 +119,49 @@ static void add_row(struct ledger_listing *listing, const struct ledger_account 
     ledger_listing_add_text(listing, ledger_account_state_name(account->terms.state));
 }
 
-/* A ledger exists only through its accounts, so a mistyped name is no error. */
-static void warn_of_none(const struct ledger_session *session, struct slice prefix) {
-    common_complain_text(session->command, "the ledger %.*s has no account%s",
-                         (int)session->ledger.len, (const char *)session->ledger.data,
-                         prefix.len > 0 ? " with this prefix" : "; check its name");
-    ledger_warn_of_escapes(session);
+/* A server of 0.5.0 reads each page at a moment of its own. */
+static void add_accounts(struct ledger_listing *listing, const struct ledger_reply *page,
+                         struct ledger_moment *whole) {
+    for (uint32_t i = 0; i < page->account_count; i++) {
+        const struct ledger_account *account = &page->accounts[i];
+        listing->moment = (struct ledger_moment){account->balances.at, account->balances.exact};
+        if (whole->at == 0) whole->at = account->balances.at;
+        whole->exact &= account->balances.exact && account->balances.at == whole->at;
+        if (listing->form == LEDGER_LISTING_JSON)
+            ledger_listing_add_json_take(listing, account_json(account));
+        else
+            add_row(listing, account);
+    }
+    listing->moment = *whole;
+}
+
+static struct ledger_request list_request(struct ledger_session *session,
+                                          const struct config_list *ids) {
+    struct slice *names = ARENA_NEW_ARRAY(&session->arena, struct slice, ids->count + 1);
+    for (size_t i = 0; i < ids->count; i++)
+        names[i] = slice_from_text(ids->items[i].text);
+    return (struct ledger_request){.op = LEDGER_LIST_ACCOUNTS,
+                                   .id = ledger_operand(session, 1),
+                                   .name_count = (uint32_t)ids->count,
+                                   .names = names,
+                                   .limit = ids->count > 0 ? 0 : LEDGER_PAGE_MAX};
+}
+
+/* False, with a complaint: an account that was named does not exist. */
+static bool check_names(const struct ledger_session *session, const struct ledger_request *request,
+                        const struct ledger_reply *page) {
+    bool has_all = true;
+    for (uint32_t i = 0; i < request->name_count; i++) {
+        const struct slice name = request->names[i];
+        bool is_found = false;
+        for (uint32_t other = 0; other < page->account_count; other++)
+            is_found |= slice_equal(page->accounts[other].id, name);
+        if (!is_found)
+            common_complain_text(session->command, "there is no account %.*s", (int)name.len,
+                                 (const char *)name.data);
+        has_all &= is_found;
+    }
+    return has_all;
 }
 
 static int print_accounts(struct ledger_session *session, void *target) {
@@ -129,22 +173,27 @@ static int print_accounts(struct ledger_session *session, void *target) {
                                                   {"state", TABLE_TEXT},
                                                   {0}};
     const struct account_options *options = target;
-    struct ledger_request request = {
-        .op = LEDGER_LIST_ACCOUNTS, .id = ledger_operand(session, 1), .limit = LEDGER_PAGE_MAX};
-    struct ledger_listing listing = ledger_listing_make(session, columns, options->csv);
+    /* Without --at, scripts rely on the columns and on the exit code. */
+    const bool is_report = options->kv.at[0] != 0;
+    struct ledger_request request = list_request(session, &options->ids);
+    if (!ledger_parse_moment(session, "--at", options->kv.at, &request.until)) return CMD_USAGE;
+    struct ledger_listing listing = is_report
+                                        ? ledger_listing_make_report(session, columns, options->csv)
+                                        : ledger_listing_make(session, columns, options->csv);
+    struct ledger_moment whole = {.exact = true};
     const struct ledger_reply *page;
     do {
         page = ledger_ask(session, request);
-        for (uint32_t i = 0; i < page->account_count; i++)
-            if (listing.form == LEDGER_LISTING_JSON)
-                ledger_listing_add_json_take(&listing, account_json(&page->accounts[i]));
-            else
-                add_row(&listing, &page->accounts[i]);
+        add_accounts(&listing, page, &whole);
         request.cursor = page->cursor;
     } while (page->cursor.len > 0 && ledger_listing_flush(&listing));
     ledger_listing_end(&listing, page->result == LEDGER_DONE);
-    if (page->result == LEDGER_DONE && listing.row_count == 0) warn_of_none(session, request.id);
-    return ledger_complain(session, page);
+    if (page->result != LEDGER_DONE) return ledger_complain(session, page);
+    if (!check_names(session, &request, page)) return CMD_FAILED;
+    if (listing.row_count == 0) ledger_warn_of_no_account(session, request.id);
+    if (whole.exact || !is_report) return CMD_OK;
+    ledger_warn_report_not_exact(session, request.until, whole.at);
+    return CMD_FAILED;
 }
 
 static int run_command(const struct command_args *args) {

@@ -4,6 +4,7 @@
 #include "cmd/ledger/group.h"
 #include "cmd/ledger/listing.h"
 #include "cmd/ledger/print.h"
+#include "cmd/ledger/scales.h"
 #include "cmd/moment.h"
 #include "ledger/json.h"
 
@@ -11,7 +12,7 @@ struct entries_options {
     struct kv_options kv;
     char *after, *until, *cursor;
     uint64_t limit;
-    bool newest_first, with_pending, csv;
+    bool newest_first, with_pending, with_transfers, csv;
 };
 
 #define OPTION(...) OPTION_OF(struct entries_options, __VA_ARGS__)
@@ -23,6 +24,8 @@ static const struct config_option entries_options[] = {
            "only entries up to this version, time or age"),
     OPTION("with-pending", CONFIG_BOOL, with_pending, "false", "", 0, 0,
            "also pending transfers, voids and expiries, and the held and available amounts"),
+    OPTION("with-transfers", CONFIG_BOOL, with_transfers, "false", "", 0, 0,
+           "also each transfer's data and other legs, and whether it was forced"),
     OPTION("newest-first", CONFIG_BOOL, newest_first, "false", "", 0, 0,
            "begin with the newest entry"),
     OPTION("limit", CONFIG_U64, limit, "0", "rows", 0, UINT64_MAX,
@@ -48,20 +51,6 @@ static const struct config_table entries_table = {
     LEDGER_OPERANDS(struct entries_options, " ACCOUNT", 2, 2),
 };
 
-#define FIRST_COLUMNS                                                       \
-    {"time", TABLE_TEXT}, {"transfer", TABLE_TEXT}, {"kind", TABLE_TEXT}, { \
-        "amount", TABLE_NUMBER                                              \
-    }
-
-static const struct table_column customer_columns[] = {
-    FIRST_COLUMNS, {"balance", TABLE_NUMBER}, {"currency", TABLE_TEXT}, {0}};
-static const struct table_column full_columns[] = {FIRST_COLUMNS,
-                                                   {"balance", TABLE_NUMBER},
-                                                   {"held", TABLE_NUMBER},
-                                                   {"available", TABLE_NUMBER},
-                                                   {"currency", TABLE_TEXT},
-                                                   {0}};
-
 struct balance {
     bool is_known;
     txn_amount posted, held;
@@ -73,7 +62,9 @@ struct statement {
     struct ledger_request request; /* of the next page */
     bool is_resumed;               /* by --cursor */
     struct ledger_terms terms;
+    struct table_column columns[TABLE_COLUMNS_MAX + 1];
     struct ledger_listing listing;
+    struct ledger_scales *scales; /* only for rows with their transfers */
     uint64_t count;
     struct balance opening, closing;
     uint64_t reached; /* `until`, or the earlier moment that the cluster has reached */
@@ -88,6 +79,53 @@ static txn_amount less(txn_amount amount, txn_amount part) {
 }
 
 /* ---- rows ---- */
+
+static void choose_columns(struct statement *statement) {
+    struct table_column *next = statement->columns;
+    *next++ = (struct table_column){"time", TABLE_TEXT};
+    *next++ = (struct table_column){"transfer", TABLE_TEXT};
+    *next++ = (struct table_column){"kind", TABLE_TEXT};
+    *next++ = (struct table_column){"amount", TABLE_NUMBER};
+    *next++ = (struct table_column){"balance", TABLE_NUMBER};
+    if (statement->request.with_pending) {
+        *next++ = (struct table_column){"held", TABLE_NUMBER};
+        *next++ = (struct table_column){"available", TABLE_NUMBER};
+    }
+    *next++ = (struct table_column){"currency", TABLE_TEXT};
+    if (statement->request.with_transfers) {
+        *next++ = (struct table_column){"forced", TABLE_TEXT};
+        *next++ = (struct table_column){"other_legs", TABLE_TEXT};
+        *next++ = (struct table_column){"data", TABLE_TEXT};
+    }
+    *next = (struct table_column){0};
+}
+
+static void append_other_legs(const struct statement *statement, const struct ledger_record *record,
+                              struct buf *out) {
+    for (uint32_t i = 0; i < record->leg_count; i++) {
+        const struct ledger_leg *leg = &record->legs[i];
+        if (leg->amount == 0 || slice_equal(leg->account, statement->request.id)) continue;
+        if (out->len > 0) buf_printf(out, ", ");
+        buf_append(out, leg->account);
+        buf_append_byte(out, '=');
+        ledger_scales_append(statement->scales, leg, out);
+        if (slice_equal(leg->currency, slice_from_text(statement->terms.currency))) continue;
+        buf_append_byte(out, ' ');
+        buf_append(out, leg->currency);
+    }
+}
+
+/* NULL leaves the cells empty. */
+static void add_transfer(struct statement *statement, const struct ledger_history *history) {
+    if (!statement->request.with_transfers) return;
+    const struct ledger_record record = history ? history->record : (struct ledger_record){0};
+    struct buf legs = {0};
+    append_other_legs(statement, &record, &legs);
+    ledger_listing_add_text(&statement->listing, record.forced ? "yes" : "");
+    ledger_listing_add(&statement->listing, slice_from_buf(&legs));
+    ledger_listing_add_data(&statement->listing, record.data);
+    buf_done(&legs);
+}
 
 static void add_balances(struct statement *statement, struct balance balance) {
     struct ledger_listing *listing = &statement->listing;
@@ -109,6 +147,7 @@ static void add_balance_row(struct statement *statement, bool is_opening) {
     ledger_listing_add_text(listing, is_opening ? "opening" : "closing");
     ledger_listing_add_text(listing, "");
     add_balances(statement, balance);
+    add_transfer(statement, NULL);
 }
 
 static void add_entry_row(struct statement *statement, const struct ledger_entry *entry,
@@ -120,6 +159,7 @@ static void add_entry_row(struct statement *statement, const struct ledger_entry
         ledger_listing_add_text(listing, ledger_kind_name(entry->kind));
         ledger_listing_add_amount(listing, entry->movement.posted, statement->terms.decimals);
         add_balances(statement, after);
+        add_transfer(statement, entry->record);
         return;
     }
     cJSON *object = json_object();
@@ -225,16 +265,19 @@ static int finish(struct statement *statement) {
 }
 
 static int read_pages(struct statement *statement, uint64_t limit) {
-    const struct ledger_reply *page;
+    int exit_code = CMD_OK;
     do {
         statement->request.limit = (uint32_t)min_u64(limit - statement->count, LEDGER_PAGE_MAX);
-        page = ledger_ask(statement->session, statement->request);
-        if (page->result != LEDGER_DONE) break;
+        const struct ledger_reply *page = ledger_ask(statement->session, statement->request);
+        exit_code = ledger_complain(statement->session, page);
+        if (exit_code == CMD_OK && statement->scales)
+            exit_code = ledger_scales_learn(statement->scales, page);
+        if (exit_code != CMD_OK) break;
         take_page(statement, page);
         if (page->cursor.len == 0 || statement->count >= limit) return finish(statement);
     } while (ledger_listing_flush(&statement->listing));
     ledger_listing_end(&statement->listing, false);
-    return ledger_complain(statement->session, page);
+    return exit_code;
 }
 
 static int print_statement(struct ledger_session *session, void *target) {
@@ -244,6 +287,7 @@ static int print_statement(struct ledger_session *session, void *target) {
                                               .id = ledger_operand(session, 1),
                                               .newest_first = options->newest_first,
                                               .with_pending = options->with_pending,
+                                              .with_transfers = options->with_transfers,
                                               .cursor = slice_from_text(options->cursor)},
                                   .is_resumed = options->cursor[0] != 0,
                                   .exact = true};
@@ -259,9 +303,13 @@ static int print_statement(struct ledger_session *session, void *target) {
     /* Without an end, the statement of a busy account might never finish. */
     if (request->until == 0) request->until = max_u64(found->accounts->balances.at, request->after);
     statement.reached = request->until;
-    statement.listing = ledger_listing_make(
-        session, options->with_pending ? full_columns : customer_columns, options->csv);
-    return read_pages(&statement, options->limit > 0 ? options->limit : UINT64_MAX);
+    choose_columns(&statement);
+    statement.listing = ledger_listing_make(session, statement.columns, options->csv);
+    if (options->with_transfers && statement.listing.form != LEDGER_LISTING_JSON)
+        statement.scales = ledger_scales_new(session);
+    const int exit_code = read_pages(&statement, options->limit > 0 ? options->limit : UINT64_MAX);
+    ledger_scales_free(statement.scales);
+    return exit_code;
 }
 
 static int run_command(const struct command_args *args) {

@@ -18,6 +18,7 @@ static const struct command *const parts[] = {
 
     &command_ledger_transfer,
     &command_ledger_authorize,
+    &command_ledger_adjust,
     &command_ledger_post,
     &command_ledger_void,
     &command_ledger_reverse,
@@ -25,6 +26,8 @@ static const struct command *const parts[] = {
     &command_ledger_look_up,
     &command_ledger_pending,
 
+    &command_ledger_trial_balance,
+    &command_ledger_transfers,
     &command_ledger_check,
     &command_ledger_archive,
     &command_ledger_import,
@@ -44,7 +47,7 @@ static const struct command *const parts[] = {
 static const struct command_heading headings[] = {
     {&command_ledger_open, "Accounts"},
     {&command_ledger_transfer, "Transfers"},
-    {&command_ledger_check, "Whole ledgers"},
+    {&command_ledger_trial_balance, "Whole ledgers"},
     {&command_statement, "Counters with journals, and idempotency keys"},
     {0}};
 

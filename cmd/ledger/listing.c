@@ -5,6 +5,7 @@
 #include "cmd/ledger/decimal.h"
 #include "cmd/ledger/id_text.h"
 #include "cmd/moment.h"
+#include "ledger/json.h"
 
 /* At a terminal, a longer list begins anew with its header. */
 #define ALIGNED_ROWS_MAX 5000U
@@ -41,7 +42,7 @@ static void append_csv_text(struct buf *out, struct slice text) {
 struct ledger_listing ledger_listing_make(const struct ledger_session *session,
                                           const struct table_column *columns, bool csv) {
     struct ledger_listing listing = {
-        .kv = session->kv, .columns = columns, .table.columns = columns};
+        .kv = session->kv, .columns = columns, .table.columns = columns, .moment.exact = true};
     if (!csv && session->options->json) {
         listing.form = LEDGER_LISTING_JSON;
     } else if (csv || !isatty(STDOUT_FILENO)) {
@@ -50,6 +51,26 @@ struct ledger_listing ledger_listing_make(const struct ledger_session *session,
             ledger_listing_add_text(&listing, column->header);
         listing.row_count = 0;
     }
+    return listing;
+}
+
+static char separator_of(const struct ledger_listing *listing) {
+    return listing->form == LEDGER_LISTING_CSV ? ',' : '\t';
+}
+
+/* Adds two cells to the line that has just ended. */
+static void extend_line(struct ledger_listing *listing, const char *as_of, const char *exact) {
+    const char separator = separator_of(listing);
+    listing->out.len--;
+    buf_printf(&listing->out, "%c%s%c%s\n", separator, as_of, separator, exact);
+}
+
+struct ledger_listing ledger_listing_make_report(const struct ledger_session *session,
+                                                 const struct table_column *columns, bool csv) {
+    struct ledger_listing listing = ledger_listing_make(session, columns, csv);
+    listing.has_moment_columns =
+        listing.form == LEDGER_LISTING_CSV || listing.form == LEDGER_LISTING_TABS;
+    if (listing.has_moment_columns) extend_line(&listing, "as_of", "exact");
     return listing;
 }
 
@@ -64,14 +85,16 @@ static void add_cell(struct ledger_listing *listing, struct slice cell, bool is_
         listing->table_rows += is_last;
         return;
     }
-    const uint8_t separator = listing->form == LEDGER_LISTING_CSV ? ',' : '\t';
     if (listing->form == LEDGER_LISTING_CSV && column->kind != TABLE_NUMBER)
         append_csv_text(&listing->out, cell);
     else if (is_id)
         ledger_append_id(&listing->out, cell);
     else
         kv_append_word(&listing->out, cell, false);
-    buf_append_byte(&listing->out, is_last ? '\n' : separator);
+    buf_append_byte(&listing->out, is_last ? '\n' : separator_of(listing));
+    if (is_last && listing->has_moment_columns)
+        extend_line(listing, moment_format(listing->moment.at).text,
+                    listing->moment.exact ? "yes" : "no");
 }
 
 void ledger_listing_add(struct ledger_listing *listing, struct slice cell) {
@@ -86,6 +109,23 @@ void ledger_listing_add_id(struct ledger_listing *listing, struct slice id) {
     }
     add_cell(listing, id, true);
     buf_done(&cell);
+}
+
+/* CSV has no escapes, but must stay UTF-8, and may be shown at a terminal. */
+static bool suits_csv(struct slice data) {
+    for (size_t i = 0; i < data.len; i++)
+        if (data.data[i] < ' ' && data.data[i] != '\n' && data.data[i] != '\t') return false;
+    return json_is_text(data);
+}
+
+void ledger_listing_add_data(struct ledger_listing *listing, struct slice data) {
+    struct buf escaped = {0};
+    if (listing->form == LEDGER_LISTING_CSV && !suits_csv(data)) {
+        json_append_escaped(&escaped, data);
+        data = slice_from_buf(&escaped);
+    }
+    ledger_listing_add(listing, data);
+    buf_done(&escaped);
 }
 
 void ledger_listing_add_text(struct ledger_listing *listing, const char *cell) {
@@ -111,6 +151,14 @@ void ledger_listing_add_json_take(struct ledger_listing *listing, cJSON *object)
     listing->row_count++;
 }
 
+cJSON *ledger_listing_summary(const struct ledger_listing *listing) {
+    cJSON *object = json_object();
+    ledger_json_amount(object, "at", listing->moment.at);
+    json_add_text(object, "time", moment_format(listing->moment.at).text);
+    json_add_bool(object, "exact", listing->moment.exact);
+    return object;
+}
+
 static bool print_rows(struct ledger_listing *listing) {
     ASSERT_CMP(listing->column, ==, 0);
     if (listing->table_rows > 0) table_print_take(&listing->table, &listing->out);
@@ -127,5 +175,9 @@ bool ledger_listing_flush(struct ledger_listing *listing) {
 
 void ledger_listing_end(struct ledger_listing *listing, bool is_complete) {
     if (!is_complete && listing->row_count == 0) buf_clear(&listing->out);
-    (void)print_rows(listing); /* kv_main tells */
+    if (!print_rows(listing) || !is_complete) return; /* kv_main tells */
+    if (listing->form != LEDGER_LISTING_ALIGNED || listing->moment.at == 0) return;
+    buf_printf(&listing->out, "As of %s, %s.\n", moment_format(listing->moment.at).text,
+               listing->moment.exact ? "exact" : "not exact");
+    (void)kv_print_take(listing->kv, &listing->out); /* likewise */
 }

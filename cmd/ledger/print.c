@@ -42,6 +42,25 @@ void ledger_warn_not_exact(const struct ledger_session *session, enum ledger_sta
                              (int)session->ledger.len, (const char *)session->ledger.data);
 }
 
+void ledger_warn_report_not_exact(const struct ledger_session *session, uint64_t asked,
+                                  uint64_t reached) {
+    if (reached < asked)
+        ledger_warn_not_exact(session, LEDGER_OPEN, asked, reached);
+    else
+        common_complain_text(session->command,
+                             "not exact: an account is importing, entries of that time are "
+                             "archived, or a raw write has changed an account, which `flotilla "
+                             "ledger check %.*s` would find",
+                             (int)session->ledger.len, (const char *)session->ledger.data);
+}
+
+void ledger_warn_of_no_account(const struct ledger_session *session, struct slice prefix) {
+    common_complain_text(session->command, "the ledger %.*s has no account%s",
+                         (int)session->ledger.len, (const char *)session->ledger.data,
+                         prefix.len > 0 ? " with this prefix" : "; check its name");
+    ledger_warn_of_escapes(session);
+}
+
 /* ---- outcomes ---- */
 
 static const char *outcome_name(const struct ledger_reply *reply, int exit_code) {

@@ -13,6 +13,12 @@ void ledger_append_id_field(struct buf *out, const char *name, struct slice id);
 /* Says why the amounts of the moment `asked` (0: now) are not exact. They are of `reached`. */
 void ledger_warn_not_exact(const struct ledger_session *session, enum ledger_state state,
                            uint64_t asked, uint64_t reached);
+/* The same for a report on many accounts. */
+void ledger_warn_report_not_exact(const struct ledger_session *session, uint64_t asked,
+                                  uint64_t reached);
+/* A ledger exists only through its accounts, so the service takes a mistyped name for an empty one.
+ */
+void ledger_warn_of_no_account(const struct ledger_session *session, struct slice prefix);
 
 /* Of a call that changes something, or of a look-up on its way. It prints the reply with --json,
  * and otherwise `done_text` if that is DONE. Other results are told on standard error. `is_of_id`:

@@ -26,6 +26,8 @@ static const struct config_table show_table = {
 };
 
 static const struct config_option pending_options[] = {
+    KV_ENTRY(struct show_options, "at", CONFIG_TEXT, at, "", "", 0, 0,
+             "now, a version, a time (2026-12-26 14:05) or an age (-5m), within the retention"),
     LEDGER_CSV_OPTION(struct show_options),
     LEDGER_OPTIONS(struct show_options),
 };
@@ -34,8 +36,8 @@ static const struct config_table pending_table = {
     .command = "ledger pending",
     .synopsis =
         "Lists the open pending transfers that name an account, in no particular order, "
-        "each with the amount of that account's leg. Exit codes: 0 done, 1 there is no such "
-        "account, 2 usage error, 3 timed out, 5 permission denied.",
+        "each with what remains of that account's leg. Exit codes: 0 done, 1 there is no such "
+        "account, or the moment is not reached, 2 usage error, 3 timed out, 5 permission denied.",
     .examples = "  flotilla ledger pending shop ada\n",
     TABLE_OPTIONS(pending_options),
     LEDGER_OPERANDS(struct show_options, " ACCOUNT", 2, 2),
@@ -65,6 +67,15 @@ static void append_decline(struct buf *out, const struct ledger_decline *decline
     buf_append_byte(out, '\n');
 }
 
+static void append_steps(struct buf *out, const struct ledger_history *history) {
+    for (uint32_t i = 0; i < history->adjustment_count; i++)
+        ledger_append_id_field(out, "adjustment", history->adjustments[i]);
+    for (uint32_t i = 0; i < history->posting_count; i++)
+        ledger_append_id_field(out, "posting", history->postings[i]);
+    if (history->end && history->posting_count == 0)
+        ledger_append_id_field(out, "posting", history->end->posting);
+}
+
 static void append_history(struct buf *out, const struct ledger_history *history) {
     const struct ledger_record *record = &history->record;
     const char *state = ledger_transfer_state_name(ledger_history_state(history));
@@ -73,11 +84,13 @@ static void append_history(struct buf *out, const struct ledger_history *history
     buf_printf(out, "%s%s\n", ledger_kind_name(record->kind), record->imported ? ", imported" : "");
     ledger_append_id_field(out, "of", record->of);
     ledger_append_field(out, "state", slice_from_text(state));
+    if (record->forced) ledger_append_field(out, "forced", SLICE_LITERAL("yes"));
+    if (record->keep_open) ledger_append_field(out, "keep-open", SLICE_LITERAL("yes"));
     append_decline(out, &record->decline);
     append_time(out, "time", record->version);
     append_time(out, "expires", record->moment_ms << MVCC_TS_COUNTER_BITS);
     if (history->end) append_time(out, "ended", history->end->version);
-    if (history->end) ledger_append_id_field(out, "posting", history->end->posting);
+    append_steps(out, history);
     ledger_append_field(out, "user", record->user);
     ledger_append_field(out, "data", record->data);
     if (record->redacted) ledger_append_field(out, "redacted", SLICE_LITERAL("yes"));
@@ -89,6 +102,7 @@ static void append_history(struct buf *out, const struct ledger_history *history
 struct shown_leg {
     struct slice account;
     txn_amount amount, reversed;
+    struct ledger_bound remaining;
 };
 
 /* Only the account knows its decimals. A declined transfer may name one that does not exist. */
@@ -103,6 +117,10 @@ static int append_leg(struct ledger_session *session, struct buf *out,
     buf_append_byte(out, '=');
     ledger_decimal_append(out, leg->amount, decimals);
     buf_printf(out, " %s", exists ? found->accounts->terms.currency : "in the smallest unit");
+    if (leg->remaining.is_set) {
+        buf_printf(out, ", remaining ");
+        ledger_decimal_append(out, leg->remaining.amount, decimals);
+    }
     if (leg->reversed != 0) {
         buf_printf(out, ", reversed ");
         ledger_decimal_append(out, leg->reversed, decimals);
@@ -122,6 +140,8 @@ static int print_history(struct ledger_session *session, const struct ledger_his
         legs[i] = (struct shown_leg){arena_copy(&session->arena, history->record.legs[i].account),
                                      history->record.legs[i].amount,
                                      history->reversed ? history->reversed[i] : 0};
+    for (uint32_t i = 0; history->remaining && i < count; i++)
+        legs[i].remaining = (struct ledger_bound){true, history->remaining[i].amount};
     for (uint32_t i = 0; exit_code == CMD_OK && i < count; i++)
         exit_code = append_leg(session, &out, &legs[i]);
     if (exit_code == CMD_OK) (void)kv_print_take(session->kv, &out); /* kv_main tells */
@@ -144,13 +164,14 @@ static int show_transfer(struct ledger_session *session, void *target) {
 static void add_pending(struct ledger_listing *listing, const struct ledger_history *history,
                         struct slice account, const struct ledger_terms *terms) {
     const struct ledger_record *record = &history->record;
+    const struct ledger_leg *legs = history->remaining ? history->remaining : record->legs;
     txn_amount amount = 0;
     if (listing->form == LEDGER_LISTING_JSON) {
         ledger_listing_add_json_take(listing, transfer_json(history));
         return;
     }
     for (uint32_t i = 0; i < record->leg_count; i++)
-        if (slice_equal(record->legs[i].account, account)) amount = record->legs[i].amount;
+        if (slice_equal(legs[i].account, account)) amount = legs[i].amount;
     ledger_listing_add_time(listing, record->version);
     ledger_listing_add_id(listing, record->id);
     ledger_listing_add_amount(listing, amount, terms->decimals);
@@ -164,10 +185,16 @@ static int list_pending(struct ledger_session *session, void *target) {
         {"currency", TABLE_TEXT}, {"expires", TABLE_TEXT},  {0}};
     const struct show_options *options = target;
     struct ledger_request request = {.op = LEDGER_LIST_PENDING, .id = ledger_operand(session, 1)};
-    const struct ledger_reply *reply = ledger_ask_for_account(session, request.id);
+    struct ledger_request account = {.op = LEDGER_GET_ACCOUNT, .id = request.id};
+    if (!ledger_parse_moment(session, "--at", options->kv.at, &account.until)) return CMD_USAGE;
+    const struct ledger_reply *reply = ledger_ask(session, account);
     if (reply->result != LEDGER_DONE) return ledger_complain(session, reply);
     const struct ledger_terms terms = reply->accounts->terms;
-    struct ledger_listing listing = ledger_listing_make(session, columns, options->csv);
+    if (options->kv.at[0]) request.until = reply->accounts->balances.at;
+    struct ledger_listing listing = request.until > 0
+                                        ? ledger_listing_make_report(session, columns, options->csv)
+                                        : ledger_listing_make(session, columns, options->csv);
+    listing.moment = (struct ledger_moment){request.until, request.until >= account.until};
     do {
         reply = ledger_ask(session, request);
         for (uint32_t i = 0; i < reply->transfer_count; i++)
@@ -175,7 +202,10 @@ static int list_pending(struct ledger_session *session, void *target) {
         request.cursor = reply->cursor;
     } while (reply->cursor.len > 0 && ledger_listing_flush(&listing));
     ledger_listing_end(&listing, reply->result == LEDGER_DONE);
-    return ledger_complain(session, reply);
+    if (reply->result != LEDGER_DONE || listing.moment.exact)
+        return ledger_complain(session, reply);
+    ledger_warn_report_not_exact(session, account.until, request.until);
+    return CMD_FAILED;
 }
 
 static int run_command(const struct command_args *args) {

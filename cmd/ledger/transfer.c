@@ -1,11 +1,11 @@
-/* `flotilla ledger transfer`, `authorize`, `post`, `reverse` and `void`. */
+/* `flotilla ledger transfer`, `authorize`, `adjust`, `post`, `reverse` and `void`. */
 #include <inttypes.h>
 
 #include "base/config/quantity.h"
 #include "clients/c/retry.h"
 #include "cmd/kv/write_parts.h"
-#include "cmd/ledger/decimal.h"
 #include "cmd/ledger/group.h"
+#include "cmd/ledger/legs.h"
 #include "cmd/ledger/print.h"
 #include "cmd/ledger/typed.h"
 
@@ -17,13 +17,15 @@
     "commit with the transfer. Exit codes: 0 done, now or earlier, 1 declined, an account does " \
     "not exist, or the ID has other content, 2 usage error, 4 outcome unknown (run it again)."
 
-#define HOW_NOT_TO_EXPIRE "leave it out for a transfer that never expires"
+#define HOW_TO_CHOOSE                                                                              \
+    " The ledger chooses the amount of ACCOUNT=up-to:AMOUNT and ACCOUNT=all, which pay from what " \
+    "is available, in the order given, and of ACCOUNT=rest, which balances its currency."
 
 struct transfer_options {
     struct kv_options kv;
     struct config_list parts;
     char *of, *data, *expires_in; /* NULL: the command has no such option */
-    bool minor_units;
+    bool minor_units, forced, keep_open, may_exceed;
     enum ledger_kind kind;
 };
 
@@ -38,16 +40,20 @@ struct transfer_options {
         KV_ENTRY(struct transfer_options, "hex", CONFIG_BOOL, hex, "false", "", 0, 0,            \
                  "read the keys and values of guards and operations in hexadecimal"),            \
         LEDGER_OPTIONS(struct transfer_options)
+#define FORCED_OPTION                                        \
+    OPTION("forced", CONFIG_BOOL, forced, "false", "", 0, 0, \
+           "it has already happened: pass floors, ceilings and freezes; needs ledger-force")
 
-static const struct config_option transfer_options[] = {TRANSFER_OPTIONS};
+static const struct config_option transfer_options[] = {FORCED_OPTION, TRANSFER_OPTIONS};
 
 static const struct config_table transfer_table = {
     .command = "ledger transfer",
-    .synopsis = "Moves money between accounts, atomically." HOW_TO_GIVE_LEGS,
+    .synopsis = "Moves money between accounts, atomically." HOW_TO_CHOOSE HOW_TO_GIVE_LEGS,
     .examples = "  flotilla ledger transfer shop top-up-1 bank=-50.00 ada=50.00\n"
                 "  flotilla ledger transfer shop order-17 ada=-10.00 seller=9.70 fees=0.30 \\\n"
                 "      --insert 'order/17 paid'\n"
-                "  flotilla ledger transfer shop tip-3 ada=-150 seller=150 --minor-units\n",
+                "  flotilla ledger transfer shop tip-3 ada=-150 seller=150 --minor-units\n"
+                "  flotilla ledger transfer shop order-18 promo=up-to:8.00 ada=rest seller=8.00\n",
     TABLE_OPTIONS(transfer_options),
     LEDGER_OPERANDS(struct transfer_options, " ID LEG LEG...", 4, 2 + LEDGER_LEGS_MAX),
 };
@@ -60,21 +66,42 @@ static const struct config_option authorize_options[] = {
 static const struct config_table authorize_table = {
     .command = "ledger authorize",
     .synopsis = "Makes a pending transfer, which sets its debits aside until it is posted, voided "
-                "or expires. A leg of 0 lets the posting credit that account." HOW_TO_GIVE_LEGS,
+                "or expires. A leg of 0 lets the posting credit that account." HOW_TO_CHOOSE
+                    HOW_TO_GIVE_LEGS,
     .examples =
         "  flotilla ledger authorize shop ride-5 ada=-30.00 driver=30.00 fees=0 --expires-in 1h\n",
     TABLE_OPTIONS(authorize_options),
     LEDGER_OPERANDS(struct transfer_options, " ID LEG LEG...", 4, 2 + LEDGER_LEGS_MAX),
 };
 
+static const struct config_option adjust_options[] = {
+    OPTION("of", CONFIG_TEXT, of, NULL, "", 0, 0, "the id of the pending transfer"),
+    OPTION("expires-in", CONFIG_DURATION, expires_in, "", "", 0, 0,
+           "the new deadline, from now (15m, 7d); by default, it stays"),
+    TRANSFER_OPTIONS};
+
+static const struct config_table adjust_table = {
+    .command = "ledger adjust",
+    .synopsis = "Raises, lowers or extends a pending transfer, under an ID of its own. The legs "
+                "are added to what remains of that transfer." HOW_TO_GIVE_LEGS,
+    .examples = "  flotilla ledger adjust shop detour-5 --of ride-5 ada=-5.00 driver=5.00\n"
+                "  flotilla ledger adjust shop delay-5 --of ride-5 --expires-in 2h\n",
+    TABLE_OPTIONS(adjust_options),
+    LEDGER_OPERANDS(struct transfer_options, " ID [LEG...]", 2, 2 + LEDGER_LEGS_MAX),
+};
+
 static const struct config_option post_options[] = {
     OPTION("of", CONFIG_TEXT, of, NULL, "", 0, 0, "the id of the pending transfer"),
-    TRANSFER_OPTIONS};
+    OPTION("keep-open", CONFIG_BOOL, keep_open, "false", "", 0, 0,
+           "more postings will follow, so the rest stays held"),
+    OPTION("may-exceed", CONFIG_BOOL, may_exceed, "false", "", 0, 0,
+           "it may debit more than is held, as for a tip, if the excess is available"),
+    FORCED_OPTION, TRANSFER_OPTIONS};
 
 static const struct config_table post_table = {
     .command = "ledger post",
-    .synopsis = "Posts a pending transfer, under an ID of its own. Without legs it moves what that "
-                "transfer named. With legs it may debit less and credit differently, among the "
+    .synopsis = "Posts a pending transfer, under an ID of its own. Without legs it moves what "
+                "remains of that. With legs it may debit less and credit differently, among the "
                 "same accounts; the rest returns." HOW_TO_GIVE_LEGS,
     .examples =
         "  flotilla ledger post shop fare-5 --of ride-5\n"
@@ -85,7 +112,7 @@ static const struct config_table post_table = {
 
 static const struct config_option reverse_options[] = {
     OPTION("of", CONFIG_TEXT, of, NULL, "", 0, 0, "the id of the transfer to reverse"),
-    TRANSFER_OPTIONS};
+    FORCED_OPTION, TRANSFER_OPTIONS};
 
 static const struct config_table reverse_table = {
     .command = "ledger reverse",
@@ -110,86 +137,17 @@ static const struct config_table void_table = {
     LEDGER_OPERANDS(struct transfer_options, " ID", 2, 2),
 };
 
-/* ---- legs ---- */
-
-struct legs {
-    uint32_t count;
-    struct ledger_leg items[LEDGER_LEGS_MAX];
-    struct ledger_terms terms[LEDGER_LEGS_MAX]; /* unless --minor-units */
-};
-
-/* A standby, or a ledger that awaits its import or restore, may lack the accounts of a transfer
- * that was paid. Such a ledger also fails to void an id that nobody has, which any other declines.
- */
-static int refuse_account(struct ledger_session *session, const struct ledger_reply *lack) {
-    const struct ledger_reply missing = {LEDGER_NOT_FOUND, arena_copy(&session->arena, lack->text)};
-    const struct library_request_id unused = library_request_id_new();
-    const struct ledger_request probe = {
-        .op = LEDGER_VOID_TRANSFER, .id = slice_from_text(unused.text), .is_probe = true};
-    const struct ledger_reply *reply = ledger_ask(session, probe);
-    return ledger_print_outcome(session, reply->result == LEDGER_DECLINED ? &missing : reply, "",
-                                true);
+static const char *without_expiry(const char *command) {
+    return strcmp(command, adjust_table.command) == 0
+               ? "leave it out to keep the deadline"
+               : "leave it out for a transfer that never expires";
 }
-
-/* An account's id may have a = too. */
-static int read_leg(struct ledger_session *session, const char *text, bool minor_units,
-                    struct legs *legs) {
-    const char *sign = strrchr(text, '=');
-    struct ledger_leg *leg = &legs->items[legs->count];
-    struct ledger_terms *terms = minor_units ? NULL : &legs->terms[legs->count];
-    if (!sign) {
-        common_complain_text(session->command,
-                             "'%s' is no leg; write ACCOUNT=AMOUNT, such as ada=-10.00", text);
-        return CMD_USAGE;
-    }
-    leg->account = slice_make(text, (size_t)(sign - text));
-    if (terms) {
-        const struct ledger_reply *found = ledger_ask_for_account(session, leg->account);
-        if (found->result == LEDGER_NOT_FOUND) return refuse_account(session, found);
-        if (found->result != LEDGER_DONE) return ledger_print_outcome(session, found, "", true);
-        *terms = found->accounts->terms;
-    }
-    legs->count++;
-    return ledger_typed_amount(session, text, slice_from_text(sign + 1), terms, &leg->amount)
-               ? CMD_OK
-               : CMD_USAGE;
-}
-
-/* The service checks this too, but would name the sum in the smallest unit. */
-static bool check_balance(const struct ledger_session *session, const struct legs *legs) {
-    for (uint32_t i = 0; i < legs->count; i++) {
-        txn_amount sum = 0;
-        struct buf text = {0};
-        for (uint32_t other = 0; other < legs->count; other++)
-            if (ledger_same_currency(&legs->terms[i], &legs->terms[other]) &&
-                __builtin_add_overflow(sum, legs->items[other].amount, &sum))
-                return true; /* the service refuses it */
-        if (sum == 0) continue;
-        buf_printf(&text, "the legs must sum to zero in each currency, but those in %s sum to ",
-                   legs->terms[i].currency);
-        ledger_decimal_append(&text, sum, legs->terms[i].decimals);
-        common_complain(session->command, &text);
-        buf_done(&text);
-        return false;
-    }
-    return true;
-}
-
-static int read_legs(struct ledger_session *session, bool minor_units, struct legs *legs) {
-    const struct config_list *operands = &session->options->operands;
-    for (size_t i = 2; i < operands->count; i++) {
-        const int exit_code = read_leg(session, operands->items[i].text, minor_units, legs);
-        if (exit_code != CMD_OK) return exit_code;
-    }
-    return minor_units || check_balance(session, legs) ? CMD_OK : CMD_USAGE;
-}
-
-/* ---- transfers ---- */
 
 static bool read_expiry(const struct ledger_session *session, const char *text, uint64_t *ret_ms) {
     if (!text || !text[0]) return true;
     if (!quantity_parse_ms(slice_from_text(text), ret_ms) && *ret_ms > 0) return true;
-    common_complain_text(session->command, "--expires-in must be above 0; " HOW_NOT_TO_EXPIRE);
+    common_complain_text(session->command, "--expires-in must be above 0; %s",
+                         without_expiry(session->command));
     return false;
 }
 
@@ -210,21 +168,9 @@ static struct slice name_refused_key(struct ledger_session *session,
     return kept;
 }
 
-/* Without its id, a command would take the first leg for one, and a refund would be whole. */
-static bool looks_like_leg(struct slice id) {
-    const uint8_t *equals = id.len > 0 ? memrchr(id.data, '=', id.len) : NULL;
-    if (!equals || equals == id.data) return false;
-    bool has_digit = false;
-    for (const uint8_t *at = equals + 1; at < id.data + id.len; at++) {
-        if (*at == 0 || !strchr("0123456789+-.,", *at)) return false;
-        has_digit |= *at >= '0';
-    }
-    return has_digit;
-}
-
 static int send_transfer(struct ledger_session *session, const struct transfer_options *options,
                          const struct txn_command *steps) {
-    struct legs legs = {0};
+    struct ledger_typed_legs legs = {0};
     struct ledger_transfer transfer = {.id = ledger_operand(session, 1),
                                        .kind = options->kind,
                                        .of = slice_from_text(options->of ? options->of : ""),
@@ -233,15 +179,18 @@ static int send_transfer(struct ledger_session *session, const struct transfer_o
                                        .guard_count = steps->guard_count,
                                        .op_count = steps->op_count,
                                        .guards = steps->guards,
-                                       .ops = steps->ops};
+                                       .ops = steps->ops,
+                                       .forced = options->forced,
+                                       .keep_open = options->keep_open,
+                                       .may_exceed = options->may_exceed};
     struct buf text = {0};
-    if (looks_like_leg(transfer.id)) {
-        common_complain_text(session->command, "the id is missing: give it before the legs. An id "
-                                               "cannot have the form ACCOUNT=AMOUNT here");
+    if (transfer.kind == LEDGER_PENDING && options->of && transfer.of.len == 0) {
+        /* The service would take it for a new authorization. */
+        common_complain_text(session->command, "--of is empty; name the pending transfer");
         return CMD_USAGE;
     }
     if (!read_expiry(session, options->expires_in, &transfer.timeout_ms)) return CMD_USAGE;
-    int exit_code = read_legs(session, options->minor_units, &legs);
+    int exit_code = ledger_read_legs(session, options->minor_units, &legs);
     if (exit_code != CMD_OK) return exit_code;
     transfer.leg_count = legs.count;
     const struct ledger_request request = {
@@ -251,6 +200,8 @@ static int send_transfer(struct ledger_session *session, const struct transfer_o
     if (reply.result == LEDGER_DONE)
         buf_printf(&text, "done%s: version %" PRIu64, kv_decided_by(reply.replayed, NULL),
                    reply.transfers->record.version);
+    if (reply.result == LEDGER_DONE && legs.has_choice)
+        ledger_append_booked_legs(&text, &legs, &reply.transfers->record);
     exit_code = ledger_print_outcome(session, &reply, buf_text(&text), true);
     buf_done(&text);
     return exit_code;
@@ -288,10 +239,12 @@ static int void_transfer(struct ledger_session *session, void *target) {
 static int run_command(const struct command_args *args) {
     struct transfer_options options = {.kind = LEDGER_TRANSFER};
     if (common_is_given_empty(args, "--expires-in")) {
-        common_complain_text(args->table->command, "--expires-in is empty; " HOW_NOT_TO_EXPIRE);
+        common_complain_text(args->table->command, "--expires-in is empty; %s",
+                             without_expiry(args->table->command));
         return CMD_USAGE;
     }
-    if (args->table == &authorize_table) options.kind = LEDGER_PENDING;
+    if (args->table == &authorize_table || args->table == &adjust_table)
+        options.kind = LEDGER_PENDING;
     if (args->table == &post_table) options.kind = LEDGER_POSTING;
     if (args->table == &reverse_table) options.kind = LEDGER_REVERSAL;
     return ledger_main(args, &options, &options.kv,
@@ -306,6 +259,10 @@ const struct command command_ledger_authorize = {.name = "authorize",
                                                  .help = "set money aside in a pending transfer",
                                                  .run = run_command,
                                                  .table = &authorize_table};
+const struct command command_ledger_adjust = {.name = "adjust",
+                                              .help = "raise, lower or extend a pending transfer",
+                                              .run = run_command,
+                                              .table = &adjust_table};
 const struct command command_ledger_post = {.name = "post",
                                             .help = "post a pending transfer, wholly or in part",
                                             .run = run_command,

@@ -70,6 +70,9 @@ class Commands(unittest.TestCase):
     def rows(self, command: str, *words: str) -> list[dict[str, str]]:
         return list(csv.DictReader(io.StringIO(self.ledger(command, "--csv", *words))))
 
+    def cells(self, columns: str, *command: str) -> list[str]:
+        return ["|".join(row[name] for name in columns.split()) for row in self.rows(*command)]
+
     def test_an_id_keeps_its_first_outcome(self) -> None:
         order = ("order", "ada=-10.00", "seller=9.70", "fees=0.30", "--insert", f"{self.name} paid")
         self.assertRegex(self.ledger("transfer", *order), r"^done: version \d+\n$")
@@ -298,6 +301,101 @@ class Commands(unittest.TestCase):
         self.check_adds_up(self.rows("entries", "ada", "--newest-first")[::-1], "0.00",
                            *(row["transfer"] for row in rows[1:-1]))
 
+    def test_an_authorization_shows_its_steps_and_what_remains(self) -> None:
+        self.ledger("authorize", "stay", "ada=-10.00", "seller=10.00")
+        before = self.one("account", "ada")["at"]
+        more = "ada=-5.00", "seller=5.00"
+        self.ledger("adjust", "more", "--of", "", *more, code=2)
+        self.ledger("adjust", "more", "--of", "stay", *more)
+        self.ledger("adjust", "later", "--of", "stay", "--expires-in", "1h")
+        self.ledger("post", "room", "--of", "stay", "ada=-12.00", "seller=12.00", "--keep-open")
+        self.assertRegex(self.ledger("show", "stay"),
+                         r"expires .*\nadjustment more\nadjustment later\nposting +room\n"
+                         r"leg +ada=-10.00 EUR, remaining -3.00\n")
+        self.assertEqual(self.cells("amount", "pending", "ada"), ["-3.00"])
+        self.ledger("post", "no-tip", "--of", "stay", *more, code=1)
+        self.ledger("post", "tip", "--of", "stay", *more, "--may-exceed")
+        self.assertEqual(self.amounts("ada"), ("3300", "0", "3300"))
+        self.assertEqual(self.cells("amount exact", "pending", "ada", "--at", before),
+                         ["-10.00|yes"])
+        self.assertLessEqual({"stay|", "more|stay"},
+                             set(self.cells("transfer of", "transfers", "--with-pending")))
+
+    def test_chosen_amounts_are_printed_also_for_a_repeat(self) -> None:
+        order = "transfer", "order", "ada=up-to:80.00", "bank=rest", "seller=80.00"
+        for _ in range(2):
+            self.assertEqual(self.ledger(*order).splitlines()[1:],
+                             ["ada=-50.00", "bank=-30.00", "seller=80.00"])
+        self.assertIn("\nfees=8000\n",
+                      self.ledger("authorize", "all", "seller=all", "fees=rest", "--minor-units"))
+        for amount in "up-to:-1.00", "up-to:1", "up-to:", "everything":
+            self.ledger("transfer", "t", f"ada={amount}", "fees=rest", code=2)
+        self.assertIn("the id is missing", self.ledger("transfer", *order[2:], code=2))
+        self.ledger("transfer", "batch=all", "bank=-1.00", "fees=1.00")
+
+    def test_a_statement_has_descriptions_other_legs_and_marks(self) -> None:
+        self.ledger("open", "mint", "JPY", "--floor", "none")
+        self.ledger("open", "yen", "JPY")
+        self.ledger("transfer", "toll", "ada=-60.00", "fees=60.00", "mint=-9", "yen=9", "--forced",
+                    "--data", '=a,"é"')
+        self.ledger("reverse", "back", "--of", "fund", "--forced", "--data", "\x1b[2J")
+        self.assertRegex(self.ledger("show", "toll"), "forced +yes")
+        self.assertEqual(self.cells("forced other_legs data", "entries", "ada", "--with-transfers"),
+                         ["||", "|bank=-50.00|",
+                          "yes|fees=60.00, mint=-9 JPY, yen=9 JPY|'=a,\"é\"",
+                          r"yes|bank=50.00|\x1b[2J", "||"])
+        self.assertTrue(self.objects("entries", "ada", "--with-transfers")[1]["record"]["forced"])
+
+    def test_reports_are_of_their_moment(self) -> None:
+        then = str(self.funded)
+        self.ledger("transfer", "t", "ada=-10.00", "seller=9.00", "fees=1.00")
+        self.assertEqual(self.cells("group accounts debits credits balance exact",
+                                    "trial-balance", "s", "a"),
+                         ["a*|1|0.00|40.00|40.00|yes", "s*|1|0.00|9.00|9.00|yes",
+                          "other|2|50.00|1.00|-49.00|yes", "total|4|50.00|50.00|0.00|yes"])
+        ada, _, end = self.objects("trial-balance", "a", "--at", then)
+        self.assertEqual((ada["credits"], end["at"], end["balanced"]), ("5000", then, True))
+        self.assertEqual(self.cells("posted as_of", "accounts", "--at", then, "--account", "ada"),
+                         [f"50.00|{end['time']}"])
+        self.assertIn("no account adda", self.ledger("accounts", "--account", "adda", code=1))
+        self.assertEqual(self.cells("transfer account amount", "transfers", "--until", then),
+                         ["fund|bank|-50.00", "fund|ada|50.00"])
+        self.assertEqual(self.cells("transfer", "transfers", "--after", then), ["t"] * 3)
+
+    def test_a_doubtful_report_fails(self) -> None:
+        future = str(self.funded + 3_600_000 * MILLISECOND)
+        reports = ("trial-balance", "--at"), ("accounts", "--at"), ("transfers", "--until")
+        for words in *reports, ("pending", "ada", "--at"):
+            self.assertIn("has only reached", self.ledger(*words, future, code=1))
+        for command in "trial-balance", "transfers":
+            self.assertIn("check its name", self.flotilla("ledger", command, "shpo", code=1)[1])
+        self.ledger("open", "old", "EUR", "--importing")
+        for words in reports:
+            self.assertIn("importing", self.ledger(*words, "now", code=1))
+        self.ledger("seal", "old")
+        self.flotilla("put", f"@ledger:{self.name}/a:ada/available", "7")
+        self.assertIn("ledger check", self.ledger("trial-balance", code=1))
+
+    def test_reports_add_up_and_sort_all_their_pages(self) -> None:
+        """The service lists the last two first. The JSON of `wide` fills two sorter records."""
+        users = [f"u{number:0127}" for number in range(1100)]
+        lines = [f"t{i},2024-01-01 {i // 60:02}:{i % 60:02},{user},z,1.00\n"
+                 for i, user in enumerate(reversed(users))]
+        self.name = "many"
+        with flotilla.Client(self.servers.router_address, timeout=120) as db:
+            many = db.ledger(self.name)
+            self.flotilla("ledger", "import", self.name, "-", "--currency", "EUR", "--outside", "z",
+                          "--seal", text="id,date,to,from,amount\n" + "".join(lines))
+            many.transfer("late", {users[0]: -1, "z": 1})
+            many.transfer("wide", {**dict.fromkeys(users[:99], -1), "z": 99})
+        ids = [*(f"t{i}" for i in range(1100)), "late", "wide"]
+        *transfers, end = self.objects("transfers")
+        self.assertEqual(([each["id"] for each in transfers], end["count"]), (ids, len(ids)))
+        self.assertEqual([row["transfer"] for row in self.rows("transfers")
+                          if row["account"] == "z"], ids)
+        self.assertEqual(self.cells("accounts balance", "trial-balance", "u"),
+                         ["1100|1099.00", "1|-1099.00", "1101|0.00"])
+
     def test_ids_stay_text(self) -> None:
         ids = {"=1+1": "'=1+1", " @SUM(1)": "' @SUM(1)", 'a,"b";-2': 'a,"b";\'-2', "'x": "''x",
                "é-1": "é-1"}
@@ -317,9 +415,10 @@ class Commands(unittest.TestCase):
                         self.servers.router_address], stdout=theirs, env=cluster.environment(),
                        timeout=120, check=True)
         shown = b""
-        while shown.count(b"\n") < 5:
+        while shown.count(b"\n") < 6:
             shown += os.read(ours, 4096)
-        self.assertEqual(len({line.index(b"EUR") for line in shown.splitlines()[1:]}), 1)
+        self.assertEqual(len({line.index(b"EUR") for line in shown.splitlines()[1:5]}), 1)
+        self.assertRegex(shown, rb"\nAs of 20.*Z, exact\.")
         self.assertNotIn(b"\t", shown)
         self.assertIn("\nada\t50.00\t0.00\t50.00\tEUR\topen\n", self.ledger("accounts"))
 
@@ -356,9 +455,10 @@ class Commands(unittest.TestCase):
                                  stdout=subprocess.PIPE, timeout=300,
                                  env={**cluster.environment(), "FLOTILLA_TIMEOUT_MS": "60000",
                                       "FLOTILLA_ROUTER": self.servers.router_address}).stdout
-        [expected] = re.findall(r"```csv\n(.*?)```", page, re.S)
-        times = re.compile(r"^20.*?Z", re.M)
-        self.assertIn(times.sub("", expected), times.sub("", printed))
+        statement, trial_balance = re.findall(r"```csv\n(.*?)```", page, re.S)
+        times = re.compile(r"20[\d-]+T.*?Z")
+        for expected in statement, trial_balance:
+            self.assertIn(times.sub("", expected), times.sub("", printed))
 
 
 class Users(unittest.TestCase):
