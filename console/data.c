@@ -6,7 +6,7 @@
 #define PERIOD_S_MAX 1000000000U
 
 struct texts {
-    struct buf key, prefix, ledger, id, cursor;
+    struct buf key, prefix, ledger, id, cursor, prefixes;
 };
 
 static struct slice read_bytes(struct console_parameters *parameters, const char *name,
@@ -33,12 +33,17 @@ static struct kv_view_parameters read_parameters(struct console_parameters *para
                                                  struct texts *texts) {
     const struct console_bounds any = {0, UINT32_MAX, 0};
     const struct console_bounds page = {1, KV_VIEW_PAGE_MAX, PAGE_DEFAULT};
+    const struct console_bounds version = {0, UINT64_MAX - 1, 0};
     struct kv_view_parameters read;
     read.key = read_bytes(parameters, "key", &texts->key);
     read.prefix = read_bytes(parameters, "prefix", &texts->prefix);
     read.ledger = read_text(parameters, "ledger", &texts->ledger);
     read.id = read_text(parameters, "id", &texts->id);
     read.cursor = read_bytes(parameters, "cursor", &texts->cursor);
+    read.prefixes = read_text(parameters, "prefixes", &texts->prefixes);
+    read.at = console_number(parameters, "at", version);
+    read.after = console_number(parameters, "after", version);
+    read.until = console_number(parameters, "until", version);
     read.offset = read_number(parameters, "offset", any);
     read.limit = read_number(parameters, "limit", page);
     read.seconds = read_number(parameters, "seconds", (struct console_bounds){0, PERIOD_S_MAX, 0});
@@ -66,6 +71,7 @@ static void ask(void *ctx, const struct rpc_console_query *query, rpc_console_an
     buf_done(&texts.ledger);
     buf_done(&texts.id);
     buf_done(&texts.cursor);
+    buf_done(&texts.prefixes);
     buf_done(&parameters.error);
 }
 

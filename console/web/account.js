@@ -11,6 +11,7 @@ import { sentence } from "./format.js";
 import { accountState } from "./ledger.js";
 import { linkTo } from "./route.js";
 import { readable } from "./text.js";
+import { forcedMark } from "./transfer.js";
 import { badge, card, choices, empty, PAGE, table } from "./widgets.js";
 
 /**
@@ -18,7 +19,9 @@ import { badge, card, choices, empty, PAGE, table } from "./widgets.js";
  * @typedef {import("./ledger.js").Account & {found: boolean, floor: string | null,
  *   ceiling: string | null, data: string, version: string, exact: boolean}} Account
  * @typedef {{version: string, transfer: string | null, kind: string, amount: string,
- *   held_amount: string, posted: string, available: string, imported: boolean}} Entry
+ *   held_amount: string, posted: string, available: string, imported: boolean,
+ *   summary?: Summary | null}} Entry
+ * @typedef {{data: string, forced: boolean, others: string[], other_count: number}} Summary
  * @typedef {{id: string, amount: string, version: string, deadline_ms: number | null}} Pending
  * @typedef {[Account, import("./balance_chart.js").Balances,
  *   {transfers: Pending[], cursor: string | null},
@@ -79,6 +82,15 @@ function pending([{ decimals }, , { transfers, cursor }], address) {
     cursorPager("pending", cursor));
 }
 
+/** @param {Summary} about @param {Address} address */
+const description = (about, { ledger }) => [
+  about.data && value(about.data),
+  h("small", about.others.map((id, index) => [index > 0 && ", ", idLink("account", ledger, id)]),
+    about.other_count > about.others.length
+      && ` and ${about.other_count - about.others.length} more`),
+  forcedMark(about),
+];
+
 /** @param {Answers} answers @param {Address} address */
 function statement([{ decimals }, , , { entries, exact, cursor }], address) {
   /** @type {{title: string, numeric?: boolean, cell: (entry: Entry) => unknown}[]} */
@@ -88,6 +100,7 @@ function statement([{ decimals }, , , { entries, exact, cursor }], address) {
       cell: ({ transfer }) => (transfer === null ? h("span.faint", "archived entries")
         : idLink("transfer", address.ledger, transfer)),
     },
+    { title: "Description", cell: (entry) => entry.summary && description(entry.summary, address) },
     { title: "Amount", numeric: true, cell: ({ amount }) => change(amount, decimals) },
     {
       title: "Held",

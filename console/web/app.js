@@ -24,15 +24,18 @@ import nodeHistory from "./node_history.js";
 import nodes from "./nodes.js";
 import operators from "./operators.js";
 import overview from "./overview.js";
+import period from "./period.js";
 import ranges from "./ranges.js";
 import { current, linkTo } from "./route.js";
 import routers from "./routers.js";
 import slowWrites from "./slow_writes.js";
 import transfer from "./transfer.js";
+import trialBalance from "./trial_balance.js";
 import { badge, empty, icon, prose } from "./widgets.js";
 
 const VIEWS = [overview, nodes, nodeHistory, routers, ranges, heatMap, contention, leases,
-  operators, slowWrites, events, data, keys, key, ledger, account, changes, transfer];
+  operators, slowWrites, events, data, keys, key, ledger, account, changes, transfer, trialBalance,
+  period];
 const REFRESH_MS = 2000;
 const ICONS = {
   pause: "M9 5v14M15 5v14",

@@ -19,6 +19,9 @@ const COUNTER_BITS = 18n;
 /** @param {Version} version */
 export const msOf = (version) => Number(BigInt(version) >> COUNTER_BITS);
 
+/** @param {number} ms */
+export const versionAt = (ms) => String(BigInt(ms) << COUNTER_BITS);
+
 /** In UTC, so that everybody on a ticket reads the same. @param {number} ms */
 export function utc(ms) {
   const date = new Date(ms);

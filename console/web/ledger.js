@@ -1,14 +1,15 @@
-// A ledger's accounts, with their balances.
+// A ledger's accounts, with their balances at one moment.
 
 import { get } from "./api.js";
 import data from "./data.js";
 import { cursorPager, decimal, form, idLink, trail } from "./data_widgets.js";
 import { sentence } from "./format.js";
+import { asOf, badTime, reportTabs, timeField, versionOf, whyNotExact } from "./reports.js";
 import { badge, card, empty, PAGE, table } from "./widgets.js";
 
 /**
  * @typedef {{id: string, currency: string, decimals: number, state: string, posted: string,
- *   held: string, available: string}} Account
+ *   held: string, available: string, at: string, exact: boolean}} Account
  */
 
 /** @type {Record<string, string>} */
@@ -41,24 +42,33 @@ function nothing({ id, cursor }, next) {
     : empty("No such ledger", "A ledger exists once it has an account.");
 }
 
+/** @param {Account[]} accounts */
+const areExact = (accounts) => accounts.every(({ exact }) => exact);
+
 export default {
   path: "ledger",
   title: "Ledger",
   parent: data,
   loadsOnce: true,
   /** @param {import("./data_widgets.js").Address} address */
-  load: ({ ledger, id, cursor }) => get("accounts", { ledger, id, cursor, limit: PAGE }),
+  async load({ ledger, id, cursor, at: typed }) {
+    const at = versionOf(typed);
+    return at === null ? { accounts: [], cursor: null, hasBadTime: true }
+      : get("accounts", { ledger, id, at, cursor, limit: PAGE });
+  },
   /**
-   * @param {{accounts: Account[], cursor: string | null}} page
+   * @param {{accounts: Account[], cursor: string | null, hasBadTime?: boolean}} page
    * @param {import("./data_widgets.js").Context} context
    */
-  render: ({ accounts, cursor }, { parameters }) => [
+  render: ({ accounts, cursor, hasBadTime }, { parameters }) => [
     trail(parameters),
-    card("Accounts", null,
-      form("ledger", [{ name: "id", label: "Id begins with", value: parameters.id }], "List",
-        { ledger: parameters.ledger }),
-      accounts.length > 0 ? table("Accounts", columns(parameters.ledger), accounts)
-        : nothing(parameters, cursor),
+    reportTabs("ledger", parameters),
+    card("Accounts", accounts.length > 0 && asOf(accounts[0].at, areExact(accounts)),
+      form("ledger", [{ name: "id", label: "Id begins with", value: parameters.id },
+        timeField("at", "At", parameters)], "List", { ledger: parameters.ledger }),
+      !areExact(accounts) && whyNotExact(),
+      accounts.length > 0 && table("Accounts", columns(parameters.ledger), accounts),
+      accounts.length === 0 && (hasBadTime ? badTime() : nothing(parameters, cursor)),
       cursorPager("cursor", cursor)),
   ],
 };

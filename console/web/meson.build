@@ -7,6 +7,7 @@ web_source = custom_target('web_files',
     'slow_writes.js', 'events.js', 'text.js', 'availability.js', 'contention.js',
     'node_history.js', 'routers.js', 'leases.js',
     'data.css', 'data.js', 'data_widgets.js', 'tuples.js', 'keys.js', 'key.js', 'ledger.js',
-    'account.js', 'balance_chart.js', 'changes.js', 'transfer.js'),
+    'account.js', 'balance_chart.js', 'changes.js', 'transfer.js', 'reports.js', 'period.js',
+    'trial_balance.js'),
   output: 'web_files.c',
   command: [find_program('embed.sh'), '@OUTPUT@', '@INPUT@'])

@@ -1,4 +1,4 @@
-// One transfer, with its legs and its reversals.
+// One transfer, with its legs, its steps and its reversals.
 
 import { get } from "./api.js";
 import data from "./data.js";
@@ -17,7 +17,9 @@ import { badge, card, empty, table } from "./widgets.js";
  *   imported: boolean, data: string, of: string | null, posting: string | null,
  *   deadline_ms: number | null, ended_version: string | null,
  *   decline: {cause: string, account: string | null} | null, legs: Leg[], reversals: string[],
- *   reversal_count: number, more_reversals: boolean, user?: string, redacted?: boolean}} Transfer
+ *   reversal_count: number, more_reversals: boolean, user?: string, redacted?: boolean,
+ *   forced?: boolean, keep_open?: boolean, postings?: string[], adjustments?: string[],
+ *   remaining?: {amount: string}[]}} Transfer
  */
 
 const REVERSALS_PAGE = 10;
@@ -25,22 +27,39 @@ const REVERSALS_PAGE = 10;
 const TONES = {
   posted: "good", pending: "info", declined: "bad", voided: "plain", expired: "warn",
 };
+/** @type {Record<string, string>} what a transfer of each kind does to its original */
+const VERBS = { reversal: "Reverses", posting: "Posts", pending: "Adjusts" };
+
+/** @param {{forced?: boolean}} transfer */
+export const forcedMark = ({ forced }) => forced && badge("warn", "Forced");
+
+/** @param {Transfer} transfer */
+const isAdjustment = ({ kind, of }) => kind === "pending" && of !== null;
+
+/** @param {Transfer} transfer */
+export function kindOf(transfer) {
+  if (isAdjustment(transfer)) return "Adjustment";
+  return transfer.keep_open ? "Partial posting" : sentence(transfer.kind);
+}
 
 /** @param {Transfer} transfer @param {string | undefined} ledger */
 function summary(transfer, ledger) {
   const { decline, of, posting, deadline_ms: deadline, ended_version: ended } = transfer;
+  /** @param {string[] | undefined} ids */
+  const links = (ids) => ids?.map((id) => h("div", idLink("transfer", ledger, id)));
   return card(h("span.id", readable(transfer.id)),
-    [transfer.imported && badge("plain", "Imported"),
+    [transfer.imported && badge("plain", "Imported"), forcedMark(transfer),
       badge(TONES[transfer.state], sentence(transfer.state))],
     facts([
-      ["Kind", sentence(transfer.kind)],
+      ["Kind", kindOf(transfer)],
       ["Time (UTC)", time(transfer.version)],
       ["Declined for", decline && [sentence(decline.cause.replaceAll("_", " ")),
         decline.account && [": ", idLink("account", ledger, decline.account)]]],
-      [transfer.kind === "reversal" ? "Reverses" : "Posts", of && idLink("transfer", ledger, of)],
+      [VERBS[transfer.kind], of && idLink("transfer", ledger, of)],
       ["Deadline (UTC)", deadline && utc(Number(deadline))],
       ["Ended (UTC)", ended && time(ended)],
-      ["Posted by", posting && idLink("transfer", ledger, posting)],
+      ["Adjusted by", links(transfer.adjustments)],
+      ["Posted by", links(transfer.postings ?? (posting ? [posting] : undefined))],
       ["User", transfer.user],
       ["Data", transfer.redacted ? h("span.faint", "redacted")
         : transfer.data && value(transfer.data)],
@@ -48,7 +67,11 @@ function summary(transfer, ledger) {
 }
 
 /** What the legs mean, unless they are what has moved. @param {Transfer} transfer */
-function caveat({ kind, state }) {
+function caveat(transfer) {
+  const { kind, state, postings, remaining } = transfer;
+  if (isAdjustment(transfer) && state !== "declined") return "Added to the authorization.";
+  if (remaining) return "As first authorized. The remaining debits are set aside.";
+  if (postings) return "As first authorized. The postings have what has moved.";
   if (state === "pending") return "The debits are set aside. Nothing has moved yet.";
   if (state !== "posted") return "Nothing has moved.";
   return kind === "pending" && "As authorized. The posting has what has moved.";
@@ -67,6 +90,14 @@ function legs(transfer, ledger) {
       cell: (leg) => leg.reversed !== "0" && decimal(leg.reversed, leg.decimals),
     },
   ];
+  const { remaining } = transfer;
+  if (remaining) {
+    columns.splice(2, 0, {
+      title: "Remaining",
+      numeric: true,
+      cell: (leg) => change(remaining[transfer.legs.indexOf(leg)].amount, leg.decimals),
+    });
+  }
   return card("Legs", caveat(transfer),
     transfer.legs.length > 0 ? table("Legs", columns, transfer.legs) : empty("It named no legs"));
 }

@@ -130,6 +130,7 @@ void kv_view_read(kv_view_fn *view, const struct rpc_console_query *query,
     reading->parameters.ledger = keep(reading, parameters->ledger);
     reading->parameters.id = keep(reading, parameters->id);
     reading->parameters.cursor = keep(reading, parameters->cursor);
+    reading->parameters.prefixes = keep(reading, parameters->prefixes);
     reading->json = json_object();
     reading->call = query->call;
     reading->user = arena_copy_text(&reading->arena, slice_from_text(query->user));

@@ -1,4 +1,5 @@
-/* The views of a ledger's transfers: one, and those that are pending on an account. */
+/* The views of a ledger's transfers: one, those of a period, and those that are pending on an
+ * account. */
 #include "base/numbers.h"
 #include "ledger/json.h"
 #include "ledger/keys.h"
@@ -8,9 +9,10 @@
 
 static void add_pending(const struct ledger_history *history, struct slice account, cJSON *object) {
     const struct ledger_record *record = &history->record;
+    const struct ledger_leg *legs = history->remaining ? history->remaining : record->legs;
     txn_amount amount = 0;
     for (uint32_t i = 0; i < record->leg_count; i++)
-        if (slice_equal(record->legs[i].account, account)) amount = record->legs[i].amount;
+        if (slice_equal(legs[i].account, account)) amount = legs[i].amount;
     ledger_json_transfer(object, LEDGER_JSON_CONSOLE, history);
     ledger_json_amount(object, "amount", amount);
 }
@@ -38,6 +40,84 @@ void kv_view_pending(struct kv_reading *reading) {
                     &flotilla__v1__list_pending_response__descriptor, on_pending);
 }
 
+/* ---- the decimals of legs ---- */
+
+_Static_assert(RANGE_GET_KEYS_MAX / LEDGER_LEGS_MAX >= KV_VIEW_PAGE_MAX, "a page takes one read");
+
+/* A declined transfer records no currencies, and may name an account that does not exist. */
+static void add_terms(const Flotilla__V1__BatchGetResponse *rows, size_t index, cJSON *leg) {
+    struct ledger_terms terms;
+    const bool is_known =
+        index < rows->n_results && rows->results[index]->found &&
+        ledger_terms_decode(rpc_slice_from_bytes(rows->results[index]->value), &terms);
+    cJSON_DeleteItemFromObject(leg, "currency");
+    json_add_text(leg, "currency", is_known ? terms.currency : NULL);
+    json_add_known(leg, "decimals", is_known ? terms.decimals : UINT64_MAX);
+}
+
+static void on_terms(struct kv_reading *reading, const void *response) {
+    size_t index = 0;
+    for (const cJSON *transfer = reading->state; transfer; transfer = transfer->next)
+        for (cJSON *leg = cJSON_GetObjectItem(transfer, "legs")->child; leg; leg = leg->next)
+            add_terms(response, index++, leg);
+    kv_reading_finish(reading);
+}
+
+/* Only an account's terms have its decimals. One read gets those of all legs, and unlike GetAccount
+ * it does not wait for busy counters. `first` and its siblings show the reply's transfers. */
+static void finish_with_decimals(struct kv_reading *reading, const struct ledger_reply *reply,
+                                 cJSON *first) {
+    Flotilla__V1__BatchGetRequest get = FLOTILLA__V1__BATCH_GET_REQUEST__INIT;
+    size_t leg_count = 0;
+    for (uint32_t i = 0; i < reply->transfer_count; i++)
+        leg_count += reply->transfers[i].record.leg_count;
+    get.keys = ARENA_NEW_ARRAY(&reading->arena, ProtobufCBinaryData, leg_count + 1);
+    get.per_range = true;
+    for (uint32_t i = 0; i < reply->transfer_count; i++) {
+        const struct ledger_record *record = &reply->transfers[i].record;
+        for (uint32_t leg = 0; leg < record->leg_count; leg++) {
+            const struct ledger_key terms = {.row = LEDGER_ROW_TERMS,
+                                             .ledger = reading->parameters.ledger,
+                                             .account = record->legs[leg].account};
+            get.keys[get.n_keys++] =
+                rpc_bytes_from_slice(ledger_key_encode(&reading->arena, &terms));
+        }
+    }
+    reading->state = first;
+    if (get.n_keys > 0)
+        kv_reading_call(reading, KV_METHOD("BatchGet"), &get.base,
+                        &flotilla__v1__batch_get_response__descriptor, on_terms);
+    else
+        kv_reading_finish(reading);
+}
+
+/* ---- a period ---- */
+
+static void on_period(struct kv_reading *reading, const void *response) {
+    const Flotilla__V1__ListTransfersResponse *page = response;
+    struct ledger_reply reply;
+    if (!kv_reading_ledger_reply(reading, response, &reply)) return;
+    cJSON *list = json_add_array(reading->json, "transfers");
+    for (uint32_t i = 0; i < reply.transfer_count; i++)
+        ledger_json_transfer(json_add_object(list, NULL), LEDGER_JSON_CONSOLE, &reply.transfers[i]);
+    json_add_u64(reading->json, "at", page->until);
+    json_add_bool(reading->json, "exact", page->exact);
+    kv_view_add_string(reading->json, "cursor", page->cursor);
+    finish_with_decimals(reading, &reply, list->child);
+}
+
+void kv_view_transfers(struct kv_reading *reading) {
+    const struct kv_view_parameters *parameters = &reading->parameters;
+    Flotilla__V1__ListTransfersRequest page = FLOTILLA__V1__LIST_TRANSFERS_REQUEST__INIT;
+    page.ledger = kv_reading_text(parameters->ledger);
+    page.after = parameters->after;
+    page.until = parameters->until;
+    page.limit = parameters->limit;
+    page.cursor = kv_reading_text(parameters->cursor);
+    kv_reading_call(reading, LEDGER_METHOD("ListTransfers"), &page.base,
+                    &flotilla__v1__list_transfers_response__descriptor, on_period);
+}
+
 /* ---- one transfer ---- */
 
 /* Adds the transfer with one page of its reversals. One without legs gets that list too. */
@@ -53,46 +133,13 @@ static void add_transfer(const struct ledger_history *history,
     json_add_u64(object, "reversal_count", history->reversal_count);
 }
 
-/* A declined transfer records no currencies, and may name an account that does not exist. */
-static void on_terms(struct kv_reading *reading, const void *response) {
-    const Flotilla__V1__BatchGetResponse *rows = response;
-    const cJSON *legs = cJSON_GetObjectItem(reading->json, "legs");
-    size_t index = 0;
-    for (cJSON *leg = legs->child; leg; leg = leg->next, index++) {
-        struct ledger_terms terms;
-        const bool is_known =
-            index < rows->n_results && rows->results[index]->found &&
-            ledger_terms_decode(rpc_slice_from_bytes(rows->results[index]->value), &terms);
-        cJSON_DeleteItemFromObject(leg, "currency");
-        json_add_text(leg, "currency", is_known ? terms.currency : NULL);
-        json_add_known(leg, "decimals", is_known ? terms.decimals : UINT64_MAX);
-    }
-    kv_reading_finish(reading);
-}
-
-/* Only an account's terms have its decimals. One read gets those of all legs, and unlike GetAccount
- * it does not wait for busy counters. */
 static void on_transfer(struct kv_reading *reading, const void *response) {
     const Flotilla__V1__TransferResponse *told = response;
     struct ledger_reply reply;
     if (!kv_reading_has_found(reading, told->result)) return;
     if (!kv_reading_ledger_reply(reading, response, &reply)) return;
-    const struct ledger_record *record = &reply.transfers->record;
     add_transfer(reply.transfers, &reading->parameters, reading->json);
-    Flotilla__V1__BatchGetRequest get = FLOTILLA__V1__BATCH_GET_REQUEST__INIT;
-    get.keys = ARENA_NEW_ARRAY(&reading->arena, ProtobufCBinaryData, record->leg_count + 1);
-    get.per_range = true;
-    for (; get.n_keys < record->leg_count; get.n_keys++) {
-        const struct ledger_key terms = {.row = LEDGER_ROW_TERMS,
-                                         .ledger = reading->parameters.ledger,
-                                         .account = record->legs[get.n_keys].account};
-        get.keys[get.n_keys] = rpc_bytes_from_slice(ledger_key_encode(&reading->arena, &terms));
-    }
-    if (get.n_keys > 0)
-        kv_reading_call(reading, KV_METHOD("BatchGet"), &get.base,
-                        &flotilla__v1__batch_get_response__descriptor, on_terms);
-    else
-        kv_reading_finish(reading);
+    finish_with_decimals(reading, &reply, reading->json);
 }
 
 void kv_view_transfer(struct kv_reading *reading) {

@@ -13,8 +13,10 @@
 /* A view ignores what it does not take. */
 struct kv_view_parameters {
     struct slice key, prefix, ledger, id, cursor;
-    uint32_t offset, limit; /* the limit is from 1 to KV_VIEW_PAGE_MAX */
-    uint32_t seconds;       /* 0: all of the past */
+    struct slice prefixes;     /* of ids, one to a line */
+    uint64_t at, after, until; /* versions; 0: not given */
+    uint32_t offset, limit;    /* the limit is from 1 to KV_VIEW_PAGE_MAX */
+    uint32_t seconds;          /* 0: all of the past */
 };
 
 struct kv_reading;
@@ -24,8 +26,8 @@ typedef void kv_view_fn(struct kv_reading *reading);
 kv_view_fn kv_view_keys, kv_view_key, kv_view_ledgers;
 /* accounts.c, balances.c and transfers.c */
 kv_view_fn kv_view_accounts, kv_view_account, kv_view_entries, kv_view_changes;
-kv_view_fn kv_view_balances;
-kv_view_fn kv_view_pending, kv_view_transfer;
+kv_view_fn kv_view_balances, kv_view_trial_balance;
+kv_view_fn kv_view_pending, kv_view_transfer, kv_view_transfers;
 
 /* Answers a query that has come with a call, within that call's deadline. It copies what it needs,
  * and calls `done` exactly once, now or later. A failure has the code of the call that failed. */

@@ -224,7 +224,8 @@ class OneForm(unittest.TestCase):
             entries = [self.common(entry) for entry in printed]
             kinds |= {entry["kind"] for entry in entries}
             self.assertEqual(paths_in(entries[0]), set(FORMS["Entry"]))
-            self.assertEqual(console(self.c, "entries", account)["entries"], as_keys(printed[::-1]))
+            shown = console(self.c, "entries", account)["entries"]
+            self.assertEqual([without(each, "summary") for each in shown], as_keys(printed[::-1]))
             self.assertCountEqual(self.fed("entry", account=account),
                                   [without(entry, "posted", "held") for entry in entries])
         self.assertEqual(kinds, {"transfer", "pending", "posting", "reversal", "void", "expiry"})
@@ -234,7 +235,7 @@ class OneForm(unittest.TestCase):
         self.assertEqual((shown["kind"], shown["transfer"], shown["amount"]),
                          ("opening", None, "7"))
         self.assertEqual(self.fed("opening"), [without(shown, "version", "transfer", "posted",
-                                                       "held", "amount", "held_amount")])
+                                                       "held", "amount", "held_amount", "summary")])
 
     def test_a_customers_statement_hides_what_is_held(self):
         entry, *_, summary = shell(self.c, "entries", "ada", "--json")

@@ -21,7 +21,8 @@ ESCAPED = r"<img src=x onerror=alert(1)>/\xc3\xbc&%#\x5c"
 ADA = {"ledger": "shop", "id": "ada"}
 QUERIES = {"keys": {"prefix": "stock/"}, "key": {"key": "stock/tea"}, "ledgers": {},
            "accounts": {"ledger": "shop"}, "account": ADA, "balances": ADA, "entries": ADA,
-           "pending": ADA, "changes": ADA, "transfer": {"ledger": "shop", "id": "order-17"}}
+           "pending": ADA, "changes": ADA, "transfer": {"ledger": "shop", "id": "order-17"},
+           "transfers": {"ledger": "shop"}, "trial-balance": {"ledger": "shop"}}
 
 
 def ask(member: Process, certs: str | None, view: str, **parameters: Any) -> tuple[int, Any]:
@@ -66,7 +67,7 @@ class WithTls(unittest.TestCase):
 
     def pages(self, view: str, field: str, **parameters: Any) -> list[Any]:
         answer = self.api(view, **parameters)
-        self.assertLessEqual(len(answer[field]), parameters["limit"])
+        self.assertLessEqual(len(answer[field]), parameters.get("limit", 1))
         parameters["cursor"] = answer["cursor"]
         return [*answer[field], *(answer["cursor"] and self.pages(view, field, **parameters) or [])]
 
@@ -115,6 +116,33 @@ class WithTls(unittest.TestCase):
         self.assertEqual(self.api("account", ledger="tokens", id=ESCAPED)["posted"], str(HUGE))
         for view in "account", "balances", "changes", "entries", "pending", "transfer":
             self.assertIs(self.ask(view, ledger="shop", id="nobody")[1]["found"], False)
+
+    def test_1_reports_are_of_their_moment(self) -> None:
+        order = self.api("entries", **ADA)["entries"][-2]
+        self.assertEqual(order["summary"], {"data": r"{\x22items\x22: 3}", "forced": False,
+                                            "others": ["seller", "fees"], "other_count": 2})
+        self.assertEqual(self.api("accounts", **ADA, at=order["at"])["accounts"][0]["posted"],
+                         "15000")
+        trial = self.api("trial-balance", ledger="shop", prefixes=r"a\x0as", at=order["at"])
+        self.assertEqual([(total["prefix"], int(total["credits"])) for total in trial["totals"]],
+                         [("", 300 + SALES), ("a", 15000), ("s", 9700)])
+        later = self.pages("transfers", "transfers", ledger="shop", after=order["at"], limit=1)
+        self.assertCountEqual([one["id"] for one in later], ["fare-5", "refund-17"])
+        every = self.pages("transfers", "transfers", ledger="shop", limit=100)
+        self.assertEqual([one["legs"][1]["decimals"] for one in every], [2] * (SALES + 4))
+
+    def test_2_a_trial_balance_has_pages(self) -> None:
+        """It adds a ledger, so it follows the test that lists them."""
+        rows = pathlib.Path(self.c.path("many.csv"))
+        rows.write_text("date,from,to,amount\n"
+                        + "".join(f"2024-01-01,bank,u{i},1.00\n" for i in range(1100)))
+        code, _, error = cluster.run(
+            ["ledger", "import", "many", rows, "--currency", "EUR", "--outside", "bank", "--seal",
+             "--router", self.c.router_address, "--certs-dir", self.c.certs("root"),
+             "--timeout-ms", 120000], 180)
+        self.assertEqual(code, 0, error)
+        totals = self.pages("trial-balance", "totals", ledger="many")
+        self.assertEqual(sum(total["accounts"] for total in totals), 1101)
 
     def test_1_a_long_history_is_sampled(self) -> None:
         short = self.api("balances", **ADA, seconds=86400)

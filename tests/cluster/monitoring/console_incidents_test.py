@@ -242,6 +242,36 @@ class Incidents(unittest.TestCase):
         self.assertEqual(browser.run(call, "tupleKey", [f'("ü", {n})' for n in numbers] + ["(a)"]),
                          [escaped(tuples.pack(("ü", n))) for n in numbers] + [None])
 
+    def test_3_reports_and_card_payments(self) -> None:
+        cards = db.ledger("cards")
+        cards.open("bank", "EUR", floor=None)
+        for account in "cash/ada", "hotel":
+            cards.open(account, "EUR")
+        funded = cards.transfer("top-up", {"bank": -20000, "cash/ada": 20000})
+        cards.authorize("stay", {"cash/ada": -10000, "hotel": 10000})
+        cards.adjust("night", of="stay", legs={"cash/ada": -5000, "hotel": 5000})
+        cards.post("room", of="stay", legs={"cash/ada": -12000, "hotel": 12000}, keep_open=True)
+        cards.transfer("toll", {"cash/ada": -9000, "bank": 9000}, forced=True, data="Bridge")
+        show("ledger", ledger="cards", at=str(funded.version))
+        see("ledger", r"Exact.*cash/ada\s+Open\s+EUR\s+200\.00")
+        self.click(".reports a", "Trial balance")
+        self.click("input[name=prefixes]")
+        browser.press("cash/ hotel" + ENTER)
+        see("trial-balance", r"Exact.*cash/\*\s+1\s+0\.00\s+200\.00.*Other.*Total\s+3\s+200\.00")
+        self.look("trial-balance")
+        self.click(".reports a", "Transfers")
+        see("transfers", r"toll.*Forced.*-90\.00 EUR.*Bridge.*room\s+Partial posting.*top-up")
+        self.look("transfers")
+        self.click("td a", "cash/ada")
+        see("account", r"stay\s+-30\.00.*toll\s+Bridge\s+bank\s+Forced")
+        self.look("card-account")
+        self.click("td a", "stay")
+        see("transfer", r"Adjusted by\s+night\s+Posted by\s+room.*-100\.00\s+-30\.00")
+        self.look("authorization")
+        for at, text in ("2024-02-30", "Not a time"), ("2024-02-29", "2024-02-29 00:00:00"):
+            show("trial-balance", ledger="cards", at=at)
+            see("trial-balance", text)
+
     def test_3_a_page_of_data_is_read_again_only_on_request(self) -> None:
         def requests(view: str) -> Any:
             return browser.run("return performance.getEntriesByType('resource').filter("

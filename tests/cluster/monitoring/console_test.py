@@ -50,7 +50,8 @@ TYPES = {
 TYPES["id"] = TYPES["bytes"] = TYPES["key"]
 LEDGER_VIEWS = {"accounts": ("accounts[].", "Account"), "account": ("", "Account"),
                 "entries": ("entries[].", "Entry"), "changes": ("changes[].", "Change"),
-                "pending": ("transfers[].", "Transfer"), "transfer": ("", "Transfer")}
+                "pending": ("transfers[].", "Transfer"), "transfer": ("", "Transfer"),
+                "transfers": ("transfers[].", "Transfer"), "trial-balance": ("totals[].", "Total")}
 
 
 def documented():
@@ -72,7 +73,7 @@ def documented():
 DOCUMENTED, OPTIONAL = documented()
 # console_data_test.py sees all of these.
 DATA_VIEWS = {"keys", "key", "ledgers", "accounts", "account", "balances", "entries", "pending", "transfer",
-              "changes"}
+              "changes", "transfers", "trial-balance"}
 SEEN_ELSEWHERE = {"survey.failure",  # by console_leases_test.py
                   # by client_calls_test.py, which makes a call slow and compares each of them
                   *(field for field in DOCUMENTED["slow-writes"] if field.startswith("slow_writes[].call"))}
