@@ -18,7 +18,7 @@ import cluster
 
 ROOT = pathlib.Path(cluster.ROOT)
 PYTHON_PAGES = ("clients writing retries reading transactions ledgers journals leases recipes "
-                "grpc").split()
+                "ledger-payments grpc").split()
 SHELL_PAGES = "concepts choosing command-line".split()
 # As if the program were pasted at Python's prompt, where only a blank line ends a block.
 PASTE = """
