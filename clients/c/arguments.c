@@ -20,8 +20,9 @@ ENDS_WITH(struct flotilla_add_options, give_back_if_exists);
 ENDS_WITH(struct flotilla_statement_options, cursor);
 ENDS_WITH(struct flotilla_hold_options, give_back_ignores_bounds);
 ENDS_WITH(struct flotilla_account_options, seal);
-ENDS_WITH(struct flotilla_transfer_options, time_ms);
-ENDS_WITH(struct flotilla_account_statement_options, with_pending);
+ENDS_WITH(struct flotilla_transfer_options, may_exceed);
+ENDS_WITH(struct flotilla_account_statement_options, with_transfers);
+ENDS_WITH(struct flotilla_period_options, with_pending);
 
 struct flotilla_bytes flotilla_text(const char *text) {
     return library_bytes(slice_from_text(text));

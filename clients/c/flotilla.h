@@ -24,6 +24,7 @@ extern "C" {
 struct flotilla;
 struct flotilla_command;
 struct flotilla_decline;
+struct flotilla_transfer;
 struct flotilla_txn;
 
 /* Only an answer from the record of a request id settles that id: OK, REFUSED or ABORTED. Any other
@@ -182,7 +183,8 @@ struct flotilla_report {
     bool steps_skipped;
     const char *const *wide_numbers; /* as `numbers`, but as decimal text, and of any width */
     size_t wide_number_count;
-    bool standby; /* INVALID: the cluster is a standby, which takes no writes */
+    bool standby; /* INVALID, or a batch's UNKNOWN: the cluster is a standby, which takes no writes
+                   */
     const struct flotilla_decline *decline; /* with the refusal DECLINED; otherwise NULL */
     /* After a balance, or a page with `closing`: the counter never existed, or was deleted with its
      * journal. */
@@ -191,6 +193,12 @@ struct flotilla_report {
      * With `idle`, the cluster has ended a transaction that kept its locks while idle for too long.
      * The library begins none of them again. */
     bool ended, idle;
+    /* After a call that makes one transfer: what its id stands for, or NULL. Its legs have the
+     * amounts that the ledger has chosen. After MISMATCH, it is the first transfer. */
+    const struct flotilla_transfer *transfer;
+    /* After a batch that is OK, by the index of the outcome: the transfer if it is done and the
+     * ledger has chosen amounts, and otherwise NULL. */
+    const struct flotilla_transfer *const *transfers;
 };
 
 const struct flotilla_report *flotilla_last(const struct flotilla *db);
@@ -468,18 +476,6 @@ enum flotilla_transfer_kind {
     FLOTILLA_KIND_OPENING = 6,
 };
 
-/* Who chooses the amount of a leg. */
-enum flotilla_leg_choice {
-    /* The request does. */
-    FLOTILLA_LEG_CHOICE_FIXED = 0,
-    /* It debits as much as is available above the floor, up to its amount, which is negative. */
-    FLOTILLA_LEG_CHOICE_UP_TO = 1,
-    /* It debits all that is available above the floor. It has no amount. */
-    FLOTILLA_LEG_CHOICE_ALL = 2,
-    /* It debits or credits what balances its currency. It has no amount. */
-    FLOTILLA_LEG_CHOICE_REST = 3,
-};
-
 /* What has become of a transfer. */
 enum flotilla_transfer_state {
     FLOTILLA_TRANSFER_POSTED = 1,
@@ -724,10 +720,33 @@ typedef bool flotilla_account_fn(void *ctx, const struct flotilla_account *accou
 enum flotilla_code flotilla_ledger_account(const struct flotilla_ledger *ledger, const char *id,
                                            uint64_t at,
                                            const struct flotilla_account **ret_account);
-/* Those whose ids begin with the prefix, which may be NULL, in the order of their ids. */
+/* Those whose ids begin with the prefix, which may be NULL, in the order of their ids. All
+ * balances are of one moment: now, or `at`. */
 enum flotilla_code flotilla_ledger_accounts(const struct flotilla_ledger *ledger,
                                             const char *prefix, flotilla_account_fn *each,
                                             void *ctx);
+enum flotilla_code flotilla_ledger_accounts_at(const struct flotilla_ledger *ledger,
+                                               const char *prefix, uint64_t at,
+                                               flotilla_account_fn *each, void *ctx);
+/* Likewise for those of up to 1,000 accounts that exist. */
+enum flotilla_code flotilla_ledger_named_accounts(const struct flotilla_ledger *ledger,
+                                                  const char *const *ids, size_t id_count,
+                                                  uint64_t at, flotilla_account_fn *each,
+                                                  void *ctx);
+
+struct flotilla_trial_balance {
+    const struct flotilla_ledger_total *const *totals; /* by currency, and then by prefix */
+    size_t total_count;
+    uint64_t at; /* the moment that the sums are of */
+    bool exact;  /* all balances in the sums are exact */
+};
+
+/* Sums all balances at a version of any age; 0: now. An account counts under the longest of up to
+ * 100 prefixes that its id has, or under "". TOO_LARGE: the pages' sum exceeds 128 bits. */
+enum flotilla_code flotilla_ledger_trial_balance(const struct flotilla_ledger *ledger,
+                                                 const char *const *prefixes, size_t prefix_count,
+                                                 uint64_t at,
+                                                 const struct flotilla_trial_balance **ret_balance);
 
 typedef bool flotilla_recorded_change_fn(void *ctx, const struct flotilla_recorded_change *change);
 
@@ -736,6 +755,9 @@ enum flotilla_code flotilla_ledger_changes(const struct flotilla_ledger *ledger,
                                            const char *account, flotilla_recorded_change_fn *each,
                                            void *ctx);
 
+/* The ledger can choose an amount of a transfer or of a new pending one. "up to 800" debits as much
+ * as is available, and at most 800. "all" debits all that is available above the floor. These are
+ * taken in the order of the legs. "rest" debits or credits what balances its currency. */
 struct flotilla_leg {
     const char *account;
     const char *amount; /* negative: the account pays */
@@ -748,6 +770,11 @@ struct flotilla_transfer_options {
     const struct flotilla_command *also;
     uint64_t expires_in_ms; /* of a pending transfer; default: never */
     uint64_t time_ms;       /* of an imported transfer: its date, in Unix time */
+    /* If true, a transfer, posting or reversal passes floors, ceilings and freezes. That needs the
+     * permission ledger-force. One forced posting may follow an expiry. */
+    uint64_t forced;
+    uint64_t keep_open;  /* if true, a posting is not the last, so the rest stays held */
+    uint64_t may_exceed; /* if true, a posting may debit more than is held */
 };
 
 /* The legs sum to zero in each currency. The id counts for good: a repeat gets the first outcome.
@@ -759,7 +786,13 @@ enum flotilla_code flotilla_ledger_transfer(const struct flotilla_ledger *ledger
 enum flotilla_code flotilla_ledger_authorize(const struct flotilla_ledger *ledger, const char *id,
                                              const struct flotilla_leg *legs, size_t leg_count,
                                              const struct flotilla_transfer_options *options);
-/* Without legs, these two post all of the transfer `of`, or reverse all that is left of it. */
+/* Adds the legs, if any, to what remains of the pending transfer `of`: a negative amount holds
+ * more. With `expires_in_ms`, that now expires so long from now. */
+enum flotilla_code flotilla_ledger_adjust(const struct flotilla_ledger *ledger, const char *id,
+                                          const char *of, const struct flotilla_leg *legs,
+                                          size_t leg_count,
+                                          const struct flotilla_transfer_options *options);
+/* Without legs, these two post or reverse all that is left of the transfer `of`. */
 enum flotilla_code flotilla_ledger_post(const struct flotilla_ledger *ledger, const char *id,
                                         const char *of, const struct flotilla_leg *legs,
                                         size_t leg_count,
@@ -777,7 +810,7 @@ struct flotilla_new_transfer {
     size_t leg_count;
     const struct flotilla_transfer_options *options;
     enum flotilla_transfer_kind kind;
-    const char *of; /* of a posting or a reversal */
+    const char *of; /* of a posting or a reversal; with the kind PENDING, of an adjustment */
 };
 
 /* What a call of its own would have returned and reported. This struct never grows. */
@@ -790,8 +823,9 @@ struct flotilla_transfer_outcome {
     bool replayed;
 };
 
-/* Up to 1,000 transfers, in no particular order. OK: each has its own outcome, at the same index.
- * After UNKNOWN some may be done; repeat the whole batch. */
+/* Any number of transfers, in no particular order. It sends up to 1,000 in a request, each with the
+ * ledger's time-out. OK: each has its own outcome, at the same index. After UNKNOWN some may be
+ * done; repeat the whole batch. */
 enum flotilla_code flotilla_ledger_batch(const struct flotilla_ledger *ledger,
                                          const struct flotilla_new_transfer *transfers,
                                          size_t count,
@@ -811,14 +845,37 @@ enum flotilla_code flotilla_ledger_look_up(const struct flotilla_ledger *ledger,
 enum flotilla_code flotilla_ledger_pending(const struct flotilla_ledger *ledger,
                                            const char *account, flotilla_transfer_fn *each,
                                            void *ctx);
+/* Those that were open at a version within the retention, such as that of the balances. 0: now. */
+enum flotilla_code flotilla_ledger_pending_at(const struct flotilla_ledger *ledger,
+                                              const char *account, uint64_t at,
+                                              flotilla_transfer_fn *each, void *ctx);
+
+struct flotilla_period_options {
+    size_t size;
+    uint64_t after, until; /* the versions above `after`, and up to `until`; default: all */
+    uint64_t with_pending; /* if true, also pending transfers and their adjustments */
+};
+
+struct flotilla_period {
+    uint64_t until; /* its end, and so the `after` of the next one */
+    bool exact;     /* as of a statement, but for all accounts that were read */
+};
+
+/* The transfers of a period, each once and in no particular order. Declines are left out.
+ * `ret_period` may be NULL. */
+enum flotilla_code flotilla_ledger_transfers(const struct flotilla_ledger *ledger,
+                                             const struct flotilla_period_options *options,
+                                             flotilla_transfer_fn *each, void *ctx,
+                                             const struct flotilla_period **ret_period);
 
 typedef bool flotilla_account_entry_fn(void *ctx, const struct flotilla_account_entry *entry);
 
 struct flotilla_account_statement_options {
     size_t size;
-    uint64_t after, until; /* the versions above `after`, and up to `until`; default: all */
-    uint64_t newest_first; /* if true */
-    uint64_t with_pending; /* if true, also the entries that leave the posted amount as it is */
+    uint64_t after, until;   /* the versions above `after`, and up to `until`; default: all */
+    uint64_t newest_first;   /* if true */
+    uint64_t with_pending;   /* if true, also the entries that leave the posted amount as it is */
+    uint64_t with_transfers; /* if true, each entry has its transfer's `record` */
 };
 
 struct flotilla_account_statement {

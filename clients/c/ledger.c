@@ -15,19 +15,6 @@ const struct ledger_reply *library_ledger_ask(const struct flotilla_ledger *ledg
     return library_ledger_call(db->client, db->ledgers, &call);
 }
 
-const struct flotilla_decline *library_ledger_decline(struct arena *arena,
-                                                      const struct ledger_decline *from) {
-    if (from->cause == LEDGER_CAUSE_NONE) return NULL;
-    struct flotilla_decline *decline = arena_alloc(arena, sizeof(*decline));
-    *decline = (struct flotilla_decline){.cause = (enum flotilla_cause)from->cause,
-                                         .account = arena_copy_text(arena, from->account),
-                                         .index = from->index,
-                                         .refusal = from->refusal == TXN_DONE
-                                                        ? FLOTILLA_REFUSAL_NONE
-                                                        : library_refusal(from->refusal)};
-    return decline;
-}
-
 static enum flotilla_code code_of(const struct ledger_reply *reply) {
     static const enum flotilla_code codes[] = {
         [LEDGER_DONE] = FLOTILLA_OK,          [LEDGER_DECLINED] = FLOTILLA_REFUSED,

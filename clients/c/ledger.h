@@ -4,6 +4,7 @@
 
 #include "clients/c/internal.h"
 #include "clients/c/ledger_caller.h"
+#include "clients/c/ledger_results.h"
 
 /* NULL is empty. */
 static inline struct slice library_text_slice(const char *text) {
@@ -17,11 +18,8 @@ const struct ledger_reply *library_ledger_ask(const struct flotilla_ledger *ledg
 /* Replaces the last report, and returns its code. */
 enum flotilla_code library_ledger_report(struct flotilla *db, const struct ledger_reply *reply);
 
-/* ---- copies in the arena ---- */
+/* What it points to is in the arena. */
 struct flotilla_transfer_outcome library_ledger_outcome(struct arena *arena,
                                                         const struct ledger_reply *reply);
-/* NULL: it is none. */
-const struct flotilla_decline *library_ledger_decline(struct arena *arena,
-                                                      const struct ledger_decline *from);
 
 #endif

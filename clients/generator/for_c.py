@@ -70,6 +70,8 @@ def library_types(schema: Schema) -> Iterator[str]:
     in_arrays = {field.type_name for result in schema.results.values() for field in result.fields
                  if field.is_repeated}
     for name, enum in schema.enums.items():
+        if name == "LegChoice":  # programs write a choice as the text of an amount
+            continue
         prefix = LIBRARY_PREFIXES.get(name, snake(name).upper())
         yield from enumeration(enum, library_tag(name), f"FLOTILLA_{prefix}")
     for name, result in schema.results.items():

@@ -53,7 +53,7 @@ def members(result: Result) -> Iterator[Member]:
             yield REPLAYED
 
 
-def constants(enum: Enum) -> Iterator[str]:
+def constants(enum: Enum, is_in_results: bool) -> Iterator[str]:
     name, stub = enum.name, "kv." + enum.proto_name.replace(".", "_")
     yield from comment(f'{enum.comment} "other" stands for those of later servers.')
     yield f"type {name} string\n\n// The values of {name}.\nconst ("
@@ -62,8 +62,10 @@ def constants(enum: Enum) -> Iterator[str]:
         yield f'{PREFIXES.get(name, name)}{pascal(value.word)} {name} = "{value.word}"'
     if name == "Cause":
         yield 'CauseOther Cause = "other"'
-    yield f")\n\nfunc {camel(name)}Of(value {stub}) {name} {{"
-    yield f'return nameOf[{name}](value, {stub}_name, "{enum.prefix}")\n}}\n'
+    yield ")\n"
+    if is_in_results:
+        yield f"func {camel(name)}Of(value {stub}) {name} {{"
+        yield f'return nameOf[{name}](value, {stub}_name, "{enum.prefix}")\n}}\n'
 
 
 def new_kinds(enum: Enum) -> Iterator[str]:
@@ -90,8 +92,9 @@ def file(schema: Schema) -> list[str]:
     lines = [f"// {NOTICE}\n\n// The enums and results of a ledger, made from its messages.\n",
              "package flotilla\n",
              'import (\n"math/big"\n"time"\n\nkv "example.org/flotilla/flotillav1"\n)\n']
+    used = {field.type_name for result in schema.results.values() for field in result.fields}
     for enum in schema.enums.values():
-        lines += constants(enum)
+        lines += constants(enum, enum.name in used)
     lines += new_kinds(schema.enums["TransferKind"])
     for result in schema.results.values():
         lines += struct(result)

@@ -16,6 +16,8 @@ import (
 const (
 	ledgerService = "/flotilla.v1.Ledger/"
 	pageItems     = 100
+	sameIDs       = "the same transfers and ids"
+	needsUTF8     = "names, ids and currencies must be valid UTF-8"
 )
 
 // A Ledger keeps accounts and transfers. Amounts are integers in the currency's smallest unit.
@@ -95,7 +97,7 @@ func callOnce[Answer any](l *Ledger, a *attempts, method string, request proto.M
 func callOrFallBack[Answer any](a *attempts, method string,
 	request, fallback proto.Message) (*Answer, error) {
 	_, err := proto.Marshal(request) // in an attempt, this error would pass for a broken stream
-	a.require(err == nil, "names, ids and currencies must be valid UTF-8")
+	a.require(err == nil, needsUTF8)
 	return race(a, func(ctx context.Context, l *link, limit time.Duration) (*Answer, *failure) {
 		answer := new(Answer)
 		message := any(answer).(proto.Message)

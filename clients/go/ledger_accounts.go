@@ -133,16 +133,33 @@ func (l *Ledger) Account(ctx context.Context, id string, at Version) (*Account, 
 	return &account, nil
 }
 
-// Accounts lists those whose ids begin with the prefix, in order. Each page is of its own moment.
+// Accounts lists those whose ids begin with the prefix, in order. All balances are of one moment.
 // The options may be nil.
 func (l *Ledger) Accounts(ctx context.Context, prefix string, options *ListOptions) *List[Account] {
-	request := &kv.ListAccountsRequest{Ledger: l.name, Prefix: prefix}
+	return l.AccountsAt(ctx, prefix, 0, options)
+}
+
+// AccountsAt is like Accounts, with the balances at a version of any age. 0 is now.
+func (l *Ledger) AccountsAt(ctx context.Context, prefix string, at Version,
+	options *ListOptions) *List[Account] {
+	request := &kv.ListAccountsRequest{Ledger: l.name, Prefix: prefix, At: uint64(at)}
 	return newList[Account](options, func(limit uint32, cursor string) ([]Account, string, error) {
 		request.Limit, request.Cursor = limit, cursor
 		a := l.client.reading(ctx)
 		page, err := callLedger[kv.ListAccountsResponse](a, "ListAccounts", request)
 		return convert(page.GetAccounts(), accountOf), page.GetCursor(), err
 	})
+}
+
+// NamedAccounts returns those of up to 1,000 accounts that exist, all with their balances at one
+// version. 0 is now.
+func (l *Ledger) NamedAccounts(ctx context.Context, ids []string, at Version) ([]Account, error) {
+	if len(ids) == 0 { // the server would list all
+		return nil, nil
+	}
+	request := &kv.ListAccountsRequest{Ledger: l.name, Ids: ids, At: uint64(at)}
+	page, err := callLedger[kv.ListAccountsResponse](l.client.reading(ctx), "ListAccounts", request)
+	return convert(page.GetAccounts(), accountOf), err
 }
 
 // Changes lists the account's opening and changes, the oldest first. The options may be nil.
@@ -169,6 +186,7 @@ type AccountStatementOptions struct {
 	WithPending  bool   // also pending transfers, voids and expiries
 	Limit        uint32 // as in ListOptions
 	Cursor       string
+	WithTransfers bool // each entry has its transfer's Record, with the data and all legs
 }
 
 // An AccountStatement lists an account's entries. Its fields are set as its pages are read.
@@ -195,6 +213,7 @@ func (l *Ledger) Statement(ctx context.Context, account string,
 		Until:       uint64(o.Until),
 		NewestFirst: o.NewestFirst,
 		WithPending: o.WithPending,
+		WithTransfers: o.WithTransfers,
 	}
 	s := &AccountStatement{}
 	wereExact := true

@@ -74,10 +74,6 @@ const (
 	LegChoiceRest LegChoice = "rest"
 )
 
-func legChoiceOf(value kv.LegChoice) LegChoice {
-	return nameOf[LegChoice](value, kv.LegChoice_name, "LEG_CHOICE_")
-}
-
 // What has become of a transfer. "other" stands for those of later servers.
 type TransferState string
 

@@ -234,6 +234,7 @@ func TestBadCallsOfALedgerMoveNothing(t *testing.T) {
 		errorOf(l.Transfer(ctx, "x", legs, flotilla.Also(flotilla.ReleaseHold(1)))),
 		errorOf(l.Authorize(ctx, "x", legs, -time.Second)),
 		errorOf(l.Batch(ctx, []flotilla.NewTransfer{{ID: "x", Kind: "gift", Legs: legs}})),
+		errorOf(l.Adjust(ctx, "x", "", legs, 0)),
 		errorOf(l.Update(ctx, "ada", flotilla.Decimals(3))),
 		errorOf(l.Update(ctx, "ada", flotilla.Ceiling((*big.Int)(nil)))),
 	} {

@@ -5,27 +5,24 @@ package flotilla
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	kv "example.org/flotilla/flotillav1"
 )
 
-// NewLeg makes a leg. With a negative amount, the account pays.
-func NewLeg[N Number](account string, amount N) Leg {
-	return Leg{Account: account, Amount: amountOf(fmt.Sprintf("%d", amount))}
-}
-
 // A NewTransfer is one transfer of a batch or an import.
 type NewTransfer struct {
 	ID        string
-	Kind      TransferKind  // empty: KindTransfer
+	Kind      TransferKind  // empty: KindTransfer; KindPending with Of is an adjustment
 	Legs      []Leg         // nil in a posting or a reversal: all that is left of the original
-	Of        string        // of a posting or a reversal: the original's id
+	Of        string        // of an adjustment, a posting or a reversal: the original's id
 	ExpiresIn time.Duration // of a pending transfer; 0: never
 	Data      []byte        // as TransferData
 	Also      []Step        // as Also
 	Time      time.Time     // only in an import: when it happened
+	Forced bool // this and the next two as the options of these names
+	KeepOpen bool
+	MayExceed bool
 }
 
 // A TransferOption adds to the content of a transfer, so a repeat must have the same.
@@ -39,12 +36,23 @@ func Also(steps ...Step) TransferOption {
 	return func(t *NewTransfer) { t.Also = append(t.Also, steps...) }
 }
 
+// Forced lets a transfer, a posting or a reversal pass floors, ceilings and freezes. That needs the
+// permission ledger-force. One forced posting may follow an expiry.
+func Forced() TransferOption { return func(t *NewTransfer) { t.Forced = true } }
+
+// KeepOpen says that a posting is not the last, so the rest stays held.
+func KeepOpen() TransferOption { return func(t *NewTransfer) { t.KeepOpen = true } }
+
+// MayExceed lets a posting debit more than is held. The excess is checked like a transfer.
+func MayExceed() TransferOption { return func(t *NewTransfer) { t.MayExceed = true } }
+
 // A TransferOutcome is what became of one transfer among several.
 type TransferOutcome struct {
 	ID       string
 	Err      error   // as of Ledger.Transfer; nil: it is done
 	Version  Version // of the transfer that is done
 	Replayed bool    // an earlier attempt had decided, in this call or in another
+	Transfer *Transfer // only if it is done and the ledger has chosen amounts; its Legs have them
 }
 
 // Transfer moves money. The id counts for good: a repeat gets the first outcome, done or declined.
@@ -61,13 +69,25 @@ func (l *Ledger) Authorize(ctx context.Context, id string, legs []Leg, expiresIn
 	return l.submit(ctx, pending, options)
 }
 
-// Post moves what a pending transfer has named. The posting has an id of its own.
+// Adjust adds the legs, which may be nil, to what remains of a pending transfer: a negative amount
+// holds more. Unless expiresIn is 0, that transfer now expires so long from now.
+func (l *Ledger) Adjust(ctx context.Context, id, of string, legs []Leg, expiresIn time.Duration,
+	options ...TransferOption) (Transfer, error) {
+	if of == "" { // the server would make a new pending transfer
+		return Transfer{}, invalid("an adjustment needs the id of its pending transfer")
+	}
+	adjustment := NewTransfer{ID: id, Kind: KindPending, Of: of, Legs: legs, ExpiresIn: expiresIn}
+	return l.submit(ctx, adjustment, options)
+}
+
+// Post moves what remains of a pending transfer. The posting has an id of its own.
 func (l *Ledger) Post(ctx context.Context, id, of string,
 	options ...TransferOption) (Transfer, error) {
 	return l.submit(ctx, NewTransfer{ID: id, Kind: KindPosting, Of: of}, options)
 }
 
-// PostPart is like Post, but may debit less and credit differently. The rest returns.
+// PostPart is like Post, but may debit less and credit differently. The rest returns, unless you
+// give KeepOpen.
 func (l *Ledger) PostPart(ctx context.Context, id, of string, legs []Leg,
 	options ...TransferOption) (Transfer, error) {
 	part := append([]Leg{}, legs...) // nil would stand for all
@@ -113,7 +133,14 @@ func (l *Ledger) LookUp(ctx context.Context, id string) (*Transfer, error) {
 // such an account, its error matches ErrNotFound.
 func (l *Ledger) Pending(ctx context.Context, account string,
 	options *ListOptions) *List[Transfer] {
-	request := &kv.ListPendingRequest{Ledger: l.name, Account: account}
+	return l.PendingAt(ctx, account, 0, options)
+}
+
+// PendingAt lists those that were open at a version within the retention, such as that of the
+// account's balances. 0 is now.
+func (l *Ledger) PendingAt(ctx context.Context, account string, at Version,
+	options *ListOptions) *List[Transfer] {
+	request := &kv.ListPendingRequest{Ledger: l.name, Account: account, At: uint64(at)}
 	ask := func(limit uint32, cursor string) ([]Transfer, string, error) {
 		request.Limit, request.Cursor = limit, cursor
 		a := l.client.reading(ctx)
@@ -124,20 +151,6 @@ func (l *Ledger) Pending(ctx context.Context, account string,
 		return convert(page.GetTransfers(), transferOf), page.GetCursor(), err
 	}
 	return newList[Transfer](options, ask)
-}
-
-// Batch makes up to 1,000 transfers, in no particular order, and returns the outcome of each.
-func (l *Ledger) Batch(ctx context.Context, transfers []NewTransfer) ([]TransferOutcome, error) {
-	a := l.client.changing(ctx)
-	request := &kv.TransferBatchRequest{Ledger: l.name, Transfers: encodeAll(a, transfers)}
-	answer, err := callLedger[kv.TransferBatchResponse](a, "TransferBatch", request)
-	if errors.Is(err, ErrStandby) { // a cluster can become one in the middle of a batch
-		return nil, unknownWith(a.same, err)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return outcomesOf(a, answer, request.Transfers)
 }
 
 // ImportTransfers books up to 800 past transfers into importing accounts, the oldest first. If one
@@ -199,20 +212,21 @@ func (t NewTransfer) encode(a *attempts) *kv.NewTransfer {
 	return &kv.NewTransfer{
 		Id:   t.ID,
 		Kind: kind,
-		Legs: convert(t.Legs, func(leg Leg) *kv.Leg {
-			return &kv.Leg{Account: leg.Account, Amount: leg.Amount.String()}
-		}),
+		Legs: convert(t.Legs, func(leg Leg) *kv.Leg { return leg.encode(a) }),
 		Of:         t.Of,
 		TimeoutMs:  toMillis(t.ExpiresIn),
 		Data:       t.Data,
 		Guards:     also.Guards,
 		Operations: also.Operations,
 		TimeMs:     uint64(greater(t.Time.UnixMilli(), 0)),
+Forced: t.Forced,
+KeepOpen: t.KeepOpen,
+MayExceed: t.MayExceed,
 	}
 }
 
 func encodeAll(a *attempts, transfers []NewTransfer) []*kv.NewTransfer {
-	a.same = "the same transfers and ids"
+	a.same = sameIDs
 	return convert(transfers, func(t NewTransfer) *kv.NewTransfer { return t.encode(a) })
 }
 
@@ -241,6 +255,11 @@ func outcomesOf(a *attempts, answer *kv.TransferBatchResponse,
 		if err == nil {
 			outcomes[i].Version = Version(result.Version)
 		}
+if err == nil && result.Transfer != nil {
+chosen := transferOf(result.Transfer)
+chosen.Replayed = result.Replayed
+outcomes[i].Transfer = &chosen
+}
 	}
 	return outcomes, nil
 }

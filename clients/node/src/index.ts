@@ -16,16 +16,19 @@ export type { Lease, Lock } from "./leases";
 export { Damaged, Declined, Mismatch, NotFound } from "./ledger/answers";
 export type { TransferOutcome } from "./ledger/answers";
 export type {
-  AccountStatementOptions, ChangeOptions, Done, Ledger, OpenOptions, TransferOptions,
+  AccountsOptions, AccountStatementOptions, ChangeOptions, Done, Ledger, OpenOptions, PeriodOptions,
+  TransferOptions,
 } from "./ledger/ledger";
-export type { AccountStatement, List, ListOptions } from "./ledger/lists";
+export type { AccountStatement, List, ListOptions, TransferList } from "./ledger/lists";
 export type {
-  AccountChange, Legs, NewTransfer, PastTransfer, TransferExtras,
+  AccountChange, Chosen, Forcing, Legs, NewLegs, NewTransfer, PastTransfer, PostingFlags,
+  TransferExtras,
 } from "./ledger/requests";
 export type {
-  Account, AccountEntry, Balances, Decline, DeclineCause, Leg, RecordedChange, Transfer,
-  TransferKind,
+  Account, AccountEntry, Balances, Decline, DeclineCause, LedgerTotal, Leg, RecordedChange,
+  Transfer, TransferKind,
 } from "./ledger/results";
+export type { TrialBalance } from "./ledger/totals";
 export type { KeyOutcome, Outcome } from "./outcome";
 export type { Scan, ScanOptions } from "./reads";
 export type { Committed, TransactOptions } from "./runs";

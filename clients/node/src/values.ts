@@ -26,10 +26,10 @@ export interface CallOptions extends Abortable {
 
 // `insecure` needs no check, since nothing but `true` turns it on.
 const FLAGS = new Set([
-  "dryRun", "escrow", "everything", "forUpdate", "giveBackIfExists", "giveBackIgnoresBounds",
-  "importing", "journal", "keepAlive", "keysOnly", "mayDamageLedgers", "mustExist", "newestFirst",
-  "ordered", "previousValues", "readOnly", "release", "reverse", "sameSteps", "spread", "wide",
-  "withPending",
+  "dryRun", "escrow", "everything", "forced", "forUpdate", "giveBackIfExists",
+  "giveBackIgnoresBounds", "importing", "journal", "keepAlive", "keepOpen", "keysOnly",
+  "mayDamageLedgers", "mayExceed", "mustExist", "newestFirst", "ordered", "previousValues",
+  "readOnly", "release", "reverse", "sameSteps", "spread", "wide", "withPending", "withTransfers",
 ]);
 const FLAG_VALUES = new Set<unknown>([true, false, 0, 1, undefined, null]);
 const YES = /^(1|t|true|y|yes|on|enabled?)$/i;

@@ -70,6 +70,14 @@ static bool show_transfer(void *ctx, const struct flotilla_transfer *transfer) {
     NUMBER(transfer, more_reversals);
     TEXT(transfer, user);
     NUMBER(transfer, redacted);
+    NUMBER(transfer, forced);
+    NUMBER(transfer, keep_open);
+    for (size_t i = 0; i < transfer->posting_count; i++)
+        printf("postings=%s ", transfer->postings[i]);
+    for (size_t i = 0; i < transfer->adjustment_count; i++)
+        printf("adjustments=%s ", transfer->adjustments[i]);
+    for (size_t i = 0; i < transfer->remaining_count; i++)
+        TEXT(&transfer->remaining[i], amount);
     return true;
 }
 
@@ -84,6 +92,7 @@ static bool show_entry(void *ctx, const struct flotilla_account_entry *entry) {
     TEXT(entry, held);
     TEXT(entry, available);
     NUMBER(entry, imported);
+    if (entry->record) show_transfer(NULL, entry->record);
     return true;
 }
 
@@ -108,6 +117,7 @@ static bool show_change(void *ctx, const struct flotilla_recorded_change *change
 
 static const char *result_of(enum flotilla_code code, enum flotilla_refusal refusal) {
     if (code == FLOTILLA_OK) return "done";
+    if (code == FLOTILLA_UNKNOWN) return "unknown";
     if (code == FLOTILLA_INVALID) return "invalid";
     if (code == FLOTILLA_DENIED) return "denied";
     if (code == FLOTILLA_DAMAGED) return "damaged";
@@ -188,8 +198,79 @@ static enum flotilla_code make_several(bool imports, bool dry_run) {
     return code;
 }
 
+static enum flotilla_code make_long_batch(const struct flotilla_transfer_options *last) {
+    static struct flotilla_new_transfer batch[1001];
+    const struct flotilla_transfer_outcome *outcomes;
+    for (size_t i = 0; i <= 1000; i++)
+        batch[i] = (struct flotilla_new_transfer){"x", legs, 2, i == 1000 ? last : NULL};
+    return flotilla_ledger_batch(&shop, batch, 1001, &outcomes);
+}
+
+static enum flotilla_code read_trial_balance(void) {
+    const struct flotilla_trial_balance *balance;
+    const enum flotilla_code code =
+        flotilla_ledger_trial_balance(&shop, (const char *[]){"a", "b"}, 2, 11, &balance);
+    if (code != FLOTILLA_OK) return code;
+    for (size_t i = 0; i < balance->total_count; i++) {
+        const struct flotilla_ledger_total *total = balance->totals[i];
+        TEXT(total, currency);
+        NUMBER(total, decimals);
+        TEXT(total, prefix);
+        NUMBER(total, accounts);
+        TEXT(total, debits);
+        TEXT(total, credits);
+        TEXT(total, held);
+    }
+    NUMBER(balance, at);
+    NUMBER(balance, exact);
+    return code;
+}
+
+static enum flotilla_code read_period(void) {
+    const struct flotilla_period_options options = {
+        .size = sizeof(options), .after = 11, .until = 12, .with_pending = true};
+    const struct flotilla_period *period;
+    const enum flotilla_code code =
+        flotilla_ledger_transfers(&shop, &options, show_transfer, NULL, &period);
+    if (code != FLOTILLA_OK) return code;
+    NUMBER(period, until);
+    NUMBER(period, exact);
+    return code;
+}
+
 static bool is(const char *name, const char *other) {
     return strcmp(name, other) == 0;
+}
+
+static enum flotilla_code card_call(const char *name,
+                                    const struct flotilla_transfer_options *brief) {
+    const struct flotilla_leg chosen[] = {{"promo", "up to 8"}, {"cash", "all"}, {"bob", "rest"}};
+    const struct flotilla_transfer_options forced = {.size = sizeof(forced), .forced = true};
+    const struct flotilla_transfer_options flags = {
+        .size = sizeof(flags), .forced = true, .keep_open = true, .may_exceed = true};
+    const struct flotilla_new_transfer posting = {
+        .id = "order", .options = &flags, .kind = FLOTILLA_KIND_POSTING, .of = "first"};
+    const struct flotilla_account_statement_options detailed = {.with_transfers = true};
+    const struct flotilla_transfer_outcome *outcomes;
+    const char *const ids[] = {"ada", "bob"};
+    if (is(name, "adjust")) return flotilla_ledger_adjust(&shop, "order", "first", legs, 2, brief);
+    if (is(name, "trial_balance")) return read_trial_balance();
+    if (is(name, "transfers")) return read_period();
+    if (is(name, "detailed")) return read_statement(detailed);
+    if (is(name, "past_accounts"))
+        return flotilla_ledger_accounts_at(&shop, "a", 11, show_account, NULL);
+    if (is(name, "named_accounts"))
+        return flotilla_ledger_named_accounts(&shop, ids, 2, 11, show_account, NULL);
+    if (is(name, "past_pending"))
+        return flotilla_ledger_pending_at(&shop, "ada", 11, show_transfer, NULL);
+    if (is(name, "choose")) return flotilla_ledger_transfer(&shop, "order", chosen, 3, NULL);
+    if (is(name, "force")) return flotilla_ledger_transfer(&shop, "order", legs, 2, &forced);
+    if (is(name, "flagged_post"))
+        return flotilla_ledger_post(&shop, "order", "first", NULL, 0, &flags);
+    if (is(name, "flagged_batch")) return flotilla_ledger_batch(&shop, &posting, 1, &outcomes);
+    if (is(name, "long_batch")) return make_long_batch(&forced);
+    fprintf(stderr, "there is no call %s\n", name);
+    abort();
 }
 
 static enum flotilla_code call(const char *name) {
@@ -220,8 +301,7 @@ static enum flotilla_code call(const char *name) {
     if (is(name, "batch")) return make_several(false, false);
     if (is(name, "import")) return make_several(true, true);
     if (is(name, "real_import")) return make_several(true, false);
-    fprintf(stderr, "there is no call %s\n", name);
-    abort();
+    return card_call(name, &brief);
 }
 
 int main(int argument_count, char **arguments) {

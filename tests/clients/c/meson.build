@@ -13,5 +13,7 @@ endif
 executable('driver', 'driver.c', dependencies: flotilla_dep)
 # For tests/cluster/clients/ledger_fields_test.py.
 executable('fields', 'fields.c', dependencies: flotilla_dep)
+# For tests/cluster/clients/cards_test.py.
+executable('cards', 'cards.c', dependencies: flotilla_dep)
 # For ./dev proxy-test.
 executable('writer', 'writer.c', dependencies: [flotilla_dep, threads_dep])

@@ -208,7 +208,9 @@ withBooks("bad arguments move nothing", async ({ books, amounts }) => {
     () => books.transfer("x\0y", legs), () => books.transfer("x", move("bank", "bob", 2n * WIDE)),
     () => books.authorize("x", legs, { expiresInMs: 0 }),
     () => books.authorize("x", legs, { expiresInMs: 2 ** 64 }),
-    () => books.batch([{ id: "x", kind: "gift", legs }]),
+    () => books.batch([{ id: "x", kind: "gift", legs }]), () => books.adjust("x", "", { legs }),
+    () => books.transfer("x", { ada: { upTo: -1 }, bob: "rest" }),
+    () => books.transfer("x", { ada: "all", 4000: "all", bob: 1 }),
     () => books.open("x", "EUR", { decimals: 2.5 }),
   ]) {
     await assert.rejects(call, Invalid);

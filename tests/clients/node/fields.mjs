@@ -8,6 +8,7 @@ const shop = db.ledger("shop");
 const legs = { ada: -5, bob: 5 };
 const terms = { floor: -1, ceiling: 2, data: "note", changeId: "mine" };
 const page = { limit: 7, cursor: "here" };
+const flags = { forced: true, keepOpen: true, mayExceed: true };
 const also = [ifExists("0"), ifExists("1"), put("key", "value")];
 
 const calls = {
@@ -34,6 +35,19 @@ const calls = {
   import: () => shop.importTransfers(
     [{ id: "order", legs, time: new Date(9000) }], { dryRun: true }),
   real_import: () => shop.importTransfers([{ id: "order", legs, time: new Date(9000) }]),
+  adjust: () => shop.adjust("order", "first", { legs, expiresInMs: 8000 }),
+  trial_balance: () => shop.trialBalance(["a", "b"], { at: 11n }),
+  transfers: () => shop.transfers({ after: 11n, until: 12n, withPending: true, ...page }),
+  detailed: () => shop.statement("ada", { withTransfers: true }),
+  past_accounts: () => shop.accounts("a", { at: 11n }),
+  named_accounts: () => shop.accounts("", { ids: ["ada", "bob"], at: 11n }),
+  past_pending: () => shop.pending("ada", { at: 11n }),
+  choose: () => shop.transfer("order", { promo: { upTo: 8 }, cash: "all", bob: "rest" }),
+  force: () => shop.transfer("order", legs, { forced: true }),
+  flagged_post: () => shop.post("order", "first", flags),
+  flagged_batch: () => shop.batch([{ id: "order", kind: "posting", of: "first", ...flags }]),
+  long_batch: () => shop.batch(
+    Array.from({ length: 1001 }, (_, n) => ({ id: "x", legs, forced: n === 1000 }))),
 };
 
 function shown(value) {

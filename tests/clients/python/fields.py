@@ -4,12 +4,13 @@ import datetime
 import sys
 
 import flotilla
-from flotilla import NewTransfer, if_exists, put
+from flotilla import ALL, REST, NewTransfer, if_exists, put, up_to
 
 LEGS = {"ada": -5, "bob": 5}
 TERMS = {"floor": -1, "ceiling": 2, "data": "note", "change_id": "mine"}
 PAGE = {"limit": 7, "cursor": "here"}
 ALSO = [if_exists("0"), if_exists("1"), put("key", "value")]
+FLAGS = {"forced": True, "keep_open": True, "may_exceed": True}
 TIME = datetime.datetime.fromtimestamp(9, datetime.UTC)
 
 CALLS = {
@@ -35,6 +36,18 @@ CALLS = {
     "batch": lambda: shop.batch([NewTransfer("order", LEGS)]),
     "import": lambda: shop.import_transfers([NewTransfer("order", LEGS, time=TIME)], dry_run=True),
     "real_import": lambda: shop.import_transfers([NewTransfer("order", LEGS, time=TIME)]),
+    "adjust": lambda: shop.adjust("order", "first", LEGS, expires_in=8),
+    "trial_balance": lambda: shop.trial_balance(["a", "b"], at=11),
+    "transfers": lambda: shop.transfers(after=11, until=12, with_pending=True, **PAGE),
+    "detailed": lambda: shop.statement("ada", with_transfers=True),
+    "past_accounts": lambda: shop.accounts("a", at=11),
+    "named_accounts": lambda: shop.accounts(ids=["ada", "bob"], at=11),
+    "past_pending": lambda: shop.pending("ada", at=11),
+    "choose": lambda: shop.transfer("order", {"promo": up_to(8), "cash": ALL, "bob": REST}),
+    "force": lambda: shop.transfer("order", LEGS, forced=True),
+    "flagged_post": lambda: shop.post("order", "first", **FLAGS),
+    "flagged_batch": lambda: shop.batch([NewTransfer("order", None, "posting", "first", **FLAGS)]),
+    "long_batch": lambda: shop.batch(NewTransfer("x", LEGS, forced=n == 1000) for n in range(1001)),
 }
 
 

@@ -18,7 +18,7 @@ import sys
 import unittest
 
 import grpc
-from google.protobuf import text_format
+from google.protobuf import empty_pb2, text_format, unknown_fields
 
 import cluster
 from go_programs import ROOT, go_program
@@ -36,8 +36,8 @@ PAGE = "limit: 7 cursor: 'here'"
 ORDER = "id: 'order' legs { account: 'ada' amount: '-5' } legs { account: 'bob' amount: '5' }"
 ALSO = ("guards { key: '0' exists: true } guards { key: '1' exists: true } "
         "operations { key: 'key' put: 'value' }")
-# What each call of the programs must send.
-CALLS = {
+# What each call must send. These have no field beyond OLD_FIELDS.
+PLAIN_CALLS = {
     "statement": ("AccountStatement",
                   f"account: 'ada' after: 11 until: 12 with_pending: true {PAGE}"),
     "latest": ("AccountStatement", "account: 'ada' newest_first: true"),
@@ -61,16 +61,42 @@ CALLS = {
                   f"transfer {{ {ORDER} kind: TRANSFER_KIND_PENDING timeout_ms: 8000 }}"),
     "post": ("Transfer", "transfer { id: 'order' kind: TRANSFER_KIND_POSTING of: 'first' }"),
     "reverse": ("Transfer", "transfer { id: 'order' kind: TRANSFER_KIND_REVERSAL of: 'first' }"),
+    "adjust": ("Transfer",
+               f"transfer {{ {ORDER} kind: TRANSFER_KIND_PENDING of: 'first' timeout_ms: 8000 }}"),
+    "trial_balance": ("TrialBalance", "prefixes: 'a' prefixes: 'b' at: 11"),
+    "transfers": ("ListTransfers", f"after: 11 until: 12 with_pending: true {PAGE}"),
     "void": ("VoidTransfer", f"id: 'order' {DRAWN}"),
 }
+CHOSEN = ("id: 'order' legs { account: 'promo' amount: '-8' choice: LEG_CHOICE_UP_TO } "
+          "legs { account: 'cash' choice: LEG_CHOICE_ALL } "
+          "legs { account: 'bob' choice: LEG_CHOICE_REST }")
+FLAGGED = ("id: 'order' kind: TRANSFER_KIND_POSTING of: 'first' "
+           "forced: true keep_open: true may_exceed: true")
+LATER_CALLS = {
+    "detailed": ("AccountStatement", "account: 'ada' with_transfers: true"),
+    "past_accounts": ("ListAccounts", "prefix: 'a' at: 11"),
+    "named_accounts": ("ListAccounts", "ids: 'ada' ids: 'bob' at: 11"),
+    "past_pending": ("ListPending", "account: 'ada' at: 11"),
+    "choose": ("Transfer", f"transfer {{ {CHOSEN} }}"),
+    "force": ("Transfer", f"transfer {{ {ORDER} forced: true }}"),
+    "flagged_post": ("Transfer", f"transfer {{ {FLAGGED} }}"),
+    "flagged_batch": ("TransferBatch", f"transfers {{ {FLAGGED} }}"),
+}
+CALLS = {**PLAIN_CALLS, **LATER_CALLS}
+# The number of the last field in 0.5.0, of the requests' messages that LATER_CALLS extend.
+OLD_FIELDS = {"AccountStatementRequest": 8, "ListAccountsRequest": 4, "ListPendingRequest": 4,
+              "NewTransfer": 9, "Leg": 4}
 # Of the types that travel both ways.
 ONLY_IN_ANSWERS = {"Leg.currency", "Leg.reversed", "TransferKind.VOID", "TransferKind.EXPIRY",
                    "TransferKind.OPENING"}
-ONLY_IN_REQUESTS = set()
+ONLY_IN_REQUESTS = {"Leg.choice", "LegChoice.FIXED", "LegChoice.UP_TO", "LegChoice.ALL",
+                    "LegChoice.REST"}
+# No program gives this, since the clients add up all pages.
+ONLY_BY_CLIENTS = {"TrialBalanceRequest.cursor"}
 
 # What a client may print before a value, in place of the field's name. Python has legs as dicts.
 LABELS = {"text": "", "Decline.index": "key", "Decline.refusal": "reason",
-          "TransferRecord.deadline_ms": "deadline", "Leg.account": "legs",
+          "TransferRecord.deadline_ms": "deadline", "Leg.account": "legs|remaining",
           "Leg.amount": r"legs\W+5", "Leg.currency": r"currencies\W+5",
           "Leg.reversed": r"reversed\W+5"}
 # The result and the transfer's state in the answers that are varied. Some fields need a failure.
@@ -146,6 +172,16 @@ def parts_in(request):
                 yield from parts_in(value)
 
 
+def has_later_field(message_type, encoded):
+    """A server of 0.5.0 refuses such a field even if it holds zero, which parsing would hide."""
+    for part in unknown_fields.UnknownFieldSet(empty_pb2.Empty.FromString(encoded)):
+        inner = message_type.fields_by_number[part.field_number].message_type
+        if (part.field_number > OLD_FIELDS.get(message_type.name, part.field_number)
+                or is_ours(inner) and has_later_field(inner, part.data)):
+            return True
+    return False
+
+
 def usual_value(field, scene):
     chosen = {"result": scene[0], "TransferRecord.state": scene[1], "cursor": "", "posted": "10",
               "cause": pb.Decline.GUARD}
@@ -188,11 +224,15 @@ class Mock(grpc.GenericRpcHandler):
     can also hold those of earlier ones."""
 
     takes_change_ids = True
+    takes_later_fields = True
 
     def service(self, details):
         method = METHODS.get(details.method.removeprefix("/flotilla.v1.Ledger/"))
 
-        def serve(request, context):
+        def serve(encoded, context):
+            request = getattr(pb, method.input_type.name).FromString(encoded)
+            if not self.takes_later_fields and has_later_field(method.input_type, encoded):
+                context.abort(grpc.StatusCode.INVALID_ARGUMENT, "refused")
             if change_id := getattr(request, "change_id", ""):
                 request.change_id = re.sub("^[0-9a-f]{32}$", "random", change_id)
             self.requests.append((method.name, request))
@@ -201,10 +241,11 @@ class Mock(grpc.GenericRpcHandler):
             answer = copy.deepcopy(self.answer)
             if hasattr(answer, "cursor") and answer.cursor == getattr(request, "cursor", None):
                 answer.cursor = ""  # the second page is the last
+            if method.name == "TransferBatch" and len(request.transfers) > 1:
+                answer.results.extend([self.answer.results[0]] * (len(request.transfers) - 1))
             return answer.SerializeToString()
 
-        return method and grpc.unary_unary_rpc_method_handler(
-            serve, getattr(pb, method.input_type.name).FromString)
+        return method and grpc.unary_unary_rpc_method_handler(serve)
 
 
 # ---- tests ----
@@ -214,7 +255,8 @@ class Table(unittest.TestCase):
         self.assertEqual({method for method, _ in CALLS.values()}, set(METHODS))
         used = {part for call in CALLS for part in parts_in(request_of(call))}
         self.assertEqual(all_parts(method.input_type for method in METHODS.values()) - used,
-                         ONLY_IN_ANSWERS, "add these to CALLS, and to the four programs")
+                         ONLY_IN_ANSWERS | ONLY_BY_CLIENTS,
+                         "add these to CALLS, and to the four programs")
 
 
 class Client:
@@ -238,8 +280,11 @@ class Client:
         assert cls.child.wait() == 0
 
     def ask(self, call, *answer):
-        """Returns what the program has printed, and the cursors that it has sent."""
         self.mock.answer = answer_of(METHODS[CALLS[call][0]].output_type, *answer)
+        return self.make(call)
+
+    def make(self, call):
+        """Returns what the program has printed, and the cursors that it has sent."""
         self.mock.requests = []
         print(call, file=self.child.stdin, flush=True)
         printed = self.child.stdout.readline()
@@ -271,8 +316,29 @@ class Client:
             self.assertIn("result=done", self.ask(call, SCENES[0]), call)
         self.assertIn("result=invalid", self.ask("named_freeze", SCENES[0]).lower())
 
+    def test_an_older_server_takes_the_plain_calls_and_no_later_one(self):
+        self.mock.takes_later_fields = False
+        self.addCleanup(setattr, self.mock, "takes_later_fields", True)
+        for call in CALLS:
+            result = "invalid" if call in LATER_CALLS else "done"
+            self.assertIn(f"result={result}", self.ask(call, SCENES[0]).lower(), call)
+
+    def test_a_batch_whose_later_request_is_refused_is_unknown(self):
+        """The last of its 1,001 transfers is forced."""
+        self.mock.takes_later_fields = False
+        self.addCleanup(setattr, self.mock, "takes_later_fields", True)
+        self.mock.answer = answer_of(pb.TransferBatchResponse.DESCRIPTOR, SCENES[0])
+        self.assertIn("result=unknown", self.make("long_batch").lower())
+
+    def test_a_trial_balance_adds_up_its_pages(self):
+        cursor = pb.TrialBalanceResponse.DESCRIPTOR.fields_by_name["cursor"]
+        printed = self.ask("trial_balance", SCENES[0], (cursor,), "second")
+        for name, value in {"accounts": 2, "debits": 10, "credits": 10, "held": 10}.items():
+            field = pb.LedgerTotal.DESCRIPTOR.fields_by_name[name]
+            self.assertEqual(count_of(field, value, printed), 1, printed)
+
     def test_all_of_an_answer_reaches_the_program(self):
-        missing = all_parts(method.output_type for method in METHODS.values())
+        missing = all_parts(method.output_type for method in METHODS.values()) - ONLY_IN_REQUESTS
         for call, scene in itertools.product(CALLS, SCENES):
             for path in paths_in(METHODS[CALLS[call][0]].output_type):
                 for index, value in enumerate(samples_of(path[-1])):
@@ -282,7 +348,7 @@ class Client:
                         missing -= parts_of(path, value)
                     elif index == 0:  # the field needs another call or scene
                         break
-        self.assertEqual(missing, ONLY_IN_REQUESTS, "no call hands these to the program")
+        self.assertEqual(missing, set(), "no call hands these to the program")
 
 
 class C(Client, unittest.TestCase):

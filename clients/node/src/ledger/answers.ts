@@ -65,6 +65,8 @@ export interface TransferOutcome {
   version: bigint;
   /** An earlier attempt had decided, in this call or in another. */
   replayed: boolean;
+  /** If it is done and the ledger has chosen amounts: the transfer, whose legs have them. */
+  transfer?: Transfer;
 }
 
 /** What all answers have that can tell of a failure. */

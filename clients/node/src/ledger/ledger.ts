@@ -13,15 +13,18 @@ import type { Attempts, Session } from "../session";
 import { checkOptions, kindOf, toMoment, type CallOptions, type Moment } from "../values";
 import { LEDGER, promised, type Method } from "../wire";
 import { accountWithBalancesOf, check, Damaged, errorOf, type TransferOutcome } from "./answers";
-import { AccountStatement, List, type ListOptions } from "./lists";
+import { partsOf } from "./batches";
+import { AccountStatement, List, TransferList, type ListOptions } from "./lists";
 import {
-  toChange, toPastTransfer, toText, toTransfer, type AccountChange, type Legs, type NewTransfer,
-  type PastTransfer, type TransferExtras,
+  toAt, toChange, toPastTransfer, toText, toTexts, toTransfer, type AccountChange, type Asked,
+  type Forcing, type Legs, type NewLegs, type NewTransfer, type PastTransfer, type PostingFlags,
+  type TransferExtras,
 } from "./requests";
 import {
   accountOf, recordedChangeOf, transferOf, type Account, type Balances, type RecordedChange,
   type Transfer,
 } from "./results";
+import { addUp, type TrialBalance } from "./totals";
 
 const CALL_OPTIONS = ["timeoutMs", "signal"] as const;
 const STATE_OPTIONS = ["changeId", ...CALL_OPTIONS] as const;
@@ -51,6 +54,23 @@ export interface AccountStatementOptions extends ListOptions {
   until?: Moment;
   newestFirst?: boolean;
   /** Also pending transfers, voids and expiries, which leave the posted amount as it is. */
+  withPending?: boolean;
+  /** Each entry has its transfer's `record`, with the data and all legs. */
+  withTransfers?: boolean;
+}
+
+export interface AccountsOptions extends ListOptions {
+  /** The moment of all balances; by default now. */
+  at?: Moment;
+  /** Only those of up to 1,000 accounts that exist. It excludes a prefix, `limit` and `cursor`. */
+  ids?: readonly string[];
+}
+
+export interface PeriodOptions extends ListOptions {
+  /** The transfers after this moment, and up to `until`; by default all. */
+  after?: Moment;
+  until?: Moment;
+  /** Also pending transfers and their adjustments. */
   withPending?: boolean;
 }
 
@@ -91,16 +111,15 @@ function doneOf(answer: TransferResponse, asked?: TransferMessage): Done<Transfe
 }
 
 /** A denial or damage speaks only for its own attempt, and an earlier one may have been done. */
-function outcomeOf(
-  answer: TransferResponse, asked: TransferMessage & { id: string }, inDoubt: boolean,
-): TransferOutcome {
+function outcomeOf(answer: TransferResponse, asked: Asked, inDoubt: boolean): TransferOutcome {
   const { id } = asked;
   let error = errorOf(answer, asked);
   if (inDoubt && error instanceof NotDone && !(error instanceof Invalid)) {
     error = unknown(error.message, { same: sameId(id) });
   }
   const version = error ? 0n : BigInt(answer.version);
-  return withJson({ id, error, version, replayed: answer.replayed });
+  const chosen = !error && answer.transfer && { transfer: transferOf(answer.transfer) };
+  return withJson({ id, error, version, replayed: answer.replayed, ...chosen });
 }
 
 /**
@@ -180,15 +199,33 @@ export class Ledger {
     return accountWithBalancesOf(promised(answer.account));
   }
 
-  /** The accounts whose ids begin with the prefix, in order. Each page is of its own moment. */
-  accounts(prefix = "", options: ListOptions = {}): List<Account & Balances> {
-    checkOptions(options, ...LIST_OPTIONS);
-    const request = { prefix: toText(prefix, "a prefix") };
+  /** The accounts whose ids begin with the prefix, in order. All balances are of one moment. */
+  accounts(prefix = "", options: AccountsOptions = {}): List<Account & Balances> {
+    checkOptions(options, "at", "ids", ...LIST_OPTIONS);
+    const request = { prefix: toText(prefix, "a prefix"), ...toAt(options.at) };
+    const ids = options.ids === undefined ? undefined : toTexts(options.ids, "an account's id");
+    if (ids && (prefix || options.limit || options.cursor)) {
+      throw new Invalid("ids exclude a prefix, a limit and a cursor");
+    }
     return new List(async (wanted) => {
-      const attempts = this.session.reading(options);
-      const page = await this.call(LEDGER.ListAccounts, { ...request, ...wanted }, attempts);
+      if (ids?.length === 0) return [[], ""]; // the server would list all
+      const fields = { ...request, ...ids ? { ids } : wanted };
+      const page = await this.call(LEDGER.ListAccounts, fields, this.session.reading(options));
       return [page.accounts.map(accountWithBalancesOf), page.cursor];
     }, options);
+  }
+
+  /**
+   * Sums all balances of one moment, by currency and prefix. An account counts under the longest of
+   * the prefixes that its id has, or under "". `timeoutMs` applies to each page.
+   */
+  async trialBalance(
+    prefixes: readonly string[] = [], options: CallOptions & { at?: Moment } = {},
+  ): Promise<TrialBalance> {
+    checkOptions(options, "at", ...CALL_OPTIONS);
+    const request = { prefixes: toTexts(prefixes, "a prefix"), ...toAt(options.at) };
+    return addUp((cursor) =>
+      this.call(LEDGER.TrialBalance, { ...request, cursor }, this.session.reading(options)));
   }
 
   /** The account's opening and changes, the oldest first. Without it, this throws NotFound. */
@@ -205,11 +242,12 @@ export class Ledger {
 
   /** The account's entries, the oldest first. Without such an account, it throws NotFound. */
   statement(account: string, options: AccountStatementOptions = {}): AccountStatement {
-    checkOptions(options, "after", "until", "newestFirst", "withPending", ...LIST_OPTIONS);
+    checkOptions(options, "after", "until", "newestFirst", "withPending", "withTransfers",
+      ...LIST_OPTIONS);
     const { after = 0n, until = 0n, newestFirst, withPending } = options;
     const request = {
       account: toText(account, "an account's id"), after: toMoment(after), until: toMoment(until),
-      newestFirst, withPending,
+      newestFirst, withPending, ...options.withTransfers && { withTransfers: true },
     };
     return new AccountStatement(async (wanted) => {
       const attempts = this.session.reading(options);
@@ -219,10 +257,24 @@ export class Ledger {
     }, options);
   }
 
-  /** The open pending transfers that name the account. Without that, it throws NotFound. */
-  pending(account: string, options: ListOptions = {}): List<Transfer> {
-    checkOptions(options, ...LIST_OPTIONS);
-    const request = { account: toText(account, "an account's id") };
+  /** The transfers of a period, each once and in no particular order. Declines are left out. */
+  transfers(options: PeriodOptions = {}): TransferList {
+    checkOptions(options, "after", "until", "withPending", ...LIST_OPTIONS);
+    const { after = 0n, until = 0n, withPending } = options;
+    const request = { after: toMoment(after), until: toMoment(until), withPending };
+    return new TransferList((wanted) => {
+      const attempts = this.session.reading(options);
+      return this.call(LEDGER.ListTransfers, { ...request, ...wanted }, attempts);
+    }, options);
+  }
+
+  /**
+   * The pending transfers that name the account: those open now, or `at` a moment within the
+   * retention, such as that of its balances. Without the account, it throws NotFound.
+   */
+  pending(account: string, options: ListOptions & { at?: Moment } = {}): List<Transfer> {
+    checkOptions(options, "at", ...LIST_OPTIONS);
+    const request = { account: toText(account, "an account's id"), ...toAt(options.at) };
     return new List(async (wanted) => {
       const attempts = this.session.reading(options);
       const page = await this.call(LEDGER.ListPending, { ...request, ...wanted }, attempts);
@@ -234,31 +286,50 @@ export class Ledger {
   // ---- transfers ----
 
   /** Moves money. The id counts for good: a repeat gets the first outcome, done or declined. */
-  async transfer(id: string, legs: Legs, options: TransferOptions = {}): Promise<Done<Transfer>> {
-    checkOptions(options, ...TRANSFER_OPTIONS);
-    return this.make({ id, legs }, options);
+  async transfer(
+    id: string, legs: NewLegs, options: TransferOptions & Forcing = {},
+  ): Promise<Done<Transfer>> {
+    checkOptions(options, "forced", ...TRANSFER_OPTIONS);
+    return this.make({ id, legs, forced: options.forced }, options);
   }
 
   /** Makes a pending transfer. Its debits are held until it is posted, voided or expires. */
   async authorize(
-    id: string, legs: Legs, options: TransferOptions & { expiresInMs?: number } = {},
+    id: string, legs: NewLegs, options: TransferOptions & { expiresInMs?: number } = {},
   ): Promise<Done<Transfer>> {
     checkOptions(options, "expiresInMs", ...TRANSFER_OPTIONS);
     return this.make({ id, kind: "pending", legs, expiresInMs: options.expiresInMs }, options);
   }
 
-  /** Posts the pending transfer `of`. With `legs` it moves only those, and the rest returns. */
-  async post(
-    id: string, of: string, options: TransferOptions & { legs?: Legs } = {},
+  /**
+   * Adds `legs` to what remains of the pending transfer `of`: { ada: -500, hotel: 500 } holds 500
+   * more. With `expiresInMs`, that now expires so long from now.
+   */
+  async adjust(
+    id: string, of: string, options: TransferOptions & { legs?: Legs; expiresInMs?: number },
   ): Promise<Done<Transfer>> {
-    return this.follow({ id, kind: "posting", of }, options);
+    checkOptions(options, "legs", "expiresInMs", ...TRANSFER_OPTIONS);
+    if (!toText(of, "the original's id")) { // the server would make a new pending transfer
+      throw new Invalid("an adjustment needs the id of its pending transfer");
+    }
+    return this.follow({ id, kind: "pending", of, expiresInMs: options.expiresInMs }, options);
+  }
+
+  /** Posts the pending transfer `of`, or only `legs`. The rest returns, unless you `keepOpen`. */
+  async post(
+    id: string, of: string, options: TransferOptions & PostingFlags & { legs?: Legs } = {},
+  ): Promise<Done<Transfer>> {
+    checkOptions(options, "legs", "keepOpen", "mayExceed", "forced", ...TRANSFER_OPTIONS);
+    const { keepOpen, mayExceed, forced } = options;
+    return this.follow({ id, kind: "posting", of, keepOpen, mayExceed, forced }, options);
   }
 
   /** Moves back all that is left of the transfer `of`, or only `legs`, with the opposite signs. */
   async reverse(
-    id: string, of: string, options: TransferOptions & { legs?: Legs } = {},
+    id: string, of: string, options: TransferOptions & Forcing & { legs?: Legs } = {},
   ): Promise<Done<Transfer>> {
-    return this.follow({ id, kind: "reversal", of }, options);
+    checkOptions(options, "legs", "forced", ...TRANSFER_OPTIONS);
+    return this.follow({ id, kind: "reversal", of, forced: options.forced }, options);
   }
 
   /** Returns what a pending transfer holds. It is also done if that has expired. */
@@ -278,18 +349,29 @@ export class Ledger {
     return transferOf(promised(answer.transfer));
   }
 
-  /** Makes up to 1,000 transfers, in no particular order, and returns the outcome of each. */
+  /**
+   * Makes any number of transfers, in no particular order, and returns the outcome of each. It
+   * sends up to 1,000 in a request, and `timeoutMs` applies to each request.
+   */
   async batch(
-    transfers: readonly NewTransfer[], options: CallOptions = {},
+    transfers: readonly NewTransfer<NewLegs>[], options: CallOptions = {},
   ): Promise<TransferOutcome[]> {
     checkOptions(options, ...CALL_OPTIONS);
-    const asked = toEach(transfers, toTransfer);
-    const attempts = this.session.changing(options, SAME_IDS);
-    const { results } = await this.call(LEDGER.TransferBatch, { transfers: asked }, attempts)
-      .catch((error: unknown) => { // a cluster can become a standby in the middle of a batch
-        throw error instanceof Standby ? unknown(error.message, { same: SAME_IDS }) : error;
-      });
-    return asked.map((each, at) => outcomeOf(promised(results.at(at)), each, attempts.inDoubt));
+    const outcomes: TransferOutcome[] = [];
+    try {
+      for (const part of partsOf(toEach(transfers, toTransfer))) {
+        const attempts = this.session.changing(options, SAME_IDS);
+        const { results } = await this.call(LEDGER.TransferBatch, { transfers: part }, attempts);
+        outcomes.push(
+          ...part.map((each, at) => outcomeOf(promised(results.at(at)), each, attempts.inDoubt)));
+      }
+    } catch (error) { // a cluster can become a standby in the middle of a request
+      if (error instanceof Standby || (error instanceof NotDone && outcomes.length > 0)) {
+        throw unknown(error.message, { same: SAME_IDS });
+      }
+      throw error;
+    }
+    return outcomes;
   }
 
   /**
@@ -324,11 +406,12 @@ export class Ledger {
   private follow(
     transfer: NewTransfer, options: TransferOptions & { legs?: Legs },
   ): Promise<Done<Transfer>> {
-    checkOptions(options, "legs", ...TRANSFER_OPTIONS);
     return this.make("legs" in options ? { ...transfer, legs: options.legs } : transfer, options);
   }
 
-  private async make(given: NewTransfer, options: TransferOptions): Promise<Done<Transfer>> {
+  private async make(
+    given: NewTransfer<NewLegs>, options: TransferOptions,
+  ): Promise<Done<Transfer>> {
     const transfer = toTransfer({ ...given, data: options.data, also: options.also });
     const attempts = this.session.changing(options, sameId(transfer.id));
     return doneOf(await this.call(LEDGER.Transfer, { transfer }, attempts), transfer);

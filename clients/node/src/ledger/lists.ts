@@ -3,9 +3,14 @@ import { Invalid } from "../errors";
 import type {
   AccountStatementResponse__Output as StatementPage,
 } from "../generated/flotilla/v1/AccountStatementResponse";
+import type {
+  ListTransfersResponse__Output as PeriodPage,
+} from "../generated/flotilla/v1/ListTransfersResponse";
 import type { CallOptions } from "../values";
 import { toText } from "./requests";
-import { accountEntryOf, balancesOf, type AccountEntry, type Balances } from "./results";
+import {
+  accountEntryOf, balancesOf, transferOf, type AccountEntry, type Balances, type Transfer,
+} from "./results";
 
 const PAGE_ITEMS = 100;
 
@@ -74,6 +79,25 @@ export class AccountStatement extends List<AccountEntry> {
       if (page.closing) this.closing = balancesOf(page.closing);
       this.exact = (this.exact ?? true) && page.exact;
       return [page.entries.map(accountEntryOf), page.cursor];
+    }, options);
+  }
+}
+
+/** The transfers of a period. Its fields are set as its pages are read. */
+export class TransferList extends List<Transfer> {
+  /** The end of the period, and so the `after` of the next one. */
+  until?: bigint;
+  /** As of a statement, but for all accounts. It is final once the iteration has ended. */
+  exact?: boolean;
+
+  /** @internal */
+  constructor(ask: (page: Page) => Promise<PeriodPage>, options: ListOptions) {
+    super(async (wanted) => {
+      const page = await ask(wanted);
+      const isFirst = wanted.cursor === (options.cursor ?? "");
+      this.until = BigInt(page.until);
+      this.exact = (isFirst || this.exact) && page.exact;
+      return [page.transfers.map(transferOf), page.cursor];
     }, options);
   }
 }

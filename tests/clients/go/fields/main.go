@@ -84,6 +84,46 @@ func call(name string) (any, error) {
 		}
 		return shop.TryImport(ctx, []flotilla.NewTransfer{past})
 	}
+	return cardCall(name)
+}
+
+func cardCall(name string) (any, error) {
+	switch name {
+	case "adjust":
+		return shop.Adjust(ctx, "order", "first", legs, 8*time.Second)
+	case "trial_balance":
+		return shop.TrialBalance(ctx, []string{"a", "b"}, 11)
+	case "transfers":
+		list := shop.Transfers(ctx, &flotilla.PeriodOptions{
+			After: 11, Until: 12, WithPending: true, Limit: page.Limit, Cursor: page.Cursor})
+		transfers, err := list.All()
+		return []any{transfers, list}, err
+	case "detailed":
+		return statement(flotilla.AccountStatementOptions{WithTransfers: true})
+	case "past_accounts":
+		return shop.AccountsAt(ctx, "a", 11, nil).All()
+	case "named_accounts":
+		return shop.NamedAccounts(ctx, []string{"ada", "bob"}, 11)
+	case "past_pending":
+		return shop.PendingAt(ctx, "ada", 11, nil).All()
+	case "choose":
+		return shop.Transfer(ctx, "order",
+			[]flotilla.Leg{flotilla.UpTo("promo", 8), flotilla.All("cash"), flotilla.Rest("bob")})
+	case "force":
+		return shop.Transfer(ctx, "order", legs, flotilla.Forced())
+	case "flagged_post":
+		return shop.Post(ctx, "order", "first", flotilla.Forced(), flotilla.KeepOpen(),
+			flotilla.MayExceed())
+	case "flagged_batch":
+		return shop.Batch(ctx, []flotilla.NewTransfer{{ID: "order", Kind: flotilla.KindPosting,
+			Of: "first", Forced: true, KeepOpen: true, MayExceed: true}})
+	case "long_batch":
+		batch := make([]flotilla.NewTransfer, 1001)
+		for n := range batch {
+			batch[n] = flotilla.NewTransfer{ID: "x", Legs: legs, Forced: n == 1000}
+		}
+		return shop.Batch(ctx, batch)
+	}
 	panic("there is no call " + name)
 }
 
@@ -94,6 +134,7 @@ func resultOf(err error) string {
 		"mismatch":  errors.As(err, new(*flotilla.MismatchError)),
 		"not_found": errors.Is(err, flotilla.ErrNotFound),
 		"invalid":   errors.Is(err, flotilla.ErrInvalid),
+		"unknown":   errors.Is(err, flotilla.ErrUnknown),
 		"denied":    errors.Is(err, flotilla.ErrDenied),
 		"damaged":   errors.Is(err, flotilla.ErrDamaged),
 	} {
