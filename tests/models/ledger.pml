@@ -2,8 +2,9 @@
  * each transfer is the outside world's. A read is one snapshot, and a write is atomic. A write that
  * is refused names any one of its reasons, since each range judges only its own part.
  *
- * Shape (-D): one of IDS, ENDS, REVERSALS, CEILINGS and IMPORTS, which says what is asked;
- * OPERATORS, who each make so many CHANGES of the terms. Each other name is a broken variant. */
+ * Shape (-D): one of IDS, ENDS, STEPS, FORCED, REVERSALS, CEILINGS and IMPORTS, which says what is
+ * asked; OPERATORS, who each make so many CHANGES of the terms. Each other name is a broken
+ * variant. */
 
 #define CALLS 3 /* at most */
 #define CEILING 2
@@ -11,8 +12,10 @@
 
 #define PLAIN 0
 #define PENDING 1 /* it has the id 0, and sets 1 aside */
-#define POSTING 2
+#define POSTING 2 /* it may exceed what is held */
 #define REVERSAL 3 /* the amount 0 asks for all that is left */
+#define ADJUSTMENT 4 /* the amount 0 extends the deadline */
+#define PART 5 /* a posting that keeps the rest held */
 
 #define OPEN 0
 #define FROZEN 1
@@ -42,37 +45,68 @@ Terms terms;
 byte terms_version;
 short available, held, counted;
 byte record[CALLS]; /* by id: the outcome; 0: it has none */
-bool ended;
+bool was_authorized; /* before the calls began */
+byte end_version;    /* 0: there is no end row. It has the next two lines. */
+bool ended, is_extended, takes_late_posting;
+short rest;
 byte reversed;
 
 /* ---- what is asked ---- */
 byte id[CALLS], kind[CALLS];
 short asked[CALLS];
+bool forced[CALLS];
 
 /* ---- what only the judge knows ---- */
 bool is_under_way[CALLS];
 byte was_true[CALLS]; /* the causes that have held since the call began */
 byte told[CALLS];     /* by id */
+byte late_postings;
 
 #define SAME(a, b) (a.state == b.state && a.overdraft == b.overdraft && a.ceiling == b.ceiling)
 #define COPY(to, from) to.state = from.state; to.overdraft = from.overdraft; to.ceiling = from.ceiling
 #define FORGET(t) t.state = 0; t.overdraft = 0; t.ceiling = 0
-#define IS_OPEN_PENDING (kind[0] == PENDING && record[0] == DONE && !ended)
+#define IS_OPEN_PENDING ((was_authorized || (kind[0] == PENDING && record[0] == DONE)) && !ended)
 #define AMOUNT(c) (kind[c] == REVERSAL && asked[c] == 0 -> reversed - ORIGINAL : asked[c])
-#define STATE_FORBIDS(t, amount) (t.state >= CLOSED || (t.state == FROZEN && amount < 0))
-#define LACKS(t, c, amount) (kind[c] != POSTING && amount < 0 && available + amount < -t.overdraft)
-#define PASSES(t, posted, amount) (t.ceiling == BOUNDED && amount > 0 && posted + amount > CEILING)
+#define POSTS(c) (kind[c] == POSTING || kind[c] == PART)
+#define IS_STEP(c) (POSTS(c) || kind[c] == ADJUSTMENT)
+#define ONLY_HOLDS(c) (kind[c] == PENDING || kind[c] == ADJUSTMENT)
+#define END_VERSION(c) (IS_STEP(c) -> end_version : 0)
+/* The changes of the posted and the held amount. */
+#define POSTED(c, amount) (ONLY_HOLDS(c) -> 0 : amount)
+#define HOLDS(c) \
+    (ONLY_HOLDS(c) -> 0 - asked[c] : \
+     (!POSTS(c) || IS_RELEASED -> 0 : (kind[c] == PART && rest + asked[c] > 0 -> asked[c] : 0 - rest)))
+#ifdef LATE_POSTING_RELEASES
+#define IS_RELEASED false
+#else
+#define IS_RELEASED ended
+#endif
+#ifdef FORCE_PASSES_A_CLOSE
+#define IS_SHUT(t, c) (t.state >= CLOSED && !forced[c])
+#else
+#define IS_SHUT(t, c) (t.state >= CLOSED)
+#endif
+#define STATE_FORBIDS(t, c, amount) \
+    ((kind[c] != ADJUSTMENT || amount < 0) && \
+     (IS_SHUT(t, c) || (t.state == FROZEN && amount < 0 && !forced[c])))
+#define LACKS(t, c, change) (!forced[c] && change < 0 && available + change < -t.overdraft)
+#define PASSES(t, c, posted, amount) \
+    (!forced[c] && t.ceiling == BOUNDED && POSTED(c, amount) > 0 && posted + amount > CEILING)
+#define IS_TOO_MUCH(c) \
+    ((kind[c] == REVERSAL && (AMOUNT(c) == 0 || reversed - AMOUNT(c) > ORIGINAL)) || \
+     (kind[c] == ADJUSTMENT && asked[c] > rest))
 #define ORIGINAL_FORBIDS(c) \
-    (kind[c] == POSTING && !IS_OPEN_PENDING -> NOT_OPEN : \
-     (kind[c] == REVERSAL && (AMOUNT(c) == 0 || reversed - AMOUNT(c) > ORIGINAL) -> EXCEEDS : 0))
+    (IS_STEP(c) && !IS_OPEN_PENDING && !(forced[c] && takes_late_posting) -> NOT_OPEN : \
+     (IS_TOO_MUCH(c) -> EXCEEDS : 0))
 #define CAUSES(c) \
-    (ORIGINAL_FORBIDS(c) | (STATE_FORBIDS(terms, AMOUNT(c)) -> BAD_STATE : 0) | \
-     (LACKS(terms, c, AMOUNT(c)) -> NO_FUNDS : 0) | \
-     (PASSES(terms, available + held, AMOUNT(c)) -> OVER_CEILING : 0))
+    (ORIGINAL_FORBIDS(c) | (STATE_FORBIDS(terms, c, AMOUNT(c)) -> BAD_STATE : 0) | \
+     (LACKS(terms, c, POSTED(c, AMOUNT(c)) - HOLDS(c)) -> NO_FUNDS : 0) | \
+     (PASSES(terms, c, available + held, AMOUNT(c)) -> OVER_CEILING : 0))
 #define NOTE(c) was_true[c] = (is_under_way[c] -> was_true[c] | CAUSES(c) : 0)
 
 inline after_write() {
-    assert(held == IS_OPEN_PENDING);
+    assert(held >= 0 && held == (IS_OPEN_PENDING -> rest : 0));
+    assert(late_postings <= 1);
     assert(terms.state != CLOSED || (available == 0 && held == 0));
     assert(terms.ceiling != BOUNDED || counted == available + held);
     assert(reversed <= ORIGINAL);
@@ -88,6 +122,8 @@ inline answer(outcome) {
     was_true[me] = 0;
     FORGET(used);
     amount = 0;
+    holds = 0;
+    seen = 0;
     cause = 0;
     sent_after = 0;
     goto end_answered
@@ -103,10 +139,13 @@ inline answer(outcome) {
 #else
 #define TERMS_DIFFER (!SAME(used, terms))
 #endif
+/* The end row is inserted if none was seen, and is otherwise guarded by its version. */
 #ifdef POSTING_PUTS_THE_END
-#define HAS_ENDED false
+#define END_DIFFERS false
+#elif defined(LATER_STEP_IS_NOT_GUARDED)
+#define END_DIFFERS (seen == 0 && END_VERSION(me) > 0)
 #else
-#define HAS_ENDED (kind[me] == POSTING && ended)
+#define END_DIFFERS (seen != END_VERSION(me))
 #endif
 #ifdef REVERSED_HAS_NO_BOUND
 #define REVERSES_TOO_MUCH false
@@ -130,11 +169,27 @@ inline answer(outcome) {
 #else
 #define LEGS_WERE_RIGHT (amount == AMOUNT(me))
 #endif
+#ifdef OTHER_END_WILL_DO
+#define END_WAS_RIGHT true
+#else
+#define END_WAS_RIGHT (seen == END_VERSION(me))
+#endif
+#define REFUSAL_STANDS (TERMS_HAVE_LASTED && TERMS_WERE_RIGHT && LEGS_WERE_RIGHT && END_WAS_RIGHT)
+
+inline take_step() {
+    end_version++;
+    late_postings = late_postings + ended;
+    ended = ended || kind[me] == POSTING;
+#ifndef LATE_POSTING_LEAVES_NO_MARK
+    takes_late_posting = false;
+#endif
+    is_extended = is_extended || amount == 0
+}
 
 proctype call(byte me) {
     Terms used;
-    short amount;
-    byte cause, sent_after;
+    short amount, holds;
+    byte cause, sent_after, seen;
     atomic {
         is_under_way[me] = true;
         NOTE(me);
@@ -142,6 +197,8 @@ proctype call(byte me) {
         :: goto read
         :: kind[me] != REVERSAL && !ORIGINAL_FORBIDS(me) -> /* a posting has read its original */
             amount = asked[me];
+            holds = HOLDS(me);
+            seen = END_VERSION(me);
 #ifdef CEILINGS
             if :: used.ceiling = NO_COUNTER :: used.ceiling = COUNTING :: used.ceiling = BOUNDED fi;
 #else
@@ -150,7 +207,7 @@ proctype call(byte me) {
 #endif
             sent_after = terms_version;
             if
-            :: !STATE_FORBIDS(used, amount) -> goto book
+            :: !STATE_FORBIDS(used, me, amount) -> goto book
 #ifdef GUESS_DECLINES
             :: else -> cause = BAD_STATE; goto decline
 #else
@@ -162,19 +219,18 @@ proctype call(byte me) {
 book:
     atomic {
         if
-        :: ID_IS_TAKEN || TERMS_DIFFER || HAS_ENDED || REVERSES_TOO_MUCH -> cause = 0
-        :: LACKS(used, me, amount) -> cause = NO_FUNDS
-        :: PASSES(used, counted, amount) -> cause = OVER_CEILING
+        :: ID_IS_TAKEN || TERMS_DIFFER || END_DIFFERS || REVERSES_TOO_MUCH -> cause = 0
+        :: LACKS(used, me, POSTED(me, amount) - holds) -> cause = NO_FUNDS
+        :: PASSES(used, me, counted, amount) -> cause = OVER_CEILING
         :: else ->
             assert(record[id[me]] == 0 && CAUSES(me) == 0 && amount == AMOUNT(me));
             record[id[me]] = DONE;
+            available = available + POSTED(me, amount) - holds;
+            held = held + holds;
+            counted = (used.ceiling != NO_COUNTER -> counted + POSTED(me, amount) : counted);
+            rest = rest + holds;
             if
-            :: kind[me] == PENDING -> available--; held++
-            :: kind[me] == POSTING -> held--; ended = true
-            :: else -> available = available + amount
-            fi;
-            if
-            :: kind[me] != PENDING && used.ceiling != NO_COUNTER -> counted = counted + amount
+            :: IS_STEP(me) -> take_step()
             :: else
             fi;
             reversed = (kind[me] == REVERSAL -> reversed - amount : reversed);
@@ -193,11 +249,13 @@ read:
         fi;
         if
         :: ORIGINAL_FORBIDS(me) -> cause = ORIGINAL_FORBIDS(me)
-        :: !ORIGINAL_FORBIDS(me) && STATE_FORBIDS(terms, AMOUNT(me)) -> cause = BAD_STATE
-        :: else -> cause = (TERMS_HAVE_LASTED && TERMS_WERE_RIGHT && LEGS_WERE_RIGHT -> cause : 0)
+        :: !ORIGINAL_FORBIDS(me) && STATE_FORBIDS(terms, me, AMOUNT(me)) -> cause = BAD_STATE
+        :: else -> cause = (REFUSAL_STANDS -> cause : 0)
         fi;
         COPY(used, terms);
         amount = AMOUNT(me);
+        holds = HOLDS(me);
+        seen = END_VERSION(me);
         sent_after = terms_version;
         if
         :: cause == 0 -> goto book
@@ -223,16 +281,40 @@ end_answered:
     false
 }
 
-/* Or an expiry. It ignores the terms. */
-proctype void() {
+#ifdef VOID_PUTS_THE_END
+#define VOID_IS_REFUSED false
+#elif defined(STEPS_HAVE_THEIR_OWN_ROW)
+#define VOID_IS_REFUSED (ended || (!is_released && seen != end_version))
+#else
+#define VOID_IS_REFUSED (seen != end_version)
+#endif
+#ifdef EXPIRY_TRUSTS_ITS_INDEX
+#define IS_DUE true
+#else
+#define IS_DUE (!is_extended)
+#endif
+
+/* Or an expiry. It ignores the terms. A router of 0.5.0 knows only the record's amount, and gives
+ * up if it finds an end row. */
+proctype void(bool expires; bool is_released) {
+    byte seen, amount;
 end_read:
-    IS_OPEN_PENDING;
+    atomic {
+        IS_OPEN_PENDING && (!expires || IS_DUE) && (!is_released || end_version == 0);
+        seen = end_version;
+        amount = (is_released -> 1 : rest)
+    }
     atomic {
         if
-#ifndef VOID_PUTS_THE_END
-        :: ended
-#endif
-        :: else -> ended = true; held--; available++; after_write()
+        :: VOID_IS_REFUSED -> seen = 0; amount = 0; goto end_read
+        :: else ->
+            assert(!expires || !is_extended);
+            ended = true;
+            end_version++;
+            takes_late_posting = expires;
+            held = held - amount;
+            available = available + amount;
+            after_write()
         fi
     }
 }
@@ -332,7 +414,27 @@ init {
         ASK(1, 1, POSTING, -1);
         if :: ASK(2, 2, POSTING, -1) :: ASK(2, 2, PLAIN, 1) fi;
         if :: terms.overdraft = 1 :: available = 1 fi;
-        run void();
+        run void(false, false);
+#endif
+#ifdef STEPS
+        if :: ASK(0, 0, ADJUSTMENT, -1) :: ASK(0, 0, ADJUSTMENT, 0) fi;
+        if :: ASK(1, 1, ADJUSTMENT, 1) :: ASK(1, 1, PART, -1) :: ASK(1, 1, PLAIN, 1) fi;
+        ASK(2, 2, POSTING, -2);
+        if :: run void(true, false) :: run void(false, true) fi;
+#endif
+#ifdef FORCED
+        ASK(0, 0, POSTING, -1);
+        if :: ASK(1, 1, PART, -2) :: ASK(1, 1, PLAIN, -1) fi;
+        if :: ASK(2, 2, PLAIN, 1) :: ASK(2, 2, PLAIN, -1) fi;
+        forced[0] = true;
+        forced[1] = true;
+        run void(true, false);
+#endif
+#if defined(STEPS) || defined(FORCED)
+        was_authorized = true;
+        rest = 1;
+        held = 1;
+        if :: available = 0 :: available = 1 fi;
 #endif
 #ifdef REVERSALS
         ASK(0, 0, REVERSAL, 0);
