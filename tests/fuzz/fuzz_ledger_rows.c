@@ -1,6 +1,7 @@
 /* Any bytes as a key or a value of a ledger. Keys, terms and notes have one form each. What a
  * record or an end says survives being written again. */
 #include "base/assert.h"
+#include "ledger/authorization.h"
 #include "ledger/cursor.h"
 #include "ledger/marker.h"
 #include "ledger/rows.h"
@@ -24,6 +25,20 @@ static void try_record(struct arena *arena, struct slice bytes) {
     ASSERT(ledger_kind_name(record.kind) && ledger_cause_name(record.decline.cause));
     for (uint32_t i = 0; i < record.leg_count; i++)
         ASSERT(ledger_amount_fits(ledger_movement_of(record.kind, &record.legs[i]).held));
+}
+
+/* Whatever progress can be read can be read again after one more step. */
+static void try_progress(struct arena *arena, struct slice bytes) {
+    struct ledger_leg legs[] = {{SLICE_LITERAL("x"), -1}, {SLICE_LITERAL("y"), 1}};
+    const struct ledger_record pending = {LEDGER_PENDING, .id = SLICE_LITERAL("p"), .leg_count = 2,
+                                          .legs = legs};
+    const struct ledger_end end = {LEDGER_PENDING, .progress = bytes};
+    struct ledger_record raise = pending;
+    struct ledger_authorization now;
+    raise.of = pending.id;
+    if (ledger_authorization_of(arena, &pending, &end, &now) &&
+        ledger_authorization_advance(arena, &now, &raise))
+        ASSERT(ledger_authorization_of(arena, &pending, &now.end, &now));
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
@@ -52,6 +67,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     ASSERT(again.kind == marker.kind && again.source == marker.source &&
            again.moment == marker.moment);
     try_record(&arena, bytes);
+    try_progress(&arena, bytes);
     try_cursor(&arena, bytes);
     try_cursor(&arena, ledger_cursor_encode(&arena, bytes));
     arena_done(&arena);

@@ -30,6 +30,7 @@ static const struct verb {
     {"redact", LEDGER_REDACT},
     {"transfer", LEDGER_MAKE_TRANSFER, LEDGER_TRANSFER},
     {"authorize", LEDGER_MAKE_TRANSFER, LEDGER_PENDING},
+    {"adjust", LEDGER_MAKE_TRANSFER, LEDGER_PENDING},
     {"post", LEDGER_MAKE_TRANSFER, LEDGER_POSTING},
     {"reverse", LEDGER_MAKE_TRANSFER, LEDGER_REVERSAL},
     {"void", LEDGER_VOID_TRANSFER},
@@ -213,6 +214,18 @@ static bool take_flag(struct rig_call *sent, const char *name) {
     return true;
 }
 
+static bool take_transfer_flag(struct ledger_transfer *transfer, const char *name) {
+    if (is(name, "forced"))
+        transfer->forced = true;
+    else if (is(name, "keep-open"))
+        transfer->keep_open = true;
+    else if (is(name, "may-exceed"))
+        transfer->may_exceed = true;
+    else
+        return false;
+    return true;
+}
+
 /* Of `also`: KEY,VALUE. */
 static bool take_step(struct parser *parser, const char *name, char *rest) {
     struct ledger_transfer *transfer = &parser->call.transfer;
@@ -246,6 +259,7 @@ static bool take_leg(struct parser *parser, char *word) {
 }
 
 static bool take_word(struct parser *parser, char *word) {
+    if (take_transfer_flag(&parser->call.transfer, word)) return true;
     if (!strchr(word, '=')) return take_flag(&parser->call.sent, word) || take_leg(parser, word);
     const char *name = calls_take(&word, '=');
     return take_term(parser, name, word) || take_option(parser, name, word) ||

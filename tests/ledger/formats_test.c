@@ -3,6 +3,7 @@
 #include <criterion/criterion.h>
 
 #include "base/prng.h"
+#include "ledger/authorization.h"
 #include "ledger/validate.h"
 #include "tests/seeds.h"
 
@@ -250,6 +251,32 @@ Test(ledger_formats, records_and_ends_are_as_documented) {
     expect_hex(ledger_end_encode(&arena, &(struct ledger_end){LEDGER_EXPIRY, 9}), "01050900");
 }
 
+Test(ledger_formats, steps_are_as_documented) {
+    struct ledger_leg held[] = {{TEXT("x"), -5}, {TEXT("y"), 5}};
+    struct ledger_leg less[] = {{TEXT("x"), 2, .released = 2}, {TEXT("y"), -2, .released = 2}};
+    const struct ledger_record pending = {LEDGER_PENDING, .id = TEXT("p"), .leg_count = 2,
+                                          .legs = held};
+    struct ledger_record step = {.kind = LEDGER_PENDING,
+                                 .moment_ms = 9,
+                                 .digest = {0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15},
+                                 .id = TEXT("a"),
+                                 .of = pending.id,
+                                 .leg_count = 2,
+                                 .legs = less};
+    struct ledger_authorization now;
+    expect_hex(ledger_record_encode(&arena, &step),
+               "0301000009" DIGEST "0161017000000201780004040179000304000000");
+    cr_assert(ledger_authorization_of(&arena, &pending, NULL, &now));
+    cr_assert(ledger_authorization_advance(&arena, &now, &step));
+    expect_hex(ledger_end_encode(&arena, &now.end), "02010000080902050600010161");
+    for (struct ledger_end cut = now.end; --cut.progress.len > 0;)
+        cr_expect_not(ledger_authorization_of(&arena, &pending, &cut, &now));
+    step.kind = LEDGER_POSTING;
+    step.leg_count = 0;
+    step.forced = step.may_exceed = step.is_late = true;
+    expect_hex(ledger_record_encode(&arena, &step), "0302000009" DIGEST "0161017000000000000d");
+}
+
 static struct ledger_record some_record(void) {
     struct ledger_record record = {(enum ledger_kind)below(LEDGER_REVERSAL + 1)};
     record.imported = below(2);
@@ -261,6 +288,10 @@ static struct ledger_record some_record(void) {
     if (!record.redacted) record.data = some_id();
     if (below(2)) record.user = some_id();
     if (record.kind >= LEDGER_POSTING) record.of = some_id();
+    record.forced = record.kind != LEDGER_PENDING && below(2);
+    record.keep_open = record.kind == LEDGER_POSTING && below(2);
+    record.may_exceed = record.kind == LEDGER_POSTING && below(2);
+    if (record.kind == LEDGER_PENDING && below(2)) record.of = some_id();
     if (below(2)) record.decline.cause = (enum ledger_cause)(1 + below(LEDGER_CAUSE_LAST));
     if (record.decline.cause != LEDGER_CAUSE_NONE) record.decline.account = some_id();
     record.leg_count = (uint32_t)below(SOME_LEGS_MAX + 1);
@@ -383,4 +414,17 @@ Test(ledger_formats, digests_never_change) {
                   "23470cbee37a7c9927406e5c5e19ad55");
     expect_digest(&(struct ledger_transfer){.kind = LEDGER_REVERSAL, .of = TEXT("order-17")},
                   "b6bb44fec833daaa46c0ab4816a8f83a");
+}
+
+Test(ledger_formats, digests_have_the_options_and_the_order_of_chosen_legs) {
+    const struct ledger_leg legs[] = {{TEXT("y"), -1, .choice = LEDGER_CHOICE_UP_TO},
+                                      {TEXT("x"), .choice = LEDGER_CHOICE_REST}};
+    struct ledger_transfer posting = {.kind = LEDGER_POSTING, .of = TEXT("p"), .forced = true};
+    expect_digest(&posting, "a92da28f526aa2ccc0b7865055653d05");
+    posting.keep_open = true;
+    expect_digest(&posting, "ea1e9d9bb813f3abd51f8b2f5755fda5");
+    posting.may_exceed = true;
+    expect_digest(&posting, "860f295ddbec6081c822c359e81c39d1");
+    expect_digest(&(struct ledger_transfer){.leg_count = 2, .legs = legs},
+                  "c8d4c7a3d260934e67a7a55110059b20");
 }

@@ -133,6 +133,15 @@ static void show_changes(struct buf *out, const struct ledger_reply *page) {
     }
 }
 
+static void show_steps(struct buf *out, const struct ledger_history *history) {
+    for (uint32_t i = 0; i < history->posting_count; i++)
+        show_text(out, "part=", history->postings[i]);
+    for (uint32_t i = 0; i < history->adjustment_count; i++)
+        show_text(out, "adjusted=", history->adjustments[i]);
+    for (uint32_t i = 0; history->remaining && i < history->record.leg_count; i++)
+        show_amount(out, "rest=", history->remaining[i].amount);
+}
+
 static void show_history(struct answer *answer, const struct ledger_history *history) {
     struct buf *out = &answer->text;
     note(&calls_seen.transfer_states, ledger_history_state(history));
@@ -145,6 +154,8 @@ static void show_history(struct answer *answer, const struct ledger_history *his
     show_text(out, "as=", history->record.user);
     if (history->record.imported) buf_printf(out, " imported");
     if (history->end) show_text(out, "posting=", history->end->posting);
+    if (history->record.forced) buf_printf(out, " forced");
+    show_steps(out, history);
     if (history->reversal_count > 0) buf_printf(out, " by");
     for (uint32_t i = 0; i < history->reversal_count; i++)
         add_id(answer, history->reversals[i]);

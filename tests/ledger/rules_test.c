@@ -117,10 +117,7 @@ static const char *pass_time(char *rest) {
 
 static const char *permission_of(const struct call *call) {
     if (!call) return NULL;
-    const enum access_permission permission = ledger_permission(&call->sent.request);
-    if (permission == ACCESS_READ) return "read";
-    if (permission == ACCESS_LEDGER) return "ledger";
-    return permission == ACCESS_LEDGER_ADMIN ? "ledger-admin" : "another";
+    return access_permission_name(ledger_permission(&call->sent.request));
 }
 
 /* Its outcome. NULL: the text is no step. */
