@@ -249,12 +249,20 @@ static bool take_step(struct parser *parser, const char *name, char *rest) {
     return true;
 }
 
+static enum ledger_choice choice_of(struct parser *parser, const char *text) {
+    if (is(text, "up-to")) return LEDGER_CHOICE_UP_TO;
+    if (is(text, "all")) return LEDGER_CHOICE_ALL;
+    parser->failed |= !is(text, "rest");
+    return LEDGER_CHOICE_REST;
+}
+
 static bool take_leg(struct parser *parser, char *word) {
     struct ledger_transfer *transfer = &parser->call.transfer;
     if (transfer->leg_count == COUNT_OF(parser->legs)) return false;
     struct ledger_leg *leg = &parser->legs[transfer->leg_count++];
     leg->account = text_of(parser, calls_take(&word, ':'));
-    leg->amount = amount_of(parser, word);
+    if (word[0] >= 'a' && word[0] <= 'z') leg->choice = choice_of(parser, calls_take(&word, ':'));
+    if (word[0] || leg->choice == LEDGER_CHOICE_FIXED) leg->amount = amount_of(parser, word);
     return true;
 }
 

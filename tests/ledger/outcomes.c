@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "ledger/call.h"
+#include "ledger/choice.h"
 #include "ledger/totals.h"
 #include "tests/ledger/calls.h"
 
@@ -248,7 +249,7 @@ static void show_result(struct buf *out, const struct call *call,
     buf_printf(out, " %s", calls_result_name(reply->result));
     show_decline(out, &reply->decline);
     if (reply->result == LEDGER_DONE && call->sent.request.op == LEDGER_MAKE_TRANSFER &&
-        call->transfer.leg_count == 0)
+        (call->transfer.leg_count == 0 || ledger_has_choices(&call->transfer)))
         show_legs(out, reply->transfers);
 }
 
