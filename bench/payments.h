@@ -51,6 +51,7 @@ enum payments_form {
     PAYMENTS_TRANSFER,        /* two legs */
     PAYMENTS_LEDGER_PURCHASE, /* the legs and the order row of a purchase */
     PAYMENTS_PENDING,         /* a pending transfer with two legs, and its posting */
+    PAYMENTS_CHOSEN,          /* up to the amount from the payer, and the rest to the payee */
 };
 
 static inline bool payments_use_ledger(enum payments_form form) {

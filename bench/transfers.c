@@ -74,6 +74,10 @@ static void set_legs(struct transfers *transfers, const struct payment *payment,
     for (uint32_t i = 0; i < payment->leg_count; i++)
         legs[i] = (struct ledger_leg){account_id(transfers, payment->legs[i].account),
                                       payment->legs[i].delta};
+    if (transfers->payments.config.form == PAYMENTS_CHOSEN) {
+        legs[0].choice = LEDGER_CHOICE_UP_TO;
+        legs[1] = (struct ledger_leg){legs[1].account, .choice = LEDGER_CHOICE_REST};
+    }
     transfer->leg_count = payment->leg_count;
     transfer->legs = legs;
 }

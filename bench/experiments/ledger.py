@@ -34,10 +34,12 @@ def parse_options(words: list[str]) -> argparse.Namespace:
     add = parser.add_argument
     rows = ledger_floors.FLOORS
     either = parser.add_mutually_exclusive_group().add_argument
-    either("--rows", type=experiment.names_among(rows), default=list(rows), metavar="LIST",
+    either("--rows", type=experiment.names_among(rows), metavar="LIST",
            help=f"comma-separated, of {', '.join(rows)}; default all")
     either("--tables", type=experiment.names_among(ledger_tables.NAMES), metavar="LIST",
            help=f"comma-separated, of {', '.join(ledger_tables.NAMES)}")
+    add("--previous", type=os.path.abspath, metavar="BINARY",
+        help="an earlier flotilla; without it, the row previous is left out")
     add("--history", type=positive, default=600_000,
         help="transfers before the table history is measured; default 600,000")
     add("--many-accounts", type=positive, default=5_000_000,
@@ -55,6 +57,10 @@ def parse_options(words: list[str]) -> argparse.Namespace:
         help="directory for data, which is removed at the end; default build/compare")
     add("--json", metavar="FILE", help="also write the last line there")
     options = parser.parse_args(words)
+    if not options.rows:
+        options.rows = [row for row in rows if options.previous or row != "previous"]
+    if "previous" in options.rows and not os.access(options.previous or "", os.X_OK):
+        parser.error("the row previous needs an executable as --previous")
     if not max(options.ranges, ACCOUNTS_MIN) <= options.accounts <= ACCOUNTS_MAX:
         parser.error(f"give {ACCOUNTS_MIN} to {ACCOUNTS_MAX:,} accounts, and no more ranges")
     if options.many_accounts not in MANY_ACCOUNTS:
@@ -78,6 +84,7 @@ def main() -> int:
         if options.tables:
             return ledger_tables.report(options, data)
         programs = dict.fromkeys(ledger_floors.CLUSTERS, cluster.BIN)
+        programs["previous"] = options.previous
         run = ledger_floors.Run(settings, 0, data, programs, postgresql.available(),
                                 options.attempts)
         return run.report(ledger_floors.batches_of(options.rows, options.ranges), options.json)

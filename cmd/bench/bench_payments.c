@@ -23,7 +23,8 @@ struct payments_options {
 #define OPTION(...) OPTION_OF(struct payments_options, __VA_ARGS__)
 
 /* In the order of their enums. */
-#define FORMS "payment|guarded|purchase|hold|reservation|order|transfer|ledger-purchase|pending"
+#define FORMS \
+    "payment|guarded|purchase|hold|reservation|order|transfer|ledger-purchase|pending|chosen"
 #define IDENTITIES "scoped-key|key|request-id"
 
 static const struct config_option payments_option_table[] = {
@@ -33,7 +34,8 @@ static const struct config_option payments_option_table[] = {
            "a hold whose confirmation credits the payee; reservation: a bounded add to one hot "
            "key, and a row; order: a payment and an order row. The others call the ledger `bench`. "
            "transfer: two legs; ledger-purchase: the legs and the order row of a purchase; "
-           "pending: a pending transfer and its posting"),
+           "pending: a pending transfer and its posting; chosen: a transfer whose amounts the "
+           "ledger chooses"),
     OPTION("identity", CONFIG_CHOICE, identity, "scoped-key", IDENTITIES, 0, 0,
            "what makes a retry count once: an idempotency key with a fingerprint, with or without "
            "a scope, or a request id. The scope is the payer or the reservation; holds take none. "

@@ -31,7 +31,7 @@ class Forms(unittest.TestCase):
         code, _, errors = self.bench("--form", "transfer", "--no-open", "--count", 1)
         self.assertEqual(code, 1, errors)
         self.assertIn("leave out --no-open", errors)
-        for form in ("transfer", "ledger-purchase", "pending", "order"):
+        for form in ("transfer", "ledger-purchase", "pending", "chosen", "order"):
             code, out, errors = self.bench("--form", form)
             self.assertEqual((code, json.loads(out)["acked"]), (0, COUNT), errors)
             self.assertIn(f"verified {COUNT} payments", errors)
@@ -39,7 +39,7 @@ class Forms(unittest.TestCase):
         self.assertEqual((code, json.loads(out)["acked"]), (0, COUNT), errors)
         self.assertIn(f"verified {3 * COUNT} payments", errors)
         # Two were deposits, and each posting has a record of its own.
-        self.assertEqual(prove(self.servers, "bench")["transfers"], 2 + 7 * COUNT)
+        self.assertEqual(prove(self.servers, "bench")["transfers"], 2 + 8 * COUNT)
 
 
 if __name__ == "__main__":
