@@ -1,6 +1,7 @@
 """Mistakes with a ledger's raw rows, and the manual's ways to bring rows back."""
 
 import audit
+import card_orders
 import commands
 import customers
 import orders
@@ -128,6 +129,20 @@ def leave_out(world: World) -> None:
     """The operator consents to the loss of one transfer, and of no other."""
     repair, mistake = going_back(world), world.new_id("mistake")
     world.operator.must("ledger", "transfer", LEDGER, mistake, "bank=-1.00", "seller=1.00")
+    world.crowd.work()
+    world.operator.must(*repair, "--leave-out", mistake)
+
+
+@act("ledger adjust", "ledger go-back")
+def leave_out_adjustment(world: World) -> None:
+    """The partial postings before and after it stay."""
+    room, mistake, place = world.new_id("room"), world.new_id("mistake"), world.crowd.place
+    place(orders.authorization(room, orders.BANK, 100))
+    place(card_orders.partial_posting(world.new_id("night"), room, orders.BANK, 10))
+    repair = going_back(world)
+    world.operator.must("ledger", "adjust", LEDGER, mistake, "--of", room, "bank=-9.00",
+                        "seller=9.00", "--expires-in", "1d")
+    place(card_orders.partial_posting(world.new_id("night"), room, orders.BANK, 20))
     world.crowd.work()
     world.operator.must(*repair, "--leave-out", mistake)
 

@@ -1,5 +1,6 @@
 """The operator does a client's work by hand. The clients then repeat it under the same ids."""
 
+import card_orders
 import orders
 from orders import BANK, LEDGER, SELLER, Order, Outcome
 from rules import Rule
@@ -25,6 +26,19 @@ def pay_by_hand(world: World) -> None:
                 "ledger", "authorize", LEDGER, name, *legs)
     by_hand(world, orders.posting(fare, ride), "ledger", "post", LEDGER, fare, "--of", ride)
     by_hand(world, orders.void(mistake), "ledger", "void", LEDGER, mistake)
+
+
+@act("ledger adjust", "ledger post", "ledger reverse")
+def clear_by_hand(world: World) -> None:
+    room, more, night, dispute = (world.new_id("manual") for _ in range(4))
+    legs = f"{BANK}=-1.00", f"{SELLER}=1.00"
+    world.crowd.place(orders.authorization(room, BANK, 50))
+    by_hand(world, card_orders.adjustment(more, room, BANK, 100),
+            "ledger", "adjust", LEDGER, more, "--of", room, *legs)
+    by_hand(world, card_orders.partial_posting(night, room, BANK, 100),
+            "ledger", "post", LEDGER, night, "--of", room, "--keep-open", *legs)
+    by_hand(world, card_orders.chargeback(dispute, night, orders.sale(BANK, -100)),
+            "ledger", "reverse", LEDGER, dispute, "--of", night, "--forced")
 
 
 @act("ledger open", "ledger freeze", "ledger unfreeze", "ledger update", "ledger close")

@@ -6,7 +6,9 @@ from collections.abc import Iterable
 from typing import Any
 
 import books
+import card_orders
 import flotilla
+import reports
 from orders import COUNTERS, LEDGER, Order, Outcome
 from rules import Rule
 from world import World
@@ -26,9 +28,14 @@ def after_act(world: World) -> None:
         terms(accounts, told)
         entries(world, "the statements", {name: list(ledger.statement(name)) for name in accounts})
         balances(ledger, told)
+        moved_amounts(told)
         held_amounts(ledger, accounts.values(), told)
         counters(db, told)
         entries(world, "the feed", statements_of_feed(world))
+        if card_orders.ARE_KNOWN:
+            reports.transfers(world)
+    if card_orders.ARE_KNOWN:
+        reports.of_one_moment(world)
     all_run(world)
 
 
@@ -94,24 +101,40 @@ def balances(ledger: flotilla.Ledger, told: Told) -> None:
                  (legs for _, outcome in told for legs in outcome.posted.values()))
 
 
+def moved_amounts(told: Told) -> None:
+    """Nothing stops a forced payment, and chosen amounts follow from the orders before them."""
+    sums: collections.Counter[str] = collections.Counter()
+    for order, outcome in told:
+        if order.must_move:
+            require_sums(f"the legs of {order.id} ({outcome.result})",
+                         dict(outcome.posted.get(order.id, {})), [order.must_move(sums)])
+        for legs in outcome.posted.values():
+            sums.update(legs)
+
+
 def counters(db: flotilla.Client, told: Told) -> None:
     require_sums("the counters", {row.key.decode(): row.number for row in db.scan(COUNTERS)},
                  (outcome.added for _, outcome in told))
 
 
 def held_amounts(ledger: flotilla.Ledger, accounts: Iterable[flotilla.Account], told: Told) -> None:
-    """A pending transfer that no client has ended holds its debit, until it expires."""
+    """A pending transfer that no client has ended holds what remains of it, until it expires."""
     moment = max(account.at for account in accounts)
     ended = {outcome.ends for _, outcome in told}
+    extended = {outcome.extends for _, outcome in told}
     debits = []
     for order, outcome in told:
         if outcome.pending and order.id not in ended:
             found = ledger.look_up(order.id)
-            right = ("pending", "expired") if time.time() >= order.expires_s else ("pending",)
+            may_expire = time.time() >= order.expires_s and order.id not in extended
+            right = ("pending", "expired") if may_expire else ("pending",)
             Rule.ONCE.require(found and found.state in right,
                               f"{order.id} has {order.expires_s - time.time():.1f} s left: {found}")
             if found and (not found.ended_at or found.ended_at > moment):
-                debits.append({name: max(0, -amount) for name, amount in outcome.pending.items()})
+                rest = collections.Counter(outcome.pending)
+                for _, step in told:
+                    rest.update(step.changed.get(order.id, {}))
+                debits.append({name: max(0, -amount) for name, amount in rest.items()})
     require_sums("the held amounts", {account.id: account.held for account in accounts}, debits)
 
 

@@ -17,7 +17,7 @@ def names(text: str) -> set[str]:
 READ_ONLY = names("""
     help|manual|version|get|scan|watch|export|top, completion bash|zsh|fish|candidates,
     ledger account|accounts|entries|changes|show|pending|check|statement|balance|look-up,
-    ledger counter-statement|counter-balance|key-outcome,
+    ledger counter-statement|counter-balance|key-outcome|transfers|trial-balance,
     lease show|list, hold show|list, backup list|verify, standby lost-writes, feed list, cert show,
     admin status|nodes|ranges|hot|contention|metrics|check|replicas, admin range show,
     admin members list, admin settings get, admin rules get|check, admin schedulers list,

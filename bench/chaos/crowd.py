@@ -70,14 +70,18 @@ class Crowd:
         self.told: list[tuple[Order, Outcome]] = []
         self.repeats = 0
         self._random = random.Random(seed)
-        self._customers = [self._worker_for(customers.Customer(name, seed).live())
-                           for name in customers.NAMES]
+        self._people = [customers.Customer(name, seed) for name in customers.NAMES]
+        self._customers = [self._worker_for(person.live()) for person in self._people]
         self._workers = self._customers + [Worker(self._repeat_any) for _ in range(REPEATERS)]
 
     def _worker_for(self, life: Iterator[Order]) -> Worker:
         return Worker(lambda: self.place(next(life)))
 
     def start(self) -> None:
+        """Even the first act finds card payments of each kind in the books."""
+        for habit in self._people[0].card_habits():
+            for order in habit():
+                self.place(order)
         for worker in self._workers:
             worker.start()
 

@@ -26,6 +26,8 @@ class Outcome:
     posted: dict[str, Legs] = dataclasses.field(default_factory=dict)  # by transfer
     pending: Legs | None = None
     ends: str | None = None  # a pending transfer
+    extends: str | None = None  # likewise, for longer than any run
+    changed: Mapping[str, Legs] = dataclasses.field(default_factory=dict)  # added to what remains
     added: Mapping[str, int] = dataclasses.field(default_factory=dict)  # by counter
     terms: Mapping[tuple[str, str], object] = dataclasses.field(default_factory=dict)
 
@@ -37,6 +39,7 @@ class Order:
     payer: str | None = None  # whose freeze must stop it
     expires_s: float = float("inf")  # at the earliest, as Unix time
     is_repeatable: bool = True
+    must_move: Callable[[Legs], Legs] | None = None  # given the balances; nothing: it is declined
 
 
 def sale(payer: str, amount: int) -> Legs:

@@ -6,7 +6,9 @@ import pathlib
 import random
 from collections.abc import Callable
 
+import card_orders
 import customers
+import flotilla
 import orders
 from crowd import Crowd
 from late_proxy import Duplicates
@@ -26,6 +28,7 @@ class World:
         self.crowd = Crowd(self.pair.new_client(), seed)
         self.operator = Operator(self.pair, self.crowd, say)
         self.archived: set[str] = set()  # transfers whose entries may have left the statements
+        self.reported: dict[str, flotilla.Account] = {}  # by the last audit
         self._numbers = itertools.count(1)
 
     def start(self) -> None:
@@ -34,7 +37,8 @@ class World:
         primary.servers.admin("settings", "set", "retention", "1h")
         if self.safeguards:
             primary.servers.admin("settings", "set", "safeguards", "on")
-        for account in orders.BANK, orders.SELLER, *customers.NAMES:
+        promos = map(card_orders.promo_of, customers.NAMES)
+        for account in orders.BANK, orders.SELLER, *customers.NAMES, *promos:
             primary.db.ledger(orders.LEDGER).open(account, "EUR",
                                                   floor=None if account == orders.BANK else 0)
         self.pair.run_feed()

@@ -20,7 +20,7 @@ from ledger_scene import HUGE, flotilla
 ODD = 'zoë/"\\%'  # an account, and a transfer
 ACCOUNTS = ["ada", "archived", "bank", "old", "older", ODD]
 TRANSFERS = ["fund", ODD, "refund", "ride", "fare", "voided", "expired", "hotel", "tip", "too-much",
-             "stranger", "no-legs", "guarded", "forgotten", "of-1971"]
+             "stranger", "no-legs", "guarded", "forgotten", "of-1971", "minibar", "night"]
 CENT = {"bank": -1, "ada": 1}
 
 
@@ -62,6 +62,8 @@ def fill(c):
         shop.authorize("voided", CENT)
         shop.void("voided")
         shop.authorize("hotel", {"ada": -40, "bank": 40}, expires_in=86400)
+        shop.adjust("minibar", "hotel", {"ada": -5, "bank": 5})
+        shop.post("night", "hotel", {"ada": -15, "bank": 15}, keep_open=True, forced=True)
         shop.authorize("tip", CENT)
         shop.transfer("forgotten", {"bank": -7, "archived": 7})
         for call in (lambda: shop.authorize("too-much", {"ada": -5000, "bank": 5000}),
@@ -187,7 +189,8 @@ class OneForm(unittest.TestCase):
                 leg["currency"], leg["decimals"] = ("EUR", 2) if exists else (None, None)
             self.assertEqual(console(self.c, "transfer", name), shown)
 
-            line = without(transfer, "ended_at", "posting", "reversals", "more_reversals")
+            line = without(transfer, "ended_at", "posting", "reversals", "more_reversals",
+                           "postings", "adjustments", "remaining")
             line.update(without(transfer.get("decline", {}), "index", "refusal"),
                         legs=[without(leg, "reversed") for leg in transfer["legs"]],
                         transfer=name, declined="decline" in transfer)
@@ -211,7 +214,7 @@ class OneForm(unittest.TestCase):
             self.assertEqual((shown["reversals"], shown["reversal_count"]), (expected, 1))
 
     def test_pending_transfers_agree(self):
-        amounts = {"hotel": "-40", "tip": "1"}
+        amounts = {"hotel": "-30", "tip": "1"}
         printed = {one["id"]: self.common(one) for one in shell(self.c, "pending", "ada", "--json")}
         self.assertCountEqual(console(self.c, "pending", "ada")["transfers"],
                               [{**self.at_console(printed[name]), "amount": amount}
@@ -223,12 +226,21 @@ class OneForm(unittest.TestCase):
             printed = shell(self.c, "entries", account, "--with-pending", "--json")[:-1]
             entries = [self.common(entry) for entry in printed]
             kinds |= {entry["kind"] for entry in entries}
-            self.assertEqual(paths_in(entries[0]), set(FORMS["Entry"]))
+            self.assertEqual(paths_in(entries[0]), set(FORMS["Entry"]) - {"record"})
             shown = console(self.c, "entries", account)["entries"]
             self.assertEqual([without(each, "summary") for each in shown], as_keys(printed[::-1]))
             self.assertCountEqual(self.fed("entry", account=account),
                                   [without(entry, "posted", "held") for entry in entries])
         self.assertEqual(kinds, {"transfer", "pending", "posting", "reversal", "void", "expiry"})
+
+    def test_a_consumer_that_knows_no_adjustments_gets_the_balances(self):
+        [ada] = shell(self.c, "account", "ada", "--json")
+        entries = self.fed("entry", account="ada")
+        legs = [leg for line in self.fed("transfer", state="posted") for leg in line["legs"]
+                if leg["account"] == "ada"]
+        for parts, field, balance in [(entries, "amount", "posted"), (legs, "amount", "posted"),
+                                      (entries, "held_amount", "held")]:
+            self.assertEqual(sum(int(part[field]) for part in parts), int(ada[balance]))
 
     def test_an_opening_entry_moves_nothing_in_a_feed(self):
         [shown] = console(self.c, "entries", "archived")["entries"]
@@ -239,7 +251,8 @@ class OneForm(unittest.TestCase):
 
     def test_a_customers_statement_hides_what_is_held(self):
         entry, *_, summary = shell(self.c, "entries", "ada", "--json")
-        self.assertEqual(set(FORMS["Entry"]) - set(entry), {"held_amount", "held", "available"})
+        self.assertEqual(set(FORMS["Entry"]) - set(entry),
+                         {"held_amount", "held", "available", "record"})
         self.assertEqual(set(summary["closing"]), {"posted", "at", "time"})
 
     def test_lost_writes_add_the_fields_and_keep_every_row(self):
@@ -258,6 +271,7 @@ class OneForm(unittest.TestCase):
             self.assertEqual(ends[f"@ledger:shop/t:{hash_of(name)}/end"],
                              {field: shown[field] for field in ("state", "ended_at", "posting")
                               if field in shown})
+        self.assertEqual(len(ends), 3, "a step does not end its pending transfer")
         self.assertIn(("decision", "old", True),
                       [(line.get("type"), line.get("subject"), line.get("done")) for line in lost])
         self.assertEqual(self.fed("end") + self.fed("decision"), [])
