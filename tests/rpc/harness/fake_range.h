@@ -32,7 +32,7 @@ void fake_store_done(struct range_store *store);
 struct router {
     uint64_t ups, downs, replies, flushes, ticks;
     uint64_t node_ups[8], node_downs[8]; /* by node id */
-    uint64_t next_number, out_of_order;  /* of replies of at least 8 bytes that begin with it */
+    uint64_t next_number, out_of_order;  /* of replies that have it in bytes 1 to 7 */
     uint64_t next_us;                    /* of router_next_us; a tick makes it UINT64_MAX */
     struct buf last_reply;
     enum status answer;

@@ -20,7 +20,7 @@ enum status router_replies(struct router *router, uint64_t node_id, struct slice
     if (frame.len >= 8) {
         uint64_t number;
         memcpy(&number, frame.data, 8);
-        if (router->next_number++ != number) router->out_of_order++;
+        if (router->next_number++ != number >> 8) router->out_of_order++;
     }
     return router->answer;
 }

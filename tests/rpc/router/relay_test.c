@@ -103,7 +103,7 @@ static void count_number(void *ctx, struct range_session *session, struct slice 
     struct numbers *numbers = ctx;
     uint64_t number;
     memcpy(&number, frame.data, 8);
-    numbers->out_of_order += numbers->received++ != number;
+    numbers->out_of_order += numbers->received++ != number >> 8;
 }
 
 /* Volume, both ways, in messages of one frame and of many: all of it, in order. */
@@ -117,7 +117,7 @@ Test(rpc_relay, everything_passes_in_order) {
     ECHO_WAIT(loop, router.node_ups[2] == 1 || sent_to_two(SLICE_EMPTY));
     for (uint64_t round = 0; round < 200; round++) {
         for (uint64_t i = 0; i < round; i++, sent++) {
-            memcpy(frame, &sent, 8);
+            memcpy(frame + 1, &sent, 7); /* the first byte is its kind */
             cr_assert(sent_to_two(slice_make(frame, 8 + (size_t)(sent % 392))));
         }
         node_turn(loop, 500);
