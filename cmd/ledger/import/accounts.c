@@ -74,6 +74,7 @@ static void note_existing(struct import_account *account, const struct ledger_ac
     account->exists = true;
     account->terms = found->terms;
     account->posted = found->balances.available + found->balances.held;
+    account->had_money = account->posted != 0;
     account->turnover = account->posted < 0 ? -account->posted : account->posted;
 }
 

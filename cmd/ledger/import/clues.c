@@ -14,7 +14,7 @@ struct doubt {
 struct column {
     struct doubt unsettled, other; /* the column's topic tells what the other doubt is */
     struct buf first_value;
-    bool varies, has_settled;
+    bool has_settled;
     uint64_t fitting_signs;
     struct doubt positive_purchases;
     bool has_negative_payment;
@@ -23,7 +23,10 @@ struct column {
 struct import_clues {
     struct import_job *job;
     uint64_t first_balance_line, last_balance_line;
-    bool has_minus, is_net, explains_net;
+    struct doubt unmarked, marked_cr;   /* of the amounts */
+    uint64_t amount_count, amount_line; /* the line is the last one's */
+    bool is_debit;                      /* the last amount */
+    bool is_net, explains_net;
     struct column columns[IMPORT_COLUMNS_MAX];
 };
 
@@ -66,6 +69,16 @@ static void note(struct doubt *doubt, const struct import_row *row, struct slice
     buf_assign(&doubt->value, value);
 }
 
+void import_clues_take_amount(struct import_clues *clues, const struct import_row *row,
+                              const struct import_number *amount) {
+    clues->amount_count++;
+    clues->amount_line = row->line;
+    clues->is_debit = amount->has_sign ? amount->is_negative
+                                       : clues->job->forms.unmarked == IMPORT_UNMARKED_DEBIT;
+    if (!amount->has_sign) note(&clues->unmarked, row, SLICE_EMPTY);
+    if (amount->says_credit) note(&clues->marked_cr, row, SLICE_EMPTY);
+}
+
 static bool is_yes(struct slice value) {
     return scan_is_among(value, "true,t,yes,y,1,x,ja,wahr,oui");
 }
@@ -84,12 +97,8 @@ static bool is_unsettled(enum import_topic topic, struct slice value) {
 /* Whether the type of a statement's row contradicts the sign that its amount would get. */
 static bool take_type(struct import_clues *clues, struct column *column,
                       const struct import_row *row, struct slice type) {
-    const struct import_forms *forms = &clues->job->forms;
-    struct import_number number;
-    if (!import_row_number(row, IMPORT_AMOUNT, &number)) return false;
-    const bool is_debit =
-        number.has_sign ? number.is_negative : forms->unmarked == IMPORT_UNMARKED_DEBIT;
-    clues->has_minus |= number.is_negative;
+    if (clues->amount_line != row->line) return false;
+    const bool is_debit = clues->is_debit;
     if (!is_debit && scan_is_among(type, "purchase")) note(&column->positive_purchases, row, type);
     column->has_negative_payment |= is_debit && scan_is_among(type, "payment");
     const int direction = import_direction_of(type);
@@ -122,6 +131,7 @@ static bool casts_doubt(struct import_clues *clues, size_t index, const struct i
     case IMPORT_ABOUT_NET:
         return !clues->explains_net && has_other_digits(value, row);
     case IMPORT_ABOUT_ACCOUNT:
+        if (column->first_value.len == 0) buf_assign(&column->first_value, value);
         return clues->job->account && !slice_equal(value, slice_from_buf(&column->first_value));
     default:
         return false;
@@ -140,8 +150,6 @@ void import_clues_take(struct import_clues *clues, const struct import_row *row)
         struct column *column = &clues->columns[i];
         const struct slice value = import_reader_field(reader, i);
         if (value.len == 0) continue;
-        if (column->first_value.len == 0) buf_assign(&column->first_value, value);
-        column->varies |= !slice_equal(value, slice_from_buf(&column->first_value));
         if (moves && is_unsettled(reader->topics[i], value) &&
             !import_reader_selects(reader, IMPORT_ONLY, i))
             note(&column->unsettled, row, value);
@@ -162,45 +170,58 @@ static bool is_left_to_balances(const struct import_clues *clues, const struct d
            (doubt->count > 1 || doubt->line != oldest || doubt->starts_at_zero);
 }
 
+bool import_clues_explain_unmarked(const struct import_clues *clues) {
+    for (size_t i = 0; i < clues->job->reader.header_count; i++)
+        if (clues->columns[i].fitting_signs == clues->amount_count) return true;
+    /* Debits raise a card's balance, so a credit must be seen to raise this one. */
+    return is_left_to_balances(clues, &clues->unmarked) &&
+           (clues->marked_cr.count == 0 || is_left_to_balances(clues, &clues->marked_cr));
+}
+
 static bool are_signs_open(const struct import_job *job) {
     const struct import_columns *columns = &job->reader.columns;
     return columns->shape == IMPORT_STATEMENT && !import_columns_have(columns, IMPORT_DIRECTION) &&
-           !job->reader.options.names.given[IMPORT_DIRECTION][0] && !job->forms.negates;
+           !job->reader.options.names.given[IMPORT_DIRECTION][0] && !job->forms.negates &&
+           job->forms.unmarked != IMPORT_UNMARKED_CREDIT;
 }
 
 /* In advice, @ stands for the column's name, and # for the value. NULL: the doubt is unfounded. */
 static const char *advice_on(const struct import_clues *clues, size_t index) {
     static const char on_status[] = "which may not mean settled; leave such rows out with --except "
                                     "'@=#', or list the values that count in --only '@=A,B'";
+    const struct import_forms *forms = &clues->job->forms;
     const struct column *column = &clues->columns[index];
     switch (clues->job->reader.topics[index]) {
     case IMPORT_ABOUT_STATUS:
-        return column->varies || clues->job->reader.options.selector_count > 0 ? on_status : NULL;
+        return on_status;
     case IMPORT_ABOUT_STATE:
         return column->has_settled ? on_status : NULL;
     case IMPORT_ABOUT_TYPE:
         /* Some banks give a refund the type of the purchase. */
         if (!are_signs_open(clues->job) ||
-            (clues->has_minus && column->other.count <= column->fitting_signs))
+            (forms->has_minus && column->other.count <= column->fitting_signs))
             return NULL;
         return "but the amount has the opposite sign; give --direction-column '@' if the amounts "
-               "have no signs, --negate if theirs are reversed, or --ignore-column '@' if it is "
-               "no direction";
+               "have no signs, --negate if theirs are reversed, or --unmarked credit if "
+               "positive amounts are money in";
     case IMPORT_ABOUT_FEE:
         return "and that fee would be lost; book it with --fee-column '@' --fee-account ACCOUNT, "
                "and add --fee-included if the amounts are net of it";
     case IMPORT_ABOUT_REFUND:
+        if (forms->has_refund_rows) return NULL;
         return "so money went back on a date that the row does not give; export the refunds as "
-               "rows of their own, and then give --ignore-column '@'";
+               "rows of their own, and say so with --refund-rows";
     case IMPORT_ABOUT_NET:
         return clues->job->reader.options.names.given[IMPORT_AMOUNT][0]
                    ? NULL
                    : "which differs from the amount; choose one of them with --amount-column, or "
                      "book the difference with --fee-column";
     default:
+        if (import_name_is(clues->job->reader.header[index], forms->counterparty_column))
+            return NULL;
         return "unlike in earlier rows, but --account books all rows to one account; give "
                "--account-column '@' in its place, select rows with --only '@=#', or give "
-               "--ignore-column '@' if it names the other side";
+               "--counterparty-column '@' if it names the other side";
     }
 }
 
@@ -237,7 +258,7 @@ static void judge_column(const struct import_clues *clues, size_t index) {
     if (column->positive_purchases.count > 0 && column->has_negative_payment && are_signs_open(job))
         refuse(job, index, &column->positive_purchases,
                "but the account would receive the amount; give --negate for a card's statement, or "
-               "--ignore-column '@' if the account is the seller's");
+               "--unmarked credit if the account is the seller's");
     const char *advice = column->other.count > 0 ? advice_on(clues, index) : NULL;
     if (!advice) return;
     if (!is_left_to_balances(clues, &column->other))

@@ -288,7 +288,8 @@ static void advise_on_draft(const struct import_job *job) {
 }
 
 static int judge(struct import_job *job) {
-    const int exit_code = import_judge_transfers(job);
+    int exit_code = import_judge_transfers(job);
+    if (exit_code == CMD_OK) exit_code = import_check_openings(job);
     if (exit_code != CMD_OK) return exit_code;
     if (job->refused > 0) {
         common_complain_text(job->session->command,

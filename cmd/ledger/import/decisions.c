@@ -53,6 +53,9 @@ const char *import_decisions_apply(const struct import_decisions *decisions, str
     struct import_forms *forms = &job->forms;
     forms->negates = decisions->negate;
     forms->negates_balances = decisions->negate_balances;
+    forms->has_refund_rows = decisions->refund_rows;
+    forms->has_full_numbers = decisions->full_numbers;
+    forms->counterparty_column = slice_from_text(decisions->counterparty_column);
     forms->kept_lines = decisions->keep_lines;
     if (strcmp(decisions->unmarked, "debit") == 0) forms->unmarked = IMPORT_UNMARKED_DEBIT;
     if (strcmp(decisions->unmarked, "credit") == 0) forms->unmarked = IMPORT_UNMARKED_CREDIT;

@@ -6,8 +6,8 @@
 
 struct import_decisions {
     struct config_list only, except, ignored;
-    char *keep_lines, *unmarked, *fee_account, *fee_payer, *fee_sign;
-    bool negate, negate_balances, fee_included;
+    char *keep_lines, *unmarked, *fee_account, *fee_payer, *fee_sign, *counterparty_column;
+    bool negate, negate_balances, fee_included, refund_rows, full_numbers;
 };
 
 #define IMPORT_DECISION(type, name, kind, field, usual, choices, help) \
@@ -23,6 +23,13 @@ struct import_decisions {
                         "a column that seems to affect the money, but does not"),                  \
         IMPORT_DECISION(type, "keep-lines", CONFIG_TEXT, keep_lines, "", "",                       \
                         "the numbers of lines that look like balances, but are transfers: 2,918"), \
+        IMPORT_DECISION(                                                                           \
+            type, "counterparty-column", CONFIG_TEXT, counterparty_column, "", "",                 \
+            "a column like 'Account' that names the other side of a statement's rows"),            \
+        IMPORT_DECISION(type, "refund-rows", CONFIG_BOOL, refund_rows, "false", "",                \
+                        "each refund that a column mentions also has a row of its own"),           \
+        IMPORT_DECISION(type, "full-numbers", CONFIG_BOOL, full_numbers, "false", "",              \
+                        "account numbers of over 15 digits really end in zeros"),                  \
         IMPORT_DECISION(type, "negate", CONFIG_BOOL, negate, "false", "",                          \
                         "reverse the sign of each amount, as for a card with positive purchases"), \
         IMPORT_DECISION(type, "negate-balances", CONFIG_BOOL, negate_balances, "false", "",        \

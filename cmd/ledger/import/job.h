@@ -32,6 +32,7 @@ struct import_account {
     struct bytesmap_node node; /* its key is the id */
     uint32_t number;           /* its place in the job's list */
     bool exists;
+    bool had_money;            /* at its look-up */
     bool is_busy;              /* a write under way names it */
     uint64_t passed_over_in;   /* the last choice of a batch that left one of its transfers out */
     struct ledger_terms terms; /* its own, or those that it would be opened with */
@@ -57,6 +58,10 @@ struct import_forms {
     enum { IMPORT_UNMARKED_UNKNOWN, IMPORT_UNMARKED_DEBIT, IMPORT_UNMARKED_CREDIT } unmarked;
     bool balances_mark_credits; /* so `unmarked` holds for them too */
     bool negates, negates_balances;
+    bool has_minus;       /* in the column of the amounts */
+    bool doubts_unmarked; /* the balances must prove that amounts without a mark are credits */
+    bool has_refund_rows, has_full_numbers;
+    struct slice counterparty_column;
     const char *kept_lines; /* their numbers, with commas */
     struct import_fees fees;
     struct slice
@@ -93,6 +98,7 @@ struct import_job {
     struct slice unsealed_ids[IMPORT_ACCOUNTS_SHOWN_MAX]; /* the first of those */
     uint64_t first_ms, last_ms;
     uint64_t unselected_rows;
+    bool has_opening; /* among its transfers */
     bool has_closing;
     txn_amount closing; /* what the balance column implies for the time after the last row */
 };
@@ -142,6 +148,7 @@ int import_read_movements(struct import_job *job);  /* movements.c */
 int import_make_transfers(struct import_job *job);  /* transfers.c */
 int import_check_balances(struct import_job *job);  /* transfers.c */
 int import_judge_transfers(struct import_job *job); /* load.c */
+int import_check_openings(struct import_job *job);  /* summaries.c */
 int import_book_transfers(struct import_job *job);  /* load.c */
 int import_seal_accounts(struct import_job *job);   /* accounts.c */
 void import_forget_load(struct import_job *job);    /* load.c */
@@ -183,6 +190,7 @@ struct import_movement {
     struct slice data;
     txn_amount fee;        /* `other` pays it too, to the account of the fees */
     uint64_t day_start_ms; /* 0: the row has a time */
+    bool is_opening;       /* the amount is the balance with which `account` begins */
 };
 
 struct import_transfer {
@@ -192,6 +200,7 @@ struct import_transfer {
     struct ledger_transfer content;
     struct import_account *const *accounts; /* of its legs */
     uint64_t day_start_ms;                  /* 0: its row has a time */
+    bool is_opening;                        /* of its first leg's account */
 };
 
 /* These two replace what `out` holds. */

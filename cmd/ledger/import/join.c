@@ -33,6 +33,7 @@ static bool join_account(struct import_job *job, const struct import_job *file,
     struct import_account *joint = import_job_account(job, own->node.key);
     if (job->account_count > known) {
         joint->exists = own->exists;
+        joint->had_money = own->had_money;
         joint->terms = own->terms;
         joint->posted = own->posted;
         joint->turnover = own->turnover;
@@ -73,6 +74,7 @@ int import_join_file(struct import_job *job) {
     job->refused += file->refused;
     job->empty_rows += file->empty_rows;
     job->unselected_rows += file->unselected_rows;
+    job->has_opening |= file->has_opening;
     job->stopped_load = file->stopped_load;
     for (size_t i = 0; i < file->account_count; i++)
         if (!join_account(job, file, file->accounts[i])) return CMD_FAILED;
@@ -94,6 +96,12 @@ static void judge_repeat(struct join *join, const struct import_transfer *repeat
         return;
     }
     const struct import_origin first = import_job_origin(join->job, join->last->line);
+    if (first.line == 0) {
+        import_job_refuse(join->job, repeat->line,
+                          "%s has one too; give it only for the account's oldest file",
+                          first.file->name);
+        return;
+    }
     import_job_refuse(join->job, repeat->line,
                       "%s, line %" PRIu64
                       " has the id '%.*s' too, with other content; if these are "

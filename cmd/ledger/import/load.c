@@ -188,7 +188,8 @@ static int run_load(struct import_job *job) {
 }
 
 static int judge_again(struct import_job *job) {
-    const int exit_code = judge_by_calls(job);
+    int exit_code = judge_by_calls(job);
+    if (exit_code == CMD_OK) exit_code = import_check_openings(job);
     if (exit_code != CMD_OK) return exit_code;
     return job->refused == 0 ? import_check_closings(job) : CMD_FAILED;
 }

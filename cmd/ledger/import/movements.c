@@ -27,7 +27,8 @@ struct pass {
     struct buf error, id, record;
     bool needs_flag;
     uint64_t remarks;
-    uint64_t now_ms; /* when the pass began */
+    uint64_t now_ms;                /* when the pass began */
+    uint64_t noon_ms, day_start_ms; /* of the last row without a time */
     /* For each role, the last terms that the name of its column was found to fit. */
     struct ledger_terms fitting[IMPORT_ROLES];
     struct import_summaries summaries;
@@ -57,7 +58,11 @@ static bool take_date(struct pass *pass, struct import_movement *movement) {
         wrong =
             import_date_moment(&pass->date, &forms->zone, &pass->needs_flag, &movement->time_ms);
     if (wrong) return reject_field(pass, IMPORT_DATE, wrong);
-    movement->day_start_ms = import_date_day_start(&pass->date, &forms->zone);
+    if (pass->date.has_time) return true;
+    if (movement->time_ms != pass->noon_ms)
+        pass->day_start_ms = import_date_day_start(&pass->date, &forms->zone);
+    pass->noon_ms = movement->time_ms;
+    movement->day_start_ms = pass->day_start_ms;
     if (movement->day_start_ms > 0 && movement->time_ms >= pass->now_ms)
         movement->time_ms = movement->day_start_ms;
     return true;
@@ -153,11 +158,13 @@ static bool check_heading(struct pass *pass, enum import_role role,
 static bool check_other_currencies(struct pass *pass, enum import_topic topic,
                                    const struct ledger_terms *terms) {
     const struct import_reader *reader = &pass->job->reader;
-    for (size_t i = 0; i < reader->header_count; i++)
-        if (reader->topics[i] == topic &&
-            !check_named_currency(pass, reader->header[i],
-                                  import_words_currency(import_reader_field(reader, i)), terms))
+    for (size_t i = 0; i < reader->header_count; i++) {
+        if (reader->topics[i] != topic) continue;
+        const struct slice value = import_reader_field(reader, i);
+        if (!scan_is_among(value, terms->currency) &&
+            !check_named_currency(pass, reader->header[i], import_words_currency(value), terms))
             return false;
+    }
     return true;
 }
 
@@ -228,8 +235,11 @@ static bool take_direction(struct pass *pass, txn_amount *amount) {
     const bool is_debit = direction < 0;
     if (direction == 0)
         return reject_field(pass, IMPORT_DIRECTION,
-                            "is neither debit nor credit; if the amounts have signs, give "
-                            "--direction-column none");
+                            pass->job->forms.has_minus
+                                ? "is neither debit nor credit; if the signs of the amounts tell "
+                                  "which, give --direction-column none"
+                                : "is neither debit nor credit, and no amount is negative; write "
+                                  "one of those words, or name another --direction-column");
     if (!is_debit && *amount < 0)
         return reject_field(pass, IMPORT_AMOUNT, "is negative, but a credit; correct one of them");
     if (is_debit && *amount != 0 && (*amount < 0) != pass->job->forms.debits_have_minus)
@@ -385,8 +395,8 @@ static int take_row(void *ctx, const struct import_row *row, struct slice wrong)
         job->empty_rows++;
         return CMD_OK;
     }
-    const int exit_code = import_summaries_take(&pass->summaries, &movement);
-    return exit_code == CMD_OK ? add_row(pass, movement) : exit_code;
+    import_summaries_take(&pass->summaries, &movement);
+    return add_row(pass, movement);
 }
 
 int import_read_movements(struct import_job *job) {

@@ -1,9 +1,10 @@
 /* Records sort by their first fields. They never outlive the process.
  *
  *   movement  made up u8 ‖ id ‖ place u64be ‖ time varint ‖ account varint ‖ other account + 1
- *             varint ‖ amount ‖ has balance u8 ‖ balance ‖ data ‖ fee ‖ day's start varint
+ *             varint ‖ amount ‖ has balance u8 ‖ balance ‖ data ‖ fee ‖ day's start varint ‖
+ *             is opening u8
  *   transfer  time u64be ‖ place u64be ‖ has balance u8 ‖ balance ‖ id ‖ data ‖ leg count varint ‖
- *             each: (account varint ‖ amount) ‖ day's start varint
+ *             each: (account varint ‖ amount) ‖ day's start varint ‖ is opening u8
  *
  * The place is the line, counted so that it grows with time. */
 #include "base/assert.h"
@@ -31,6 +32,7 @@ void import_movement_encode(const struct import_job *job, const struct import_mo
     encode_bytes(out, movement->data);
     txn_amount_encode(out, movement->fee);
     encode_varint(out, movement->day_start_ms);
+    encode_u8(out, movement->is_opening);
 }
 
 static struct import_account *account_at(const struct import_job *job, uint64_t number) {
@@ -53,6 +55,7 @@ struct import_movement import_movement_decode(const struct import_job *job, stru
     movement.data = decode_bytes(&in);
     movement.fee = txn_amount_decode(&in);
     movement.day_start_ms = decode_varint(&in);
+    movement.is_opening = decode_u8(&in);
     ASSERT(decoder_finished(&in));
     return movement;
 }
@@ -73,6 +76,7 @@ void import_transfer_encode(const struct import_job *job, const struct import_tr
         txn_amount_encode(out, content->legs[i].amount);
     }
     encode_varint(out, transfer->day_start_ms);
+    encode_u8(out, transfer->is_opening);
 }
 
 static struct slice copy_to(uint8_t *room, struct slice text) {
@@ -101,6 +105,7 @@ struct import_transfer *import_transfer_decode(const struct import_job *job, str
         legs[i] = (struct ledger_leg){accounts[i]->node.key, txn_amount_decode(&in)};
     }
     head.day_start_ms = decode_varint(&in);
+    head.is_opening = decode_u8(&in);
     ASSERT(decoder_finished(&in));
     content->id = copy_to(texts, id);
     content->data = copy_to(texts + id.len, data);

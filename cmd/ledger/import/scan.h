@@ -37,6 +37,7 @@ static inline bool scan_word(struct slice *rest, const char *word) {
 
 /* One blank, also one that does not break a line, or a thin one. */
 static inline bool scan_blank(struct slice *rest) {
+    if (rest->len == 0 || (rest->data[0] > ' ' && rest->data[0] < 0x80)) return false;
     return scan_word(rest, " ") || scan_word(rest, "\t") || scan_word(rest, "\u00a0") ||
            scan_word(rest, "\u202f") || scan_word(rest, "\u2009");
 }
@@ -61,6 +62,7 @@ static inline bool scan_has_nonzero_digit(struct slice text) {
 
 /* Whether the word is one of those in the list, which has a comma between them. */
 static inline bool scan_is_among(struct slice word, const char *list) {
+    if (word.len == 0) return false;
     for (struct slice rest = slice_from_text(list); rest.len > 0;) {
         const struct slice item = slice_next_item(&rest);
         if (item.len == word.len &&

@@ -8,16 +8,14 @@
 /* It begins as zeros, except for the job. */
 struct import_summaries {
     struct import_job *job;
-    uint64_t row_count, oldest_ms;
-    txn_amount sum;                    /* of the rows so far; it may wrap */
-    uint64_t opening_line, opening_ms; /* line 0: there is none */
-    uint64_t top_line;                 /* of the first row, if that may be the total of the rest */
+    uint64_t row_count;
+    txn_amount sum;    /* of the rows so far; it may wrap */
+    uint64_t top_line; /* of the first row, if that may be the total of the rest */
     txn_amount top_amount;
 };
 
-/* What the reader's current row says. Returns an exit code. */
-int import_summaries_take(struct import_summaries *summaries,
-                          const struct import_movement *movement);
+/* What the reader's current row says. Sets its `is_opening`. */
+void import_summaries_take(struct import_summaries *summaries, struct import_movement *movement);
 void import_summaries_end(const struct import_summaries *summaries);
 
 #endif

@@ -8,6 +8,7 @@
 #include "cmd/ledger/import/scan.h"
 
 #define ORDERS 3U
+#define SPREADSHEET_DIGITS 15U
 
 /* Whether the dates rise or fall, in one of their formats. */
 struct trend {
@@ -18,7 +19,7 @@ struct survey {
     struct import_job *job;
     struct import_clues *clues;
     unsigned fraction_marks; /* those with which some amount has a fraction */
-    bool has_currency_sign, has_json_fraction, has_debit, has_minus;
+    bool has_currency_sign, has_json_fraction, has_debit;
     bool has_cr, has_plus, has_unmarked, has_positive_fee, has_negative_fee;
     uint64_t row_count;
     struct trend trends[ORDERS];
@@ -56,7 +57,7 @@ static void survey_sign(struct survey *survey, enum import_role role,
         survey->has_negative_fee |= number->is_negative;
         survey->has_positive_fee |= !number->is_negative;
     } else if (role == IMPORT_AMOUNT) {
-        survey->has_minus |= number->is_negative;
+        survey->job->forms.has_minus |= number->is_negative;
         survey->has_plus |= number->has_sign && !number->is_negative;
         survey->has_unmarked |= !number->has_sign;
         survey->has_cr |= number->says_credit;
@@ -77,6 +78,7 @@ static void survey_amount(struct survey *survey, const struct import_row *row,
     survey->has_json_fraction |= is_json && !import_number_is_whole(&number, IMPORT_POINT);
     survey->has_currency_sign |= number.currency.len > 0;
     survey_sign(survey, role, &number);
+    if (role == IMPORT_AMOUNT) import_clues_take_amount(survey->clues, row, &number);
     const bool is_debit =
         role == IMPORT_DEBIT || (role == IMPORT_AMOUNT && import_row_direction(row) < 0);
     if (is_debit && !survey->has_debit) forms->debits_have_minus = number.is_negative;
@@ -145,8 +147,19 @@ static bool may_lack_signs(const struct survey *survey) {
     for (enum import_role role = 0; role < IMPORT_ROLES; role++)
         used += import_columns_have(columns, role);
     return columns->shape == IMPORT_STATEMENT && import_columns_have(columns, IMPORT_AMOUNT) &&
-           survey->row_count > 0 && !survey->has_minus && used < reader->header_count &&
+           survey->row_count > 0 && !survey->job->forms.has_minus && used < reader->header_count &&
            !import_columns_have(columns, IMPORT_DIRECTION) && !given[0];
+}
+
+static bool may_mark_only_credits(const struct survey *survey) {
+    const struct import_forms *forms = &survey->job->forms;
+    const struct import_columns *columns = &survey->job->reader.columns;
+    if (!survey->has_unmarked || forms->unmarked != IMPORT_UNMARKED_UNKNOWN ||
+        columns->shape == IMPORT_TRANSFERS || import_columns_have(columns, IMPORT_DIRECTION))
+        return false;
+    /* Legs prove their signs by their sum. */
+    if (forms->has_minus) return survey->has_cr && columns->shape != IMPORT_LEGS;
+    return survey->has_cr || survey->has_plus;
 }
 
 /* These two return NULL, or which flag is needed. */
@@ -156,8 +169,8 @@ static const char *check_signs(const struct survey *survey) {
                            !import_columns_have(columns, IMPORT_DIRECTION);
     if (survey->job->forms.unmarked != IMPORT_UNMARKED_UNKNOWN)
         return has_signs ? NULL : "its columns tell debits from credits; leave out --unmarked";
-    if (has_signs && columns->shape != IMPORT_TRANSFERS && survey->has_unmarked &&
-        (survey->has_cr || (survey->has_plus && !survey->has_minus)))
+    if (survey->job->forms.doubts_unmarked &&
+        (may_lack_signs(survey) || !import_clues_explain_unmarked(survey->clues)))
         return "some amounts are marked as credits, and others have no mark; say what those are "
                "with --unmarked debit or --unmarked credit";
     if (may_lack_signs(survey))
@@ -181,6 +194,31 @@ static const char *check_fees(const struct import_job *job) {
     return NULL;
 }
 
+/* A spreadsheet turns the last digits of every long number to zeros, so one that has kept them
+ * clears the file. False: it has said why. */
+static bool check_long_numbers(const struct import_job *job) {
+    struct slice suspect = SLICE_EMPTY;
+    for (size_t i = 0; i < job->account_count && !job->forms.has_full_numbers; i++) {
+        const struct import_account *account = job->accounts[i];
+        if (account == job->account || account == job->counter_account ||
+            account == job->forms.fees.account)
+            continue;
+        struct slice rest = account->node.key;
+        struct slice digits = scan_digits(&rest);
+        if (rest.len > 0 || digits.len <= SPREADSHEET_DIGITS) continue;
+        scan_bytes(&digits, SPREADSHEET_DIGITS);
+        if (account->node.key.data[0] == '0' || scan_has_nonzero_digit(digits)) return true;
+        suspect = account->node.key;
+    }
+    if (suspect.len == 0) return true;
+    common_complain_text(job->session->command,
+                         "%s: every long account number, such as %.*s, has only zeros after its "
+                         "15th digit, as if a spreadsheet had rounded it; export the accounts as "
+                         "text, or give --full-numbers if they really end so",
+                         job->name, IMPORT_TEXT(suspect));
+    return false;
+}
+
 static void settle_forms(struct survey *survey) {
     struct import_forms *forms = &survey->job->forms;
     if (forms->units == IMPORT_UNITS_UNKNOWN &&
@@ -192,6 +230,7 @@ static void settle_forms(struct survey *survey) {
         forms->order = IMPORT_NEWEST_FIRST;
     if (forms->fees.sign == 0 && !(survey->has_negative_fee && survey->has_positive_fee))
         forms->fees.sign = survey->has_negative_fee ? -1 : 1;
+    forms->doubts_unmarked = may_mark_only_credits(survey);
 }
 
 static int conclude(struct survey *survey) {
@@ -201,7 +240,7 @@ static int conclude(struct survey *survey) {
     const char *wrong = check_signs(survey);
     if (!wrong) wrong = check_fees(job);
     if (wrong) common_complain_text(job->session->command, "%s: %s", job->name, wrong);
-    return is_clear && !wrong ? CMD_OK : CMD_FAILED;
+    return check_long_numbers(job) && is_clear && !wrong ? CMD_OK : CMD_FAILED;
 }
 
 int import_survey(struct import_job *job) {

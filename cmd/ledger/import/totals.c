@@ -23,6 +23,10 @@ void import_totals_count(struct import_job *job, const struct import_transfer *t
 
 static enum rank rank_of(const struct import_job *job, const struct import_account *account) {
     if (account == job->account) return OWN;
+    for (size_t i = 0; i < job->file_count; i++) {
+        const struct import_account *own = job->files[i]->account;
+        if (own && slice_equal(own->node.key, account->node.key)) return OWN;
+    }
     return account->terms.floor.is_set ? OTHER : OUTSIDE;
 }
 

@@ -35,6 +35,7 @@ static enum status add_transfer(struct group *group, const struct import_transfe
     const uint64_t earliest_ms = transfer->day_start_ms > 0 ? transfer->day_start_ms : time_ms;
     if (group->earliest_ms == 0 || earliest_ms < group->earliest_ms)
         group->earliest_ms = earliest_ms;
+    job->has_opening |= transfer->is_opening;
     if (transfer->line > 0) import_totals_count(job, transfer);
     import_transfer_encode(job, transfer, &group->record);
     return import_sorter_add(job->transfers, slice_from_buf(&group->record), &group->error);
@@ -57,9 +58,10 @@ static enum status add_pair(struct group *group, const struct import_movement *m
                                             .leg_count = legs[2].amount != 0 ? 3 : 2,
                                             .legs = legs,
                                             .time_ms = movement->time_ms};
-    return add_transfer(group, &(struct import_transfer){movement->line, movement->has_balance,
-                                                         movement->balance, content, accounts,
-                                                         movement->day_start_ms});
+    return add_transfer(group,
+                        &(struct import_transfer){movement->line, movement->has_balance,
+                                                  movement->balance, content, accounts,
+                                                  movement->day_start_ms, movement->is_opening});
 }
 
 static void refuse_repeated_id(struct group *group, uint64_t line) {
@@ -95,6 +97,7 @@ static enum status add_opening_balance(struct group *group) {
     }
     if (movement.amount == 0) return STATUS_OK;
     movement.day_start_ms = group->earliest_ms - 1;
+    movement.is_opening = true;
     buf_assign(&group->text, SLICE_LITERAL("opening-"));
     buf_append(&group->text, ledger_hash(&job->session->arena, job->account->node.key));
     return add_pair(group, &movement, slice_from_buf(&group->text));
@@ -238,6 +241,8 @@ static void refuse_balance(struct import_job *job, const struct import_transfer 
     struct buf text = {0};
     ledger_decimal_append(&text, expected, job->account->terms.decimals);
     buf_printf(&text, " after the older rows; ");
+    if (job->forms.doubts_unmarked)
+        buf_printf(&text, "give --unmarked debit if only credits are marked. Otherwise, ");
     if (job->forms.unbooked_fees.len > 0)
         buf_printf(&text, "book the fees with --fee-column '%.*s' --fee-account ACCOUNT",
                    IMPORT_TEXT(job->forms.unbooked_fees));

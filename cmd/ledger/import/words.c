@@ -28,9 +28,23 @@ bool import_words_include(struct slice text, const char *list) {
     return false;
 }
 
+/* The simplified text in small letters, as a string in `room`. */
+static struct slice fold(struct slice text, char room[IMPORT_NAME_BYTES_MAX + 1]) {
+    const struct slice simple = import_name_simplify(text, true, (uint8_t *)room);
+    for (size_t i = 0; i < simple.len; i++)
+        if (room[i] >= 'A' && room[i] <= 'Z') room[i] += 'a' - 'A';
+    room[simple.len] = 0;
+    return simple;
+}
+
+/* The list has small letters. It is long and is searched for each row, hence strstr. */
 static bool is_one_of(struct slice text, const char *list) {
-    uint8_t room[IMPORT_NAME_BYTES_MAX];
-    return scan_is_among(import_name_simplify(text, true, room), list);
+    char word[IMPORT_NAME_BYTES_MAX + 1];
+    const size_t len = fold(text, word).len;
+    if (len == 0) return false;
+    for (const char *at = strstr(list, word); at; at = strstr(at + 1, word))
+        if ((at == list || at[-1] == ',') && (at[len] == ',' || at[len] == 0)) return true;
+    return false;
 }
 
 /* ---- columns ---- */
@@ -78,10 +92,9 @@ enum import_topic import_words_topic(struct slice name) {
 /* Codes that are also common words, such as ALL and TOP, are left out. */
 struct slice import_words_currency(struct slice text) {
     static const char known[] =
-        "$,€,£,¥,₹,₩,₽,₺,₪,₴,₦,US$,C$,CA$,A$,AU$,R$,zł,Kč,AED,AFN,AMD,AOA,ARS,AUD,AZN,"
-        "BAM,"
-        "BBD,"
-        "BDT,"
+        "$,€,£,¥,₹,₩,₽,₺,₪,₴,₦,US$,C$,CA$,A$,AU$,R$,zł,Kč,AED,AFN,AMD,AOA,ARS,AUD,"
+        "AZN,"
+        "BAM,BBD,BDT,"
         "BGN,BHD,BIF,BMD,BND,BRL,BSD,BTC,BWP,BYN,BZD,CAD,CDF,CHF,CLP,CNH,CNY,COP,CRC,CZK,DJF,DKK,"
         "DOP,DZD,EGP,ETB,ETH,EUR,FJD,GBP,GEL,GHS,GNF,GTQ,HKD,HNL,HRK,HUF,IDR,ILS,INR,IQD,IRR,ISK,"
         "JMD,JOD,JPY,KES,KGS,KHR,KRW,KWD,KYD,KZT,LAK,LBP,LKR,LYD,MAD,MDL,MGA,MKD,MMK,MOP,MUR,MVR,"
@@ -104,7 +117,10 @@ bool import_words_say_settled(struct slice value) {
                             "paidout,booked,book,cleared,reconciled,captured,processed,executed,"
                             "confirmed,available,done,ok,sent,received,gebucht,umsatzgebucht,"
                             "abgeschlossen,ausgeführt,terminé,effectué,completado,completato,"
-                            "voltooid,concluído");
+                            "voltooid,concluído,finished,credited,debited,transferred,deposited,"
+                            "erfolgreich,bezahlt,verbucht,exécuté,payé,comptabilisé,completada,"
+                            "pagado,eseguito,contabilizzato,geboekt,betaald,wykonana,zrealizowana,"
+                            "zaksięgowana,provedeno,bokförd,bokført,udført");
 }
 
 bool import_words_say_unsettled(struct slice value) {
@@ -138,10 +154,19 @@ static bool is_phrase(struct slice text, const char *phrases) {
     return false;
 }
 
+/* Each phrase and word of a summary has one of these, and few other texts do. */
+static bool has_summary_stem(const char *folded) {
+    static const char *const stems[] = {"balance", "forward", "total", "sum",
+                                        "gesamt",  "saldo",   "solde", "kontostand"};
+    for (size_t i = 0; i < sizeof(stems) / sizeof(stems[0]); i++)
+        if (strstr(folded, stems[i])) return true;
+    return false;
+}
+
 enum import_summary import_words_summary(struct slice value) {
-    uint8_t room[IMPORT_NAME_BYTES_MAX];
-    const struct slice text = import_name_simplify(value, true, room);
-    if (text.len == 0 || scan_at_digit(text)) return IMPORT_NO_SUMMARY;
+    char room[IMPORT_NAME_BYTES_MAX + 1];
+    const struct slice text = fold(value, room);
+    if (text.len == 0 || scan_at_digit(text) || !has_summary_stem(room)) return IMPORT_NO_SUMMARY;
     if (is_phrase(text, "openingbalance,beginningbalance,startingbalance,initialbalance,"
                         "previousbalance,balancebroughtforward,broughtforward,balanceforward,"
                         "balancebf,anfangssaldo,altersaldo,alterkontostand,saldovortrag,"

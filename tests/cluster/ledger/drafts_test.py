@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """An import is a draft until it is sealed: discards, several files at once, and corrections."""
 
-# Takes about 3 s.
+# Takes about 15 s.
 
 import json
 import pathlib
@@ -86,6 +86,20 @@ class Drafts(unittest.TestCase):
         self.assertEqual(self.balances(), {"giro": 600, "card": -700, "world": 100})
         self.assertRegex(self.ledger("entries", "card"), r"(?s)-4\.00.*-6\.00.*-7\.00")
         self.ledger("check")
+
+    def test_only_the_oldest_file_opens_an_account_and_the_totals_cover_all(self) -> None:
+        first, later = ((self.file("date,memo,amount", f"2024-{month}-01,Opening balance,{amount}",
+                                   f"2024-{month}-02,Shop,-1.00", f"2024-{month}-03,Test,-5.00"),
+                         *GIRO, "--except=memo=Test")
+                        for month, amount in [("01", "9.00"), ("02", "8.00")])
+        for files in (*first, "--and", *later), (*later, "--and", *first):
+            self.assertRegex(self.ledger("import", *files, code=1),
+                             r"1\.csv, line 2: .* opening balance.* --skip-lines 2,")
+        words = (*first, "--and", *first, "--and", *later, "--skip-lines=2")
+        self.assertIn("oldest file",
+                      self.ledger("import", *words, "--opening-balance=8.00", code=1))
+        self.assertRegex(self.ledger("import", *words),
+                         r"(?s)skipped 3 rows because.*giro +9\.00 +2\.00 +7\.00")
 
     def test_a_load_follows_a_discard_and_is_discarded_too(self) -> None:
         self.ledger("import", self.file("date,amount", "2024-01-05,-1.00"), *GIRO)

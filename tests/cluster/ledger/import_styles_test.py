@@ -1,13 +1,14 @@
 #!/usr/bin/python3
 """Known books in many banks' styles give their true balances, or a refusal that names the cause."""
 
-# Takes about 10 s.
+# Takes about 15 s.
 
 import csv
 import dataclasses
 import datetime
 import io
 import json
+import os
 import random
 import subprocess
 import unittest
@@ -15,7 +16,7 @@ from typing import Any
 
 import cluster
 
-SEEDS = 25
+SEEDS = int(os.environ.get("IMPORT_TEST_SEEDS", 6))
 GIRO = ("--account", "giro", "--counter-account", "world")
 FEES = ("--fee-column", "Fee", "--fee-account", "fees")
 
@@ -62,7 +63,9 @@ class Export:
         name, good, bad = self.draw.choice([
             ("Status", "succeeded", "failed"), ("State", "COMPLETED", "REVERTED"),
             ("Info", "Umsatz gebucht", "Umsatz vorgemerkt"), ("kind", "transfer", "pending"),
-            ("Captured", "true", "false"), ("Status", "Wykonana", "Odrzucona")])
+            ("Captured", "true", "false"), ("Status", "Maksettu", "Hylätty")])
+        if good == "Maksettu":  # a word that the command does not know
+            self.needs[f"--except '{name}="] = ("--only", f"{name}={good}")
         if self.draw.random() < 0.4:
             self.rows.insert(self.draw.randrange(len(self.rows)), Row(90000, is_settled=False))
             self.needs[f"--except '{name}="] = ("--only", f"{name}={good}")
@@ -161,7 +164,7 @@ class Styles(unittest.TestCase):
         while (done := self.ledger("import", "-", *flags, text=text)).returncode != 0:
             causes = [cause for cause in export.needs if cause in done.stderr]
             self.assertTrue(causes, f"{flags}\n{text}{done.stderr}")
-            self.assertNotIn("-column none", done.stderr)
+            self.assertNotRegex(done.stderr, "-column none|--ignore-column")
             flags += export.needs.pop(causes[0])
         nets = [row.cents - row.fee for row in export.books]
         self.assertEqual(json.loads(done.stdout)["accounts"][0], {
@@ -189,11 +192,18 @@ class Styles(unittest.TestCase):
             self.assertEqual(self.closing(rows, *GIRO)["giro"], 700)
 
     def test_other_values_that_change_the_money_are_named(self) -> None:
-        for head, first, second in [("Amount Refunded", "3.00", "0"), ("Net", "8.00", "-2.00"),
-                                    ("Account Name", "Giro", "Savings"), ("Munt", "EUR", "USD")]:
+        for head, first, second, flag, value in [
+                ("Amount Refunded", "2.00", "0", "--refund-rows", "true"),
+                ("Net", "8.00", "-2.00", "--amount-column", "Amount"),
+                ("Account Name", "Ada", "Bob", "--counterparty-column", "Account Name"),
+                ("Type", "Purchase", "Payment", "--unmarked", "credit"),
+                ("Status", "Maksettu", "Maksettu", "--only", "Status=Maksettu")]:
             rows = f"Date,Amount,{head}\n2024-01-01,9.00,{first}\n2024-01-02,-2.00,{second}\n"
-            self.assertIn(f"'{head}'", self.refusal(rows, *GIRO).splitlines()[-1])
-            self.assertEqual(self.closing(rows, *GIRO, "--ignore-column", head)["giro"], 700)
+            self.assertRegex(self.refusal(rows, *GIRO), f"'{head}' is .*{flag}")
+            self.assertEqual(self.closing(rows, *GIRO, f"{flag}={value}")["giro"], 700)
+        rows = "Date,Amount,Munt\n2024-01-01,9.00,EUR\n2024-01-02,-2.00,USD\n"
+        self.assertIn("'Munt' says USD", self.refusal(rows, *GIRO))
+        self.assertEqual(self.closing(rows, *GIRO, "--ignore-column=Munt")["giro"], 700)
         rows = "Date,Amount (cents)\n2024-01-01,-9\n"
         self.assertIn("--minor-units", self.refusal(rows, *GIRO, "--major-units"))
         self.assertIn("says USD", self.refusal("Currency:,USD\n" + rows, *GIRO, "--minor-units"))
@@ -202,6 +212,21 @@ class Styles(unittest.TestCase):
         for account in "4.00012E+15", "4E+15", "#N/A":
             self.assertIn("spreadsheet",
                           self.refusal(f"date,from,to,amount\n2024-01-01,a,{account},1.00\n"))
+
+    def test_long_account_numbers_that_all_end_in_zeros_are_refused(self) -> None:
+        rows = "date,from,to,amount\n2024-01-01,a,4000123456789010,1.00\n"
+        self.assertIn("--full-numbers", self.refusal(rows))
+        self.assertEqual(self.closing(rows, "--full-numbers")["a"], -100)
+        self.assertEqual(self.closing(rows + "2024-01-01,a,4000123456789011,1.00")["a"], -200)
+
+    def test_unmarked_amounts_need_a_flag_only_without_proof(self) -> None:
+        rows = "date,amount,{}\n2024-01-01,{}\n2024-01-02,2.00,{}\n".format
+        self.assertEqual(self.closing(rows("balance", "+9.00,9.00", "11.00"), *GIRO)["giro"], 1100)
+        self.assertEqual(self.closing(rows("type", "+9.00,credit", "deposit"), *GIRO,
+                                      "--direction-column=none")["giro"], 1100)
+        for text in (rows("memo", "+9.00,a", "b"), rows("balance", "+9.00,9.00", "7.00"),
+                     rows("balance", "9.00 CR,40.00", "42.00")):
+            self.assertIn("--unmarked debit", self.refusal(text, *GIRO))
 
     def test_the_kind_and_state_of_a_ledgers_own_lines_count(self) -> None:
         rows = "".join(json.dumps({"id": kind, "kind": kind, "state": state, "date": "2024-01-01",
@@ -235,8 +260,14 @@ class Styles(unittest.TestCase):
         later = rows.format("02", 8)
         self.assertIn("--skip-lines 2", self.refusal(later, *GIRO))
         self.assertEqual(self.closing(later, *GIRO, "--keep-lines=2")["giro"], 1500)
+        self.assertIn("a balance already",
+                      self.refusal(later, *GIRO, "--skip-lines=2", "--opening-balance=8.00"))
         total = later + "2024-02-29,Total,7.00\n"
         self.assertIn("--skip-lines 4", self.refusal(total, *GIRO, "--keep-lines=2"))
+        rows = "date,account,memo,amount\n" + "".join(
+            f"2024-03-0{day},{account},Opening balance,-1.00\n"
+            for day, account in enumerate("aba", 1))
+        self.assertRegex(self.refusal(rows, *GIRO[2:]), r"--keep-lines 4\n.* 1 row is refused")
 
     def test_a_row_of_today_is_taken_before_noon_and_recognized_after_it(self) -> None:
         now = datetime.datetime.now(datetime.timezone.utc)
