@@ -1,5 +1,6 @@
 /* The stand-in for the router. */
 #include "base/assert.h"
+#include "router/gather.h"
 #include "tests/rpc/harness/fake_range.h"
 
 void router_node_up(struct router *router, uint64_t node_id, uint64_t now_us) {
@@ -19,7 +20,7 @@ enum status router_replies(struct router *router, uint64_t node_id, struct slice
     if (frame.len >= 8) {
         uint64_t number;
         memcpy(&number, frame.data, 8);
-        if (router->next_number++ != number) router->out_of_order++;
+        if (router->next_number++ != number >> 8) router->out_of_order++;
     }
     return router->answer;
 }
@@ -36,4 +37,14 @@ void router_tick(struct router *router, uint64_t now_us) {
 
 uint64_t router_next_us(const struct router *router) {
     return router->next_us;
+}
+
+/* No test of the transport forwards writes, so such a frame closes its stream. */
+enum status router_gather_decline(struct router_peer *peer, struct slice frame) {
+    return STATUS_CORRUPTION;
+}
+
+enum status router_gather(struct router *router, struct router_peer *peer, struct slice frame,
+                          uint64_t now_us) {
+    return router_gather_decline(peer, frame);
 }
