@@ -44,9 +44,13 @@ def forced_transfer(id: str, legs: Legs) -> Order:
                  must_move=lambda _: legs)
 
 
-def forced_posting(id: str, of: str, legs: Legs) -> Order:
-    return Order(id, lambda db: booked(db.ledger(LEDGER).post(id, of, forced=True), ends=of),
-                 must_move=lambda _: legs)
+def late_posting(id: str, of: str, legs: Legs) -> Order:
+    def send(db: Client) -> Outcome:
+        ledger = db.ledger(LEDGER)
+        if (found := ledger.look_up(of)) and found.state == "pending":
+            raise flotilla.Unknown(f"{of} has not expired yet")
+        return booked(ledger.post(id, of, forced=True), ends=of)
+    return Order(id, send, must_move=lambda _: legs)
 
 
 def chargeback(id: str, of: str, legs: Legs) -> Order:

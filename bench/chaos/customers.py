@@ -109,7 +109,7 @@ class Customer:
     def clear_late(self) -> Iterator[Order]:
         fuel, price = next(self.ids), self.amount()
         yield orders.authorization(fuel, self.name, price, 0.001)
-        yield card_orders.forced_posting(next(self.ids), fuel, orders.sale(self.name, price))
+        yield card_orders.late_posting(next(self.ids), fuel, orders.sale(self.name, price))
 
     def use_promo(self) -> Iterator[Order]:
         credit = 2 * self.amount()

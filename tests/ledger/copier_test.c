@@ -624,7 +624,7 @@ static void make_all(const char *calls) {
 }
 
 static const char *const card_calls[] = {
-    "authorize room ada:-40 bob:40 timeout=900000;authorize fuel ada:-8 bob:8 timeout=2000",
+    "authorize room ada:-40 bob:40 timeout=9000;authorize fuel ada:-8 bob:8 timeout=2000",
     "adjust up of=ride ada:-10 bob:10;adjust down of=fuel ada:2 bob:-2",
     "post night of=room ada:-15 bob:15 keep-open;adjust longer of=room timeout=990000",
     "post half of=ride ada:-4 bob:4 keep-open;adjust less of=tip ada:1 bob:-1",
@@ -701,7 +701,7 @@ Test(ledger_copier, a_step_is_left_out_only_with_what_rests_on_it) {
     succeed(all);
     expect(make("adjust longer of=room timeout=990000;post whole of=ride;post all of=tip"),
            "declined withheld;done ada:-30 bob:30;done ada:-3 bob:3;");
-    rig_wait_ms(900000, false);
+    rig_wait_ms(9000, true);
     expect(make("post rest of=room"), "declined expired;");
     cr_assert_eq(rig_check(), 0);
 }
