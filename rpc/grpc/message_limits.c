@@ -104,7 +104,11 @@
     X(update_account_request, SMALL_BYTES, 0, SLACK)                                               \
     X(get_account_request, SMALL_BYTES, 0, SLACK)                                                  \
     X(account_response, SMALL_BYTES, 0, SLACK)                                                     \
-    X(list_accounts_request, SMALL_BYTES, 0, SLACK)                                                \
+    X(list_accounts_request, RPC_MESSAGE_BYTES_MAX, LEDGER_ELEMENTS, LEDGER_FIELDS)                \
+    X(trial_balance_request, RPC_MESSAGE_BYTES_MAX, LEDGER_ELEMENTS, LEDGER_FIELDS)                \
+    X(trial_balance_response, RPC_MESSAGE_BYTES_MAX, LEDGER_ELEMENTS, LEDGER_FIELDS)               \
+    X(list_transfers_request, SMALL_BYTES, 0, SLACK)                                               \
+    X(list_transfers_response, RPC_MESSAGE_BYTES_MAX, LEDGER_ELEMENTS, LEDGER_FIELDS)              \
     X(archive_entries_request, SMALL_BYTES, 0, SLACK)                                              \
     X(transfer_name, SMALL_BYTES, 0, SLACK)                                                        \
     X(list_pending_request, SMALL_BYTES, 0, SLACK)                                                 \
