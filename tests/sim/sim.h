@@ -94,11 +94,27 @@ struct sim_options {
     X(switches_cancelled, "switches cancelled")                       \
     X(ledger_done, "transfers that ledgers have booked")              \
     X(ledger_postings, "postings among them")                         \
-    X(ledger_reversals, "reversals among them")                       \
-    X(ledger_imports, "imported ones among them")                     \
-    X(ledger_declined, "transfers that they have declined")           \
+    X(ledger_parts, "postings that left the rest held")               \
+    X(ledger_excesses, "postings of more than was held")              \
+    X(ledger_late, "postings after an expiry")                        \
+    X(ledger_raises, "authorizations raised")                         \
+    X(ledger_lowerings, "authorizations lowered")                     \
+    X(ledger_deadlines, "deadlines moved")                            \
+    X(ledger_forced, "transfers that passed only by force")           \
+    X(ledger_chosen, "transfers with chosen amounts")                 \
+    X(ledger_overtaken, "choices that a rival has changed")           \
+    X(ledger_reversals, "reversals")                                  \
+    X(ledger_imports, "imported transfers")                           \
+    X(ledger_declined, "transfers that ledgers have declined")        \
     X(ledger_expiries, "pending transfers that expired")              \
     X(ledger_closed, "accounts closed")                               \
+    X(ledger_repaired, "card payments booked beside repairs")         \
+    X(ledger_account_lists, "lists of accounts")                      \
+    X(ledger_trial_balances, "trial balances")                        \
+    X(ledger_transfer_lists, "lists of a period's transfers")         \
+    X(ledger_pending_lists, "lists of pending transfers")             \
+    X(ledger_paged, "reports of several pages")                       \
+    X(ledger_statements, "exact statements with transfers")           \
     X(busy, "requests refused by a full queue")                       \
     X(memory_mib, "MiB at most, all processes, summed over seeds")
 

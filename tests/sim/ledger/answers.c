@@ -99,25 +99,6 @@ static bool is_true_of_account(const struct trial *trial) {
     return has_terms(trial) && is_true_of_balances(trial, &trial->call->answer.accounts->balances);
 }
 
-static bool is_true_of_list(const struct trial *trial) {
-    const struct books_answer *answer = &trial->call->answer;
-    uint32_t missing = 0;
-    for (uint32_t account = 0; account < BOOKS_ACCOUNTS; account++)
-        if (history_state_at(trial->history, account, trial->ts)->terms.state != 0)
-            missing |= 1U << account;
-    for (const struct books_told_account *told = answer->accounts;
-         told < answer->accounts + answer->account_count; told++) {
-        const struct history_state *state =
-            history_state_at(trial->history, told->number, trial->ts);
-        if (!(missing >> told->number & 1) || !history_same_terms(&told->terms, &state->terms) ||
-            told->balances.available != state->available || told->balances.held != state->held ||
-            told->balances.exact == (state->terms.state == LEDGER_IMPORTING))
-            return false;
-        missing &= ~(1U << told->number);
-    }
-    return missing == 0 || answer->has_more;
-}
-
 /* ---- statements ---- */
 
 static bool same_entries(const struct books_entry *a, const struct books_entry *b) {
@@ -158,9 +139,22 @@ static bool has_all_entries(const struct trial *trial) {
     return shown == statement->count;
 }
 
+static bool has_records(const struct trial *trial) {
+    const struct books_call *call = trial->call;
+    for (size_t i = 0; i < call->statement.count; i++) {
+        const struct books_entry *entry = &call->statement.entries[i];
+        const bool is_due = call->request.with_transfers && entry->kind != LEDGER_OPENING;
+        if (is_due != (entry->record != NULL)) return false;
+        if (is_due && !history_tells(entry->record,
+                                     history_fate_at(trial->history, entry->id, call->told_ts)))
+            return false;
+    }
+    return true;
+}
+
 static bool is_true_of_statement(const struct trial *trial) {
     const struct books_statement *statement = &trial->call->statement;
-    if (subject_state(trial)->terms.state == 0) return false;
+    if (subject_state(trial)->terms.state == 0 || !has_records(trial)) return false;
     if (statement->is_inexact)
         return subject_state(trial)->terms.state == LEDGER_IMPORTING ||
                trial->call->request.until > trial->call->asked_ts ||
@@ -171,26 +165,23 @@ static bool is_true_of_statement(const struct trial *trial) {
 
 /* ---- transfers ---- */
 
-static bool is_told(const struct books_told_transfer *told, const struct history_fate *fate) {
-    return fate && told->content == fate->content->number && told->version == fate->version &&
-           memcmp(told->legs.amounts, fate->legs.amounts, sizeof(fate->legs.amounts)) == 0;
-}
-
 /* For an id that has an outcome. */
 static bool is_outcome(const struct books_answer *answer, const struct books_content *content,
                        const struct history_fate *fate) {
     if (fate->content != content) return answer->result == LEDGER_MISMATCH;
     return answer->result == (fate->cause == LEDGER_CAUSE_NONE ? LEDGER_DONE : LEDGER_DECLINED) &&
            answer->cause == fate->cause && answer->cause_account == fate->cause_account &&
-           answer->transfer_count == 1 && is_told(answer->transfers, fate);
+           answer->transfer_count == 1 && history_tells(answer->transfers, fate);
 }
 
 static bool is_true_of_transfer(const struct trial *trial) {
     const struct books_call *call = trial->call;
     const struct history_fate *fate = history_fate_at(trial->history, call->subject, trial->ts);
     if (fate) return is_outcome(&call->answer, call->contents[0], fate);
-    return call->answer.result == LEDGER_INVALID &&
-           history_verdict_at(trial->history, call->contents[0], trial->ts).is_unbalanced;
+    if (call->answer.result != LEDGER_INVALID) return false;
+    const struct history_verdict verdict =
+        history_verdict_at(trial->history, call->contents[0], trial->ts);
+    return verdict.is_unbalanced || verdict.is_ambiguous;
 }
 
 static bool is_true_of_void(const struct trial *trial) {
@@ -206,9 +197,9 @@ static bool is_true_of_void(const struct trial *trial) {
 
 static enum ledger_transfer_state state_of(const struct history_fate *fate, uint64_t ts) {
     if (fate->cause != LEDGER_CAUSE_NONE) return LEDGER_IS_DECLINED;
-    if (history_is_open(fate, ts)) return LEDGER_IS_PENDING;
-    if (fate->end == LEDGER_VOID) return LEDGER_IS_VOIDED;
-    return fate->end == LEDGER_EXPIRY ? LEDGER_IS_EXPIRED : LEDGER_IS_POSTED;
+    if (history_is_open(fate, ts) || books_adjusts(fate->content)) return LEDGER_IS_PENDING;
+    if (!fate->last_step || history_step_at(fate, ts)->ts >= fate->end_ts) return LEDGER_IS_POSTED;
+    return fate->end == LEDGER_VOID ? LEDGER_IS_VOIDED : LEDGER_IS_EXPIRED;
 }
 
 static bool is_true_of_look_up(const struct trial *trial) {
@@ -217,7 +208,9 @@ static bool is_true_of_look_up(const struct trial *trial) {
     const struct books_told_transfer *told = call->answer.transfers;
     uint32_t count;
     if (call->answer.result == LEDGER_NOT_FOUND) return !fate;
-    if (!is_told(told, fate) || told->state != state_of(fate, trial->ts)) return false;
+    if (!history_tells(told, fate) || told->state != state_of(fate, trial->ts) ||
+        !history_tells_steps(told, fate, trial->ts))
+        return false;
     const struct books_legs reversed =
         history_reversed(trial->history, call->subject, trial->ts, &count);
     for (uint32_t account = 0; account < BOOKS_ACCOUNTS; account++) {
@@ -225,25 +218,6 @@ static bool is_true_of_look_up(const struct trial *trial) {
         if (told->reversed.amounts[account] != (sum < 0 ? -sum : sum)) return false;
     }
     return told->reversal_count == count;
-}
-
-static bool is_pending_here(const struct trial *trial, const struct history_fate *fate) {
-    return history_is_open(fate, trial->ts) && books_name(&fate->legs, trial->call->subject);
-}
-
-static bool is_true_of_pending(const struct trial *trial) {
-    const struct history *history = trial->history;
-    const struct books_answer *answer = &trial->call->answer;
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < answer->transfer_count; i++) {
-        const struct books_told_transfer *told = &answer->transfers[i];
-        const struct history_fate *fate =
-            &history->fates[history->books->contents[told->content]->id];
-        if (!is_pending_here(trial, fate) || !is_told(told, fate)) return false;
-    }
-    for (uint32_t id = 0; id < history->id_count; id++)
-        count += is_pending_here(trial, &history->fates[id]);
-    return count == answer->transfer_count || answer->has_more;
 }
 
 /* If an import is written, the moment is that of its commit. */
@@ -275,11 +249,10 @@ static bool is_true_of_import(const struct trial *trial) {
 
 static bool is_true(const struct trial *trial) {
     static bool (*const judges[])(const struct trial *) = {
-        [LEDGER_OPEN_ACCOUNT] = is_true_of_opening,   [LEDGER_UPDATE_ACCOUNT] = is_true_of_update,
-        [LEDGER_GET_ACCOUNT] = is_true_of_account,    [LEDGER_LIST_ACCOUNTS] = is_true_of_list,
-        [LEDGER_MAKE_TRANSFER] = is_true_of_transfer, [LEDGER_VOID_TRANSFER] = is_true_of_void,
-        [LEDGER_GET_TRANSFER] = is_true_of_look_up,   [LEDGER_LIST_PENDING] = is_true_of_pending,
-        [LEDGER_STATEMENT] = is_true_of_statement,    [LEDGER_IMPORT] = is_true_of_import,
+        [LEDGER_OPEN_ACCOUNT] = is_true_of_opening, [LEDGER_UPDATE_ACCOUNT] = is_true_of_update,
+        [LEDGER_GET_ACCOUNT] = is_true_of_account,  [LEDGER_MAKE_TRANSFER] = is_true_of_transfer,
+        [LEDGER_VOID_TRANSFER] = is_true_of_void,   [LEDGER_GET_TRANSFER] = is_true_of_look_up,
+        [LEDGER_STATEMENT] = is_true_of_statement,  [LEDGER_IMPORT] = is_true_of_import,
         [LEDGER_REDACT] = is_true_of_redaction};
     const enum ledger_op op = trial->call->request.op;
     if (trial->call->answer.result == LEDGER_NOT_FOUND && op != LEDGER_GET_TRANSFER)
@@ -303,6 +276,10 @@ static void judge_news(struct history *history, const struct books_call *call) {
 void history_judge_answer(struct history *history, const struct books_call *call) {
     const struct books_answer *answer = &call->answer;
     struct trial trial = {history, call, call->asked_ts};
+    if (books_call_reports(call)) {
+        history_judge_report(history, call);
+        return;
+    }
     while (!is_true(&trial)) {
         trial.ts = history_next_ts(history, trial.ts);
         if (trial.ts > call->told_ts || trial.ts == UINT64_MAX)

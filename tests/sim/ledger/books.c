@@ -70,17 +70,22 @@ struct expirer_port {
     struct sim_router *router;
 };
 
+/* Only the replay knows which of the timeouts that were asked for is in force. */
 static void judge_expiry(const struct expirer_port *port, const struct txn_command *write) {
     const struct sim *sim = port->router->host.sim;
     struct arena arena = {0};
     struct ledger_key end;
     bool is_due = false;
     ASSERT(ledger_key_decode(&arena, write->ops->key, &end) && end.row == LEDGER_ROW_END);
-    for (uint32_t i = 0; i < port->books->content_count && !is_due; i++) {
+    for (uint32_t i = 0; i < port->books->content_count; i++) {
         const struct books_content *content = port->books->contents[i];
-        is_due = content->transfer.timeout_ms > 0 &&
-                 content->asked_ms + content->transfer.timeout_ms <= sim_wall_ms(sim) &&
-                 slice_equal(ledger_hash(&arena, content->transfer.id), end.hash);
+        struct books_content *pending =
+            port->books->contents[books_adjusts(content) ? content->of : content->id];
+        if (content->transfer.timeout_ms == 0 ||
+            !slice_equal(ledger_hash(&arena, pending->transfer.id), end.hash))
+            continue;
+        pending->expiry_sent_ms = max_u64(pending->expiry_sent_ms, sim_wall_ms(sim));
+        is_due |= content->asked_ms + content->transfer.timeout_ms <= sim_wall_ms(sim);
     }
     arena_done(&arena);
     if (!is_due) port->books->early_end = arena_copy(&port->books->arena, write->ops->key);
@@ -133,8 +138,7 @@ static void turn_to_primary(struct books_call *call) {
     call->is_for_standby = false;
     if (call->asked_ts == 0) call->asked_ts = books_newest_ts(call->books);
     call->request.cursor = SLICE_EMPTY;
-    memory_free(call->statement.entries);
-    call->statement = (struct books_statement){0};
+    books_forget_pages(call);
 }
 
 static void end_call(struct books_call *call, const struct ledger_reply *reply) {
@@ -145,7 +149,8 @@ static void end_call(struct books_call *call, const struct ledger_reply *reply) 
     books->open--;
     if (call->request.op == LEDGER_MAKE_TRANSFER)
         books->contents[call->contents[0]->number]->is_declined = reply->result != LEDGER_DONE;
-    if (call->answer.transfer_count > 0) books->told_version = call->answer.transfers->version;
+    if (call->answer.transfer_count > 0 && !books_call_reports(call))
+        books->told_version = call->answer.transfers->version;
     if (call->subject == books->guest && books->guest + 1 < BOOKS_ACCOUNTS &&
         call->request.op == LEDGER_UPDATE_ACCOUNT && call->answer.account_count > 0 &&
         call->answer.accounts->terms.state == LEDGER_CLOSED)
@@ -176,13 +181,13 @@ static void on_reply(void *ctx, const struct ledger_reply *reply) {
         return;
     }
     if (reply->result >= LEDGER_DENIED ||
-        (reply->result == LEDGER_INVALID && call->request.op != LEDGER_MAKE_TRANSFER))
+        (reply->result == LEDGER_INVALID && call->request.op != LEDGER_MAKE_TRANSFER &&
+         call->request.op != LEDGER_LIST_PENDING))
         sim_broken(books->sim, "a sound ledger serves a valid call", "call %d about %u: %.*s",
                    call->request.op, call->subject, (int)reply->text.len,
                    (const char *)reply->text.data);
-    const bool is_page = call->request.op == LEDGER_STATEMENT && reply->result == LEDGER_DONE;
-    if (is_page) books_keep_page(call, reply);
-    if ((is_page || call->request.op == LEDGER_REDACT) && reply->cursor.len > 0) {
+    if (reply->result == LEDGER_DONE) books_keep_page(call, reply);
+    if (reply->result == LEDGER_DONE && reply->cursor.len > 0) {
         call->request.cursor = arena_copy(&books->arena, reply->cursor);
         send_later(call, 0);
         return;
@@ -328,8 +333,12 @@ void books_read_all(struct books *books) {
                                                 .request = {.op = LEDGER_STATEMENT,
                                                             .id = books->names[account],
                                                             .newest_first = account % 2,
-                                                            .with_pending = true}});
+                                                            .with_pending = true,
+                                                            .with_transfers = true}});
     books_begin(books, &(struct books_call){.request.op = LEDGER_LIST_ACCOUNTS});
+    books_begin(books, &(struct books_call){.request.op = LEDGER_TRIAL_BALANCE});
+    books_begin(books, &(struct books_call){
+                           .request = {.op = LEDGER_LIST_TRANSFERS, .with_pending = true}});
 }
 
 void books_judge(struct books *books) {
@@ -337,8 +346,8 @@ void books_judge(struct books *books) {
     history_free(books->history);
     books->history = history;
     if (books->early_end.len > 0)
-        sim_broken(books->sim, "a pending transfer never expires early", "%.*s",
-                   (int)books->early_end.len, (const char *)books->early_end.data);
+        sim_broken(books->sim, HISTORY_RULE_EARLY, "%.*s", (int)books->early_end.len,
+                   (const char *)books->early_end.data);
     for (size_t i = books->first_call; i < books->call_count; i++)
         if (books->calls[i]->answer.result != 0) history_judge_answer(history, books->calls[i]);
     const uint64_t newest_ts = books_newest_ts(books);
@@ -351,8 +360,8 @@ void books_judge(struct books *books) {
 bool books_have_expired(const struct books *books, uint64_t moment_ms) {
     for (uint32_t id = 0; id < books->history->id_count; id++) {
         const struct history_fate *fate = &books->history->fates[id];
-        if (history_is_open(fate, UINT64_MAX) && fate->deadline_ms > 0 &&
-            fate->deadline_ms <= moment_ms)
+        if (history_is_open(fate, UINT64_MAX) && fate->last_step->deadline_ms > 0 &&
+            fate->last_step->deadline_ms <= moment_ms)
             return false;
     }
     return true;
@@ -366,23 +375,6 @@ void books_move(struct books *books, struct site *site, uint64_t at_ts) {
     for (uint32_t i = 0; i < books->content_count; i++)
         books->contents[i]->asked_ts = min_u64(books->contents[i]->asked_ts, at_ts);
     books_start(books, site);
-}
-
-void books_count(const struct books *books, struct sim_life *life) {
-    const struct history *history = books->history;
-    for (const struct history_fate *fate = history->fates;
-         fate < history->fates + history->id_count; fate++) {
-        if (!fate->content) continue;
-        const bool is_done = fate->cause == LEDGER_CAUSE_NONE;
-        *(is_done ? &life->ledger_done : &life->ledger_declined) += 1;
-        life->ledger_reversals += is_done && fate->content->transfer.kind == LEDGER_REVERSAL;
-        life->ledger_imports += fate->content->transfer.time_ms > 0;
-        life->ledger_postings += fate->end == LEDGER_POSTING;
-        life->ledger_expiries += fate->end == LEDGER_EXPIRY;
-    }
-    for (uint32_t account = 0; account < BOOKS_ACCOUNTS; account++)
-        life->ledger_closed +=
-            history_state_at(history, account, UINT64_MAX)->terms.state == LEDGER_CLOSED;
 }
 
 uint64_t books_call_count(const struct books *books) {
@@ -407,7 +399,7 @@ void books_free(struct books *books) {
     reset_servers(books->servers, NULL);
     reset_servers(books->standby_servers, NULL);
     for (size_t i = 0; i < books->call_count; i++)
-        memory_free(books->calls[i]->statement.entries);
+        books_forget_pages(books->calls[i]);
     history_free(books->history);
     archiving_free(books->archiving);
     memory_free((void *)books->calls);

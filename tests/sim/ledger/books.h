@@ -20,7 +20,7 @@ void books_stop(struct books *books, bool gives_up);
 bool books_are_idle(const struct books *books);
 /* Makes a pending transfer that nobody posts or voids. */
 void books_leave_pending(struct books *books, uint64_t timeout_ms);
-/* Asks for every account's whole statement, and for the list of accounts. */
+/* Asks for every account's whole statement, and for the reports of the whole ledger. */
 void books_read_all(struct books *books);
 /* The cluster must be at rest. Replays its history, and judges all that it has answered. */
 void books_judge(struct books *books);

@@ -9,7 +9,8 @@
 #define BOOKS_ORDER_PREFIX "order/"
 #define BOOKS_NONE UINT32_MAX
 #define BOOKS_CONTENTS_MAX 2048U
-#define BOOKS_LEGS_MAX 4U
+#define BOOKS_LEGS_MAX 6U
+#define BOOKS_NAMES_MAX 3U /* of a report: accounts or prefixes */
 #define BOOKS_IMPORTS_MAX 3U
 
 enum {
@@ -22,6 +23,12 @@ enum {
     BOOKS_FIRST_GUEST = BOOKS_FIRST_IMPORTED + 3, /* these are opened and closed in turn */
     BOOKS_ACCOUNTS = 24,
 };
+
+enum { BOOKS_EUR, BOOKS_USD, BOOKS_CURRENCIES };
+
+static inline uint32_t books_currency_of(uint32_t account) {
+    return account < BOOKS_WORLD ? BOOKS_USD : BOOKS_EUR;
+}
 
 /* An amount for each account. */
 struct books_legs {
@@ -37,13 +44,30 @@ static inline bool books_name(const struct books_legs *legs, uint32_t account) {
  * has won. */
 struct books_content {
     uint32_t number;
-    uint32_t id, of; /* an id is the number of its first content */
-    uint32_t order;  /* the row outside the ledger that it inserts, or BOOKS_NONE */
-    struct books_legs legs;
+    uint32_t id, of;        /* an id is the number of its first content */
+    uint32_t order;         /* the row outside the ledger that it inserts, or BOOKS_NONE */
+    struct books_legs legs; /* they balance, with estimates for the amounts that are chosen */
+    enum ledger_choice choices[BOOKS_ACCOUNTS];
+    bool has_choices;
     struct ledger_transfer transfer;
-    bool is_declined;  /* a client has heard so */
-    uint64_t asked_ts; /* the oracle's newest timestamp when it was made up */
-    uint64_t asked_ms; /* the true time of day then */
+    bool is_declined;        /* a client has heard so */
+    uint64_t asked_ts;       /* the oracle's newest timestamp when it was made up */
+    uint64_t asked_ms;       /* the true time of day then */
+    uint64_t expiry_sent_ms; /* likewise, when an expirer has last tried to end its id */
+};
+
+static inline bool books_adjusts(const struct books_content *content) {
+    return content->transfer.kind == LEDGER_PENDING && content->of != BOOKS_NONE;
+}
+
+static inline bool books_is_step(const struct books_content *content) {
+    return content->transfer.kind == LEDGER_POSTING || books_adjusts(content);
+}
+
+/* Stands for a sequence of ids. */
+struct books_ids {
+    uint32_t count, last;
+    uint64_t checksum;
 };
 
 struct books_told_account {
@@ -56,9 +80,11 @@ struct books_told_account {
 struct books_told_transfer {
     uint32_t content;
     enum ledger_transfer_state state;
-    uint64_t version, ended_at;
+    uint64_t version, ended_at, deadline_ms;
+    bool forced;
+    struct books_ids postings, adjustments;
     uint32_t reversal_count;
-    struct books_legs legs, reversed;
+    struct books_legs legs, reversed, rest;
 };
 
 struct books_entry {
@@ -67,12 +93,13 @@ struct books_entry {
     enum ledger_kind kind;
     bool imported;
     txn_amount posted_change, held_change;
-    txn_amount available, held; /* after it */
+    txn_amount available, held;               /* after it */
+    const struct books_told_transfer *record; /* if a statement has brought it along */
 };
 
 struct books_answer {
     enum ledger_result result; /* 0: there is none */
-    bool replayed, has_more;
+    bool replayed;
     enum ledger_cause cause;
     uint32_t cause_account; /* BOOKS_ACCOUNTS: none */
     uint32_t account_count, transfer_count;
@@ -89,6 +116,23 @@ struct books_statement {
     struct ledger_balances closing;
 };
 
+struct books_total {
+    uint64_t accounts;
+    txn_amount debits, credits, held;
+};
+
+/* All pages of a list or a trial balance. */
+struct books_report {
+    uint64_t at;
+    uint32_t pages;
+    bool has_drifted; /* they are of different moments */
+    bool is_inexact;
+    struct books_told_account *accounts;
+    struct books_told_transfer *transfers;
+    size_t account_count, account_cap, transfer_count, transfer_cap;
+    struct books_total totals[BOOKS_CURRENCIES][BOOKS_NAMES_MAX + 1]; /* by books_group_of */
+};
+
 struct books_call {
     struct books *books;
     struct sim_timer timer;
@@ -100,6 +144,7 @@ struct books_call {
     uint64_t asked_ts, told_ts;
     struct books_answer answer;
     struct books_statement statement;
+    struct books_report report;
 };
 
 /* What lives in a router's process. */
@@ -150,6 +195,12 @@ static inline bool books_call_writes(const struct books_call *call) {
            op == LEDGER_VOID_TRANSFER || op == LEDGER_IMPORT || op == LEDGER_REDACT;
 }
 
+static inline bool books_call_reports(const struct books_call *call) {
+    const enum ledger_op op = call->request.op;
+    return op == LEDGER_LIST_ACCOUNTS || op == LEDGER_TRIAL_BALANCE ||
+           op == LEDGER_LIST_TRANSFERS || op == LEDGER_LIST_PENDING;
+}
+
 /* ---- books.c ---- */
 /* Sends a copy of what the call asks. */
 void books_begin(struct books *books, const struct books_call *call);
@@ -174,5 +225,9 @@ struct books_legs books_legs_of(const struct books *books, const struct ledger_r
 struct books_answer books_keep_reply(struct books *books, const struct ledger_request *request,
                                      const struct ledger_reply *reply);
 void books_keep_page(struct books_call *call, const struct ledger_reply *page);
+void books_forget_pages(struct books_call *call);
+void books_ids_add(struct books_ids *ids, uint32_t id);
+/* Which of a trial balance's prefixes the name counts under; BOOKS_NAMES_MAX: none. */
+uint32_t books_group_of(const struct ledger_request *request, struct slice name);
 
 #endif

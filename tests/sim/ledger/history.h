@@ -6,6 +6,9 @@
 
 #include "tests/sim/ledger/clients.h"
 
+#define HISTORY_NO_ACCOUNT BOOKS_ACCOUNTS
+#define HISTORY_RULE_EARLY "a pending transfer never expires early"
+
 struct history_row {
     uint64_t ts;
     struct slice key, value;
@@ -36,6 +39,16 @@ struct history_account {
     uint64_t redacted_place;      /* of its newest redaction */
 };
 
+/* A pending transfer as it was made, or as an adjustment or a posting has left it. */
+struct history_step {
+    const struct history_step *before;
+    uint64_t ts;
+    struct books_legs rest;
+    uint64_t deadline_ms;        /* as recorded; 0: it has none */
+    uint64_t earliest_expiry_ms; /* by the true time of its request */
+    struct books_ids postings, adjustments;
+};
+
 /* What has become of an id. */
 struct history_fate {
     const struct books_content *content; /* NULL: nothing */
@@ -43,10 +56,11 @@ struct history_fate {
     enum ledger_cause cause;
     uint32_t cause_account;
     struct books_legs legs;
-    uint32_t original; /* of a posting or reversal that was done */
+    uint32_t original; /* of an adjustment, a posting or a reversal that was done */
+    uint32_t entered;  /* bits: the accounts in which it has an entry */
+    const struct history_step *last_step; /* NULL: it is no pending transfer that was done */
     enum ledger_kind end;
-    uint64_t end_ts; /* 0: it has none */
-    uint32_t posting;
+    uint64_t end_ts;      /* 0: it has none */
     uint64_t redacted_ts; /* 0: it has its data */
     bool was_news;        /* an answer has had it without `replayed` */
 };
@@ -76,13 +90,38 @@ const struct history_fate *history_fate_at(const struct history *history, uint32
 uint64_t history_next_ts(const struct history *history, uint64_t ts);
 
 static inline bool history_is_open(const struct history_fate *fate, uint64_t ts) {
-    return fate->content && fate->ts <= ts && fate->cause == LEDGER_CAUSE_NONE &&
-           fate->content->transfer.kind == LEDGER_PENDING &&
-           (fate->end_ts == 0 || fate->end_ts > ts);
+    return fate->last_step && fate->ts <= ts && (fate->end_ts == 0 || fate->end_ts > ts);
 }
 
 static inline txn_amount history_debit(txn_amount amount) {
     return amount < 0 ? -amount : 0;
+}
+
+static inline txn_amount history_magnitude(txn_amount amount) {
+    return amount < 0 ? -amount : amount;
+}
+
+static inline bool history_same_amounts(const struct books_legs *a, const struct books_legs *b) {
+    return memcmp(a->amounts, b->amounts, sizeof(a->amounts)) == 0;
+}
+
+static inline bool history_moves(const struct books_legs *legs) {
+    return !history_same_amounts(legs, &(struct books_legs){0});
+}
+
+static inline bool history_balances(const struct books_legs *legs) {
+    txn_amount sums[BOOKS_CURRENCIES] = {0};
+    for (uint32_t account = 0; account < BOOKS_ACCOUNTS; account++)
+        sums[books_currency_of(account)] += legs->amounts[account];
+    return sums[BOOKS_EUR] == 0 && sums[BOOKS_USD] == 0;
+}
+
+/* `fate` may be NULL. */
+static inline bool history_tells(const struct books_told_transfer *told,
+                                 const struct history_fate *fate) {
+    return fate && told->content == fate->content->number && told->version == fate->version &&
+           told->forced == fate->content->transfer.forced &&
+           history_same_amounts(&told->legs, &fate->legs);
 }
 
 /* ---- replay.c ---- */
@@ -109,9 +148,20 @@ bool history_is_redacted(const struct history *history, const struct books_call 
 struct history_verdict {
     uint32_t causes[BOOKS_ACCOUNTS + 1]; /* bits by cause: of each account, and of none */
     bool is_unbalanced;
+    bool is_ambiguous; /* it would reverse a pending transfer that has several postings */
+    bool needs_force, has_excess;
+    uint32_t exempt; /* bits: the accounts whose terms have no say */
     uint32_t original;
     struct books_legs legs, posted_change, held_change;
+    struct books_legs rest; /* of its pending transfer, afterwards */
 };
+
+/* Adds an objection, and is false. */
+static inline bool history_object(struct history_verdict *verdict, enum ledger_cause cause,
+                                  uint32_t account) {
+    verdict->causes[account] |= 1U << cause;
+    return false;
+}
 
 /* What the content would meet and do if it were judged directly after `ts`. */
 struct history_verdict history_verdict_at(const struct history *history,
@@ -119,8 +169,6 @@ struct history_verdict history_verdict_at(const struct history *history,
 /* Whether the verdict has this objection at some moment of the period. */
 bool history_objects(const struct history *history, const struct books_content *content,
                      enum ledger_cause cause, uint32_t account, uint64_t from_ts, uint64_t to_ts);
-/* Why the id cannot be posted or voided then. */
-enum ledger_cause history_why_not_open(const struct history *history, uint32_t id, uint64_t ts);
 /* The sum of its reversals' legs, and their number. */
 struct books_legs history_reversed(const struct history *history, uint32_t id, uint64_t ts,
                                    uint32_t *ret_count);
@@ -129,6 +177,31 @@ struct ledger_terms history_changed_terms(struct ledger_terms terms,
 bool history_same_bounds(const struct ledger_terms *a, const struct ledger_terms *b);
 /* In what a client can see of them. */
 bool history_same_terms(const struct ledger_terms *a, const struct ledger_terms *b);
+
+/* ---- authorizations.c ---- */
+
+/* NULL: it was no pending transfer then. */
+const struct history_step *history_step_at(const struct history_fate *fate, uint64_t ts);
+/* Why the id cannot be adjusted, posted or voided then. */
+enum ledger_cause history_why_not_open(const struct history *history, uint32_t id, uint64_t ts);
+/* Works out what an adjustment or a posting moves and leaves. False: the verdict objects. */
+bool history_resolve_step(const struct history *history, const struct ledger_transfer *asked,
+                          uint64_t ts, struct history_verdict *verdict);
+/* `done` is the pending transfer itself, an adjustment or a posting. */
+void history_take_step(struct history *history, struct history_fate *pending,
+                       const struct history_fate *done, const struct books_legs *rest);
+bool history_tells_steps(const struct books_told_transfer *told, const struct history_fate *fate,
+                         uint64_t ts);
+
+/* ---- choices.c ---- */
+
+/* Replaces the estimates in the verdict's legs, and objects if the sources fall short. */
+void history_choose(const struct history *history, const struct books_content *content, uint64_t ts,
+                    struct history_verdict *verdict);
+
+/* ---- reports.c ---- */
+
+void history_judge_report(const struct history *history, const struct books_call *call);
 
 /* ---- check.c ---- */
 

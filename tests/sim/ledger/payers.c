@@ -15,6 +15,9 @@ struct order {
     struct ledger_transfer transfer;
     struct ledger_leg legs[2];
     uint64_t version, ended_at; /* as they were told first */
+    struct order *pending;      /* that it is, adjusts or posts; or NULL */
+    uint32_t from;              /* the account that pays */
+    txn_amount held;            /* by its own answer and those of its steps, unless it has ended */
 };
 
 struct payer {
@@ -34,6 +37,7 @@ struct payers {
     bool is_frozen; /* the last account, which only the first payer changes */
     struct order orders[ORDERS_MAX];
     uint32_t order_count;
+    struct order *authorized; /* the newest pending transfer that was done */
     struct payer each[PAYERS];
     uint64_t answers;
     bool are_paying;
@@ -51,15 +55,42 @@ static struct slice numbered(struct payers *all, uint64_t number) {
 
 /* ---- requests ---- */
 
+/* An adjustment or a posting. */
+static void make_step(const struct payers *all, struct order *order, struct order *pending) {
+    struct ledger_transfer *transfer = &order->transfer;
+    txn_amount amount = 1 + draw(all, 20);
+    order->pending = pending;
+    transfer->of = pending->transfer.id;
+    transfer->legs = order->legs;
+    transfer->leg_count = draw(all, 3) ? 2 : 0;
+    transfer->kind = draw(all, 3) ? LEDGER_POSTING : LEDGER_PENDING;
+    if (transfer->kind == LEDGER_POSTING) {
+        transfer->keep_open = draw(all, 2);
+        transfer->may_exceed = draw(all, 2);
+        transfer->forced = draw(all, 3) == 0;
+    } else {
+        if (transfer->leg_count == 0 || draw(all, 2)) transfer->timeout_ms = 1 + draw(all, 500);
+        if (draw(all, 2)) amount = -amount;
+    }
+    order->legs[0] = (struct ledger_leg){pending->legs[0].account, -amount};
+    order->legs[1] = (struct ledger_leg){pending->legs[1].account, amount};
+}
+
 static struct order *new_order(struct payers *all, const struct order *earlier) {
     struct order *order = &all->orders[all->order_count++];
     const uint32_t from = draw(all, 2) ? 0 : draw(all, ACCOUNTS);
     const txn_amount amount = 1 + draw(all, 50);
     order->transfer.id = numbered(all, all->order_count);
-    if (earlier && earlier->version > 0 && draw(all, 3) == 0) {
+    if (draw(all, 3) == 0) earlier = all->authorized;
+    const bool follows = earlier && earlier->version > 0 && draw(all, 2);
+    if (follows && earlier->transfer.kind == LEDGER_PENDING) {
+        make_step(all, order, earlier->pending);
+        return order;
+    }
+    order->transfer.forced = draw(all, 5) == 0;
+    if (follows) {
         order->transfer.of = earlier->transfer.id;
-        order->transfer.kind =
-            earlier->transfer.kind == LEDGER_PENDING ? LEDGER_POSTING : LEDGER_REVERSAL;
+        order->transfer.kind = LEDGER_REVERSAL;
         return order;
     }
     order->legs[0] = (struct ledger_leg){all->names[from], -amount};
@@ -67,7 +98,13 @@ static struct order *new_order(struct payers *all, const struct order *earlier) 
         (struct ledger_leg){all->names[(from + 1 + draw(all, ACCOUNTS - 1)) % ACCOUNTS], amount};
     order->transfer.legs = order->legs;
     order->transfer.leg_count = 2;
-    if (draw(all, 2)) return order;
+    if (from > 0 && draw(all, 2)) {
+        order->legs[0].choice = LEDGER_CHOICE_UP_TO;
+        order->legs[1] = (struct ledger_leg){order->legs[1].account, .choice = LEDGER_CHOICE_REST};
+    }
+    if (order->transfer.forced || draw(all, 3) == 0) return order;
+    order->pending = order;
+    order->from = from;
     order->transfer.kind = LEDGER_PENDING;
     order->transfer.timeout_ms = draw(all, 500);
     return order;
@@ -106,13 +143,27 @@ static bool hear_version(const struct payer *payer, uint64_t *first, uint64_t to
     return is_first;
 }
 
+static bool is_card_payment(const struct order *order) {
+    const struct ledger_transfer *transfer = &order->transfer;
+    return transfer->forced || transfer->keep_open || transfer->may_exceed ||
+           order->legs->choice != LEDGER_CHOICE_FIXED ||
+           (transfer->kind == LEDGER_PENDING && order->pending != order);
+}
+
 static void take_history(const struct payer *payer, const struct ledger_history *history) {
     struct payers *all = payer->all;
     const struct ledger_record *record = &history->record;
     if (history->end) hear_version(payer, &payer->order->ended_at, history->end->version);
     if (!hear_version(payer, &payer->order->version, record->version) ||
-        record->decline.cause != LEDGER_CAUSE_NONE || record->kind == LEDGER_PENDING)
+        record->decline.cause != LEDGER_CAUSE_NONE)
         return;
+    struct order *pending = payer->order->pending;
+    all->site->sim->life.ledger_repaired += is_card_payment(payer->order);
+    if (pending == payer->order) all->authorized = pending;
+    if (pending && record->leg_count > 0)
+        pending->held -=
+            record->kind == LEDGER_PENDING ? record->legs->amount : record->legs->released;
+    if (record->kind == LEDGER_PENDING) return;
     for (uint32_t i = 0; i < record->leg_count; i++)
         for (uint32_t account = 0; account < ACCOUNTS; account++)
             if (slice_equal(record->legs[i].account, all->names[account]))
@@ -190,13 +241,33 @@ struct payers *payers_start(struct site *site) {
     return all;
 }
 
-static struct slice value_of(struct payers *all, const struct ledger_snapshot *rows,
-                             enum ledger_row row, uint32_t account) {
-    const struct ledger_key key = {row, SLICE_LITERAL(BOOKS_NAME), all->names[account]};
+static struct slice value_at(struct payers *all, const struct ledger_snapshot *rows,
+                             struct ledger_key key) {
+    key.ledger = SLICE_LITERAL(BOOKS_NAME);
     const struct slice bytes = ledger_key_encode(&all->arena, &key);
     for (size_t i = 0; i < rows->count; i++)
         if (slice_equal(rows->rows[i].key, bytes)) return rows->rows[i].value;
     return SLICE_LITERAL("0");
+}
+
+static struct slice value_of(struct payers *all, const struct ledger_snapshot *rows,
+                             enum ledger_row row, uint32_t account) {
+    return value_at(all, rows, (struct ledger_key){row, .account = all->names[account]});
+}
+
+/* An attempt whose answer was lost may have let one expire, so the rows say which have ended. */
+static txn_amount held_of(struct payers *all, const struct ledger_snapshot *rows,
+                          uint32_t account) {
+    txn_amount sum = 0;
+    for (const struct order *order = all->orders; order < all->orders + all->order_count; order++) {
+        if (order->pending != order || order->from != account || order->ended_at > 0) continue;
+        const struct ledger_key key = {LEDGER_ROW_END,
+                                       .hash = ledger_hash(&all->arena, order->transfer.id)};
+        struct ledger_end end;
+        if (!ledger_end_decode(value_at(all, rows, key), 1, &end) || end.kind == LEDGER_PENDING)
+            sum += order->held;
+    }
+    return sum;
 }
 
 void payers_judge(struct payers *payers, const struct ledger_snapshot *last) {
@@ -207,7 +278,7 @@ void payers_judge(struct payers *payers, const struct ledger_snapshot *last) {
         txn_amount held;
         if (!txn_amount_parse(value_of(payers, last, LEDGER_ROW_AVAILABLE, i), &available) ||
             !txn_amount_parse(value_of(payers, last, LEDGER_ROW_HELD, i), &held) ||
-            available + held != payers->posted[i])
+            available + held != payers->posted[i] || held != held_of(payers, last, i))
             sim_broken(sim, RULE_ONCE, "account %u has not the sum of its transfers", i);
     }
     if (!ledger_terms_decode(value_of(payers, last, LEDGER_ROW_TERMS, ACCOUNTS - 1), &terms) ||

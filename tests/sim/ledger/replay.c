@@ -16,6 +16,7 @@
 #define RULE_CLOSED "a closed account has nothing"
 #define RULE_REVERSALS "reversals never exceed their transfer"
 #define RULE_DECLINES "a decline was true at some moment of its call"
+#define RULE_CHOSEN "chosen amounts are right at their transfer's version"
 #define RULE_ASKED "a commit does what a client has asked"
 
 #define BROKEN(commit, rule, format, ...)                                                    \
@@ -54,12 +55,12 @@ static void take_record(struct commit *commit, const struct history_row *row) {
 static void take_end(struct commit *commit, const struct history_row *row, struct slice hash) {
     struct history *history = commit->history;
     for (uint32_t id = 0; id < history->id_count && commit->ended == BOOKS_NONE; id++)
-        if (history_is_open(&history->fates[id], commit->ts) &&
+        if (history->fates[id].last_step &&
             slice_equal(ledger_hash(&history->arena, history->fates[id].content->transfer.id),
                         hash))
             commit->ended = id;
     if (commit->ended == BOOKS_NONE || !ledger_end_decode(row->value, row->ts, &commit->end))
-        BROKEN(commit, RULE_ENDS, "%.*s ends nothing that is open", (int)row->key.len,
+        BROKEN(commit, RULE_ENDS, "%.*s ends no pending transfer", (int)row->key.len,
                row->key.data);
 }
 
@@ -117,6 +118,7 @@ static void expect_entry(struct commit *commit, uint32_t number, struct history_
     entry->held = before.held + entry->held_change;
     MEMORY_RESERVE(account->entries, account->entry_cap, account->entry_count + 1);
     account->entries[account->entry_count++] = due;
+    if (entry->kind <= LEDGER_REVERSAL) commit->history->fates[entry->id].entered |= 1U << number;
     commit->entries_due += entry->held_change != 0 ? 2 : 1;
 }
 
@@ -139,7 +141,23 @@ static void require_consent(const struct commit *commit, const struct books_cont
                "t%u is done despite %s of account %u", content->id, ledger_cause_name(cause),
                account);
     }
+    if (verdict->is_ambiguous)
+        BROKEN(commit, RULE_REVERSALS, "t%u names several postings", content->id);
     if (verdict->is_unbalanced) BROKEN(commit, RULE_ZERO, "t%u does not balance", content->id);
+}
+
+/* The step explains the commit's end row. */
+static void book_step(struct commit *commit, const struct history_fate *fate,
+                      const struct books_legs *rest) {
+    const struct books_content *content = fate->content;
+    struct history_fate *pending = &commit->history->fates[content->of];
+    history_take_step(commit->history, pending, fate, rest);
+    const bool is_open = history_is_open(pending, commit->ts);
+    if (commit->ended != content->of ||
+        commit->end.kind != (is_open ? LEDGER_PENDING : pending->end) ||
+        !slice_equal(commit->end.posting, is_open ? SLICE_EMPTY : content->transfer.id))
+        BROKEN(commit, RULE_ENDS, "t%u leaves t%u with a wrong end", content->id, content->of);
+    commit->ended = BOOKS_NONE;
 }
 
 static void book(struct commit *commit, struct history_fate *fate) {
@@ -147,10 +165,13 @@ static void book(struct commit *commit, struct history_fate *fate) {
     const uint64_t date_ms = content->transfer.time_ms;
     const struct history_verdict verdict =
         history_verdict_at(commit->history, content, commit->ts - 1);
+    if (content->has_choices && !history_same_amounts(&fate->legs, &verdict.legs))
+        BROKEN(commit, RULE_CHOSEN, "t%u has others", content->id);
     require_consent(commit, content, &verdict);
     if (date_ms > 0)
         history_require_open_call(commit->history, LEDGER_IMPORT, content->id, commit->ts);
-    if (memcmp(fate->legs.amounts, verdict.legs.amounts, sizeof(verdict.legs.amounts)) != 0 ||
+    if (!history_same_amounts(&fate->legs, &verdict.legs) ||
+        (fate->deadline_ms > 0) != (content->transfer.timeout_ms > 0) ||
         commit->order != content->order ||
         (date_ms > 0 ? fate->version >> MVCC_TS_COUNTER_BITS != date_ms
                      : fate->version != commit->ts))
@@ -165,9 +186,10 @@ static void book(struct commit *commit, struct history_fate *fate) {
                                              verdict.held_change.amounts[account]},
                                             commit->ts,
                                             date_ms});
-    if (content->transfer.kind == LEDGER_POSTING &&
-        (commit->ended != content->of || commit->end.kind != LEDGER_POSTING))
-        BROKEN(commit, RULE_ENDS, "t%u does not end t%u", content->id, content->of);
+    if (books_is_step(content))
+        book_step(commit, fate, &verdict.rest);
+    else if (content->transfer.kind == LEDGER_PENDING)
+        history_take_step(commit->history, fate, fate, &verdict.legs);
 }
 
 static void decide(struct commit *commit, const struct ledger_record *record) {
@@ -204,27 +226,26 @@ static bool was_voided(const struct books *books, uint32_t id) {
 static void end_pending(struct commit *commit) {
     struct history *history = commit->history;
     struct history_fate *fate = &history->fates[commit->ended];
+    const struct history_step *last = fate->last_step;
+    if (fate->end_ts > 0 || (commit->end.kind != LEDGER_VOID && commit->end.kind != LEDGER_EXPIRY))
+        BROKEN(commit, RULE_ENDS, "t%u ends twice, or lacks a step's record", commit->ended);
     fate->end = commit->end.kind;
     fate->end_ts = commit->ts;
-    if (fate->end == LEDGER_POSTING) {
-        fate->posting = books_number_of(history->books, commit->end.posting);
-        const struct history_fate *posting = &history->fates[fate->posting];
-        if (posting->ts != commit->ts || posting->original != commit->ended)
-            BROKEN(commit, RULE_ENDS, "t%u lacks its posting", commit->ended);
-        return;
-    }
     if (fate->end == LEDGER_VOID && !was_voided(history->books, commit->ended))
         BROKEN(commit, RULE_ASKED, "nobody has voided t%u", commit->ended);
     if (fate->end == LEDGER_VOID)
         history_require_open_call(history, LEDGER_VOID_TRANSFER, commit->ended, commit->ts);
-    if (fate->end == LEDGER_EXPIRY && (fate->content->transfer.timeout_ms == 0 ||
-                                       fate->deadline_ms > commit->ts >> MVCC_TS_COUNTER_BITS))
+    if (fate->end == LEDGER_EXPIRY &&
+        (last->deadline_ms == 0 || last->deadline_ms > commit->ts >> MVCC_TS_COUNTER_BITS))
         BROKEN(commit, "no pending transfer expires before its deadline", "t%u", commit->ended);
+    if (fate->end == LEDGER_EXPIRY &&
+        history->books->contents[commit->ended]->expiry_sent_ms < last->earliest_expiry_ms)
+        BROKEN(commit, HISTORY_RULE_EARLY, "t%u", commit->ended);
     for (uint32_t account = 0; account < BOOKS_ACCOUNTS; account++)
         expect_entry(
             commit, account,
             (struct history_entry){{commit->ts, commit->ended, fate->end,
-                                    .held_change = -history_debit(fate->legs.amounts[account])},
+                                    .held_change = -history_debit(last->rest.amounts[account])},
                                    commit->ts});
 }
 
@@ -249,7 +270,7 @@ static txn_amount set_aside(const struct commit *commit, uint32_t account) {
     txn_amount sum = 0;
     for (uint32_t id = 0; id < history->id_count; id++)
         if (history_is_open(&history->fates[id], commit->ts))
-            sum += history_debit(history->fates[id].legs.amounts[account]);
+            sum += history_debit(history->fates[id].last_step->rest.amounts[account]);
     return sum;
 }
 

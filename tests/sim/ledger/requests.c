@@ -170,12 +170,17 @@ static void spell_out(struct books *books, struct books_content *content) {
         const uint32_t account = (first + i) % BOOKS_ACCOUNTS;
         if (!books_name(&content->legs, account)) continue;
         ASSERT_CMP(transfer->leg_count, <, BOOKS_LEGS_MAX);
+        const enum ledger_choice choice = content->choices[account];
+        const bool has_amount = choice == LEDGER_CHOICE_FIXED || choice == LEDGER_CHOICE_UP_TO;
         legs[transfer->leg_count++] =
-            (struct ledger_leg){books->names[account], content->legs.amounts[account]};
+            (struct ledger_leg){books->names[account],
+                                has_amount ? content->legs.amounts[account] : 0, .choice = choice};
     }
 }
 
 static void send_transfer(struct books *books, struct books_content *content) {
+    if (content->transfer.kind != LEDGER_PENDING && chance(books, 120))
+        content->transfer.forced = true;
     if (chance(books, 150)) add_order(books, content);
     spell_out(books, content);
     const struct books_call call = {.subject = content->id,
@@ -188,7 +193,7 @@ static void send_transfer(struct books *books, struct books_content *content) {
 }
 
 static void choose_legs(struct books *books, struct books_content *content) {
-    const uint32_t payer = chance(books, 300) ? BOOKS_WORLD : some_customer(books);
+    const uint32_t payer = chance(books, 400) ? BOOKS_WORLD : some_customer(books);
     const txn_amount amount = (txn_amount)draw(books, 1, payer == BOOKS_WORLD ? 9 : 5) * UNIT;
     const uint32_t shape = draw(books, 0, 100);
     uint32_t payee = some_customer(books);
@@ -204,9 +209,42 @@ static void choose_legs(struct books *books, struct books_content *content) {
         move(content, payee, BOOKS_FEES, shape % 2 ? UNIT : 0);
 }
 
+static enum ledger_choice some_source(struct books *books) {
+    return chance(books, 600) ? LEDGER_CHOICE_UP_TO : LEDGER_CHOICE_ALL;
+}
+
+static uint32_t customer_after(uint32_t account) {
+    return account + 1 < BOOKS_FIRST_IMPORTED ? account + 1 : BOOKS_FIRST_CUSTOMER;
+}
+
+/* A purchase from two accounts, or a sweep of one or both. */
+static void leave_choices(struct books *books, struct books_content *content) {
+    const uint32_t cash = draw(books, BOOKS_FIRST_CUSTOMER, BOOKS_FIRST_IMPORTED);
+    const uint32_t payee = customer_after(cash);
+    const uint32_t promo = chance(books, 50) ? BOOKS_WORLD : customer_after(payee);
+    const bool sweeps = chance(books, 400);
+    content->has_choices = true;
+    move(content, promo, payee, (txn_amount)draw(books, 1, 6) * UNIT);
+    content->choices[promo] = some_source(books);
+    if (sweeps) content->choices[payee] = LEDGER_CHOICE_REST;
+    if (!sweeps || chance(books, 400)) {
+        move(content, cash, payee, UNIT);
+        content->choices[cash] =
+            !sweeps && chance(books, 600) ? LEDGER_CHOICE_REST : some_source(books);
+    }
+    if (chance(books, 150)) move(content, promo, BOOKS_FEES, UNIT);
+    if (!chance(books, 100)) return;
+    move(content, BOOKS_DOLLARS, BOOKS_DOLLAR_WORLD, UNIT * DOLLAR);
+    content->choices[BOOKS_DOLLARS] = some_source(books);
+    content->choices[BOOKS_DOLLAR_WORLD] = LEDGER_CHOICE_REST;
+}
+
 static struct books_content *payment_new(struct books *books, enum ledger_kind kind) {
     struct books_content *content = content_new(books, kind);
-    choose_legs(books, content);
+    if (chance(books, 300))
+        leave_choices(books, content);
+    else
+        choose_legs(books, content);
     if (kind == LEDGER_PENDING && chance(books, 700))
         content->transfer.timeout_ms = draw(books, 1, 1000);
     return content;
@@ -216,30 +254,65 @@ static struct books_content *payment_new(struct books *books, enum ledger_kind k
 static const struct books_content *some_content(struct books *books, enum ledger_kind kind) {
     uint32_t at = books->content_count - 1;
     if (chance(books, 100)) return books->contents[draw(books, 0, at + 1)];
-    while (at > 0 && (books->contents[at]->transfer.kind != kind ||
-                      books->contents[at]->is_declined || chance(books, 500)))
+    while (at > 0 &&
+           (books->contents[at]->transfer.kind != kind || books->contents[at]->is_declined ||
+            books_adjusts(books->contents[at]) || chance(books, 500)))
         at--;
     return books->contents[at];
 }
 
-/* It names all, or some tenths of what was asked at first: perhaps more than there is. */
-static void follow(struct books *books, enum ledger_kind kind, const struct books_content *named) {
+/* Mostly one whose first deadline has passed lately, so that it has expired or is about to. */
+static const struct books_content *some_overdue(struct books *books) {
+    for (uint32_t at = books->content_count; at-- > 0;) {
+        const struct books_content *content = books->contents[at];
+        if (content->transfer.timeout_ms > 0 && !content->is_declined && !books_adjusts(content) &&
+            content->asked_ms + content->transfer.timeout_ms <= sim_wall_ms(books->sim) &&
+            chance(books, 400))
+            return content;
+    }
+    return some_content(books, LEDGER_PENDING);
+}
+
+/* It names no legs, or some tenths of what was asked at first: perhaps more than there is. */
+static struct books_content *sequel_new(struct books *books, enum ledger_kind kind,
+                                        const struct books_content *named, txn_amount tenths) {
     struct books_content *content = content_new(books, kind);
     const struct books_content *first = named;
-    const txn_amount tenths = draw(books, 1, 12);
     content->of = named->id;
     while (first->of != BOOKS_NONE)
         first = books->contents[first->of];
-    content->legs.named = chance(books, 600) ? first->legs.named : 0;
+    content->legs.named = tenths != 0 ? first->legs.named : 0;
     for (uint32_t account = 0; content->legs.named && account < BOOKS_ACCOUNTS; account++)
-        content->legs.amounts[account] =
-            first->legs.amounts[account] / UNIT * (kind == LEDGER_REVERSAL ? -tenths : tenths);
+        content->legs.amounts[account] = first->legs.amounts[account] / UNIT * tenths;
     if (kind == LEDGER_POSTING && books_name(&content->legs, BOOKS_FEES)) {
         uint32_t payee = BOOKS_ACCOUNTS - 1;
         while (payee > BOOKS_FEES && content->legs.amounts[payee] <= 0)
             payee--;
         move(content, payee, BOOKS_FEES, 1);
     }
+    return content;
+}
+
+static txn_amount some_tenths(struct books *books, uint32_t end) {
+    return chance(books, 700) ? draw(books, 1, end) : 0;
+}
+
+static struct books_content *posting_new(struct books *books, const struct books_content *pending,
+                                         bool keep_open) {
+    const bool may_exceed = chance(books, 350);
+    const uint32_t tenths_end = (keep_open ? 6 : 12) + (may_exceed ? 12 : 0);
+    struct books_content *content =
+        sequel_new(books, LEDGER_POSTING, pending, some_tenths(books, tenths_end));
+    content->transfer.keep_open = keep_open;
+    content->transfer.may_exceed = may_exceed;
+    return content;
+}
+
+static void adjust(struct books *books, const struct books_content *pending) {
+    const txn_amount tenths = some_tenths(books, 12);
+    struct books_content *content =
+        sequel_new(books, LEDGER_PENDING, pending, chance(books, 500) ? tenths : -tenths);
+    if (tenths == 0 || chance(books, 300)) content->transfer.timeout_ms = draw(books, 1, 1500);
     send_transfer(books, content);
 }
 
@@ -272,9 +345,33 @@ static void end_pending(struct books *books) {
     const struct books_content *pending = some_content(books, LEDGER_PENDING);
     for (uint32_t rivals = draw(books, 1, 3); rivals > 0; rivals--) {
         if (chance(books, 700))
-            follow(books, LEDGER_POSTING, pending);
+            send_transfer(books, posting_new(books, pending, false));
         else
             ask_about(books, LEDGER_VOID_TRANSFER, pending);
+    }
+}
+
+static void change_pending(struct books *books) {
+    const struct books_content *pending = some_content(books, LEDGER_PENDING);
+    for (uint32_t rivals = draw(books, 1, 3); rivals > 0; rivals--) {
+        if (chance(books, 500))
+            adjust(books, pending);
+        else
+            send_transfer(books, posting_new(books, pending, true));
+    }
+    if (chance(books, 200)) send_transfer(books, sequel_new(books, LEDGER_REVERSAL, pending, -1));
+}
+
+static void race_expiry(struct books *books) {
+    const struct books_content *pending = some_overdue(books);
+    if (chance(books, 400)) {
+        adjust(books, pending);
+        return;
+    }
+    for (uint32_t rivals = draw(books, 1, 3); rivals > 0; rivals--) {
+        struct books_content *content = posting_new(books, pending, chance(books, 200));
+        content->transfer.forced = true;
+        send_transfer(books, content);
     }
 }
 
@@ -283,7 +380,7 @@ static void reverse(struct books *books) {
         chance(books, 700) ? LEDGER_TRANSFER : (enum ledger_kind)draw(books, 1, 4);
     const struct books_content *original = some_content(books, kind);
     for (uint32_t rivals = draw(books, 1, 3); rivals > 0; rivals--)
-        follow(books, LEDGER_REVERSAL, original);
+        send_transfer(books, sequel_new(books, LEDGER_REVERSAL, original, -some_tenths(books, 12)));
 }
 
 static void reuse_id(struct books *books) {
@@ -347,29 +444,74 @@ static uint64_t some_moment(struct books *books) {
     return books->told_version == 0 || chance(books, 400) ? 0 : books->told_version - age;
 }
 
-static void read_statement(struct books *books) {
-    struct books_call call = account_call(books, LEDGER_STATEMENT, some_account(books));
-    struct ledger_request *request = &call.request;
+static void choose_period(struct books *books, struct ledger_request *request) {
     request->after = some_moment(books);
     request->until = some_moment(books);
     if (request->until > 0 && request->after > request->until) request->after = 0;
-    request->newest_first = chance(books, 500);
     request->with_pending = chance(books, 500);
+}
+
+static void read_statement(struct books *books) {
+    struct books_call call = account_call(books, LEDGER_STATEMENT, some_account(books));
+    struct ledger_request *request = &call.request;
+    choose_period(books, request);
+    request->newest_first = chance(books, 500);
+    request->with_transfers = chance(books, 500);
     request->limit = draw(books, 3, 30);
     books_begin(books, &call);
 }
 
+/* Whole ids of accounts, or prefixes of them. One may come twice. */
+static void add_names(struct books *books, struct ledger_request *request) {
+    struct slice *names = ARENA_NEW_ARRAY(&books->arena, struct slice, BOOKS_NAMES_MAX);
+    request->names = names;
+    request->name_count = draw(books, 1, BOOKS_NAMES_MAX + 1);
+    for (uint32_t i = 0; i < request->name_count; i++) {
+        names[i] = books->names[some_account(books)];
+        names[i].len -= chance(books, 300);
+    }
+}
+
+static void list_accounts(struct books *books) {
+    struct books_call call = {.request = {LEDGER_LIST_ACCOUNTS, .until = some_moment(books)}};
+    if (chance(books, 300)) {
+        add_names(books, &call.request);
+    } else {
+        call.request.limit = draw(books, 2, 12);
+        if (chance(books, 300))
+            call.request.id = slice_make(books->names[some_account(books)].data, 2);
+    }
+    books_begin(books, &call);
+}
+
+static void read_trial_balance(struct books *books) {
+    struct books_call call = {.request = {LEDGER_TRIAL_BALANCE, .until = some_moment(books)}};
+    if (chance(books, 700)) call.request.limit = draw(books, 3, 12);
+    if (chance(books, 700)) add_names(books, &call.request);
+    books_begin(books, &call);
+}
+
+static void list_transfers(struct books *books) {
+    struct books_call call = {.request = {LEDGER_LIST_TRANSFERS, .limit = draw(books, 5, 60)}};
+    choose_period(books, &call.request);
+    books_begin(books, &call);
+}
+
+static void list_pending(struct books *books) {
+    struct books_call call = account_call(books, LEDGER_LIST_PENDING, some_account(books));
+    call.request.until = some_moment(books);
+    call.request.limit = draw(books, 0, 4);
+    books_begin(books, &call);
+}
+
 static void look_up(struct books *books) {
-    static const enum ledger_op ops[] = {LEDGER_GET_ACCOUNT, LEDGER_GET_ACCOUNT,
-                                         LEDGER_LIST_PENDING, LEDGER_LIST_ACCOUNTS};
-    if (chance(books, 350)) {
+    if (chance(books, 600)) {
         ask_about(books, LEDGER_GET_TRANSFER,
                   some_content(books, (enum ledger_kind)draw(books, 0, 3)));
         return;
     }
-    struct books_call call = account_call(books, ops[draw(books, 0, 4)], some_account(books));
-    if (call.request.op == LEDGER_LIST_ACCOUNTS) call.request.id = SLICE_EMPTY;
-    if (call.request.op == LEDGER_GET_ACCOUNT) call.request.until = some_moment(books);
+    struct books_call call = account_call(books, LEDGER_GET_ACCOUNT, some_account(books));
+    call.request.until = some_moment(books);
     books_begin(books, &call);
 }
 
@@ -377,9 +519,12 @@ void books_ask_something(struct books *books) {
     static const struct {
         void (*ask)(struct books *books);
         uint32_t percent;
-    } kinds[] = {{pay, 23},     {authorize, 12}, {end_pending, 10},   {reverse, 10},
-                 {reuse_id, 3}, {repeat, 6},     {change_terms, 9},   {serve_guest, 8},
-                 {import, 3},   {look_up, 10},   {read_statement, 5}, {redact, 1}};
+    } kinds[] = {{pay, 20},           {authorize, 11},    {change_pending, 8},
+                 {race_expiry, 4},    {end_pending, 7},   {reverse, 7},
+                 {reuse_id, 2},       {repeat, 5},        {change_terms, 8},
+                 {serve_guest, 6},    {import, 3},        {look_up, 6},
+                 {read_statement, 4}, {list_accounts, 2}, {read_trial_balance, 2},
+                 {list_transfers, 2}, {list_pending, 2},  {redact, 1}};
     if (books->content_count + BOOKS_IMPORTS_MAX > BOOKS_CONTENTS_MAX) return;
     size_t kind = 0;
     for (uint32_t rest = books->content_count > 0 ? draw(books, 0, 100) : 0;

@@ -1,11 +1,5 @@
 #include "tests/sim/ledger/history.h"
 
-#define NO_ACCOUNT_NAMED BOOKS_ACCOUNTS
-
-static void object(struct history_verdict *verdict, enum ledger_cause cause, uint32_t account) {
-    verdict->causes[account] |= 1U << cause;
-}
-
 /* ---- terms ---- */
 
 struct ledger_terms history_changed_terms(struct ledger_terms terms,
@@ -29,39 +23,7 @@ bool history_same_terms(const struct ledger_terms *a, const struct ledger_terms 
            a->state == b->state && history_same_bounds(a, b);
 }
 
-/* ---- what a posting or a reversal moves. False: it cannot. ---- */
-
-enum ledger_cause history_why_not_open(const struct history *history, uint32_t id, uint64_t ts) {
-    const struct history_fate *fate = history_fate_at(history, id, ts);
-    if (!fate || fate->cause != LEDGER_CAUSE_NONE) return LEDGER_CAUSE_NO_TRANSFER;
-    if (fate->content->transfer.kind != LEDGER_PENDING) return LEDGER_CAUSE_NOT_PENDING;
-    if (history_is_open(fate, ts)) return LEDGER_CAUSE_NONE;
-    if (fate->end == LEDGER_POSTING) return LEDGER_CAUSE_ALREADY_POSTED;
-    return fate->end == LEDGER_VOID ? LEDGER_CAUSE_ALREADY_VOIDED : LEDGER_CAUSE_EXPIRED;
-}
-
-static bool resolve_posting(const struct history *history, uint64_t ts,
-                            struct history_verdict *verdict) {
-    const enum ledger_cause cause = history_why_not_open(history, verdict->original, ts);
-    const struct books_legs *pending = &history->fates[verdict->original].legs;
-    bool fits = true;
-    if (cause != LEDGER_CAUSE_NONE) {
-        object(verdict, cause, NO_ACCOUNT_NAMED);
-        return false;
-    }
-    if (verdict->legs.named == 0) verdict->legs = *pending;
-    for (uint32_t account = 0; account < BOOKS_ACCOUNTS; account++) {
-        const txn_amount aside = history_debit(pending->amounts[account]);
-        verdict->held_change.amounts[account] = -aside;
-        if (!books_name(&verdict->legs, account) ||
-            (books_name(pending, account) && -verdict->legs.amounts[account] <= aside))
-            continue;
-        object(verdict, LEDGER_CAUSE_EXCEEDS_ORIGINAL, account);
-        fits = false;
-    }
-    verdict->legs.named = pending->named;
-    return fits;
-}
+/* ---- what a reversal moves ---- */
 
 struct books_legs history_reversed(const struct history *history, uint32_t id, uint64_t ts,
                                    uint32_t *ret_count) {
@@ -84,13 +46,15 @@ static const struct history_fate *find_reversed(const struct history *history, u
                                                 struct history_verdict *verdict) {
     const struct history_fate *named = &history->fates[verdict->original];
     const enum ledger_cause cause = history_why_not_open(history, verdict->original, ts);
-    if (cause == LEDGER_CAUSE_NOT_PENDING) return named;
-    if (cause == LEDGER_CAUSE_ALREADY_POSTED) {
-        verdict->original = named->posting;
-        return &history->fates[named->posting];
+    const struct history_step *step = history_step_at(named, ts);
+    if (cause == LEDGER_CAUSE_NOT_PENDING && !books_adjusts(named->content)) return named;
+    if (step && step->postings.count > 0) {
+        verdict->is_ambiguous = step->postings.count > 1;
+        verdict->original = step->postings.last;
+        return verdict->is_ambiguous ? NULL : &history->fates[verdict->original];
     }
-    object(verdict, cause == LEDGER_CAUSE_NO_TRANSFER ? cause : LEDGER_CAUSE_NOT_POSTED,
-           NO_ACCOUNT_NAMED);
+    history_object(verdict, cause == LEDGER_CAUSE_NO_TRANSFER ? cause : LEDGER_CAUSE_NOT_POSTED,
+                   HISTORY_NO_ACCOUNT);
     return NULL;
 }
 
@@ -114,29 +78,37 @@ static bool resolve_reversal(const struct history *history, uint64_t ts,
         if (!books_name(&verdict->legs, account) ||
             (books_name(&original->legs, account) && is_within))
             continue;
-        object(verdict, LEDGER_CAUSE_EXCEEDS_ORIGINAL, account);
+        history_object(verdict, LEDGER_CAUSE_EXCEEDS_ORIGINAL, account);
         fits = false;
     }
-    if (verdict->legs.named == 0) object(verdict, LEDGER_CAUSE_EXCEEDS_ORIGINAL, NO_ACCOUNT_NAMED);
+    if (verdict->legs.named == 0)
+        history_object(verdict, LEDGER_CAUSE_EXCEEDS_ORIGINAL, HISTORY_NO_ACCOUNT);
     return fits;
 }
 
 /* ---- accounts ---- */
+
+static void apply_force(uint32_t account, struct history_verdict *verdict) {
+    const uint32_t ignored = 1U << LEDGER_CAUSE_FROZEN | 1U << LEDGER_CAUSE_INSUFFICIENT_FUNDS |
+                             1U << LEDGER_CAUSE_OVER_CEILING;
+    verdict->needs_force |= (verdict->causes[account] & ignored) != 0;
+    verdict->causes[account] &= ~ignored;
+}
 
 static void judge_live_leg(const struct history_state *state, uint32_t account,
                            struct history_verdict *verdict) {
     const struct ledger_terms *terms = &state->terms;
     const txn_amount posted = verdict->posted_change.amounts[account];
     const txn_amount available = posted - verdict->held_change.amounts[account];
-    if (terms->state == LEDGER_CLOSED) object(verdict, LEDGER_CAUSE_CLOSED, account);
-    if (terms->state == LEDGER_IMPORTING) object(verdict, LEDGER_CAUSE_IMPORTING, account);
+    if (terms->state == LEDGER_CLOSED) history_object(verdict, LEDGER_CAUSE_CLOSED, account);
+    if (terms->state == LEDGER_IMPORTING) history_object(verdict, LEDGER_CAUSE_IMPORTING, account);
     if (terms->state == LEDGER_FROZEN && verdict->legs.amounts[account] < 0)
-        object(verdict, LEDGER_CAUSE_FROZEN, account);
+        history_object(verdict, LEDGER_CAUSE_FROZEN, account);
     if (available < 0 && terms->floor.is_set && state->available + available < terms->floor.amount)
-        object(verdict, LEDGER_CAUSE_INSUFFICIENT_FUNDS, account);
+        history_object(verdict, LEDGER_CAUSE_INSUFFICIENT_FUNDS, account);
     if (posted > 0 && terms->ceiling.is_set &&
         state->available + state->held + posted > terms->ceiling.amount)
-        object(verdict, LEDGER_CAUSE_OVER_CEILING, account);
+        history_object(verdict, LEDGER_CAUSE_OVER_CEILING, account);
 }
 
 static uint64_t newest_date_ms(const struct history_account *account, uint64_t ts) {
@@ -149,18 +121,21 @@ static void judge_leg(const struct history *history, const struct ledger_transfe
                       uint32_t account, uint64_t ts, struct history_verdict *verdict) {
     const struct history_state *state = history_state_at(history, account, ts);
     const txn_amount amount = verdict->legs.amounts[account];
-    if (asked->kind == LEDGER_PENDING)
-        verdict->held_change.amounts[account] = history_debit(amount);
-    else
+    const uint32_t of_choice = verdict->causes[account]; /* no force fills an empty source */
+    if (asked->kind != LEDGER_PENDING)
         verdict->posted_change.amounts[account] = amount;
+    else if (asked->of.len == 0)
+        verdict->held_change.amounts[account] = history_debit(amount);
     if (state->terms.state == 0)
-        object(verdict, LEDGER_CAUSE_NO_ACCOUNT, account);
+        history_object(verdict, LEDGER_CAUSE_NO_ACCOUNT, account);
     else if (asked->time_ms > 0 && state->terms.state != LEDGER_IMPORTING)
-        object(verdict, LEDGER_CAUSE_NOT_IMPORTING, account);
+        history_object(verdict, LEDGER_CAUSE_NOT_IMPORTING, account);
     else if (asked->time_ms > 0 && asked->time_ms < newest_date_ms(&history->accounts[account], ts))
-        object(verdict, LEDGER_CAUSE_OUT_OF_ORDER, account);
-    else if (asked->time_ms == 0 && (amount != 0 || asked->kind != LEDGER_POSTING))
+        history_object(verdict, LEDGER_CAUSE_OUT_OF_ORDER, account);
+    else if (asked->time_ms == 0 && !(verdict->exempt >> account & 1))
         judge_live_leg(state, account, verdict);
+    if (asked->forced) apply_force(account, verdict);
+    verdict->causes[account] |= of_choice;
 }
 
 struct history_verdict history_verdict_at(const struct history *history,
@@ -169,14 +144,16 @@ struct history_verdict history_verdict_at(const struct history *history,
     struct history_verdict verdict = {.original = content->of, .legs = content->legs};
     const uint64_t order_ts = content->order != BOOKS_NONE ? history->order_ts[content->order] : 0;
     if (order_ts > 0 && order_ts <= ts)
-        object(&verdict, asked->guard_count > 0 ? LEDGER_CAUSE_GUARD : LEDGER_CAUSE_OPERATION,
-               NO_ACCOUNT_NAMED);
-    if (asked->kind == LEDGER_POSTING && !resolve_posting(history, ts, &verdict)) return verdict;
+        history_object(&verdict,
+                       asked->guard_count > 0 ? LEDGER_CAUSE_GUARD : LEDGER_CAUSE_OPERATION,
+                       HISTORY_NO_ACCOUNT);
+    if (content->has_choices) history_choose(history, content, ts, &verdict);
+    if (books_is_step(content) && !history_resolve_step(history, asked, ts, &verdict))
+        return verdict;
     if (asked->kind == LEDGER_REVERSAL && !resolve_reversal(history, ts, &verdict)) return verdict;
     for (uint32_t account = 0; account < BOOKS_ACCOUNTS; account++)
         if (books_name(&verdict.legs, account)) judge_leg(history, asked, account, ts, &verdict);
-    verdict.is_unbalanced =
-        verdict.legs.amounts[BOOKS_DOLLAR_WORLD] + verdict.legs.amounts[BOOKS_DOLLARS] != 0;
+    verdict.is_unbalanced = !content->has_choices && !history_balances(&verdict.legs);
     return verdict;
 }
 
