@@ -273,6 +273,16 @@ void ledger_call_get(struct ledger_call *call, uint64_t at, const struct slice *
     send(call, request, on_rows);
 }
 
+void ledger_call_peek(struct ledger_call *call, const struct slice *keys, uint32_t count,
+                      ledger_reply_fn *then) {
+    const struct router_request request = {.op = ROUTER_GET,
+                                           .read_mode = RANGE_READ_LINEARIZABLE,
+                                           .per_range = true,
+                                           .key_count = count,
+                                           .keys = keys};
+    send(call, request, then);
+}
+
 static void scan_at_snapshot(struct ledger_call *call, const struct router_reply *reply) {
     call->scan->at = reply->as_of;
     send(call, *call->scan, call->after_scan);

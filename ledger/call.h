@@ -87,6 +87,9 @@ struct slice ledger_transfer_key(struct ledger_call *call, enum ledger_row row, 
 /* The reply has a row for each key. `at` is LEDGER_NEW_SNAPSHOT, or an earlier `as_of`. */
 void ledger_call_get(struct ledger_call *call, uint64_t at, const struct slice *keys,
                      uint32_t count, ledger_reply_fn *then);
+/* For a guess: it takes no snapshot, and does not look for a pause. */
+void ledger_call_peek(struct ledger_call *call, const struct slice *keys, uint32_t count,
+                      ledger_reply_fn *then);
 void ledger_call_scan(struct ledger_call *call, uint64_t at, struct ledger_span span,
                       uint32_t row_limit, ledger_reply_fn *then);
 /* Asserts invariants.h. The call fails instead if too many of its writes have been overtaken. */

@@ -56,17 +56,18 @@ uint32_t ledger_chooser_keys(const struct ledger_chooser *chooser, struct slice 
     return count;
 }
 
-bool ledger_chooser_take(struct ledger_chooser *chooser, const struct range_row *rows) {
+struct slice ledger_chooser_take(struct ledger_chooser *chooser, const struct range_row *rows) {
     for (uint32_t i = 0; i < chooser->asked->leg_count; i++) {
         const struct ledger_leg *leg = &chooser->asked->legs[i];
         if (!ledger_leg_is_source(leg)) continue;
         const struct range_row *row = rows++;
-        if (!ledger_call_take_counter(chooser->call, row, leg->account, &chooser->available[i]))
-            return false;
+        chooser->available[i] = 0;
+        if (row->version > 0 && !txn_amount_parse(row->value, &chooser->available[i]))
+            return leg->account;
         chooser->has_changed |= row->version != chooser->versions[i];
         chooser->versions[i] = row->version;
     }
-    return true;
+    return SLICE_EMPTY;
 }
 
 struct ledger_decline ledger_chooser_choose(struct ledger_chooser *chooser,

@@ -9,11 +9,11 @@ struct ledger_chooser;
 
 /* For the call's transfer, in its arena. NULL: all amounts are fixed. */
 struct ledger_chooser *ledger_chooser_new(struct ledger_call *call);
-/* The keys to read in one snapshot with the terms. Returns their count, at most one for each leg.
+/* The keys to read. Returns their count, at most one for each leg.
  */
 uint32_t ledger_chooser_keys(const struct ledger_chooser *chooser, struct slice *ret_keys);
-/* Takes the rows of those keys. False: the call is answered. */
-bool ledger_chooser_take(struct ledger_chooser *chooser, const struct range_row *rows);
+/* Takes the rows of those keys. Returns an account whose row is damaged, or an empty id. */
+struct slice ledger_chooser_take(struct ledger_chooser *chooser, const struct range_row *rows);
 /* As ledger_choose, from those rows. It sets the amounts of the record's legs. */
 struct ledger_decline ledger_chooser_choose(struct ledger_chooser *chooser,
                                             const struct ledger_terms *terms,

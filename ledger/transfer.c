@@ -18,7 +18,7 @@
  *                                     └─ the id has a record ─▶ read_facts
  *
  * An adjustment, a posting or a reversal first reads its original, which names the accounts. A
- * transfer with chosen amounts never guesses, and keeps the rules of chooser.c too. */
+ * transfer with chosen amounts first reads its sources, and keeps the rules of chooser.c too. */
 #include "base/numbers.h"
 #include "ledger/booking.h"
 #include "ledger/choice.h"
@@ -229,21 +229,30 @@ static uint64_t remembered_now_ms(const struct ledger_call *call) {
     return ledger_memory_now_ms(call->env.memory, call->env.port.now_us(call->env.port.ctx));
 }
 
+/* It gives chosen legs their amounts. */
+static bool balances_by_guess(struct run *run) {
+    struct ledger_record *record = &run->record;
+    struct buf error = {0};
+    const bool is_valid =
+        run->chooser ? ledger_validate_choices_balance(run->asked, run->terms, &error)
+                     : ledger_validate_balance(record->legs, run->terms, record->leg_count, &error);
+    buf_done(&error);
+    if (!is_valid || !run->chooser) return is_valid;
+    return ledger_chooser_choose(run->chooser, run->terms, record).cause == LEDGER_CAUSE_NONE;
+}
+
 /* Invariant 3: a guess that would not let the transfer pass is not used. */
 static bool guess_terms(struct ledger_call *call) {
     struct run *run = call->state;
     const struct ledger_record *record = &run->record;
-    struct buf unbalanced = {0};
     if (run->asked->timeout_ms > 0 && remembered_now_ms(call) == 0) return false;
     run->terms = ARENA_NEW_ARRAY(&call->arena, struct ledger_terms, record->leg_count + 1);
     for (uint32_t i = 0; i < record->leg_count; i++)
         if (!ledger_memory_guess(call->env.memory, call->request->ledger, record->legs[i].account,
                                  &run->terms[i]))
             return false;
-    const bool balances =
-        ledger_validate_balance(record->legs, run->terms, record->leg_count, &unbalanced);
-    buf_done(&unbalanced);
-    return balances && ledger_judge_states(record, run->terms).cause == LEDGER_CAUSE_NONE;
+    return balances_by_guess(run) &&
+           ledger_judge_states(record, run->terms).cause == LEDGER_CAUSE_NONE;
 }
 
 static void guess_or_read(struct ledger_call *call) {
@@ -251,6 +260,27 @@ static void guess_or_read(struct ledger_call *call) {
         book(call, remembered_now_ms(call));
     else
         read_facts(call);
+}
+
+static void on_sources(struct ledger_call *call, const struct router_reply *reply) {
+    const struct run *run = call->state;
+    if (ledger_chooser_take(run->chooser, reply->rows).len == 0)
+        guess_or_read(call);
+    else
+        read_facts(call);
+}
+
+/* Most choices need only one range's rows, and no snapshot. */
+static void peek_at_sources(struct ledger_call *call) {
+    const struct run *run = call->state;
+    struct slice *keys = ARENA_NEW_ARRAY(&call->arena, struct slice, run->record.leg_count);
+    const uint32_t count = ledger_chooser_keys(run->chooser, keys);
+    if (count == 0) {
+        guess_or_read(call);
+        return;
+    }
+    call->if_rejected = on_rejected;
+    ledger_call_peek(call, keys, count, on_sources);
 }
 
 /* ---- judging what was read ---- */
@@ -345,7 +375,12 @@ static bool choose_amounts(struct ledger_call *call, const struct range_row *ter
         buf_done(&error);
         return false;
     }
-    if (!ledger_chooser_take(run->chooser, terms_rows + run->record.leg_count)) return false;
+    const struct slice damaged =
+        ledger_chooser_take(run->chooser, terms_rows + run->record.leg_count);
+    if (damaged.len > 0) {
+        ledger_call_damaged(call, "amounts of", damaged);
+        return false;
+    }
     const struct ledger_decline lack =
         ledger_chooser_choose(run->chooser, run->terms, &run->record);
     struct ledger_decline decline = ledger_judge_states(&run->record, run->terms);
@@ -456,8 +491,10 @@ void ledger_transfer_begin(struct ledger_call *call) {
     ledger_digest(asked, run->record.digest);
     take_asked_legs(call);
     run->chooser = ledger_chooser_new(call);
-    if (has_original(run) || run->chooser)
+    if (has_original(run))
         read_facts(call);
+    else if (run->chooser)
+        peek_at_sources(call);
     else
         guess_or_read(call);
 }

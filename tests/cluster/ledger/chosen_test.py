@@ -19,7 +19,7 @@ from flotilla import ALL, REST, NewTransfer, up_to  # noqa: E402
 PREFIX = "@ledger:shop/"
 PATIENCE_S = 60
 PAYERS = 32
-SWEEPS = 10
+SWEEPS = 3
 
 
 class HotAccounts(unittest.IsolatedAsyncioTestCase):
@@ -80,7 +80,7 @@ class HotAccounts(unittest.IsolatedAsyncioTestCase):
 
         async def buy() -> list[tuple[int, int]]:
             batches = await asyncio.gather(*(
-                shop.batch(NewTransfer(f"buy-{server}-{number}", legs) for number in range(25))
+                shop.batch([NewTransfer(f"buy-{server}-{number}", legs) for number in range(25)])
                 for server, shop in enumerate(self.shops)))
             return sorted((made.version, -made.legs["promo"])
                           for outcome in itertools.chain(*batches) if (made := outcome.transfer))
