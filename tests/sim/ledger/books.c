@@ -141,6 +141,12 @@ static void turn_to_primary(struct books_call *call) {
     books_forget_pages(call);
 }
 
+static void hear_outcome(struct books *books, struct books_content *content, bool is_done) {
+    content->is_declined = !is_done;
+    if (is_done && content->transfer.kind == LEDGER_PENDING && !books_adjusts(content))
+        books->authorized = content;
+}
+
 static void end_call(struct books_call *call, const struct ledger_reply *reply) {
     struct books *books = call->books;
     call->answer = books_keep_reply(books, &call->request, reply);
@@ -148,7 +154,8 @@ static void end_call(struct books_call *call, const struct ledger_reply *reply) 
     books->for_standby -= call->is_for_standby;
     books->open--;
     if (call->request.op == LEDGER_MAKE_TRANSFER)
-        books->contents[call->contents[0]->number]->is_declined = reply->result != LEDGER_DONE;
+        hear_outcome(books, books->contents[call->contents[0]->number],
+                     reply->result == LEDGER_DONE);
     if (call->answer.transfer_count > 0 && !books_call_reports(call))
         books->told_version = call->answer.transfers->version;
     if (call->subject == books->guest && books->guest + 1 < BOOKS_ACCOUNTS &&

@@ -185,6 +185,7 @@ struct books {
     struct archiving *archiving; /* NULL: nothing is archived */
     /* ---- what the next requests depend on ---- */
     uint32_t guest;
+    const struct books_content *authorized; /* the pending transfer that was last told as done */
     uint64_t import_ms, told_version;
     struct history *history; /* as of the last judgement */
 };

@@ -323,8 +323,21 @@ static void ask_about(struct books *books, enum ledger_op op, const struct books
 
 /* ---- calls that write ---- */
 
+static uint32_t some_account_of(struct books *books, const struct books_content *content) {
+    const struct ledger_transfer *transfer = &content->transfer;
+    if (transfer->leg_count == 0) return some_account(books);
+    return books_account_of(books, transfer->legs[draw(books, 0, transfer->leg_count)].account);
+}
+
+/* A top-up races with most choices. */
 static void pay(struct books *books) {
-    send_transfer(books, payment_new(books, LEDGER_TRANSFER));
+    struct books_content *content = payment_new(books, LEDGER_TRANSFER);
+    send_transfer(books, content);
+    const uint32_t topped = some_account_of(books, content);
+    if (!content->has_choices || topped <= BOOKS_FEES) return;
+    struct books_content *rival = content_new(books, LEDGER_TRANSFER);
+    move(rival, BOOKS_WORLD, topped, (txn_amount)draw(books, 1, 6) * UNIT);
+    send_transfer(books, rival);
 }
 
 static void authorize(struct books *books) {
@@ -352,7 +365,8 @@ static void end_pending(struct books *books) {
 }
 
 static void change_pending(struct books *books) {
-    const struct books_content *pending = some_content(books, LEDGER_PENDING);
+    const struct books_content *pending = books->authorized;
+    if (!pending || chance(books, 300)) pending = some_content(books, LEDGER_PENDING);
     for (uint32_t rivals = draw(books, 1, 3); rivals > 0; rivals--) {
         if (chance(books, 500))
             adjust(books, pending);
@@ -441,6 +455,7 @@ static void import(struct books *books) {
 static uint64_t some_moment(struct books *books) {
     const uint64_t age = (uint64_t)draw(books, 0, 2) * draw(books, 0, 2000) << MVCC_TS_COUNTER_BITS;
     if (chance(books, 100)) return (books->import_ms - draw(books, 0, 4)) << MVCC_TS_COUNTER_BITS;
+    if (books->moved_ts > 0 && chance(books, 200)) return books->moved_ts - age;
     return books->told_version == 0 || chance(books, 400) ? 0 : books->told_version - age;
 }
 
@@ -498,7 +513,8 @@ static void list_transfers(struct books *books) {
 }
 
 static void list_pending(struct books *books) {
-    struct books_call call = account_call(books, LEDGER_LIST_PENDING, some_account(books));
+    const uint32_t account = some_account_of(books, some_content(books, LEDGER_PENDING));
+    struct books_call call = account_call(books, LEDGER_LIST_PENDING, account);
     call.request.until = some_moment(books);
     call.request.limit = draw(books, 0, 4);
     books_begin(books, &call);
