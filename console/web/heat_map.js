@@ -17,7 +17,7 @@ const ZOOM_SECONDS_MIN = 5;
 const RESTRICTED = "Only keys that you may read are shown and counted. ";
 const UNZOOMED = { first: null, last: null, to_ms: null, seconds: null };
 
-// Places in the plot, {x, y}; null: there is none.
+// Places in the plot, {x, y}; null: there is none. The keyboard's cursor also has its row's `key`.
 let cursor = null;
 let dragStart = null;
 
@@ -65,12 +65,19 @@ function placeOf({ currentTarget, clientX, clientY }) {
 function step({ map, layout }, rows, columns) {
   const middle = (column) => layout.time.place((column.begin_ms + column.end_ms) / 2);
   const within = (index, list) => Math.min(Math.max(index, 0), list.length - 1);
-  if (!cursor) return { x: middle(map.columns.at(-1)), y: layout.middleOf(map.hottest[0].row) };
+  const onRow = (row) => ({ y: layout.middleOf(row), key: map.rows[row].first });
+  if (!cursor) return { x: middle(map.columns.at(-1)), ...onRow(map.hottest[0].row) };
   const column = map.columns.findLastIndex((c) => c.begin_ms <= layout.time.time(cursor.x));
   return {
     x: middle(map.columns[within(column + columns, map.columns)]),
-    y: layout.middleOf(within(layout.rowAt(cursor.y) + rows, map.rows)),
+    ...onRow(within(layout.rowAt(cursor.y) + rows, map.rows)),
   };
+}
+
+// An update that brings further keys moves the rows.
+function keepCursorOnItsKey({ map, layout }) {
+  const row = map.rows.findIndex(({ first }) => first === cursor?.key);
+  if (row >= 0) cursor.y = layout.middleOf(row);
 }
 
 function onKey(plot, event) {
@@ -141,6 +148,7 @@ function picture(plot, kind, redraw) {
   const { map, layout } = plot;
   const label = `Heat map of ${kind}. The hottest key is ${heatLabel(map.hottest[0].key)}.`;
   const isRead = cursor && document.activeElement.matches(".heat-plot");
+  keepCursorOnItsKey(plot);
   return [
     h("div.heat",
       keyLabels(map, layout),
