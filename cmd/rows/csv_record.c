@@ -18,6 +18,13 @@ static void skip_padding(struct csv_record *record, struct cursor *in) {
         record->had_padding = true;
 }
 
+/* Before a field, a tab may be a part of its text. After a closing quote it cannot. */
+static void skip_padding_after_quote(struct csv_record *record, struct cursor *in) {
+    const bool skips_tabs = record->delimiter != '\t';
+    for (; record->padded && (is_next(in, ' ') || (skips_tabs && is_next(in, '\t'))); in->at++)
+        record->had_padding = true;
+}
+
 static void take_unquoted(struct csv_record *record, struct cursor *in) {
     const uint8_t *start = in->at;
     while (!at_field_end(record, in))
@@ -52,7 +59,7 @@ static void take_field(struct csv_record *record, struct cursor *in) {
         record->in_quotes = true;
     }
     take_quoted(record, in);
-    skip_padding(record, in);
+    skip_padding_after_quote(record, in);
 }
 
 static void begin_record(struct csv_record *record) {

@@ -222,13 +222,17 @@ static enum status find_table(struct import_reader *reader, struct slice line, s
         reader->header_line = reader->lines.number;
         reader->title_lines = search.taken_lines - 1;
     } else if (status == STATUS_NOT_FOUND && columns) {
-        buf_printf(error, "no line has %zu fields; correct --columns, or give --delimiter",
+        buf_printf(error,
+                   "no line has %zu fields; correct --columns, whose last column needs a "
+                   "name, such as 'other', or give --delimiter",
                    reader->header_count);
     } else if (status == STATUS_NOT_FOUND) {
         buf_printf(error, "%s",
-                   best.known > 0 ? buf_text(&best.error)
-                                  : "no header names a date and an amount; name all columns in "
-                                    "their order, as in --columns date,from,to,amount");
+                   best.known > 0
+                       ? buf_text(&best.error)
+                       : "no header names a date and an amount; give --date-column and "
+                         "--amount-column, or if there is no header, name all columns in "
+                         "their order, as in --columns date,from,to,amount");
     }
     buf_done(&best.error);
     return status == STATUS_NOT_FOUND ? STATUS_INVALID : status;

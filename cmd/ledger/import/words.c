@@ -28,11 +28,22 @@ bool import_words_include(struct slice text, const char *list) {
     return false;
 }
 
+/* The two bytes may be a capital in UTF-8. */
+static void fold_cyrillic(char *letter) {
+    static const char capitals[] = "АБВГДЕЁЖЗИЙКЛМНОПРСТУФХЦЧШЩЪЫЬЭЮЯЄІЇ";
+    static const char small[] = "абвгдеёжзийклмнопрстуфхцчшщъыьэюяєії";
+    if (letter[0] != capitals[0]) return;
+    const char *found = strstr(capitals, (const char[]){letter[0], letter[1], 0});
+    if (found) memcpy(letter, small + (found - capitals), 2);
+}
+
 /* The simplified text in small letters, as a string in `room`. */
 static struct slice fold(struct slice text, char room[IMPORT_NAME_BYTES_MAX + 1]) {
     const struct slice simple = import_name_simplify(text, true, (uint8_t *)room);
     for (size_t i = 0; i < simple.len; i++)
         if (room[i] >= 'A' && room[i] <= 'Z') room[i] += 'a' - 'A';
+    for (size_t i = 0; i + 1 < simple.len; i++)
+        fold_cyrillic(room + i);
     room[simple.len] = 0;
     return simple;
 }
@@ -56,7 +67,8 @@ enum import_topic import_words_topic(struct slice name) {
             "status,transactionstatus,txnstatus,txstatus,paymentstatus,transferstatus,payoutstatus,"
             "bookingstatus,postingstatus,settlementstatus,financialstatus,orderstatus,chargestatus,"
             "statuscode,transactionstate,paymentstate,result,outcome,buchungsstatus,statut",
-        [IMPORT_ABOUT_STATE] = "state,état,etat,estado,stato",
+        [IMPORT_ABOUT_STATE] = "state,état,etat,estado,stato,situação,stav,stan,állapot,durum,"
+                               "статус,статусоперации,состояние,стан,状态,交易状态,当前状态",
         [IMPORT_ABOUT_FAILURE] =
             "pending,ispending,failed,isfailed,declined,isdeclined,void,voided,"
             "isvoid,cancelled,canceled,deleted,isdeleted,rejected,storniert",
@@ -73,7 +85,10 @@ enum import_topic import_words_topic(struct slice name) {
         [IMPORT_ABOUT_CURRENCY] =
             "currencycode,isocurrencycode,accountcurrency,amountcurrency,"
             "billingcurrency,cur,curr,asset,commodity,unit,munt,valuta,waluta,"
-            "divisa,moeda,monnaie,monn,whg,buchungswährung",
+            "divisa,moeda,monnaie,monn,whg,buchungswährung,währungscode,kontowährung,"
+            "valutacode,valutakod,valutakode,muntsoort,codedevise,valuutta,valuuta,valiuta,"
+            "valūta,měna,mena,pénznem,devizanem,parabirimi,валюта,валютасчета,валютасчёта,"
+            "валютарахунку,币种,通貨,통화",
     };
     for (enum import_topic topic = 0; topic <= IMPORT_ABOUT_CURRENCY; topic++)
         if (names[topic] && is_one_of(name, names[topic])) return topic;
@@ -92,7 +107,8 @@ enum import_topic import_words_topic(struct slice name) {
 /* Codes that are also common words, such as ALL and TOP, are left out. */
 struct slice import_words_currency(struct slice text) {
     static const char known[] =
-        "$,€,£,¥,₹,₩,₽,₺,₪,₴,₦,US$,C$,CA$,A$,AU$,R$,zł,Kč,AED,AFN,AMD,AOA,ARS,AUD,"
+        "$,€,£,¥,₹,₩,₽,₺,₪,₴,₦,US$,C$,CA$,A$,AU$,R$,zł,Kč,AED,AFN,AMD,AOA,ARS,"
+        "AUD,"
         "AZN,"
         "BAM,BBD,BDT,"
         "BGN,BHD,BIF,BMD,BND,BRL,BSD,BTC,BWP,BYN,BZD,CAD,CDF,CHF,CLP,CNH,CNY,COP,CRC,CZK,DJF,DKK,"
@@ -120,7 +136,9 @@ bool import_words_say_settled(struct slice value) {
                             "voltooid,concluído,finished,credited,debited,transferred,deposited,"
                             "erfolgreich,bezahlt,verbucht,exécuté,payé,comptabilisé,completada,"
                             "pagado,eseguito,contabilizzato,geboekt,betaald,wykonana,zrealizowana,"
-                            "zaksięgowana,provedeno,bokförd,bokført,udført");
+                            "zaksięgowana,provedeno,bokförd,bokført,udført,zaúčtováno,könyvelt,"
+                            "tamamlandı,исполнено,выполнено,проведено,успешно,виконано,"
+                            "成功,交易成功,支付成功,退款成功");
 }
 
 bool import_words_say_unsettled(struct slice value) {
@@ -130,7 +148,9 @@ bool import_words_say_unsettled(struct slice value) {
                      "uncaptured,incomplete,onhold,vorgemerkt,umsatzvorgemerkt,ausstehend,"
                      "abgelehnt,fehlgeschlagen,storniert,enattente,refusé,annulé,échoué,"
                      "pendiente,rechazado,cancelado,fallido,insospeso,rifiutato,annullato,"
-                     "inbehandeling,mislukt,geannuleerd,pendente");
+                     "inbehandeling,mislukt,geannuleerd,pendente,oczekująca,odrzucona,zamítnuto,"
+                     "függőben,beklemede,вобработке,отклонено,отменено,вобробці,відхилено,"
+                     "处理中,失败,交易失败,交易关闭");
 }
 
 /* Whether the simplified text is one of the phrases, perhaps with a date behind it. */

@@ -213,6 +213,27 @@ class Styles(unittest.TestCase):
             self.assertIn("spreadsheet",
                           self.refusal(f"date,from,to,amount\n2024-01-01,a,{account},1.00\n"))
 
+    def test_statuses_and_currencies_count_in_other_languages(self) -> None:
+        rows = "Date,Amount,{}\n2024-01-01,-9.00,{}\n2024-01-02,-2.00,{}\n".format
+        for head, good, bad in [("Статус", "Исполнено", "В обработке"),
+                                ("СТАТУС", "УСПЕШНО", "ХОЛД"), ("交易状态", "交易成功", "等待付款"),
+                                ("Valutacode", "EUR", "USD"), ("Валюта счета", "EUR", "USD")]:
+            self.assertEqual(self.closing(rows(head, good, good), *GIRO)["giro"], -1100)
+            mixed = rows(head, good, bad)
+            self.assertRegex(self.refusal(mixed, *GIRO), f"'{head}' .*{bad}")
+            self.assertEqual(self.closing(mixed, *GIRO, f"--except={head}={bad}")["giro"], -900)
+        self.assertIn("--date-column", self.refusal("Дата,Сумма\n2024-01-01,-9.00\n", *GIRO))
+
+    def test_the_last_of_the_given_columns_needs_a_name(self) -> None:
+        row = "2024-01-01,-9.00,Shop\n"
+        self.assertIn("such as 'other'", self.refusal(row, *GIRO, "--columns=date,amount,"))
+        self.assertEqual(self.closing(row, *GIRO, "--columns=date,amount,other")["giro"], -900)
+
+    def test_tabs_may_follow_a_quoted_field(self) -> None:
+        for rows in ('amount,date\n"-9.00"\t \t,2024-01-01\n',
+                     '"amount"\t"memo"\t"date"\n"-9.00"\t\t"2024-01-01"\n'):
+            self.assertEqual(self.closing(rows, *GIRO)["giro"], -900)
+
     def test_long_account_numbers_that_all_end_in_zeros_are_refused(self) -> None:
         rows = "date,from,to,amount\n2024-01-01,a,4000123456789010,1.00\n"
         self.assertIn("--full-numbers", self.refusal(rows))
