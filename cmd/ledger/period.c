@@ -31,7 +31,7 @@ static const struct config_option period_options[] = {
     OPTION("until", CONFIG_TEXT, until, "", "", 0, 0,
            "only transfers up to this version, time or age"),
     OPTION("with-pending", CONFIG_BOOL, with_pending, "false", "", 0, 0,
-           "also pending transfers and their adjustments"),
+           "also pending transfers and the adjustments of their amounts"),
     LEDGER_CSV_OPTION(struct period_options),
     LEDGER_OPTIONS(struct period_options),
 };

@@ -1,6 +1,5 @@
 // The transfers of a period. They arrive account by account, so only what is shown can be sorted.
 
-import { get } from "./api.js";
 import data from "./data.js";
 import { form, idLink, money, time, trail, value, versionAt } from "./data_widgets.js";
 import { h } from "./dom.js";
@@ -21,17 +20,14 @@ const PAGE_SIZE = 100;
 const ENOUGH = 300; // transfers
 const DAY = BigInt(versionAt(86_400_000));
 
-/** @param {string} until empty: the cluster's present */
-async function dayBefore(until) {
-  const end = until || versionAt((await get("overview")).now_ms);
-  return String(BigInt(end) - DAY);
-}
-
-/** @param {Address} address @returns {Promise<{report?: Report}>} */
-async function load(address) {
+/**
+ * @param {Address} address @param {Promise<{now_ms: number}>} overview
+ * @returns {Promise<{report?: Report}>}
+ */
+async function load(address, overview) {
   const [start, until] = [versionOf(address.after), versionOf(address.until)];
   if (start === null || until === null) return {};
-  const after = start || await dayBefore(until);
+  const after = start || String(BigInt(until || versionAt((await overview).now_ms)) - DAY);
   const asked = { ledger: address.ledger, after, until, cursor: address.cursor, limit: PAGE_SIZE };
   /** @type {Report} */
   const report = { transfers: [], after, at: until, exact: true, cursor: null };

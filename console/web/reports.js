@@ -50,7 +50,10 @@ export async function* pages(view, parameters, most) {
   const asked = location.hash;
   let { cursor } = parameters;
   for (let read = 0; read < most && location.hash === asked; read += 1) {
-    const page = await get(view, { ...parameters, cursor });
+    const page = await get(view, { ...parameters, cursor }).catch((error) => {
+      // An automatic retry would read all earlier pages again, from a cluster that is struggling.
+      throw read > 0 ? Object.assign(error, { final: true }) : error;
+    });
     yield page;
     ({ cursor } = page);
     if (!cursor) return;

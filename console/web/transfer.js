@@ -49,7 +49,8 @@ function summary(transfer, ledger) {
   const links = (ids) => ids?.map((id) => h("div", idLink("transfer", ledger, id)));
   return card(h("span.id", readable(transfer.id)),
     [transfer.imported && badge("plain", "Imported"), forcedMark(transfer),
-      badge(TONES[transfer.state], sentence(transfer.state))],
+      isAdjustment(transfer) && !decline ? badge("good", "Done")
+        : badge(TONES[transfer.state], sentence(transfer.state))],
     facts([
       ["Kind", kindOf(transfer)],
       ["Time (UTC)", time(transfer.version)],
