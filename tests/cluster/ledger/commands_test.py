@@ -379,7 +379,7 @@ class Commands(unittest.TestCase):
     def test_reports_add_up_and_sort_all_their_pages(self) -> None:
         """The service lists the last two first. The JSON of `wide` fills two sorter records."""
         users = [f"u{number:0127}" for number in range(1100)]
-        lines = [f"t{i},2024-01-01 {i // 60:02}:{i % 60:02},{user},z,1.00\n"
+        lines = [f"t{i},2024-01-01 {i // 60:02}:{i % 60:02}:00Z,{user},z,1.00\n"
                  for i, user in enumerate(reversed(users))]
         self.name = "many"
         with flotilla.Client(self.servers.router_address, timeout=120) as db:
