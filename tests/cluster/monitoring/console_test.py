@@ -66,6 +66,7 @@ def documented():
             views[view][field] = kind.rstrip("?")
             if kind.endswith("?"):
                 optional[view].add(field)
+        optional[view].add(prefix + "remaining[]")  # the form lists only its members
     common = views.pop("Every answer")
     return {view: {**common, **fields} for view, fields in views.items()}, optional
 
