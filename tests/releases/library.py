@@ -6,7 +6,8 @@ import subprocess
 import tempfile
 
 HEADER = "clients/c/flotilla.h"
-HANDED_OUT = "flotilla_report", "flotilla_event", "flotilla_transfer"  # singly, by a pointer
+# Singly, by a pointer.
+HANDED_OUT = "flotilla_report", "flotilla_event", "flotilla_transfer", "flotilla_account_entry"
 
 
 def _declarations(tree):
