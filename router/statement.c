@@ -21,6 +21,8 @@
 /* A wait leaves so much time for the reads that follow it, or half of what there is. */
 #define READS_US 500000U
 #define PAUSE_US_MIN UINT64_C(1000)
+#define FIRST_SCAN_ENTRIES 8U
+#define SCAN_GROWTH 4U
 
 /* ---- the request ---- */
 
@@ -189,6 +191,18 @@ static bool scans_older(const struct router_statement *statement) {
     return statement->request.newest_first == (statement->phase == STATEMENT_PAGE);
 }
 
+/* Where the journal goes on beyond the period, scans begin small and grow. So what they read in
+ * vain depends on the period, and not on the history. */
+static uint32_t entries_to_scan(const struct router_statement *statement) {
+    const struct router_statement_request *request = &statement->request;
+    const uint32_t left = request->limit - statement->count;
+    const bool may_go_on =
+        request->newest_first ? request->after > 0 : request->until < statement->counter.version;
+    if (statement->phase != STATEMENT_PAGE) return 0;
+    if (!may_go_on || request->cursor.len > 0) return left;
+    return (uint32_t)min_u64(left, FIRST_SCAN_ENTRIES + SCAN_GROWTH * statement->count);
+}
+
 struct router_request router_statement_next(const struct router_statement *statement) {
     ASSERT(!statement->finished);
     if (statement->phase == STATEMENT_COUNTER)
@@ -197,7 +211,6 @@ struct router_request router_statement_next(const struct router_statement *state
                                        .at = RANGE_AT_NOW,
                                        .key_count = 2,
                                        .keys = statement->keys};
-    uint32_t left = statement->request.limit - statement->count;
     return (struct router_request){.op = ROUTER_SCAN,
                                    .read_mode = RANGE_READ_AT,
                                    .at = statement->as_of,
@@ -205,8 +218,7 @@ struct router_request router_statement_next(const struct router_statement *state
                                    .start = statement->start,
                                    .end = statement->end,
                                    .reverse = !scans_older(statement),
-                                   .row_limit =
-                                       1 + (statement->phase == STATEMENT_PAGE ? left : 0)};
+                                   .row_limit = 1 + entries_to_scan(statement)};
 }
 
 /* Newest first, the newer neighbour serves only the closing balance. */

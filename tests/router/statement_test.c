@@ -129,3 +129,22 @@ Test(statement, a_counter_that_differs_from_a_moved_entry_is_still_a_gap) {
     cr_expect(statement.closing.gap);
     router_statement_done(&statement);
 }
+
+/* The rows that the first scan asks for, of a counter that was last written at START. */
+static uint32_t first_scan_rows(uint64_t until) {
+    const struct router_statement_request request = {
+        .key = SLICE_LITERAL("account"), .until = until, .limit = ROUTER_STATEMENT_ENTRIES_MAX};
+    const struct range_row counter = {.value = SLICE_LITERAL("5"), .version = START};
+    const struct router_reply reply = {.row_count = 1, .rows = &counter, .as_of = START};
+    struct router_statement statement;
+    cr_assert_eq(router_statement_init(&statement, &request, &(struct buf){0}), STATUS_OK);
+    cr_assert_eq(router_statement_take(&statement, &reply, 0), 0);
+    const uint32_t rows = router_statement_next(&statement).row_limit;
+    router_statement_done(&statement);
+    return rows;
+}
+
+Test(statement, a_past_period_reads_few_of_the_later_entries) {
+    cr_expect_leq(first_scan_rows(START - 1), 10);
+    cr_expect_gt(first_scan_rows(START), ROUTER_STATEMENT_ENTRIES_MAX);
+}
