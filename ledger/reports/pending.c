@@ -34,8 +34,9 @@ static void on_ends(struct ledger_call *call, const struct router_reply *reply) 
     for (uint32_t i = 0; i < reply->row_count; i++) {
         struct ledger_history *history = call->records->items[i];
         const struct ledger_end *end;
-        /* The ledger has gone back since that moment, and lost the transfer. */
-        if (!history && call->reply.at < call->report->snapshot) continue;
+        /* The ledger has gone back since that moment, and lost the transfer or left it out. */
+        const bool is_gone = !history || !ledger_is_authorization(&history->record);
+        if (is_gone && call->reply.at < call->report->snapshot) continue;
         if (!ledger_call_take_end(call, &reply->rows[i], run->ids[i], &end)) return;
         if (!history || !ledger_history_follow(&call->arena, history, end)) {
             ledger_call_damaged(call, "rows of transfer", run->ids[i]);

@@ -6,14 +6,20 @@
 #define PORTION_RECORDS 128U
 /* As stored. A message is a few times larger, and gRPC's clients take 4 MiB by default. */
 #define ANSWER_BYTES (512U << 10)
+/* Short legs would pass the count of elements that rpc/grpc/message_limits.c allows a message. */
+#define ANSWER_LEGS 8000U
 
 _Static_assert(PORTION_RECORDS <= RANGE_REPLY_BYTES_MAX / RECORD_BYTES_MAX, "a portion is one get");
 
 static void read_portion(struct ledger_call *call);
 
+static bool is_full(const struct ledger_records *records) {
+    return records->bytes >= ANSWER_BYTES || records->legs >= ANSWER_LEGS;
+}
+
 static void on_portion(struct ledger_call *call, const struct router_reply *reply) {
     struct ledger_records *records = call->records;
-    for (uint32_t i = 0; i < reply->row_count && records->bytes < ANSWER_BYTES; i++) {
+    for (uint32_t i = 0; i < reply->row_count && !is_full(records); i++) {
         const struct range_row *row = &reply->rows[i];
         struct ledger_history *history = NULL;
         if (row->version > 0) {
@@ -21,6 +27,7 @@ static void on_portion(struct ledger_call *call, const struct router_reply *repl
             *history = (struct ledger_history){0};
             if (!ledger_call_take_record(call, row, records->ids[records->count], &history->record))
                 return;
+            records->legs += history->record.leg_count;
         }
         records->items[records->count++] = history;
         records->bytes += row->value.len;
@@ -32,7 +39,7 @@ static void read_portion(struct ledger_call *call) {
     const struct ledger_records *records = call->records;
     const uint32_t count = (uint32_t)min_u64(records->id_count - records->count, PORTION_RECORDS);
     struct slice keys[PORTION_RECORDS];
-    if (count == 0 || records->bytes >= ANSWER_BYTES) {
+    if (count == 0 || is_full(records)) {
         records->then(call);
         return;
     }

@@ -11,7 +11,7 @@ struct ledger_records {
     uint64_t at;
     const struct slice *ids;
     uint32_t id_count;
-    size_t bytes;
+    size_t bytes, legs;
     ledger_step_fn *then;
 };
 

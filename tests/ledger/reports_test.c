@@ -123,6 +123,18 @@ Test(ledger_reports, large_records_end_a_page_early) {
                             TRANSFERS + 1);
 }
 
+Test(ledger_reports, many_short_legs_end_a_page_early) {
+    enum { TRANSFERS = 82 };
+    const char *legs = "ada:-1 zoe:1";
+    for (unsigned i = 2; i < LEDGER_LEGS_MAX; i++) {
+        make(calls_format("open x%u EUR", i));
+        legs = calls_format("%s x%u:0", legs, i);
+    }
+    for (unsigned i = 0; i < TRANSFERS; i++)
+        make(calls_format("transfer t%u %s", i, legs));
+    expect_in_several_pages("statement ada after=fund with-transfers", TRANSFERS);
+}
+
 static struct slice draw_text(struct prng *prng, struct slice alphabet) {
     const size_t len = prng_between(prng, 1, 3);
     uint8_t *text = arena_alloc(&rig.arena, len);
