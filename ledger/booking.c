@@ -1,9 +1,8 @@
 #include "ledger/booking.h"
 
-#define OPS_PER_LEG                                                                            \
-    4U               /* available, held, posted, and a row of its pending transfer or reversal \
-                      */
-#define OTHER_OPS 4U /* the record; an end and two deadlines, or a reversal's id */
+#define OTHER_GUARDS 2U /* the end and the record of a pending transfer */
+#define OPS_PER_LEG 4U  /* available, held, posted, and a row of its original */
+#define OTHER_OPS 4U    /* the record; an end and two deadlines, or a reversal's id */
 
 static struct ledger_booking booking_make(struct ledger_call *call, uint32_t legs,
                                           const struct ledger_transfer *own_steps) {
@@ -12,7 +11,7 @@ static struct ledger_booking booking_make(struct ledger_call *call, uint32_t leg
     return (struct ledger_booking){
         .call = call,
         .command.guards =
-            ARENA_NEW_ARRAY(arena, struct txn_guard, legs + 1 + own_steps->guard_count),
+            ARENA_NEW_ARRAY(arena, struct txn_guard, legs + OTHER_GUARDS + own_steps->guard_count),
         .command.ops = ARENA_NEW_ARRAY(arena, struct txn_op, ops + own_steps->op_count),
         .meanings = ARENA_NEW_ARRAY(arena, struct ledger_bound_meaning, ops)};
 }
@@ -112,6 +111,14 @@ static void guard_end(struct ledger_booking *booking, const struct ledger_pendin
         ledger_transfer_key(booking->call, LEDGER_ROW_END, pending->hash), pending->end_version);
 }
 
+/* A write that guards no terms may arrive after a drop or a repair. */
+static void guard_record(struct ledger_booking *booking, const struct ledger_pending *pending) {
+    const struct slice key = ledger_transfer_key(booking->call, LEDGER_ROW_RECORD, pending->hash);
+    booking->ledger_guards++;
+    booking->command.guards[booking->command.guard_count++] =
+        ledger_guard_version(key, pending->record_version);
+}
+
 /* The end row is inserted, or replaced under a guard. So of all calls that have read the same
  * state, only one commits. */
 static void change_pending(struct ledger_booking *booking, const struct ledger_pending *pending,
@@ -134,6 +141,7 @@ static void take_step(struct ledger_booking *booking, const struct ledger_pendin
     struct ledger_authorization next = pending->now;
     ASSERT(ledger_authorization_advance(&booking->call->arena, &next, step));
     change_pending(booking, pending, &next);
+    if (step->leg_count == 0) guard_record(booking, pending);
 }
 
 struct ledger_booking ledger_book_return(struct ledger_call *call, enum ledger_kind kind,
@@ -143,15 +151,13 @@ struct ledger_booking ledger_book_return(struct ledger_call *call, enum ledger_k
     ASSERT(kind == LEDGER_VOID || kind == LEDGER_EXPIRY);
     ASSERT(ledger_is_authorization(record) && next.end.kind == LEDGER_PENDING);
     struct ledger_booking booking =
-        booking_make(call, record->leg_count, &(struct ledger_transfer){.guard_count = 1});
+        booking_make(call, record->leg_count, &(struct ledger_transfer){0});
     next.end.kind = kind;
     next.end.version = 0;
     change_pending(&booking, pending, &next);
     for (uint32_t i = 0; i < record->leg_count; i++)
         move(&booking, kind, record->id, &record->legs[i], NULL);
-    booking.command.guards[booking.command.guard_count++] =
-        (struct txn_guard){.kind = TXN_GUARD_EXISTS,
-                           .key = ledger_transfer_key(call, LEDGER_ROW_RECORD, pending->hash)};
+    guard_record(&booking, pending);
     return booking;
 }
 

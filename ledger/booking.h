@@ -25,8 +25,7 @@ struct ledger_booking ledger_book_transfer(struct ledger_call *call,
                                            const struct ledger_record *record, struct slice hash,
                                            const struct ledger_terms *terms,
                                            const struct ledger_original *original);
-/* A VOID or an EXPIRY. Its first operation writes the end. It guards no terms, but that the
- * record exists, since it may arrive after a drop. */
+/* A VOID or an EXPIRY. Its first operation writes the end. It guards no terms, but the record. */
 struct ledger_booking ledger_book_return(struct ledger_call *call, enum ledger_kind kind,
                                          const struct ledger_pending *pending);
 

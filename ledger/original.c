@@ -103,8 +103,8 @@ struct ledger_verdict ledger_original_judge(struct ledger_call *call,
                                             struct ledger_record *record) {
     const bool was_known = original->is_known;
     if (rows[RECORD_ROW].version == 0) return declined(LEDGER_CAUSE_NO_TRANSFER);
-    if (was_known && original->record.imported && rows[RECORD_ROW].version != original->version) {
-        original->is_known = false; /* a discard and another import may have replaced it */
+    if (was_known && rows[RECORD_ROW].version != original->version) {
+        original->is_known = false; /* a repair, or a discard and an import, may have replaced it */
         return (struct ledger_verdict){LEDGER_VERDICT_READ_MORE};
     }
     original->version = rows[RECORD_ROW].version;
@@ -114,7 +114,10 @@ struct ledger_verdict ledger_original_judge(struct ledger_call *call,
     if (original->record.decline.cause != LEDGER_CAUSE_NONE)
         return declined(LEDGER_CAUSE_NO_TRANSFER);
     original->is_known = true;
-    if (is_named(original)) original->named.record = original->record;
+    if (is_named(original)) {
+        original->named.record = original->record;
+        original->named.record_version = original->version;
+    }
     if (!ledger_pending_take_end(call, &rows[END_ROW], &original->named))
         return (struct ledger_verdict){LEDGER_VERDICT_ANSWERED};
     if (record->kind != LEDGER_REVERSAL) return judge_step(call, &original->named.now, record);

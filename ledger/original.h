@@ -11,7 +11,8 @@ struct ledger_pending {
     struct slice hash;
     struct ledger_record record;
     struct ledger_authorization now;
-    uint64_t end_version; /* of its end row; 0: it has none */
+    uint64_t record_version; /* of that row, which a repair or a redaction rewrites */
+    uint64_t end_version;    /* of its end row; 0: it has none */
 };
 
 struct ledger_original {

@@ -46,8 +46,8 @@ static void on_decline_stored(struct ledger_call *call, const struct router_repl
         read_pending(call);
 }
 
-/* No other answer can change, so only this one is a decision. It guards the record's absence, and
- * so a void that has read the record needs no guard against it. */
+/* Only this answer could be followed by a void, so it is a decision. It guards the record's
+ * absence, and so a void that has read the record needs no guard against it. */
 static void store_decline(struct ledger_call *call) {
     const struct run *run = call->state;
     const struct txn_guard absent =
@@ -66,7 +66,10 @@ static void on_pending(struct ledger_call *call, const struct router_reply *repl
     struct run *run = call->state;
     const struct ledger_record *pending = &run->pending.now.rest;
     const struct slice id = call->request->id;
-    if (reply->rows[1].version != run->pending.end_version) run->was_refused = false;
+    if (reply->rows[0].version != run->pending.record_version ||
+        reply->rows[1].version != run->pending.end_version)
+        run->was_refused = false;
+    run->pending.record_version = reply->rows[0].version;
     if (reply->rows[0].version == 0) {
         ledger_call_if_live(call, decline_unknown_id);
         return;
@@ -84,7 +87,7 @@ static void on_pending(struct ledger_call *call, const struct router_reply *repl
         ledger_call_decline(call, decline);
     else if (run->kind == LEDGER_EXPIRY && !is_due(call, pending))
         ledger_call_refuse(call, LEDGER_NOT_FOUND, "the transfer is not due yet");
-    else if (run->was_refused) /* only a changed end row can refuse the write of a sound ledger */
+    else if (run->was_refused) /* only a changed row can refuse the write of a sound ledger */
         ledger_call_damaged(call, "accounts of transfer", id);
     else
         ledger_call_write(call, ledger_book_return(call, run->kind, &run->pending).command,

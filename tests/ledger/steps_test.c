@@ -4,6 +4,7 @@
 
 #include "base/control/features.h"
 #include "tests/ledger/calls.h"
+#include "tests/ledger/snapshot.h"
 
 #define MUST(...) cr_assert_eq(calls_make_one(calls_format(__VA_ARGS__))->result, LEDGER_DONE)
 #define EXPECT(text, due) cr_expect_str_eq(calls_make_one(text)->outcome, due)
@@ -33,7 +34,7 @@ static void on_answer(void *ctx, const struct ledger_reply *reply) {
     delayed.result = reply->result;
 }
 
-static enum ledger_result overtake(const char *slow, const char *fast) {
+static void delay(const char *slow) {
     struct ledger_request *request = &calls_parse(slow)->sent.request;
     const struct ledger_env env = {delayed.memory,
                                    {NULL, submit, rig_port().now_us},
@@ -43,10 +44,18 @@ static enum ledger_result overtake(const char *slow, const char *fast) {
     ledger_submit(&env, request, on_answer, NULL);
     rig_await();
     cr_assert(delayed.done != NULL);
-    MUST("%s", fast);
+}
+
+static enum ledger_result deliver(void) {
     rig_port().submit(NULL, &delayed.write, delayed.done, delayed.ctx);
     rig_await();
     return delayed.result;
+}
+
+static enum ledger_result overtake(const char *slow, const char *fast) {
+    delay(slow);
+    MUST("%s", fast);
+    return deliver();
 }
 
 static void set_up(void) {
@@ -114,6 +123,54 @@ Test(ledger_steps, a_second_posting_stops_a_reversal_by_the_pending_id) {
     MUST("post c1 of=p ada:-7 bob:7 keep-open");
     cr_expect_eq(overtake("reverse r of=p", "post c2 of=p"), LEDGER_INVALID);
     expect_books("ada -60, bob 60");
+}
+
+Test(ledger_steps, a_void_outlasts_a_redaction) {
+    MUST("authorize q ada:-5 bob:5 data=secret");
+    cr_expect_eq(overtake("void q", "redact ada"), LEDGER_DONE);
+    expect_books("ada 0 held=60, bob 0");
+}
+
+static void take_note(void *ctx, const char *sentence) {}
+
+/* A whole repair, which leaves out the pending transfer q, overtakes the call. */
+static void expect_decline_after_repair(const char *slow) {
+    const struct slice id = SLICE_LITERAL("q");
+    const struct rig_rows all = rig_scan(SLICE_LITERAL(RIG_PREFIX));
+    struct ledger_snapshot past = {0};
+    for (uint32_t i = 0; i < all.count; i++)
+        ledger_snapshot_add(&past, &all.rows[i]);
+    MUST("authorize q ada:-5 bob:5");
+    delay(slow);
+    const struct ledger_copier_config config = {LEDGER_TASK_GO_BACK,
+                                                .port = rig_port(),
+                                                .note = take_note,
+                                                .entropy = {1},
+                                                .source = ledger_snapshot_source(&past),
+                                                .may_repair = true,
+                                                .cluster_version = CLUSTER_VERSION_NEWEST,
+                                                .left_out_count = 1,
+                                                .left_out = &id};
+    struct ledger_copier *copier = ledger_copier_new(&config);
+    ledger_copier_add(copier, SLICE_LITERAL(RIG_LEDGER), LEDGER_EARLIER_UNKNOWN);
+    for (; !ledger_copier_poll(copier, LEDGER_STAGE_OPEN); rig_await())
+        cr_assert_null(ledger_copier_report(copier)->error);
+    ledger_copier_free(copier);
+    ledger_snapshot_clear(&past);
+    cr_expect_eq(deliver(), LEDGER_DECLINED);
+    expect_books("ada 0 held=60, bob 0");
+}
+
+Test(ledger_steps, what_a_repair_has_left_out_is_not_voided) {
+    expect_decline_after_repair("void q");
+}
+
+Test(ledger_steps, what_a_repair_has_left_out_is_not_extended) {
+    expect_decline_after_repair("adjust a of=q timeout=5000");
+}
+
+Test(ledger_steps, what_a_repair_has_left_out_is_not_posted) {
+    expect_decline_after_repair("post c of=q");
 }
 
 Test(ledger_steps, a_full_authorization_can_still_end) {
