@@ -6,7 +6,7 @@
 #define CURSOR_BYTES_MAX (2 * (size_t)TXN_BOUND_BYTES_MAX)
 #define MARK SLICE_LITERAL("\xff\x01")
 /* What a position's cursor has beyond the length of its key. */
-#define TAIL_BYTES (1 + 2 * sizeof(uint64_t) + 1 + MARK.len)
+#define TAIL_BYTES (1 + 3 * sizeof(uint64_t) + 1 + MARK.len)
 
 struct slice ledger_cursor_encode(struct arena *arena, struct slice bytes) {
     struct buf text = {0};
@@ -43,6 +43,7 @@ struct slice ledger_position_encode(struct arena *arena, const struct ledger_pos
     encode_u8(&bytes, last > 0 ? UINT8_MAX : 0);
     encode_u64(&bytes, position->moment);
     encode_u64(&bytes, position->after);
+    encode_u64(&bytes, position->began);
     encode_u8(&bytes, position->ends_early);
     buf_append(&bytes, MARK);
     const struct slice cursor = ledger_cursor_encode(arena, slice_from_buf(&bytes));
@@ -59,6 +60,7 @@ static struct ledger_position take_tail(struct buf *bytes) {
     const bool is_lowered = decode_u8(&tail) == UINT8_MAX;
     position.moment = decode_u64(&tail);
     position.after = decode_u64(&tail);
+    position.began = decode_u64(&tail);
     position.ends_early = decode_u8(&tail) != 0;
     if (!slice_equal(decode_fixed(&tail, MARK.len), MARK)) return (struct ledger_position){0};
     bytes->len -= TAIL_BYTES;

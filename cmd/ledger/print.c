@@ -48,7 +48,8 @@ void ledger_warn_report_not_exact(const struct ledger_session *session, uint64_t
         ledger_warn_not_exact(session, LEDGER_OPEN, asked, reached);
     else
         common_complain_text(session->command,
-                             "not exact: an account is importing, entries of that time are "
+                             "not exact: an account is importing, the ledger was paused, repaired "
+                             "or imported into meanwhile, entries of that time are "
                              "archived, or a raw write has changed an account, which `flotilla "
                              "ledger check %.*s` would find",
                              (int)session->ledger.len, (const char *)session->ledger.data);

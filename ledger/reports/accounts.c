@@ -79,6 +79,7 @@ static void take_past(struct ledger_call *call, uint32_t counter,
     else
         balances->available = page->closing.sum;
     balances->exact &= page->closing.exact;
+    if (directory->is_new[counter / COUNTERS] && page->closing.sum != 0) balances->exact = false;
 }
 
 static void ask_if_changed(struct ledger_call *call, uint32_t counter,

@@ -4,10 +4,76 @@
 
 enum { TERMS, AVAILABLE, HELD, ROWS };
 
+/* ---- changes of the past since the first page ---- */
+
+static void on_first_terms(struct ledger_call *call, const struct router_reply *reply) {
+    const struct ledger_directory *directory = call->state;
+    const struct range_row *row = reply->rows;
+    for (uint32_t i = 0; i < directory->count; i++) {
+        struct ledger_terms terms;
+        if (!directory->is_new[i]) continue;
+        directory->is_new[i] = row->version == 0 || !ledger_terms_decode(row->value, &terms) ||
+                               terms.state == LEDGER_IMPORTING;
+        row++;
+    }
+    directory->then(call);
+}
+
+static void on_first_terms_rejected(struct ledger_call *call, const struct router_reply *reply) {
+    const struct ledger_directory *directory = call->state;
+    if (reply->reason == REASON_COMPACTED)
+        directory->then(call);
+    else
+        ledger_call_fail(call, reply);
+}
+
+/* A repair stamps all terms. An import only writes them, as a freeze does, so the terms at the
+ * first page must tell which it was. */
+static void compare_with_first_page(struct ledger_call *call, const struct range_row *rows) {
+    const struct ledger_directory *directory = call->state;
+    const uint64_t began = call->report->start.began;
+    struct slice *keys = ARENA_NEW_ARRAY(&call->arena, struct slice, directory->count);
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < directory->count; i++) {
+        const struct ledger_account *account = &directory->accounts[i];
+        if (rows[(size_t)i * ROWS + TERMS].version <= began) continue;
+        if (account->terms.copy > began) call->reply.exact = false;
+        directory->is_new[i] = true;
+        keys[count++] = ledger_account_key(call, LEDGER_ROW_TERMS, account->id);
+    }
+    if (count == 0 || began == 0 || !call->reply.exact) {
+        directory->then(call);
+        return;
+    }
+    call->if_rejected = on_first_terms_rejected;
+    ledger_call_get(call, began, keys, count, on_first_terms);
+}
+
+static void on_first_directory(struct ledger_call *call, const struct router_reply *page) {
+    const struct ledger_directory *directory = call->state;
+    if (page->code != ROUTER_OK || page->row_count > 0) call->reply.exact = false;
+    directory->then(call);
+}
+
+/* An empty page has no stamp to show that a repair has removed its accounts. */
+static void check_was_empty(struct ledger_call *call) {
+    const struct ledger_directory *directory = call->state;
+    if (call->report->start.began == 0) {
+        call->reply.exact = false;
+        directory->then(call);
+        return;
+    }
+    call->if_rejected = on_first_directory;
+    ledger_report_scan(call, call->report->start.began, 1, on_first_directory);
+}
+
+/* ---- terms and counters ---- */
+
 static void on_accounts(struct ledger_call *call, const struct router_reply *reply) {
     struct ledger_directory *directory = call->state;
     directory->versions =
         ARENA_NEW_ARRAY(&call->arena, struct ledger_counter_versions, directory->count);
+    directory->is_new = ARENA_NEW_ARRAY(&call->arena, bool, directory->count);
     for (uint32_t i = 0; i < directory->count; i++) {
         const struct range_row *rows = &reply->rows[(size_t)i * ROWS];
         struct ledger_account *account = &directory->accounts[i];
@@ -18,8 +84,12 @@ static void on_accounts(struct ledger_call *call, const struct router_reply *rep
             return;
         directory->versions[i] =
             (struct ledger_counter_versions){rows[AVAILABLE].version, rows[HELD].version};
+        directory->is_new[i] = false;
     }
-    directory->then(call);
+    if (call->report->is_first_page)
+        directory->then(call);
+    else
+        compare_with_first_page(call, reply->rows);
 }
 
 static void read_accounts(struct ledger_call *call) {
@@ -73,7 +143,10 @@ static void on_page(struct ledger_call *call, const struct router_reply *page) {
         directory->accounts[directory->count++] =
             (struct ledger_account){.id = key.account, .data = arena_copy(arena, row->value)};
     }
-    read_accounts(call);
+    if (directory->count == 0 && !page->more && !call->report->is_first_page)
+        check_was_empty(call);
+    else
+        read_accounts(call);
 }
 
 void ledger_directory_read(struct ledger_call *call, uint32_t limit, ledger_step_fn *then) {

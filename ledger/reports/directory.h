@@ -15,6 +15,9 @@ struct ledger_directory {
     struct ledger_counter_versions {
         uint64_t available, held;
     } * versions;
+    /* For each: it is not known to have been live at the first page. So its entries up to the
+     * report's moment may have been imported since, and earlier pages may lack their other legs. */
+    bool *is_new;
     ledger_step_fn *then;
 };
 

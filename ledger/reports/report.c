@@ -1,8 +1,17 @@
 #include "ledger/reports/report.h"
 
+#include "ledger/marker.h"
+
+static bool is_preparing(const struct range_row *marker) {
+    return marker->version > 0 &&
+           ledger_marker_decode(marker->value).kind == LEDGER_MARKER_PREPARING;
+}
+
 static void on_snapshot(struct ledger_call *call, const struct router_reply *reply) {
     struct ledger_report *report = call->report;
     report->snapshot = reply->as_of;
+    if (report->is_first_page)
+        report->start.began = is_preparing(reply->rows) ? 0 : report->snapshot;
     if (report->start.moment == 0) report->start.moment = report->snapshot;
     if (report->start.moment > report->snapshot) {
         ledger_call_fail(call, &(struct router_reply){
@@ -16,10 +25,15 @@ static void on_snapshot(struct ledger_call *call, const struct router_reply *rep
     report->then(call);
 }
 
+static void take_snapshot(struct ledger_call *call, uint64_t at) {
+    const struct slice marker = ledger_prefix(&call->arena, call->request->ledger);
+    ledger_call_get(call, at, &marker, 1, on_snapshot);
+}
+
 static void on_moment(struct ledger_call *call) {
     call->report->start.moment = call->page->closing.at;
     call->report->start.ends_early = call->page->ends_early;
-    ledger_call_get(call, call->page->as_of, NULL, 0, on_snapshot);
+    take_snapshot(call, call->page->as_of);
 }
 
 /* A statement of no account checks the moments and waits for them, as any statement would. */
@@ -38,12 +52,15 @@ void ledger_report_begin(struct ledger_call *call, struct slice index, ledger_st
     *report = (struct ledger_report){.index = index, .then = then};
     call->report = report;
     if (request->cursor.len > 0 &&
-        !ledger_position_decode(&call->arena, request->cursor, &report->start))
+        !ledger_position_decode(&call->arena, request->cursor, &report->start)) {
         ledger_call_refuse(call, LEDGER_INVALID, "the cursor is not from a page of this list");
-    else if (report->start.moment == 0 && (request->after > 0 || request->until > 0))
+        return;
+    }
+    report->is_first_page = report->start.moment == 0;
+    if (report->is_first_page && (request->after > 0 || request->until > 0))
         await_moment(call);
     else
-        ledger_call_get(call, LEDGER_NEW_SNAPSHOT, NULL, 0, on_snapshot);
+        take_snapshot(call, LEDGER_NEW_SNAPSHOT);
 }
 
 uint32_t ledger_report_limit(const struct ledger_call *call) {

@@ -9,6 +9,7 @@ struct ledger_report {
     struct slice index;           /* what all keys of the index begin with */
     struct ledger_position start; /* of this page, with the moment of all pages */
     uint64_t snapshot;            /* of this page; it is not before that moment */
+    bool is_first_page;
     ledger_step_fn *then;
 };
 

@@ -85,6 +85,8 @@ static void take_entry(struct ledger_call *call, struct candidate candidate,
                          from->entry.name.position == 0 &&
                          ledger_note_decode(from->entry.note, &note);
     if (!is_ours || from->gap || from->rewritten) call->reply.exact = false;
+    if (run->directory.is_new[candidate.account] && from->entry.origin == TXN_JOURNAL_IMPORTED)
+        call->reply.exact = false;
     if (!is_ours || note.kind == LEDGER_VOID || note.kind == LEDGER_EXPIRY) return;
     if (note.kind == LEDGER_PENDING && !call->request->with_pending) return;
     run->candidates[run->count] = candidate;

@@ -23,12 +23,14 @@ TestSuite(ledger_reports, .init = set_up, .fini = rig_stop, .timeout = 60);
 struct page {
     const char *cursor;
     uint32_t records;
+    bool exact;
 };
 
 static void on_page(void *ctx, const struct ledger_reply *reply) {
     struct page *page = ctx;
     cr_assert_eq(reply->result, LEDGER_DONE);
-    *page = (struct page){arena_copy_text(&rig.arena, reply->cursor), reply->transfer_count};
+    *page = (struct page){arena_copy_text(&rig.arena, reply->cursor), reply->transfer_count,
+                          reply->exact};
     for (uint32_t i = 0; i < reply->entry_count; i++)
         page->records += reply->entries[i].record != NULL;
 }
@@ -66,6 +68,62 @@ Test(ledger_reports, later_pages_keep_the_moment_of_the_first) {
     expect_rest("trial-balance", totals, "EUR 3 100 10");
     expect_rest("transfers", transfers, "fund t1");
     cr_expect_eq(read_page("pending ada", pending.cursor).records, 1);
+}
+
+static bool is_rest_exact(const char *text, struct page page) {
+    while (page.exact && page.cursor[0])
+        page = read_page(text, page.cursor);
+    return page.exact;
+}
+
+static void expect_inexact_after(void (*change)(void)) {
+    const char *const reports[] = {"accounts", "trial-balance", "transfers"};
+    struct page first[COUNT_OF(reports)];
+    for (size_t i = 0; i < COUNT_OF(reports); i++)
+        first[i] = read_page(calls_format("%s limit=1", reports[i]), "");
+    change();
+    for (size_t i = 0; i < COUNT_OF(reports); i++) {
+        cr_expect(first[i].exact && !is_rest_exact(reports[i], first[i]), "%s", reports[i]);
+        const struct page anew = read_page(calls_format("%s limit=1", reports[i]), "");
+        cr_expect(is_rest_exact(reports[i], anew), "%s", reports[i]);
+    }
+}
+
+static void import_around_the_cursor(void) {
+    make("open abe EUR state=importing floor=none");
+    make("open eve EUR state=importing");
+    make("import i1 on=2023-11-30 abe:-5 eve:5");
+    make("seal abe");
+    make("seal eve");
+}
+
+Test(ledger_reports, an_import_between_pages_is_noticed) {
+    expect_inexact_after(import_around_the_cursor);
+}
+
+static void stamp_terms(void) {
+    const struct slice key = SLICE_LITERAL(RIG_PREFIX "a:zoe/");
+    struct ledger_terms terms;
+    make("freeze zoe");
+    const struct range_row *row = rig_scan(key).rows;
+    cr_assert(ledger_terms_decode(row->value, &terms));
+    terms.copy = row->version;
+    rig_put(key, ledger_terms_encode(&rig.arena, &terms));
+    rig_await();
+}
+
+Test(ledger_reports, the_stamp_of_a_repair_between_pages_is_noticed) {
+    expect_inexact_after(stamp_terms);
+}
+
+static void remove_later_accounts(void) {
+    rig_delete(SLICE_LITERAL(RIG_PREFIX "d:bank"));
+    rig_delete(SLICE_LITERAL(RIG_PREFIX "d:zoe"));
+    rig_await();
+}
+
+Test(ledger_reports, accounts_that_vanish_between_pages_are_noticed) {
+    expect_inexact_after(remove_later_accounts);
 }
 
 static uint64_t rows_asked;

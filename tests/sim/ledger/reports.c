@@ -38,14 +38,17 @@ static bool is_archived_after(const struct audit *audit, uint32_t account, uint6
     return moment < archiving_opening_at(&audit->history->accounts[account], audit->to_ts);
 }
 
+static bool may_import(const struct audit *audit, uint32_t account) {
+    const enum ledger_state state =
+        history_state_at(audit->history, account, audit->from_ts)->terms.state;
+    return account >= BOOKS_FIRST_IMPORTED && account < BOOKS_FIRST_GUEST &&
+           (state == 0 || state == LEDGER_IMPORTING);
+}
+
 static bool has_reason(const struct audit *audit, uint64_t oldest_moment) {
     for (uint32_t account = 0; account < BOOKS_ACCOUNTS; account++)
-        if (is_archived_after(audit, account, oldest_moment)) return true;
-    for (uint32_t account = BOOKS_FIRST_IMPORTED; account < BOOKS_FIRST_GUEST; account++) {
-        const enum ledger_state state =
-            history_state_at(audit->history, account, audit->from_ts)->terms.state;
-        if (state == 0 || state == LEDGER_IMPORTING) return true;
-    }
+        if (is_archived_after(audit, account, oldest_moment) || may_import(audit, account))
+            return true;
     return ends_early(audit);
 }
 
@@ -67,7 +70,9 @@ static bool is_read_at(const struct audit *audit, const struct books_told_accoun
     const struct books_entry due = closing_entry(audit, told->number, ts);
     if (!history_same_terms(&told->terms, terms) || balances->at != audit->report->at) return false;
     if (!balances->exact && is_archived_after(audit, told->number, balances->at)) return true;
-    return balances->exact == (terms->state != LEDGER_IMPORTING && !ends_early(audit)) &&
+    const bool may_be_exact = terms->state != LEDGER_IMPORTING && !ends_early(audit);
+    const bool may_be_sealed_between = audit->report->pages > 1 && may_import(audit, told->number);
+    return (balances->exact ? may_be_exact : !may_be_exact || may_be_sealed_between) &&
            balances->available == due.available && balances->held == due.held;
 }
 
