@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Writes a bill of materials in CycloneDX 1.6. docs/deploy.md tells how to read one.
+"""Writes a bill of materials in CycloneDX 1.6. docs/reference/deployment.md explains it.
 
     bom.py binary BUILD TARGET VERSION FILE BILL    FILE is ninja's TARGET, as it is shipped
     bom.py image ROOT                               adds ROOT's packages to the program's bill
