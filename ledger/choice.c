@@ -118,18 +118,23 @@ static struct ledger_chosen draw(const struct ledger_leg *source, txn_amount wan
 static bool settle(const struct ledger_transfer *transfer, const struct currency *currency,
                    const struct ledger_terms *terms, const txn_amount *available,
                    struct ledger_chosen *chosen) {
-    txn_amount sum = currency->credits - currency->debits;
-    txn_amount wanted = sum > 0 ? sum : LEDGER_AMOUNT_MAX - currency->debits;
+    const txn_amount credits = currency->credits;
+    const txn_amount enough = credits > currency->debits ? credits : LEDGER_AMOUNT_MAX;
+    txn_amount debits = currency->debits;
+    bool has_sweep = false;
     for (uint32_t i = currency->first; i < transfer->leg_count; i++) {
         const struct ledger_leg *leg = &transfer->legs[i];
         if (!ledger_leg_is_source(leg) || !ledger_same_currency(&terms[currency->first], &terms[i]))
             continue;
-        chosen[i] = draw(leg, wanted, &terms[i], available[i]);
-        wanted += chosen[i].amount;
-        sum += chosen[i].amount;
+        const bool sweeps = leg->choice == LEDGER_CHOICE_ALL && currency->rests > 0;
+        const txn_amount limit = sweeps ? LEDGER_AMOUNT_MAX : enough;
+        chosen[i] = draw(leg, limit > debits ? limit - debits : 0, &terms[i], available[i]);
+        debits -= chosen[i].amount;
+        has_sweep |= sweeps;
     }
-    if (currency->rests == 0) return sum == 0;
-    chosen[currency->rest].amount = -sum;
+    if (currency->rests == 0) return debits == credits;
+    if (has_sweep && debits < credits) return false;
+    chosen[currency->rest].amount = debits - credits;
     return true;
 }
 

@@ -1,15 +1,17 @@
 /* The rule by which a ledger chooses amounts. These functions are pure; chooser.h applies them.
  *
- * A *source* is a leg that says UP_TO or ALL. Each currency is settled by itself:
+ * A *source* is a leg that says UP_TO or ALL. A *sweep* is an ALL in a currency that has a REST.
+ * Each currency is settled by itself:
  *
  * 1. A source's *room* is its available amount above its floor, and 0 at or below that. An account
  *    without a floor counts as having the floor 0.
  * 2. The sources give their room in the order of the legs. UP_TO gives at most its amount.
- * 3. If the fixed legs sum to a credit, the sources stop once they have covered it. Otherwise they
- *    stop only when all debits together reach LEDGER_AMOUNT_MAX.
- * 4. REST gets what balances the currency, and is then judged like a fixed leg.
- * 5. The transfer lacks funds if a currency without REST is not covered, or if no leg of any
- *    currency moves anything. The decline names the last source of that currency, or of all.
+ * 3. If the fixed legs sum to a credit, the sources stop once they have covered it. A sweep does
+ *    not. Every source stops when all debits together reach LEDGER_AMOUNT_MAX.
+ * 4. REST gets what balances the currency, and is then judged like a fixed leg. Beside a sweep it
+ *    never pays.
+ * 5. The transfer lacks funds if a currency is not covered, or if no leg of any currency
+ *    moves anything. The decline names the last source of that currency, or of all.
  *
  * A leg that gets 0 stays in the record. States and `forced` change no amount: a frozen source that
  * has something to give declines the transfer unless that is forced, and the sources of a forced

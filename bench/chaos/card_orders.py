@@ -69,9 +69,10 @@ def promo_then_cash(id: str, payer: str, price: int) -> Order:
 
 
 def sweep(id: str, payee: str) -> Order:
-    promo = promo_of(payee)
-    legs: flotilla.NewLegs = {promo: flotilla.ALL, payee: flotilla.REST}
+    promo, fee = promo_of(payee), 1
+    legs: flotilla.NewLegs = {promo: flotilla.ALL, SELLER: fee, payee: flotilla.REST}
 
     def must_move(balances: Legs) -> Legs:
-        return {promo: -balances[promo], payee: balances[promo]} if balances[promo] > 0 else {}
+        credit = balances[promo]
+        return {promo: -credit, SELLER: fee, payee: credit - fee} if credit >= fee else {}
     return Order(id, lambda db: booked(db.ledger(LEDGER).transfer(id, legs)), must_move=must_move)

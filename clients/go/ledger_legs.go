@@ -21,7 +21,7 @@ func UpTo[N Number](account string, limit N) Leg { return NewLeg(account, limit)
 // All is like UpTo, but debits all that is available above the account's floor.
 func All(account string) Leg { return NewLeg(account, 0).by(LegChoiceAll) }
 
-// Rest makes a leg that debits or credits what balances its currency.
+// Rest makes a leg that debits or credits what balances its currency. Beside All, it never debits.
 func Rest(account string) Leg { return NewLeg(account, 0).by(LegChoiceRest) }
 
 // by keeps the choice in Currency, because programs rely on the shape of Leg. A request has no

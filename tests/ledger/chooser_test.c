@@ -60,22 +60,22 @@ TestSuite(ledger_chooser, .fini = rig_stop, .timeout = 120);
 Test(ledger_chooser, takes_credit_that_arrives_after_its_read) {
     start(RIG_MANY_RANGES);
     race_with("eve:-2 ada:2", 1);
-    expect("transfer t1 ada:all bank:rest shop:8", "done ada:-7 bank:-1 shop:8");
+    expect("transfer t1 ada:up-to:-8 bank:rest shop:8", "done ada:-7 bank:-1 shop:8");
     race.rivals_max++;
-    expect("transfer t2 ada:all bank:rest shop:8", "done ada:-2 bank:-6 shop:8");
+    expect("transfer t2 ada:up-to:-8 bank:rest shop:8", "done ada:-2 bank:-6 shop:8");
     cr_assert_eq(race.acquisitions, 0);
 }
 
 Test(ledger_chooser, is_not_declined_for_a_rest_that_is_out_of_date) {
     start(RIG_ONE_RANGE);
     race_with("eve:-3 ada:3", 1);
-    expect("transfer t1 bob:rest ada:all shop:8", "done bob:0 ada:-8 shop:8");
+    expect("transfer t1 bob:rest ada:up-to:-8 shop:8", "done bob:0 ada:-8 shop:8");
 }
 
 Test(ledger_chooser, keeps_the_floor_of_a_forced_source) {
     start(RIG_MANY_RANGES);
     race_with("ada:-3 eve:3", 1);
-    expect("transfer t1 ada:all bob:rest shop:4 forced", "done ada:-2 bob:-2 shop:4");
+    expect("transfer t1 ada:up-to:-4 bob:rest shop:4 forced", "done ada:-2 bob:-2 shop:4");
 }
 
 Test(ledger_chooser, shares_a_source_that_has_enough) {
@@ -105,7 +105,7 @@ Test(ledger_chooser, sweeps_a_hot_account_across_ranges) {
 Test(ledger_chooser, declines_in_the_end_although_its_source_keeps_changing) {
     start(RIG_MANY_RANGES);
     race_with("eve:-1 ada:1", EVERY_WRITE);
-    expect("transfer t1 ada:all bob:rest shop:100", "declined insufficient_funds bob");
+    expect("transfer t1 ada:up-to:-100 bob:rest shop:100", "declined insufficient_funds bob");
     cr_assert_eq(race.writes, 4);
 }
 

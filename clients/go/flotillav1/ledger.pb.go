@@ -169,7 +169,8 @@ const (
 	LegChoice_LEG_CHOICE_UP_TO LegChoice = 1
 	// It debits all that is available above the floor. It has no amount.
 	LegChoice_LEG_CHOICE_ALL LegChoice = 2
-	// It debits or credits what balances its currency. It has no amount.
+	// It debits or credits what balances its currency. It has no amount. In a currency with an ALL,
+	// it never debits: the transfer is declined for insufficient funds instead.
 	LegChoice_LEG_CHOICE_REST LegChoice = 3
 )
 
@@ -1748,6 +1749,7 @@ type Leg struct {
 	Reversed string `protobuf:"bytes,4,opt,name=reversed,proto3" json:"reversed,omitempty"`
 	// Of a transfer or a new pending one. Chosen debits are taken in the order of the legs. If their currency
 	// has fixed credits that its fixed debits do not cover, they stop once those are covered.
+	// But in a currency with a REST, ALL gives everything, whatever the fixed credits are.
 	Choice               LegChoice `protobuf:"varint,5,opt,name=choice,proto3,enum=flotilla.v1.LegChoice" json:"choice,omitempty"`
 	XXX_NoUnkeyedLiteral struct{}  `json:"-"`
 	XXX_unrecognized     []byte    `json:"-"`

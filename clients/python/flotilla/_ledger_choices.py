@@ -22,7 +22,7 @@ def up_to(limit: int) -> Chosen:
 ALL = Chosen("all")
 """Debits all that is available above the account's floor."""
 REST = Chosen("rest")
-"""Debits or credits what balances its currency."""
+"""Debits or credits what balances its currency. Beside `ALL`, it never debits."""
 
 NewLegs = Mapping[str, int | Chosen]
 """Legs, some of whose amounts the ledger may choose. It takes those debits in the order given."""

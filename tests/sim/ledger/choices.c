@@ -3,7 +3,8 @@
 
 struct currency {
     txn_amount sum; /* of the amounts so far */
-    bool has_price; /* its fixed legs sum to a credit, which is all that its sources give */
+    bool has_price; /* its fixed legs sum to a credit, at which all sources but sweeps stop */
+    bool is_swept;  /* it has both ALL and REST */
     uint32_t last_source, rest; /* accounts */
 };
 
@@ -11,12 +12,17 @@ static txn_amount smaller(txn_amount a, txn_amount b) {
     return a < b ? a : b;
 }
 
+static bool sweeps(const struct ledger_leg *source, const struct currency *currency) {
+    return source->choice == LEDGER_CHOICE_ALL && currency->rest != BOOKS_NONE;
+}
+
 static txn_amount debit_of(const struct ledger_leg *source, const struct history_state *state,
                            const struct currency *currency) {
     const txn_amount floor = state->terms.floor.is_set ? state->terms.floor.amount : 0;
     txn_amount debit = state->available > floor ? state->available - floor : 0;
     if (source->choice == LEDGER_CHOICE_UP_TO) debit = smaller(debit, -source->amount);
-    return currency->has_price ? smaller(debit, currency->sum) : debit;
+    if (!currency->has_price || sweeps(source, currency)) return debit;
+    return currency->sum > 0 ? smaller(debit, currency->sum) : 0;
 }
 
 void history_choose(const struct history *history, const struct books_content *content, uint64_t ts,
@@ -37,12 +43,13 @@ void history_choose(const struct history *history, const struct books_content *c
         struct currency *currency = &currencies[books_currency_of(account)];
         amounts[account] = -debit_of(leg, history_state_at(history, account, ts), currency);
         currency->sum += amounts[account];
+        currency->is_swept |= sweeps(leg, currency);
         currency->last_source = last_source = account;
     }
     for (const struct currency *own = currencies; own < currencies + BOOKS_CURRENCIES; own++) {
-        if (own->rest != BOOKS_NONE)
-            amounts[own->rest] = -own->sum;
-        else if (own->sum != 0)
+        const bool balances = own->rest != BOOKS_NONE && !(own->is_swept && own->sum > 0);
+        if (own->rest != BOOKS_NONE) amounts[own->rest] = balances ? -own->sum : 0;
+        if (!balances && own->sum != 0)
             history_object(verdict, LEDGER_CAUSE_INSUFFICIENT_FUNDS, own->last_source);
     }
     if (!history_moves(&verdict->legs))

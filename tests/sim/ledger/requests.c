@@ -232,7 +232,8 @@ static void leave_choices(struct books *books, struct books_content *content) {
         content->choices[cash] =
             !sweeps && chance(books, 600) ? LEDGER_CHOICE_REST : some_source(books);
     }
-    if (chance(books, 150)) move(content, promo, BOOKS_FEES, UNIT);
+    if (content->choices[cash] == LEDGER_CHOICE_REST) content->choices[promo] = LEDGER_CHOICE_UP_TO;
+    if (chance(books, sweeps ? 500 : 150)) move(content, promo, BOOKS_FEES, UNIT);
     if (!chance(books, 100)) return;
     move(content, BOOKS_DOLLARS, BOOKS_DOLLAR_WORLD, UNIT * DOLLAR);
     content->choices[BOOKS_DOLLARS] = some_source(books);
