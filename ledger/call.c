@@ -75,10 +75,12 @@ struct slice ledger_decline_text(struct arena *arena, const struct ledger_declin
         [LEDGER_CAUSE_NOT_POSTED] = "the pending transfer has not been posted",
         [LEDGER_CAUSE_ALREADY_POSTED] = "the pending transfer has been posted",
         [LEDGER_CAUSE_ALREADY_VOIDED] = "the pending transfer has been voided",
-        [LEDGER_CAUSE_EXPIRED] = "the pending transfer has expired",
-        [LEDGER_CAUSE_EXCEEDS_ORIGINAL] = ("the named transfer has not that much left. Name only "
-                                           "its accounts, give a reversal the opposite signs, "
-                                           "and give a posting legs if the rest does not balance"),
+        [LEDGER_CAUSE_EXPIRED] = ("the pending transfer has expired. To post it anyway, use "
+                                  "`forced` and a new id"),
+        [LEDGER_CAUSE_EXCEEDS_ORIGINAL] =
+            ("the named transfer has not that much left. To post more than is held, use "
+             "`may_exceed` and a new id. Name only that transfer's accounts, give a reversal the "
+             "opposite signs, and give a posting legs if the rest does not balance"),
         [LEDGER_CAUSE_GUARD] = "guard",
         [LEDGER_CAUSE_OPERATION] = "operation",
         [LEDGER_CAUSE_NOT_EMPTY] = "it cannot close while it has a balance or a held amount",

@@ -88,9 +88,11 @@ static void on_account(struct ledger_call *call, const struct router_reply *repl
         call->if_rejected = on_rejected;
         ledger_report_scan(call, call->reply.at, ledger_report_limit(call), on_index);
     } else if (request->until > 0) {
-        ledger_call_refuse(call, LEDGER_NOT_FOUND,
-                           "the ledger %.*s had no account %.*s at that moment",
-                           LEDGER_TEXT(request->ledger), LEDGER_TEXT(request->id));
+        ledger_call_refuse(
+            call, LEDGER_NOT_FOUND,
+            "the ledger %.*s has no record of what account %.*s had pending at that moment. If the "
+            "account was opened, imported or copied later, give a moment after that",
+            LEDGER_TEXT(request->ledger), LEDGER_TEXT(request->id));
     } else {
         ledger_call_lacks_account(call);
     }
