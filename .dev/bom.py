@@ -23,6 +23,7 @@ from collections.abc import Collection
 from typing import Any, NoReturn
 
 from elf import DT_NEEDED, Elf
+from licences import licences_of
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 LIBRARIES = pathlib.Path("/usr/lib", sysconfig.get_config_var("MULTIARCH"))
@@ -87,6 +88,7 @@ def properties(**values: str) -> list[Json]:
 
 def library(reference: str, name: str, **values: str) -> Json:
     return {"type": "library", "bom-ref": reference, "name": name,
+            "licenses": licences_of(name, values.get("package", "")),
             "properties": properties(**values)}
 
 

@@ -70,6 +70,11 @@ class Bill(unittest.TestCase):
                 self.assert_found(f"{component['bom-ref']}: wrong version")
                 self.assert_found(f"{component['bom-ref']}: wrong purl")
 
+    def test_each_library_names_its_licence(self) -> None:
+        self.assertNotIn("See the copyright file", self.text, "add it to .dev/licences.py")
+        self.assertEqual(self.component("xxhash").pop("licenses"), [{"expression": "BSD-2-Clause"}])
+        self.assert_found("xxhash: no licence")
+
     def test_a_surplus_library_is_found(self) -> None:
         self.bill["components"].append({"type": "library", "name": "snappy"})
         self.assert_found("snappy: surplus")

@@ -200,6 +200,7 @@ def differences(bill: Json, truth: list[Entry]) -> Iterator[str]:
             if facts.get(field) != value:
                 yield f"{name}: wrong {field}: {facts.get(field)} instead of {value}"
     yield from (f"{name}: wrong purl" for name, facts in libraries if not has_fitting_purl(facts))
+    yield from (f"{name}: no licence" for name, facts in claims if not facts.get("licenses"))
     for place in re.findall(r'"/[^"]*|\w+://[^"]*', json.dumps(bill)):
         yield f"the bill names a path or a host: {place}"
 
