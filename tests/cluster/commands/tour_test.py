@@ -68,8 +68,17 @@ class Tour(unittest.TestCase):
                 self.assertEqual("reserved; the exposure became 250000\n", self.run_block(reservation))
             self.assertIn("250000", self.run_block("flotilla get issuer/MUNI-77/reservation/R-88421"))
 
+    def test_the_commands_of_the_readme(self):
+        with open(os.path.join(cluster.ROOT, "README.md"), encoding="utf-8") as file:
+            commands = re.findall(r"^\$ (.*\n)", file.read(), re.MULTILINE)
+        with self.terminal("dev-cluster", "flotilla dev-cluster --nodes 3"):
+            output = self.run_block("".join(commands))
+        self.assertRegex(output, r"done: (version \d+)\ndone by an earlier attempt: \1\n")
+        self.assertIn('"start":"issuer/"', output)
+        self.assertIn('"leader_node":2', output)
+
     def test_writing_and_reading(self):
-        texts = blocks("Write and read")
+        texts = blocks("Write and read") + blocks("Move money")
         self.assertEqual("flotilla dev-cluster\n", texts[0])
         with self.terminal("dev-cluster", texts[0]):
             outputs = [self.run_block(text) for text in texts[1:]]
@@ -79,6 +88,7 @@ class Tour(unittest.TestCase):
         self.assertIn("issuer/MUNI-77/exposure\t250000\n", outputs[1])
         self.assertIn('"lost":0,"doubled":0,"overbooked":0', outputs[2])
         self.assertRegex(outputs[2], r"MOST WRITTEN KEYS.*\n *\d+% issuer/MUNI-77/\n")
+        self.assertIn("\nada\t40.00\t", outputs[3])
 
     def run_block(self, text):
         done = subprocess.run(["bash", "-e", "-c", text], stdin=subprocess.DEVNULL, capture_output=True, text=True,
