@@ -181,11 +181,11 @@ func (l *Ledger) Changes(ctx context.Context, account string,
 
 // AccountStatementOptions narrow a statement, or turn it round.
 type AccountStatementOptions struct {
-	After, Until Version // an Until of 0 is now
-	NewestFirst  bool
-	WithPending  bool   // also pending transfers, voids and expiries
-	Limit        uint32 // as in ListOptions
-	Cursor       string
+	After, Until  Version // an Until of 0 is now
+	NewestFirst   bool
+	WithPending   bool   // also pending transfers, voids and expiries
+	Limit         uint32 // as in ListOptions
+	Cursor        string
 	WithTransfers bool // each entry has its transfer's Record, with the data and all legs
 }
 
@@ -207,12 +207,12 @@ func (l *Ledger) Statement(ctx context.Context, account string,
 		o = *options
 	}
 	request := &kv.AccountStatementRequest{
-		Ledger:      l.name,
-		Account:     account,
-		After:       uint64(o.After),
-		Until:       uint64(o.Until),
-		NewestFirst: o.NewestFirst,
-		WithPending: o.WithPending,
+		Ledger:        l.name,
+		Account:       account,
+		After:         uint64(o.After),
+		Until:         uint64(o.Until),
+		NewestFirst:   o.NewestFirst,
+		WithPending:   o.WithPending,
 		WithTransfers: o.WithTransfers,
 	}
 	s := &AccountStatement{}

@@ -20,8 +20,8 @@ type NewTransfer struct {
 	Data      []byte        // as TransferData
 	Also      []Step        // as Also
 	Time      time.Time     // only in an import: when it happened
-	Forced bool // this and the next two as the options of these names
-	KeepOpen bool
+	Forced    bool          // this and the next two as the options of these names
+	KeepOpen  bool
 	MayExceed bool
 }
 
@@ -49,9 +49,9 @@ func MayExceed() TransferOption { return func(t *NewTransfer) { t.MayExceed = tr
 // A TransferOutcome is what became of one transfer among several.
 type TransferOutcome struct {
 	ID       string
-	Err      error   // as of Ledger.Transfer; nil: it is done
-	Version  Version // of the transfer that is done
-	Replayed bool    // an earlier attempt had decided, in this call or in another
+	Err      error     // as of Ledger.Transfer; nil: it is done
+	Version  Version   // of the transfer that is done
+	Replayed bool      // an earlier attempt had decided, in this call or in another
 	Transfer *Transfer // only if it is done and the ledger has chosen amounts; its Legs have them
 }
 
@@ -210,18 +210,18 @@ func (t NewTransfer) encode(a *attempts) *kv.NewTransfer {
 	a.require(t.ExpiresIn >= 0, "the time until a transfer expires cannot be negative")
 	a.require(len(also.HoldEnds) == 0, "a transfer cannot end a hold")
 	return &kv.NewTransfer{
-		Id:   t.ID,
-		Kind: kind,
-		Legs: convert(t.Legs, func(leg Leg) *kv.Leg { return leg.encode(a) }),
+		Id:         t.ID,
+		Kind:       kind,
+		Legs:       convert(t.Legs, func(leg Leg) *kv.Leg { return leg.encode(a) }),
 		Of:         t.Of,
 		TimeoutMs:  toMillis(t.ExpiresIn),
 		Data:       t.Data,
 		Guards:     also.Guards,
 		Operations: also.Operations,
 		TimeMs:     uint64(greater(t.Time.UnixMilli(), 0)),
-Forced: t.Forced,
-KeepOpen: t.KeepOpen,
-MayExceed: t.MayExceed,
+		Forced:     t.Forced,
+		KeepOpen:   t.KeepOpen,
+		MayExceed:  t.MayExceed,
 	}
 }
 
@@ -255,11 +255,11 @@ func outcomesOf(a *attempts, answer *kv.TransferBatchResponse,
 		if err == nil {
 			outcomes[i].Version = Version(result.Version)
 		}
-if err == nil && result.Transfer != nil {
-chosen := transferOf(result.Transfer)
-chosen.Replayed = result.Replayed
-outcomes[i].Transfer = &chosen
-}
+		if err == nil && result.Transfer != nil {
+			chosen := transferOf(result.Transfer)
+			chosen.Replayed = result.Replayed
+			outcomes[i].Transfer = &chosen
+		}
 	}
 	return outcomes, nil
 }
