@@ -21,8 +21,8 @@ export type {
 } from "./ledger/ledger";
 export type { AccountStatement, List, ListOptions, TransferList } from "./ledger/lists";
 export type {
-  AccountChange, Chosen, Forcing, Legs, NewLegs, NewTransfer, PastTransfer, PostingFlags,
-  TransferExtras,
+  AccountChange, BatchTransfer, Chosen, Forcing, Legs, NewLegs, NewTransfer, PastTransfer,
+  PostingFlags, TransferExtras,
 } from "./ledger/requests";
 export type {
   Account, AccountEntry, Balances, Decline, DeclineCause, LedgerTotal, Leg, RecordedChange,

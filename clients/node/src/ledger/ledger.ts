@@ -17,8 +17,8 @@ import { partsOf } from "./batches";
 import { AccountStatement, List, TransferList, type ListOptions } from "./lists";
 import {
   toAt, toChange, toPastTransfer, toText, toTexts, toTransfer, type AccountChange, type Asked,
-  type Forcing, type Legs, type NewLegs, type NewTransfer, type PastTransfer, type PostingFlags,
-  type TransferExtras,
+  type BatchTransfer, type Forcing, type Legs, type NewLegs, type NewTransfer, type PastTransfer,
+  type PostingFlags, type TransferExtras,
 } from "./requests";
 import {
   accountOf, recordedChangeOf, transferOf, type Account, type Balances, type RecordedChange,
@@ -354,7 +354,7 @@ export class Ledger {
    * sends up to 1,000 in a request, and `timeoutMs` applies to each request.
    */
   async batch(
-    transfers: readonly NewTransfer<NewLegs>[], options: CallOptions = {},
+    transfers: readonly NewTransfer[] | readonly BatchTransfer[], options: CallOptions = {},
   ): Promise<TransferOutcome[]> {
     checkOptions(options, ...CALL_OPTIONS);
     const outcomes: TransferOutcome[] = [];
@@ -409,9 +409,7 @@ export class Ledger {
     return this.make("legs" in options ? { ...transfer, legs: options.legs } : transfer, options);
   }
 
-  private async make(
-    given: NewTransfer<NewLegs>, options: TransferOptions,
-  ): Promise<Done<Transfer>> {
+  private async make(given: BatchTransfer, options: TransferOptions): Promise<Done<Transfer>> {
     const transfer = toTransfer({ ...given, data: options.data, also: options.also });
     const attempts = this.session.changing(options, sameId(transfer.id));
     return doneOf(await this.call(LEDGER.Transfer, { transfer }, attempts), transfer);

@@ -25,7 +25,7 @@ export type Chosen = { readonly upTo: bigint | number } | "all" | "rest";
 type Amount = bigint | number | Chosen;
 
 /** Legs, some of whose amounts the ledger may choose. It takes those debits in the order given. */
-export type NewLegs = Readonly<Record<string, Amount>> | ReadonlyMap<string, Amount>;
+export type NewLegs = Legs | Readonly<Record<string, Amount>> | ReadonlyMap<string, Amount>;
 
 export type Asked = TransferMessage & { id: string };
 
@@ -57,17 +57,22 @@ export interface PostingFlags extends Forcing {
   mayExceed?: boolean;
 }
 
-/** One transfer of a batch. A `NewTransfer<NewLegs>` may have chosen amounts. */
-export interface NewTransfer<Given extends NewLegs = Legs> extends TransferExtras, PostingFlags {
+/** One transfer of a batch. */
+export interface NewTransfer extends TransferExtras, PostingFlags {
   id: string;
   /** By default "transfer". "pending" with `of` is an adjustment. */
   kind?: TransferKind;
   /** A posting or a reversal without legs moves all that is left of the original. */
-  legs?: Given;
+  legs?: Legs;
   /** Of an adjustment, a posting or a reversal: the original's id. */
   of?: string;
   /** Of a pending transfer. By default it never expires. */
   expiresInMs?: number;
+}
+
+/** One transfer of a batch, some of whose amounts the ledger may choose. */
+export interface BatchTransfer extends Omit<NewTransfer, "legs"> {
+  legs?: NewLegs;
 }
 
 /** One transfer of an import. */
@@ -140,7 +145,7 @@ function toLegs(legs: NewLegs | undefined): Leg[] {
   return messages;
 }
 
-export function toTransfer(transfer: NewTransfer<NewLegs>): Asked {
+export function toTransfer(transfer: BatchTransfer): Asked {
   checkOptions(transfer, "id", "kind", "legs", "of", "expiresInMs", "data", "also", "forced",
     "keepOpen", "mayExceed");
   const { id, kind = "transfer", of = "", expiresInMs, data = "", also = [] } = transfer;
