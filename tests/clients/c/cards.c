@@ -25,8 +25,8 @@ static uint64_t buy(void) {
     printf("chosen %s %s %s\n", chosen[0].amount, chosen[1].amount, chosen[2].amount);
 
     const struct flotilla_transfer *hotel = NULL;
-    must(flotilla_ledger_authorize(&book, "hotel", PAYS("300"), NULL));
-    must(flotilla_ledger_adjust(&book, "longer", "hotel", PAYS("100"),
+    must(flotilla_ledger_authorize(&book, "hotel", PAYS("200"), NULL));
+    must(flotilla_ledger_adjust(&book, "longer", "hotel", PAYS("200"),
                                 WITH(.expires_in_ms = 3600000)));
     must(flotilla_ledger_post(&book, "night", "hotel", PAYS("100"), WITH(.keep_open = true)));
     const uint64_t at = flotilla_last(book.db)->version;

@@ -10,8 +10,8 @@ const bread = await book.transfer(
   "bread", { promo: { upTo: 800 }, cash: "rest", shop: 800 }, { data: "bakery" });
 print("chosen", ...bread.legs.map((leg) => leg.amount));
 
-await book.authorize("hotel", pays(300));
-await book.adjust("longer", "hotel", { legs: pays(100), expiresInMs: 3_600_000 });
+await book.authorize("hotel", pays(200));
+await book.adjust("longer", "hotel", { legs: pays(200), expiresInMs: 3_600_000 });
 const { version: at } = await book.post("night", "hotel", { legs: pays(100), keepOpen: true });
 const hotel = await book.lookUp("hotel");
 print("remaining", hotel.remaining[0].amount, "postings", hotel.postings.length,

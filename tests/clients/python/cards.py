@@ -15,8 +15,8 @@ with flotilla.Client(sys.argv[1], timeout=120) as db:
     bread = book.transfer("bread", {"promo": up_to(800), "cash": REST, "shop": 800}, data="bakery")
     print("chosen", *bread.legs.values())
 
-    book.authorize("hotel", pays(300))
-    book.adjust("longer", "hotel", pays(100), expires_in=3600)
+    book.authorize("hotel", pays(200))
+    book.adjust("longer", "hotel", pays(200), expires_in=3600)
     at = book.post("night", "hotel", pays(100), keep_open=True).version
     hotel = book.look_up("hotel")
     print("remaining", hotel.remaining["cash"], "postings", len(hotel.postings),

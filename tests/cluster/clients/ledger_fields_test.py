@@ -199,11 +199,13 @@ def answer_of(message_type, scene, path=(), value=None):
         else:
             one = value if is_varied else usual_value(field, scene)
         fields[field.name] = [one] if field.label == field.LABEL_REPEATED else one
-    # The C client derives these two from other fields, which must agree.
+    # The C client derives the posted amount and the state from other fields, which must agree.
     if path and path[0].name == "posted":
         fields["available"] = str(int(value) - int(fields["held"]))
     if message_type.name == "TransferRecord" and fields["state"] != pb.TRANSFER_STATE_DECLINED:
         del fields["decline"]
+        if fields["state"] != pb.TRANSFER_STATE_POSTED:
+            del fields["posting"]
     if message_type.name == "TransferBatchResponse":
         fields["results"][0].ClearField("transfer")
     return getattr(pb, message_type.name)(**fields)

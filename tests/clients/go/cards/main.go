@@ -34,8 +34,8 @@ func buy() flotilla.Version {
 	chosen := must(book.Transfer(ctx, "bread", split, flotilla.TransferData([]byte("bakery")))).Legs
 	fmt.Println("chosen", chosen[0].Amount, chosen[1].Amount, chosen[2].Amount)
 
-	must(book.Authorize(ctx, "hotel", pays(300), 0))
-	must(book.Adjust(ctx, "longer", "hotel", pays(100), time.Hour))
+	must(book.Authorize(ctx, "hotel", pays(200), 0))
+	must(book.Adjust(ctx, "longer", "hotel", pays(200), time.Hour))
 	night := must(book.PostPart(ctx, "night", "hotel", pays(100), flotilla.KeepOpen()))
 	hotel := must(book.LookUp(ctx, "hotel"))
 	fmt.Println("remaining", hotel.Remaining[0].Amount, "postings", len(hotel.Postings),
