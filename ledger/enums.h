@@ -54,7 +54,8 @@ enum ledger_choice {
     LEDGER_CHOICE_UP_TO = 1,
     /* It debits all that is available above the floor. It has no amount. */
     LEDGER_CHOICE_ALL = 2,
-    /* It debits or credits what balances its currency. It has no amount. */
+    /* It debits or credits what balances its currency. It has no amount. In a currency with an
+     * ALL, it never debits: the transfer is declined for insufficient funds instead. */
     LEDGER_CHOICE_REST = 3,
 };
 #define LEDGER_CHOICE_LAST LEDGER_CHOICE_REST

@@ -70,7 +70,8 @@ const (
 	LegChoiceUpTo LegChoice = "up_to"
 	// It debits all that is available above the floor. It has no amount.
 	LegChoiceAll LegChoice = "all"
-	// It debits or credits what balances its currency. It has no amount.
+	// It debits or credits what balances its currency. It has no amount. In a currency with an ALL,
+	// it never debits: the transfer is declined for insufficient funds instead.
 	LegChoiceRest LegChoice = "rest"
 )
 

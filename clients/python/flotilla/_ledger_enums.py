@@ -52,7 +52,8 @@ LEG_CHOICES: dict[int, Any] = {
     1: "up_to",
     # It debits all that is available above the floor. It has no amount.
     2: "all",
-    # It debits or credits what balances its currency. It has no amount.
+    # It debits or credits what balances its currency. It has no amount. In a currency with an ALL,
+    # it never debits: the transfer is declined for insufficient funds instead.
     3: "rest",
 }
 
