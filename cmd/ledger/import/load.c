@@ -32,17 +32,34 @@ void import_forget_load(struct import_job *job) {
 
 /* ---- other loads ---- */
 
-/* The version of a load's marker, or 0. */
-static int find_load(struct import_job *job, struct slice marker, uint64_t *ret_version) {
-    struct kv_found found = {0};
-    const int exit_code = kv_find(job->session->kv, marker, &found);
-    const bool is_load =
-        found.version > 0 &&
-        ledger_marker_decode(slice_from_buf(&found.value)).kind == LEDGER_MARKER_LOAD;
-    *ret_version = is_load ? found.version : 0;
-    job->as_of = found.as_of;
-    buf_done(&found.value);
-    return exit_code;
+struct sighting {
+    uint64_t version; /* of a load's marker, or 0 */
+    uint64_t as_of;   /* 0: the marker could not be read */
+};
+
+static void note_marker(void *ctx, const struct router_reply *reply) {
+    struct sighting *seen = ctx;
+    if (reply->code != ROUTER_OK) return;
+    const struct range_row *row = reply->rows;
+    seen->as_of = reply->as_of;
+    if (row->version > 0 && ledger_marker_decode(row->value).kind == LEDGER_MARKER_LOAD)
+        seen->version = row->version;
+}
+
+/* The version of a load's marker, or 0. A failed read is an obstacle as in rule 1: the calls need
+ * only the ledger's service, wait at any marker, and report their own failures. */
+static uint64_t find_load(struct import_job *job, struct slice marker) {
+    const struct ledger_session *session = job->session;
+    struct router_request get = {.op = ROUTER_GET,
+                                 .read_mode = RANGE_READ_AT,
+                                 .at = RANGE_AT_NOW,
+                                 .key_count = 1,
+                                 .keys = &marker};
+    struct sighting seen = {0};
+    library_read(kv_library(session->kv), &get, session->options->timeout_ms * 1000, note_marker,
+                 &seen);
+    job->as_of = seen.as_of;
+    return seen.version;
 }
 
 /* Until no load runs. Sets `stopped_load`. */
@@ -50,9 +67,8 @@ static int await_other_load(struct import_job *job) {
     struct ledger_session *session = job->session;
     struct library_client *client = kv_library(session->kv);
     const struct slice marker = ledger_prefix(&session->arena, session->ledger);
-    uint64_t version = 0;
-    int exit_code = find_load(job, marker, &version);
-    if (exit_code != CMD_OK || version == job->stopped_load) return exit_code;
+    uint64_t version = find_load(job, marker);
+    if (version == job->stopped_load) return CMD_OK;
     if (version > 0)
         common_complain_text(session->command, "an import has begun to load this ledger; waiting "
                                                "until it ends or proves to have stopped");
@@ -62,12 +78,12 @@ static int await_other_load(struct import_job *job) {
             common_complain_text(session->command, "interrupted");
             return CMD_UNAVAILABLE;
         }
-        exit_code = find_load(job, marker, &version);
+        version = find_load(job, marker);
         still_us = version == before ? still_us + LOOK_US : 0;
     }
     job->stopped_load = version;
     job->is_overtaken = true;
-    return exit_code;
+    return CMD_OK;
 }
 
 int import_find_accounts(struct import_job *job) {
@@ -155,8 +171,8 @@ static int prepare_load(struct import_job *job) {
     if (exit_code != CMD_OK || !feature_is_on(FEATURE_DRAFT_IMPORTS, facts.version))
         return exit_code;
     exit_code = await_other_load(job);
-    if (exit_code == CMD_OK && job->stopped_load == 0)
-        exit_code = check_is_new(job->session, &is_new);
+    if (exit_code != CMD_OK || job->as_of == 0) return exit_code;
+    if (job->stopped_load == 0) exit_code = check_is_new(job->session, &is_new);
     if (exit_code == CMD_OK && is_new) exit_code = make_load(job);
     return exit_code == CMD_OK && job->load ? inspect_load(job, facts.version) : exit_code;
 }
