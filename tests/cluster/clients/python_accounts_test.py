@@ -58,6 +58,17 @@ class Served(Case):
         declined = self.error(flotilla.Declined, call, *arguments)
         return declined.cause, declined.account
 
+    def test_an_empty_argument_never_means_another_call(self) -> None:
+        self.assertEqual(list(self.shop.accounts(ids=[])), [])
+        self.error(flotilla.Invalid, self.shop.adjust, "more", "", CENT)
+
+    def test_copies_of_a_new_transfer_keep_its_flags(self) -> None:
+        toll = NewTransfer("toll", {"fees": -1, "bank": 1}, forced=True)
+        copies = [pickle.loads(pickle.dumps(toll)), toll._replace(id="second"),
+                  NewTransfer(**toll._asdict() | {"id": "third"}),
+                  toll._replace(id="plain", forced=False)]
+        self.assertEqual([each.done for each in self.shop.batch(copies)], [True, True, True, False])
+
     def test_a_purchase_commits_with_its_order_and_is_refunded_once(self) -> None:
         paid = self.shop.transfer("order", ORDER, data="a lamp", also=[put("order/17", "paid")])
         self.assertEqual((paid.legs, paid.data, paid.state, paid.replayed),
@@ -290,17 +301,6 @@ def mock_address(case: unittest.TestCase, **methods: Callable[[bytes, Any], byte
     server.start()
     case.addCleanup(lambda: server.stop(None).wait())
     return f"127.0.0.1:{port}"
-
-    def test_an_empty_argument_never_means_another_call(self) -> None:
-        self.assertEqual(list(self.shop.accounts(ids=[])), [])
-        self.error(flotilla.Invalid, self.shop.adjust, "more", "", CENT)
-
-    def test_copies_of_a_new_transfer_keep_its_flags(self) -> None:
-        toll = NewTransfer("toll", {"fees": -1, "bank": 1}, forced=True)
-        copies = [pickle.loads(pickle.dumps(toll)), toll._replace(id="second"),
-                  NewTransfer(**toll._asdict() | {"id": "third"}),
-                  toll._replace(id="plain", forced=False)]
-        self.assertEqual([each.done for each in self.shop.batch(copies)], [True, True, True, False])
 
 
 class Unserved(Case):
