@@ -47,7 +47,9 @@ def transfers(world: World) -> None:
     listed = list(listing := ledger.transfers())
     ids = {each.id for each in listed}
     Rule.ONCE.require(len(ids) == len(listed), "the list of transfers has one twice")
-    lacking = told.keys() - ids - (set() if listing.exact else world.archived)
+    lacking = told.keys() - ids
+    if not listing.exact:
+        lacking.difference_update(world.archived)
     Rule.ONCE.require(not lacking, f"the list of transfers lacks {sorted(lacking)[:5]}")
     for each in listed:
         Rule.ONCE.require(each.legs == told.get(each.id), f"no client was told of {each}")

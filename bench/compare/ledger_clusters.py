@@ -45,7 +45,8 @@ class CheckedLedger(Ledger):
 class LiveLedger(CheckedLedger):
     """Its user may make transfers, but no money."""
 
-    grants = (("read,write", "bench/"), ("ledger", f"@ledger:{NAME}/"), ("read", "@ledger:listed"))
+    grants: tuple[tuple[str, str], ...] = (
+        ("read,write", "bench/"), ("ledger", f"@ledger:{NAME}/"), ("read", "@ledger:listed"))
 
     def fill(self, history_bytes: float) -> None:
         fleet.flotilla("bench", "payments", *self.as_root(), "--form", "transfer", "--count", 1,

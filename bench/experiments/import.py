@@ -91,7 +91,7 @@ def measure(options: argparse.Namespace, directory: pathlib.Path) -> list[floors
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="./dev bench import", description=__doc__)
     add = parser.add_argument
-    add("--previous", type=os.path.abspath, required=True, metavar="BINARY",
+    add("--previous", type=experiment.absolute_path, required=True, metavar="BINARY",
         help="the flotilla of release 0.5.0")
     add("--transfers", type=int, default=20_000, help="of the smaller file; default 20,000")
     add("--rounds", type=experiment.positive, default=3, help="default 3")

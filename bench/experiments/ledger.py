@@ -38,7 +38,7 @@ def parse_options(words: list[str]) -> argparse.Namespace:
            help=f"comma-separated, of {', '.join(rows)}; default all")
     either("--tables", type=experiment.names_among(ledger_tables.NAMES), metavar="LIST",
            help=f"comma-separated, of {', '.join(ledger_tables.NAMES)}")
-    add("--previous", type=os.path.abspath, metavar="BINARY",
+    add("--previous", type=experiment.absolute_path, metavar="BINARY",
         help="an earlier flotilla; without it, the row previous is left out")
     add("--history", type=positive, default=600_000,
         help="transfers before the table history is measured; default 600,000")

@@ -1,5 +1,6 @@
 """How a benchmark runs as a program."""
 import argparse
+import os
 import signal
 import sys
 from collections.abc import Callable, Collection
@@ -16,6 +17,10 @@ def positive(text: str) -> int:
     if int(text) < 1:
         raise argparse.ArgumentTypeError("must be at least 1")
     return int(text)
+
+
+def absolute_path(text: str) -> str:
+    return os.path.abspath(text)
 
 
 def names_among(known: Collection[str]) -> Callable[[str], list[str]]:
