@@ -7,6 +7,7 @@
  *    rows continue a load that has stopped. Safety rests on the copier's claim, not on this wait.
  */
 #include "base/memory.h"
+#include "clients/c/retry.h"
 #include "cmd/kv/copying.h"
 #include "cmd/kv/steps.h"
 #include "cmd/ledger/import/load_rows.h"
