@@ -15,7 +15,7 @@ import (
 	kv "flotilla/v1"
 )
 
-// write retries until the request is done or refused. Its unchanged id makes that safe.
+// write retries until the request is done or refused. Its idempotency key makes that safe.
 func write(store kv.KeyValueClient, request *kv.WriteRequest) (*kv.WriteResponse, error) {
 	for attempt := 1; ; attempt++ {
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
@@ -38,12 +38,14 @@ func main() {
 		log.Fatal(err)
 	}
 	add := &kv.Add{Delta: 250000, Minimum: &kv.Bound{Value: 0}, Maximum: &kv.Bound{Value: 5000000}}
+	row := []byte("issuer/MUNI-77/reservation/R-88421")
 	answer, err := write(kv.NewKeyValueClient(connection), &kv.WriteRequest{
-		RequestId: []byte("R-88421"),
+		IdempotencyKey: []byte("R-88421"),
+		Scope:          row,
+		Fingerprint:    []byte("MUNI-77 250000"),
 		Operations: []*kv.Operation{
 			{Key: []byte("issuer/MUNI-77/exposure"), Action: &kv.Operation_Add{Add: add}},
-			{Key: []byte("issuer/MUNI-77/reservation/R-88421"),
-				Action: &kv.Operation_Insert{Insert: []byte("250000")}},
+			{Key: row, Action: &kv.Operation_Insert{Insert: []byte("250000")}},
 		},
 	})
 	if err != nil {

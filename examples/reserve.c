@@ -1,5 +1,5 @@
 /* Reserves an amount of an issuer's limit, and notes for whom: both or nothing, and once, however
- * often it is run with the same ID.
+ * often it is run with the same ISSUER and ID.
  *
  *   cc reserve.c $(pkg-config --cflags --libs flotilla) -o reserve
  *   [FLOTILLA_CERTS_DIR=DIRECTORY] ./reserve --router|--placement ADDRESSES ISSUER ID AMOUNT */
@@ -26,7 +26,9 @@ static enum flotilla_code reserve(struct flotilla *db, const char *issuer, const
     flotilla_command_insert(command, flotilla_text(reservation), flotilla_text(number));
 
     const struct flotilla_write_options options = {.size = sizeof(options),
-                                                   .request_id = flotilla_text(id)};
+                                                   .idempotency_key = flotilla_text(id),
+                                                   .scope = flotilla_text(reservation),
+                                                   .fingerprint = flotilla_text(number)};
     enum flotilla_code code = flotilla_write(db, command, &options);
     flotilla_command_free(command);
     return code;
@@ -61,8 +63,9 @@ int main(int argc, char **argv) {
     if (amount > 0 && strcmp(argv[1], "--router") == 0) config.addresses = argv[2];
     if (amount > 0 && strcmp(argv[1], "--placement") == 0) config.placement = argv[2];
     if (!(config.addresses || config.placement) || strlen(argv[3]) > NAME_BYTES_MAX ||
-        argv[4][0] == 0) {
+        argv[4][0] == 0 || strlen(argv[4]) > NAME_BYTES_MAX) {
         fprintf(stderr, "usage: reserve --router|--placement ADDRESSES ISSUER ID AMOUNT\n"
+                        "ISSUER and ID have at most 64 bytes\n"
                         "AMOUNT is a whole number above 0, in digits alone: 250000\n");
         return 2;
     }

@@ -24,7 +24,7 @@ NOT_WORTH_A_RETRY = (grpc.StatusCode.INVALID_ARGUMENT, grpc.StatusCode.UNIMPLEME
 
 
 def write(store: kv_pb2_grpc.KeyValueStub, request: kv.WriteRequest) -> kv.WriteResponse:
-    """Retries until the write is done or refused. The unchanged request id makes that safe."""
+    """Retries until the write is done or refused. The idempotency key makes that safe."""
     send: Callable[..., kv.WriteResponse] = store.Write
     for _ in range(ATTEMPTS - 1):
         try:
@@ -38,9 +38,10 @@ def write(store: kv_pb2_grpc.KeyValueStub, request: kv.WriteRequest) -> kv.Write
 
 def reservation(issuer: bytes, name: bytes, amount: int) -> kv.WriteRequest:
     add = kv.Add(delta=amount, minimum=kv.Bound(value=0), maximum=kv.Bound(value=LIMIT))
-    return kv.WriteRequest(request_id=name, operations=[
+    row, number = b"issuer/%s/reservation/%s" % (issuer, name), b"%d" % amount
+    return kv.WriteRequest(idempotency_key=name, scope=row, fingerprint=number, operations=[
         kv.Operation(key=b"issuer/%s/exposure" % issuer, add=add),
-        kv.Operation(key=b"issuer/%s/reservation/%s" % (issuer, name), insert=b"%d" % amount)])
+        kv.Operation(key=row, insert=number)])
 
 
 def main() -> str | None:
