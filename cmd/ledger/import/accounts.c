@@ -86,7 +86,10 @@ static bool ask_to_look_up(const struct round *round, const struct import_accoun
 
 static bool take_look_up(struct import_job *job, struct import_account *account,
                          const struct ledger_reply *reply) {
-    if (reply->result == LEDGER_DONE) note_existing(account, reply->accounts);
+    if (reply->result == LEDGER_DONE) {
+        job->session->has_connected = true;
+        note_existing(account, reply->accounts);
+    }
     return reply->result == LEDGER_DONE || reply->result == LEDGER_NOT_FOUND;
 }
 
