@@ -40,11 +40,10 @@
     X(range_commands_proposed_total, COUNTER, "commands", "commands proposed")                     \
     X(range_commands_applied_total, COUNTER, "commands",                                           \
       "commands applied by this node's replicas")                                                  \
-    X(range_counter_cache_hits_total, COUNTER, "keys",                                             \
-      "keys that writes found in the counter cache")                                               \
-    X(range_counter_cache_misses_total, COUNTER, "keys",                                           \
+    X(range_row_cache_hits_total, COUNTER, "keys", "keys that writes found in the counter cache")  \
+    X(range_row_cache_misses_total, COUNTER, "keys",                                               \
       "existing keys that writes had to read from the storage engine")                             \
-    X(range_counter_cache_bytes, GAUGE, "bytes", "memory that the counter cache has taken")        \
+    X(range_row_cache_bytes, GAUGE, "bytes", "memory that the counter cache has taken")            \
     X(range_renewals_noted_total, COUNTER, "leases", "renewals of leases that wrote nothing")      \
     X(range_reads_total, COUNTER, "requests", "reads served")                                      \
     X(range_reads_leased_total, COUNTER, "requests", "reads served under a lease")                 \

@@ -384,9 +384,9 @@ static void apply_and_answer_groups(struct range_worker *worker) {
 }
 
 static void count_cache_use(const struct range_worker *worker) {
-    metric_add(&metric_range_counter_cache_hits_total, txn_apply_round_hits(worker->apply.txn));
-    metric_add(&metric_range_counter_cache_misses_total, txn_apply_round_misses(worker->apply.txn));
-    metric_set(&metric_range_counter_cache_bytes,
+    metric_add(&metric_range_row_cache_hits_total, txn_apply_round_hits(worker->apply.txn));
+    metric_add(&metric_range_row_cache_misses_total, txn_apply_round_misses(worker->apply.txn));
+    metric_set(&metric_range_row_cache_bytes,
                (int64_t)txn_cache_bytes(worker->store->counter_cache));
 }
 
