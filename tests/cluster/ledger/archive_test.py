@@ -207,7 +207,7 @@ class Archive(unittest.TestCase):
         servers = self.enterContext(cluster.Cluster(nodes=1, ranges=1))
         db = self.enterContext(flotilla.Client(servers.router_address, timeout=60))
         fill(db.ledger("shop"))
-        db.write(add("account/ada", 100, note="opened"))
+        db.write(add("stock/depot", 100, note="opened"))
         script = 'flotilla() { "$0" "$@"; }\n'
         for page, heading in (("journals", "Archiving"), ("ledger-operations", "Archiving"),
                               ("ledger-operations", "Copying")):
