@@ -38,6 +38,7 @@
 #define RESTORED_BYTES_MAX (512 * MIB) /* twice what a restore means a range to have */
 #define TABLE_BYTES_MAX (512 * MIB)    /* that a snapshot may leave in the engine */
 #define GROWTH_DIVISOR 8u              /* of split_bytes: written between two urgent surveys */
+#define SURVEYS_PER_WINDOW 8U          /* of request ids, for their expired records */
 #define GARBAGE_BYTES_MIN (4 * MIB)    /* worth a compaction */
 #define RESTING_GARBAGE_BYTES_MIN (64 * KIB) /* the same where no more will come */
 
@@ -138,15 +139,18 @@ static bool has_passed(uint64_t before, uint64_t now, uint64_t ts) {
     return before < ts && ts <= now;
 }
 
-/* Versions give way in small steps, so those count once in a retention, and at their end. */
+/* The bounds rise in small steps. So versions count once in a retention, and records a few times in
+ * their window unless versions do. Both also count at their end. */
 void range_size_may_forget(struct range_replica *replica, struct storage_safe_point point) {
     const struct storage_safe_point *before = &replica->size->surveyed;
     uint64_t retention_ts = replica->worker->store->settings.retention_ms << MVCC_TS_COUNTER_BITS;
+    uint64_t window_ts = replica->worker->store->settings.request_window_ms << MVCC_TS_COUNTER_BITS;
     uint64_t last_ts = replica->applied.last_commit_ts;
     replica->size->point = point;
     if (point.versions > before->versions + retention_ts ||
         has_passed(before->versions, point.versions, last_ts) ||
-        (point.requests > before->requests && point.versions == before->versions) ||
+        (point.requests > before->requests + window_ts / SURVEYS_PER_WINDOW &&
+         point.versions == before->versions) ||
         has_passed(before->requests, point.requests, last_ts) ||
         has_passed(before->attempts, point.attempts, last_ts))
         enqueue(replica, false);

@@ -215,6 +215,23 @@ Test(range_size, a_trickle_of_writes_does_not_keep_the_node_reading) {
     cr_assert_lt((uint64_t)bytes, 14 * KIB * KIB);
 }
 
+/* The expiry of attempts raises the bound of request records too, each time by a little. */
+Test(range_size, each_step_of_the_expiry_does_not_read_a_busy_range_again) {
+    solo.store->settings.request_window_ms = 80000;
+    solo.store->config.attempt_life_ms = 1000;
+    solo.oracle_ignores_time = false;
+    script_jump(100 * SECOND_US);
+    lead(0);
+    write_rows((struct rows){"d", 0, 1, 64 * KIB});
+    int64_t bytes = 0;
+    for (unsigned i = 0; i < 50; i++) {
+        write_rows((struct rows){"s", 0, 1, 1});
+        bytes += surveyed_in(SECOND_US / 2);
+    }
+    cr_assert_geq((uint64_t)bytes, 2 * (64 * KIB), "but each eighth of the window does");
+    cr_assert_lt((uint64_t)bytes, 6 * (64 * KIB));
+}
+
 Test(range_size, the_setting_counts_unless_the_node_has_its_own_size) {
     lead(1024 * SPLIT_BYTES);
     solo.store->settings.range_bytes = SPLIT_BYTES;
