@@ -75,7 +75,7 @@ struct range_worker_applying {
     struct list_node round; /* replicas of the round */
     uint32_t round_commands;
     size_t round_bytes;
-    bool round_has_group; /* a leader has judged the members of a group in it */
+    bool is_behind; /* the last round has left jobs undone */
     /* Lets other threads have the processor; NULL: there are none. A round does so a few times. */
     void (*give_way)(void);
     uint32_t round_ways_left;

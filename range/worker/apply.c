@@ -14,9 +14,9 @@
  * A round does not wait for the disk. A command whose rows are not cached ends its replica's part
  * of the round in the same way, before any of it has happened (look_ahead.c).
  *
- * Clients are answered from the round. Their frames leave at the end of the turn, or before its
- * write when they grow large (client.c): either way the outcome is durable, because a quorum has
- * the entry on disk, and visible to reads, because this worker serves them after the write. */
+ * Clients are answered from the round, mostly before its write, so that they and their routers work
+ * meanwhile. The outcome is durable, because a quorum has the entry on disk, and visible to reads,
+ * because this worker serves them after the write. */
 #include "range/worker/worker.h"
 
 #include <inttypes.h>
@@ -149,8 +149,6 @@ static bool apply_command(struct range_replica *replica, const struct raft_entry
         return true;
     }
     if (command.part) span->unlocked = false;
-    if (replica->leads && command.part && command.part->members > 0)
-        worker->applying->round_has_group = true;
     status = txn_evaluate(worker->apply.txn, span, encoded, &command, &worker->arena, ret);
     if (status != STATUS_OK)
         range_apply_fail(replica, entry, "the storage engine: %s", status_text(status));
@@ -321,18 +319,30 @@ static void prefetch_jobs(const struct range_worker *worker, uint32_t at) {
     }
 }
 
+static void apply_or_hold(struct range_worker *worker, uint32_t at) {
+    struct range_apply_job *job = &worker->applying->jobs[at];
+    prefetch_jobs(worker, at);
+    if (!job->replica->apply.held) apply_job(job);
+    if (job->count > 0 && job->replica->apply.held) range_apply_hold(worker, job);
+}
+
+/* Only for jobs of commands, whose order across ranges does not matter. */
+static void apply_leaders_jobs(struct range_worker *worker) {
+    struct range_worker_applying *applying = worker->applying;
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < applying->job_count; i++) {
+        if (applying->jobs[i].replica->leads && !round_is_full(worker)) apply_or_hold(worker, i);
+        if (applying->jobs[i].count > 0) applying->jobs[kept++] = applying->jobs[i];
+    }
+    applying->job_count = kept;
+}
+
 /* Applies jobs until the round is full; those that are not finished stay in front. */
 static void apply_jobs(struct range_worker *worker) {
     uint32_t done = 0;
-    worker->applying->round_commands = 0;
-    worker->applying->round_bytes = 0;
-    worker->applying->round_ways_left = worker->applying->give_way ? ROUND_WAYS_MAX : 0;
     while (done < worker->applying->job_count && !round_is_full(worker)) {
-        prefetch_jobs(worker, done);
-        struct range_apply_job *job = &worker->applying->jobs[done];
-        if (!job->replica->apply.held) apply_job(job);
-        if (job->count > 0 && job->replica->apply.held) range_apply_hold(worker, job);
-        if (job->count == 0) done++;
+        apply_or_hold(worker, done);
+        if (worker->applying->jobs[done].count == 0) done++;
     }
     worker->applying->job_count -= done;
     memmove(worker->applying->jobs, worker->applying->jobs + done,
@@ -374,13 +384,21 @@ static void finish_round(struct range_worker *worker) {
     }
 }
 
-/* A group's router has many clients to answer, and can do so while the effects are written. The log
- * is durable, and whatever those clients ask next waits for this worker. */
-static void apply_and_answer_groups(struct range_worker *worker) {
-    bool has_only_commands = range_apply_has_only_commands(worker);
-    worker->applying->round_has_group = false;
+/* Clients wait for the leaders' jobs, so those go first. After a full round all jobs keep their
+ * order, or busy leaders would starve the followers. */
+static void apply_and_answer(struct range_worker *worker) {
+    struct range_worker_applying *applying = worker->applying;
+    const bool has_only_commands = range_apply_has_only_commands(worker);
+    applying->round_commands = 0;
+    applying->round_bytes = 0;
+    applying->round_ways_left = applying->give_way ? ROUND_WAYS_MAX : 0;
+    if (has_only_commands && !applying->is_behind) {
+        apply_leaders_jobs(worker);
+        range_clients_flush(worker);
+    }
     apply_jobs(worker);
-    if (has_only_commands && worker->applying->round_has_group) range_clients_flush(worker);
+    if (has_only_commands) range_clients_flush(worker);
+    applying->is_behind = applying->job_count > 0;
 }
 
 static void count_cache_use(const struct range_worker *worker) {
@@ -394,7 +412,7 @@ bool range_apply_round(struct range_worker *worker) {
     if (worker->applying->job_count == 0) return true;
     uint64_t begin_us = clock_monotonic_us(worker->store->clock);
     txn_apply_begin(worker->apply.txn, worker->apply.batch);
-    apply_and_answer_groups(worker);
+    apply_and_answer(worker);
     txn_apply_flush(worker->apply.txn);
     bool full = round_is_full(worker);
     LIST_FOR_EACH (node, &worker->applying->round) {

@@ -9,14 +9,18 @@ static struct range_replica *gathering(struct range_replica *replica) {
     return replica;
 }
 
-static void commit_put(struct range_replica *replica, const char *value) {
+static struct slice next_put(const struct range_replica *replica, const char *value) {
     struct txn_op op = {.kind = TXN_OP_PUT, .key = BYTES('e'), .value = slice_from_text(value)};
     struct txn_command command = {
         .commit_ts = script_last_index(replica) + 1, .op_count = 1, .ops = &op};
     struct buf encoded = {0}, body = buf_from_slice(BYTES(SPAN, 1));
     txn_command_encode(&encoded, &command);
     encode_bytes(&body, solo_keep(&encoded));
-    script_commit(replica, RANGE_ENTRY_COMMANDS, solo_keep(&body));
+    return solo_keep(&body);
+}
+
+static void commit_put(struct range_replica *replica, const char *value) {
+    script_commit(replica, RANGE_ENTRY_COMMANDS, next_put(replica, value));
 }
 
 static uint64_t unapplied(const struct range_replica *replica) {
@@ -73,4 +77,41 @@ Test(range_apply_gathers, nothing_of_a_leader) {
     struct range_replica *leader = gathering(script_leader(2, "c", "m"));
     SOLO_EXPECT(script_ask(leader, solo_put("e", "1")), RANGE_REPLY_OK);
     cr_assert_eq(unapplied(leader), 0);
+}
+
+/* A round takes one command here. The follower's two are queued before the leader's two. */
+Test(range_apply_gathers, behind_a_leaders_commands_but_only_for_one_round) {
+    struct range_replica *follower = gathering(script_follower(2, "c", "m"));
+    struct range_replica *leader = script_leader(4, "m", "t");
+    commit_put(follower, "1");
+    commit_put(follower, "2");
+    solo.peers_held = true;
+    const struct range_reply *first = script_put(leader, "n");
+    const struct range_reply *second = script_put(leader, "o");
+    solo.store->config.apply_round_commands = 1;
+    solo.peers_held = false;
+    cr_assert(range_apply_keep_up(follower));
+    solo_deliver();
+    script_turn(leader->worker);
+    SOLO_EXPECT(first, RANGE_REPLY_OK);
+    cr_assert_eq(unapplied(follower), 2);
+    script_turn(leader->worker);
+    cr_assert_eq(unapplied(follower), 1);
+    script_run();
+    SOLO_EXPECT(second, RANGE_REPLY_OK);
+}
+
+Test(range_apply_gathers, until_after_the_sync_that_its_leader_waits_for) {
+    struct range_replica *follower = gathering(script_follower(2, "c", "m"));
+    struct range_worker *worker = follower->worker;
+    script_append(follower, RANGE_ENTRY_COMMANDS, next_put(follower, solo_text('v', 1200)));
+    script_stall(worker->index, true);
+    commit_put(follower, "1");
+    script_stall(worker->index, false);
+    worker->sync_us = UINT64_C(2) * RANGE_SLOW_SYNC_US;
+    cr_assert(range_worker_turn(worker, solo.now_us));
+    cr_assert_eq(unapplied(follower), 2);
+    cr_assert_eq(storage_write(solo.engine, range_worker_batch(worker), STORAGE_SYNCED), STATUS_OK);
+    range_worker_synced(worker, solo.now_us);
+    cr_assert_lt(unapplied(follower), 2);
 }

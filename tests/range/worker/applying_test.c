@@ -105,6 +105,24 @@ Test(range_applying, a_turn_applies_so_many_commands_and_the_next_goes_on_there)
     cr_assert_eq(solo_replica(SOLO_MIDDLE)->size->written_bytes, solo_put("h", "1").command.len);
 }
 
+static void (*send_replies)(struct range_session *session, struct slice frame);
+static uint64_t applied_ts_at_reply;
+
+static void note_applied_ts(struct range_session *session, struct slice frame) {
+    applied_ts_at_reply = solo_replica(SOLO_LEFT)->applied.last_commit_ts;
+    send_replies(session, frame);
+}
+
+Test(range_applying, a_client_is_answered_before_the_effects_are_written) {
+    solo_start();
+    const uint64_t first_ts = solo_write(solo_put("a", "1"));
+    send_replies = solo.session.send;
+    solo.session.send = note_applied_ts;
+    solo_write(solo_put("a", "2"));
+    cr_assert_eq(applied_ts_at_reply, first_ts);
+    cr_assert_str_eq(solo_value("a"), "2");
+}
+
 Test(range_applying, a_turn_applies_so_many_bytes) {
     solo_start();
     struct range_request large = solo_put_many('a', 8, solo_text('x', RANGE_APPLY_ROUND_BYTES / 8));
