@@ -354,11 +354,12 @@ static void end_turn(struct range_worker *worker) {
 }
 
 /* What is committed was durable before this turn, so its clients need not wait for this sync. An
- * admin entry does: it may change replicas that have work in the batch. So do followers' jobs, for
- * which nobody waits, while their leaders do wait for the sync. */
+ * admin entry does: it may change replicas that have work in the batch. So do followers' jobs,
+ * since their leaders wait for the sync, unless a read may need them or they pile up. */
 static void apply_before_sync(struct range_worker *worker) {
-    if (!range_apply_is_due(worker) || !worker->applying->urgent ||
-        !range_apply_has_only_commands(worker))
+    const bool is_pressing = worker->applying->urgent || worker->applying->is_behind ||
+                             !list_empty(&worker->reads->reading);
+    if (!is_pressing || !range_apply_is_due(worker) || !range_apply_has_only_commands(worker))
         return;
     (void)range_apply_round(worker); /* the rest is for `finish` */
     range_propose_ask(worker);

@@ -101,17 +101,51 @@ Test(range_apply_gathers, behind_a_leaders_commands_but_only_for_one_round) {
     SOLO_EXPECT(second, RANGE_REPLY_OK);
 }
 
-Test(range_apply_gathers, until_after_the_sync_that_its_leader_waits_for) {
-    struct range_replica *follower = gathering(script_follower(2, "c", "m"));
+/* Begins a turn that learns of a large entry's commit, and has another entry to sync. */
+static void begin_slow_sync(struct range_replica *follower, bool is_behind) {
     struct range_worker *worker = follower->worker;
     script_append(follower, RANGE_ENTRY_COMMANDS, next_put(follower, solo_text('v', 1200)));
     script_stall(worker->index, true);
     commit_put(follower, "1");
     script_stall(worker->index, false);
     worker->sync_us = UINT64_C(2) * RANGE_SLOW_SYNC_US;
+    worker->applying->is_behind = is_behind;
     cr_assert(range_worker_turn(worker, solo.now_us));
-    cr_assert_eq(unapplied(follower), 2);
+}
+
+static void end_sync(struct range_worker *worker) {
     cr_assert_eq(storage_write(solo.engine, range_worker_batch(worker), STORAGE_SYNCED), STATUS_OK);
     range_worker_synced(worker, solo.now_us);
+}
+
+Test(range_apply_gathers, until_after_the_sync_that_its_leader_waits_for) {
+    struct range_replica *follower = gathering(script_follower(2, "c", "m"));
+    begin_slow_sync(follower, false);
+    cr_assert_eq(unapplied(follower), 2);
+    end_sync(follower->worker);
     cr_assert_lt(unapplied(follower), 2);
+}
+
+Test(range_apply_gathers, not_until_after_the_sync_if_it_is_behind) {
+    struct range_replica *follower = gathering(script_follower(2, "c", "m"));
+    begin_slow_sync(follower, true);
+    cr_assert_eq(unapplied(follower), 1);
+    end_sync(follower->worker);
+}
+
+Test(range_apply_gathers, not_until_after_the_sync_if_a_read_waits) {
+    struct range_replica *follower = gathering(script_follower(2, "c", "m"));
+    struct slice key = BYTES('e');
+    const struct range_reply *read = script_ask(
+        follower,
+        (struct range_request){.kind = RANGE_GET, .follower = true, .key_count = 1, .keys = &key});
+    script_hear(2, 2,
+                (struct raft_message){.kind = RAFT_MSG_READ_INDEX_RESPONSE,
+                                      .term = raft_term(follower->raft),
+                                      .context = solo.peers[2].last.context,
+                                      .log.index = script_last_index(follower) + 1});
+    SOLO_EXPECT(read, UNANSWERED);
+    begin_slow_sync(follower, false);
+    SOLO_EXPECT(read, RANGE_REPLY_OK);
+    end_sync(follower->worker);
 }
