@@ -87,7 +87,9 @@ class Ledger(systems.FlotillaWithTls):
         self.spread_leaders()
 
     def spread_leaders(self) -> None:
-        """Moves as few as it takes."""
+        """Moves as few as it takes. A load that saturates the machine may leave a node unfit."""
+        cluster.wait_until("all nodes are fit", lambda: not any(
+            node["unfit"] for node in self.cluster.admin("nodes")["nodes"]), 300, 0.5)
         rows = self.cluster.wait_led(120)["ranges"]
         led = collections.Counter({node: 0 for row in rows for node in row["nodes"]})
         led.update(row["leader_node"] for row in rows)
