@@ -14,7 +14,7 @@ struct doubt {
 struct column {
     struct doubt unsettled, other; /* the column's topic tells what the other doubt is */
     struct buf first_value;
-    bool has_settled;
+    bool has_settled, has_other_statuses; /* than the first one in doubt */
     uint64_t fitting_signs;
     struct doubt positive_purchases;
     bool has_negative_payment;
@@ -23,6 +23,7 @@ struct column {
 struct import_clues {
     struct import_job *job;
     uint64_t first_balance_line, last_balance_line;
+    uint64_t moving_rows;
     struct doubt unmarked, marked_cr;   /* of the amounts */
     uint64_t amount_count, amount_line; /* the line is the last one's */
     bool is_debit;                      /* the last amount */
@@ -94,6 +95,15 @@ static bool is_unsettled(enum import_topic topic, struct slice value) {
     return import_words_say_unsettled(value);
 }
 
+/* Whether it is not known to mean settled. */
+static bool take_status(struct column *column, struct slice status) {
+    const bool is_settled = import_words_say_settled(status);
+    column->has_settled |= is_settled;
+    if (column->other.count > 0 && !slice_equal(status, slice_from_buf(&column->other.value)))
+        column->has_other_statuses = true;
+    return !is_settled;
+}
+
 /* Whether the type of a statement's row contradicts the sign that its amount would get. */
 static bool take_type(struct import_clues *clues, struct column *column,
                       const struct import_row *row, struct slice type) {
@@ -119,9 +129,7 @@ static bool casts_doubt(struct import_clues *clues, size_t index, const struct i
     switch (clues->job->reader.topics[index]) {
     case IMPORT_ABOUT_STATUS:
     case IMPORT_ABOUT_STATE:
-        if (!import_words_say_settled(value)) return true;
-        column->has_settled = true;
-        return false;
+        return take_status(column, value);
     case IMPORT_ABOUT_TYPE:
         return take_type(clues, column, row, value);
     case IMPORT_ABOUT_FEE:
@@ -141,6 +149,7 @@ static bool casts_doubt(struct import_clues *clues, size_t index, const struct i
 void import_clues_take(struct import_clues *clues, const struct import_row *row) {
     const struct import_reader *reader = &clues->job->reader;
     const bool moves = moves_money(row);
+    clues->moving_rows += moves;
     if (moves && row->fields[IMPORT_BALANCE].len > 0) {
         if (clues->first_balance_line == 0) clues->first_balance_line = row->line;
         clues->last_balance_line = row->line;
@@ -248,6 +257,25 @@ static void refuse(struct import_job *job, size_t index, const struct doubt *dou
     buf_done(&text);
 }
 
+/* A word that the whole file has sets no rows apart. In a history, it is that for "settled". */
+static bool has_one_plain_status(const struct import_clues *clues, size_t index) {
+    const struct import_reader *reader = &clues->job->reader;
+    const struct column *column = &clues->columns[index];
+    for (size_t i = 0; i < reader->options.selector_count; i++)
+        if (reader->selected[i] == index) return false;
+    return reader->topics[index] == IMPORT_ABOUT_STATUS && !column->has_other_statuses &&
+           column->other.count == clues->moving_rows &&
+           !import_words_doubt_settlement(slice_from_buf(&column->other.value));
+}
+
+static void warn_of_status(const struct import_job *job, size_t index, const struct doubt *doubt) {
+    common_complain_text(job->session->command,
+                         "warning: %s: '%.*s' is '%.*s' in every row, which is taken to mean "
+                         "settled; compare the closing balance with the bank's",
+                         job->name, IMPORT_TEXT(job->reader.header[index]),
+                         IMPORT_TEXT(slice_from_buf(&doubt->value)));
+}
+
 static void judge_column(const struct import_clues *clues, size_t index) {
     struct import_job *job = clues->job;
     const struct column *column = &clues->columns[index];
@@ -261,10 +289,14 @@ static void judge_column(const struct import_clues *clues, size_t index) {
                "--unmarked credit if the account is the seller's");
     const char *advice = column->other.count > 0 ? advice_on(clues, index) : NULL;
     if (!advice) return;
-    if (!is_left_to_balances(clues, &column->other))
+    if (is_left_to_balances(clues, &column->other)) {
+        if (job->reader.topics[index] == IMPORT_ABOUT_FEE)
+            job->forms.unbooked_fees = job->reader.header[index];
+    } else if (has_one_plain_status(clues, index)) {
+        warn_of_status(job, index, &column->other);
+    } else {
         refuse(job, index, &column->other, advice);
-    else if (job->reader.topics[index] == IMPORT_ABOUT_FEE)
-        job->forms.unbooked_fees = job->reader.header[index];
+    }
 }
 
 bool import_clues_judge(const struct import_clues *clues) {

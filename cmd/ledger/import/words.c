@@ -153,6 +153,14 @@ bool import_words_say_unsettled(struct slice value) {
                      "处理中,失败,交易失败,交易关闭");
 }
 
+bool import_words_doubt_settlement(struct slice status) {
+    return import_words_include(
+        status, "new,open,created,initiated,submitted,queued,waiting,upcoming,planned,progress,"
+                "transit,review,hold,held,reserved,blocked,stopped,unconfirmed,unclaimed,uncleared,"
+                "returned,reversed,refunded,bounced,disputed,chargeback,abandoned,aborted,deleted,"
+                "removed,partial,partially,test,false,no,n,offen,geplant,reserviert,retour");
+}
+
 /* Whether the simplified text is one of the phrases, perhaps with a date behind it. */
 static bool is_phrase(struct slice text, const char *phrases) {
     for (struct slice list = slice_from_text(phrases); list.len > 0;) {

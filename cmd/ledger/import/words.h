@@ -32,6 +32,8 @@ enum import_summary {
 enum import_topic import_words_topic(struct slice name);
 bool import_words_say_settled(struct slice value);
 bool import_words_say_unsettled(struct slice value);
+/* Whether a status has a word by which the money may not have moved, or may have come back. */
+bool import_words_doubt_settlement(struct slice status);
 enum import_summary import_words_summary(struct slice value);
 /* Whether any word of the text is in the list, which has a comma between them. */
 bool import_words_include(struct slice text, const char *list);

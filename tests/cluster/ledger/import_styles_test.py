@@ -64,8 +64,6 @@ class Export:
             ("Status", "succeeded", "failed"), ("State", "COMPLETED", "REVERTED"),
             ("Info", "Umsatz gebucht", "Umsatz vorgemerkt"), ("kind", "transfer", "pending"),
             ("Captured", "true", "false"), ("Status", "Maksettu", "Hylätty")])
-        if good == "Maksettu":  # a word that the command does not know
-            self.needs[f"--except '{name}="] = ("--only", f"{name}={good}")
         if self.draw.random() < 0.4:
             self.rows.insert(self.draw.randrange(len(self.rows)), Row(90000, is_settled=False))
             self.needs[f"--except '{name}="] = ("--only", f"{name}={good}")
@@ -197,7 +195,7 @@ class Styles(unittest.TestCase):
                 ("Net", "8.00", "-2.00", "--amount-column", "Amount"),
                 ("Account Name", "Ada", "Bob", "--counterparty-column", "Account Name"),
                 ("Type", "Purchase", "Payment", "--unmarked", "credit"),
-                ("Status", "Maksettu", "Maksettu", "--only", "Status=Maksettu")]:
+                ("Status", "Returned", "Returned", "--only", "Status=Returned")]:
             rows = f"Date,Amount,{head}\n2024-01-01,9.00,{first}\n2024-01-02,-2.00,{second}\n"
             self.assertRegex(self.refusal(rows, *GIRO), f"'{head}' is .*{flag}")
             self.assertEqual(self.closing(rows, *GIRO, f"{flag}={value}")["giro"], 700)
@@ -212,6 +210,17 @@ class Styles(unittest.TestCase):
         for account in "4.00012E+15", "4E+15", "#N/A":
             self.assertIn("spreadsheet",
                           self.refusal(f"date,from,to,amount\n2024-01-01,a,{account},1.00\n"))
+
+    def test_an_unknown_status_stops_an_import_only_where_it_sets_rows_apart(self) -> None:
+        rows = "Date,Amount,Status\n2024-01-01,9.00,{}\n2024-01-02,-2.00,{}\n".format
+        done = self.ledger("import", "-", *GIRO, "--dry-run", text=rows("Maksettu", "Maksettu"))
+        self.assertEqual(json.loads(done.stdout)["accounts"][0]["closing_balance"], "700")
+        self.assertIn("'Status' is 'Maksettu' in every row", done.stderr)
+        for other in "Hylätty", "Completed", "":
+            for text in rows("Maksettu", other), rows(other, "Maksettu"):
+                self.assertIn("may not mean settled", self.refusal(text, *GIRO))
+        self.assertIn("may not mean settled", self.refusal(
+            rows("Hylätty", "Odottaa"), *GIRO, "--except", "Status=Hylätty"))
 
     def test_statuses_and_currencies_count_in_other_languages(self) -> None:
         rows = "Date,Amount,{}\n2024-01-01,-9.00,{}\n2024-01-02,-2.00,{}\n".format
