@@ -56,6 +56,26 @@ static bool take_row(struct ledger_call *call, const struct range_row *row) {
     return true;
 }
 
+static void on_adjusted_end(struct ledger_call *call, const struct router_reply *reply) {
+    struct ledger_history *history = ((struct run *)call->state)->history;
+    const struct ledger_end *end;
+    if (!ledger_call_take_end(call, reply->rows, history->record.of, &end)) return;
+    if (end && end->kind != LEDGER_PENDING) history->end = end;
+    ledger_call_answer(call, LEDGER_DONE);
+}
+
+/* An adjustment ends with its pending transfer, whose rows lie elsewhere. */
+static void answer(struct ledger_call *call, const struct ledger_record *record) {
+    if (record->kind != LEDGER_PENDING || record->of.len == 0 ||
+        record->decline.cause != LEDGER_CAUSE_NONE) {
+        ledger_call_answer(call, LEDGER_DONE);
+        return;
+    }
+    const struct slice key =
+        ledger_transfer_key(call, LEDGER_ROW_END, ledger_hash(&call->arena, record->of));
+    ledger_call_get(call, call->as_of, &key, 1, on_adjusted_end);
+}
+
 static void on_page(struct ledger_call *call, const struct router_reply *page) {
     struct run *run = call->state;
     for (uint32_t i = 0; i < page->row_count; i++)
@@ -64,7 +84,7 @@ static void on_page(struct ledger_call *call, const struct router_reply *page) {
         run->span.start = arena_copy(&call->arena, page->resume);
         ledger_call_scan(call, call->as_of, run->span, PAGE_ROWS, on_page);
     } else if (run->history) {
-        ledger_call_answer(call, LEDGER_DONE);
+        answer(call, &run->history->record);
     } else {
         ledger_call_refuse(call, LEDGER_NOT_FOUND, "the ledger %.*s has no transfer %.*s so far",
                            LEDGER_TEXT(call->request->ledger), LEDGER_TEXT(call->request->id));

@@ -195,9 +195,11 @@ static bool is_true_of_void(const struct trial *trial) {
            (answer->replayed || (fate->end == LEDGER_VOID && fate->end_ts == trial->ts));
 }
 
-static enum ledger_transfer_state state_of(const struct history_fate *fate, uint64_t ts) {
+static enum ledger_transfer_state state_of(const struct history *history,
+                                           const struct history_fate *fate, uint64_t ts) {
     if (fate->cause != LEDGER_CAUSE_NONE) return LEDGER_IS_DECLINED;
-    if (history_is_open(fate, ts) || books_adjusts(fate->content)) return LEDGER_IS_PENDING;
+    if (books_adjusts(fate->content)) fate = &history->fates[fate->content->of];
+    if (history_is_open(fate, ts)) return LEDGER_IS_PENDING;
     if (!fate->last_step || history_step_at(fate, ts)->ts >= fate->end_ts) return LEDGER_IS_POSTED;
     return fate->end == LEDGER_VOID ? LEDGER_IS_VOIDED : LEDGER_IS_EXPIRED;
 }
@@ -208,7 +210,7 @@ static bool is_true_of_look_up(const struct trial *trial) {
     const struct books_told_transfer *told = call->answer.transfers;
     uint32_t count;
     if (call->answer.result == LEDGER_NOT_FOUND) return !fate;
-    if (!history_tells(told, fate) || told->state != state_of(fate, trial->ts) ||
+    if (!history_tells(told, fate) || told->state != state_of(trial->history, fate, trial->ts) ||
         !history_tells_steps(told, fate, trial->ts))
         return false;
     const struct books_legs reversed =
