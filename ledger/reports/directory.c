@@ -27,20 +27,16 @@ static void on_first_terms_rejected(struct ledger_call *call, const struct route
         ledger_call_fail(call, reply);
 }
 
-/* A repair stamps all terms. An import only writes them, as a freeze does, so the terms at the
- * first page must tell which it was. */
-static void compare_with_first_page(struct ledger_call *call, const struct range_row *rows) {
+/* An import writes the terms as a freeze does, so those at the first page must tell which it was.
+ */
+static void read_first_terms(struct ledger_call *call) {
     const struct ledger_directory *directory = call->state;
     const uint64_t began = call->report->start.began;
-    struct slice *keys = ARENA_NEW_ARRAY(&call->arena, struct slice, directory->count);
+    struct slice *keys = ARENA_NEW_ARRAY(&call->arena, struct slice, directory->count + 1);
     uint32_t count = 0;
-    for (uint32_t i = 0; i < directory->count; i++) {
-        const struct ledger_account *account = &directory->accounts[i];
-        if (rows[(size_t)i * ROWS + TERMS].version <= began) continue;
-        if (account->terms.copy > began) call->reply.exact = false;
-        directory->is_new[i] = true;
-        keys[count++] = ledger_account_key(call, LEDGER_ROW_TERMS, account->id);
-    }
+    for (uint32_t i = 0; i < directory->count; i++)
+        if (directory->is_new[i])
+            keys[count++] = ledger_account_key(call, LEDGER_ROW_TERMS, directory->accounts[i].id);
     if (count == 0 || began == 0 || !call->reply.exact) {
         directory->then(call);
         return;
@@ -50,21 +46,58 @@ static void compare_with_first_page(struct ledger_call *call, const struct range
 }
 
 static void on_first_directory(struct ledger_call *call, const struct router_reply *page) {
-    const struct ledger_directory *directory = call->state;
-    if (page->code != ROUTER_OK || page->row_count > 0) call->reply.exact = false;
-    directory->then(call);
+    const struct slice end = ((const struct ledger_directory *)call->state)->end;
+    if (page->code != ROUTER_OK ||
+        (page->row_count > 0 && (end.len == 0 || slice_compare(page->rows->key, end) < 0)))
+        call->reply.exact = false;
+    read_first_terms(call);
 }
 
-/* An empty page has no stamp to show that a repair has removed its accounts. */
+/* None of the page's accounts is as old as the first page. So no stamp would show that a drop or a
+ * repair has removed those that were here. */
 static void check_was_empty(struct ledger_call *call) {
-    const struct ledger_directory *directory = call->state;
     if (call->report->start.began == 0) {
         call->reply.exact = false;
-        directory->then(call);
+        read_first_terms(call);
         return;
     }
     call->if_rejected = on_first_directory;
     ledger_report_scan(call, call->report->start.began, 1, on_first_directory);
+}
+
+static void on_openings(struct ledger_call *call, const struct router_reply *reply) {
+    for (uint32_t i = 0; i < reply->row_count; i++) {
+        if (reply->rows[i].version > call->report->start.began) continue;
+        read_first_terms(call);
+        return;
+    }
+    check_was_empty(call);
+}
+
+static void read_openings(struct ledger_call *call) {
+    const struct ledger_directory *directory = call->state;
+    struct slice *keys = ARENA_NEW_ARRAY(&call->arena, struct slice, directory->count);
+    for (uint32_t i = 0; i < directory->count; i++)
+        keys[i] = ledger_call_key(call, (struct ledger_key){.row = LEDGER_ROW_CHANGE,
+                                                            .account = directory->accounts[i].id});
+    ledger_call_get(call, call->report->snapshot, keys, directory->count, on_openings);
+}
+
+/* A repair stamps all terms, and after a drop all of them are new. */
+static void compare_with_first_page(struct ledger_call *call, const struct range_row *rows) {
+    const struct ledger_directory *directory = call->state;
+    const uint64_t began = call->report->start.began;
+    bool are_all_new = true;
+    for (uint32_t i = 0; i < directory->count; i++) {
+        directory->is_new[i] = rows[(size_t)i * ROWS + TERMS].version > began;
+        are_all_new &= directory->is_new[i];
+        if (directory->is_new[i] && directory->accounts[i].terms.copy > began)
+            call->reply.exact = false;
+    }
+    if (are_all_new && call->reply.exact)
+        read_openings(call);
+    else
+        read_first_terms(call);
 }
 
 /* ---- terms and counters ---- */
@@ -132,6 +165,7 @@ static void on_page(struct ledger_call *call, const struct router_reply *page) {
         const bool has_moved =
             !slice_equal(page->resume, ledger_account_key(call, LEDGER_ROW_DIRECTORY, start->key));
         ledger_report_continue_at(call, page->resume, has_moved ? 0 : start->after);
+        directory->end = arena_copy(arena, page->resume);
     }
     for (uint32_t i = 0; i < page->row_count; i++) {
         const struct range_row *row = &page->rows[i];

@@ -126,6 +126,27 @@ Test(ledger_reports, accounts_that_vanish_between_pages_are_noticed) {
     expect_inexact_after(remove_later_accounts);
 }
 
+static void drop_and_open_again(void) {
+    const struct rig_rows all = rig_scan(SLICE_LITERAL(RIG_PREFIX));
+    for (uint32_t i = 0; i < all.count; i++)
+        rig_delete(all.rows[i].key);
+    rig_await();
+    make("open ada EUR");
+    make("open bank EUR floor=none");
+    make("open zoe EUR");
+}
+
+Test(ledger_reports, a_ledger_that_begins_anew_between_pages_is_noticed) {
+    expect_inexact_after(drop_and_open_again);
+}
+
+Test(ledger_reports, freezes_and_openings_between_pages_leave_a_report_exact) {
+    const struct page first = read_page("accounts limit=1", "");
+    make("freeze zoe");
+    make("open eve EUR");
+    cr_expect(is_rest_exact("accounts limit=1", first));
+}
+
 static uint64_t rows_asked;
 
 static void count_rows(const struct router_request *request) {
