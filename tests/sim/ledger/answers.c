@@ -195,13 +195,21 @@ static bool is_true_of_void(const struct trial *trial) {
            (answer->replayed || (fate->end == LEDGER_VOID && fate->end_ts == trial->ts));
 }
 
-static enum ledger_transfer_state state_of(const struct history *history,
-                                           const struct history_fate *fate, uint64_t ts) {
+static enum ledger_transfer_state state_of(const struct history_fate *fate, uint64_t ts) {
     if (fate->cause != LEDGER_CAUSE_NONE) return LEDGER_IS_DECLINED;
-    if (books_adjusts(fate->content)) fate = &history->fates[fate->content->of];
     if (history_is_open(fate, ts)) return LEDGER_IS_PENDING;
     if (!fate->last_step || history_step_at(fate, ts)->ts >= fate->end_ts) return LEDGER_IS_POSTED;
     return fate->end == LEDGER_VOID ? LEDGER_IS_VOIDED : LEDGER_IS_EXPIRED;
+}
+
+/* An adjustment shows the end of its pending transfer, and of the steps only the last posting. */
+static bool tells_end(const struct books_told_transfer *told, const struct history_fate *pending,
+                      uint64_t ts) {
+    const struct books_ids *postings = &history_step_at(pending, ts)->postings;
+    if (told->adjustments.count > 0) return false;
+    if (history_is_open(pending, ts)) return told->ended_at == 0 && told->postings.count == 0;
+    return told->ended_at == pending->end_ts && told->postings.count == (postings->count > 0) &&
+           told->postings.last == postings->last;
 }
 
 static bool is_true_of_look_up(const struct trial *trial) {
@@ -210,8 +218,12 @@ static bool is_true_of_look_up(const struct trial *trial) {
     const struct books_told_transfer *told = call->answer.transfers;
     uint32_t count;
     if (call->answer.result == LEDGER_NOT_FOUND) return !fate;
-    if (!history_tells(told, fate) || told->state != state_of(trial->history, fate, trial->ts) ||
-        !history_tells_steps(told, fate, trial->ts))
+    if (!history_tells(told, fate)) return false;
+    const bool is_adjustment = books_adjusts(fate->content) && fate->cause == LEDGER_CAUSE_NONE;
+    const struct history_fate *whole =
+        is_adjustment ? &trial->history->fates[fate->original] : fate;
+    if (told->state != state_of(whole, trial->ts) ||
+        !(is_adjustment ? tells_end : history_tells_steps)(told, whole, trial->ts))
         return false;
     const struct books_legs reversed =
         history_reversed(trial->history, call->subject, trial->ts, &count);
