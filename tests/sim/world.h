@@ -133,7 +133,7 @@ struct sim_body {
     uint64_t range_id;                    /* MAP_ASKED, MAP: asked for; the key is in the frame */
     bool before;                          /* MAP_ASKED */
     bool born;                            /* MAP */
-    uint32_t range_version;               /* REGISTER, HEARTBEAT_ANSWER */
+    uint32_t range_version;               /* REGISTER, HEARTBEAT_ANSWER, MAP */
     uint32_t range_ids_wanted;            /* HEARTBEAT */
     uint64_t range_ids_first;             /* HEARTBEAT_ANSWER */
     uint64_t retention_ms, stored_phase;  /* HEARTBEAT */
@@ -657,6 +657,8 @@ void sim_node_wake(struct sim_node *node);
 /* The turn in which it was stopped by the pause that is over. */
 void sim_node_go_on(struct sim_node *node);
 void sim_node_schedule(struct sim_node *node);
+/* Until the upgrade is finalized, servers keep to the version of one of the releases. */
+uint32_t sim_version_in_force(const struct sim *sim, uint32_t told);
 struct sim_node *sim_node_by_id(struct sim *sim, uint64_t node_id); /* NULL: none has it */
 
 /* addresses.c */

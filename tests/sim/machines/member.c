@@ -397,6 +397,7 @@ static void receive_map_asked(struct sim_member *member, const struct sim_messag
     if (body->status == STATUS_OK) {
         ASSERT_CMP(map.range_count, <=, SIM_RANGES_MAX);
         body->born = map.born;
+        body->range_version = map.cluster_version;
         body->range_count = map.range_count;
         sim_book_tell(body, map.nodes, map.node_count);
         sim_rules_addresses(member->host.sim, body);

@@ -37,8 +37,7 @@ static uint32_t range_version(const struct sim_node *node) {
     return is_old(node) ? CLUSTER_VERSION_FIRST : CLUSTER_VERSION_NEWEST;
 }
 
-/* Until the upgrade is finalized, nodes keep to the version of one of the releases. */
-static uint32_t version_in_force(const struct sim *sim, uint32_t told) {
+uint32_t sim_version_in_force(const struct sim *sim, uint32_t told) {
     uint32_t released = sim->options.seed / 5 % 2 ? 5 : 4;
     if (sim->config.programs == SIM_PROGRAMS_JOURNALS) released = feature_version(FEATURE_LEDGERS);
     return told > released && sim->now_us < sim->config.finalized_us ? released : told;
@@ -254,7 +253,7 @@ static void heartbeat_answered(struct sim_node *node, const struct sim_message *
         range_store_create(node->store, &body->lists->creates[i].descriptor,
                            body->lists->creates[i].campaign);
     range_store_set_settings(node->store, slice_from_buf(&body->lists->settings));
-    range_store_set_version(node->store, version_in_force(node->host.sim, body->range_version));
+    range_store_set_version(node->store, sim_version_in_force(node->host.sim, body->range_version));
     follow_verdict(node, &body->unfit);
     follow_history(node, body);
     if (body->lists->role_copy.len > 0 && body->phase.number >= phase_of(&node->role))

@@ -192,6 +192,8 @@ void sim_router_receive(struct sim_router *router, struct sim_message *message) 
         router->member = from->number - 1;
         learn_addresses(router, message->body, host_us);
         learn_version(router);
+        router_set_cluster_version(router->router,
+                                   sim_version_in_force(sim, message->body->range_version));
         router_set_ranges(router->router, message->body->lists->ranges, message->body->range_count,
                           host_us);
         if (message->body->range_id && message->body->range_count == 0)
