@@ -257,12 +257,12 @@ static void refuse(struct import_job *job, size_t index, const struct doubt *dou
     buf_done(&text);
 }
 
-/* A word that the whole file has sets no rows apart. In a history, it is that for "settled". */
+/* A word that the whole file has sets no rows apart. In a history, it is that for "settled".
+ * Rows that are left out, and other files, may have another. */
 static bool has_one_plain_status(const struct import_clues *clues, size_t index) {
     const struct import_reader *reader = &clues->job->reader;
     const struct column *column = &clues->columns[index];
-    for (size_t i = 0; i < reader->options.selector_count; i++)
-        if (reader->selected[i] == index) return false;
+    if (reader->options.selector_count > 0 || clues->job->is_one_of_several) return false;
     return reader->topics[index] == IMPORT_ABOUT_STATUS && !column->has_other_statuses &&
            column->other.count == clues->moving_rows &&
            !import_words_doubt_settlement(slice_from_buf(&column->other.value));

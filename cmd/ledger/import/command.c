@@ -403,6 +403,7 @@ static int prepare_files(const struct options *all, struct options *parts, struc
     for (size_t i = 0; i < count && exit_code == CMD_OK; i++) {
         if (!load_part(all, &job->session->arena, &next, &parts[i])) return CMD_USAGE;
         job->files[job->file_count++] = job_new(job->session);
+        job->files[i]->is_one_of_several = true;
         job->files[i]->stopped_load = job->stopped_load;
         exit_code = prepare_file(&parts[i], job->files[i]);
         if (exit_code == CMD_OK) exit_code = import_join_file(job);

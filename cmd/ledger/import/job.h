@@ -78,6 +78,7 @@ struct import_job {
     struct import_reader reader;
     struct import_job **files; /* owned; not NULL: it reads nothing, but joins these (join.c) */
     size_t file_count;
+    bool is_one_of_several; /* it is among the `files` of another job */
 
     struct bytesmap accounts_by_id;
     struct import_account **accounts;

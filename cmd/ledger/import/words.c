@@ -154,10 +154,13 @@ bool import_words_say_unsettled(struct slice value) {
 }
 
 bool import_words_doubt_settlement(struct slice status) {
+    for (struct slice rest = status; rest.len > 0;)
+        if (import_words_say_unsettled(take_word(&rest))) return true;
     return import_words_include(
         status, "new,open,created,initiated,submitted,queued,waiting,upcoming,planned,progress,"
                 "transit,review,hold,held,reserved,blocked,stopped,unconfirmed,unclaimed,uncleared,"
                 "returned,reversed,refunded,bounced,disputed,chargeback,abandoned,aborted,deleted,"
+                "process,unposted,requested,authorization,authorisation,auth,cancel,reject,fail,"
                 "removed,partial,partially,test,false,no,n,offen,geplant,reserviert,retour");
 }
 

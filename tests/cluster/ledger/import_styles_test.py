@@ -219,8 +219,13 @@ class Styles(unittest.TestCase):
         for other in "Hylätty", "Completed", "":
             for text in rows("Maksettu", other), rows(other, "Maksettu"):
                 self.assertIn("may not mean settled", self.refusal(text, *GIRO))
+        for status in "Cancelled by user", "PAYMENT_REJECTED", "In process":
+            self.assertIn("may not mean settled", self.refusal(rows(status, status), *GIRO))
+        for flags in ("--except", "Status=Maksettu"), ("--only", "Date=2024-01-02"):
+            self.assertIn("may not mean settled",
+                          self.refusal(rows("Maksettu", "Hylätty"), *GIRO, *flags))
         self.assertIn("may not mean settled", self.refusal(
-            rows("Hylätty", "Odottaa"), *GIRO, "--except", "Status=Hylätty"))
+            rows("Hylätty", "Hylätty"), *GIRO, "--and", os.devnull, *GIRO))
 
     def test_statuses_and_currencies_count_in_other_languages(self) -> None:
         rows = "Date,Amount,{}\n2024-01-01,-9.00,{}\n2024-01-02,-2.00,{}\n".format
