@@ -67,7 +67,8 @@ static void check_was_empty(struct ledger_call *call) {
 
 static void on_openings(struct ledger_call *call, const struct router_reply *reply) {
     for (uint32_t i = 0; i < reply->row_count; i++) {
-        if (reply->rows[i].version > call->report->start.began) continue;
+        const uint64_t version = reply->rows[i].version; /* 0: opened before cluster version 9 */
+        if (version == 0 || version > call->report->start.began) continue;
         read_first_terms(call);
         return;
     }
@@ -87,7 +88,7 @@ static void read_openings(struct ledger_call *call) {
 static void compare_with_first_page(struct ledger_call *call, const struct range_row *rows) {
     const struct ledger_directory *directory = call->state;
     const uint64_t began = call->report->start.began;
-    bool are_all_new = true;
+    bool are_all_new = !directory->has_old_row;
     for (uint32_t i = 0; i < directory->count; i++) {
         directory->is_new[i] = rows[(size_t)i * ROWS + TERMS].version > began;
         are_all_new &= directory->is_new[i];
@@ -174,6 +175,7 @@ static void on_page(struct ledger_call *call, const struct router_reply *page) {
             ledger_call_damaged(call, "directory of ledger", call->request->ledger);
             return;
         }
+        directory->has_old_row |= row->version <= call->report->start.began;
         directory->accounts[directory->count++] =
             (struct ledger_account){.id = key.account, .data = arena_copy(arena, row->value)};
     }

@@ -12,6 +12,7 @@ struct ledger_directory {
     uint32_t count;
     struct ledger_account *accounts; /* in the order of their ids */
     struct slice end;                /* the directory's key behind the page; empty: it has none */
+    bool has_old_row;                /* of the directory: it was there at the first page */
     /* For each: the versions of its counters. Their journals have no later entries. */
     struct ledger_counter_versions {
         uint64_t available, held;

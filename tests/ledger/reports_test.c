@@ -140,6 +140,17 @@ Test(ledger_reports, a_ledger_that_begins_anew_between_pages_is_noticed) {
     expect_inexact_after(drop_and_open_again);
 }
 
+static void drop_and_open_again_without_history(void) {
+    drop_and_open_again();
+    rig_delete(SLICE_LITERAL(RIG_PREFIX "a:bank/changes/0000000000000000"));
+    rig_delete(SLICE_LITERAL(RIG_PREFIX "a:zoe/changes/0000000000000000"));
+    rig_await();
+}
+
+Test(ledger_reports, so_is_one_whose_accounts_have_no_history) {
+    expect_inexact_after(drop_and_open_again_without_history);
+}
+
 Test(ledger_reports, freezes_and_openings_between_pages_leave_a_report_exact) {
     const struct page first = read_page("accounts limit=1", "");
     make("freeze zoe");
