@@ -71,14 +71,15 @@ struct slice ledger_decline_text(struct arena *arena, const struct ledger_declin
         [LEDGER_CAUSE_IMPORTING] = "it takes only imports until it is sealed",
         [LEDGER_CAUSE_OVERFLOW] = "its balance would reach 2^126",
         [LEDGER_CAUSE_NO_TRANSFER] = "the named transfer does not exist, or was declined",
-        [LEDGER_CAUSE_NOT_PENDING] = "the named transfer is not a pending one",
+        [LEDGER_CAUSE_NOT_PENDING] = ("the named transfer is not a pending one. In place of an "
+                                      "adjustment, name the transfer that it adjusts"),
         [LEDGER_CAUSE_NOT_POSTED] = "the pending transfer has not been posted",
         [LEDGER_CAUSE_ALREADY_POSTED] = "the pending transfer has been posted",
         [LEDGER_CAUSE_ALREADY_VOIDED] = "the pending transfer has been voided",
         [LEDGER_CAUSE_EXPIRED] = ("the pending transfer has expired. To post it anyway, use "
                                   "`forced` and a new id"),
         [LEDGER_CAUSE_EXCEEDS_ORIGINAL] =
-            ("the named transfer has not that much left. To post more than is held, use "
+            ("the named transfer has not that much left. Only a posting may take more, with "
              "`may_exceed` and a new id. Name only that transfer's accounts, give a reversal the "
              "opposite signs, and give a posting legs if the rest does not balance"),
         [LEDGER_CAUSE_GUARD] = "guard",
