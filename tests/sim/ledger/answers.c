@@ -202,14 +202,15 @@ static enum ledger_transfer_state state_of(const struct history_fate *fate, uint
     return fate->end == LEDGER_VOID ? LEDGER_IS_VOIDED : LEDGER_IS_EXPIRED;
 }
 
-/* An adjustment shows the end of its pending transfer, and of the steps only the last posting. */
+/* An adjustment shows the end of its pending transfer, and only the posting that ended it. */
 static bool tells_end(const struct books_told_transfer *told, const struct history_fate *pending,
                       uint64_t ts) {
     const struct books_ids *postings = &history_step_at(pending, ts)->postings;
     if (told->adjustments.count > 0) return false;
     if (history_is_open(pending, ts)) return told->ended_at == 0 && told->postings.count == 0;
-    return told->ended_at == pending->end_ts && told->postings.count == (postings->count > 0) &&
-           told->postings.last == postings->last;
+    if (told->ended_at != pending->end_ts) return false;
+    if (state_of(pending, ts) != LEDGER_IS_POSTED) return told->postings.count == 0;
+    return told->postings.count == 1 && told->postings.last == postings->last;
 }
 
 static bool is_true_of_look_up(const struct trial *trial) {
