@@ -148,6 +148,10 @@ static void node_answered(void *ctx, const struct rpc_status *status,
         buf_printf(&asked->problem, "%.*s", (int)status->text.len, (const char *)status->text.data);
         return;
     }
+    if (asked->node && node->node_id != 0 && node->node_id != asked->node->id) {
+        buf_printf(&asked->problem, "node %" PRIu64 " has its address now", node->node_id);
+        return;
+    }
     asked->ok = true;
     if (node->state == RPC_NODE_STARTING && !node->disk_bytes)
         asked->bare_cluster_id = node->cluster_id;
