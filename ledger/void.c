@@ -81,6 +81,9 @@ static void on_pending(struct ledger_call *call, const struct router_reply *repl
     const struct ledger_decline decline = ledger_judge_pending(pending, &run->pending.now.end);
     call->reply.replayed =
         decline.cause == LEDGER_CAUSE_ALREADY_VOIDED || decline.cause == LEDGER_CAUSE_EXPIRED;
+    /* A forced posting may follow an expiry, and a standby may lack it. */
+    if (decline.cause == LEDGER_CAUSE_EXPIRED && run->kind == LEDGER_VOID)
+        call->read_again = read_pending;
     if (call->reply.replayed)
         ledger_call_answer(call, LEDGER_DONE);
     else if (decline.cause != LEDGER_CAUSE_NONE)

@@ -123,6 +123,20 @@ Test(ledger_races, a_standby_decides_no_call_that_is_meant_to_write) {
         LEDGER_DONE);
 }
 
+/* The primary may have posted it by force since. */
+Test(ledger_races, a_standby_tells_no_void_that_the_transfer_has_expired) {
+    struct ledger_leg legs[] = {{TEXT("ada"), -1, TEXT("EUR")}, {TEXT("bob"), 1, TEXT("EUR")}};
+    const struct ledger_record pending = {
+        .id = TEXT("t"), .kind = LEDGER_PENDING, .leg_count = 2, .legs = legs};
+    const struct slice hash = ledger_hash(&arena, pending.id);
+    put((struct ledger_key){LEDGER_ROW_RECORD, .hash = hash},
+        ledger_record_encode(&arena, &pending));
+    put((struct ledger_key){LEDGER_ROW_END, .hash = hash},
+        ledger_end_encode(&arena, &(struct ledger_end){.kind = LEDGER_EXPIRY}));
+    expect_only_from_a_primary((struct ledger_request){LEDGER_VOID_TRANSFER, .id = pending.id},
+                               LEDGER_DONE);
+}
+
 /* The primary may have a record under the id. */
 Test(ledger_races, a_standby_calls_no_transfer_unbalanced) {
     const struct ledger_leg legs[] = {{TEXT("ada"), -1}, {TEXT("bob"), 1}};
