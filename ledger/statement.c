@@ -85,7 +85,7 @@ static void on_held(struct ledger_call *call) {
     const struct router_balance held = call->page->closing;
     run->account->balances.held = held.sum;
     run->account->balances.exact &= held.exact;
-    if (run->count > 0) call->reply.exact &= held.exact && !held.gap;
+    call->reply.exact &= held.exact && (run->count == 0 || !held.gap);
     fill_in_held(call, held.sum);
     if (call->request->with_transfers)
         read_records(call);
