@@ -1,7 +1,7 @@
 /* The *marker* is the row at a ledger's prefix. While it exists, the ledger is paused. Its value is
  * a text that names the command which owns the ledger:
  *
- *   pausing                   an operator's pause that has not reached every account yet
+ *   pausing                   a pause or a drop that has not reached every account yet
  *   paused                    an operator's pause
  *   preparing                 a repair or a discard that has changed nothing yet
  *   import SOURCE             a copy into a ledger that had no books

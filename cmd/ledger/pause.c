@@ -52,7 +52,8 @@ static const struct config_table drop_table = {
     .command = "ledger drop",
     .synopsis =
         "Deletes a ledger with all its accounts, transfers and ids. It pauses the ledger "
-        "first, so that no call meets a part of it. If it is stopped, run it again. " EXIT_CODES,
+        "first, so that no call meets a part of it, and prints the version before the deletion. If "
+        "it is stopped, run it again. " EXIT_CODES,
     .examples = "  flotilla ledger drop shop-copy --yes\n",
     TABLE_OPTIONS(drop_options),
     LEDGER_OPERANDS(struct pause_options, "", 1, 1),

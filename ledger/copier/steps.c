@@ -1,6 +1,7 @@
 /* The steps that need no source. */
 #include "ledger/copier/steps.h"
 
+#include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -165,6 +166,7 @@ static struct ledger_marker working_marker(const struct ledger_copier *copier,
                                            const struct ledger_job *job) {
     struct ledger_marker marker = {LEDGER_MARKER_REPAIR, job->checksum, copier->link->config.moment,
                                    was_paused(job)};
+    if (task_of(copier) == LEDGER_TASK_DROP) return (struct ledger_marker){LEDGER_MARKER_DROP};
     if (task_of(copier) == LEDGER_TASK_DISCARD)
         return (struct ledger_marker){LEDGER_MARKER_DISCARD, job->claim.stamp,
                                       .stays_paused = marker.stays_paused};
@@ -183,11 +185,12 @@ static bool discards_load(const struct ledger_copier *copier, const struct ledge
 
 static struct ledger_marker first_marker(const struct ledger_copier *copier,
                                          const struct ledger_job *job) {
-    if (task_of(copier) == LEDGER_TASK_DROP) return (struct ledger_marker){LEDGER_MARKER_DROP};
-    if (job->is_new_copy || discards_load(copier, job)) return working_marker(copier, job);
+    const bool drops = task_of(copier) == LEDGER_TASK_DROP;
+    if (job->is_new_copy || discards_load(copier, job) || (drops && job->is_committed))
+        return working_marker(copier, job);
     if (job->is_committed || was_paused(job)) return job->claim.found;
-    return (struct ledger_marker){task_of(copier) == LEDGER_TASK_PAUSE ? LEDGER_MARKER_PAUSING
-                                                                       : LEDGER_MARKER_PREPARING};
+    const bool pauses = drops || task_of(copier) == LEDGER_TASK_PAUSE;
+    return (struct ledger_marker){pauses ? LEDGER_MARKER_PAUSING : LEDGER_MARKER_PREPARING};
 }
 
 enum ledger_step ledger_step_claim(struct ledger_copier *copier, struct ledger_job *job) {
@@ -209,7 +212,8 @@ enum ledger_step ledger_step_fence(struct ledger_copier *copier, struct ledger_j
     if (ledger_step_begins(copier)) open_accounts(copier, job, FENCE_PAGE_ROWS);
     if (!ledger_claim_fence(&job->claim, &copier->cursor)) return job->step;
     if (task_of(copier) == LEDGER_TASK_PAUSE) return LEDGER_STEP_OPEN;
-    return task_of(copier) == LEDGER_TASK_DROP ? LEDGER_STEP_ERASE : LEDGER_STEP_SURVEY;
+    if (task_of(copier) != LEDGER_TASK_DROP) return LEDGER_STEP_SURVEY;
+    return job->is_committed ? LEDGER_STEP_ERASE : LEDGER_STEP_COMMIT;
 }
 
 /* ---- while it is paused ---- */
@@ -234,6 +238,12 @@ enum ledger_step ledger_step_commit(struct ledger_copier *copier, struct ledger_
     if (!ledger_claim_change(&job->claim, working_marker(copier, job))) return job->step;
     job->is_committed = true;
     if (task_of(copier) == LEDGER_TASK_DISCARD) return LEDGER_STEP_ERASE_DRAFTS;
+    if (task_of(copier) == LEDGER_TASK_DROP) {
+        /* The books were whole then, and the fence has let no transfer pass since. */
+        ledger_link_note(copier->link, "the version before the deletion is %" PRIu64,
+                         job->claim.version - 1);
+        return LEDGER_STEP_ERASE;
+    }
     copier->link->report.rebooked += copier->survey.later_transfers + copier->survey.later_changes;
     copier->link->report.left_out += copier->survey.left_out;
     return LEDGER_STEP_WRITE;

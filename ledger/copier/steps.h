@@ -4,7 +4,7 @@
  *
  *   pause     LOOK PROBE                    | LOOK_AGAIN CLAIM FENCE OPEN
  *   resume    LOOK CHECK                    | OPEN
- *   drop      LOOK PROBE                    | LOOK_AGAIN CLAIM FENCE ERASE OPEN
+ *   drop      LOOK PROBE                    | LOOK_AGAIN CLAIM FENCE COMMIT ERASE OPEN
  *   discard   LOOK FIND_DRAFTS              | LOOK_AGAIN CLAIM STAMP_DRAFTS COMMIT ERASE_DRAFTS
  *                                             ERASE_TERMS OPEN
  *   new copy  LOOK INSPECT                  | LOOK_AGAIN PROBE_AGAIN CLAIM WRITE CHECK | OPEN
@@ -13,7 +13,8 @@
  *
  * ORIGINALS follows SURVEY if there are later reversals. CONFIRM ends a resume or a drop that finds
  * nothing to do. A repair that is refused between CLAIM and COMMIT goes to OPEN. The discard of a
- * half loaded ledger has FIND_DRAFTS in place of STAMP_DRAFTS and COMMIT. */
+ * half loaded ledger has FIND_DRAFTS in place of STAMP_DRAFTS and COMMIT. The drop of books that
+ * are not whole needs no COMMIT. */
 #ifndef FLOTILLA_LEDGER_COPIER_STEPS_H
 #define FLOTILLA_LEDGER_COPIER_STEPS_H
 

@@ -373,6 +373,17 @@ Test(ledger_copier, going_back_undoes_a_discard_but_adds_no_draft_to_its_success
 
 /* ---- copies ---- */
 
+/* The router has learnt the terms, so a transfer passes until the fence reaches its accounts. */
+Test(ledger_copier, the_version_before_a_drop_is_after_its_last_transfer) {
+    book_the_past();
+    expect(run_until(TASK(DROP), 1), KILLED);
+    expect(make("transfer last ada:-1 bob:1"), "done;");
+    const uint64_t last_version = rig_scan(record_of("last")).rows->version;
+    succeed(TASK(DROP));
+    const char *const version = strstr(notes, " is ");
+    cr_assert(version && strtoull(version + strlen(" is "), NULL, 10) >= last_version, "%s", notes);
+}
+
 Test(ledger_copier, a_copy_and_a_drop_may_be_killed_at_every_write) {
     book_the_past();
     book_later();

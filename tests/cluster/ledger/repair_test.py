@@ -148,6 +148,19 @@ class Repairs(unittest.TestCase):
         self.job(*restore, "--overwrite")
         self.assertTrue(shop.transfer("spent", {"ada": -9000, "bob": 9000}).replayed)
 
+    def test_a_drop_prints_the_version_that_undoes_it(self) -> None:
+        shop, backup = self.filled("slip"), self.servers.path("before-the-slip")
+        before = movements(shop, "ada")
+        self.job("backup", "run", "--to", backup, "--keep-history")
+        said = self.ledger("drop", "slip", "--yes")
+        version = said.split("the version before the deletion is ")[1].split()[0]
+        self.ledger("pause", "slip", "--deleted")
+        self.job("backup", "run", "--to", backup, "--keep-history")
+        self.job("restore", "--from", backup, "--at", version, "--prefix", "@ledger:slip/",
+                 "--missing-only")
+        self.ledger("resume", "slip")
+        self.assertEqual(movements(shop, "ada"), before)
+
     def test_a_deleted_ledger_is_told_its_ways_back(self) -> None:
         self.filled("gone")
         folder, backup = pathlib.Path(self.servers.path("gone")), self.servers.path("too-late")

@@ -252,18 +252,17 @@ void repairs_run(struct repairs *repairs) {
 
 /* ---- judging ---- */
 
-/* The marker of a drop precedes its fence, as those of a pause and of a preparation do. A discard
- * has no fence. */
+/* The first markers of a pause and of a preparation precede their fences. A discard has none. */
 static bool note_marker(void *ctx, const struct mvcc_change *change) {
     struct repairs *repairs = ctx;
     if (!slice_equal(change->key, MARKER)) return true;
     const enum ledger_marker_kind kind = ledger_marker_decode(change->version.value).kind;
     MEMORY_RESERVE(repairs->markers, repairs->marker_cap, repairs->marker_count + 1);
-    repairs->markers[repairs->marker_count++] = (struct marker_version){
-        change->version.commit_ts, change->version.kind != MVCC_DELETE &&
-                                       kind != LEDGER_MARKER_PAUSING &&
-                                       kind != LEDGER_MARKER_PREPARING &&
-                                       kind != LEDGER_MARKER_DISCARD && kind != LEDGER_MARKER_DROP};
+    repairs->markers[repairs->marker_count++] =
+        (struct marker_version){change->version.commit_ts, change->version.kind != MVCC_DELETE &&
+                                                               kind != LEDGER_MARKER_PAUSING &&
+                                                               kind != LEDGER_MARKER_PREPARING &&
+                                                               kind != LEDGER_MARKER_DISCARD};
     return true;
 }
 
