@@ -1,5 +1,6 @@
 /* A page of an account's open pending transfers. No journal has their credits, so their index and
- * their ends are read at the report's moment, which must lie within the retention. */
+ * their ends are read at the report's moment, which must lie within the retention. The list of a
+ * moment that was asked for is exact, or it is refused. */
 #include "ledger/authorization.h"
 #include "ledger/reports/records.h"
 #include "ledger/reports/report.h"
@@ -36,7 +37,14 @@ static void on_ends(struct ledger_call *call, const struct router_reply *reply) 
         const struct ledger_end *end;
         /* The ledger has gone back since that moment, and lost the transfer or left it out. */
         const bool is_gone = !history || !ledger_is_authorization(&history->record);
-        if (is_gone && call->reply.at < call->report->snapshot) continue;
+        if (is_gone && call->reply.at < call->report->snapshot) {
+            if (call->request->until == 0) continue; /* a list of the present */
+            ledger_call_refuse(call, LEDGER_NOT_FOUND,
+                               "transfer %.*s was pending at that moment, but a repair or a drop "
+                               "has removed it since; give a moment after that, or none",
+                               LEDGER_TEXT(run->ids[i]));
+            return;
+        }
         if (!ledger_call_take_end(call, &reply->rows[i], run->ids[i], &end)) return;
         if (!history || !ledger_history_follow(&call->arena, history, end)) {
             ledger_call_damaged(call, "rows of transfer", run->ids[i]);

@@ -151,6 +151,32 @@ Test(ledger_reports, so_is_one_whose_accounts_have_no_history) {
     expect_inexact_after(drop_and_open_again_without_history);
 }
 
+Test(ledger_reports, pending_transfers_of_a_moment_are_all_listed_or_refused) {
+    make("authorize p1 ada:-1 bank:1");
+    make("authorize p2 ada:-1 bank:1");
+    cr_expect_eq(read_page("pending ada at=p2", "").records, 2);
+    const struct slice hash = ledger_hash(&rig.arena, SLICE_LITERAL("p1"));
+    rig_delete(
+        slice_from_text(calls_format(RIG_PREFIX "t:%s/", arena_copy_text(&rig.arena, hash))));
+    rig_await();
+    cr_expect_eq(calls_make_one("pending ada at=p2")->result, LEDGER_NOT_FOUND);
+}
+
+/* So it looks to a statement if an archive falls between its reads of the two journals. */
+Test(ledger_reports, an_empty_statement_is_not_exact_without_the_history_of_the_held_amount) {
+    const char *const statement = "statement ada after=t1 until=t1";
+    const struct slice held = SLICE_LITERAL(RIG_PREFIX "a:ada/held");
+    make("authorize p1 ada:-1 bank:1");
+    make("transfer t1 ada:-10 zoe:10");
+    make("authorize p2 ada:-1 bank:1");
+    cr_expect(read_page(statement, "").exact);
+    const struct rig_rows journal = rig_scan(held);
+    for (uint32_t i = 0; i < journal.count; i++)
+        if (journal.rows[i].key.len > held.len) rig_delete(journal.rows[i].key);
+    rig_await();
+    cr_expect(!read_page(statement, "").exact);
+}
+
 Test(ledger_reports, freezes_and_openings_between_pages_leave_a_report_exact) {
     const struct page first = read_page("accounts limit=1", "");
     make("freeze zoe");

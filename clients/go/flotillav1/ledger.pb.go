@@ -2587,7 +2587,7 @@ type ListPendingRequest struct {
 	Limit  uint32 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
 	Cursor string `protobuf:"bytes,4,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	// Those that were open at this moment, which lies within the retention. 0: now. NOT_FOUND if the
-	// cluster did not have the account then.
+	// cluster did not have the account then, or a repair has removed one of those transfers since.
 	At                   uint64   `protobuf:"varint,5,opt,name=at,proto3" json:"at,omitempty"`
 	XXX_NoUnkeyedLiteral struct{} `json:"-"`
 	XXX_unrecognized     []byte   `json:"-"`
