@@ -72,8 +72,7 @@ void ledger_marker_explain(struct buf *out, struct slice ledger,
     buf_printf(out, "the ledger %.*s ", len, name);
     switch (marker->kind) {
     case LEDGER_MARKER_PAUSING:
-        buf_printf(out, "is partly paused; `flotilla ledger pause %.*s` finishes that, and", len,
-                   name);
+        buf_printf(out, "is partly paused; repeating its pause or drop finishes that, and");
         break;
     case LEDGER_MARKER_PAUSED:
         buf_printf(out, "is paused;");

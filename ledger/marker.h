@@ -11,7 +11,7 @@
  *   repair SOURCE MOMENT      a restore into a ledger that has books
  *   go-back SOURCE MOMENT
  *   discard STAMP             of the importing accounts whose terms have that stamp, as `source`
- *   drop
+ *   drop 0 MOMENT             the last moment of whole books; without one, only the first word
  *
  * SOURCE is a checksum of the source's keys and versions, and MOMENT a version. Each has 16
  * hexadecimal digits. The word "paused" follows if the command found an operator's pause.

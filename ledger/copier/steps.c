@@ -166,7 +166,10 @@ static struct ledger_marker working_marker(const struct ledger_copier *copier,
                                            const struct ledger_job *job) {
     struct ledger_marker marker = {LEDGER_MARKER_REPAIR, job->checksum, copier->link->config.moment,
                                    was_paused(job)};
-    if (task_of(copier) == LEDGER_TASK_DROP) return (struct ledger_marker){LEDGER_MARKER_DROP};
+    if (task_of(copier) == LEDGER_TASK_DROP)
+        return job->claim.found.kind == LEDGER_MARKER_DROP
+                   ? job->claim.found
+                   : (struct ledger_marker){LEDGER_MARKER_DROP, .moment = job->fenced_at};
     if (task_of(copier) == LEDGER_TASK_DISCARD)
         return (struct ledger_marker){LEDGER_MARKER_DISCARD, job->claim.stamp,
                                       .stays_paused = marker.stays_paused};
@@ -211,6 +214,8 @@ enum ledger_step ledger_step_claim(struct ledger_copier *copier, struct ledger_j
 enum ledger_step ledger_step_fence(struct ledger_copier *copier, struct ledger_job *job) {
     if (ledger_step_begins(copier)) open_accounts(copier, job, FENCE_PAGE_ROWS);
     if (!ledger_claim_fence(&job->claim, &copier->cursor)) return job->step;
+    const uint64_t last_write = copier->link->outcome.commit_ts;
+    if (last_write > job->claim.version) job->fenced_at = last_write;
     if (task_of(copier) == LEDGER_TASK_PAUSE) return LEDGER_STEP_OPEN;
     if (task_of(copier) != LEDGER_TASK_DROP) return LEDGER_STEP_SURVEY;
     return job->is_committed ? LEDGER_STEP_ERASE : LEDGER_STEP_COMMIT;
@@ -220,7 +225,12 @@ enum ledger_step ledger_step_fence(struct ledger_copier *copier, struct ledger_j
 
 enum ledger_step ledger_step_erase(struct ledger_copier *copier, struct ledger_job *job) {
     ASSERT(job->is_committed);
-    if (ledger_step_begins(copier)) ledger_step_open_rows(copier, job);
+    if (ledger_step_begins(copier)) {
+        const uint64_t moment = job->claim.written.moment;
+        if (moment > 0)
+            ledger_link_note(copier->link, "the version before the deletion is %" PRIu64, moment);
+        ledger_step_open_rows(copier, job);
+    }
     return ledger_claim_erase(&job->claim, &copier->cursor) ? LEDGER_STEP_OPEN : job->step;
 }
 
@@ -238,12 +248,7 @@ enum ledger_step ledger_step_commit(struct ledger_copier *copier, struct ledger_
     if (!ledger_claim_change(&job->claim, working_marker(copier, job))) return job->step;
     job->is_committed = true;
     if (task_of(copier) == LEDGER_TASK_DISCARD) return LEDGER_STEP_ERASE_DRAFTS;
-    if (task_of(copier) == LEDGER_TASK_DROP) {
-        /* The books were whole then, and the fence has let no transfer pass since. */
-        ledger_link_note(copier->link, "the version before the deletion is %" PRIu64,
-                         job->claim.version - 1);
-        return LEDGER_STEP_ERASE;
-    }
+    if (task_of(copier) == LEDGER_TASK_DROP) return LEDGER_STEP_ERASE;
     copier->link->report.rebooked += copier->survey.later_transfers + copier->survey.later_changes;
     copier->link->report.left_out += copier->survey.left_out;
     return LEDGER_STEP_WRITE;

@@ -54,6 +54,7 @@ struct ledger_job {
     enum ledger_step step;
     uint64_t judged_version; /* of the marker that was judged; 0: there was none */
     uint64_t checksum;       /* of the source; 0 until it has been read */
+    uint64_t fenced_at;      /* no call has written since; 0: no fence has met an account */
     bool is_new_copy;        /* the ledger had no books when its copy began */
     bool is_committed;       /* its marker says that the books are not whole */
 };

@@ -379,9 +379,17 @@ Test(ledger_copier, the_version_before_a_drop_is_after_its_last_transfer) {
     expect(run_until(TASK(DROP), 1), KILLED);
     expect(make("transfer last ada:-1 bob:1"), "done;");
     const uint64_t last_version = rig_scan(record_of("last")).rows->version;
+    expect(run_until(TASK(DROP), 3), KILLED); /* its claim, its fence, and the drop's marker */
     succeed(TASK(DROP));
     const char *const version = strstr(notes, " is ");
-    cr_assert(version && strtoull(version + strlen(" is "), NULL, 10) >= last_version, "%s", notes);
+    cr_assert(version && strtoull(version + strlen(" is "), NULL, 10) > last_version, "%s", notes);
+}
+
+Test(ledger_copier, the_drop_of_a_mere_pause_names_no_version) {
+    succeed(TASK(PAUSE, .may_be_empty = true));
+    succeed(TASK(DROP));
+    expect(notes, "");
+    cr_assert(!has_marker());
 }
 
 Test(ledger_copier, a_copy_and_a_drop_may_be_killed_at_every_write) {
