@@ -35,8 +35,10 @@ static void on_ends(struct ledger_call *call, const struct router_reply *reply) 
     for (uint32_t i = 0; i < reply->row_count; i++) {
         struct ledger_history *history = call->records->items[i];
         const struct ledger_end *end;
-        /* The ledger has gone back since that moment, and lost the transfer or left it out. */
-        const bool is_gone = !history || !ledger_is_authorization(&history->record);
+        /* The ledger has gone back since that moment, and lost the transfer or left it out. Its id
+         * may have been used anew. */
+        const bool is_gone = !history || !ledger_is_authorization(&history->record) ||
+                             history->record.version > call->reply.at;
         if (is_gone && call->reply.at < call->report->snapshot) {
             if (call->request->until == 0) continue; /* a list of the present */
             ledger_call_refuse(call, LEDGER_NOT_FOUND,

@@ -7,7 +7,8 @@
 #include "tests/ledger/calls.h"
 
 static void make(const char *text) {
-    cr_assert_eq(calls_make_one(text)->result, LEDGER_DONE, "%s", text);
+    const struct call *call = calls_make_one(text);
+    cr_assert_eq(call->result, LEDGER_DONE, "%s: %s", text, call->outcome);
 }
 
 static void set_up(void) {
@@ -151,15 +152,29 @@ Test(ledger_reports, so_is_one_whose_accounts_have_no_history) {
     expect_inexact_after(drop_and_open_again_without_history);
 }
 
+static void on_result(void *ctx, const struct ledger_reply *reply) {
+    *(enum ledger_result *)ctx = reply->result;
+}
+
+static enum ledger_result result_of(struct rig_call *call) {
+    enum ledger_result result = LEDGER_FAILED;
+    call->done = on_result;
+    call->ctx = &result;
+    rig_submit(call);
+    rig_await();
+    return result;
+}
+
 Test(ledger_reports, pending_transfers_of_a_moment_are_all_listed_or_refused) {
     make("authorize p1 ada:-1 bank:1");
     make("authorize p2 ada:-1 bank:1");
     cr_expect_eq(read_page("pending ada at=p2", "").records, 2);
-    const struct slice hash = ledger_hash(&rig.arena, SLICE_LITERAL("p1"));
-    rig_delete(
-        slice_from_text(calls_format(RIG_PREFIX "t:%s/", arena_copy_text(&rig.arena, hash))));
-    rig_await();
-    cr_expect_eq(calls_make_one("pending ada at=p2")->result, LEDGER_NOT_FOUND);
+    struct rig_call *call = &calls_parse("pending ada at=p2")->sent;
+    drop_and_open_again();
+    cr_expect_eq(result_of(call), LEDGER_NOT_FOUND);
+    make("authorize p1 bank:-5 ada:5");
+    make("authorize p2 bank:-5 ada:5");
+    cr_expect_eq(result_of(call), LEDGER_NOT_FOUND);
 }
 
 /* So it looks to a statement if an archive falls between its reads of the two journals. */
