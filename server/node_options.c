@@ -41,10 +41,10 @@ static const struct config_option node_option_table[] = {
         "also act as a router: serve clients at the same address, for every range of the cluster"),
     DAEMON_MEMORY_OPTION(struct node_options),
     NODE_U64("workers", workers, CONFIG_AUTO, "threads", 1, RANGE_WORKERS_MAX,
-             "number of threads that run ranges; auto: one per two processors"),
+             "number of threads that run ranges; auto: one per two CPUs"),
     NODE_U64("compaction-threads", compaction_threads, CONFIG_AUTO, "threads", 1, 64,
-             "number of threads that rewrite table files; auto: one per four processors"),
-    CLIENT_LOOPS_OPTION(struct node_options, "one for every four processors"),
+             "number of threads that rewrite table files; auto: one per four CPUs"),
+    CLIENT_LOOPS_OPTION(struct node_options, "one for every four CPUs"),
     NODE_U64("disk-threads", disk_threads, "32", "threads", RANGE_DISK_THREADS_MIN,
              RANGE_DISK_THREADS_MAX,
              "threads that read what is not in the block cache; up to as many reads wait for the "

@@ -34,7 +34,7 @@ static const struct config_option router_option_table[] = {
                 "missing; if empty, nothing is kept"),
     ROUTER_KIND("ready-file", CONFIG_PATH, daemon.ready_file, "",
                 "file to write the bound address to, once this router listens"),
-    CLIENT_LOOPS_OPTION(struct router_options, "one for every two processors"),
+    CLIENT_LOOPS_OPTION(struct router_options, "one for every two CPUs"),
     ROUTER_U64("default-timeout-ms", default_timeout_ms, "5000", "ms", 1, 600000,
                "deadline for requests that do not set one"),
     ROUTER_U64("attempt-timeout-ms", attempt_timeout_ms, "500", "ms", 1, 600000,

@@ -8,9 +8,9 @@ from size_large import MEMORY_MIB, Steps
 
 PICTURE = "cost-by-size.svg"
 LINES = {"written_per_byte": ("bytes written per byte loaded", "#1f77b4"),
-         "processor_s_per_gb": ("processor time per byte loaded", "#d95f02"),
-         "get_us": ("processor time per get", "#1b9e77"),
-         "transfer_us": ("processor time per transfer", "#7570b3")}
+         "processor_s_per_gb": ("CPU time per byte loaded", "#d95f02"),
+         "get_us": ("CPU time per get", "#1b9e77"),
+         "transfer_us": ("CPU time per transfer", "#7570b3")}
 Points = list[dict[str, float]]
 
 
@@ -23,7 +23,7 @@ def size_of(size_bytes: float) -> str:
 
 
 def growth(step: str, what: str, control: Steps, large: Steps) -> Figure:
-    figure = Figure(f"large_{step}", f"Processor time per byte of {what}", None, at_most(1.5, 1.1))
+    figure = Figure(f"large_{step}", f"CPU time per byte of {what}", None, at_most(1.5, 1.1))
     if step in large:
         sizes = [steps["loaded"]["bytes"] for steps in (large, control)]
         much, little = (steps[step]["processor_s"] * GB / size
@@ -62,7 +62,7 @@ def caveat_of(large: Steps) -> str:
 
 def table_of(points: Points) -> str:
     return markdown_table(
-        ["Data", "Ranges", "Tables", "Bytes written per byte", "Processor s per GB", "Get, µs",
+        ["Data", "Ranges", "Tables", "Bytes written per byte", "CPU s per GB", "Get, µs",
          "Transfer, µs", "Load stalled", "Longest pause"],
         ([size_of(point["bytes"]), f"{point['ranges']:,}", f"{point['tables']:,}",
           *(shown(point[name]) for name in LINES), f"{point['stalled_s'] / point['seconds']:.0%}",

@@ -309,10 +309,10 @@ static const struct config_option option_list[] = {
     OPTION("s3-region", CONFIG_TEXT, s3_region, "the region of the bucket"),
     OPTION("s3-credentials-file", CONFIG_PATH, s3_credentials_file,
            "copy the backup's S3 credentials from this file"),
-    OPTION(
-        "standby-of", CONFIG_PATH, standby_of,
-        "write a standby of the cluster in this folder: it shares that one's CA, is born closed, "
-        "and follows its backup"),
+    OPTION("standby-of", CONFIG_PATH, standby_of,
+           "write a standby of the cluster in this folder: it shares that one's CA, starts closed "
+           "to writes, "
+           "and follows its backup"),
 };
 
 static const struct config_table table = {
