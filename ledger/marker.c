@@ -75,7 +75,7 @@ void ledger_marker_explain(struct buf *out, struct slice ledger,
         buf_printf(out, "is partly paused; repeating its pause or drop finishes that, and");
         break;
     case LEDGER_MARKER_PAUSED:
-        buf_printf(out, "is paused;");
+        buf_printf(out, "is paused; if its books are sound,");
         break;
     case LEDGER_MARKER_PREPARING:
         buf_printf(out, "is paused while a repair or a discard is prepared; if that has stopped,");

@@ -239,9 +239,10 @@ static void print_standby_notes(struct setup *setup) {
     printf("It is a standby, with its primary's CA. The follower runs on %s, as the user root.\n",
            setup->hosts[0].name);
     if (!setup->is_new)
-        printf("The folder had a cluster already. If `flotilla standby switch` there says that it "
-               "may be emptied,\nstop its units on all hosts, and move *-main out of "
-               "/var/lib/flotilla. Only then take these steps,\nwhich end its backup.\n");
+        printf("The folder had a cluster already. Wait until `flotilla standby switch` there says "
+               "that it may be\nemptied, or you have reconciled the lost writes that it reports. "
+               "Then stop its units on all hosts,\nand move *-main out of /var/lib/flotilla. Only "
+               "then take these steps, which end its backup.\n");
 }
 
 /* Options are never replaced, and those of 0.5.0 or earlier have this line commented out. */
