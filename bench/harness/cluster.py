@@ -240,12 +240,12 @@ class Cluster:
     test. With `secure` all speak TLS: the CA is in path("ca"), the certificates in certs(name).
     `clock` has the options of every node's clock; its own options count more. `loops`: the loop
     threads of nodes and router. A `kept` cluster leaves its directory, and starts again on it with
-    the same ports."""
+    the same ports. Several `steady_members` keep their leader through a stall."""
 
     def __init__(self, nodes=3, ranges=8, replication=None, issuers=256, split_keys=None,
                  node_options=(), router_options=(), placement_options=(), directory=None,
                  schedulers=False, members=1, secure=SECURE, clock=COARSE_CLOCK if TESTING else DEFAULT_CLOCK,
-                 loops=LOOPS, kept=False):
+                 loops=LOOPS, kept=False, steady_members=TESTING):
         need_binary()
         self.directory = directory or tempfile.mkdtemp(prefix="flotilla-test-")
         self.kept = kept
@@ -266,7 +266,7 @@ class Cluster:
         replication = replication or (3 if nodes >= 3 else 1)
         # Each member goes by its own command line while it leads.
         self.placement_options = ["--paused", "none" if schedulers else "all",
-                                  *(STEADY_LEADER if TESTING and members > 1 else ()),
+                                  *(STEADY_LEADER if steady_members and members > 1 else ()),
                                   *placement_options]
         self.placement = Process("placement", self.directory, [
             "placement", "--data-dir", self.path("placement"), "--listen", self.placement_address,

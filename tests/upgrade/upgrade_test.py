@@ -30,6 +30,7 @@ from spread import spread
 HERE = os.path.dirname(os.path.abspath(__file__))
 CLUSTER_VERSIONS = {"747247ff": 4, "019a49df": 5, "3931f12e": 6, "72be4605": 7, "301efeee": 8}
 LEASES_VERSION = 5
+ELECTION_TIMEOUT_VERSION = 5  # placement has had that flag since
 PATIENCE_S = 120
 NEW = cluster.BIN
 
@@ -141,7 +142,8 @@ class Rolling:
         # A node that restarts misses more than its leaders keep, and needs their snapshots.
         self.c = Cluster(nodes=3, members=3, issuers=16, secure=False,
                          split_keys="append/4,issuer/,zone/",
-                         node_options=["--log-entries-kept", 20])
+                         node_options=["--log-entries-kept", 20],
+                         steady_members=self.version >= ELECTION_TIMEOUT_VERSION)
         for process in self.c.processes():
             process.program = self.old
         self.load = None
