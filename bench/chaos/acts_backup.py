@@ -23,7 +23,8 @@ def unmount_backup(world: World) -> None:
     said = world.operator.once("backup", "run", "--to", target)
     Rule.TRUTH.require("volume" in said.text and said.code == int(world.safeguards),
                        f"the backup is away, but {said}")
-    target.rename(pair.new_path("beneath"))
+    if not world.safeguards:  # it has begun a new backup there
+        target.rename(pair.new_path("beneath"))
     away.rename(target)
     for name in "backup", "follower":
         pair.agents[name].launch()
