@@ -41,8 +41,10 @@ struct range_forward_load router_offers_kept_load(const struct router_offers *of
 }
 
 uint32_t router_gather_capacity(const struct range_forward_load *load) {
-    const uint32_t writes = ROUTER_GATHER_WRITES_PER_RANGE * range_forward_load_ranges(load);
-    return (uint32_t)min_u64(max_u64(writes, ROUTER_GATHER_WRITES_MIN), ROUTER_GATHER_WRITES_MAX);
+    const uint32_t ranges = range_forward_load_ranges(load);
+    if (ranges > ROUTER_GATHER_DENSE_RANGES_MAX) return ROUTER_GATHER_WRITES_MIN;
+    const uint32_t writes = ROUTER_GATHER_WRITES_PER_RANGE * ranges;
+    return (uint32_t)max_u64(writes, ROUTER_GATHER_WRITES_MIN);
 }
 
 static bool is_thin(const struct range_forward_load *load) {

@@ -16,6 +16,9 @@
 #define ROUTER_GATHER_WRITES_PER_RANGE 12U
 #define ROUTER_GATHER_WRITES_MIN 128U
 #define ROUTER_GATHER_WRITES_MAX 512U
+/* Over more ranges, a gatherer sends a part for almost every write. Two or three nodes would then
+ * do much of the cluster's work, so each takes only the minimum. */
+#define ROUTER_GATHER_DENSE_RANGES_MAX (ROUTER_GATHER_WRITES_MAX / ROUTER_GATHER_WRITES_PER_RANGE)
 
 struct router_offers {
     struct router *router;

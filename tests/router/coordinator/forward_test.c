@@ -25,6 +25,7 @@ static struct answer answers[WRITES];
 static struct txn_guard *guard; /* of every write; NULL: none */
 static uint32_t submitted;
 static bool has_company = true;
+static uint32_t offered_ranges = 3;     /* by other routers */
 static enum range_forward_kind verdict; /* on the last offer of another router */
 
 static void expect_prewrites_of_caller(struct slice frame) {
@@ -71,7 +72,7 @@ static struct router_peer others[4];
 static enum range_forward_kind offer(uint32_t other, uint32_t writes, const char *user) {
     struct range_forward_message message = {.kind = RANGE_FORWARD_OFFER, .load.writes = writes};
     struct buf frame = {0};
-    for (uint64_t range_id = 1; range_id <= 3; range_id++)
+    for (uint64_t range_id = 1; range_id <= offered_ranges; range_id++)
         range_forward_load_note(&message.load, slice_from_text(user), range_id);
     range_forward_encode(&frame, &message);
     others[other] = (struct router_peer){note_verdict, keep, keep};
@@ -284,6 +285,19 @@ Test(router_forward, gatherer_takes_shared_loads_up_to_its_capacity) {
     cr_assert_eq(offer(0, 2 * half, "ada"), RANGE_FORWARD_FULL);
     run(FAKE_SECOND);
     cr_assert_eq(offer(3, half, "ada"), RANGE_FORWARD_UNSHARED);
+}
+
+Test(router_forward, gatherer_of_many_ranges_is_full_with_the_fewest_writes) {
+    start(CLUSTER_VERSION_NEWEST);
+    has_company = false;
+    const uint32_t half = ROUTER_GATHER_WRITES_MIN / 2;
+    offered_ranges = ROUTER_GATHER_DENSE_RANGES_MAX;
+    cr_assert_eq(offer(0, half, "ada"), RANGE_FORWARD_UNSHARED);
+    for (uint32_t other = 1; other <= 3; other++)
+        cr_assert_eq(offer(other, half, "ada"), RANGE_FORWARD_ACCEPTED);
+    offered_ranges = 2 * ROUTER_GATHER_DENSE_RANGES_MAX;
+    cr_assert_eq(offer(3, half, "ada"), RANGE_FORWARD_FULL);
+    cr_assert_eq(offer(2, half, "ada"), RANGE_FORWARD_ACCEPTED);
 }
 
 Test(forward_message, round_trips_and_no_part_of_one_decodes) {
