@@ -64,6 +64,7 @@ rpc_sources = grpc_compat_sources + files(
   'kv/kv_messages.c',
   'kv/kv_request_ids.c',
   'kv/kv_service.c',
+  'kv/leader_ring.c',
   'kv/leaders.c',
   'kv/shared_router.c',
   'kv/lease_client.c',

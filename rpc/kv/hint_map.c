@@ -98,6 +98,17 @@ bool kv_hint_map_is_across_ranges(const struct kv_hint_map *map,
     return false;
 }
 
+uint64_t kv_hint_map_find_partner(const struct kv_hint_map *map, const struct txn_command *command,
+                                  uint64_t leader) {
+    for (uint32_t i = 0; i < command->op_count + command->guard_count; i++) {
+        const struct slice key = i < command->op_count ? command->ops[i].key
+                                                       : command->guards[i - command->op_count].key;
+        const uint64_t node_id = kv_hint_map_find(map, key);
+        if (node_id != 0 && node_id != leader) return node_id;
+    }
+    return 0;
+}
+
 void kv_hint_map_forget(struct kv_hint_map *map, uint64_t node_id) {
     size_t kept = 0;
     for (size_t i = 0; i < map->count; i++) {

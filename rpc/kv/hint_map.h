@@ -26,6 +26,9 @@ uint64_t kv_hint_map_find(const struct kv_hint_map *map, struct slice key); /* a
  * that lie in no span count as lying together. */
 bool kv_hint_map_is_across_ranges(const struct kv_hint_map *map,
                                   const struct router_request *write);
+/* The first node other than `leader` that has a key of the command; 0: none is known. */
+uint64_t kv_hint_map_find_partner(const struct kv_hint_map *map, const struct txn_command *command,
+                                  uint64_t leader);
 void kv_hint_map_forget(struct kv_hint_map *map, uint64_t node_id);
 
 #endif

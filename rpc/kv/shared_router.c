@@ -4,7 +4,6 @@
 
 uint64_t kv_shared_router_choose(struct kv_shared_router *shared, uint64_t leader,
                                  uint64_t now_us) {
-    if (shared->open > KV_SHARED_ROUTER_WRITES_MAX) return leader;
     if (now_us < shared->until_us) return shared->node_id;
     if (shared->open > KV_SHARED_ROUTER_LONE_WRITES && leader != 0) {
         shared->node_id = leader;

@@ -15,7 +15,7 @@
 
 /* With so many open writes or fewer, a router would form no group. */
 #define KV_SHARED_ROUTER_LONE_WRITES 8u
-/* So many keep one router busy. Further ones go to their leaders. */
+/* So many keep one router busy. The owner divides further ones (leader_ring.h). */
 #define KV_SHARED_ROUTER_WRITES_MAX 256u
 #define KV_SHARED_ROUTER_PERIOD_US 1000000u
 /* A node that answers none of them for so long is left early. */

@@ -7,7 +7,7 @@
 import { Failure } from "./link";
 
 const LONE_WRITES = 8; // with so many open writes or fewer, a router would form no group
-const WRITES_MAX = 256; // so many keep one router busy; further ones go to their leaders
+export const WRITES_MAX = 256; // so many keep one router busy; further ones are divided (ring.ts)
 const PERIOD_MS = 1000;
 const PATIENCE_MS = 200; // a node that answers none of them for so long is left early
 
@@ -22,7 +22,6 @@ export class SharedRouter {
 
   /** The node for a write that `open` counts already. `leader` leads its anchor. */
   choose(leader: string | undefined): string | undefined {
-    if (this.open > WRITES_MAX) return leader;
     const now = this.clock();
     if (now < this.until) return this.node;
     if (this.open > LONE_WRITES && leader) {

@@ -59,6 +59,16 @@ export class Spans {
       ({ key }) => Buffer.isBuffer(key) && this.spanOf(key) !== span);
   }
 
+  /** The first node other than `leader` that has a key of the write. */
+  findPartner(write: NonNullable<PipeCall["write"]>, leader?: string): string | undefined {
+    const { guards = [], operations = [] } = write;
+    for (const { key } of [...operations, ...guards]) {
+      const node = Buffer.isBuffer(key) ? this.find(key) : undefined;
+      if (node && node !== leader) return node;
+    }
+    return undefined;
+  }
+
   /** Drops the spans that overlap it. One that makes no sense is ignored. */
   put(first: Buffer, behind: Buffer, node: string): void {
     const [start, end] = [first.toString("latin1"), behind.toString("latin1")];

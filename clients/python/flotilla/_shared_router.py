@@ -12,7 +12,7 @@ from ._link import Failure
 from .v1 import kv_pb2 as kv
 
 LONE_WRITES = 8  # with so many open writes or fewer, a router would form no group
-WRITES_MAX = 256  # so many keep one router busy; further ones go to their leaders
+WRITES_MAX = 256  # so many keep one router busy; the owner divides further ones (_leader_ring.py)
 PERIOD_S = 1.0
 PATIENCE_S = 0.2  # a node that answers none of them for so long is left early
 
@@ -27,8 +27,6 @@ class SharedRouter:
 
     def choose(self, leader: int) -> int:
         """The node for a write that `open` counts already. `leader` leads its anchor, or is 0."""
-        if self.open > WRITES_MAX:
-            return leader
         now = self._clock()
         if now < self._until:
             return self._node

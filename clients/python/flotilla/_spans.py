@@ -66,6 +66,11 @@ class Spans:
         return (any(self._index(operation.key) != at for operation in write.operations)
                 or any(self._index(guard.key) != at for guard in write.guards))
 
+    def find_partner(self, write: kv.WriteRequest, leader: int) -> int:
+        """The first node other than `leader` that has a key of the write, or 0."""
+        keys = [step.key for step in write.operations] + [step.key for step in write.guards]
+        return next((node for node in map(self.find, keys) if node not in (0, leader)), 0)
+
     def _index(self, key: bytes) -> int:
         """Of the key's span, or -1."""
         at = bisect.bisect_right(self._starts, key) - 1

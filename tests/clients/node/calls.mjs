@@ -8,6 +8,7 @@ import {
   remove,
 } from "../../../clients/node/dist/index.js";
 import { Code, Failure } from "../../../clients/node/dist/link.js";
+import { LeaderRing } from "../../../clients/node/dist/ring.js";
 import { SharedRouter } from "../../../clients/node/dist/router.js";
 import { Spans, SPANS_MAX } from "../../../clients/node/dist/spans.js";
 import { Way } from "../../../clients/node/dist/way.js";
@@ -339,6 +340,36 @@ test("a shared router is left when it is silent or full, or its time is over", a
     await assert.rejects(shared.observe("3", Promise.reject(new Failure(code, ""))));
     assert.equal(choose("1"), chosen);
   }
+});
+
+test("the ring gives each node as many writes, of few leaders", () => {
+  let now = 0;
+  const ring = new LeaderRing(() => now);
+  for (const [count, most] of [[100, 15], [12, 5], [4, 3]]) {
+    now += 1000;
+    const pairs = range(count - 1).flatMap(
+      (far) => range(count).map((at) => [`${1 + at}`, `${1 + (at + far + 1) % count}`]));
+    const round = () => pairs.map((pair) => ring.choose(...pair));
+    round(); // teaches it the nodes
+    const chosen = round();
+    for (const node of range(count)) {
+      const own = pairs.filter((_, at) => chosen[at] === `${1 + node}`);
+      assert.equal(own.length, count - 1);
+      assert.ok(new Set(own.flat()).size <= most);
+    }
+  }
+  assert.deepEqual([ring.choose("1", "2"), ring.choose("3"), ring.choose()], ["2", "3", undefined]);
+  assert.equal(range(12).map(() => ring.choose("1", "2")).at(-1), "1", "a hot anchor");
+});
+
+test("the partner is the first other known leader", () => {
+  const [spans, step] = [new Spans(), (key) => ({ key: Buffer.from(key) })];
+  spans.put(Buffer.from("h"), Buffer.from("q"), "1");
+  spans.put(Buffer.from("q"), Buffer.from(""), "2");
+  const write = { operations: [step("a"), step("h")] };
+  assert.equal(spans.findPartner(write, "1"), undefined);
+  write.guards = [step("z")];
+  assert.deepEqual(["1", "2"].map((leader) => spans.findPartner(write, leader)), ["2", "1"]);
 });
 
 test("the spans of hints are bounded", () => {

@@ -11,6 +11,7 @@ import unittest.mock
 
 import flotilla
 from flotilla import add, if_absent, if_equals, if_exists, if_unchanged, if_version, insert, put
+from flotilla._leader_ring import IDLE_S, LeaderRing
 from flotilla._link import Code, Failure
 from flotilla._route import Route
 from flotilla._shared_router import LONE_WRITES, PATIENCE_S, PERIOD_S, SharedRouter
@@ -349,6 +350,31 @@ class Hints(unittest.IsolatedAsyncioTestCase):
             with self.assertRaises(Failure):
                 await shared.observe(3, answer())
             self.assertEqual(shared.choose(1), chosen)
+
+    def test_the_ring_gives_each_node_as_many_writes_of_few_leaders(self):
+        now = 0
+        ring = LeaderRing(lambda: now)
+        for count, most in (100, 15), (12, 5), (4, 3):
+            now += IDLE_S
+            pairs = [(1 + at, 1 + (at + far) % count) for far in range(1, count)
+                     for at in range(count)]
+            for _ in range(2):  # the first round teaches it the nodes
+                chosen = [ring.choose(*pair) for pair in pairs]
+            for node in range(1, count + 1):
+                own = [pair for pair, to in zip(pairs, chosen) if to == node]
+                self.assertEqual(len(own), count - 1)
+                self.assertLessEqual(len({leader for pair in own for leader in pair}), most)
+        self.assertEqual([ring.choose(1, 2), ring.choose(3, 0), ring.choose(0, 3)], [2, 3, 0])
+        self.assertEqual([ring.choose(1, 2) for _ in range(12)][-1], 1, "a hot anchor")
+
+    def test_the_partner_is_the_first_other_known_leader(self):
+        spans = Spans()
+        spans.put(b"h", b"q", 1)
+        spans.put(b"q", b"", 2)
+        write = kv_pb2.WriteRequest(operations=[{"key": b"a"}, {"key": b"h"}])
+        self.assertEqual(spans.find_partner(write, 1), 0)
+        write.guards.add(key=b"z")
+        self.assertEqual([spans.find_partner(write, leader) for leader in (1, 2)], [2, 1])
 
     def test_the_spans_are_bounded(self):
         for width, most in (8, SPANS_MAX), (4096, BYTES_MAX // 8192):

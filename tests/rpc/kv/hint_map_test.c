@@ -96,6 +96,21 @@ Test(kv_hint_map, tells_a_write_across_ranges_from_one_within_a_range) {
     kv_hint_map_done(&map);
 }
 
+Test(kv_hint_map, finds_another_leader_of_a_write) {
+    struct kv_hint_map map = {0};
+    kv_hint_map_put(&map, &(struct kv_hint){key_at(10), key_at(20), .node_id = 1});
+    kv_hint_map_put(&map, &(struct kv_hint){key_at(20), key_at(30), .node_id = 2});
+    struct txn_op ops[] = {{.kind = TXN_OP_PUT, .key = key_at(1)},
+                           {.kind = TXN_OP_PUT, .key = key_at(10)}};
+    struct txn_guard guard = {.kind = TXN_GUARD_ABSENT, .key = key_at(20)};
+    struct txn_command command = {.guards = &guard, .op_count = 2, .ops = ops};
+    cr_assert_eq(kv_hint_map_find_partner(&map, &command, 1), 0);
+    command.guard_count = 1;
+    cr_assert_eq(kv_hint_map_find_partner(&map, &command, 1), 2);
+    cr_assert_eq(kv_hint_map_find_partner(&map, &command, 2), 1);
+    kv_hint_map_done(&map);
+}
+
 static void fill(struct kv_hint_map *map, uint32_t spans, size_t key_bytes) {
     static char start[TXN_KEY_BYTES_MAX], end[TXN_KEY_BYTES_MAX];
     for (uint32_t i = 0; i < spans; i++) {

@@ -17,13 +17,12 @@ Test(kv_shared_router, few_writes_go_to_their_leaders) {
         cr_assert_eq(kv_shared_router_choose(&shared, leader, 0), leader);
 }
 
-Test(kv_shared_router, a_crowd_shares_the_first_known_leader_until_that_is_full) {
+Test(kv_shared_router, a_crowd_shares_the_first_known_leader) {
     struct kv_shared_router shared = {.open = CROWD};
     cr_assert_eq(kv_shared_router_choose(&shared, 0, 0), 0);
     cr_assert_eq(kv_shared_router_choose(&shared, 2, 0), 2);
     for (shared.open = 1; shared.open <= KV_SHARED_ROUTER_WRITES_MAX; shared.open++)
         cr_assert_eq(kv_shared_router_choose(&shared, shared.open % 4, 0), 2);
-    cr_assert_eq(kv_shared_router_choose(&shared, 3, 0), 3);
 }
 
 Test(kv_shared_router, a_node_that_answers_is_kept_for_one_period) {
