@@ -12,12 +12,13 @@
 #include "router/core/core.h"
 
 #define ROUTER_OFFER_US 100000U /* between two offers */
-/* A gatherer is full with so many writes for each of their ranges, within these bounds. */
+/* A gatherer is full with so many writes for each of their ranges, and at least the minimum. Each
+ * user's ranges count apart, as its groups do. */
 #define ROUTER_GATHER_WRITES_PER_RANGE 12U
 #define ROUTER_GATHER_WRITES_MIN 128U
 #define ROUTER_GATHER_WRITES_MAX 512U
-/* Over more ranges, a gatherer sends a part for almost every write. Two or three nodes would then
- * do much of the cluster's work, so each takes only the minimum. */
+/* With more ranges than these, a gatherer sends a part for almost every write. Two or three nodes
+ * would then do much of the cluster's work, so each takes only the minimum. */
 #define ROUTER_GATHER_DENSE_RANGES_MAX (ROUTER_GATHER_WRITES_MAX / ROUTER_GATHER_WRITES_PER_RANGE)
 
 struct router_offers {

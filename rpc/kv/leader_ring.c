@@ -5,25 +5,8 @@
 
 #include "base/assert.h"
 
-#define VOTES_TO_WIN 8U
-
-/* Whether the leader has had most of the recent anchors. */
-static bool wins_vote(struct kv_leader_ring *ring, uint64_t leader) {
-    if (ring->votes == 0) ring->candidate = leader;
-    if (leader != ring->candidate)
-        ring->votes--;
-    else if (ring->votes < 2 * VOTES_TO_WIN)
-        ring->votes++;
-    return leader == ring->candidate && ring->votes >= VOTES_TO_WIN;
-}
-
-static void drop_idle(struct kv_leader_ring *ring, uint64_t now_us) {
-    uint32_t kept = 0;
-    for (uint32_t i = 0; i < ring->count; i++)
-        if (now_us < ring->nodes[i].led_us + KV_LEADER_RING_IDLE_US)
-            ring->nodes[kept++] = ring->nodes[i];
-    ring->count = kept;
-}
+/* The nodes' counts are halved when their mean reaches this. */
+#define MEAN_WRITES_MAX 64U
 
 /* Where the node stands, or would stand. */
 static uint32_t place_of(const struct kv_leader_ring *ring, uint64_t id) {
@@ -33,17 +16,44 @@ static uint32_t place_of(const struct kv_leader_ring *ring, uint64_t id) {
     return place;
 }
 
-/* False: the ring has no room for it. */
-static bool note_leader(struct kv_leader_ring *ring, uint64_t id, uint64_t now_us) {
+static struct kv_ring_node *find(struct kv_leader_ring *ring, uint64_t id) {
     const uint32_t place = place_of(ring, id);
-    struct kv_ring_node *node = &ring->nodes[place];
-    if (place == ring->count || node->id != id) {
-        if (ring->count == KV_LEADER_RING_NODES_MAX) return false;
-        memmove(node + 1, node, (ring->count - place) * sizeof(*node));
-        ring->count++;
+    return place < ring->count && ring->nodes[place].id == id ? &ring->nodes[place] : NULL;
+}
+
+/* NULL: there is no room. */
+static struct kv_ring_node *find_or_add(struct kv_leader_ring *ring, uint64_t id) {
+    struct kv_ring_node *node = find(ring, id);
+    if (node || ring->count == KV_LEADER_RING_NODES_MAX) return node;
+    const uint32_t place = place_of(ring, id);
+    node = &ring->nodes[place];
+    memmove(node + 1, node, (ring->count++ - place) * sizeof(*node));
+    *node = (struct kv_ring_node){.id = id};
+    return node;
+}
+
+static uint32_t all_writes(const struct kv_leader_ring *ring) {
+    uint32_t writes = 0;
+    for (uint32_t i = 0; i < ring->count; i++)
+        writes += ring->nodes[i].writes;
+    return writes;
+}
+
+static void age(struct kv_leader_ring *ring, uint64_t now_us) {
+    const bool halves = all_writes(ring) >= MEAN_WRITES_MAX * ring->count;
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < ring->count; i++) {
+        if (halves) ring->nodes[i].writes /= 2;
+        if (now_us < ring->nodes[i].led_us + KV_LEADER_RING_PERIOD_US)
+            ring->nodes[kept++] = ring->nodes[i];
     }
-    *node = (struct kv_ring_node){.id = id, .led_us = now_us};
-    return true;
+    ring->count = kept;
+}
+
+/* It has half as many writes again as the mean, so it may lead a hot key. The ring would give those
+ * writes to a few routers, which would take turns at the key. */
+static bool is_hot(const struct kv_leader_ring *ring, const struct kv_ring_node *node) {
+    return 2 * node->writes * ring->count > 3 * all_writes(ring);
 }
 
 static uint32_t meeting_place(uint32_t count, uint32_t one, uint32_t other) {
@@ -60,11 +70,24 @@ static uint32_t meeting_place(uint32_t count, uint32_t one, uint32_t other) {
 
 uint64_t kv_leader_ring_choose(struct kv_leader_ring *ring, uint64_t leader, uint64_t partner,
                                uint64_t now_us) {
-    if (leader == 0 || wins_vote(ring, leader) || partner == 0) return leader;
-    drop_idle(ring, now_us);
-    if (!note_leader(ring, leader, now_us) || !note_leader(ring, partner, now_us) ||
-        ring->count < KV_LEADER_RING_NODES_MIN)
+    age(ring, now_us);
+    struct kv_ring_node *one = leader != 0 ? find_or_add(ring, leader) : NULL;
+    if (!one) return leader;
+    one->led_us = now_us;
+    one->writes++;
+    /* Only the hint for an anchor is corrected by a reply, so a partner keeps nobody in the ring.
+     */
+    struct kv_ring_node *other = find(ring, partner);
+    if (!other) return leader;
+    other->writes++;
+    if (ring->count < KV_LEADER_RING_NODES_MIN || is_hot(ring, one) || is_hot(ring, other))
         return leader;
-    return ring->nodes[meeting_place(ring->count, place_of(ring, leader), place_of(ring, partner))]
-        .id;
+    const struct kv_ring_node *chosen =
+        &ring->nodes[meeting_place(ring->count, place_of(ring, leader), place_of(ring, partner))];
+    return now_us < chosen->avoided_until_us ? leader : chosen->id;
+}
+
+void kv_leader_ring_avoid(struct kv_leader_ring *ring, uint64_t node_id, uint64_t now_us) {
+    struct kv_ring_node *node = find(ring, node_id);
+    if (node) node->avoided_until_us = now_us + KV_LEADER_RING_PERIOD_US;
 }

@@ -4,7 +4,6 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "rpc/kv/hint_map.h"
-#include "rpc/kv/leader_ring.h"
 #include "rpc/kv/shared_router.h"
 #include "rpc/security/tls/loopback.h"
 #include "rpc/security/tls/tls.h"
@@ -35,7 +34,6 @@ struct kv_leaders {
     uint64_t cluster_id; /* of the hints in `map` */
     struct kv_hint_map map;
     struct kv_shared_router shared;
-    struct kv_leader_ring ring;
     struct way **ways;
     size_t way_count, way_cap;
     struct rpc_timer timer;
@@ -173,7 +171,8 @@ static void on_open(void *ctx, const struct rpc_handshake *server) {
 
 static void forget_node(const struct way *way) {
     kv_hint_map_forget(&way->leaders->map, way->node_id);
-    kv_shared_router_leave(&way->leaders->shared, way->node_id);
+    kv_shared_router_leave(&way->leaders->shared, way->node_id,
+                           rpc_loop_now_us(way->leaders->loop));
 }
 
 static void on_silent(void *ctx) {
@@ -264,22 +263,14 @@ struct write_across_ranges {
 static void on_written_across_ranges(void *ctx, const struct router_reply *reply) {
     const struct write_across_ranges write = *(struct write_across_ranges *)ctx;
     struct kv_shared_router *shared = &write.leaders->shared;
+    const uint64_t now_us = rpc_loop_now_us(write.leaders->loop);
     memory_free(ctx);
     shared->open--;
     if (reply->code == ROUTER_OK)
-        kv_shared_router_note_answer(shared, write.node_id, rpc_loop_now_us(write.leaders->loop));
+        kv_shared_router_note_answer(shared, write.node_id, now_us);
     else if (reply->code != ROUTER_INVALID && reply->code != ROUTER_DENIED)
-        kv_shared_router_leave(shared, write.node_id);
+        kv_shared_router_leave(shared, write.node_id, now_us);
     write.done(write.ctx, reply);
-}
-
-static uint64_t choose_router(struct kv_leaders *leaders, uint64_t leader,
-                              const struct txn_command *command) {
-    const uint64_t now_us = rpc_loop_now_us(leaders->loop);
-    if (leaders->shared.open <= KV_SHARED_ROUTER_WRITES_MAX)
-        return kv_shared_router_choose(&leaders->shared, leader, now_us);
-    const uint64_t partner = kv_hint_map_find_partner(&leaders->map, command, leader);
-    return kv_leader_ring_choose(&leaders->ring, leader, partner, now_us);
 }
 
 static void submit_across_ranges(struct kv_leaders *leaders, struct kv_client *home,
@@ -287,7 +278,9 @@ static void submit_across_ranges(struct kv_leaders *leaders, struct kv_client *h
                                  router_done_fn *done, void *ctx) {
     struct write_across_ranges *write = MEMORY_NEW(struct write_across_ranges);
     leaders->shared.open++;
-    uint64_t node_id = choose_router(leaders, leader, request->command);
+    uint64_t partner = kv_hint_map_find_partner(&leaders->map, request->command, leader);
+    uint64_t node_id =
+        kv_shared_router_choose(&leaders->shared, leader, partner, rpc_loop_now_us(leaders->loop));
     *write = (struct write_across_ranges){leaders, node_id, done, ctx};
     submit_to(leaders, home, node_id, request, on_written_across_ranges, write);
 }

@@ -6,8 +6,7 @@
 import { Invalid } from "./errors";
 import { asFailure, within } from "./link";
 import { NOBODY, type Pipe } from "./pipe";
-import { LeaderRing } from "./ring";
-import { SharedRouter, WRITES_MAX } from "./router";
+import { SharedRouter } from "./router";
 import type { Server } from "./server";
 import { keyOf, Spans } from "./spans";
 import { Way } from "./way";
@@ -19,7 +18,6 @@ const OPEN_MS = 10_000;
 /** The session's own server is its home. Only a home decides which cluster is meant. */
 export class Leaders {
   readonly shared = new SharedRouter();
-  private readonly ring = new LeaderRing();
   private spans = new Spans();
   private cluster = NOBODY;
   private home?: Pipe; // that answered last
@@ -39,7 +37,8 @@ export class Leaders {
   wayFor(call: PipeCall, isAcross: boolean, homeAddress: string): Way | undefined {
     const key = this.spans.size > 0 && !this.closed ? keyOf(call) : undefined;
     const leader = key && this.spans.find(key);
-    const node = key && isAcross ? this.chooseRouter(call, leader) : leader;
+    const partner = (): string | undefined => this.spans.findPartner(call, leader);
+    const node = key && isAcross ? this.shared.choose(leader, partner) : leader;
     if (!node) return undefined;
     const { home } = this;
     if (home?.node === node && home.link.address === homeAddress && !home.broken) return undefined;
@@ -70,11 +69,6 @@ export class Leaders {
   close(): void {
     this.closed = true;
     for (const way of this.ways.values()) way.server.disconnect();
-  }
-
-  private chooseRouter({ write = {} }: PipeCall, leader: string | undefined): string | undefined {
-    if (this.shared.open <= WRITES_MAX) return this.shared.choose(leader);
-    return this.ring.choose(leader, this.spans.findPartner(write, leader));
   }
 
   private forget(node: string): void {

@@ -60,7 +60,7 @@ export class Spans {
   }
 
   /** The first node other than `leader` that has a key of the write. */
-  findPartner(write: NonNullable<PipeCall["write"]>, leader?: string): string | undefined {
+  findPartner({ write = {} }: PipeCall, leader?: string): string | undefined {
     const { guards = [], operations = [] } = write;
     for (const { key } of [...operations, ...guards]) {
       const node = Buffer.isBuffer(key) ? this.find(key) : undefined;

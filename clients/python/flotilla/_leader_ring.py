@@ -1,62 +1,72 @@
 """Divides a program's heavy load of writes across ranges among the nodes.
 
 A group exchanges messages with every node that leads a key of its members. So the leaders of recent
-writes stand in a ring, in the order of their ids. A write's two leaders are `d` places apart, the
-short way round, and it goes `d % k` places on from the first. A node then gets only writes of the
-`k` nodes up to itself and of every `k`-th node beyond it: 5 of 12, or 15 of 100."""
+anchors stand in a ring, in the order of their ids. A write's two leaders are `d` places apart, the
+short way round, and it goes `d % k` places on from the first, where `k` is the square root of half
+the nodes. A node then gets only the writes of a few leaders: 5 of 12, or 15 of 100."""
 
-import bisect
+import dataclasses
 import math
-import time
-from collections.abc import Callable
 
 NODES_MIN = 4  # among fewer, each write goes to the leader of its anchor
 NODES_MAX = 128
-IDLE_S = 1.0  # a node that has led no write for so long gets none: it may be slow, drained or gone
-VOTES_TO_WIN = 8
+# A node that has led no anchor for so long leaves the ring: it may be slow, drained or gone. One
+# that has failed a write is avoided as long.
+PERIOD_S = 1.0
+MEAN_WRITES_MAX = 64  # the nodes' counts are halved when their mean reaches this
+
+
+@dataclasses.dataclass
+class Node:
+    led_at: float = 0.0
+    avoided_until: float = 0.0
+    writes: int = 0  # recent ones of which it has led a key
 
 
 class LeaderRing:
-    def __init__(self, clock: Callable[[], float] = time.monotonic) -> None:
-        self._clock = clock
-        self._nodes: list[int] = []
-        self._led_at: dict[int, float] = {}
-        self._candidate = 0
-        self._votes = 0
+    def __init__(self) -> None:
+        self._nodes: dict[int, Node] = {}
 
-    def choose(self, leader: int, partner: int) -> int:
-        """`leader` leads the write's anchor, and `partner` another of its keys; 0: not known."""
-        if not leader or self._wins_vote(leader) or not partner:
+    def choose(self, leader: int, partner: int, now: float) -> int:
+        """`leader` leads the write's anchor, and `partner` another key; 0: not known."""
+        self._age(now)
+        if not leader or (leader not in self._nodes and len(self._nodes) == NODES_MAX):
             return leader
-        now = self._clock()
-        if self._led_at and now >= min(self._led_at.values()) + IDLE_S:
-            self._led_at = {node: at for node, at in self._led_at.items() if now < at + IDLE_S}
-            self._nodes = sorted(self._led_at)
-        if not (self._note(leader, now) and self._note(partner, now)):
+        one = self._nodes.setdefault(leader, Node())
+        one.led_at = now
+        one.writes += 1
+        # Only the hint for an anchor is corrected by a reply, so a partner keeps nobody here.
+        other = self._nodes.get(partner)
+        if not other:
             return leader
+        other.writes += 1
         count = len(self._nodes)
-        if count < NODES_MIN:
+        # The ring would give a hot key's writes to a few routers, which would take turns at it.
+        is_hot = 2 * max(one.writes, other.writes) * count > 3 * self._all_writes()
+        if count < NODES_MIN or is_hot:
             return leader
-        first, other = self._nodes.index(leader), self._nodes.index(partner)
+        chosen = self._meeting_node(leader, partner)
+        return leader if now < self._nodes[chosen].avoided_until else chosen
+
+    def avoid(self, node: int, now: float) -> None:
+        """For a while, that node's share goes to the leaders of the anchors."""
+        if node in self._nodes:
+            self._nodes[node].avoided_until = now + PERIOD_S
+
+    def _all_writes(self) -> int:
+        return sum(node.writes for node in self._nodes.values())
+
+    def _age(self, now: float) -> None:
+        if self._all_writes() >= MEAN_WRITES_MAX * len(self._nodes):
+            for node in self._nodes.values():
+                node.writes //= 2
+        self._nodes = {key: node for key, node in self._nodes.items()
+                       if now < node.led_at + PERIOD_S}
+
+    def _meeting_node(self, leader: int, partner: int) -> int:
+        ring, count = sorted(self._nodes), len(self._nodes)
+        first, other = ring.index(leader), ring.index(partner)
         distance = (other - first) % count
         if 2 * distance > count:
             first, distance = other, count - distance
-        return self._nodes[(first + distance % math.ceil(math.sqrt(count / 2))) % count]
-
-    def _wins_vote(self, leader: int) -> bool:
-        """Whether it has led most of the recent anchors. It then keeps its writes, because several
-        routers would take turns at its hot key."""
-        if self._votes == 0:
-            self._candidate = leader
-        step = 1 if leader == self._candidate else -1
-        self._votes = min(self._votes + step, 2 * VOTES_TO_WIN)
-        return leader == self._candidate and self._votes >= VOTES_TO_WIN
-
-    def _note(self, node: int, now: float) -> bool:
-        """False: the ring has no room for it."""
-        if node not in self._led_at:
-            if len(self._nodes) == NODES_MAX:
-                return False
-            bisect.insort(self._nodes, node)
-        self._led_at[node] = now
-        return True
+        return ring[(first + distance % math.ceil(math.sqrt(count / 2))) % count]

@@ -8,12 +8,11 @@ import asyncio
 from collections.abc import Callable, Iterable
 
 from ._errors import Invalid
-from ._leader_ring import LeaderRing
 from ._link import Failure
 from ._pipe import Pipe
 from ._route import Route
 from ._server import Server
-from ._shared_router import WRITES_MAX, SharedRouter
+from ._shared_router import SharedRouter
 from ._spans import Spans, key_of
 from .v1 import kv_pb2 as kv
 
@@ -26,7 +25,6 @@ class Leaders:
 
     def __init__(self, given: Iterable[str], server_at: Callable[[str], Server]) -> None:
         self.shared = SharedRouter()
-        self._ring = LeaderRing()
         self._server_at = server_at
         self._spans = Spans()
         self._cluster = 0
@@ -43,10 +41,8 @@ class Leaders:
         """None: the call goes home."""
         key = key_of(call) if self._spans else None
         node = 0 if key is None else self._spans.find(key)
-        if is_across and self.shared.open > WRITES_MAX:
-            node = self._ring.choose(node, self._spans.find_partner(call.write, node))
-        elif is_across:
-            node = self.shared.choose(node)
+        if is_across:
+            node = self.shared.choose(node, lambda leader: self._spans.find_partner(call, leader))
         if not node or self._closed:
             return None
         home = self._home

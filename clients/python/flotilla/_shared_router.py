@@ -8,11 +8,12 @@ and a program with a hot anchor chooses that key's leader."""
 import time
 from collections.abc import Awaitable, Callable
 
+from ._leader_ring import LeaderRing
 from ._link import Failure
 from .v1 import kv_pb2 as kv
 
 LONE_WRITES = 8  # with so many open writes or fewer, a router would form no group
-WRITES_MAX = 256  # so many keep one router busy; the owner divides further ones (_leader_ring.py)
+WRITES_MAX = 256  # so many keep one router busy; further ones are divided (_leader_ring.py)
 PERIOD_S = 1.0
 PATIENCE_S = 0.2  # a node that answers none of them for so long is left early
 
@@ -24,10 +25,14 @@ class SharedRouter:
         self._node = 0
         self._period_end = 0.0
         self._until = 0.0  # the choice ends then, unless the node answers
+        self._ring = LeaderRing()
 
-    def choose(self, leader: int) -> int:
-        """The node for a write that `open` counts already. `leader` leads its anchor, or is 0."""
+    def choose(self, leader: int, partner_of: Callable[[int], int] = lambda leader: 0) -> int:
+        """The node for a write that `open` counts already. `leader` leads its anchor, and
+        `partner_of` finds another node that leads one of its keys; 0: not known."""
         now = self._clock()
+        if self.open > WRITES_MAX:
+            return self._ring.choose(leader, partner_of(leader), now)
         if now < self._until:
             return self._node
         if self.open > LONE_WRITES and leader:
@@ -48,6 +53,7 @@ class SharedRouter:
         return reply
 
     def leave(self, node: int) -> None:
-        """The next write chooses anew, if that node was shared."""
+        """The next write that would go to that node chooses anew."""
+        self._ring.avoid(node, self._clock())
         if node == self._node:
             self._until = 0.0

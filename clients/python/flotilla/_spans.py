@@ -66,8 +66,9 @@ class Spans:
         return (any(self._index(operation.key) != at for operation in write.operations)
                 or any(self._index(guard.key) != at for guard in write.guards))
 
-    def find_partner(self, write: kv.WriteRequest, leader: int) -> int:
+    def find_partner(self, call: kv.PipeCall, leader: int) -> int:
         """The first node other than `leader` that has a key of the write, or 0."""
+        write = call.write
         keys = [step.key for step in write.operations] + [step.key for step in write.guards]
         return next((node for node in map(self.find, keys) if node not in (0, leader)), 0)
 

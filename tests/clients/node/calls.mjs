@@ -8,7 +8,6 @@ import {
   remove,
 } from "../../../clients/node/dist/index.js";
 import { Code, Failure } from "../../../clients/node/dist/link.js";
-import { LeaderRing } from "../../../clients/node/dist/ring.js";
 import { SharedRouter } from "../../../clients/node/dist/router.js";
 import { Spans, SPANS_MAX } from "../../../clients/node/dist/spans.js";
 import { Way } from "../../../clients/node/dist/way.js";
@@ -342,24 +341,30 @@ test("a shared router is left when it is silent or full, or its time is over", a
   }
 });
 
-test("the ring gives each node as many writes, of few leaders", () => {
+test("a heavy load gives each node as many writes, of few leaders", () => {
   let now = 0;
-  const ring = new LeaderRing(() => now);
-  for (const [count, most] of [[100, 15], [12, 5], [4, 3]]) {
+  const shared = new SharedRouter(() => now);
+  const id = (node) => (node ? `${node}` : undefined);
+  const choose = (...pairs) => pairs.map(
+    ([leader, partner]) => Number(shared.choose(id(leader), () => id(partner)) ?? 0));
+  shared.open = 257;
+  for (const [count, most] of [[100, 15], [4, 3], [12, 5]]) {
     now += 1000;
     const pairs = range(count - 1).flatMap(
-      (far) => range(count).map((at) => [`${1 + at}`, `${1 + (at + far + 1) % count}`]));
-    const round = () => pairs.map((pair) => ring.choose(...pair));
-    round(); // teaches it the nodes
-    const chosen = round();
+      (far) => range(count).map((at) => [1 + at, 1 + (at + far + 1) % count]));
+    for (let writes = 0; writes <= 100; writes += count) choose(...pairs); // teaches it the nodes
+    const chosen = choose(...pairs);
     for (const node of range(count)) {
-      const own = pairs.filter((_, at) => chosen[at] === `${1 + node}`);
+      const own = pairs.filter((_, at) => chosen[at] === 1 + node);
       assert.equal(own.length, count - 1);
       assert.ok(new Set(own.flat()).size <= most);
     }
   }
-  assert.deepEqual([ring.choose("1", "2"), ring.choose("3"), ring.choose()], ["2", "3", undefined]);
-  assert.equal(range(12).map(() => ring.choose("1", "2")).at(-1), "1", "a hot anchor");
+  assert.deepEqual(choose([1, 5], [3, 0], [0, 3], [12, 13]), [2, 3, 0, 12]);
+  shared.leave("2");
+  assert.deepEqual(choose([1, 5], [1, 3], [11, 1]), [1, 3, 1]);
+  choose(...range(100).map((turn) => [1, 2 + turn % 11]));
+  assert.deepEqual(choose([1, 3], [11, 1], [5, 7]), [1, 11, 7], "node 1 is hot");
 });
 
 test("the partner is the first other known leader", () => {
@@ -367,9 +372,9 @@ test("the partner is the first other known leader", () => {
   spans.put(Buffer.from("h"), Buffer.from("q"), "1");
   spans.put(Buffer.from("q"), Buffer.from(""), "2");
   const write = { operations: [step("a"), step("h")] };
-  assert.equal(spans.findPartner(write, "1"), undefined);
+  assert.equal(spans.findPartner({ write }, "1"), undefined);
   write.guards = [step("z")];
-  assert.deepEqual(["1", "2"].map((leader) => spans.findPartner(write, leader)), ["2", "1"]);
+  assert.deepEqual(["1", "2"].map((leader) => spans.findPartner({ write }, leader)), ["2", "1"]);
 });
 
 test("the spans of hints are bounded", () => {

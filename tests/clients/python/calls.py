@@ -11,10 +11,9 @@ import unittest.mock
 
 import flotilla
 from flotilla import add, if_absent, if_equals, if_exists, if_unchanged, if_version, insert, put
-from flotilla._leader_ring import IDLE_S, LeaderRing
 from flotilla._link import Code, Failure
 from flotilla._route import Route
-from flotilla._shared_router import LONE_WRITES, PATIENCE_S, PERIOD_S, SharedRouter
+from flotilla._shared_router import LONE_WRITES, PATIENCE_S, PERIOD_S, WRITES_MAX, SharedRouter
 from flotilla._spans import BYTES_MAX, SPANS_MAX, Spans
 from flotilla._values import to_span
 from flotilla.v1 import kv_pb2
@@ -351,30 +350,38 @@ class Hints(unittest.IsolatedAsyncioTestCase):
                 await shared.observe(3, answer())
             self.assertEqual(shared.choose(1), chosen)
 
-    def test_the_ring_gives_each_node_as_many_writes_of_few_leaders(self):
+    def test_a_heavy_load_gives_each_node_as_many_writes_of_few_leaders(self):
         now = 0
-        ring = LeaderRing(lambda: now)
-        for count, most in (100, 15), (12, 5), (4, 3):
-            now += IDLE_S
+        shared = SharedRouter(lambda: now)
+        shared.open = WRITES_MAX + 1
+
+        def choose(*pairs):
+            return [shared.choose(leader, lambda _: partner) for leader, partner in pairs]
+
+        for count, most in (100, 15), (4, 3), (12, 5):
+            now += PERIOD_S
             pairs = [(1 + at, 1 + (at + far) % count) for far in range(1, count)
                      for at in range(count)]
-            for _ in range(2):  # the first round teaches it the nodes
-                chosen = [ring.choose(*pair) for pair in pairs]
+            choose(*pairs * (1 + 100 // count))  # teaches it the nodes
+            chosen = choose(*pairs)
             for node in range(1, count + 1):
                 own = [pair for pair, to in zip(pairs, chosen) if to == node]
                 self.assertEqual(len(own), count - 1)
                 self.assertLessEqual(len({leader for pair in own for leader in pair}), most)
-        self.assertEqual([ring.choose(1, 2), ring.choose(3, 0), ring.choose(0, 3)], [2, 3, 0])
-        self.assertEqual([ring.choose(1, 2) for _ in range(12)][-1], 1, "a hot anchor")
+        self.assertEqual(choose((1, 5), (3, 0), (0, 3), (12, 13)), [2, 3, 0, 12])
+        shared.leave(2)
+        self.assertEqual(choose((1, 5), (1, 3), (11, 1)), [1, 3, 1])
+        choose(*[(1, 2 + turn % 11) for turn in range(100)])
+        self.assertEqual(choose((1, 3), (11, 1), (5, 7)), [1, 11, 7], "node 1 is hot")
 
     def test_the_partner_is_the_first_other_known_leader(self):
         spans = Spans()
         spans.put(b"h", b"q", 1)
         spans.put(b"q", b"", 2)
-        write = kv_pb2.WriteRequest(operations=[{"key": b"a"}, {"key": b"h"}])
-        self.assertEqual(spans.find_partner(write, 1), 0)
-        write.guards.add(key=b"z")
-        self.assertEqual([spans.find_partner(write, leader) for leader in (1, 2)], [2, 1])
+        call = kv_pb2.PipeCall(write={"operations": [{"key": b"a"}, {"key": b"h"}]})
+        self.assertEqual(spans.find_partner(call, 1), 0)
+        call.write.guards.add(key=b"z")
+        self.assertEqual([spans.find_partner(call, leader) for leader in (1, 2)], [2, 1])
 
     def test_the_spans_are_bounded(self):
         for width, most in (8, SPANS_MAX), (4096, BYTES_MAX // 8192):

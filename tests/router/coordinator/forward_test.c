@@ -295,7 +295,8 @@ Test(router_forward, gatherer_of_many_ranges_is_full_with_the_fewest_writes) {
     cr_assert_eq(offer(0, half, "ada"), RANGE_FORWARD_UNSHARED);
     for (uint32_t other = 1; other <= 3; other++)
         cr_assert_eq(offer(other, half, "ada"), RANGE_FORWARD_ACCEPTED);
-    offered_ranges = 2 * ROUTER_GATHER_DENSE_RANGES_MAX;
+    offered_ranges = ROUTER_GATHER_DENSE_RANGES_MAX + 4; /* some may share a bit */
+    ;
     cr_assert_eq(offer(3, half, "ada"), RANGE_FORWARD_FULL);
     cr_assert_eq(offer(2, half, "ada"), RANGE_FORWARD_ACCEPTED);
 }
