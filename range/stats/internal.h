@@ -82,6 +82,7 @@ struct range_replica_partners {
     uint64_t commits, commits_elsewhere;
     uint64_t range_ids[RANGE_PARTNERS_MAX]; /* of the last window: the busiest first, then zeros */
     bool first_has_most;                    /* it took part in more than half of the writes */
+    uint64_t lasting_ids[RANGE_PARTNERS_MAX]; /* those that the window before had too */
     uint32_t looks_apart; /* in a row, at which that one had another worker; worker/balance.c */
 };
 

@@ -5,8 +5,13 @@
  * of it. Followers count too, so partners are found wherever one node could lead both.
  *
  * A replica names no partners while many prewrites name ranges that its node lacks. Under writes
- * all over the cluster, the few ranges of each node would else look like a set of their own. */
+ * all over the cluster, the few ranges of each node would else look like a set of their own.
+ *
+ * Placement hears only of partners in two windows in a row. All members of a group count for its
+ * anchor's range, so in one window a single group can make partners of any two ranges. */
 #include "range/stats/internal.h"
+
+#include <string.h>
 
 #include "range/node/node.h"
 
@@ -62,11 +67,23 @@ static uint32_t busiest(const struct range_partner_window *window) {
     return at;
 }
 
+static void find_lasting(struct range_replica_partners *partners,
+                         const uint64_t earlier_ids[RANGE_PARTNERS_MAX]) {
+    uint32_t found = 0;
+    memset(partners->lasting_ids, 0, sizeof(partners->lasting_ids));
+    for (uint32_t i = 0; i < RANGE_PARTNERS_MAX && partners->range_ids[i] != 0; i++)
+        for (uint32_t j = 0; j < RANGE_PARTNERS_MAX; j++)
+            if (earlier_ids[j] == partners->range_ids[i])
+                partners->lasting_ids[found++] = partners->range_ids[i];
+}
+
 void range_partners_look(struct range_replica *replica) {
     struct range_replica_partners *partners = replica->partners;
     struct range_partner_window *window = &partners->window;
     uint64_t elapsed_us = replica->worker->now_us - window->since_us;
     if (window->writes > 0 ? elapsed_us < WINDOW_US_MIN : partners->range_ids[0] == 0) return;
+    uint64_t earlier_ids[RANGE_PARTNERS_MAX];
+    memcpy(earlier_ids, partners->range_ids, sizeof(earlier_ids));
     bool is_local = partners->commits_elsewhere * ELSEWHERE_DIVISOR <= partners->commits;
     partners->commits -= partners->commits / FADE_DIVISOR;
     partners->commits_elsewhere -= (partners->commits_elsewhere + FADE_DIVISOR - 1) / FADE_DIVISOR;
@@ -79,6 +96,7 @@ void range_partners_look(struct range_replica *replica) {
         if (i == 0) partners->first_has_most = often && 2 * commits > window->writes;
         window->commits[at] = 0;
     }
+    find_lasting(partners, earlier_ids);
     *window = (struct range_partner_window){0};
     range_status_stale(replica);
 }

@@ -64,7 +64,7 @@ static void publish(struct range_replica *replica) {
             replica->leads ? raft_commit_index(replica->raft) - raft_min_match(replica->raft) : 0,
     };
     range_lag_describe(replica, &status);
-    memcpy(status.partners, replica->partners->range_ids, sizeof(status.partners));
+    memcpy(status.partners, replica->partners->lasting_ids, sizeof(status.partners));
     bool fresh = published == NULL;
     if (fresh) published = replica->report->published = MEMORY_NEW(struct range_published);
     status.descriptor = &published->descriptor;

@@ -1,4 +1,5 @@
 /* A node finds the ranges that commit together, and gives them one worker. */
+#include "range/stats/internal.h"
 #include "tests/range/harness/script.h"
 
 static void setup(void) {
@@ -20,7 +21,14 @@ static void prewrite(uint64_t range_id, const char *anchor, unsigned times) {
          times);
 }
 
+/* Ends the window. */
 static void expect_partners(uint64_t first, uint64_t second) {
+    script_jump(SECOND_US);
+    const uint64_t *found = script_find(2)->partners->range_ids;
+    cr_assert(found[0] == first && found[1] == second, "%d and %d", (int)found[0], (int)found[1]);
+}
+
+static void expect_told(uint64_t first, uint64_t second) {
     script_jump(SECOND_US);
     struct range_status status = solo_status(2);
     cr_assert(status.partners[0] == first && status.partners[1] == second, "%d and %d",
@@ -74,6 +82,21 @@ Test(range_partners, a_group_counts_for_its_members) {
     part.anchor = SLICE_LITERAL("m");
     range_partners_note(script_find(2), &(struct txn_command){.part = &part, .op_count = 2});
     expect_partners(3, 0);
+}
+
+/* Placement keeps a partner for a minute, so chance meetings would add up to sets. */
+Test(range_partners, placement_hears_only_of_those_of_two_windows_in_a_row) {
+    prewrite(2, "e", 20);
+    expect_told(0, 0);
+    prewrite(2, "m", 20);
+    expect_told(0, 0);
+    prewrite(2, "e", 30);
+    prewrite(2, "m", 20);
+    expect_told(4, 0);
+    prewrite(2, "e", 30);
+    prewrite(2, "m", 20);
+    expect_told(3, 4);
+    expect_told(0, 0);
 }
 
 Test(range_partners, one_joins_the_worker_of_the_other) {
