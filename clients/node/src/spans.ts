@@ -60,8 +60,8 @@ export class Spans {
   }
 
   /** The first node other than `leader` that has a key of the write. */
-  findPartner({ write = {} }: PipeCall, leader?: string): string | undefined {
-    const { guards = [], operations = [] } = write;
+  findPartner({ write }: PipeCall, leader?: string): string | undefined {
+    const { guards = [], operations = [] } = write ?? {};
     for (const { key } of [...operations, ...guards]) {
       const node = Buffer.isBuffer(key) ? this.find(key) : undefined;
       if (node && node !== leader) return node;
