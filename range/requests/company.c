@@ -6,6 +6,10 @@
  * - A group that lines up for a hot key cannot commit before that key's holder has finished. So its
  *   other parts, and the clean-up that came with them, *piggyback* on the worker's next round. Each
  *   group then costs one round instead of two.
+ * - Groups that scatter over many ranges have a member or two in each, and each part would cost an
+ *   entry. A worker that lacks CPU then *paces* the steps of transactions: it leaves time between
+ *   their rounds, so that those of several routers share entries. Any other command, and any wait
+ *   for a lock, begins a round for them too.
  *
  * This saves work and decides nothing. */
 #include "range/requests/internal.h"
@@ -16,12 +20,43 @@
 #define PIGGYBACK_US 4000U
 /* The locks of a group last so much longer at most. Any request that meets one ends the wait. */
 #define DEFER_US 50000U
+/* The oracle's answers wait in the same queues as all else, but for no disk and no far replica. So
+ * their delay tells how busy the node is. The pace is a multiple of that, beyond usual jitter. */
+#define JITTER_US 5000U
+#define PACE_FACTOR 16U
+#define PACE_US_MAX 120000U
+#define DELAY_SMOOTHING 8U
+#define DELAY_US_MAX 40000U /* of one answer, so that one stall begins no pacing */
+/* Parts scatter if so many come between two answers, with so few operations on average. */
+#define SCATTERED_PARTS_MIN 4U
+#define SCATTERED_OPS_MAX 4U
 
 bool range_company_suits(const struct txn_part *part) {
     if (part->phase == TXN_FORGET) return true;
     if (!txn_part_is_of_group(part)) return false;
     return part->phase == TXN_RELEASE ||
            (part->phase == TXN_PREWRITE && part->patience == TXN_NEVER_WAITS);
+}
+
+void range_company_note_prewrite(struct range_worker *worker, uint32_t op_count) {
+    worker->commands->prewrites++;
+    worker->commands->prewritten_ops += op_count;
+}
+
+void range_company_hear_oracle(struct range_worker *worker, uint64_t took_us) {
+    struct range_worker_commands *commands = worker->commands;
+    const uint64_t delay_us = took_us - min_u64(took_us, commands->oracle_trip.least_us);
+    const bool scatters = commands->prewrites >= SCATTERED_PARTS_MIN &&
+                          commands->prewritten_ops <= SCATTERED_OPS_MAX * commands->prewrites;
+    const uint64_t sample_us = scatters ? min_u64(delay_us, DELAY_US_MAX) : 0;
+    commands->delay_us = ((DELAY_SMOOTHING - 1) * commands->delay_us + sample_us) / DELAY_SMOOTHING;
+    commands->prewrites = commands->prewritten_ops = 0;
+}
+
+static uint64_t paced_until_us(const struct range_worker *worker) {
+    const uint64_t delay_us = max_u64(worker->commands->delay_us, JITTER_US) - JITTER_US;
+    return range_ask_of(worker, worker->oracle.asked)->asked_us +
+           min_u64(PACE_FACTOR * delay_us, PACE_US_MAX);
 }
 
 void range_company_enqueued(struct range_pending *pending) {
@@ -40,6 +75,7 @@ void range_company_hurry(struct range_replica *replica) {
     LIST_FOR_EACH (link, &replica->commands->waiting) {
         if (count++ == RANGE_GATHER_COMMANDS_MAX) return;
         range_pending_of(link)->not_before_us = 0;
+        range_pending_of(link)->may_pace = false;
     }
 }
 
@@ -60,9 +96,11 @@ static uint64_t due_us(const struct range_replica *replica, bool *ret_piggybacks
             pending->not_before_us = pending->admitted_us + PIGGYBACK_US;
             pending->piggybacks = true;
         }
-        if (pending->not_before_us <= worker->now_us) return 0;
-        *ret_piggybacks |= pending->piggybacks;
-        first_us = min_u64(first_us, pending->not_before_us);
+        const bool is_paced = pending->may_pace && pending->not_before_us <= worker->now_us;
+        const uint64_t at_us = is_paced ? paced_until_us(worker) : pending->not_before_us;
+        if (at_us <= worker->now_us) return 0;
+        *ret_piggybacks |= is_paced || pending->piggybacks;
+        first_us = min_u64(first_us, at_us);
     }
     return first_us;
 }
@@ -85,9 +123,10 @@ bool range_company_is_due(struct range_worker *worker) {
     return is_due;
 }
 
-/* A longer wait ends with the first tick behind it, so it needs no timer. */
+/* A deferred release goes with the first tick behind its time, so it needs no timer. */
 uint64_t range_company_next_us(const struct range_worker *worker) {
-    uint64_t at_us = worker->commands->next_due_us;
+    if (list_empty(&worker->commands->waiting)) return UINT64_MAX;
+    uint64_t at_us = worker->commands->next_due_us, paced_us = paced_until_us(worker);
     bool is_soon = at_us > worker->now_us && at_us <= worker->now_us + PIGGYBACK_US;
-    return is_soon && !list_empty(&worker->commands->waiting) ? at_us : UINT64_MAX;
+    return min_u64(is_soon ? at_us : UINT64_MAX, paced_us > worker->now_us ? paced_us : UINT64_MAX);
 }

@@ -126,6 +126,8 @@ struct range_worker_commands {
     uint64_t last_answer_took_us; /* of the oracle; 0: unknown, or it ended an outage */
     uint64_t expecting_us;        /* when a group last lined up for a key (company.c) */
     uint64_t next_due_us;         /* of the commands that wait for company */
+    uint64_t delay_us;            /* of the oracle's answers, while groups scatter; smoothed */
+    uint64_t prewrites, prewritten_ops;           /* of groups, since the oracle's last answer */
     struct range_distance nodes[RANGE_DISTANCES]; /* by node id; one may displace another */
 };
 
@@ -137,6 +139,7 @@ static inline struct range_ask *range_ask_of(const struct range_worker *worker, 
 /* ---- company.c ---- */
 
 void range_company_enqueued(struct range_pending *pending);
+void range_company_hear_oracle(struct range_worker *worker, uint64_t took_us);
 /* Whether any command, or the time, is to be asked for now. */
 bool range_company_is_due(struct range_worker *worker);
 /* Whether the range's commands go on waiting although the worker makes a round. */

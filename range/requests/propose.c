@@ -319,6 +319,7 @@ bool range_propose_timestamps(struct range_worker *worker, uint64_t first, uint3
     round_trip_note(&worker->commands->oracle_trip, asked_us, worker->now_us);
     uint64_t took_us = worker->now_us - asked_us;
     metric_observe(&metric_range_timestamp_latency_us, took_us);
+    range_company_hear_oracle(worker, took_us);
     worker->commands->last_answer_took_us = took_us < ORACLE_OUTAGE_US ? took_us : 0;
     if (count == 0) {
         refuse_all_waiting(worker);

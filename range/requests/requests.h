@@ -62,6 +62,7 @@ struct range_pending {
     bool may_piggyback, piggybacks; /* WAITING: by its kind; by its time of arrival too */
     bool passes;       /* WAITING: a transaction's step, or it has waited for a key already */
     bool may_defer;    /* WAITING: nobody waits for it, so it needs no entry of its own */
+    bool may_pace;     /* WAITING: a busy worker may keep it for its next round */
     uint32_t position; /* PROPOSED: which command of its entry */
     bool changed;      /* CHANGE: its entry is applied; the joint configuration may not be left */
     struct raft_log_id id;  /* PROPOSED, CHANGE, ADMIN */
@@ -183,6 +184,7 @@ bool range_may_see_locks(struct range_worker *worker, const struct range_client 
 /* ---- company.c ---- */
 
 bool range_company_suits(const struct txn_part *part); /* it may piggyback */
+void range_company_note_prewrite(struct range_worker *worker, uint32_t op_count); /* of a group */
 /* A group has lined up for a key in this turn, so the holder's FINISH is expected. */
 void range_company_expect(struct range_worker *worker);
 /* If only one command waits, it waits a little for the next one. */

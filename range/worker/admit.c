@@ -284,12 +284,16 @@ static bool check_safeguards(const struct admission *call, const struct txn_comm
     return false;
 }
 
+static bool has_lock_waits(const struct range_replica *replica) {
+    return replica->watches->behind_locks > 0 ||
+           !list_empty(&replica->lock_waits->behind_locks.requests);
+}
+
 /* A group of many ranges would need an entry in each of them to release its locks. Watches and
  * requests that wait for a lock are not kept waiting. */
 static bool may_defer(const struct range_replica *replica, const struct txn_part *part) {
     return part && part->phase == TXN_RELEASE && txn_part_is_of_group(part) &&
-           replica->watches->behind_locks == 0 &&
-           list_empty(&replica->lock_waits->behind_locks.requests);
+           !has_lock_waits(replica);
 }
 
 /* What reaches the log is evaluated by every replica, so it is decoded and checked in full here. */
@@ -338,6 +342,9 @@ static void admit_write(struct admission *call) {
     pending->may_piggyback = command.part && range_company_suits(command.part);
     pending->passes = is_step;
     pending->may_defer = may_defer(call->replica, command.part);
+    pending->may_pace = command.part && !has_lock_waits(call->replica);
+    if (command.part && command.part->phase == TXN_PREWRITE && txn_part_is_of_group(command.part))
+        range_company_note_prewrite(call->worker, command.op_count);
     range_lock_room_reserve(pending, &command);
     if (call->request.client.len > 0) range_contention_name(pending, call->request.client);
     if (call->replica->lock_waits->claims.queues.count > 0)

@@ -56,6 +56,7 @@ test_sources = files(
   'requests/defer_test.c',
   'requests/gather_test.c',
   'requests/overload_test.c',
+  'requests/pace_test.c',
   'requests/proposal_test.c',
   'requests/ride_test.c',
   'size/size_test.c',
