@@ -294,6 +294,7 @@ static void go_on(struct range_pending *pending) {
     }
     pending->state = RANGE_PENDING_WAITING;
     pending->passes = true; /* writes too, so that those that go on together keep their order */
+    pending->may_pace = false;
     range_propose_enqueue(pending);
 }
 

@@ -9,7 +9,7 @@
  * - Groups that scatter over many ranges have a member or two in each, and each part would cost an
  *   entry. A worker that lacks CPU then *paces* the steps of transactions: it leaves time between
  *   their rounds, so that those of several routers share entries. Any other command, and any wait
- *   for a lock, begins a round for them too.
+ *   for a lock in their range, begins a round for them too.
  *
  * This saves work and decides nothing. */
 #include "range/requests/internal.h"
@@ -20,11 +20,13 @@
 #define PIGGYBACK_US 4000U
 /* The locks of a group last so much longer at most. Any request that meets one ends the wait. */
 #define DEFER_US 50000U
-/* The oracle's answers wait in the same queues as all else, but for no disk and no far replica. So
+/* The oracle's answers wait in the same queues as all else, and for one sync at most. The rest of
  * their delay tells how busy the node is. The pace is a multiple of that, beyond usual jitter. */
 #define JITTER_US 5000U
 #define PACE_FACTOR 16U
 #define PACE_US_MAX 120000U
+#define TIME_LEFT_US_MIN (UINT64_C(3) * PACE_US_MAX) /* of a step that is paced */
+#define FORGET_US 1000000U /* without an answer for so long, the worker is not busy */
 #define DELAY_SMOOTHING 8U
 #define DELAY_US_MAX 40000U /* of one answer, so that one stall begins no pacing */
 /* Parts scatter if so many come between two answers, with so few operations on average. */
@@ -38,25 +40,44 @@ bool range_company_suits(const struct txn_part *part) {
            (part->phase == TXN_PREWRITE && part->patience == TXN_NEVER_WAITS);
 }
 
-void range_company_note_prewrite(struct range_worker *worker, uint32_t op_count) {
+static uint64_t pace_us(const struct range_worker *worker) {
+    const uint64_t delay_us = max_u64(worker->commands->delay_us, JITTER_US) - JITTER_US;
+    return min_u64(PACE_FACTOR * delay_us, PACE_US_MAX);
+}
+
+void range_company_admit_step(struct range_pending *pending, const struct txn_command *command,
+                              bool is_awaited) {
+    struct range_worker *worker = pending->replica->worker;
+    const enum txn_phase phase = command->part->phase;
+    const bool recovers = phase == TXN_CHECK || phase == TXN_PUSH;
+    const bool has_time = pending->deadline.key >= worker->now_us + TIME_LEFT_US_MIN;
+    pending->may_pace = !is_awaited && !recovers && has_time;
+    if (phase != TXN_PREWRITE || !txn_part_is_of_group(command->part)) return;
     worker->commands->prewrites++;
-    worker->commands->prewritten_ops += op_count;
+    worker->commands->prewritten_ops += command->op_count;
 }
 
 void range_company_hear_oracle(struct range_worker *worker, uint64_t took_us) {
     struct range_worker_commands *commands = worker->commands;
-    const uint64_t delay_us = took_us - min_u64(took_us, commands->oracle_trip.least_us);
+    const uint64_t calm_us = commands->oracle_trip.least_us + worker->sync_us;
+    const uint64_t delay_us = took_us - min_u64(took_us, calm_us);
     const bool scatters = commands->prewrites >= SCATTERED_PARTS_MIN &&
                           commands->prewritten_ops <= SCATTERED_OPS_MAX * commands->prewrites;
     const uint64_t sample_us = scatters ? min_u64(delay_us, DELAY_US_MAX) : 0;
+    if (worker->now_us >= worker->oracle.newest_us + FORGET_US) commands->delay_us = 0;
     commands->delay_us = ((DELAY_SMOOTHING - 1) * commands->delay_us + sample_us) / DELAY_SMOOTHING;
     commands->prewrites = commands->prewritten_ops = 0;
 }
 
-static uint64_t paced_until_us(const struct range_worker *worker) {
-    const uint64_t delay_us = max_u64(worker->commands->delay_us, JITTER_US) - JITTER_US;
-    return range_ask_of(worker, worker->oracle.asked)->asked_us +
-           min_u64(PACE_FACTOR * delay_us, PACE_US_MAX);
+static uint64_t last_ask_us(const struct range_worker *worker) {
+    return range_ask_of(worker, worker->oracle.asked)->asked_us;
+}
+
+/* One that the last round has left behind does not wait for a whole further pace. */
+static uint64_t paced_until_us(const struct range_pending *pending) {
+    const struct range_worker *worker = pending->replica->worker;
+    const uint64_t ready_us = max_u64(pending->since_us, pending->not_before_us);
+    return min_u64(last_ask_us(worker), ready_us) + pace_us(worker);
 }
 
 void range_company_enqueued(struct range_pending *pending) {
@@ -97,7 +118,7 @@ static uint64_t due_us(const struct range_replica *replica, bool *ret_piggybacks
             pending->piggybacks = true;
         }
         const bool is_paced = pending->may_pace && pending->not_before_us <= worker->now_us;
-        const uint64_t at_us = is_paced ? paced_until_us(worker) : pending->not_before_us;
+        const uint64_t at_us = is_paced ? paced_until_us(pending) : pending->not_before_us;
         if (at_us <= worker->now_us) return 0;
         *ret_piggybacks |= is_paced || pending->piggybacks;
         first_us = min_u64(first_us, at_us);
@@ -123,10 +144,11 @@ bool range_company_is_due(struct range_worker *worker) {
     return is_due;
 }
 
-/* A deferred release goes with the first tick behind its time, so it needs no timer. */
+/* Other waits end with the first tick behind them, so they need no timer. */
 uint64_t range_company_next_us(const struct range_worker *worker) {
     if (list_empty(&worker->commands->waiting)) return UINT64_MAX;
-    uint64_t at_us = worker->commands->next_due_us, paced_us = paced_until_us(worker);
+    uint64_t at_us = worker->commands->next_due_us;
+    uint64_t paced_us = last_ask_us(worker) + pace_us(worker);
     bool is_soon = at_us > worker->now_us && at_us <= worker->now_us + PIGGYBACK_US;
     return min_u64(is_soon ? at_us : UINT64_MAX, paced_us > worker->now_us ? paced_us : UINT64_MAX);
 }

@@ -184,7 +184,9 @@ bool range_may_see_locks(struct range_worker *worker, const struct range_client 
 /* ---- company.c ---- */
 
 bool range_company_suits(const struct txn_part *part); /* it may piggyback */
-void range_company_note_prewrite(struct range_worker *worker, uint32_t op_count); /* of a group */
+/* A transaction's step, which has its deadline. `is_awaited`: others may want its keys. */
+void range_company_admit_step(struct range_pending *pending, const struct txn_command *command,
+                              bool is_awaited);
 /* A group has lined up for a key in this turn, so the holder's FINISH is expected. */
 void range_company_expect(struct range_worker *worker);
 /* If only one command waits, it waits a little for the next one. */

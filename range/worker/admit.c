@@ -342,12 +342,12 @@ static void admit_write(struct admission *call) {
     pending->may_piggyback = command.part && range_company_suits(command.part);
     pending->passes = is_step;
     pending->may_defer = may_defer(call->replica, command.part);
-    pending->may_pace = command.part && !has_lock_waits(call->replica);
-    if (command.part && command.part->phase == TXN_PREWRITE && txn_part_is_of_group(command.part))
-        range_company_note_prewrite(call->worker, command.op_count);
+    const bool has_claims = call->replica->lock_waits->claims.queues.count > 0;
+    if (command.part)
+        range_company_admit_step(pending, &command, has_claims || has_lock_waits(call->replica));
     range_lock_room_reserve(pending, &command);
     if (call->request.client.len > 0) range_contention_name(pending, call->request.client);
-    if (call->replica->lock_waits->claims.queues.count > 0)
+    if (has_claims)
         range_update_locks_write(pending, &command);
     else if (!command.part || !range_lock_wait_in_line(pending, &command))
         range_propose_enqueue(pending);

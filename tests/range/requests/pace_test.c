@@ -9,6 +9,7 @@
 #define LONGEST_PACE_US (12 * SOLO_TICK_US)
 
 static uint8_t parts_made;
+static uint64_t sync_us; /* as the worker knows it when the oracle answers */
 
 static void start(void) {
     solo_init();
@@ -48,6 +49,7 @@ static void make_rounds(uint32_t rounds, uint32_t members, uint64_t oracle_us) {
             replies[i] = solo_send(prewrite(members));
         solo_settle();
         solo_run_us(oracle_us);
+        solo.worker->sync_us = sync_us;
         solo_resume();
         for (uint32_t i = 0; i < PARTS; i++)
             SOLO_EXPECT(replies[i], RANGE_REPLY_OK);
@@ -86,6 +88,33 @@ Test(range_pace, nothing_is_paced_in_a_range_where_a_request_waits_for_a_lock) {
     SOLO_EXPECT(part, SOLO_WAITS);
     SOLO_EXPECT(solo_ask(solo_get(solo_key('a', OPS_MAX), RANGE_READ_LINEARIZABLE)), SOLO_WAITS);
     SOLO_EXPECT(part, RANGE_REPLY_OK);
+    SOLO_EXPECT(solo_ask(prewrite(1)), RANGE_REPLY_OK);
+}
+
+Test(range_pace, a_recovery_and_a_step_with_little_time_are_not_paced) {
+    make_rounds(8, 1, SLOW_US);
+    struct txn_part check = {.phase = TXN_CHECK,
+                             .id = {{UINT8_MAX}},
+                             .anchor = SLICE_LITERAL("z"),
+                             .key = SLICE_LITERAL("c"),
+                             .from = SLICE_LITERAL("c")};
+    SOLO_EXPECT(solo_ask(solo_command((struct txn_command){.part = &check})), RANGE_REPLY_OK);
+    struct range_request urgent = prewrite(1);
+    urgent.timeout_us = 2 * LONGEST_PACE_US;
+    SOLO_EXPECT(solo_ask(urgent), RANGE_REPLY_OK);
+    SOLO_EXPECT(solo_ask(prewrite(1)), SOLO_WAITS);
+}
+
+Test(range_pace, a_delay_that_the_disk_explains_begins_no_pacing) {
+    sync_us = SLOW_US;
+    make_rounds(8, 1, SLOW_US);
+    SOLO_EXPECT(solo_ask(prewrite(1)), RANGE_REPLY_OK);
+}
+
+Test(range_pace, an_idle_second_ends_it) {
+    make_rounds(8, 1, SLOW_US);
+    solo_run_us(SOLO_SECOND_US);
+    SOLO_EXPECT(solo_ask(prewrite(1)), RANGE_REPLY_OK);
     SOLO_EXPECT(solo_ask(prewrite(1)), RANGE_REPLY_OK);
 }
 
