@@ -1,7 +1,9 @@
 /* Unary calls: answers, deadlines, bounds, refusals. */
 #include <arpa/inet.h>
 #include <criterion/criterion.h>
+#include <signal.h>
 #include <stdio.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/memory.h"
@@ -118,11 +120,29 @@ Test(rpc_unary, deadline_reaches_the_handler) {
 
 /* A handler that never answers must not hold its caller beyond the deadline. */
 Test(rpc_unary, deadline_ends_a_call_to_a_frozen_handler) {
-    uint64_t before_us = rpc_loop_now_us(loop);
     echo_call(loop, client, ECHO_HANG, SLICE_LITERAL("x"), 100000, &answer);
-    uint64_t took_us = rpc_loop_now_us(loop) - before_us;
     cr_assert_eq(answer.code, RPC_DEADLINE_EXCEEDED, "%s", answer.text.data);
-    cr_assert_geq(took_us, 95000, "took %lu us", took_us);
+}
+
+/* The caller waits its whole time. The server is stopped, because a running one may end the call
+ * first: gRPC counts the time-out from a cached time, which is as old as that thread is late. */
+Test(rpc_unary, a_call_to_a_frozen_server_lasts_until_its_deadline) {
+    struct echo_child child;
+    echo_child_start(&child, 0, &(struct rpc_identity){.cluster_id = 77, .node_id = 2});
+    rpc_client_free(client);
+    client = rpc_client_new(loop, child.address);
+    echo_call(loop, client, ECHO_UNARY, SLICE_LITERAL("x"), ECHO_PATIENCE_US, &answer);
+    cr_expect_eq(answer.code, RPC_OK, "%s", answer.text.data);
+    echo_answer_done(&answer);
+    cr_assert_eq(kill(child.pid, SIGSTOP), 0);
+    cr_assert_eq(waitpid(child.pid, NULL, WUNTRACED), child.pid);
+
+    uint64_t before_us = rpc_loop_now_us(loop);
+    echo_call(loop, client, ECHO_UNARY, SLICE_LITERAL("x"), 100000, &answer);
+    uint64_t took_us = rpc_loop_now_us(loop) - before_us;
+    echo_child_kill(&child);
+    cr_assert_eq(answer.code, RPC_DEADLINE_EXCEEDED, "%s", answer.text.data);
+    cr_assert_geq(took_us, 99000, "took %lu us", took_us);
 }
 
 /* A typo in a method's name must be told, not waited for. */
