@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <threads.h>
+#include <time.h>
 
 #define TIMEOUT_MS 60000U
 #define PAUSE_NS 100000000
@@ -76,12 +77,16 @@ static bool repeat_shared(struct buyer *buyer) {
            confirm(buyer, hold, "shared-confirm") && has_number(buyer, "account/shared", 1);
 }
 
-/* A release whose first attempt was lost in a restart finds the hold ended. */
+/* A release has no request id. If its answer is lost in a restart, the retry finds the hold ended,
+ * and the library cannot tell by whom. Another release must then confirm the end. */
 static bool release(struct buyer *buyer, int64_t hold) {
+    const time_t timed_out = time(NULL) + (time_t)(TIMEOUT_MS / 1000) - 1;
     enum flotilla_code code = flotilla_hold_release(buyer->db, hold, TIMEOUT_MS);
-    return holds(buyer,
-                 code == FLOTILLA_OK || flotilla_last(buyer->db)->refusal == FLOTILLA_REFUSAL_ENDED,
-                 "releasing");
+    if (code == FLOTILLA_OK) return true;
+    while (code == FLOTILLA_UNKNOWN && time(NULL) < timed_out)
+        code = flotilla_hold_release(buyer->db, hold, TIMEOUT_MS);
+    bool ended = flotilla_last(buyer->db)->refusal == FLOTILLA_REFUSAL_ENDED;
+    return holds(buyer, code != FLOTILLA_OK && ended, "releasing");
 }
 
 static bool trade(struct buyer *buyer, bool buys) {
