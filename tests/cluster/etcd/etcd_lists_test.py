@@ -35,8 +35,11 @@ class Lists(unittest.TestCase):
         for key in KEYS[::30]:
             call(channels[0], "KV/Put", key=key, value=b"newer")
         last = call(channels[0], "KV/Put", key=KEYS[0], value=b"newest").header.revision
-        cluster.wait_until("node 1 has applied it", lambda: "newest" in cluster.run(
-            ["get", "k000", "--stale", "--router", f"127.0.0.1:{c.nodes[0].port}"])[1], 20)
+        # Each range has its own log, so the last write says nothing of the others.
+        for key, value in zip(KEYS[::30], ["newest", "newer", "newer", "newer"]):
+            get = ["get", key.decode(), "--stale", "--router", f"127.0.0.1:{c.nodes[0].port}"]
+            cluster.wait_until(f"node 1 has applied the last write of {key}",
+                               lambda: value in cluster.run(get)[1], 20)
 
         for process in c.placement, *c.nodes[1:]:
             process.kill()
