@@ -161,6 +161,24 @@ class Repairs(unittest.TestCase):
         self.ledger("resume", "slip")
         self.assertEqual(movements(shop, "ada"), before)
 
+    def test_going_back_joins_a_dropped_ledger_with_its_new_beginning(self) -> None:
+        shop, fund = self.filled("anew"), {"world": -10**5, "ada": 10**5}
+        before = movements(shop, "ada")
+        said = self.ledger("drop", "anew", "--yes")
+        version = said.split("the version before the deletion is ")[1].split()[0]
+        shop.open("world", "EUR", floor=None)
+        shop.open("ada", "EUR")
+        self.assertFalse(shop.transfer("fund", fund).replayed)
+        shop.transfer("gift", {"world": -1, "ada": 1})
+
+        self.ledger("pause", "anew", "--deleted")
+        said = self.ledger("go-back", "anew", "--to", version, "--save", self.servers.path("anew"))
+        self.assertIn("fund was booked twice", said)
+        self.ledger("resume", "anew")
+        self.assertTrue(shop.transfer("fund", fund).replayed)
+        *old, new = movements(shop, "ada")
+        self.assertEqual((old, new[1]), (before, "gift"))
+
     def test_a_deleted_ledger_is_told_its_ways_back(self) -> None:
         self.filled("gone")
         folder, backup = pathlib.Path(self.servers.path("gone")), self.servers.path("too-late")
