@@ -82,7 +82,7 @@ static bool repeat_shared(struct buyer *buyer) {
 static bool release(struct buyer *buyer, int64_t hold) {
     const time_t timed_out = time(NULL) + (time_t)(TIMEOUT_MS / 1000) - 1;
     enum flotilla_code code = flotilla_hold_release(buyer->db, hold, TIMEOUT_MS);
-    if (code == FLOTILLA_OK) return true;
+    if (code != FLOTILLA_UNKNOWN) return holds(buyer, code == FLOTILLA_OK, "releasing");
     while (code == FLOTILLA_UNKNOWN && time(NULL) < timed_out)
         code = flotilla_hold_release(buyer->db, hold, TIMEOUT_MS);
     bool ended = flotilla_last(buyer->db)->refusal == FLOTILLA_REFUSAL_ENDED;
