@@ -96,26 +96,58 @@ def test_backup_and_restore():
         assert all(node.running() for node in c.nodes)
 
 
+def add_a_node_after_a_backup(c):
+    """Range 1 is then on the nodes 1, 3 and 4."""
+    flotilla("placement", "--backup", c.path("backup"), "--placement", c.placement_address)
+    c.nodes.append(c.make_node(4).start())
+    admin(c, "move-replica", "--range", 1, "--from", 2, "--to", 4)
+    kv(c, "put", "a", "kept")
+    wait_applied(c)
+
+
+def restore_placement(c):
+    shutil.rmtree(c.path("placement"))
+    flotilla("placement", "--data-dir", c.path("placement"), "--restore", c.path("backup"))
+    c.placement.start()
+
+
+def leads(node, range_id):
+    [own] = flotilla("admin", "status", "--json", "--node", f"127.0.0.1:{node.port}")["nodes"]
+    [replica] = [r for r in own["replicas"] if r["range"] == range_id]
+    return replica["leads"]
+
+
 def test_a_lost_node_is_newer_than_the_backup():
     with Cluster(split_keys="m", placement_options=QUICK) as c:
-        flotilla("placement", "--backup", c.path("backup"), "--placement", c.placement_address)
-        c.nodes.append(c.make_node(4).start())
-        admin(c, "move-replica", "--range", 1, "--from", 2, "--to", 4)
-        kv(c, "put", "a", "kept")
-        wait_applied(c)
+        add_a_node_after_a_backup(c)
+        survivor = c.nodes[c.index_of(1)]
         for process in (c.placement, c.nodes[3], c.nodes[c.index_of(3)]):
             process.kill()
-        shutil.rmtree(c.path("placement"))
-        flotilla("placement", "--data-dir", c.path("placement"), "--restore", c.path("backup"))
-        c.placement.start()
+        # Placement would learn of node 4 from a leader, even one that is about to step down.
+        wait_until("range 1 has no leader", lambda: not leads(survivor, 1), 60, 0.2)
+        restore_placement(c)
         wait_down(c, {3})
         assert "node 3 has not registered" in admin(c, "unsafe-recover", 4, "--yes", code=1)
         assert "node 4, which" in admin(c, "unsafe-recover", 3, "--yes", code=1)
         admin(c, "unsafe-recover", 3, 4, "--yes")
         assert "kept" in kv(c, "get", "a")
         assert c.nodes[3].launch().wait() == 1 and "for good" in c.nodes[3].log()
-        survivor = c.nodes[c.index_of(1)]
         wait_until("its streams are closed", lambda: "rpc_node_peer_unlisted peer=3" in survivor.log(), 60)
+
+
+def test_a_lost_node_is_known_only_from_a_leader():
+    with Cluster(split_keys="m", placement_options=QUICK) as c:
+        add_a_node_after_a_backup(c)
+        for process in (c.placement, c.nodes[3]):
+            process.kill()
+        restore_placement(c)
+        wait_down(c, {4})
+        c.nodes[c.index_of(3)].kill()
+        wait_down(c, {3, 4})
+        assert "node 4 has not registered" in admin(c, "unsafe-recover", 3, "--yes", code=1)
+        admin(c, "unsafe-recover", 3, 4, "--yes")
+        assert "kept" in kv(c, "get", "a")
+        assert c.nodes[3].launch().wait() == 1 and "for good" in c.nodes[3].log()
 
 
 def test_unsafe_recover():
@@ -254,6 +286,7 @@ def test_check():
 if __name__ == "__main__":
     cluster.need_binary()
     for test in (test_backup_and_restore, test_a_lost_node_is_newer_than_the_backup,
+                 test_a_lost_node_is_known_only_from_a_leader,
                  test_unsafe_recover, test_three_of_five_are_lost,
                  test_a_survivor_has_missed_splits, test_a_survivor_has_missed_two_moves,
                  test_check):
