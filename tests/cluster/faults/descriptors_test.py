@@ -63,7 +63,7 @@ class Descriptors(unittest.TestCase):
 
     def test_open_tables_shut_out_no_client(self):
         limit, connections = 160, 20  # half of those that it allows
-        rows = ["--keys", 12_000, "--value-bytes", 4096, "--random-values", "--count", 1]
+        rows = ["--keys", 24_000, "--value-bytes", 4096, "--random-values", "--count", 1]
         with Cluster(nodes=1, ranges=1, secure=False, node_options=["--write-buffer-bytes", 1 << 20]) as c:
             node = c.nodes[0]
             node.stop()
@@ -71,7 +71,8 @@ class Descriptors(unittest.TestCase):
             node.start()
             c.finish_bench(c.bench("get", *rows, "--preload-batch", 32, "--clients", 1, "--timeout-ms", 20_000))
             # So at least half of them get a descriptor beyond three eighths of the limit.
-            self.assertGreater(open_files(node) + connections // 2, limit * 3 // 8)
+            wait_until("compactions have made enough tables",
+                       lambda: open_files(node) + connections // 2 > limit * 3 // 8)
             code, out, error = cluster.run(["bench", "put", "--router", f"127.0.0.1:{node.port}", "--count", 100,
                                             "--clients", connections, "--connections", connections])
             self.assertEqual(code, 0, out + error)
