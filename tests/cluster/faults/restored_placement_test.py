@@ -93,6 +93,10 @@ class RestoredPlacement(unittest.TestCase):
         agent = backup.agent(servers, "--continuous", "--interval", "200ms").launch()
         self.addCleanup(agent.kill)
         backup.wait_restorable(agent)
+        # The answer that brings the node this setting also brings it the backup's hold.
+        self.ask("admin", "settings", "set", "retention", "1d")
+        wait_until("the node hears it", lambda: "retention_s=86400" in servers.nodes[0].log(),
+                   PATIENCE_S)
         for change in ("node", "rename", "1", "renamed"), ("user", "add", "ada"):
             self.ask("admin", *change)
             backup.wait_restorable(agent, self.put("a"))
