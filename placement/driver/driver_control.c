@@ -228,6 +228,7 @@ static void change_hold(struct control_call *call) {
     }
     if (status == STATUS_OK) status = check_feed_at_demoted(call);
     placement_history_limit_ended_scan(&call->control);
+    placement_driver_allow_for_copies(driver, &call->control.request.hold);
     if (status != STATUS_OK ||
         placement_history_can_skip(&driver->state.history, &call->control, driver->young_scan_ms))
         answer_take(call, status);

@@ -5,6 +5,9 @@
 #include "placement/service/service.h"
 #include "placement/state/role_copy.h"
 
+/* One takes the copy to the nodes, and the others are left for the feed's first mark. */
+#define FEED_HEARTBEATS_MIN 3U
+
 /* Only a restore skips the ids of nodes (state/backup.h). */
 static bool was_restored(const struct placement_state *state) {
     return feature_is_on(FEATURE_ROLE_COPIES, state->range_version) &&
@@ -76,12 +79,22 @@ uint64_t placement_driver_node_with_newer_role(struct placement_driver *driver) 
     return 0;
 }
 
+static bool needs_copies(const struct placement_driver *driver, const struct history_hold *hold) {
+    return hold->kind == HISTORY_HOLD_FEED &&
+           feature_is_on(FEATURE_RESTORED_PLACEMENT, driver->state.range_version);
+}
+
+void placement_driver_allow_for_copies(const struct placement_driver *driver,
+                                       struct history_hold *asked) {
+    if (!needs_copies(driver, asked) || asked->lifetime_ms == 0) return;
+    asked->lifetime_ms =
+        max_u64(asked->lifetime_ms, FEED_HEARTBEATS_MIN * driver->config.node_heartbeat_ms);
+}
+
 bool placement_driver_awaits_copies(struct placement_driver *driver,
                                     const struct history_hold *hold) {
     const struct placement_state *state = &driver->state;
-    if (hold->kind != HISTORY_HOLD_FEED ||
-        !feature_is_on(FEATURE_RESTORED_PLACEMENT, state->range_version))
-        return false;
+    if (!needs_copies(driver, hold)) return false;
     uint32_t live = 0;
     uint32_t copies = 0;
     for (uint32_t i = 0; i < state->node_count; i++) {

@@ -127,6 +127,10 @@ uint64_t placement_driver_node_with_newer_role(struct placement_driver *driver);
 /* Whether this is the hold of a feed, and most live nodes have yet to get a copy of it. */
 bool placement_driver_awaits_copies(struct placement_driver *driver,
                                     const struct history_hold *hold);
+/* For the leader, before it proposes. A new feed cannot advance until the nodes have those copies,
+ * so a lifetime that this wait could use up is raised. */
+void placement_driver_allow_for_copies(const struct placement_driver *driver,
+                                       struct history_hold *asked);
 
 /* late_nodes.c: a node that is newer than placement's backup, and stays away after the restore, is
  * known only from the descriptors of its ranges. It gets a placeholder, and from then on is listed

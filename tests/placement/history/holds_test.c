@@ -111,6 +111,25 @@ Test(placement_holds, only_moving_keeps_a_hold_from_expiring) {
     cr_assert_eq(on_hold(CONTROL_MOVE, acquire(stuck)), STATUS_OK);
 }
 
+Test(placement_holds, a_new_feed_outlives_its_wait_for_the_nodes_copies) {
+    commit_command(
+        (struct placement_command){.kind = PLACEMENT_FINALIZE,
+                                   .cluster_version = feature_version(FEATURE_RESTORED_PLACEMENT)});
+    const uint64_t heartbeat_ms = driver->config.node_heartbeat_ms;
+    beat_for_ms(heartbeat_ms);
+    struct history_hold hold = feed("a");
+    hold.lifetime_ms = heartbeat_ms;
+    hold = acquire(hold);
+    group_run(&group, heartbeat_ms * 1000);
+    cr_assert_eq(on_hold(CONTROL_MOVE, hold), STATUS_OK);
+    cr_assert(reply.awaits_copies);
+    beat_for_ms(200);
+    cr_assert_eq(on_hold(CONTROL_MOVE, hold), STATUS_OK);
+    cr_assert_not(reply.awaits_copies);
+    beat_for_ms(2 * heartbeat_ms);
+    cr_assert_eq(on_hold(CONTROL_MOVE, hold), STATUS_COMPACTED);
+}
+
 Test(placement_holds, only_a_finished_backup_makes_room_in_a_full_table) {
     char name[16];
     for (uint32_t i = 0; i < HISTORY_HOLDS_MAX; i++) {
