@@ -221,7 +221,11 @@ class Feeds(unittest.TestCase):
         self.assertEqual(self.consume(in_files(self.path)), self.written)
 
     def test_an_expired_feed_continues_while_its_history_lasts(self):
-        self.once("-", "--expire-after", "1s", "--interval", "100ms")
+        self.once("-")
+        # This run only shortens the feed's life: on a slow machine it may expire while it runs.
+        feed = self.launch("-", "--expire-after", "1s", output=subprocess.DEVNULL)
+        feed.kill()
+        feed.wait()
         self.write(a="1")
         cluster.wait_until("it expires", lambda: self.listed()["state"] == "expired", 60, 0.5)
         self.assertEqual(self.consume(parsed(self.once("-"))), self.written)
