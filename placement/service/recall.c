@@ -5,9 +5,6 @@
 #include "placement/service/service.h"
 #include "placement/state/role_copy.h"
 
-/* One takes the copy to the nodes, and the others are left for the feed's first mark. */
-#define FEED_HEARTBEATS_MIN 3U
-
 /* Only a restore skips the ids of nodes (state/backup.h). */
 static bool was_restored(const struct placement_state *state) {
     return feature_is_on(FEATURE_ROLE_COPIES, state->range_version) &&
@@ -87,8 +84,10 @@ static bool needs_copies(const struct placement_driver *driver, const struct his
 void placement_driver_allow_for_copies(const struct placement_driver *driver,
                                        struct history_hold *asked) {
     if (!needs_copies(driver, asked) || asked->lifetime_ms == 0) return;
-    asked->lifetime_ms =
-        max_u64(asked->lifetime_ms, FEED_HEARTBEATS_MIN * driver->config.node_heartbeat_ms);
+    /* A node that has died is awaited until it counts as down. One heartbeat takes the copy to the
+     * others, and another is left for the feed's first mark. */
+    const uint64_t least_ms = driver->config.silence_ms + (2 * driver->config.node_heartbeat_ms);
+    asked->lifetime_ms = max_u64(asked->lifetime_ms, least_ms);
 }
 
 bool placement_driver_awaits_copies(struct placement_driver *driver,

@@ -111,7 +111,7 @@ Test(placement_holds, only_moving_keeps_a_hold_from_expiring) {
     cr_assert_eq(on_hold(CONTROL_MOVE, acquire(stuck)), STATUS_OK);
 }
 
-Test(placement_holds, a_new_feed_outlives_its_wait_for_the_nodes_copies) {
+Test(placement_holds, a_new_feed_outlives_its_wait_for_nodes_that_have_just_died) {
     commit_command(
         (struct placement_command){.kind = PLACEMENT_FINALIZE,
                                    .cluster_version = feature_version(FEATURE_RESTORED_PLACEMENT)});
@@ -120,13 +120,17 @@ Test(placement_holds, a_new_feed_outlives_its_wait_for_the_nodes_copies) {
     struct history_hold hold = feed("a");
     hold.lifetime_ms = heartbeat_ms;
     hold = acquire(hold);
-    group_run(&group, heartbeat_ms * 1000);
-    cr_assert_eq(on_hold(CONTROL_MOVE, hold), STATUS_OK);
-    cr_assert(reply.awaits_copies);
-    beat_for_ms(200);
+    for (uint64_t ms = 0; ms <= driver->config.silence_ms; ms += heartbeat_ms) {
+        cr_assert_eq(on_hold(CONTROL_MOVE, hold), STATUS_OK);
+        cr_assert(reply.awaits_copies || ms == driver->config.silence_ms);
+        group_run(&group, heartbeat_ms * 1000);
+        cr_assert_eq(call_heartbeat((struct placement_heartbeat_request){.node_id = 1}).status,
+                     STATUS_OK);
+        group_settle(&group);
+    }
     cr_assert_eq(on_hold(CONTROL_MOVE, hold), STATUS_OK);
     cr_assert_not(reply.awaits_copies);
-    beat_for_ms(2 * heartbeat_ms);
+    beat_for_ms(heartbeat_ms + 200);
     cr_assert_eq(on_hold(CONTROL_MOVE, hold), STATUS_COMPACTED);
 }
 
