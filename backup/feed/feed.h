@@ -20,6 +20,11 @@
 #include "backup/feed/sink.h"
 #include "router/router.h"
 
+/* Ends the complaint of a feed that cannot go on. A format, which takes the feed's name. */
+#define BACKUP_FEED_REPLACE_ADVICE                                                           \
+    "; run `flotilla feed drop %s --forget`, and begin again with --scan; the sink and the " \
+    "consumer's copy must start empty"
+
 struct backup_feed;
 
 /* What it points to must outlive the feed. */

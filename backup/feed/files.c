@@ -82,9 +82,9 @@ static void refuse(struct files *files) {
 static void refuse_gap(struct files *files, uint64_t position_ts) {
     buf_printf(&files->error,
                "%s ends at version %" PRIu64 " and the feed is at %" PRIu64
-               ", so changes would be missing. To deliver them, drop the feed with --forget, and "
-               "run it with --after %" PRIu64 " and without --scan. To do without them, give "
-               "it an empty location, with --new-sink",
+               ", so changes would be missing. If the cluster still retains them, drop the feed "
+               "with --forget, and run it with --after %" PRIu64 " and without --scan. To do "
+               "without them, give it an empty location, with --new-sink",
                name_of(files->last).text, position_ts, files->batch->after_ts, position_ts);
     files->cb(files->ctx, STATUS_MISMATCH, buf_text(&files->error));
 }

@@ -75,7 +75,7 @@ static void explain_dropped(struct backup_position *position) {
     buf_printf(
         &position->text,
         "feed %s was dropped, or ended by a restore, a promotion or an unsafe recovery, and a new "
-        "one would skip changes; run `flotilla feed drop %s --forget`, and begin again with --scan",
+        "one would skip changes" BACKUP_FEED_REPLACE_ADVICE,
         position->config->name, position->config->name);
 }
 
@@ -146,14 +146,15 @@ static void explain(struct backup_position *position, const struct control_reply
                    name);
     else if (reply->status == STATUS_COMPACTED && position->existed)
         buf_printf(&position->text,
-                   "feed %s stood still for too long, and its changes are no longer retained; run "
-                   "`flotilla feed drop %s --forget`, and begin again with --scan",
+                   "feed %s stood still for too long, and its changes are no longer "
+                   "retained" BACKUP_FEED_REPLACE_ADVICE,
                    name, name);
     else if (reply->status == STATUS_COMPACTED && position->config->after_ts == 0)
         explain_dropped(position); /* a restore has finished since the list */
     else if (reply->status == STATUS_COMPACTED)
         buf_printf(&position->text,
-                   "the changes since --after are no longer retained; begin now, with --scan");
+                   "the changes since --after are no longer retained; begin now, with --scan; "
+                   "the sink and the consumer's copy must start empty");
     else
         buf_append(&position->text,
                    reply->text.len > 0 ? reply->text : slice_from_text(status_text(reply->status)));

@@ -84,10 +84,7 @@ static void on_over(void *ctx, uint64_t compacted, struct slice why) {
     struct backup_source *source = ctx;
     source->status = compacted > 0 ? STATUS_COMPACTED : STATUS_UNSUPPORTED;
     buf_assign(&source->text, why);
-    if (compacted > 0)
-        buf_printf(&source->text,
-                   "; run `flotilla feed drop %s --forget`, and begin again with --scan",
-                   source->config->name);
+    if (compacted > 0) buf_printf(&source->text, BACKUP_FEED_REPLACE_ADVICE, source->config->name);
 }
 
 static void on_broken(void *ctx, uint64_t compacted, struct slice why) {

@@ -197,6 +197,16 @@ class Feeds(unittest.TestCase):
         self.command("drop", self.name, "--yes", "--forget")
         self.assertIn("no such feed", self.command("drop", self.name, code=1))
 
+    def test_the_advice_to_replace_a_feed_works_for_a_directory(self):
+        self.once(self.path, "--scan")
+        self.command("drop", self.name, "--yes")
+        self.write(a="1")
+        self.assertIn("must start empty", self.once(self.path, "--scan", code=1))
+        self.command("drop", self.name, "--yes", "--forget")
+        shutil.rmtree(self.path / "changes")
+        self.once(self.path, "--scan")
+        self.assertEqual(self.consume(in_files(self.path)), self.written)
+
     def test_a_volume_that_is_not_mounted_gets_no_changes(self):
         self.once(self.path)
         self.write(a="1")
