@@ -7,6 +7,7 @@ The steps of a scenario build on each other, so a scenario ends at its first fai
 import argparse
 import contextlib
 import functools
+import json
 import os
 import random
 import signal
@@ -55,10 +56,33 @@ def said_by(*arguments):
     return code, out.replace("\n    ", " ") + err  # admin wraps long lines
 
 
-def caught_up(status):
+def all_have_reported(status):
     return not status["ranges_without_leader"] and all(
-        node["alive"] and node["behind_entries"] is not None and node["behind_entries"] < 100
-        for node in status["nodes"])
+        node["alive"] and node["behind_entries"] is not None for node in status["nodes"])
+
+
+def replicas_of_all(c):
+    """As the nodes themselves tell them. Empty unless all answer."""
+    addresses = ",".join(f"127.0.0.1:{node.port}" for node in c.nodes)
+    code, out, _ = run(["admin", "status", "--json", "--node", addresses])
+    lists = [node.get("replicas") for node in json.loads(out)["nodes"]] if code == 0 else []
+    return sum(lists, []) if all(lists) else []
+
+
+def wait_caught_up(c):
+    """Until every node has applied what is committed now. The lag that placement shows cannot tell:
+    nodes report at different moments, so it includes up to a heartbeat's worth of writes."""
+    c.wait_status("every node has reported", all_have_reported, PATIENCE_S)
+    committed = {}
+    for replica in wait_until("every node answers", lambda: replicas_of_all(c), PATIENCE_S):
+        committed[replica["range"]] = max(committed.get(replica["range"], 0),
+                                          replica["commit_index"])
+
+    def have_applied():
+        done = [replica for replica in replicas_of_all(c) if replica["range"] in committed and
+                replica["applied_index"] >= committed[replica["range"]]]
+        return len(done) == len(c.nodes) * len(committed)
+    wait_until("every node has caught up", have_applied, PATIENCE_S, 0.1)
 
 
 def link_to_release(c, name, options):
@@ -174,7 +198,7 @@ class Rolling:
         if process in c.members:
             c.leading_member()
         elif process in c.nodes:
-            c.wait_status("every node has caught up", caught_up, PATIENCE_S)
+            wait_caught_up(c)
         self.load.wait_progress()
 
     def restart(self, process, program, crash=False):
@@ -352,7 +376,7 @@ class Contended:
                 self.wait_read()
             process.program = program
             process.start(PATIENCE_S)
-        self.c.wait_status("every node has caught up", caught_up, PATIENCE_S)
+        wait_caught_up(self.c)
 
     def reads_from_locks(self):
         return sum(metric(node, "range_reads_from_locks_total") for node in self.c.nodes)
