@@ -22,6 +22,11 @@ except ModuleNotFoundError as missing:
 
 
 class StoredClusters(unittest.TestCase):
+    def expect_ranges(self, servers, contents):
+        """Until a range's leader has reported, placement shows it as part of an older range."""
+        cluster.wait_until("placement shows the stored ranges", lambda: contents["starts"] == [
+            r["start"] for r in servers.wait_led()["ranges"]])
+
     def expect_unchanged(self, servers, contents):
         client = stored.Client(servers)
         self.assertEqual(client.rows(), contents["rows"])
@@ -78,8 +83,7 @@ class StoredClusters(unittest.TestCase):
                 if "audited_prefix" in contents:
                     servers.router.arguments += ["--audit-log", servers.path("audit"),
                                                  "--audit-keys"]
-                starts = [r["start"] for r in servers.start().wait_led()["ranges"]]
-                self.assertEqual(starts, contents["starts"])
+                self.expect_ranges(servers.start(), contents)
                 self.expect_unchanged(servers, contents)
                 self.expect_ledgers(servers, contents)
                 servers.crash()  # what this build has made of the directories opens too
