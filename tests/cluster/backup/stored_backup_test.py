@@ -57,6 +57,7 @@ def check(sample):
         rows = [backup.command("backup", "verify")["rows"] for backup in (plain, encrypted)]
         assert rows[0] == rows[1] > len(contents["rows"]), rows
         encrypted.restore(servers)
+        stored.wait_for_user(servers)
         client = stored.Client(servers)
         assert client.rows() == contents["rows"]
         assert stored.answers(servers, contents["requests"]) == contents["answers"]

@@ -188,6 +188,8 @@ class Users(unittest.TestCase):
         cls.c.router.stop()
         cls.c.router.arguments += [*listen_options(cls.port), "--audit-log", cls.audit]
         cls.c.router.start()
+        cls.c.issue("bob", "user:bob")
+        cls.c.wait_granted("bob", "app/")
 
     def connect(self, certs=None, source="127.0.0.1"):
         context = http_port.tls_context(certs or http_port.trusting(self.c, "anonymous"))

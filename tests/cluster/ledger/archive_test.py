@@ -239,12 +239,13 @@ class Archive(unittest.TestCase):
 class Permissions(unittest.TestCase):
     def test_ledger_admin_suffices_and_ledger_does_not(self) -> None:
         servers = self.enterContext(cluster.Cluster(nodes=1, ranges=1, secure=True))
-        for user, permission in ("keeper", "ledger-admin"), ("till", "ledger"), ("loader", "write"):
+        for user, permission in ("loader", "write"), ("keeper", "ledger-admin"), ("till", "ledger"):
             servers.issue(user, f"user:{user}")
             servers.admin("user", "add", user)
             servers.admin("role", "add", user)
             servers.admin("role", "grant", user, permission, "@ledger:shop/")
             servers.admin("user", "grant", user, user)
+        servers.wait_granted("till", "@ledger:shop/")  # the last grant comes with all the others
         servers.make_current()
         db = self.enterContext(flotilla.Client(servers.router_address, timeout=60,
                                                certs_dir=servers.certs("root")))
