@@ -4,6 +4,7 @@ import fcntl
 import os
 import shutil
 import signal
+import socket
 import subprocess
 import tempfile
 import termios
@@ -32,10 +33,24 @@ def has_read_all(process):
     return not any(fcntl.ioctl(process.stdin, termios.FIONREAD, bytes(4)))
 
 
+def free_base_port():
+    """The ports that dev-cluster derives from it, for up to three nodes, are free too."""
+    for _ in range(100):
+        port = cluster.free_port()
+        try:
+            for offset in 1, 50, 51, 101, 102, 103, 151, 152, 153:
+                with socket.socket() as probe:
+                    probe.bind(("127.0.0.1", port + offset))
+        except OSError:
+            continue
+        return port
+    raise RuntimeError("no free ports for dev-cluster on 127.0.0.1")
+
+
 class DevCluster:
     def __init__(self, *options, directory=None, port=None):
         self.directory = directory or tempfile.mkdtemp(prefix="flotilla-shell-test-")
-        self.port = port or cluster.free_port()
+        self.port = port or free_base_port()
         self.router = f"127.0.0.1:{self.port}"
         self.process = cluster.Process("dev", self.directory,
                                        ["dev-cluster", "--port", self.port, *options], self.port)
