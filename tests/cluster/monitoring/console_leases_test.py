@@ -72,7 +72,8 @@ class Survey(unittest.TestCase):
         again = self.wait_survey(lambda survey: survey["holds"]["total"] == MANY)
         self.assertNotEqual(again["node"], answer["node"])
 
-        self.c.nodes[self.c.index_of(again["node"] % 3 + 1)].kill()
+        third, = {1, 2, 3} - {answer["node"], again["node"]}
+        self.c.nodes[self.c.index_of(third)].kill()
         survey = self.wait_survey(lambda survey: survey["holds"]["partial"])["survey"]
         self.assertTrue(survey["failure"], "what cannot be read is not shown as none")
         self.assertEqual(self.c.nodes[self.c.index_of(again["node"])].stop(), 0)
