@@ -12,7 +12,7 @@
 #define CLUSTER_VERSION_UNKNOWN 0U /* a process has not heard from placement since its start */
 #define CLUSTER_VERSION_FIRST 1U
 #define CLUSTER_VERSION_AUTOMATIC 4U /* the last that needs no `admin upgrade finalize` */
-#define CLUSTER_VERSION_NEWEST 9U
+#define CLUSTER_VERSION_NEWEST 10U
 
 /* Enumerator, first cluster version, and what a refusal calls it. */
 #define FEATURES(X)                                                                        \
@@ -101,7 +101,10 @@
     X(SPLIT_COSTS, 9, "reports of the writes that a split would part")                     \
     X(GATHERED_WRITES, 9, "writes that routers pass on to form groups")                    \
     X(DRAFT_IMPORTS, 9, "loads and discards of imports")                                   \
-    X(CARD_PAYMENTS, 9, "adjustments, postings in parts, forcing and chosen amounts")
+    X(CARD_PAYMENTS, 9, "adjustments, postings in parts, forcing and chosen amounts")      \
+    X(SERVICE_REPORTS, 10, "reports of how well a node serves, and of its processors")     \
+    X(NODE_WEIGHTS, 10, "weights of nodes")                                                \
+    X(ISOLATION, 10, "isolated prefixes")
 
 #define FEATURE_ENUMERATOR(name, version, what) FEATURE_##name,
 enum feature { FEATURES(FEATURE_ENUMERATOR) };
