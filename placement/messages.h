@@ -209,6 +209,8 @@ struct placement_store_figures {
     /* From cluster version 9. */
     uint32_t idle_workers;
     uint32_t cpu_percent; /* of the CPU time that its process may use */
+    /* From cluster version 10. */
+    uint32_t processor_millis; /* thousandths of a processor that it may use; 0: not said */
 };
 
 /* ---- orders: what placement wants of a range, told to the node that leads it ---- */

@@ -56,6 +56,7 @@ struct placement_heartbeats {
     struct {
         uint64_t since_us, used_us; /* when the present window began, and the CPU time until then */
         uint32_t percent;           /* of what the process was allowed in the last one */
+        uint32_t millis;            /* thousandths of a processor that it was allowed at the end */
     } cpu;
     uint32_t sync_mean_us;
     char *data_directory;

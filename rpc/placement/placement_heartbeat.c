@@ -270,9 +270,11 @@ static void add_workers(struct range_store *store, Flotilla__V1__HeartbeatReques
 /* The quota is read each time, because a container can be resized while it runs. */
 static void measure_cpu(struct placement_heartbeats *heartbeats) {
     const uint64_t elapsed_us = heartbeats->sent_us - heartbeats->cpu.since_us;
+    if (elapsed_us >= CPU_WINDOW_US || heartbeats->cpu.millis == 0)
+        heartbeats->cpu.millis = at_most_u32(machine_processors_milli(""));
     if (elapsed_us < CPU_WINDOW_US) return;
     const uint64_t used_us = process_usage().processor_us;
-    const uint64_t allowed_us = elapsed_us / 1000 * machine_processors_milli("");
+    const uint64_t allowed_us = elapsed_us / 1000 * heartbeats->cpu.millis;
     heartbeats->cpu.percent = at_most_u32(100 * (used_us - heartbeats->cpu.used_us) / allowed_us);
     heartbeats->cpu.since_us = heartbeats->sent_us;
     heartbeats->cpu.used_us = used_us;
@@ -284,6 +286,8 @@ static void add_usage(struct placement_heartbeats *heartbeats,
     measure_cpu(heartbeats);
     request->cpu_percent = heartbeats->cpu.percent;
     request->idle_workers = range_store_idle_workers(heartbeats->node.store);
+    if (range_store_has(heartbeats->node.store, FEATURE_SERVICE_REPORTS))
+        request->processor_millis = heartbeats->cpu.millis;
 }
 
 static enum placement_verdict on_answer(void *ctx, enum status status, struct slice text,

@@ -297,6 +297,7 @@ static void serve_heartbeat(void *ctx, struct rpc_call *call, struct slice bytes
                     .split_operations_per_s = message->split_operations_per_s,
                     .idle_workers = message->idle_workers,
                     .cpu_percent = message->cpu_percent,
+                    .processor_millis = message->processor_millis,
                     .writes_per_s = message->writes_per_s,
                     .reads_per_s = message->reads_per_s},
         .report_count = (uint32_t)message->n_reports,
