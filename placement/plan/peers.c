@@ -103,11 +103,11 @@ void plan_peers_done(struct plan_peers *peers) {
 }
 
 void plan_peers_follow(struct plan_peers *peers, const struct plan_view *view,
-                       const struct plan_entry *entry) {
+                       const struct plan_entry *entry, bool has_begun) {
     struct holders holders;
     if (!peers->nodes) return;
-    find_holders(view, &view->ranges[entry->range], NULL, &holders);
+    find_holders(view, &view->ranges[entry->range], has_begun ? NULL : entry, &holders);
     each_pair(peers, &holders, unshare);
-    find_holders(view, &view->ranges[entry->range], entry, &holders);
+    find_holders(view, &view->ranges[entry->range], has_begun ? entry : NULL, &holders);
     each_pair(peers, &holders, share);
 }

@@ -28,9 +28,9 @@ struct plan_peers {
 void plan_peers_count(struct plan_peers *peers, const struct planner *planner,
                       const struct plan_view *view);
 void plan_peers_done(struct plan_peers *peers);
-/* An operator has begun since the peers were counted. */
+/* An operator has begun, or is given up, since the peers were counted. */
 void plan_peers_follow(struct plan_peers *peers, const struct plan_view *view,
-                       const struct plan_entry *entry);
+                       const struct plan_entry *entry, bool has_begun);
 uint32_t plan_peers_shared(const struct plan_peers *peers, uint32_t a, uint32_t b);
 
 #endif

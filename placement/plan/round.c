@@ -68,7 +68,8 @@ bool plan_range_free_if_urgent(struct plan_round *round, uint32_t range, uint64_
 
 bool plan_range_healthy(const struct plan_round *round, uint32_t range) {
     const struct plan_range *row = &round->view->ranges[range];
-    return plan_live_voters(round, range) == row->replica_count && plan_range_free(round, range);
+    return row->border.len == 0 && plan_live_voters(round, range) == row->replica_count &&
+           plan_range_free(round, range);
 }
 
 double plan_hot_key_load(const struct plan_round *round, uint32_t range) {
@@ -142,73 +143,93 @@ static void count_leader(struct plan_round *round, uint32_t range, uint32_t node
     tally->has[PLAN_MEASURE_LOAD] += sign * (heat->writes_per_s + heat->reads_per_s);
 }
 
-static void count_move(struct plan_round *round, uint32_t range, uint32_t to, uint32_t from) {
+static void count_move(struct plan_round *round, uint32_t range, uint32_t to, uint32_t from,
+                       int sign) {
     uint32_t leader = round->view->ranges[range].leader;
-    round->moves++;
+    round->moves += (uint32_t)sign;
     if (to != PLAN_NOWHERE) {
-        count_replica(round, range, to, 1);
-        round->tallies[to].coming++;
+        count_replica(round, range, to, sign);
+        round->tallies[to].coming += (uint32_t)sign;
         round->tallies[to].coming_bytes +=
-            (double)plan_new_replica_bytes(round->view, &round->view->ranges[range]);
-        if (leader != PLAN_NOWHERE) round->tallies[leader].sending++;
+            sign * (double)plan_new_replica_bytes(round->view, &round->view->ranges[range]);
+        if (leader != PLAN_NOWHERE) round->tallies[leader].sending += (uint32_t)sign;
     }
     if (from == PLAN_NOWHERE) return;
-    count_replica(round, range, from, -1);
-    round->tallies[from].leaving++;
+    count_replica(round, range, from, -sign);
+    round->tallies[from].leaving += (uint32_t)sign;
     if (leader == from && to != PLAN_NOWHERE) {
-        count_leader(round, range, from, -1);
-        count_leader(round, range, to, 1);
+        count_leader(round, range, from, -sign);
+        count_leader(round, range, to, sign);
     }
 }
 
-static void count_transfer(struct plan_round *round, uint32_t range, uint32_t to) {
-    round->transfers++;
-    count_leader(round, range, round->view->ranges[range].leader, -1);
-    count_leader(round, range, to, 1);
+static void count_transfer(struct plan_round *round, uint32_t range, uint32_t to, int sign) {
+    round->transfers += (uint32_t)sign;
+    count_leader(round, range, round->view->ranges[range].leader, -sign);
+    count_leader(round, range, to, sign);
 }
 
 void plan_suppose_transfer(struct plan_round *round, uint32_t range, uint32_t to, bool supposed) {
-    ASSERT(round->busy[range] != supposed);
+    ASSERT_CMP(round->busy[range], ==, !supposed);
     round->busy[range] = supposed;
     count_leader(round, range, round->view->ranges[range].leader, supposed ? -1 : 1);
     count_leader(round, range, to, supposed ? 1 : -1);
 }
 
-static void hold_neighbour(struct plan_round *round, uint32_t range, uint64_t neighbour_range_id) {
-    const struct plan_view *view = round->view;
-    if (neighbour_range_id == 0) return;
-    if (range > 0 && view->ranges[range - 1].range_id == neighbour_range_id)
-        round->busy[range - 1] = true;
-    if (range + 1 < view->range_count && view->ranges[range + 1].range_id == neighbour_range_id)
-        round->busy[range + 1] = true;
+/* The range that the operator merges its own with; PLAN_NOWHERE: there is none beside it. */
+static uint32_t neighbour_of(const struct plan_view *view, const struct plan_entry *entry) {
+    const uint64_t range_id = entry->operator_.neighbour_range_id;
+    const uint32_t range = entry->range;
+    if (range > 0 && view->ranges[range - 1].range_id == range_id) return range - 1;
+    if (range + 1 < view->range_count && view->ranges[range + 1].range_id == range_id)
+        return range + 1;
+    return PLAN_NOWHERE;
 }
 
-/* What is still to come of an operator. */
-static void count_operator(struct plan_round *round, const struct plan_entry *entry) {
+/* Adds (1) or takes back (-1) what is still to come of an operator. */
+static void count_operator(struct plan_round *round, const struct plan_entry *entry, int sign) {
     const struct plan_operator *operator_ = &entry->operator_;
     if (entry->range == PLAN_NOWHERE) return;
-    round->busy[entry->range] = true;
-    hold_neighbour(round, entry->range, operator_->neighbour_range_id);
+    const uint32_t neighbour = neighbour_of(round->view, entry);
+    round->busy[entry->range] += (uint8_t)sign;
+    if (neighbour != PLAN_NOWHERE) round->busy[neighbour] += (uint8_t)sign;
     for (uint32_t i = operator_->at; i < operator_->step_count; i++) {
         const struct plan_step *step = &operator_->steps[i];
         uint32_t to = step->to ? plan_node_index(round->view, step->to) : PLAN_NOWHERE;
         uint32_t from = step->from ? plan_node_index(round->view, step->from) : PLAN_NOWHERE;
         if (step->kind == PLAN_STEP_MERGE) {
-            round->moves++;
+            round->moves += (uint32_t)sign;
         } else if (step->kind == PLAN_STEP_LEAD) {
-            count_transfer(round, entry->range, to);
+            count_transfer(round, entry->range, to, sign);
         } else if (step->kind == PLAN_STEP_MOVE) {
             const struct plan_range *row = &round->view->ranges[entry->range];
-            count_move(round, entry->range, to, from);
+            count_move(round, entry->range, to, from, sign);
             if (to != PLAN_NOWHERE && operator_->scheduler == PLAN_REPAIR)
                 round->tallies[to].repaired = true;
             /* What has been done of it is counted already. */
             if (to != PLAN_NOWHERE && plan_replica_at(row, to))
-                count_replica(round, entry->range, to, -1);
+                count_replica(round, entry->range, to, -sign);
             if (from != PLAN_NOWHERE && !plan_replica_at(row, from))
-                count_replica(round, entry->range, from, 1);
+                count_replica(round, entry->range, from, sign);
         }
     }
+}
+
+struct plan_holders plan_holders_of(const struct plan_round *round, uint32_t range) {
+    const struct plan_view *view = round->view;
+    struct plan_holders holders = {0};
+    for (uint32_t i = range > 0 ? range - 1 : 0; i <= range + 1 && i < view->range_count; i++) {
+        struct plan_entry *entry = plan_operators_of(round->planner, view->ranges[i].range_id);
+        if (entry && (i == range || neighbour_of(view, entry) == range))
+            holders.entries[holders.count++] = entry;
+    }
+    ASSERT_CMP(holders.count, ==, round->busy[range]);
+    return holders;
+}
+
+void plan_suppose_ended(struct plan_round *round, const struct plan_entry *entry, bool supposed) {
+    ASSERT(entry->operator_.scheduler != PLAN_REPAIR);
+    count_operator(round, entry, supposed ? -1 : 1);
 }
 
 /* An unevenness that nothing helped against is looked at again when other nodes may take or lead,
@@ -270,7 +291,7 @@ void plan_round_begin(struct plan_round *round, struct planner *planner,
     for (uint32_t i = 0; i < view->node_count; i++)
         round->tallies[i].present_bytes = round->tallies[i].has[PLAN_MEASURE_BYTES];
     for (uint32_t i = 0; i < planner->entry_count; i++)
-        count_operator(round, planner->entries[i]);
+        count_operator(round, planner->entries[i], 1);
     follow_shape(round);
     plan_share(round);
     follow_eligibility(round);
@@ -351,8 +372,8 @@ void plan_begin(struct plan_round *round, uint32_t range, const struct plan_oper
     struct plan_entry *entry = plan_operators_add(round->planner, operator_);
     entry->range = range;
     entry->operator_.conf_version = round->view->ranges[range].conf_version;
-    count_operator(round, entry);
-    plan_peers_follow(&round->peers, round->view, entry);
+    count_operator(round, entry, 1);
+    plan_peers_follow(&round->peers, round->view, entry, true);
     if (operator_->scheduler != PLAN_BALANCE_REPLICAS && operator_->scheduler != PLAN_HOT &&
         operator_->scheduler != PLAN_PEERS)
         return;

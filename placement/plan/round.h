@@ -40,8 +40,8 @@ struct plan_round {
     const struct plan_view *view;
     const struct plan_heat *heats; /* of view->ranges */
     struct plan_tally *tallies;    /* of view->nodes */
-    bool *busy; /* ranges that have an operator, or are merged into a neighbour */
-    bool *held; /* ranges whose leaders colocate.c places, and balancing does not */
+    uint8_t *busy; /* by range: its operator, and those that merge a neighbour with it */
+    bool *held;    /* ranges whose leaders colocate.c places, and balancing does not */
     uint32_t held_count;
     uint32_t moves, transfers; /* under way in the cluster */
     bool throttled;            /* some node is */
@@ -64,7 +64,7 @@ bool plan_range_free(const struct plan_round *round, uint32_t range);
 /* The same for repair and drain, which back off only after failures of their own. That is reported
  * as a problem of the node (0: of none). */
 bool plan_range_free_if_urgent(struct plan_round *round, uint32_t range, uint64_t node_id);
-/* Free, and every replica of it is a voter on a node that answers. */
+/* Free, under one rule, and every replica of it is a voter on a node that answers. */
 bool plan_range_healthy(const struct plan_round *round, uint32_t range);
 bool plan_node_answers(const struct plan_round *round, uint32_t node); /* PLAN_NOWHERE: no */
 uint32_t plan_live_voters(const struct plan_round *round, uint32_t range);
@@ -92,6 +92,15 @@ bool plan_may_transfer(const struct plan_round *round);
 
 /* For looking ahead: counts a free range as busy and led by `to`, or takes that back. */
 void plan_suppose_transfer(struct plan_round *round, uint32_t range, uint32_t to, bool supposed);
+
+/* The operators that keep a range busy: its own, and merges of its two neighbours. */
+struct plan_holders {
+    uint32_t count;
+    struct plan_entry *entries[3];
+};
+struct plan_holders plan_holders_of(const struct plan_round *round, uint32_t range);
+/* For looking ahead: counts the operator as ended, or takes that back. It is no repair. */
+void plan_suppose_ended(struct plan_round *round, const struct plan_entry *entry, bool supposed);
 
 /* Fills seat_starts and seats, once in a round. */
 void plan_seat(struct plan_round *round);

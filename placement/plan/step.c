@@ -2,12 +2,14 @@
  *
  *   step    reached                                   pointless
  *   MOVE    `to` votes, `from` has no replica,        `to` cannot take it any more; `from` has none
- *           no joint configuration                    to give; a repair whose lost node is back
+ *           no joint configuration                    to give; a repair whose lost node is back;
+ *                                                     the range's rule has changed against it
  *   LEAD    `to` leads                                `to` has no voter, or should not lead now
  *   SPLIT   the range's span has changed              never
  *   MERGE   the neighbour is no more                  the span has changed: leaders ignore it
  *
- * What a person wants is not judged by whether a node should, only by whether it can. */
+ * What a person wants is not judged by whether a node should, only by whether it can. It waits for
+ * a target that is down, until that node is lost or is being removed. */
 #include "placement/plan/step.h"
 
 #include <inttypes.h>
@@ -31,6 +33,15 @@ static bool in_joint_configuration(const struct plan_range *range) {
     return false;
 }
 
+static enum plan_verdict judge_target(const struct plan_view *view, const struct plan_node *target,
+                                      char why[PLAN_REASON_BYTES_MAX]) {
+    if (target->state == PLAN_NODE_REMOVING)
+        return pointless(why, "node %" PRIu64 " is being removed", target->node_id);
+    if (plan_is_lost(view, target))
+        return pointless(why, "node %" PRIu64 " is lost", target->node_id);
+    return PLAN_STEP_UNDER_WAY;
+}
+
 static enum plan_verdict judge_move(const struct plan_view *view,
                                     const struct plan_operator *operator_, uint32_t range,
                                     char why[PLAN_REASON_BYTES_MAX]) {
@@ -44,15 +55,22 @@ static enum plan_verdict judge_move(const struct plan_view *view,
     bool votes = comes && comes->role == PLAN_VOTER;
     if ((!step->to || votes) && !leaves) return PLAN_STEP_REACHED;
     if (step->to && to == PLAN_NOWHERE) return pointless(why, "node %" PRIu64 " is gone", step->to);
-    if (!step->to || votes) return PLAN_STEP_UNDER_WAY;
+    const bool by_hand = operator_->scheduler == PLAN_BY_HAND;
+    if (!step->to && !by_hand && leaves->role == PLAN_VOTER && !plan_has_surplus(view, now))
+        return pointless(why, "its rules need this replica after all");
+    if (!step->to) return PLAN_STEP_UNDER_WAY;
+    if (votes) return judge_target(view, &view->nodes[to], why);
     if (step->from && !leaves)
         return pointless(why, "node %" PRIu64 " no longer has a replica", step->from);
     const struct plan_node *target = &view->nodes[to];
-    if (operator_->scheduler == PLAN_BY_HAND) return PLAN_STEP_UNDER_WAY;
+    if (by_hand) return judge_target(view, target, why);
     if (!target->alive || target->unfit)
         return pointless(why, "node %" PRIu64 " has stopped answering", step->to);
     if (target->state == PLAN_NODE_REMOVING)
         return pointless(why, "node %" PRIu64 " is being removed", step->to);
+    /* Only a repair may have had to ignore the rule. */
+    if (operator_->scheduler != PLAN_REPAIR && !plan_rule_allows(view, now, to, from))
+        return pointless(why, "its rule no longer allows node %" PRIu64, step->to);
     if (operator_->scheduler == PLAN_REPAIR && leaves && view->nodes[from].alive &&
         !view->nodes[from].unfit && view->nodes[from].state != PLAN_NODE_REMOVING)
         return pointless(why, "node %" PRIu64 " is back", step->from);
@@ -69,8 +87,8 @@ static enum plan_verdict judge_lead(const struct plan_view *view,
     const struct plan_replica *replica = plan_replica_at(&view->ranges[range], to);
     if (!replica || replica->role == PLAN_LEARNER)
         return pointless(why, "node %" PRIu64 " has no voting replica", node_id);
-    if (operator_->scheduler == PLAN_BY_HAND) return PLAN_STEP_UNDER_WAY;
     const struct plan_node *node = &view->nodes[to];
+    if (operator_->scheduler == PLAN_BY_HAND) return judge_target(view, node, why);
     if (!node->alive || node->unfit || node->state != PLAN_NODE_UP)
         return pointless(why, "node %" PRIu64 " should no longer lead", node_id);
     /* A drain takes an unfit heir if it has no other. */

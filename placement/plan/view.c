@@ -26,6 +26,17 @@ const struct plan_replica *plan_replica_at(const struct plan_range *range, uint3
     return NULL;
 }
 
+bool plan_is_lost(const struct plan_view *view, const struct plan_node *node) {
+    return node->unfit || (!node->alive && node->silent_ms >= view->settings.replace_after_ms);
+}
+
+bool plan_has_surplus(const struct plan_view *view, const struct plan_range *range) {
+    uint32_t voters = 0;
+    for (uint32_t i = 0; i < range->replica_count; i++)
+        voters += range->replicas[i].role == PLAN_VOTER;
+    return range->border.len == 0 && voters > view->rules[range->rule].replicas;
+}
+
 /* A log that is kept for an absent or full node may be as large as the range. It is not copied, and
  * must not block the repair that ends it. */
 uint64_t plan_new_replica_bytes(const struct plan_view *view, const struct plan_range *range) {

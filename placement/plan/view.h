@@ -8,6 +8,11 @@
 uint32_t plan_node_index(const struct plan_view *view, uint64_t node_id);
 /* NULL: it has no replica there. */
 const struct plan_replica *plan_replica_at(const struct plan_range *range, uint32_t node);
+/* It has been silent for the setting replace-after, or has forgotten what it promised. */
+bool plan_is_lost(const struct plan_view *view, const struct plan_node *node);
+/* It has more voters than its keys need. A range with a border has keys of a rule that it does not
+ * follow yet, so it has no surplus before it is split. */
+bool plan_has_surplus(const struct plan_view *view, const struct plan_range *range);
 /* The room that another replica of the range needs, for its rows and its log. */
 uint64_t plan_new_replica_bytes(const struct plan_view *view, const struct plan_range *range);
 

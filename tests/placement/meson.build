@@ -74,6 +74,7 @@ plan_test_sources = files(
   'plan/plan_sizes_test.c',
   'plan/plan_operators_test.c',
   'plan/plan_peers_test.c',
+  'plan/plan_protections_test.c',
   'plan/plan_relieve_test.c',
   'plan/plan_repair_test.c',
   'plan/plan_rules_test.c',

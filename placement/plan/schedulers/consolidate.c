@@ -37,7 +37,7 @@ static uint64_t merged_bytes_max(const struct plan_view *view, uint32_t wanted) 
 static bool is_ready(const struct plan_round *round, uint32_t range) {
     const struct plan_view *view = round->view;
     const struct plan_range *row = &view->ranges[range];
-    return row->border.len == 0 && row->merge_bytes_max >= view->settings.range_bytes / 2 &&
+    return row->merge_bytes_max >= view->settings.range_bytes / 2 &&
            view->now_ms - round->heats[range].span_ms >= view->settings.merge_after_ms &&
            plan_range_healthy(round, range);
 }

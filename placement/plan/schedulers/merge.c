@@ -27,7 +27,6 @@ static bool are_small_and_cold(const struct plan_round *round, uint32_t left) {
     uint64_t age_ms = view->settings.merge_after_ms;
     /* What was cut at the birth of the cluster waits for a load that may be yet to come. */
     if (a->span_version == 1 || b->span_version == 1) return false;
-    if (a->border.len > 0 || b->border.len > 0) return false;
     if (a->bytes + b->bytes > view->settings.merge_bytes || a->rule != b->rule) return false;
     if (would_split(a, a->bytes + b->bytes) || would_split(b, a->bytes + b->bytes)) return false;
     if (view->now_ms - heat[0].since_ms < age_ms || view->now_ms - heat[1].since_ms < age_ms)

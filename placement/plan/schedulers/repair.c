@@ -2,10 +2,12 @@
  *
  * A node is lost when it was silent for `replace_after_ms`, when it has forgotten what it promised,
  * or when a person removes it while it is away. Until then its replicas are waited for: a node that
- * restarts is not repaired away. Ranges that stand still when one more node fails come first.
+ * restarts is not repaired away. Ranges that stand still when one more node fails come first, and
+ * a repair takes the place of other operators on its range.
  *
  * After mass loss (loss.c) only what a person gives up (PLAN_NODE_REMOVING) is replaced. */
 #include <inttypes.h>
+#include <stdio.h>
 
 #include "placement/plan/schedulers.h"
 #include "placement/plan/target.h"
@@ -20,8 +22,11 @@ static bool is_lost(const struct plan_round *round, uint32_t node) {
     if (node == PLAN_NOWHERE) return true;
     const struct plan_node *row = &round->view->nodes[node];
     if (row->state == PLAN_NODE_REMOVING && !row->alive) return true;
-    if (round->planner->mass_loss) return false;
-    return row->unfit || (!row->alive && row->silent_ms >= round->view->settings.replace_after_ms);
+    return !round->planner->mass_loss && plan_is_lost(round->view, row);
+}
+
+static bool has_budget(const struct plan_round *round) {
+    return round->moves < round->view->settings.moves_max && round->searches < SEARCHES_MAX;
 }
 
 /* A rule that the range does not meet anyway, as after a typing error, blocks no repair. Data that
@@ -80,8 +85,9 @@ static void add(struct plan_round *round, uint32_t range, uint32_t voters, uint3
                  why);
 }
 
-/* The replica that a range misses least: a lost one, else where it is isolated worst, and of those
- * on the fullest node. Never the leader's. */
+/* The replica that a range misses least: a lost one, else one that has to leave its node anyway,
+ * else where it is isolated worst. Of those, one on a drained or unfit node, else on the fullest.
+ * Never the leader's. */
 static uint32_t least_missed(const struct plan_round *round, uint32_t range) {
     const struct plan_range *row = &round->view->ranges[range];
     uint32_t worst = PLAN_NOWHERE;
@@ -92,7 +98,8 @@ static uint32_t least_missed(const struct plan_round *round, uint32_t range) {
             continue;
         const struct plan_tally *tally = &round->tallies[node];
         double rank = (tally->has[PLAN_MEASURE_BYTES] + 1) / (tally->due[PLAN_MEASURE_BYTES] + 1);
-        rank = rank / (rank + 1) + plan_isolation(round, range, node, node);
+        rank = (rank / (rank + 1) + !tally->takes) / 2 + plan_isolation(round, range, node, node);
+        if (!tally->stays || !plan_rule_allows(round->view, row, node, node)) rank += 1e8;
         if (!plan_node_answers(round, node)) rank += 1e9;
         if (rank <= worst_rank) continue;
         worst = node;
@@ -108,8 +115,14 @@ static void remove_surplus(struct plan_round *round, uint32_t range, uint32_t vo
     if (from == PLAN_NOWHERE) return;
     uint32_t live = plan_live_voters(round, range) - plan_node_answers(round, from);
     if (live <= (voters - 1) / 2) return;
-    (void)plan_move(round, PLAN_REPAIR, range, PLAN_NOWHERE, from,
-                    "it has %" PRIu32 " replicas and needs %" PRIu32, voters, wanted);
+    if (!plan_move(round, PLAN_REPAIR, range, PLAN_NOWHERE, from,
+                   "it has %" PRIu32 " replicas and needs %" PRIu32, voters, wanted))
+        return;
+    /* A leader gives up its last spare voter only by force. A silent voter is no spare, and a rule
+     * for one replica was set with --force. */
+    const struct plan_range *row = &round->view->ranges[range];
+    plan_operators_of(round->planner, row->range_id)->operator_.force =
+        !plan_node_answers(round, from) || (wanted == 1 && row->rule != 0);
 }
 
 /* A learner that is left over, PLAN_NOWHERE: none. */
@@ -119,18 +132,72 @@ static uint32_t leftover(const struct plan_range *row) {
     return PLAN_NOWHERE;
 }
 
+/* ---- operators that stand in the way ---- */
+
+/* An operator keeps its range if it does the repair's work, or if a merge may have frozen a range.
+ * The leader ends such a merge within seconds, one way or the other. */
+static bool keeps_range(const struct plan_round *round, const struct plan_entry *entry,
+                        uint32_t range) {
+    const struct plan_step *step = &entry->operator_.steps[entry->operator_.at];
+    if (entry->operator_.scheduler == PLAN_REPAIR) return true;
+    if (step->kind == PLAN_STEP_MERGE)
+        return round->view->ranges[entry->range].leader != PLAN_NOWHERE;
+    if (step->kind != PLAN_STEP_MOVE || entry->range != range) return false;
+    if (!plan_node_answers(round, plan_node_index(round->view, step->to))) return false;
+    return !step->from || is_lost(round, plan_node_index(round->view, step->from));
+}
+
+/* Ends the operators that hold the range, but only if its repair can then begin at once. */
+static void displace(struct plan_round *round, uint32_t range, uint32_t lost) {
+    const struct plan_holders holders = plan_holders_of(round, range);
+    const uint64_t lost_id = lost == PLAN_NOWHERE ? 0 : round->view->nodes[lost].node_id;
+    struct plan_obstacles obstacles;
+    for (uint32_t i = 0; i < holders.count; i++)
+        if (keeps_range(round, holders.entries[i], range)) return;
+    for (uint32_t i = 0; i < holders.count; i++)
+        plan_suppose_ended(round, holders.entries[i], true);
+    const bool can_begin = !round->view->ranges[range].damaged && has_budget(round) &&
+                           plan_range_free_if_urgent(round, range, lost_id) &&
+                           find_target(round, range, lost, &obstacles) != PLAN_NOWHERE;
+    char why[PLAN_REASON_BYTES_MAX];
+    (void)snprintf(why, sizeof(why), "range %" PRIu64 " needs a repair first",
+                   round->view->ranges[range].range_id);
+    for (uint32_t i = 0; i < holders.count; i++) {
+        if (!can_begin) {
+            plan_suppose_ended(round, holders.entries[i], false);
+            continue;
+        }
+        plan_peers_follow(&round->peers, round->view, holders.entries[i], false);
+        plan_operators_end(round->planner, holders.entries[i], PLAN_CANCELLED, why);
+    }
+}
+
+/* ---- a range ---- */
+
+struct census {
+    uint32_t voters, live;
+    uint32_t lost; /* the node of one lost voter; PLAN_NOWHERE: none */
+};
+
+static struct census count_voters(const struct plan_round *round, const struct plan_range *row) {
+    struct census census = {.lost = PLAN_NOWHERE};
+    for (uint32_t i = 0; i < row->replica_count; i++) {
+        const uint32_t node = row->replicas[i].node;
+        if (row->replicas[i].role != PLAN_VOTER) continue;
+        census.voters++;
+        if (plan_node_answers(round, node))
+            census.live++;
+        else if (node != PLAN_NOWHERE && is_lost(round, node))
+            census.lost = node;
+    }
+    return census;
+}
+
 static void repair_range(struct plan_round *round, uint32_t range, bool urgent) {
     const struct plan_range *row = &round->view->ranges[range];
-    uint32_t wanted = round->view->rules[row->rule].replicas, voters = 0, live = 0;
-    uint32_t lost = PLAN_NOWHERE;
-    for (uint32_t i = 0; i < row->replica_count; i++) {
-        if (row->replicas[i].role != PLAN_VOTER) continue;
-        voters++;
-        if (plan_node_answers(round, row->replicas[i].node))
-            live++;
-        else if (row->replicas[i].node != PLAN_NOWHERE && is_lost(round, row->replicas[i].node))
-            lost = row->replicas[i].node;
-    }
+    const struct census census = count_voters(round, row);
+    const uint32_t wanted = round->view->rules[row->rule].replicas;
+    const uint32_t voters = census.voters, live = census.live, lost = census.lost;
     if (voters == 0) return; /* in a joint configuration, or its roles are yet to be reported */
     uint64_t lost_id = lost == PLAN_NOWHERE ? 0 : round->view->nodes[lost].node_id;
     if (urgent && live <= voters / 2)
@@ -140,11 +207,12 @@ static void repair_range(struct plan_round *round, uint32_t range, bool urgent) 
                      "admin unsafe-recover --help`",
                      live, voters);
     if (live <= voters / 2 || urgent != (live == voters / 2 + 1)) return;
-    if (!plan_range_free_if_urgent(round, range, lost_id) ||
-        round->moves >= round->view->settings.moves_max || round->searches >= SEARCHES_MAX)
-        return;
+    const bool has_surplus = plan_has_surplus(round->view, row);
+    if (round->busy[range] && !has_surplus && (lost != PLAN_NOWHERE || voters < wanted))
+        displace(round, range, lost);
+    if (!plan_range_free_if_urgent(round, range, lost_id) || !has_budget(round)) return;
     uint32_t extra = leftover(row);
-    if (voters > wanted)
+    if (has_surplus)
         remove_surplus(round, range, voters, wanted);
     else if (lost != PLAN_NOWHERE)
         replace(round, range, lost);

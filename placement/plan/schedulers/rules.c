@@ -175,8 +175,7 @@ void plan_rules(struct plan_round *round) {
             round->planner->next_ruled_range = i;
             break;
         }
-        if (view->ranges[i].border.len > 0 && plan_range_healthy(round, i))
-            split_at_border(round, i);
+        if (view->ranges[i].border.len > 0 && plan_range_free(round, i)) split_at_border(round, i);
         if (rule->spread_over == 0 && rule->replicas_level == 0 && rule->leader_level == 0)
             continue;
         if (!plan_range_healthy(round, i)) continue;

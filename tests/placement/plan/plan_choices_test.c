@@ -172,8 +172,8 @@ Test(plan_choices, rules_bring_replicas_and_leaders_to_their_place) {
 Test(plan_choices, a_range_is_split_at_a_border_once) {
     give(PLAN_RULES, "uuua", "123 124");
     given.ranges[0].border = given.ranges[1].border = TEXT("m");
-    expect_planned("1:S");
-    expect_planned("1:S");
+    expect_planned("1:S 2:S");
+    expect_planned("1:S 2:S");
     cr_assert_eq(given.planner->ended_total, 0);
 }
 
