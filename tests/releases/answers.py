@@ -9,12 +9,14 @@ import re
 import urllib.error
 import urllib.request
 
+import cards
 import cluster
 import etcd_api
 import http_port
 import ledgers
 import standbys
 from backups import Backup
+from ledger_rows import prove
 from servers import Servers, address_for, has, lines_of
 
 # In this order, on four nodes. SPARE has no replica of range 1, LEADER leads it, FOLLOWER does not.
@@ -32,7 +34,7 @@ ADMIN = """
     transfer --range 1 --to-node FOLLOWER; add-replica --range 1 --node SPARE
     remove-replica --range 1 --node LEADER; move-replica --range 1 --from SPARE --to LEADER
     split --key b; merge --key b; operators add split --range 1 --key c; operators list
-    node remove SPARE --no-wait; node undrain SPARE"""
+    node remove SPARE --no-wait; node undrain SPARE; schedulers pause balance-leaders --for 1h"""
 CLIENTS = """
     put k v; get k; get absent; scan; scan --count-only; watch k --after VERSION --limit 1
     write --add n_1; write --add n_1_max_0; delete k; top --once
@@ -71,6 +73,19 @@ DATA_VIEWS = ("keys?prefix=book", "key?key=book", "ledgers", "accounts?ledger=sh
               "entries?ledger=shop&id=seller", "pending?ledger=shop&id=ada",
               *(f"transfer?ledger=shop&id={transfer}"
                 for transfer in ("order", "ride", "fare", "too-much", "unused")))
+# These follow the commands of cards.py. SOUND is a version of the ledger `cards`.
+CARDS = """
+    ledger trial-balance cards; ledger trial-balance cards a; ledger transfers cards --with-pending
+    ledger entries cards ada --with-pending --with-transfers; ledger pending cards ada --at SOUND
+    ledger accounts cards --at SOUND; ledger counter-statement book; ledger counter-balance book
+    ledger key-outcome f; ledger transfer cards forged ada=-1.00 bank=1.00; ledger pause cards
+    ledger resume cards; put @ledger:cards/a:ada/available 1
+    ledger go-back cards --to SOUND --save SAVED --leave-out forged; ledger show cards forged
+    ledger import draft HISTORY --currency EUR --outside old-bank
+    ledger discard draft --dry-run; ledger discard draft --yes"""
+CARD_FEED = "feed run cards --to - --ledger cards --once"
+CARD_VIEWS = ("trial-balance?ledger=cards", "transfers?ledger=cards",
+              "changes?ledger=cards&id=promo", "transfer?ledger=cards&id=stay")
 COPIES = """
     backup run --to BACKUP --keep-history; put fed/a 1; put fed/a 2; delete fed/a
     backup run --to BACKUP --keep-history; backup list --from BACKUP; backup verify --from BACKUP
@@ -125,7 +140,8 @@ class Observer:
         self.words = {
             "LEADER": first["leader_node"], "SPARE": min({1, 2, 3, 4} - set(held)),
             "FOLLOWER": min(set(held) - {first["leader_node"]}), "LEDGER": servers.path("ledger"),
-            "NODE_ADDRESS": f"127.0.0.1:{servers.nodes[0].port}", "BACKUP": servers.path("backup")}
+            "NODE_ADDRESS": f"127.0.0.1:{servers.nodes[0].port}", "BACKUP": servers.path("backup"),
+            "SAVED": servers.path("saved")}
 
     def console_has_load(self):
         """Placement collects the nodes' activity once a second; until then lists are empty."""
@@ -152,8 +168,12 @@ class Observer:
             out = empty.must("restore", "--from", self.words["BACKUP"], "--json")
         self.note("json `restore --from BACKUP` ", json.loads(out))
 
-    def ledger(self):
+    def ledger_feed(self, command):
         """Each type of a feed's lines has fields of its own."""
+        for line in map(json.loads, self.servers.must(*command.split()).splitlines()):
+            self.note(f"json `{command}` {line.get('type', 'mark')} ", line)
+
+    def ledger(self):
         servers = self.servers
         self.words["HISTORY"] = ledgers.history_file(servers)
         servers.must(*LEDGER_FEED.split())
@@ -163,12 +183,24 @@ class Observer:
         ledgers.archive(servers, "seller")
         for line in [f"ledger {line}" for line in ledgers.LOOK_UPS] + lines_of(ACCOUNTS):
             self.command(line, "--json")
-        for line in map(json.loads, servers.must(*LEDGER_FEED.split()).splitlines()):
-            self.note(f"json `{LEDGER_FEED}` {line.get('type', 'mark')} ", line)
+        self.ledger_feed(LEDGER_FEED)
         for view in DATA_VIEWS:
             self.route("placement", servers.placement, f"/api/v1/{view}")
         for line in lines_of(DAMAGE):
             self.command(line, "--json")
+
+    def card_ledger(self):
+        servers = self.servers
+        servers.must(*CARD_FEED.split())
+        for line in cards.BOOKINGS + cards.REPORTS:
+            self.command(f"ledger {line}", "--json")
+        for view in CARD_VIEWS:
+            self.route("placement", servers.placement, f"/api/v1/{view}")
+        self.words["SOUND"] = prove(servers, "cards")["version"]
+        for line in lines_of(CARDS):
+            self.command(line, "--json")
+        self.ledger_feed(CARD_FEED)
+        self.command("ledger drop cards --yes", "--json")
 
     def standby(self):
         """A switch ends its primary, so both clusters are made for this."""
@@ -215,6 +247,8 @@ class Observer:
             self.timers_and_copies()
         if ledgers.exist():
             self.ledger()
+        if cards.exist():
+            self.card_ledger()
         for line in lines_of(ADMIN):
             self.command(f"admin {line}", "--json")
 

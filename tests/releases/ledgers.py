@@ -64,7 +64,7 @@ def history_file(servers: Servers) -> str:
     return str(path)
 
 
-def _answer(servers: Servers, line: str, *options: Any) -> Line:
+def answer(servers: Servers, line: str, *options: Any) -> Line:
     """The exit code and the JSON, without the sentences for people."""
     words = [history_file(servers) if word == "HISTORY" else word.replace("_", " ")
              for word in line.split()]
@@ -77,9 +77,9 @@ def _answer(servers: Servers, line: str, *options: Any) -> Line:
 
 
 def call(servers: Servers, line: str, *options: Any, code: int = 0) -> list[Line]:
-    answer = _answer(servers, line, *options)
-    assert answer["code"] == code, (line, answer)
-    return list(answer["lines"])
+    found = answer(servers, line, *options)
+    assert found["code"] == code, (line, found)
+    return list(found["lines"])
 
 
 def _feed(servers: Servers, name: str) -> list[Line]:
@@ -129,7 +129,7 @@ def leave_open(servers: Servers) -> Line:
                  *(f"account shop {account} --at {now}" for account in ACCOUNTS),
                  *(f"entries shop {account} --with-pending --until {now}" for account in ACCOUNTS)]
     return {"movements": movements, "feed": _feed(servers, "twin"),
-            "answers": {line: _answer(servers, line) for line in questions}}
+            "answers": {line: answer(servers, line) for line in questions}}
 
 
 def expect_every_kind(rows: list[list[Any]]) -> None:
@@ -140,7 +140,7 @@ def expect_every_kind(rows: list[list[Any]]) -> None:
 
 def expect_open(servers: Servers, opened: Line) -> None:
     for line, old in opened["answers"].items():
-        new = _answer(servers, line)
+        new = answer(servers, line)
         assert includes(new, old), (line, new, old)
 
 

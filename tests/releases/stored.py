@@ -17,8 +17,10 @@ import tempfile
 
 import grpc
 
+import cards
 import catalog
 import cluster
+import controls
 import copies
 import half_copies
 import ledgers
@@ -278,12 +280,18 @@ class Recorder:
             copy()
             if has("standby"):
                 self.leave_standby()
+        if cards.exist():
+            timers.leave_expiring_keys(servers)
+            cards.book(servers)
         contents["timers"] = timers.leave_open(servers)
         if ledgers.exist():
             ledgers.book(servers)
         self.fill(midway)
         if ledgers.exist():
             contents["shop"] = ledgers.leave_open(servers)
+        if cards.exist():
+            contents["cards"] = cards.leave_open(servers)
+            contents["rules"] = controls.leave(servers)
         timers.expect_open(servers, contents["timers"])
         copy()
         shutil.move(feed, servers.path(copies.FEED_FILES))
@@ -294,6 +302,9 @@ class Recorder:
         if ledgers.exist():
             half_copies.leave(servers)
             names += [ledgers.ARCHIVE, half_copies.EXPORT]
+        if cards.exist():
+            cards.stop_a_drop(servers)
+            controls.turn_on_safeguards(servers)
         return names
 
     def finish(self):

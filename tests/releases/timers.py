@@ -11,6 +11,10 @@ SEATS, TICKET = "a/seats", "z/ticket"
 LEASED = ("a/leased", "z/leased")
 PAYER, PAYEE, RECEIPT = "a/payer", "z/payee", "z/receipt"
 STOCK, DELISTED = "b/stock", "b/delisted"
+# Each key's times to live, put after put, and whether it outlives a year.
+EXPIRING = {"e/brief": ([TTL], False), "e/shortened": (["20000h", TTL], False),
+            "e/long": (["20000h"], True), "e/prolonged": ([TTL, "20000h"], True),
+            "e/made-lasting": ([TTL, None], True)}
 
 
 def _lines(servers, *command):
@@ -56,6 +60,20 @@ def _release_if_exists(servers, hold):
     must(servers, "delete", DELISTED)
     must(servers, "hold", "release", hold)
     assert int(must(servers, "get", STOCK)) == 0 and _exit_code(servers, "get", DELISTED) == 1
+
+
+def leave_expiring_keys(servers):
+    for key, (ttls, _) in EXPIRING.items():
+        for ttl in ttls:
+            must(servers, "put", key, "alive", *(["--ttl", ttl] if ttl else []))
+
+
+def expect_keys_a_year_older(servers):
+    lasting = {key for key, (_, lasts) in EXPIRING.items() if lasts}
+    cluster.wait_until("the keys expire", lambda: all(
+        _exit_code(servers, "get", key) == 1 for key in EXPIRING.keys() - lasting), 120, 0.2)
+    for key in lasting:
+        assert must(servers, "get", key).strip() == "alive"
 
 
 def leave_open(servers):

@@ -16,7 +16,9 @@ import zones
 
 sys.path.append(f"{cluster.ROOT}/tests/releases")
 try:
+    import cards
     import catalog
+    import controls
     import copies
     import journals
     import ledgers
@@ -32,10 +34,16 @@ MARKED = re.compile(rb"^@ledger:|\0j")
 class StoredCopies(unittest.TestCase):
     def for_each_release(self, check, archive="copies.tar.xz"):
         releases = catalog.having(archive)
-        self.assertIn("301efeee", releases)
+        self.assertIn("1651f303", releases)
         for release in releases:
             with self.subTest(release), stored.unpacked(release) as (servers, contents):
                 check(servers, contents)
+
+    def expect_ledgers(self, servers, contents, imported=False):
+        if "shop" in contents:
+            ledgers.settle(servers)
+        if "cards" in contents:
+            cards.settle(servers, imported)
 
     def expect_restored(self, servers, contents):
         for backup in copies.backups_of(servers):
@@ -47,8 +55,9 @@ class StoredCopies(unittest.TestCase):
                 self.assertEqual(stored.answers(new, contents["requests"]), contents["answers"])
                 self.assertEqual(stored.Client(new).rows(), contents["copied_rows"])
                 timers.settle(new, contents["timers"])
-                if "shop" in contents:
-                    ledgers.settle(new)
+                self.expect_ledgers(new, contents)
+                if "rules" in contents:
+                    controls.expect_access(new)
 
     def expect_continued(self, servers, contents):
         changes = contents["uncopied_changes"] + copies.make_changes(servers.start(), "today")
@@ -73,9 +82,11 @@ class StoredCopies(unittest.TestCase):
         servers.close()
         with stored.later_cluster() as new:
             new.must("import", export)
-            self.assertEqual(unmarked(stored.Client(new).rows()), unmarked(contents["copied_rows"]))
+            copied = [row for row in contents["copied_rows"]
+                      if bytes.fromhex(row[0]) != cards.PAUSED.encode()]
+            self.assertEqual(unmarked(stored.Client(new).rows()), unmarked(copied))
             journals.expect_copied(new)
-            ledgers.settle(new)
+            self.expect_ledgers(new, contents, imported=True)
 
     def expect_imported(self, servers, contents):
         if "shop" in contents:
@@ -99,8 +110,9 @@ class StoredCopies(unittest.TestCase):
             self.assertEqual(stored.answers(second, contents["requests"]), contents["answers"])
             self.assertIn(contents["audited_prefix"], str(second.admin("audit", "list")))
             timers.settle(second, contents["timers"])
-            if "shop" in contents:
-                ledgers.settle(second)
+            self.expect_ledgers(second, contents)
+            if "rules" in contents:
+                controls.expect_access(second)
 
     def test_the_standby_serves_its_moment_follows_and_takes_over(self):
         self.for_each_release(self.expect_taken_over, "standby.tar.xz")
@@ -110,6 +122,16 @@ class StoredCopies(unittest.TestCase):
 
     def test_backups_and_feeds_continue_without_a_gap(self):
         self.for_each_release(self.expect_continued)
+
+    def test_the_rules_come_back_with_the_backup_of_placement(self):
+        with stored.unpacked("1651f303") as (servers, contents):
+            plain, _ = copies.backups_of(servers)
+            state, directory = servers.path("extracted"), servers.path("placement")
+            servers.must("backup", "extract-placement", "--from", plain.url, "--to", state)
+            shutil.rmtree(directory)
+            code, _, error = cluster.run(["placement", "--restore", state, "--data-dir", directory])
+            self.assertEqual(code, 0, error)
+            controls.expect_rules(servers.start(), contents["rules"])
 
     def test_the_export_imports(self):
         self.for_each_release(self.expect_imported)

@@ -14,6 +14,7 @@ import zones
 sys.path.append(f"{cluster.ROOT}/tests/releases")
 try:
     import catalog
+    import controls
     import journals
     import stored
     import timers
@@ -97,6 +98,16 @@ class StoredClusters(unittest.TestCase):
                     self.expect_audited(servers, contents["audited_prefix"])
                 self.expect_new_write_once(servers)
                 self.expect_loss_is_seen(servers, contents)
+
+    def test_stored_permissions_safeguards_and_rules_are_honoured(self):
+        with stored.unpacked("1651f303") as (servers, contents):
+            controls.expect_access(servers.start())
+            controls.expect_safeguards(servers)
+            controls.expect_rules(servers, contents["rules"])
+
+    def test_stored_keys_expire_by_their_last_put_a_year_later(self):
+        with stored.unpacked("1651f303", age_ms=stored.YEAR_MS) as (servers, _):
+            timers.expect_keys_a_year_older(servers.start())
 
     def test_stored_holds_lapse_with_their_steps_a_year_later(self):
         with stored.unpacked("72be4605", age_ms=stored.YEAR_MS) as (servers, _):

@@ -38,7 +38,7 @@ class Interfaces(unittest.TestCase):
 
     def test_every_release_has_left_its_facts(self):
         self.assertLessEqual(
-            {"d9f6cc8c", "747247ff", "019a49df", "3931f12e", "72be4605", "301efeee"},
+            {"d9f6cc8c", "747247ff", "019a49df", "3931f12e", "72be4605", "301efeee", "1651f303"},
             set(catalog.RELEASES))
         for release in catalog.RELEASES:
             for part in ("flags", "protos", "names", "answers"):

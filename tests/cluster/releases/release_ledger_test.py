@@ -14,6 +14,7 @@ from backups import Backup
 
 sys.path.append(f"{cluster.ROOT}/tests/releases")
 try:
+    import cards
     import catalog
     import half_copies
     import ledgers
@@ -27,7 +28,7 @@ RELEASES = catalog.having(pair.FILE)  # ledgers came with the same release
 
 class StoredLedgers(unittest.TestCase):
     def setUp(self):
-        self.assertIn("301efeee", RELEASES)
+        self.assertIn("1651f303", RELEASES)
 
     def expect_permission(self, servers):
         """The stored role allows transfers, but no change of terms."""
@@ -48,6 +49,17 @@ class StoredLedgers(unittest.TestCase):
                 ledgers.expect_unarchived(servers, contents["shop"])
                 ledgers.settle(servers)
                 self.expect_permission(servers)
+
+    def test_changed_authorizations_repairs_pauses_and_drops_go_on(self):
+        with stored.unpacked("1651f303") as (servers, contents):
+            cards.expect_open(servers.start(), contents["cards"])
+            self.assertEqual(stored.Client(servers).rows(), contents["rows"])
+            cards.settle(servers)
+            cards.finish_drop(servers)
+
+    def test_an_extended_authorization_outlives_its_first_deadline(self):
+        with stored.unpacked("1651f303", stored.YEAR_MS) as (servers, _):
+            cards.expect_a_year_older(servers.start())
 
     def test_half_made_copies_stay_closed_until_they_are_finished(self):
         for release in RELEASES:
