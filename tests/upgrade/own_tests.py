@@ -12,7 +12,7 @@ from typing import Any
 
 import cluster
 
-RELEASE = "301efeee"
+RELEASE = "1651f303"
 ROOT = pathlib.Path(cluster.ROOT)
 BUILD = pathlib.Path(cluster.BIN).parents[1]
 TREE = ROOT / "build/upgrade-test" / RELEASE / "tree"
@@ -21,6 +21,7 @@ PATTERNS = ("clients/*", "commands/*", "ledger/shell", "leases/payments")
 # The tests also run the release's examples, and the programs in its manual.
 RELEASED = ("tests", "bench", "examples", "docs", "README.md", "clients/go/*_test.go")
 C_PROGRAMS = {"examples/transfer": ["transfer.c"], "tests/clients/c/driver": ["driver.c"],
+              "tests/clients/c/cards": ["cards.c"], "tests/clients/c/fields": ["fields.c"],
               "tests/clients/c/calls": ["accounts.c", "calls.c", "idempotency.c", "leases.c",
                                         "ledger.c"]}
 # A test may run a whole suite in another language, so this finds the failures of Criterion,
@@ -42,14 +43,7 @@ NOT_RUN = {"commands/reference_test.py":
            "it compares the release's generated pages with the program, so each addition fails it"}
 # Only for a case that asserts a wrong result, since corrected, or that reaches into a client's
 # private parts. Any other failure is a break of compatibility: mend this tree.
-EXCUSES: list[Excuse] = [
-    Excuse("tests/cluster/commands/export_test.py", ("test_files_as_people_save_them",),
-           "it expects import to refuse UTF-16 with a byte order mark"),
-    Excuse("tests/cluster/leases/payments_test.py", ("test_a_key_that_is_used_again_is_explained",),
-           "it expects the advice to use a new key, which could pay twice"),
-    Excuse("tests/cluster/clients/ended_test.py", ("test_commands",),
-           "it expects a held lock to be listed as a watch"),
-]
+EXCUSES: list[Excuse] = []
 
 
 def link_entries(source: pathlib.Path, target: pathlib.Path) -> None:

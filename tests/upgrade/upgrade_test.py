@@ -29,7 +29,8 @@ from own_tests import RELEASE as LAST_RELEASE, own_tests
 from spread import spread
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-CLUSTER_VERSIONS = {"747247ff": 4, "019a49df": 5, "3931f12e": 6, "72be4605": 7, "301efeee": 8}
+CLUSTER_VERSIONS = {"747247ff": 4, "019a49df": 5, "3931f12e": 6, "72be4605": 7, "301efeee": 8,
+                    "1651f303": 9}
 LEASES_VERSION = 5
 ELECTION_TIMEOUT_VERSION = 5  # placement has had that flag since
 PATIENCE_S = 120
