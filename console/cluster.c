@@ -196,6 +196,7 @@ void console_status_renew(struct console_status *status, const struct console_co
     take_status(collector->driver, now_us, status);
     complete_nodes(collector, now_us, status);
     add_members(collector->driver, now_us, status);
+    placement_inspect_node_names(collector->driver, json_add_array(status->json, "node_names"));
     if (leads)
         placement_inspect_availability(collector->driver,
                                        json_add_object(status->json, "availability"));
@@ -230,6 +231,7 @@ void console_add_overview(const struct console_status *status, cJSON *object) {
                                         "replication_factor",
                                         "members",
                                         "node_count",
+                                        "node_names",
                                         "nodes_alive",
                                         "range_count",
                                         "ranges_without_leader",

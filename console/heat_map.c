@@ -1,5 +1,7 @@
 #include "base/assert.h"
+#include "base/memory.h"
 #include "console/history.h"
+#include "range/protocol/descriptor.h"
 
 #define HOTTEST_MAX 8u
 #define OWN_ROW_SHARE_MIN 0.02
@@ -8,7 +10,8 @@ _Static_assert(CONSOLE_HEAT_ROWS_MIN > 2 * HOTTEST_MAX, "each own row also cuts 
 
 struct heat_map {
     const struct console_heat_query *query;
-    struct key_counts keys; /* of all columns together */
+    struct key_counts keys;                    /* of all columns together */
+    struct placement_whereabouts *whereabouts; /* of each key; owned */
     double operations;
     uint32_t hottest_count, hottest[HOTTEST_MAX]; /* places among the keys, the hottest first */
     uint32_t row_count, row_starts[CONSOLE_HEAT_ROWS_MAX + 1]; /* likewise; one more for the end */
@@ -47,6 +50,43 @@ static void find_hottest(struct heat_map *map) {
     }
 }
 
+/* ---- ranges ---- */
+
+/* Whether longer keys that begin with this one are counted under it. */
+static bool is_prefix(const struct key_count *item) {
+    if (item->len == KEY_COUNT_BYTES_MAX) return true;
+    uint8_t longer[KEY_COUNT_BYTES_MAX] = {0};
+    memcpy(longer, item->key, item->len);
+    return range_key_label(slice_make(longer, item->len + 1U)).len == item->len;
+}
+
+static void locate_keys(struct heat_map *map) {
+    map->whereabouts = memory_alloc((map->keys.count + 1) * sizeof(map->whereabouts[0]));
+    for (uint32_t i = 0; i < map->keys.count; i++) {
+        const struct key_count *item = &map->keys.items[i];
+        map->whereabouts[i] =
+            map->query->locate(map->query->ctx, key_count_key(item), is_prefix(item));
+    }
+}
+
+/* Behind the last range of a key, in key order. */
+static uint32_t end_of(const struct placement_whereabouts *whereabouts) {
+    return whereabouts->first + whereabouts->count;
+}
+
+/* The key shares no range with the key before it. */
+static bool begins_range(const struct heat_map *map, uint32_t at) {
+    return at > 0 && map->whereabouts[at].count > 0 &&
+           map->whereabouts[at].first >= end_of(&map->whereabouts[at - 1]);
+}
+
+static uint32_t count_borders(const struct heat_map *map) {
+    uint32_t count = 0;
+    for (uint32_t at = 0; at < map->keys.count; at++)
+        count += begins_range(map, at);
+    return count;
+}
+
 /* ---- rows ---- */
 
 static bool has_own_row(const struct heat_map *map, uint32_t at) {
@@ -56,12 +96,17 @@ static bool has_own_row(const struct heat_map *map, uint32_t at) {
     return false;
 }
 
+/* The borders of ranges cut rows if that takes at most half of them. */
 static void cut_rows(struct heat_map *map) {
     uint32_t count = map->keys.count, shared_rows = map->query->rows_max - 2 * HOTTEST_MAX;
+    const uint32_t borders = count_borders(map);
+    const bool at_borders = borders <= shared_rows / 2;
+    if (at_borders) shared_rows -= borders;
     uint32_t each = count <= map->query->rows_max ? 1 : (count + shared_rows - 1) / shared_rows;
     for (uint32_t at = 0; at < count; at++) {
         bool begins = at == 0 || at - map->row_starts[map->row_count - 1] == each ||
-                      has_own_row(map, at) || has_own_row(map, at - 1);
+                      has_own_row(map, at) || has_own_row(map, at - 1) ||
+                      (at_borders && begins_range(map, at));
         if (!begins) continue;
         ASSERT_CMP(map->row_count, <, map->query->rows_max);
         map->row_starts[map->row_count++] = at;
@@ -75,6 +120,17 @@ static struct slice last_key_of(const struct heat_map *map, uint32_t row) {
 
 /* ---- JSON ---- */
 
+/* The range and the leader are 0 if the row's keys lie in several ranges. */
+static void add_ranges_of_row(const struct heat_map *map, uint32_t row, cJSON *object) {
+    const struct placement_whereabouts *first = &map->whereabouts[map->row_starts[row]];
+    const struct placement_whereabouts *last = &map->whereabouts[map->row_starts[row + 1] - 1];
+    const uint32_t ranges = end_of(last) > first->first ? end_of(last) - first->first : 0;
+    json_add_bool(object, "begins_range", begins_range(map, map->row_starts[row]));
+    json_add_u64(object, "ranges", ranges);
+    json_add_u64(object, "range", ranges == 1 ? first->range_id : 0);
+    json_add_u64(object, "leader_node", ranges == 1 ? first->leader_node : 0);
+}
+
 static void add_rows(const struct heat_map *map, cJSON *list) {
     for (uint32_t row = 0; row < map->row_count; row++) {
         uint32_t first = map->row_starts[row];
@@ -83,6 +139,7 @@ static void add_rows(const struct heat_map *map, cJSON *list) {
         json_add_escaped(object, "last", last_key_of(map, row));
         json_add_u64(object, "keys", map->row_starts[row + 1] - first);
         json_add_bool(object, "hot", has_own_row(map, first));
+        add_ranges_of_row(map, row, object);
     }
 }
 
@@ -96,6 +153,11 @@ static void add_hottest(const struct heat_map *map, cJSON *list) {
         json_add_escaped(object, "key", key_count_key(item));
         json_add_u64(object, "operations", rounded(item->own));
         json_add_u64(object, "row", row);
+        const struct placement_whereabouts *whereabouts = &map->whereabouts[map->hottest[i]];
+        json_add_u64(object, "range", whereabouts->range_id);
+        json_add_u64(object, "ranges", whereabouts->count);
+        json_add_u64(object, "leader_node", whereabouts->leader_node);
+        json_add_escaped_or_null(object, "leader_name", whereabouts->leader_name);
     }
 }
 
@@ -122,6 +184,7 @@ void console_heat_map(const struct console_selection *selection,
     struct heat_map map = {.query = query};
     ASSERT(query->rows_max >= CONSOLE_HEAT_ROWS_MIN && query->rows_max <= CONSOLE_HEAT_ROWS_MAX);
     gather_keys(&map, selection);
+    locate_keys(&map);
     find_hottest(&map);
     cut_rows(&map);
     json_add_bool(object, "restricted", !rpc_viewer_sees_all(&query->viewer));
@@ -131,5 +194,6 @@ void console_heat_map(const struct console_selection *selection,
     cJSON *columns = json_add_array(object, "columns");
     for (uint32_t i = 0; i < selection->count; i++)
         add_column(&map, selection->columns[i], columns);
+    memory_free(map.whereabouts);
     key_counts_done(&map.keys);
 }

@@ -17,6 +17,7 @@
 #include "base/json.h"
 #include "base/telemetry/metrics.h"
 #include "console/node_history.h"
+#include "placement/report/inspect.h"
 #include "range/activity.h"
 #include "rpc/security/viewer.h"
 
@@ -69,7 +70,8 @@ uint64_t console_latency_quantile(const uint64_t buckets[METRIC_HISTOGRAM_BUCKET
                                   double quantile);
 
 /* heat_map.c: columns of the history as a heat map: the keys that were used, in rows of equally
- * many. A key that is much hotter than the others has a row of its own. */
+ * many. A key that is much hotter than the others has a row of its own. Unless the ranges are
+ * many, no row crosses from one range into the next. */
 
 #define CONSOLE_HEAT_ROWS_MIN 32u
 #define CONSOLE_HEAT_ROWS_MAX 128u
@@ -80,6 +82,9 @@ struct console_heat_query {
     struct slice first, last; /* keys, both included; `last` empty: to the end */
     uint32_t rows_max;
     uint64_t wall_offset_ms; /* makes Unix time of the history's */
+    /* As placement_inspect_keys. */
+    struct placement_whereabouts (*locate)(const void *ctx, struct slice key, bool is_prefix);
+    const void *ctx;
 };
 
 /* Adds restricted, operations, rows, hottest and columns (docs/reference/console-api.md). Sorts the

@@ -134,12 +134,18 @@ static void answer_node_history(struct console_call *call) {
     }
 }
 
+static struct placement_whereabouts locate(const void *driver, struct slice key, bool is_prefix) {
+    return placement_inspect_keys(driver, key, is_prefix);
+}
+
 static void answer_heat_map(struct console_call *call) {
     static const char *const kinds[RANGE_OPERATIONS + 1] = {
         [RANGE_WRITES] = "writes", [RANGE_READS] = "reads"};
     const struct console_bounds rows = {CONSOLE_HEAT_ROWS_MIN, CONSOLE_HEAT_ROWS_MAX, 96};
     struct console_heat_query query = {.viewer = call->viewer,
-                                       .wall_offset_ms = call->wall_offset_ms};
+                                       .wall_offset_ms = call->wall_offset_ms,
+                                       .locate = locate,
+                                       .ctx = call->collector->driver};
     struct console_selection selection;
     struct buf first = {0}, last = {0};
     console_key(&call->parameters, "first", &first);

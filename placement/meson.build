@@ -45,6 +45,7 @@ placement_sources = files(
   'service/late_nodes.c',
   'service/leadership.c',
   'service/members.c',
+  'service/node_names.c',
   'service/pauses.c',
   'service/planning.c',
   'service/plaintext.c',

@@ -1,6 +1,6 @@
 /* `flotilla admin ranges`, `hot` and `rules check`: three views of the pages of ranges that
  * placement gives (placement/report/admin_ranges.c). As JSON: {ranges: [as there], total
- * (unfiltered)}. */
+ * (unfiltered)}. `hot` adds the hottest keys (admin_hot.h). */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,7 +10,9 @@
 #include "base/table.h"
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
+#include "cmd/admin/admin_hot.h"
 #include "cmd/admin/notes.h"
+#include "cmd/admin/print.h"
 #include "cmd/commands.h"
 #include "cmd/kv/kv.h"
 #include "program/common.h"
@@ -57,9 +59,12 @@ static const struct config_table list_table = {
 
 static const struct config_table hot_table = {
     .command = "admin hot",
-    .synopsis = "Lists the ranges with the most reads and writes, and shows when one key gets "
-                "nearly all of them, in which case a split does not help.",
-    .examples = "  flotilla admin hot --watch\n",
+    .synopsis =
+        "Lists the ranges with the most reads and writes, and the hottest keys of the last 30 "
+        "seconds with their range and its leader. Keys are grouped up to their second slash. It "
+        "shows only keys that you may read.",
+    .examples = "  flotilla admin hot\n"
+                "  flotilla admin hot --leader db3 --watch\n",
     TABLE_OPTIONS(hot_options),
 };
 
@@ -85,6 +90,8 @@ struct listing {
     const struct config_table *table;
     struct ranges_options options;
     struct admin_asker asker;
+    struct top_asker console;      /* only `hot` has dialled it */
+    struct placement_report nodes; /* for their names */
     enum order order;
     uint64_t node, leader; /* 0: any */
     struct row *rows;
@@ -169,7 +176,18 @@ static bool read_pages(struct listing *listing) {
     return listing->asker.status == STATUS_OK;
 }
 
-static void add_row(struct table *table, const cJSON *range, struct buf *notes) {
+/* Only the table needs them. */
+static bool read_names(struct listing *listing) {
+    struct admin_asker *asker = &listing->asker;
+    if (listing->options.json) return true;
+    if (!admin_ask(asker, &(struct placement_admin_request){.what = PLACEMENT_ADMIN_NODES}))
+        return false;
+    placement_report_decode_nodes(&listing->nodes, asker->json);
+    return true;
+}
+
+static void add_row(struct table *table, const struct placement_report *nodes, const cJSON *range,
+                    struct buf *notes) {
     const cJSON *node = admin_first(range, "nodes"), *role = admin_first(range, "roles");
     uint64_t id = admin_number(range, "id"), leader = admin_number(range, "leader_node");
     uint64_t bytes = admin_number(range, "bytes"); /* 0 until the first flush */
@@ -177,10 +195,13 @@ static void add_row(struct table *table, const cJSON *range, struct buf *notes) 
     table_add_number(table, id);
     table_add(table, bound_of(range, "start", &cell));
     table_add(table, bound_of(range, "end", &cell));
-    table_add_number(table, leader ? leader : UINT64_MAX);
+    buf_clear(&cell);
+    buf_printf(&cell, "%s", leader ? placement_report_word(nodes, leader).text : "-");
+    table_add(table, slice_from_buf(&cell));
     buf_clear(&cell);
     for (; node && cJSON_IsString(role); node = node->next, role = role->next) {
-        buf_printf(&cell, "%s%.0f", cell.len ? "," : "", node->valuedouble);
+        buf_printf(&cell, "%s%s", cell.len ? "," : "",
+                   placement_report_word(nodes, (uint64_t)node->valuedouble).text);
         if (strcmp(role->valuestring, "voter") != 0) buf_printf(&cell, "(%s)", role->valuestring);
     }
     table_add(table, slice_from_buf(&cell));
@@ -208,13 +229,13 @@ static void add_row(struct table *table, const cJSON *range, struct buf *notes) 
 static void print_table(const struct listing *listing, size_t shown) {
     static const struct table_column columns[] = {
         {"ID", TABLE_NUMBER},       {"START", TABLE_KEY},      {"END", TABLE_KEY},
-        {"LEADER", TABLE_NUMBER},   {"NODES", TABLE_TEXT},     {"SIZE", TABLE_NUMBER},
+        {"LEADER", TABLE_TEXT},     {"NODES", TABLE_TEXT},     {"SIZE", TABLE_NUMBER},
         {"WRITES/S", TABLE_NUMBER}, {"READS/S", TABLE_NUMBER}, {0},
     };
     struct table table = {.columns = columns};
     struct buf out = {0}, notes = {0};
     for (size_t i = 0; i < shown; i++)
-        add_row(&table, listing->rows[i].range, &notes);
+        add_row(&table, &listing->nodes, listing->rows[i].range, &notes);
     table_print_take(&table, &out);
     buf_append(&out, slice_from_buf(&notes));
     if (listing->table == &check_table && shown == 0)
@@ -226,6 +247,24 @@ static void print_table(const struct listing *listing, size_t shown) {
     buf_done(&notes);
 }
 
+static bool is_listed(const void *ctx, uint64_t range_id) {
+    const struct listing *listing = ctx;
+    for (size_t i = 0; i < listing->count; i++)
+        if (admin_number(listing->rows[i].range, "id") == range_id) return true;
+    return false;
+}
+
+static struct admin_hot_filter key_filter(const struct listing *listing) {
+    return (struct admin_hot_filter){listing->node || listing->leader ? is_listed : NULL, listing};
+}
+
+static void print_keys(struct listing *listing) {
+    struct buf out = {0};
+    admin_hot_print_keys(&listing->console, key_filter(listing), &out);
+    admin_write(stdout, slice_from_buf(&out));
+    buf_done(&out);
+}
+
 static void print_rows(struct listing *listing) {
     const struct ranges_options *options = &listing->options;
     size_t shown =
@@ -233,6 +272,7 @@ static void print_rows(struct listing *listing) {
     if (!options->json) {
         print_table(listing, shown);
         if (listing->table == &check_table) admin_note_locations(&listing->asker, NULL);
+        if (listing->table == &hot_table) print_keys(listing);
         return;
     }
     cJSON *json = json_object(), *list = json_add_array(json, "ranges");
@@ -240,11 +280,13 @@ static void print_rows(struct listing *listing) {
         ASSERT(cJSON_AddItemReferenceToArray(list, listing->rows[i].range));
     json_add_u64(json, "total", listing->total);
     if (listing->table == &check_table) admin_note_locations(&listing->asker, json);
+    if (listing->table == &hot_table)
+        admin_hot_add_keys(&listing->console, key_filter(listing), json);
     common_print_json_take(json);
 }
 
 static int list_once(struct listing *listing) {
-    bool read = read_pages(listing);
+    bool read = read_names(listing) && read_pages(listing);
     bool violated = read && listing->table == &check_table && listing->count > 0;
     if (read) {
         qsort(listing->rows, listing->count, sizeof(listing->rows[0]), compare_rows);
@@ -279,6 +321,9 @@ static int list_all(struct listing *listing) {
     if (!admin_find_node(&listing->asker, options->node, &listing->node) ||
         !admin_find_node(&listing->asker, options->leader, &listing->leader))
         return CMD_FAILED;
+    if (listing->table == &hot_table)
+        top_asker_init(&listing->console, listing->asker.loop, options->placement,
+                       options->timeout_ms);
     do {
         exit_code = list_once(listing);
     } while (admin_watch_again(listing->asker.loop, options->watch, options->json));
@@ -294,7 +339,9 @@ static int run(const struct command_args *args) {
     if (load != COMMON_GO_ON) return load;
     if (admin_asker_init(&listing.asker, table->command, options->placement, options->timeout_ms))
         exit_code = list_all(&listing);
+    top_asker_done(&listing.console);
     admin_asker_done(&listing.asker);
+    placement_report_done(&listing.nodes);
     memory_free(listing.rows);
     config_free_values(table, options);
     return exit_code;

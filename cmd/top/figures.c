@@ -38,6 +38,12 @@ static const struct placement_field load_fields[] = {
 };
 static const struct placement_shape load_shape = PLACEMENT_SHAPE(struct top_load, load_fields);
 
+static const struct placement_field name_fields[] = {
+    {PLACEMENT_VALUE(struct top_node_name, id)},
+    {PLACEMENT_VALUE(struct top_node_name, name)},
+};
+static const struct placement_shape name_shape = PLACEMENT_SHAPE(struct top_node_name, name_fields);
+
 static const struct placement_field overview_fields[] = {
     {PLACEMENT_VALUE(struct top_overview, cluster_id)},
     {PLACEMENT_VALUE(struct top_overview, member_leads)},
@@ -52,6 +58,7 @@ static const struct placement_field overview_fields[] = {
     {PLACEMENT_VALUE(struct top_overview, data_bytes)},
     {PLACEMENT_VALUE(struct top_overview, operators)},
     {PLACEMENT_OBJECT(struct top_overview, load, load_shape)},
+    {PLACEMENT_LIST(struct top_overview, node_names, node_name_count, name_shape)},
 };
 static const struct placement_shape overview_shape =
     PLACEMENT_SHAPE(struct top_overview, overview_fields);
@@ -106,24 +113,34 @@ static const struct placement_shape ranges_shape =
     PLACEMENT_SHAPE(struct top_ranges, ranges_fields);
 
 static const struct placement_field key_fields[] = {
-    {PLACEMENT_VALUE(struct top_key, key)},
-    {PLACEMENT_VALUE(struct top_key, operations)},
+    {PLACEMENT_VALUE(struct top_key, key)},         {PLACEMENT_VALUE(struct top_key, operations)},
+    {PLACEMENT_VALUE(struct top_key, range)},       {PLACEMENT_VALUE(struct top_key, ranges)},
+    {PLACEMENT_VALUE(struct top_key, leader_node)}, {PLACEMENT_VALUE(struct top_key, leader_name)},
 };
 static const struct placement_shape key_shape = PLACEMENT_SHAPE(struct top_key, key_fields);
+
+static const struct placement_field column_fields[] = {
+    {PLACEMENT_VALUE(struct top_column, begin_ms)},
+    {PLACEMENT_VALUE(struct top_column, end_ms)},
+    {PLACEMENT_VALUE(struct top_column, nodes_missing)},
+};
+static const struct placement_shape column_shape =
+    PLACEMENT_SHAPE(struct top_column, column_fields);
 
 static const struct placement_field heat_map_fields[] = {
     {PLACEMENT_VALUE(struct top_heat_map, operations)},
     {PLACEMENT_VALUE(struct top_heat_map, restricted)},
     {PLACEMENT_LIST(struct top_heat_map, hottest, hottest_count, key_shape)},
+    {PLACEMENT_LIST(struct top_heat_map, columns, column_count, column_shape)},
 };
-static const struct placement_shape heat_map_shape =
+const struct placement_shape top_heat_map_shape =
     PLACEMENT_SHAPE(struct top_heat_map, heat_map_fields);
 
 static const struct placement_field figures_fields[] = {
     {PLACEMENT_OBJECT(struct top_figures, overview, overview_shape)},
     {PLACEMENT_OBJECT(struct top_figures, nodes, nodes_shape)},
     {PLACEMENT_OBJECT(struct top_figures, ranges, ranges_shape)},
-    {PLACEMENT_OBJECT(struct top_figures, heat_map, heat_map_shape)},
+    {PLACEMENT_OBJECT(struct top_figures, heat_map, top_heat_map_shape)},
 };
 const struct placement_shape top_figures_shape =
     PLACEMENT_SHAPE(struct top_figures, figures_fields);

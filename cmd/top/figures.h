@@ -37,6 +37,11 @@ struct top_load {
     uint64_t nodes_missing;
 };
 
+struct top_node_name {
+    uint64_t id;
+    const char *name;
+};
+
 struct top_overview {
     bool known;
     const char *cluster_id;
@@ -46,6 +51,8 @@ struct top_overview {
     size_t finding_count, note_count;
     struct placement_decimal nodes_alive, node_count, range_count, data_bytes, operators;
     struct top_load load;
+    const struct top_node_name *node_names;
+    size_t node_name_count;
 };
 
 struct top_activity {
@@ -77,6 +84,13 @@ struct top_ranges {
 struct top_key {
     const char *key;
     uint64_t operations;
+    struct placement_figure range;
+    uint64_t ranges, leader_node;
+    const char *leader_name;
+};
+
+struct top_column {
+    uint64_t begin_ms, end_ms, nodes_missing;
 };
 
 struct top_heat_map {
@@ -85,6 +99,8 @@ struct top_heat_map {
     bool restricted;
     const struct top_key *hottest;
     size_t hottest_count;
+    const struct top_column *columns;
+    size_t column_count;
 };
 
 /* Only the overview is known while no member of placement leads. */
@@ -95,6 +111,6 @@ struct top_figures {
     struct top_heat_map heat_map;
 };
 
-extern const struct placement_shape top_figures_shape;
+extern const struct placement_shape top_figures_shape, top_heat_map_shape;
 
 #endif

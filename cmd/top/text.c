@@ -6,9 +6,12 @@
 #include <wchar.h>
 
 #include "base/printable.h"
+#include "base/telemetry/key_counts.h"
 
 #define ESCAPE_BYTES 4 /* \xHH */
 #define WIDEST_COLUMNS 2u
+#define HEADING_COLUMNS 80
+#define OWN_ROWS "(idempotency keys, leases and holds)"
 
 static bool is_escape_beyond_ascii(const char *at) {
     return at[0] == '\\' && at[1] == 'x' && isxdigit((uint8_t)at[2]) && at[2] >= '8' &&
@@ -27,6 +30,26 @@ void top_append_text(struct buf *out, const char *escaped) {
     }
     printable_append(out, slice_from_buf(&bytes));
     buf_done(&bytes);
+}
+
+/* The heat map cuts long keys, so all reserved ones (txn/reserved.h) count as one run of 0xff. */
+static bool is_reserved(const char *escaped) {
+    static const char byte[] = "\\xff";
+    size_t count = 0;
+    for (; strncmp(escaped, byte, strlen(byte)) == 0; escaped += strlen(byte))
+        count++;
+    return count >= KEY_COUNT_BYTES_MAX;
+}
+
+void top_append_key(struct buf *out, const char *escaped) {
+    top_append_text(out, is_reserved(escaped) ? OWN_ROWS : escaped);
+}
+
+void top_print_heading(struct buf *out, bool colour, const char *text) {
+    if (colour)
+        buf_printf(out, "\n\033[7m%-*s\033[0m\n", HEADING_COLUMNS, text);
+    else
+        buf_printf(out, "\n%s\n", text);
 }
 
 /* A character that the locale does not know counts as wide, so that a line never overflows. */

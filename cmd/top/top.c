@@ -6,15 +6,14 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "base/memory.h"
 #include "cmd/admin/admin.h"
 #include "cmd/cli/terminal.h"
 #include "cmd/commands.h"
+#include "cmd/top/asker.h"
 #include "cmd/top/top.h"
 #include "program/common.h"
 #include "program/dial.h"
 #include "program/signals.h"
-#include "rpc/placement/console_service.h"
 
 #define KEY_POLL_US 50000u
 /* Of a screen: what the nodes leave to the other parts. */
@@ -64,56 +63,15 @@ struct answers {
 struct top {
     struct top_options options;
     struct rpc_loop *loop;
-    struct rpc_client **members;
-    uint32_t member_count, member; /* the second: who is asked */
-    struct screen *screen;         /* NULL: one frame is printed */
+    struct top_asker asker;
+    struct screen *screen; /* NULL: one frame is printed */
     bool ending;
-
-    /* The call under way. */
-    const struct rpc_client *asked; /* it ends the call before it is freed; others may be gone */
-    bool answered;
-    cJSON *answer;
-    struct buf error; /* why the last one failed; empty: it did not */
-    enum rpc_code code;
 
     struct answers last; /* that came; zeroed: none yet */
     uint64_t last_us;    /* when */
 };
 
 /* ---- asking ---- */
-
-static void dial_members(struct top *top) {
-    for (const char *at = top->options.placement; *at;) {
-        struct buf address = {0};
-        size_t len = strcspn(at, ",");
-        buf_printf(&address, "%.*s", (int)len, at);
-        top->members = memory_realloc(top->members, (top->member_count + 1) * sizeof(void *));
-        top->members[top->member_count] = rpc_client_new(top->loop, (const char *)address.data);
-        rpc_client_expect(top->members[top->member_count++], "placement");
-        buf_done(&address);
-        at += len + (at[len] == ',');
-    }
-}
-
-static void answered(void *ctx, const struct rpc_status *status, struct slice json) {
-    struct top *top = ctx;
-    struct slice why = status->text;
-    top->answered = true;
-    top->code = status->code;
-    buf_clear(&top->error);
-    if (status->code == RPC_OK) {
-        top->answer = cJSON_ParseWithLength((const char *)json.data, json.len);
-        if (top->answer) return;
-    }
-    if (status->code == RPC_OK ||
-        (status->code == RPC_UNIMPLEMENTED && status->reason != REASON_WRONG_PORT))
-        why = SLICE_LITERAL(
-            "this program cannot read its console API; check that their versions match");
-    bool away = status->code == RPC_UNAVAILABLE || status->code == RPC_DEADLINE_EXCEEDED;
-    if (!away) buf_printf(&top->error, "placement at %s: ", rpc_client_address(top->asked));
-    buf_printf(&top->error, "%.*s%s", (int)why.len, (const char *)why.data,
-               away ? " (check --placement)" : "");
-}
 
 static void draw(const struct top *top);
 
@@ -140,22 +98,19 @@ static void decode(struct answers *answers) {
 static bool ask(struct top *top, const struct rpc_console_query *query, const char *name,
                 struct answers *answers) {
     if (top->ending) return false;
-    top->answered = false;
-    top->asked = top->members[top->member];
-    rpc_console_ask(top->members[top->member], query, top->options.timeout_ms * 1000, answered,
-                    top);
-    while (!top->answered && !top->ending)
-        attend(top, &top->answered);
-    bool added = top->answer && cJSON_AddItemToObject(answers->json, name, top->answer);
-    top->answer = NULL;
+    struct top_asker *asker = &top->asker;
+    top_asker_send(asker, query);
+    while (!asker->answered && !top->ending)
+        attend(top, &asker->answered);
+    bool added = asker->answer && cJSON_AddItemToObject(answers->json, name, asker->answer);
+    asker->answer = NULL;
     return added;
 }
 
 static bool ask_member(struct top *top, struct answers *answers) {
     static const struct rpc_console_query overview = {"overview"};
     static const struct rpc_console_query nodes = {"nodes", 1, {{"limit", "500"}}};
-    static const struct rpc_console_query heat_map = {
-        "heat-map", 2, {{"seconds", "30"}, {"rows", "32"}}};
+    const struct rpc_console_query heat_map = top_keys_query("writes");
     char limit[24];
     (void)snprintf(limit, sizeof(limit), "%" PRIu64, top->options.ranges); /* it fits */
     const struct rpc_console_query ranges = {
@@ -173,7 +128,7 @@ static bool ask_member(struct top *top, struct answers *answers) {
 /* One attempt at each member, until one has the leader's word. False: none has answered. */
 static bool renew(struct top *top) {
     bool renewed = false;
-    for (uint32_t i = 0; i < top->member_count && !top->ending; i++) {
+    for (uint32_t i = 0; i < top->asker.member_count && !top->ending; i++) {
         struct answers answers = {.json = json_object()};
         if (ask_member(top, &answers)) {
             answers_done(&top->last);
@@ -184,9 +139,9 @@ static bool renew(struct top *top) {
         } else {
             answers_done(&answers);
         }
-        top->member = (top->member + 1) % top->member_count;
+        top_asker_try_next_member(&top->asker);
     }
-    if (renewed) buf_clear(&top->error);
+    if (renewed) buf_clear(&top->asker.error);
     return renewed;
 }
 
@@ -198,10 +153,10 @@ static void draw(const struct top *top) {
         .colour = terminal_takes_colour(STDOUT_FILENO),
         .nodes_max = lines > OTHER_LINES + NODES_SHOWN_MIN ? lines - OTHER_LINES : NODES_SHOWN_MIN};
     struct buf frame = {0};
-    if (top->error.len > 0) {
+    if (top->asker.error.len > 0) {
         buf_printf(&frame, "STALE for %" PRIu64 " s: ",
                    (rpc_loop_now_us(top->loop) - top->last_us) / 1000000);
-        json_append_escaped(&frame, slice_from_buf(&top->error));
+        json_append_escaped(&frame, slice_from_buf(&top->asker.error));
         buf_printf(&frame, "\n");
     }
     top_print_frame(&top->last.figures, style, &frame);
@@ -244,8 +199,9 @@ static void print_once(struct top *top) {
 static int show(struct top *top) {
     if (!renew(top)) {
         if (top->ending) return CMD_FAILED;
-        common_complain(top_table.command, &top->error);
-        bool denied = top->code == RPC_PERMISSION_DENIED || top->code == RPC_UNAUTHENTICATED;
+        common_complain(top_table.command, &top->asker.error);
+        bool denied =
+            top->asker.code == RPC_PERMISSION_DENIED || top->asker.code == RPC_UNAUTHENTICATED;
         return denied ? CMD_DENIED : CMD_FAILED;
     }
     if (top->options.once || top->options.json || !terminal_is_capable(STDOUT_FILENO))
@@ -261,15 +217,12 @@ static int run_top(const struct command_args *args) {
     if (exit_code != COMMON_GO_ON) return exit_code;
     top.loop = dial_loop_new();
     struct signals *signals = signals_watch(top.loop, signal_caught, &top);
-    dial_members(&top);
+    top_asker_init(&top.asker, top.loop, top.options.placement, top.options.timeout_ms);
     exit_code = show(&top);
     signals_free(signals);
-    for (uint32_t i = 0; i < top.member_count; i++)
-        rpc_client_free(top.members[i]);
+    top_asker_done(&top.asker);
     rpc_loop_free(top.loop);
-    memory_free(top.members);
     answers_done(&top.last);
-    buf_done(&top.error);
     config_free_values(&top_table, &top.options);
     return exit_code;
 }

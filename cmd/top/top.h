@@ -6,6 +6,7 @@
 
 #include "base/slice.h"
 #include "cmd/top/figures.h"
+#include "rpc/placement/console_service.h"
 
 /* screen.c: the terminal as a whole screen that is drawn again and again, and put back as it was.
  * Standard output must be a terminal; keys are read when standard input is one, too. */
@@ -32,8 +33,35 @@ char screen_key(const struct screen *screen);
 /* Appends a text in which \xHH stands for a byte. Printable UTF-8 becomes text again. Quotes,
  * backslashes and all else stay escaped, and a raw control character becomes so. */
 void top_append_text(struct buf *out, const char *escaped);
+/* Likewise, but the cluster's reserved keys are described in words. */
+void top_append_key(struct buf *out, const char *escaped);
+/* Appends an empty line and the heading of a table. With `colour`, it is a bar. */
+void top_print_heading(struct buf *out, bool colour, const char *text);
 /* How much of a line fits, in whole characters. Colours are its only escape sequences. */
 size_t top_fitting_bytes(struct slice line, uint32_t columns);
+
+/* hot_keys.c: the hottest keys, for `flotilla admin hot` too. */
+
+/* The question that a top_heat_map answers. `kind`: "writes" or "reads"; static. */
+struct rpc_console_query top_keys_query(const char *kind);
+
+struct top_coverage {
+    uint64_t ms;            /* in which placement's leader has asked the nodes */
+    uint64_t nodes_missing; /* the most that did not answer at one time */
+};
+
+struct top_coverage top_keys_coverage(const struct top_heat_map *heat_map);
+double top_key_per_s(const struct top_heat_map *heat_map, const struct top_key *key);
+double top_key_share(const struct top_heat_map *heat_map, const struct top_key *key); /* 0 to 1 */
+
+struct top_key_list {
+    uint32_t keys_max;
+    bool reads; /* the heat map is of reads */
+    bool colour;
+};
+
+/* Appends nothing if there are no keys. */
+void top_print_keys(const struct top_heat_map *heat_map, struct top_key_list list, struct buf *out);
 
 /* top_frame.c: one frame of `flotilla top`, as lines of text. */
 

@@ -2,20 +2,20 @@
 #include <stdio.h>
 
 #include "base/numbers.h"
-#include "base/telemetry/key_counts.h"
 #include "cmd/top/top.h"
 #include "placement/report/health.h"
+#include "placement/service/node_names.h"
 
 #define KEYS_SHOWN 3
-#define OWN_ROWS "(idempotency keys, leases and holds)"
 #define UNAVAILABLE_SHOWN 3
 #define REPLICAS_COLUMNS 9
 
-enum tone { PLAIN, HEADING, GOOD, DOUBTFUL, BAD };
+enum tone { PLAIN, GOOD, DOUBTFUL, BAD };
 
 struct frame {
     struct buf *out;
     struct top_style style;
+    const struct top_overview *overview; /* has the nodes' names */
 };
 
 struct cell {
@@ -24,7 +24,7 @@ struct cell {
 
 static void set_tone(const struct frame *frame, enum tone tone) {
     static const char *const codes[] = {
-        [PLAIN] = "0", [HEADING] = "7", [GOOD] = "32", [DOUBTFUL] = "33", [BAD] = "1;31"};
+        [PLAIN] = "0", [GOOD] = "32", [DOUBTFUL] = "33", [BAD] = "1;31"};
     if (frame->style.colour) buf_printf(frame->out, "\033[%sm", codes[tone]);
 }
 
@@ -40,10 +40,12 @@ static void print_field(const struct frame *frame, const char *text, const char 
     buf_printf(frame->out, "%s", after);
 }
 
-static void print_heading(const struct frame *frame, const char *text) {
-    buf_printf(frame->out, "\n");
-    print_in(frame, HEADING, text);
-    buf_printf(frame->out, "\n");
+static struct placement_node_word word_of(const struct frame *frame, uint64_t node_id) {
+    const struct top_overview *overview = frame->overview;
+    for (size_t i = 0; i < overview->node_name_count; i++)
+        if (overview->node_names[i].id == node_id)
+            return placement_node_word(node_id, slice_from_text(overview->node_names[i].name));
+    return placement_node_word(node_id, SLICE_EMPTY);
 }
 
 /* ---- figures; one that is not known is a dash ---- */
@@ -92,14 +94,14 @@ static void pad(const struct frame *frame, size_t used, size_t columns) {
     if (used < columns) buf_printf(frame->out, "%*s", (int)(columns - used), "");
 }
 
-/* As 1,2!,3, where the replica on node 2 is dead. Returns the columns that it has used. */
+/* As db1,db2!,db3, where the replica on db2 is dead. Returns the columns that it has used. */
 static size_t print_replicas(const struct frame *frame, const struct top_range *range) {
     struct buf text = {0};
     size_t used = 0;
     for (size_t i = 0; i < range->node_count; i++) {
         bool dead = i < range->live_count && range->live[i].known && !range->live[i].value;
         buf_clear(&text);
-        buf_printf(&text, "%" PRIu64 "%s%s", range->nodes[i], dead ? "!" : "",
+        buf_printf(&text, "%s%s%s", word_of(frame, range->nodes[i]).text, dead ? "!" : "",
                    i + 1 < range->node_count ? "," : "");
         used += text.len;
         print_in(frame, dead ? BAD : PLAIN, buf_text(&text));
@@ -108,18 +110,9 @@ static size_t print_replicas(const struct frame *frame, const struct top_range *
     return used;
 }
 
-/* The heat map cuts long keys, so all reserved ones (txn/reserved.h) count as one run of 0xff. */
-static bool is_reserved(const char *escaped) {
-    static const char byte[] = "\\xff";
-    size_t count = 0;
-    for (; strncmp(escaped, byte, strlen(byte)) == 0; escaped += strlen(byte))
-        count++;
-    return count >= KEY_COUNT_BYTES_MAX;
-}
-
 /* A range may begin or end among the reserved keys. */
 static void print_key(const struct frame *frame, const char *key, const char *after) {
-    top_append_text(frame->out, is_reserved(key) ? OWN_ROWS : key);
+    top_append_key(frame->out, key);
     buf_printf(frame->out, "%s", after);
 }
 
@@ -159,7 +152,10 @@ static void print_findings(const struct frame *frame, const struct top_finding *
     for (size_t i = 0; i < finding_count && i < frame->style.nodes_max; i++) {
         const struct top_finding *finding = &findings[i];
         print_in(frame, tone, sign);
-        if (finding->node) buf_printf(frame->out, "node %" PRIu64 " ", finding->node);
+        if (finding->node) {
+            buf_printf(frame->out, "node ");
+            print_field(frame, word_of(frame, finding->node).text, " ");
+        }
         print_field(frame, finding->what, ": ");
         print_field(frame, finding->advice, "\n");
     }
@@ -213,8 +209,8 @@ static void print_state(const struct frame *frame, const struct top_node *node) 
 
 static void print_nodes(const struct frame *frame, const struct top_nodes *answer) {
     size_t shown = min_u64(answer->count, frame->style.nodes_max);
-    print_heading(frame, "NODE STATE   LEADS WRITES/S READS/S    P99  CPU MEMORY   FREE NAME    "
-                         "          ");
+    top_print_heading(frame->out, frame->style.colour,
+                      "NODE STATE   LEADS WRITES/S READS/S    P99  CPU MEMORY   FREE NAME");
     for (size_t i = 0; i < shown; i++) {
         const struct top_node *node = &answer->nodes[i];
         const struct top_activity *activity = &node->activity;
@@ -231,45 +227,58 @@ static void print_nodes(const struct frame *frame, const struct top_nodes *answe
                    answer->total - shown);
 }
 
-static void print_keys(const struct frame *frame, const struct top_heat_map *heat_map) {
-    double total = (double)heat_map->operations;
-    bool restricted = heat_map->restricted;
-    if (total == 0) return;
-    struct buf heading = {0};
-    buf_printf(&heading, "%-80s",
-               restricted ? "SHARE MOST WRITTEN KEYS THAT YOU MAY READ, LAST 30 S"
-                          : "SHARE MOST WRITTEN KEYS, LAST 30 S");
-    print_heading(frame, (const char *)heading.data);
-    buf_done(&heading);
-    for (size_t i = 0; i < heat_map->hottest_count && i < KEYS_SHOWN; i++) {
-        const struct top_key *key = &heat_map->hottest[i];
-        buf_printf(frame->out, "%4.0f%% ", 100 * (double)key->operations / total);
-        print_key(frame, key->key, "\n");
+struct range_columns {
+    size_t leader, replicas;
+};
+
+static struct range_columns measure_ranges(const struct frame *frame,
+                                           const struct top_ranges *answer) {
+    struct range_columns columns = {strlen("LEADER"), REPLICAS_COLUMNS};
+    struct buf scratch = {0};
+    const struct frame trial = {.out = &scratch, .overview = frame->overview};
+    for (size_t i = 0; i < answer->count; i++) {
+        const struct top_range *range = &answer->ranges[i];
+        columns.leader = max_u64(columns.leader, strlen(word_of(frame, range->leader_node).text));
+        columns.replicas = max_u64(columns.replicas, print_replicas(&trial, range));
     }
+    buf_done(&scratch);
+    return columns;
+}
+
+static size_t print_leader(const struct frame *frame, const struct top_range *range) {
+    if (range->leader_node == 0) {
+        print_in(frame, BAD, "NONE");
+        return strlen("NONE");
+    }
+    const struct placement_node_word leader = word_of(frame, range->leader_node);
+    print_field(frame, leader.text, "");
+    return strlen(leader.text);
 }
 
 static void print_ranges(const struct frame *frame, const struct top_ranges *answer) {
-    print_heading(
-        frame, " RANGE LEADER WRITES/S READS/S FLUSHED REPLICAS  KEYS (HOTTEST FIRST)           ");
+    const struct range_columns columns = measure_ranges(frame, answer);
+    struct buf heading = {0};
+    buf_printf(&heading, " RANGE %-*s WRITES/S READS/S FLUSHED %-*s KEYS (HOTTEST FIRST)",
+               (int)columns.leader, "LEADER", (int)columns.replicas, "REPLICAS");
+    top_print_heading(frame->out, frame->style.colour, buf_text(&heading));
+    buf_done(&heading);
     for (size_t i = 0; i < answer->count; i++) {
         const struct top_range *range = &answer->ranges[i];
         buf_printf(frame->out, "%6" PRIu64 " ", range->id);
-        if (range->leader_node)
-            buf_printf(frame->out, "%6" PRIu64, range->leader_node);
-        else
-            print_in(frame, BAD, "  NONE");
+        pad(frame, print_leader(frame, range), columns.leader);
         buf_printf(frame->out, " %8s %7s %7s ", count(range->writes_per_s).text,
                    count(range->reads_per_s).text, flushed(range->bytes).text);
-        pad(frame, print_replicas(frame, range), REPLICAS_COLUMNS);
+        pad(frame, print_replicas(frame, range), columns.replicas);
         buf_printf(frame->out, " ");
         print_state_and_keys(frame, range);
     }
 }
 
 void top_print_frame(const struct top_figures *figures, struct top_style style, struct buf *out) {
-    const struct frame frame = {out, style};
+    const struct frame frame = {out, style, &figures->overview};
     print_overview(&frame, &figures->overview);
     if (figures->nodes.known) print_nodes(&frame, &figures->nodes);
-    print_keys(&frame, &figures->heat_map);
+    top_print_keys(&figures->heat_map,
+                   (struct top_key_list){.keys_max = KEYS_SHOWN, .colour = style.colour}, out);
     if (figures->ranges.known) print_ranges(&frame, &figures->ranges);
 }

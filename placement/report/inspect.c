@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "placement/driver.h"
 #include "placement/report/admin_ranges.h"
+#include "placement/service/node_names.h"
 
 /* What the map shows of a key, and what a search reads of it: users choose how long keys are. */
 #define KEY_HEAD_BYTES 128u
@@ -171,14 +172,19 @@ struct segment {
     uint64_t leader_node, largest_bytes; /* of the largest range that has a leader */
 };
 
+static bool is_led(const struct placement_driver *driver,
+                   const struct placement_view_range *range) {
+    return range->leader_node &&
+           placement_view_alive(&driver->view, range->leader_node, driver->now_us,
+                                driver->config.silence_ms * 1000);
+}
+
 static void measure(struct placement_driver *driver, struct segment *segment) {
     for (uint32_t at = segment->first; at < segment->end; at++) {
         const struct placement_view_range *range =
             placement_view_range(&driver->view, descriptor_at(driver, at)->range_id);
         segment->bytes += range->data_bytes;
-        if (!range->leader_node ||
-            !placement_view_alive(&driver->view, range->leader_node, driver->now_us,
-                                  driver->config.silence_ms * 1000)) {
+        if (!is_led(driver, range)) {
             segment->unled++;
         } else if (!segment->leader_node || range->data_bytes > segment->largest_bytes) {
             segment->leader_node = range->leader_node;
@@ -209,6 +215,42 @@ void placement_inspect_keyspace(struct placement_driver *driver, uint32_t segmen
                                   .end = count - first < each ? count : first + each};
         measure(driver, &segment);
         add_segment(driver, &segment, list);
+    }
+}
+
+/* ---- keys and nodes ---- */
+
+static uint64_t load_of(const struct placement_view_range *range) {
+    return (uint64_t)range->writes_per_s + range->reads_per_s;
+}
+
+struct placement_whereabouts placement_inspect_keys(const struct placement_driver *driver,
+                                                    struct slice key, bool is_prefix) {
+    const struct placement_spans *spans = &driver->view.spans;
+    struct placement_whereabouts found = {.first = placement_spans_at(spans, key)};
+    const struct placement_view_range *busiest = NULL;
+    for (uint32_t at = found.first; at < spans->count; at++, found.count++) {
+        const struct placement_descriptor *descriptor = descriptor_at(driver, at);
+        if (busiest && !(is_prefix && slice_has_prefix(slice_from_buf(&descriptor->start), key)))
+            break;
+        const struct placement_view_range *range =
+            placement_view_range(&driver->view, descriptor->range_id);
+        if (!busiest || load_of(range) > load_of(busiest)) busiest = range;
+    }
+    if (!busiest) return (struct placement_whereabouts){0};
+    found.range_id = busiest->by_id.id;
+    found.leader_node = is_led(driver, busiest) ? busiest->leader_node : 0;
+    found.leader_name = placement_given_name(&driver->state, found.leader_node);
+    return found;
+}
+
+void placement_inspect_node_names(const struct placement_driver *driver, cJSON *list) {
+    for (uint32_t i = 0; i < driver->state.node_count; i++) {
+        const struct placement_node *node = &driver->state.nodes[i];
+        if (node->name.len == 0 || node->state == PLACEMENT_NODE_GONE) continue;
+        cJSON *object = json_add_object(list, NULL);
+        json_add_u64(object, "id", node->node_id);
+        json_add_escaped(object, "name", slice_from_buf(&node->name));
     }
 }
 

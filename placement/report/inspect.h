@@ -16,6 +16,9 @@ struct placement_page {
 void placement_inspect_events(const struct placement_driver *driver, uint64_t node_id,
                               struct placement_page page, uint64_t wall_offset_ms, cJSON *object);
 
+/* Any member. Adds {id, name} to `list` for each node that has been given a name. */
+void placement_inspect_node_names(const struct placement_driver *driver, cJSON *list);
+
 static inline bool placement_page_has(struct placement_page page, uint64_t position) {
     return position >= page.offset && position - page.offset < page.limit;
 }
@@ -50,6 +53,19 @@ void placement_inspect_availability(struct placement_driver *driver, cJSON *obje
 /* The key space in at most `segments_max` runs of neighbouring ranges. */
 void placement_inspect_keyspace(struct placement_driver *driver, uint32_t segments_max,
                                 cJSON *object);
+
+/* Where some keys are. All is 0 while no range is known to hold them. */
+struct placement_whereabouts {
+    uint32_t first, count;    /* of the ranges that hold them, in key order */
+    uint64_t range_id;        /* the busiest of these */
+    uint64_t leader_node;     /* of that range; 0: none is known to be alive */
+    struct slice leader_name; /* empty: it has none; borrowed until the driver's next turn */
+};
+
+/* Of one key, or of all that begin with it. Walks only their ranges. */
+struct placement_whereabouts placement_inspect_keys(const struct placement_driver *driver,
+                                                    struct slice key, bool is_prefix);
+
 /* Those under way, then the last that ended. Likewise only while it is current. */
 void placement_inspect_operators(const struct placement_driver *driver, struct placement_page page,
                                  cJSON *object);

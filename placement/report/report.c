@@ -210,6 +210,13 @@ struct placement_report_node *placement_report_find_node(const struct placement_
     return NULL;
 }
 
+struct placement_node_word placement_report_word(const struct placement_report *report,
+                                                 uint64_t node_id) {
+    const struct placement_report_node *node = placement_report_find_node(report, node_id);
+    const bool is_named = node && strcmp(node->name, node->address) != 0;
+    return placement_node_word(node_id, is_named ? slice_from_text(node->name) : SLICE_EMPTY);
+}
+
 const struct placement_report_node *
 placement_report_subject(const struct placement_report *report) {
     static const struct placement_report_node blank = {

@@ -9,6 +9,7 @@
 
 #include "placement/messages.h"
 #include "placement/report/decode.h"
+#include "placement/service/node_names.h"
 #include "placement/state/members.h"
 
 struct placement_report_stall {
@@ -163,6 +164,9 @@ void placement_report_done(struct placement_report *report);
 /* NULL: the report has no such node. */
 struct placement_report_node *placement_report_find_node(const struct placement_report *report,
                                                          uint64_t node_id);
+/* The node's name, or its id if it has none or is not in the report. */
+struct placement_node_word placement_report_word(const struct placement_report *report,
+                                                 uint64_t node_id);
 /* The subject of the answer about one node; a blank node if the answer has none. */
 const struct placement_report_node *placement_report_subject(const struct placement_report *report);
 bool placement_report_node_is(const struct placement_report_node *node,

@@ -90,11 +90,21 @@ Test(console, seconds_of_which_nobody_told_do_not_lower_a_rate) {
     cJSON_Delete(load);
 }
 
+static uint32_t letters_per_range = 256;
+
+/* Ranges begin at first letters. A prefix goes on into a second range. */
+static struct placement_whereabouts locate(const void *ctx, struct slice key, bool is_prefix) {
+    const uint32_t first = key.data[0] / letters_per_range;
+    return (struct placement_whereabouts){
+        .first = first, .count = 1 + is_prefix, .range_id = 100 + first, .leader_node = 1 + first};
+}
+
 static cJSON *heat_map(const char *first, const char *last) {
     const struct console_heat_query query = {.viewer.user = ACCESS_ROOT,
                                              .first = slice_from_text(first),
                                              .last = slice_from_text(last),
-                                             .rows_max = 32};
+                                             .rows_max = 32,
+                                             .locate = locate};
     cJSON *map = json_object();
     console_history_select(history, (struct console_period){0, UINT64_MAX}, &selection);
     console_heat_map(&selection, &query, map);
@@ -133,6 +143,43 @@ Test(console, a_zoom_has_the_keys_between_its_bounds_only) {
     cr_assert_eq(admin_number(map, "operations"), 101);
     cr_assert_eq(cell(admin_first(map, "columns"), 0), 1);
     cr_assert_eq(cell(admin_first(map, "columns"), 1), 100);
+    cJSON_Delete(map);
+}
+
+Test(console, a_row_lies_in_one_range_unless_the_ranges_are_many) {
+    add_seconds(0, 3, 200);
+    for (letters_per_range = 1; letters_per_range <= 8; letters_per_range++) {
+        cJSON *map = heat_map("", ""), *row;
+        const uint32_t all_borders = 'z' / letters_per_range - 'a' / letters_per_range;
+        uint32_t borders = 0, mixed = 0;
+        cJSON_ArrayForEach(row, admin_item(map, "rows")) {
+            const uint64_t first = (uint8_t)admin_text(row, "first")[0] / letters_per_range;
+            const uint64_t last = (uint8_t)admin_text(row, "last")[0] / letters_per_range;
+            cr_assert_eq(admin_number(row, "ranges"), last - first + 1);
+            cr_assert_eq(admin_number(row, "range"), first == last ? 100 + first : 0);
+            cr_assert_eq(admin_number(row, "leader_node"), first == last ? 1 + first : 0);
+            borders += cJSON_IsTrue(admin_item(row, "begins_range")) != 0;
+            mixed += first != last;
+        }
+        cr_assert_leq(cJSON_GetArraySize(admin_item(map, "rows")), 32);
+        if (all_borders <= 8) cr_assert(borders == all_borders && mixed == 0);
+        cr_assert_eq(admin_number(admin_first(map, "hottest"), "range"),
+                     100 + 'm' / letters_per_range);
+        cJSON_Delete(map);
+    }
+}
+
+Test(console, only_a_group_or_a_cut_key_stands_for_longer_keys) {
+    const char *const keys[] = {
+        "a/b/", "c123456789012345678901234567890123456789012345678901234567890123", "e/f", "g/"};
+    struct console_column column = {.end_ms = 1000};
+    for (uint32_t i = 0; i < 4; i++)
+        add_writes(&column, keys[i], (float)(10 - i));
+    console_history_add_take(history, &column);
+    cJSON *map = heat_map("", "");
+    for (int i = 0; i < 4; i++)
+        cr_assert_eq(admin_number(cJSON_GetArrayItem(admin_item(map, "hottest"), i), "ranges"),
+                     i < 2 ? 2 : 1, "%s", keys[i]);
     cJSON_Delete(map);
 }
 

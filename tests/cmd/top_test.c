@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "cmd/top/top.h"
 #include "console/cluster.h"
+#include "placement/driver.h"
 #include "tests/placement/harness/group.h"
 #include "tests/placement/harness/shapes.h"
 
@@ -32,10 +33,15 @@ static void add_second_of_load(struct console_history *history, uint64_t now_ms)
     console_history_add_take(history, &column);
 }
 
-static void add_heat_map(const struct console_history *history, cJSON *object) {
+static struct placement_whereabouts locate(const void *driver, struct slice key, bool is_prefix) {
+    return placement_inspect_keys(driver, key, is_prefix);
+}
+
+static void add_heat_map(const struct console_collector *collector, cJSON *object) {
     static struct console_selection selection;
-    const struct console_heat_query query = {.viewer.user = ACCESS_ROOT, .rows_max = 32};
-    console_history_select(history, (struct console_period){0, UINT64_MAX}, &selection);
+    const struct console_heat_query query = {
+        .viewer.user = ACCESS_ROOT, .rows_max = 32, .locate = locate, .ctx = collector->driver};
+    console_history_select(&collector->history, (struct console_period){0, UINT64_MAX}, &selection);
     console_heat_map(&selection, &query, object);
 }
 
@@ -45,6 +51,7 @@ Test(top, the_console_prints_every_name_that_is_decoded) {
     struct console_collector *collector = MEMORY_NEW(struct console_collector);
     struct console_node node = {.hearing = CONSOLE_TOLD};
     collector->driver = group_wait_leader(&group)->driver;
+    buf_printf(&placement_state_node(&collector->driver->state, 1)->name, "db1");
     idmap_put(&collector->nodes, &node.by_id, 1);
     add_second_of_load(&collector->history, group.now_us / 1000);
     struct console_status status = {0};
@@ -63,7 +70,7 @@ Test(top, the_console_prints_every_name_that_is_decoded) {
     console_add_nodes(&status, 0, page, json_add_object(figures, "nodes"));
     placement_inspect_ranges(collector->driver, &(struct placement_range_search){.page = page},
                              json_add_object(figures, "ranges"));
-    add_heat_map(&collector->history, json_add_object(figures, "heat_map"));
+    add_heat_map(collector, json_add_object(figures, "heat_map"));
     shape_expect_printed(&top_figures_shape, figures);
 
     cJSON_Delete(figures);

@@ -76,6 +76,7 @@ DOCUMENTED, OPTIONAL = documented()
 DATA_VIEWS = {"keys", "key", "ledgers", "accounts", "account", "balances", "entries", "pending", "transfer",
               "changes", "transfers", "trial-balance"}
 SEEN_ELSEWHERE = {"survey.failure",  # by console_leases_test.py
+                  "hottest[].leader_name",  # by hot_keys_test.py
                   # by client_calls_test.py, which makes a call slow and compares each of them
                   *(field for field in DOCUMENTED["slow-writes"] if field.startswith("slow_writes[].call"))}
 seen = collections.defaultdict(set)  # fields that have had a value, by view
@@ -195,7 +196,7 @@ class Console(unittest.TestCase):
         for _ in range(3):
             self.assertEqual(run(["get", "--hex", "00ff5c22", "--router", c.router_address])[0], 1)
         key = r"\x00\xff\x5c\x22"
-        wait_api("heat-map", lambda m: m["hottest"] == [{"key": key, "operations": 3, "row": 0}],
+        wait_api("heat-map", lambda m: [(one["key"], one["operations"], one["row"]) for one in m["hottest"]] == [(key, 3, 0)],
                  kind="reads", first=key, last=key)
 
     def test_3_ranges_are_sorted_and_paged(self):
@@ -329,7 +330,7 @@ class Console(unittest.TestCase):
         wait_api("nodes", lambda n: all(node["activity"] for node in n["nodes"]))
         code, out, err = top()
         self.assertEqual(code, 0, err)
-        self.assertRegex(out, rf'(?s)writes/s \d.*p99.*NODE.*\dMB.*% {HOT_KEY}.*RANGE.*\["{HOT_KEY}')
+        self.assertRegex(out, rf'(?s)writes/s \d.*p99.*NODE.*\dMB.*% [ .\d]+ {HOT_KEY}.*RANGE.*\["{HOT_KEY}')
         self.assertNotIn("\033", out)
         self.assertNotIn(" 0B", out, "what is not flushed yet is no data of 0 bytes")
         for name, answer in json.loads(top("--json")[1]).items():
@@ -405,6 +406,12 @@ class Console(unittest.TestCase):
             node = wait_api("nodes", lambda n: n["nodes"][0]["answers"]
                             or "UNIMPLEMENTED" in (n["nodes"][0]["problem"] or "").upper())["nodes"][0]
         self.assertEqual((node["answers"], node["problem"], node["activity"]), (True, None, None))
+
+    def test_8_a_node_that_gets_a_name_is_shown_by_it(self):
+        self.assertEqual(api("overview")["node_names"], [])
+        c.admin("node", "rename", 1, "db1")
+        wait_api("overview", lambda o: o["node_names"] == [{"id": 1, "name": "db1"}])
+        self.assertRegex(top()[1], r"(?s)range \d+ on db1!.*! node db1 ")
 
     def test_8_every_documented_field_was_seen(self):
         for view in DOCUMENTED.keys() - DATA_VIEWS:

@@ -1,0 +1,182 @@
+#include "cmd/admin/admin_hot.h"
+
+#include <ctype.h>
+#include <inttypes.h>
+
+#include "base/table.h"
+#include "cmd/top/top.h"
+
+#define KEYS_SHOWN 5U
+/* A key dominates with this share, this lead over the next key, and a load that matters. */
+#define DOMINANT_SHARE_MIN 0.1
+#define DOMINANT_LEAD_MIN 1.5
+#define DOMINANT_PER_S_MIN 100.0
+
+struct hot_keys {
+    struct arena arena; /* has the texts and lists of the maps */
+    struct top_heat_map writes, reads;
+    const struct top_key *dominant; /* among the writes of the whole cluster; NULL: none is */
+};
+
+/* ---- asking ---- */
+
+/* One attempt at each member. False: `asker->error` says why. */
+static bool ask(struct top_asker *asker, const char *kind, struct arena *arena,
+                struct top_heat_map *ret_map) {
+    const struct rpc_console_query query = top_keys_query(kind);
+    for (uint32_t i = 0; i < asker->member_count; i++) {
+        top_asker_send(asker, &query);
+        rpc_loop_wait(asker->loop, &asker->answered);
+        if (!asker->answer) {
+            top_asker_try_next_member(asker);
+            continue;
+        }
+        const struct placement_decode_faults faults =
+            placement_decode(asker->answer, &top_heat_map_shape, arena, ret_map);
+        cJSON_Delete(asker->answer);
+        asker->answer = NULL;
+        if (faults.mistyped)
+            buf_printf(&asker->error,
+                       "placement's answer has no readable field %s; is it from another version?",
+                       faults.mistyped);
+        return !faults.mistyped;
+    }
+    return false;
+}
+
+static const struct top_key *find_dominant(const struct top_heat_map *map) {
+    if (map->hottest_count == 0 || map->restricted) return NULL;
+    const struct top_key *first = &map->hottest[0];
+    const double next = map->hottest_count > 1 ? (double)map->hottest[1].operations : 0;
+    const bool dominates = top_key_share(map, first) >= DOMINANT_SHARE_MIN &&
+                           (double)first->operations >= DOMINANT_LEAD_MIN * next &&
+                           top_key_per_s(map, first) >= DOMINANT_PER_S_MIN;
+    return dominates ? first : NULL;
+}
+
+/* A key whose range is not known stays. */
+static bool is_wanted(struct admin_hot_filter filter, const struct top_key *key) {
+    return !filter.wants || !key->range.known || filter.wants(filter.ctx, key->range.value);
+}
+
+static void keep_wanted(struct top_heat_map *map, struct admin_hot_filter filter,
+                        struct arena *arena) {
+    if (map->hottest_count == 0) return;
+    struct top_key *kept = arena_alloc(arena, map->hottest_count * sizeof(*kept));
+    size_t count = 0;
+    for (size_t i = 0; i < map->hottest_count; i++)
+        if (is_wanted(filter, &map->hottest[i])) kept[count++] = map->hottest[i];
+    map->hottest = kept;
+    map->hottest_count = count;
+}
+
+static bool find(struct top_asker *asker, struct admin_hot_filter filter, struct hot_keys *keys) {
+    if (!ask(asker, "writes", &keys->arena, &keys->writes) ||
+        !ask(asker, "reads", &keys->arena, &keys->reads))
+        return false;
+    const struct top_key *dominant = find_dominant(&keys->writes);
+    if (dominant && is_wanted(filter, dominant)) keys->dominant = dominant;
+    keep_wanted(&keys->writes, filter, &keys->arena);
+    keep_wanted(&keys->reads, filter, &keys->arena);
+    return true;
+}
+
+/* ---- for people ---- */
+
+static bool lacks_ranges(const struct top_heat_map *map) {
+    return map->hottest_count > 0 && !map->hottest[0].range.known;
+}
+
+static void say_no_keys(const struct hot_keys *keys, struct buf *notes) {
+    const uint64_t ms = top_keys_coverage(&keys->writes).ms;
+    if (ms == 0)
+        buf_printf(notes, "placement's leader has no figures on keys yet; try again in a moment\n");
+    else if (keys->writes.operations + keys->reads.operations > 0)
+        buf_printf(notes, "none of the cluster's hottest keys is in these ranges\n");
+    else
+        buf_printf(notes, "no reads or writes were seen%s in the last %" PRIu64 " s\n",
+                   keys->writes.restricted ? " on keys that you may read" : "", (ms + 500) / 1000);
+}
+
+/* It can stand in a command without quotes, and is not cut. */
+static bool is_plain_prefix(const char *key) {
+    const size_t len = strlen(key);
+    for (size_t i = 0; i < len; i++)
+        if (!isalnum((uint8_t)key[i]) && (i == 0 || !strchr("-_./:@+=,", key[i]))) return false;
+    return len > 0 && key[len - 1] == '/';
+}
+
+/* A prefix that fills several ranges has more than one leader can carry. */
+static void advise(const struct hot_keys *keys, struct buf *notes) {
+    const struct top_key *key = keys->dominant;
+    if (!key || key->ranges != 1 || !is_plain_prefix(key->key)) return;
+    buf_printf(notes,
+               "%s gets %.0f%% of all writes. To give it a range and a leader of its own:\n"
+               "  flotilla admin isolate --prefix %s\n",
+               key->key, 100 * top_key_share(&keys->writes, key), key->key);
+}
+
+static void add_notes(const struct hot_keys *keys, struct buf *notes) {
+    const uint64_t missing = top_keys_coverage(&keys->writes).nodes_missing;
+    if (keys->writes.hottest_count + keys->reads.hottest_count == 0) say_no_keys(keys, notes);
+    if (missing > 0)
+        buf_printf(notes,
+                   "INCOMPLETE: %" PRIu64 " node%s did not report for some of this time, so hot "
+                   "keys may be missing; see `flotilla admin status`\n",
+                   missing, missing == 1 ? "" : "s");
+    if (lacks_ranges(&keys->writes) || lacks_ranges(&keys->reads))
+        buf_printf(notes, "placement is too old to name a key's range; `flotilla admin ranges "
+                          "--key KEY` finds it\n");
+    if (missing == 0) advise(keys, notes);
+}
+
+void admin_hot_print_keys(struct top_asker *asker, struct admin_hot_filter filter,
+                          struct buf *out) {
+    struct hot_keys keys = {0};
+    struct buf notes = {0};
+    if (find(asker, filter, &keys)) {
+        top_print_keys(&keys.writes, (struct top_key_list){.keys_max = KEYS_SHOWN}, out);
+        top_print_keys(&keys.reads, (struct top_key_list){.keys_max = KEYS_SHOWN, .reads = true},
+                       out);
+        add_notes(&keys, &notes);
+    } else {
+        buf_printf(&notes, "the hottest keys are NOT KNOWN: %s\n", buf_text(&asker->error));
+    }
+    if (notes.len > 0) buf_append_byte(out, '\n');
+    table_wrap(slice_from_buf(&notes), out);
+    buf_done(&notes);
+    arena_done(&keys.arena);
+}
+
+/* ---- for programs ---- */
+
+static void add_keys(const struct top_heat_map *map, cJSON *list) {
+    for (size_t i = 0; i < map->hottest_count; i++) {
+        const struct top_key *key = &map->hottest[i];
+        cJSON *object = json_add_object(list, NULL);
+        json_add_text(object, "key", key->key);
+        json_add_decimal(object, "per_s", top_key_per_s(map, key), 1);
+        json_add_decimal(object, "share", top_key_share(map, key), 3);
+        json_add_known(object, "range", key->range.known ? key->range.value : UINT64_MAX);
+        json_add_known(object, "ranges", key->range.known ? key->ranges : UINT64_MAX);
+        json_add_u64(object, "leader_node", key->leader_node);
+        json_add_text(object, "leader_name", key->leader_name[0] ? key->leader_name : NULL);
+    }
+}
+
+void admin_hot_add_keys(struct top_asker *asker, struct admin_hot_filter filter, cJSON *parent) {
+    struct hot_keys keys = {0};
+    cJSON *object = json_add_object(parent, "keys");
+    if (find(asker, filter, &keys)) {
+        const struct top_coverage coverage = top_keys_coverage(&keys.writes);
+        json_add_null(object, "problem");
+        json_add_u64(object, "ms", coverage.ms);
+        json_add_u64(object, "nodes_missing", coverage.nodes_missing);
+        json_add_bool(object, "restricted", keys.writes.restricted);
+        add_keys(&keys.writes, json_add_array(object, "writes"));
+        add_keys(&keys.reads, json_add_array(object, "reads"));
+    } else {
+        json_add_escaped(object, "problem", slice_from_buf(&asker->error));
+    }
+    arena_done(&keys.arena);
+}

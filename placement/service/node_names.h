@@ -1,0 +1,25 @@
+/* What people read for a node: its name, or its id if it has none. A table shows the word alone,
+ * and a sentence puts "node" before it. A command that is meant to be pasted has the id, because a
+ * name may hold characters that a shell interprets. */
+#ifndef FLOTILLA_PLACEMENT_NODE_NAMES_H
+#define FLOTILLA_PLACEMENT_NODE_NAMES_H
+
+#include "placement/messages.h"
+
+struct placement_state;
+
+/* Returned by value, so that `text` can be an argument of printf. */
+struct placement_node_word {
+    char text[4 * PLACEMENT_NAME_BYTES_MAX + 1]; /* a name from JSON has \xHH for some bytes */
+};
+
+/* `name` empty: the node has none. */
+struct placement_node_word placement_node_word(uint64_t node_id, struct slice name);
+/* The name that a node has been given; empty if it has none, or is unknown. Borrowed. */
+struct slice placement_given_name(const struct placement_state *state, uint64_t node_id);
+struct placement_node_word placement_state_word(const struct placement_state *state,
+                                                uint64_t node_id);
+struct placement_node_word placement_status_word(const struct placement_status *status,
+                                                 uint64_t node_id);
+
+#endif
