@@ -19,7 +19,7 @@ ROWS_SAVED_MIN = 14  # by a set of shared options; a smaller one stays with its 
 SERVERS = ("placement", "node", "router")
 # A metric with one of these labels appears at its first use.
 LATE_METRICS = ("flotilla_range_write_seconds", "flotilla_range_follower_append_seconds",
-                "flotilla_cluster_node_up")
+                "flotilla_cluster_node_up", "flotilla_cluster_node_unfit")
 TOPICS = {"client": "Clients' calls", "cluster": "The whole cluster",
           "placement": "Placement", "range": "Ranges",
           "router": "Routing and transactions", "storage": "Storage", "rpc": "Network and security",

@@ -6,6 +6,7 @@
 
 #include "base/codec.h"
 #include "base/control/role.h"
+#include "base/control/service.h"
 #include "base/control/stall.h"
 #include "base/status.h"
 #include "placement/limits.h"
@@ -211,6 +212,8 @@ struct placement_store_figures {
     uint32_t cpu_percent; /* of the CPU time that its process may use */
     /* From cluster version 10. */
     uint32_t processor_millis; /* thousandths of a processor that it may use; 0: not said */
+    struct service_symptoms service;
+    struct service_work work;
 };
 
 /* ---- orders: what placement wants of a range, told to the node that leads it ---- */
@@ -275,11 +278,13 @@ struct placement_create {
     bool campaign; /* this replica is meant to lead first */
 };
 
-/* The nodes that are judged unfit (plan/fitness.h). */
+/* The nodes that are judged unfit (plan/fitness.h), and those that are drained. */
 struct placement_unfit {
     uint32_t count;
     uint32_t full_count; /* so many of the first lack room */
     uint64_t node_ids[PLACEMENT_UNFIT_MAX];
+    uint32_t drained_count; /* from cluster version 10; with those that are being removed */
+    uint64_t drained_ids[PLACEMENT_UNFIT_MAX];
 };
 
 /* Everything pointed at is borrowed from the driver until its next call. */
@@ -350,7 +355,8 @@ struct placement_range_map {
     /* For so long from the question on, no keyed write of a plaintext caller has a record that
      * counts, and none begins (service/plaintext.c). 0: that is not known. */
     uint32_t tls_only_ms;
-    uint32_t range_count; /* in key order */
+    struct placement_unfit unfit; /* from cluster version 10 */
+    uint32_t range_count;         /* in key order */
     const struct placement_range_entry *ranges;
     uint32_t node_count;
     const struct placement_node_address *nodes;

@@ -106,6 +106,15 @@ void raft_set_reluctant(struct raft *raft, bool reluctant) {
     raft->reluctant = reluctant;
 }
 
+void raft_set_yielding(struct raft *raft, bool yielding) {
+    raft->yielding = yielding;
+}
+
+static uint32_t elections_left_to_others(const struct raft *raft) {
+    if (raft->reluctant) return RAFT_RELUCTANT_ELECTIONS;
+    return raft->yielding ? 1 : 0;
+}
+
 void raft_tick_election(struct raft *raft) {
     raft->election_elapsed++;
     if (raft->election_elapsed < raft->election_timeout) return;
@@ -114,7 +123,7 @@ void raft_tick_election(struct raft *raft) {
         return;
     }
     uint32_t late_ticks = raft->election_elapsed - raft->election_timeout;
-    if (raft->reluctant && late_ticks < RAFT_RELUCTANT_ELECTIONS * raft->config.election_ticks) {
+    if (late_ticks < elections_left_to_others(raft) * raft->config.election_ticks) {
         raft_miss_leader(raft); /* the others may be quiet, and have to wake to stand */
         return;
     }

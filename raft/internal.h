@@ -63,6 +63,7 @@ struct raft {
     bool leader_unheard;   /* woke without its leader, which was not heard since */
     bool declines;         /* stands for no election any more */
     bool reluctant;        /* reluctance.h */
+    bool yielding;         /* likewise */
     bool forced;           /* force.c: `lost` leaves the configuration without a majority */
 
     uint64_t leader_truncated; /* the highest that an append said */

@@ -12,5 +12,8 @@ struct raft;
 /* While it is set, the replica ignores a transfer to it, and stands for election so many election
  * time-outs later. It votes as before, and goes on leading if it does. */
 void raft_set_reluctant(struct raft *raft, bool reluctant);
+/* While it is set, the replica stands one election time-out later, which lets the others try first.
+ * It accepts a transfer. */
+void raft_set_yielding(struct raft *raft, bool yielding);
 
 #endif

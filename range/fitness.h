@@ -6,11 +6,13 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/control/service.h"
+#include "range/protocol/unfit_nodes.h"
+
 struct range_store;
 
 #define RANGE_LINKS_MAX 32u     /* in a report; of more peers it has a sample */
 #define RANGE_LINK_WINDOW_S 12u /* over which a link is judged */
-#define RANGE_UNFIT_MAX 64u
 /* A verdict that placement has not repeated for so long is forgotten. */
 #define RANGE_VERDICT_US 30000000u
 
@@ -25,17 +27,12 @@ struct range_symptoms {
     bool full; /* the disk is down to its reserve (range_store_set_room) */
     uint32_t link_count;
     struct range_link links[RANGE_LINKS_MAX]; /* of the peers heard within the window */
+    struct service_symptoms service;
 };
 
 void range_store_symptoms(struct range_store *store, struct range_symptoms *ret_symptoms);
 
-struct range_unfit_nodes {
-    uint32_t count;
-    uint32_t full_count; /* so many of the first are unfit for lack of room */
-    uint64_t node_ids[RANGE_UNFIT_MAX];
-};
-
-/* Names the unfit nodes, in place of the last verdict. range/peers/unfit.c says what follows. */
+/* Replaces the last verdict. range/peers/unfit.c says what follows. */
 void range_store_set_verdict(struct range_store *store, const struct range_unfit_nodes *verdict);
 
 #endif

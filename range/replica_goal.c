@@ -179,17 +179,31 @@ static bool wait_for_learner(const struct prospect *prospect) {
 
 /* ---- steps ---- */
 
-/* The voter that is furthest with the log, of those that answer. */
+/* The better heirs come first. An unfit voter may decline. */
+enum heir_rank { HEIR_READY, HEIR_DRAINED, HEIR_BEHIND, HEIR_UNFIT };
+
+static enum heir_rank rank_of(const struct prospect *prospect,
+                              const struct range_replica_ref *voter) {
+    const struct range_unfit_nodes *unfit = prospect->goal->unfit;
+    if (unfit && range_node_is_unfit(unfit, voter->node_id)) return HEIR_UNFIT;
+    if (!keeps_up(prospect->now, voter)) return HEIR_BEHIND;
+    return unfit && range_node_is_drained(unfit, voter->node_id) ? HEIR_DRAINED : HEIR_READY;
+}
+
+/* Of the voters that answer, the one of the best rank that is furthest with the log. */
 static const struct range_replica_ref *successor(const struct prospect *prospect) {
     const struct range_replicas *now = prospect->now;
     const struct range_replica_ref *best = NULL;
+    enum heir_rank best_rank = HEIR_UNFIT;
     uint64_t best_match = 0;
     for (uint32_t i = 0; i < now->descriptor->replica_count; i++) {
         const struct range_replica_ref *replica = &now->descriptor->replicas[i];
         if (replica == prospect->from || is_learner(replica) || !answers(now, replica)) continue;
         uint64_t match = range_replica_progress_of(now, replica)->match;
-        if (best && match <= best_match) continue;
+        const enum heir_rank rank = rank_of(prospect, replica);
+        if (best && (rank > best_rank || (rank == best_rank && match <= best_match))) continue;
         best = replica;
+        best_rank = rank;
         best_match = match;
     }
     return best;

@@ -6,12 +6,14 @@
 #define FLOTILLA_RANGE_REPLICA_GOAL_H
 
 #include "range/protocol/request.h"
+#include "range/protocol/unfit_nodes.h"
 
 /* Node `to` shall have a voter, node `from` no replica; 0: none such. At least one is not 0, and
  * they differ. */
 struct range_replica_goal {
     uint64_t to, from;
     bool force; /* a removal may leave the range one failure from standing still */
+    const struct range_unfit_nodes *unfit; /* that get the leadership last; may be NULL */
 };
 
 enum range_replica_step_kind {

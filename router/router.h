@@ -10,6 +10,7 @@
 
 #include "base/control/features.h"
 #include "range/protocol/request.h"
+#include "range/protocol/unfit_nodes.h"
 #include "txn/locks/priority.h"
 
 struct account;
@@ -304,6 +305,9 @@ void router_node_down(struct router *router, uint64_t node_id, uint64_t now_us);
 void router_node_up(struct router *router, uint64_t node_id, uint64_t now_us);
 /* Stale reads go to this node's replicas, where it has one; 0, and at first: to all in turn. */
 void router_set_near_node(struct router *router, uint64_t node_id);
+/* Reads of replicas and forwarded writes avoid these nodes while another will do. */
+void router_set_unfit_nodes(struct router *router, const struct range_unfit_nodes *nodes);
+const struct range_unfit_nodes *router_unfit_nodes(const struct router *router);
 /* The cluster version (base/control/features.h) never falls, so a lower one is ignored. A node may
  * hear of a new one a moment later than a router: it then answers UNAVAILABLE, and the router tries
  * again. */

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "base/telemetry/prometheus.h"
+#include "placement/plan/plan.h"
 #include "placement/report/status_print.h"
 
 static void render_ranges(const struct placement_status *status, struct buf *out) {
@@ -41,6 +42,18 @@ static void render_nodes(const struct placement_status *status, struct buf *out)
     for (uint32_t i = 0; i < status->node_count; i++)
         buf_printf(out, "%s{node=\"%" PRIu64 "\"} %d\n", name, status->nodes[i].node_id,
                    !status->nodes[i].down);
+}
+
+static void render_fitness(const struct placement_status *status, struct buf *out) {
+    const char *name = "flotilla_cluster_node_unfit";
+    prometheus_describe(out, name, "gauge",
+                        "1 if the node is unfit to lead; the reason is empty if it is fit");
+    for (uint32_t i = 0; i < status->node_count; i++) {
+        const enum plan_ailment ailment = (enum plan_ailment)status->nodes[i].ailment;
+        buf_printf(out, "%s{node=\"%" PRIu64 "\",reason=\"%s\"} %d\n", name,
+                   status->nodes[i].node_id, plan_ailment_words(ailment)->name,
+                   ailment != PLAN_FIT);
+    }
 }
 
 static void render_backup_age(const struct placement_holds *holds, struct buf *out) {
@@ -102,6 +115,7 @@ void cluster_metrics_render(struct placement_driver *driver, uint64_t now_us, st
     placement_driver_summary(driver, now_us, &status);
     render_ranges(&status, out);
     render_nodes(&status, out);
+    render_fitness(&status, out);
     render_standby_lag(&status, out);
     render_standby_stall(&status, out);
     const struct placement_holds holds = placement_status_holds(&status);

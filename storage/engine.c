@@ -255,6 +255,11 @@ uint32_t storage_backlog_percent(const struct storage_engine *engine) {
     return atomic_load_explicit(&engine->backlog_percent, memory_order_relaxed);
 }
 
+uint32_t storage_probe_reads(struct storage_engine *engine) {
+    atomic_store(&engine->read_probe_wanted, true);
+    return atomic_load(&engine->read_probe_us);
+}
+
 uint64_t storage_synced_sequence(const struct storage_engine *engine) {
     return engine->ops->synced_sequence(engine);
 }

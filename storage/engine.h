@@ -209,6 +209,9 @@ uint64_t storage_approximate_bytes(struct storage_engine *engine, const struct s
 /* How far compactions have fallen behind. 0: not so far that writers must slow down. 100: they
  * should all but stop. The engine itself delays no write for that until much later. No I/O. */
 uint32_t storage_backlog_percent(const struct storage_engine *engine);
+/* How long the engine's last trial read of one block from the disk took; 0: not known. Each call
+ * asks for another one, which is made in the background. No I/O. */
+uint32_t storage_probe_reads(struct storage_engine *engine);
 /* A sequence number that every synced write raises and that only grows, over restarts too: all
  * writes up to it survive a power cut. So an engine that opens below a number that it once reported
  * has lost synced writes: it is an older copy, or its disk lost its tail. The number says nothing

@@ -18,6 +18,8 @@ struct storage_engine {
     _Atomic bool short_keys_allowed;        /* never taken back */
     _Atomic enum storage_key_form key_form; /* changes once at most; written by the engine */
     _Atomic uint32_t backlog_percent;       /* written by the engine */
+    _Atomic uint32_t read_probe_us;         /* likewise, */
+    _Atomic bool read_probe_wanted;         /* after it has cleared this */
 };
 
 struct storage_batch {

@@ -26,6 +26,7 @@ rocksdb_dep = dependency('rocksdb', include_type: 'system')
 subdir('patches')
 storage_rocksdb_sources = files(
   'rocksdb/key_filter.c',
+  'rocksdb/read_probe.c',
   'rocksdb/rocksdb_absent.c',
   'rocksdb/rocksdb_compact.c',
   'rocksdb/rocksdb_directory.c',

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -29,6 +30,14 @@ static uint64_t used_us(clockid_t clock) {
 struct process_usage process_usage(void) {
     return (struct process_usage){.resident_bytes = resident_bytes(),
                                   .processor_us = used_us(CLOCK_PROCESS_CPUTIME_ID)};
+}
+
+struct process_disk_usage process_disk_usage(void) {
+    const uint64_t block_bytes = 512;
+    struct rusage usage;
+    ASSERT(getrusage(RUSAGE_SELF, &usage) == 0);
+    return (struct process_disk_usage){.read_bytes = (uint64_t)usage.ru_inblock * block_bytes,
+                                       .written_bytes = (uint64_t)usage.ru_oublock * block_bytes};
 }
 
 uint64_t process_thread_us(void) {

@@ -10,6 +10,12 @@ struct process_usage {
 };
 
 struct process_usage process_usage(void);
+/* Since the start, without what the page cache has answered. Zeroes if the kernel keeps no count.
+ */
+struct process_disk_usage {
+    uint64_t read_bytes, written_bytes;
+};
+struct process_disk_usage process_disk_usage(void);
 /* Processor time of the calling thread: unlike a clock's, it leaves out what others did meanwhile.
  */
 uint64_t process_thread_us(void);

@@ -61,6 +61,14 @@ groups:
           summary: "{{ $labels.job }}: placement does not hear node {{ $labels.node }}."
           description: "Start it. If it is gone for good, `flotilla admin status` says what to do."
 
+      - alert: FlotillaNodeUnfit
+        expr: max by (job, node, reason) (flotilla_cluster_node_unfit) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }}: node {{ $labels.node }} is unfit: {{ $labels.reason }}."
+          description: "It leads nothing meanwhile. `flotilla admin status` says what to check."
+
       - alert: FlotillaRangesUnderReplicated
         # Placement begins to replace a silent node after ten minutes (--replace-after).
         expr: max by (job) (flotilla_cluster_ranges_under_replicated) > 0

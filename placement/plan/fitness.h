@@ -3,10 +3,14 @@
  * 1. A node is full when it says so. It refuses writes by the same word, so the two agree.
  * 2. Any other symptom counts only if it is bad in itself, and far worse than the median of the
  *    living nodes. If all are equally bad, none is unfit.
- * 3. A symptom has to last before it condemns, and to be absent for longer before the node is
+ * 3. Where work can cause the symptom, the median is of the nodes that do at least half as much of
+ *    that work. So a node that is merely the busiest is compared with nobody.
+ * 4. A symptom has to last before it condemns, and to be absent for longer before the node is
  *    acquitted. That time doubles with each relapse.
- * 4. Nodes are condemned for such symptoms only while the unfit, with the full, stay a minority.
- * 5. A silent node is neither condemned nor acquitted. */
+ * 5. An unfit node has few clients. So every symptom is one that a follower has too, and a milder
+ *    form of it upholds a verdict, whether or not clients feel it.
+ * 6. Nodes are condemned for such symptoms only while the unfit, with the full, stay a minority.
+ * 7. A silent node is neither condemned nor acquitted. */
 #ifndef FLOTILLA_PLACEMENT_PLAN_FITNESS_H
 #define FLOTILLA_PLACEMENT_PLAN_FITNESS_H
 
@@ -20,8 +24,14 @@
 struct plan_fitness {
     /* The caller's, before each judgement. By ailment: for FULL, 1 or 0; for SLOW_DISK the mean
      * sync in microseconds, 0 if there was none; for BAD_LINK the late seconds of most of its links
-     * (range/fitness.h); for LAG the committed entries that a replica has yet to apply. */
+     * (range/fitness.h); for LAG the committed entries that a replica has yet to apply; for
+     * BACKLOG, SLOW_READS and SLOW_SERVICE its backlog_percent, probe_us and delay_us
+     * (base/control/service.h). */
     uint32_t symptoms[PLAN_AILMENTS];
+    /* For BACKLOG and SLOW_READS the KiB a second that it writes to and reads from its disk; for
+     * SLOW_SERVICE the thousandths of a processor that it uses; else 0. */
+    uint32_t work[PLAN_AILMENTS];
+    uint32_t disk_wait_us; /* of its clients. SLOW_READS condemns only if they feel it */
     /* The judgement's. */
     uint32_t evidence_ms[PLAN_AILMENTS]; /* rises while the symptom counts, and else falls */
     enum plan_ailment condemned;         /* never FULL, which needs no history */

@@ -42,7 +42,17 @@ enum plan_node_state {
 };
 
 /* Why a node is judged unfit (fitness.h). */
-enum plan_ailment { PLAN_FIT, PLAN_FULL, PLAN_SLOW_DISK, PLAN_BAD_LINK, PLAN_LAG, PLAN_AILMENTS };
+enum plan_ailment {
+    PLAN_FIT,
+    PLAN_FULL,
+    PLAN_SLOW_DISK,
+    PLAN_BAD_LINK,
+    PLAN_LAG,
+    PLAN_BACKLOG,
+    PLAN_SLOW_READS,
+    PLAN_SLOW_SERVICE,
+    PLAN_AILMENTS
+};
 
 struct plan_ailment_words {
     const char *name, *what, *advice; /* a word for programs, and two clauses for people */

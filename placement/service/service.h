@@ -219,6 +219,8 @@ uint64_t placement_alarm_ms(const struct placement_driver *driver, uint64_t sinc
 /* Every node that is neither gone nor unconfirmed, in the memory of the answer under way. */
 const struct placement_node_address *placement_driver_addresses(struct placement_driver *driver,
                                                                 uint32_t *ret_count);
+/* The nodes that nodes and routers shall avoid, as far as the cluster version tells them. */
+struct placement_unfit placement_driver_unfit(const struct placement_driver *driver);
 /* The time that a timestamp would have now. */
 uint64_t placement_driver_timestamp_ms(const struct placement_driver *driver);
 

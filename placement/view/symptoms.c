@@ -59,15 +59,28 @@ static void note_symptoms(struct placement_view_node *seen, const struct both_wa
     symptoms[PLAN_LAG] = seen->figures.unapplied_entries;
 }
 
+static void note_service(struct plan_fitness *fitness,
+                         const struct placement_store_figures *figures) {
+    fitness->symptoms[PLAN_BACKLOG] = figures->service.backlog_percent;
+    fitness->work[PLAN_BACKLOG] = figures->work.written_kib_per_s;
+    fitness->symptoms[PLAN_SLOW_READS] = figures->service.probe_us;
+    fitness->work[PLAN_SLOW_READS] = figures->work.read_kib_per_s;
+    fitness->disk_wait_us = figures->service.disk_wait_us;
+    fitness->symptoms[PLAN_SLOW_SERVICE] = figures->service.delay_us;
+    fitness->work[PLAN_SLOW_SERVICE] = figures->work.cpu_millis;
+}
+
 static void note_verdict(struct placement_view_node *seen, enum plan_ailment ailment,
                          uint64_t now_us) {
     const uint32_t *symptoms = seen->fitness.symptoms;
     if (ailment == seen->ailment) return;
     log_warn("placement_fitness",
              "node=%" PRIu64 " verdict=%s sync_us=%" PRIu32 " late_s=%" PRIu32
-             " unapplied_entries=%" PRIu32,
+             " unapplied_entries=%" PRIu32 " backlog_percent=%" PRIu32 " probe_us=%" PRIu32
+             " delay_us=%" PRIu32,
              seen->by_id.id, ailment ? plan_ailment_words(ailment)->name : "fit",
-             symptoms[PLAN_SLOW_DISK], symptoms[PLAN_BAD_LINK], symptoms[PLAN_LAG]);
+             symptoms[PLAN_SLOW_DISK], symptoms[PLAN_BAD_LINK], symptoms[PLAN_LAG],
+             symptoms[PLAN_BACKLOG], symptoms[PLAN_SLOW_READS], symptoms[PLAN_SLOW_SERVICE]);
     seen->ailment = ailment;
     seen->unfit_us = ailment ? now_us : 0;
 }
@@ -88,6 +101,7 @@ void placement_symptoms_judge(struct placement_survey *survey, struct placement_
     for (uint32_t i = 0; i < count; i++) {
         struct placement_view_node *seen = placement_view_node(view, survey->nodes[i].node_id);
         note_symptoms(seen, &ways[i]);
+        note_service(&seen->fitness, &seen->figures);
         fitness[i] = &seen->fitness;
     }
     plan_fitness_judge(survey->nodes, fitness, count, elapsed_ms);

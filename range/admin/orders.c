@@ -17,6 +17,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/mutex.h"
+#include "range/node/node.h"
 #include "range/peers/peers.h"
 #include "range/replica_goal.h"
 #include "range/size/size.h"
@@ -181,9 +182,13 @@ static enum outcome change(struct range_replica *replica, struct range_replica_s
 
 static enum outcome move(struct range_standing_order *standing, struct buf *text) {
     struct range_replica *replica = standing->replica;
+    /* The verdict that came with the order may be newer than the worker's. */
+    struct range_unfit_nodes unfit;
+    range_fitness_verdict(replica->worker->store->fitness, replica->worker->now_us, &unfit);
     const struct range_replica_goal goal = {.to = standing->order.to_node,
                                             .from = standing->order.from_node,
-                                            .force = standing->order.force};
+                                            .force = standing->order.force,
+                                            .unfit = &unfit};
     struct range_replica_progress progress[RANGE_REPLICAS_MAX];
     struct range_replicas known;
     struct range_replica_step step;
@@ -202,8 +207,7 @@ static enum outcome move(struct range_standing_order *standing, struct buf *text
         listen(replica);
         return GOES_ON;
     case RANGE_STEP_TRANSFER:
-        range_transfer_to_node(replica->worker, range_replica_id(replica),
-                               range_transfer_fit_heir(replica, step.transfer_to));
+        range_transfer_to_node(replica->worker, range_replica_id(replica), step.transfer_to);
         standing->look_us = replica->worker->now_us + SLOW_LOOK_US;
         return GOES_ON;
     case RANGE_STEP_CHANGE:

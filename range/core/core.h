@@ -114,14 +114,18 @@ struct range_worker {
     _Atomic uint64_t queued_bytes; /* the same, for worth_running_inline */
     _Atomic bool listens;          /* to its mailbox, although it holds `turn_lock` */
     _Atomic uint32_t leader_count;
-    _Atomic uint64_t sync_count, sync_total_us; /* for range_store_syncs */
-    _Atomic uint64_t worked_total_us;           /* in turns, without their syncs */
+    _Atomic uint64_t sync_count, sync_total_us;   /* for range_store_syncs */
+    _Atomic uint64_t input_count, input_delay_us; /* so far, for service_symptoms.delay_us */
+    _Atomic uint64_t worked_total_us;             /* in turns, without their syncs */
     _Atomic bool decline_published; /* it declines, and the published statuses are not older */
     pthread_mutex_t published_lock; /* of the copies that components keep for other threads */
 
     /* Held by whoever runs a turn (worker_run.c); everything below belongs to the holder. */
     pthread_mutex_t turn_lock;
     uint64_t last_sync_us; /* how long the last disk write took */
+    uint64_t synced_us;    /* when it ended */
+    uint64_t turn_inputs,
+        turn_input_wait_us; /* taken in this turn, and their time in the mailbox */
 
     uint64_t turn;   /* number of the next turn that will be synced; from 1 */
     uint64_t now_us; /* of this turn */

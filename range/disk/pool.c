@@ -19,6 +19,7 @@
 #include "base/resources/reached.h"
 #include "base/telemetry/process.h"
 #include "range/metrics.h"
+#include "range/node/node.h"
 
 /* So many reads at the head of a lane share its threads: a large one does not hold up the next. */
 #define READS_SHARING 4U
@@ -147,6 +148,8 @@ static void hand_back(struct range_job *job) {
     close_read(worker->store->disk, read);
     metric_add(&metric_range_disk_reads_waiting, -1);
     metric_observe(&metric_range_disk_read_us, worker->now_us - read->queued_us);
+    if (read->purpose == RANGE_DISK_CLIENT || read->purpose == RANGE_DISK_APPLY)
+        range_fitness_note_disk_wait(worker->store->fitness, worker->now_us - read->queued_us);
     if (read->purpose == RANGE_DISK_CLIENT) {
         read->type->done(read, NULL);
     } else {

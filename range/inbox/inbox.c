@@ -164,6 +164,7 @@ void range_store_refuse_frame(struct range_session *session, struct slice frame,
 
 static enum status push_raft(struct range_worker *worker, uint64_t from_node, struct slice frame) {
     struct range_item *item = item_new(RANGE_ITEM_RAFT, frame);
+    item->arrived_us = clock_monotonic_us(worker->store->clock);
     item->node_id = from_node;
     enum status status = push(worker, RANGE_LANE_NODES, item);
     if (status != STATUS_OK) metric_add(&metric_range_raft_frames_dropped_total, 1);

@@ -35,7 +35,7 @@ struct range_item {
     uint64_t node_id;
     uint64_t range_id; /* of whom all of it is; 0: of several, or of none */
     uint64_t first;
-    uint64_t arrived_us; /* REQUESTS: when it came in */
+    uint64_t arrived_us; /* REQUESTS, RAFT: when it came in */
     uint32_t count;
     bool flag;
     struct range_job *job;

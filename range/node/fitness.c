@@ -16,6 +16,7 @@
 
 #define SECOND_US UINT64_C(1000000)
 #define WINDOW_BITS ((1u << RANGE_LINK_WINDOW_S) - 1)
+#define SERVICE_WINDOW_US 900000U /* at least; a little less than between two heartbeats */
 #define LINKS_KEPT_MAX 4096u
 /* Less than TCP waits before it repeats a packet (rpc/replaced_functions/connect.c). */
 #define HELD_UP_US 40000U
@@ -94,11 +95,46 @@ void range_fitness_set_full(struct range_fitness *fitness, bool full) {
     atomic_store(&fitness->full, full);
 }
 
+/* Of two workers that note at once, the shorter wait may stay. Another long one will follow. */
+void range_fitness_note_disk_wait(struct range_fitness *fitness, uint64_t us) {
+    if (us > atomic_load(&fitness->disk_wait_us)) atomic_store(&fitness->disk_wait_us, us);
+}
+
+/* A hot range keeps one worker busy. What is wrong with the node slows all of them down. */
+static uint32_t take_least_delay_us(const struct range_store *store) {
+    struct range_fitness *fitness = store->fitness;
+    uint64_t least_us = UINT64_MAX;
+    for (uint32_t i = 0; i < store->worker_count; i++) {
+        const uint64_t count = atomic_load(&store->workers[i]->input_count);
+        const uint64_t delay_us = atomic_load(&store->workers[i]->input_delay_us);
+        if (count == fitness->inputs[i].count) continue;
+        least_us = min_u64(least_us, (delay_us - fitness->inputs[i].delay_us) /
+                                         (count - fitness->inputs[i].count));
+        fitness->inputs[i].count = count;
+        fitness->inputs[i].delay_us = delay_us;
+    }
+    return least_us == UINT64_MAX ? 0 : (uint32_t)min_u64(least_us + 1, UINT32_MAX);
+}
+
+/* Heartbeats may follow each other closely, and a short window would have too little in it. */
+static struct service_symptoms measure_service(const struct range_store *store, uint64_t now_us) {
+    struct range_fitness *fitness = store->fitness;
+    if (now_us - fitness->window_us < SERVICE_WINDOW_US) return fitness->service;
+    fitness->window_us = now_us;
+    fitness->service = (struct service_symptoms){
+        .backlog_percent = storage_backlog_percent(store->engine),
+        .disk_wait_us = (uint32_t)min_u64(atomic_exchange(&fitness->disk_wait_us, 0), UINT32_MAX),
+        .probe_us = storage_probe_reads(store->engine),
+        .delay_us = take_least_delay_us(store)};
+    return fitness->service;
+}
+
 void range_store_symptoms(struct range_store *store, struct range_symptoms *ret_symptoms) {
     struct range_fitness *fitness = store->fitness;
     *ret_symptoms = (struct range_symptoms){.full = atomic_load(&fitness->full)};
     mutex_lock(&fitness->lock);
     uint64_t now_us = clock_monotonic_us(store->clock);
+    ret_symptoms->service = measure_service(store, now_us);
     struct idmap_node *next = idmap_next(&fitness->links, NULL);
     while (next) {
         const struct link *link = (const struct link *)next;
@@ -119,16 +155,18 @@ void range_store_set_verdict(struct range_store *store, const struct range_unfit
     struct range_fitness *fitness = store->fitness;
     ASSERT_CMP(verdict->count, <=, RANGE_UNFIT_MAX);
     ASSERT_CMP(verdict->full_count, <=, verdict->count);
+    ASSERT_CMP(verdict->drained_count, <=, RANGE_UNFIT_MAX);
+    const bool names_any = verdict->count > 0 || verdict->drained_count > 0;
     mutex_lock(&fitness->lock);
     fitness->verdict = *verdict;
     atomic_store(&fitness->verdict_until_us,
-                 verdict->count > 0 ? clock_monotonic_us(store->clock) + RANGE_VERDICT_US : 0);
+                 names_any ? clock_monotonic_us(store->clock) + RANGE_VERDICT_US : 0);
     mutex_unlock(&fitness->lock);
 }
 
 void range_fitness_verdict(struct range_fitness *fitness, uint64_t now_us,
                            struct range_unfit_nodes *ret_verdict) {
-    ret_verdict->count = ret_verdict->full_count = 0;
+    ret_verdict->count = ret_verdict->full_count = ret_verdict->drained_count = 0;
     if (now_us >= atomic_load(&fitness->verdict_until_us)) return;
     mutex_lock(&fitness->lock);
     *ret_verdict = fitness->verdict;

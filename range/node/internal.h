@@ -29,10 +29,16 @@ struct range_fence {
 
 struct range_fitness {
     _Atomic bool full;
-    _Atomic uint64_t verdict_until_us; /* by the store's clock; 0: nobody is unfit */
+    _Atomic uint64_t disk_wait_us;     /* the longest in the present window */
+    _Atomic uint64_t verdict_until_us; /* by the store's clock; 0: it names nobody */
     pthread_mutex_t lock;              /* of all below */
     struct idmap links;                /* by the id of the node whose beats arrive */
     struct range_unfit_nodes verdict;
+    struct service_symptoms service; /* of the last window */
+    uint64_t window_us;              /* when the present one began */
+    struct {
+        uint64_t count, delay_us;
+    } inputs[RANGE_WORKERS_MAX]; /* each worker's totals at that time */
 };
 
 /* ---- ids.c ---- */

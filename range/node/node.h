@@ -68,6 +68,8 @@ void range_fitness_done(struct range_fitness *fitness);
 /* A beat of that run of the node has just arrived. */
 void range_fitness_hear(struct range_store *store, uint64_t from_node, uint64_t incarnation);
 void range_fitness_set_full(struct range_fitness *fitness, bool full);
+/* A read or a write of a client has waited so long for the disk pool. */
+void range_fitness_note_disk_wait(struct range_fitness *fitness, uint64_t us);
 /* Placement's last one; empty once it is too old. */
 void range_fitness_verdict(struct range_fitness *fitness, uint64_t now_us,
                            struct range_unfit_nodes *ret_verdict);

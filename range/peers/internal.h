@@ -41,7 +41,7 @@ struct range_worker_liveness {
     struct range_heard_node *heard;    /* of each shared peer; under published_lock */
     uint32_t heard_count, heard_cap;
     struct range_unfit_nodes verdict; /* as of the last tick (unfit.c) */
-    bool unfit;                       /* it names this node */
+    bool unfit, drained;              /* it names this node so */
 };
 
 void range_liveness_beat(struct range_worker *worker, const struct range_arrived_beat *arrived);
@@ -89,7 +89,7 @@ struct range_replica_transfer {
 
 /* One bit for each replica, by its place in the descriptor. */
 struct range_unfit_voters {
-    uint32_t unfit, full, shunned;
+    uint32_t unfit, full, shunned, drained;
 };
 
 struct range_unfit_voters range_unfit_voters(const struct range_replica *replica);

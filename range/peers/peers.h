@@ -60,8 +60,6 @@ void range_resting_tick(struct range_worker *worker);
 
 void range_transfer_request(struct range_pending *pending);
 void range_transfer_to_node(struct range_worker *worker, uint64_t range_id, uint64_t to_node);
-/* `node_id`, unless it is shunned and a fit voter answers: then that one's node. */
-uint64_t range_transfer_fit_heir(const struct range_replica *replica, uint64_t node_id);
 void range_transfer_drain(struct range_worker *worker);
 /* All may be asked again to lead, also those who handed it back. */
 void range_transfer_forget_returns(struct range_worker *worker);

@@ -88,13 +88,16 @@ static uint32_t bit_of(const struct range_descriptor *descriptor,
     return UINT32_C(1) << (replica - descriptor->replicas);
 }
 
-/* The voter that is furthest with the log, of those that answer and are not to be avoided. */
+/* The voter that is furthest with the log, of those that answer and are not to be avoided. One
+ * that keeps up and is not drained comes before all others. */
 static const struct range_replica_ref *best_successor(const struct range_replica *replica,
                                                       uint32_t avoided) {
     struct raft_view view;
     raft_view(replica->raft, &view);
     const struct range_replica_ref *best = NULL;
+    const uint32_t drained = range_unfit_voters(replica).drained;
     uint64_t best_match = 0;
+    bool best_is_preferred = false;
     for (uint32_t i = 0; i < view.progress_count; i++) {
         const struct raft_progress_view *progress = &view.progress[i];
         if (progress->id == replica->replica_id || progress->learner || !progress->recently_active)
@@ -103,8 +106,12 @@ static const struct range_replica_ref *best_successor(const struct range_replica
             range_descriptor_replica(&replica->descriptor, progress->id);
         if (!to || !range_replica_stays_voter(to)) continue;
         if (avoided & bit_of(&replica->descriptor, to)) continue;
-        if (best && progress->match <= best_match) continue;
+        const bool is_preferred = !(drained & bit_of(&replica->descriptor, to)) &&
+                                  progress->match + RANGE_PROMOTE_LAG_MAX >= view.commit;
+        if (best_is_preferred && !is_preferred) continue;
+        if (best && is_preferred == best_is_preferred && progress->match <= best_match) continue;
         best = to;
+        best_is_preferred = is_preferred;
         best_match = progress->match;
     }
     return best;
@@ -131,13 +138,6 @@ static const struct range_replica_ref *drain_successor(const struct range_replic
     if (fit || voters.unfit == 0) return fit;
     return next_successor(replica, returned | voters.shunned |
                                        (replica->worker->draining ? 0 : voters.full));
-}
-
-uint64_t range_transfer_fit_heir(const struct range_replica *replica, uint64_t node_id) {
-    if (!range_unfit_is_shunned(replica, node_id)) return node_id;
-    const struct range_replica_ref *fit =
-        best_successor(replica, range_unfit_voters(replica).unfit);
-    return fit ? fit->node_id : node_id;
 }
 
 /* A shunned leader never gives up: the others know the verdict, and do not hand the range back. */

@@ -282,6 +282,22 @@ static bool goes_on(struct range_worker *worker, struct range_item *item) {
     return owner != worker;
 }
 
+/* The wait for a sync is the disk's, and is judged apart. */
+static void note_input(struct range_worker *worker, const struct range_item *item) {
+    if (item->kind != RANGE_ITEM_REQUESTS && item->kind != RANGE_ITEM_RAFT) return;
+    const uint64_t since_us = max_u64(item->arrived_us, worker->synced_us);
+    worker->turn_inputs++;
+    if (worker->now_us > since_us) worker->turn_input_wait_us += worker->now_us - since_us;
+}
+
+static void publish_inputs(struct range_worker *worker) {
+    if (worker->turn_inputs == 0) return;
+    atomic_fetch_add(&worker->input_delay_us,
+                     worker->turn_input_wait_us + (worker->turn_inputs * worker->turn_worked_us));
+    atomic_fetch_add(&worker->input_count, worker->turn_inputs);
+    worker->turn_inputs = worker->turn_input_wait_us = 0;
+}
+
 /* The clock is read after the mailbox was drained: a lease checked against an older time could be
  * over already for a read that is younger, had the process been stopped in between. */
 static void drain(struct range_worker *worker, uint64_t now_us) {
@@ -295,6 +311,7 @@ static void drain(struct range_worker *worker, uint64_t now_us) {
         struct mailbox_item *next = link->next;
         struct range_item *item = range_item_of(link);
         if (!goes_on(worker, item)) {
+            note_input(worker, item);
             process_item(worker, item);
             range_item_unref(item);
         }
@@ -350,6 +367,7 @@ static void end_turn(struct range_worker *worker) {
     worker->turn_us += worker->turn_worked_us / 8 - worker->turn_us / 8;
     metric_observe(&metric_range_turn_us, worker->turn_worked_us);
     atomic_fetch_add(&worker->worked_total_us, worker->turn_worked_us);
+    publish_inputs(worker);
     worker->turn_worked_us = 0;
 }
 
@@ -501,6 +519,7 @@ static void end_exclusive_sync(struct range_worker *worker) {
 
 void range_worker_synced(struct range_worker *worker, uint64_t now_us) {
     ASSERT(worker->syncing);
+    worker->synced_us = now_us;
     begin_work(worker);
     worker->syncing = false;
     uint64_t took_us = now_us - min_u64(worker->sync_began_us, now_us);

@@ -70,7 +70,9 @@ static void choose_after(struct router_offers *offers, uint64_t node_id) {
     const struct router *router = offers->router;
     uint64_t next = 0;
     for (struct idmap_node *each = NULL; (each = idmap_next(&router->nodes, each));)
-        if (each->id > node_id && (next == 0 || each->id < next) && is_up(each)) next = each->id;
+        if (each->id > node_id && (next == 0 || each->id < next) && is_up(each) &&
+            !router_node_avoided(router, each->id))
+            next = each->id;
     offers->node_id = next;
     offers->restart_us = router->now_us + RESTART_US;
     offers->is_accepted = false;
@@ -136,6 +138,7 @@ static void on_alarm(struct router_alarm *alarm) {
         choose_after(offers, silent_node);
         offers->on_silence(offers, silent_node);
     }
+    if (router_node_avoided(router, offers->node_id)) choose_after(offers, offers->node_id);
     if (offers->is_accepted) router_exchange_signals(router);
     if (offers->offer_id == 0) {
         if (!offers->is_accepted && router->now_us >= offers->restart_us) choose_after(offers, 0);

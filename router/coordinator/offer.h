@@ -1,8 +1,9 @@
 /* Whether a router forwards its writes across ranges, and to which node.
  *
  * A router whose groups would be thin offers its load to the nodes in the order of their ids, so
- * all routers meet at the same few. It passes over a node that is full, slow or silent, and stops
- * at its own. It repeats the offer while the load lasts, which also shows that the gatherer lives.
+ * all routers meet at the same few. It passes over a node that is full, slow, silent, unfit or
+ * drained, and stops at its own. It repeats the offer while the load lasts, which also shows that
+ * the gatherer lives.
  *
  * This saves work and decides nothing. Private to router/coordinator/. */
 #ifndef FLOTILLA_ROUTER_COORDINATOR_OFFER_H

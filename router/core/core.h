@@ -63,6 +63,8 @@ bool router_part_is_late_after_lock(const struct router_part *part, uint64_t pau
 enum status router_on_reply(struct router *router, uint64_t node_id,
                             const struct range_reply *reply,
                             struct router_part **ret_locked) MUST_CHECK;
+/* It is unfit or drained. */
+bool router_node_avoided(const struct router *router, uint64_t node_id);
 void router_on_node_down(struct router *router, uint64_t node_id);
 void router_on_node_up(struct router *router, uint64_t node_id);
 void router_on_ranges(struct router *router, const struct router_range *ranges, size_t count);

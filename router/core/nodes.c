@@ -34,6 +34,19 @@ bool router_node_usable(struct router *router, uint64_t node_id) {
     return !node->down || router->now_us >= node->retry_at_us;
 }
 
+void router_set_unfit_nodes(struct router *router, const struct range_unfit_nodes *nodes) {
+    router->unfit = *nodes;
+}
+
+const struct range_unfit_nodes *router_unfit_nodes(const struct router *router) {
+    return &router->unfit;
+}
+
+bool router_node_avoided(const struct router *router, uint64_t node_id) {
+    return range_node_is_unfit(&router->unfit, node_id) ||
+           range_node_is_drained(&router->unfit, node_id);
+}
+
 static void mark_down(struct router *router, struct router_node *node) {
     node->down = true;
     node->silent = false;

@@ -313,9 +313,10 @@ struct router {
     uint64_t logical_ts;
     uint64_t routes_made; /* for their serials */
     uint32_t cluster_version;
-    uint64_t near_node;    /* 0: none */
-    uint64_t stale_reads;  /* sent to no near node: whose turn it is */
-    uint64_t nearby_reads; /* likewise, among the nearest replicas */
+    struct range_unfit_nodes unfit; /* as placement last said */
+    uint64_t near_node;             /* 0: none */
+    uint64_t stale_reads;           /* sent to no near node: whose turn it is */
+    uint64_t nearby_reads;          /* likewise, among the nearest replicas */
     struct route_cache cache;
     struct idmap nodes;
     struct idmap range_queues;

@@ -163,6 +163,7 @@ struct placement_client_map {
     const struct router_range *ranges;
     uint32_t node_count;
     const struct placement_node_address *nodes;
+    struct range_unfit_nodes unfit; /* without `full_count` */
 };
 typedef void placement_map_fn(void *ctx, enum status status, struct slice text,
                               const struct placement_client_map *map);

@@ -8,7 +8,9 @@
 #include <pthread.h>
 
 #include "base/containers/hashmap.h"
+#include "base/control/service.h"
 #include "base/prng.h"
+#include "base/telemetry/process.h"
 #include "base/telemetry/round_trip.h"
 #include "placement/limits.h"
 #include "rpc/grpc/client.h"
@@ -58,6 +60,11 @@ struct placement_heartbeats {
         uint32_t percent;           /* of what the process was allowed in the last one */
         uint32_t millis;            /* thousandths of a processor that it was allowed at the end */
     } cpu;
+    struct {
+        uint64_t since_us, used_us; /* as above */
+        struct process_disk_usage disk;
+        struct service_work last;
+    } work;
     uint32_t sync_mean_us;
     char *data_directory;
     struct rpc_timer timer;
@@ -313,5 +320,14 @@ struct cluster_phase placement_client_copied_phase(const struct placement_client
 /* As the same process, unless that is under way. `done` gets the client as its ctx. */
 void placement_client_register_again(struct placement_client *client,
                                      placement_registered_fn *done);
+
+/* Copies a list of an answer into one of struct range_unfit_nodes, and returns how many fit. */
+static inline uint32_t placement_copy_node_ids(const uint64_t *node_ids, size_t count,
+                                               uint64_t ret_node_ids[RANGE_UNFIT_MAX]) {
+    uint32_t copied = 0;
+    for (; copied < count && copied < RANGE_UNFIT_MAX; copied++)
+        ret_node_ids[copied] = node_ids[copied];
+    return copied;
+}
 
 #endif

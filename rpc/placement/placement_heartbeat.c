@@ -35,6 +35,7 @@
 #define SYNC_MEAN_AGE_US_MAX 1500000u
 #define NEXT_MS_DEFAULT 1000u
 #define CPU_WINDOW_US 10000000U
+#define WORK_WINDOW_US 2500000U
 
 #define TOLD_OF(node) CONTAINER_OF(node, struct placement_told, by_id)
 
@@ -243,11 +244,43 @@ _Static_assert(RANGE_LINKS_MAX == PLACEMENT_LINKS_MAX && RANGE_UNFIT_MAX == PLAC
                    RANGE_LINK_WINDOW_S == PLACEMENT_LATE_S_MAX,
                "nodes and placement mean the same by fitness");
 
+static struct service_work measure_work(struct placement_heartbeats *heartbeats) {
+    const uint64_t elapsed_us = heartbeats->sent_us - heartbeats->work.since_us;
+    if (elapsed_us < WORK_WINDOW_US) return heartbeats->work.last;
+    const uint64_t used_us = process_usage().processor_us;
+    const struct process_disk_usage disk = process_disk_usage();
+    const uint64_t read_kib = (disk.read_bytes - heartbeats->work.disk.read_bytes) >> 10;
+    const uint64_t written_kib = (disk.written_bytes - heartbeats->work.disk.written_bytes) >> 10;
+    heartbeats->work.last = (struct service_work){
+        .cpu_millis = at_most_u32(1000 * (used_us - heartbeats->work.used_us) / elapsed_us),
+        .read_kib_per_s = at_most_u32(1000000 * read_kib / elapsed_us),
+        .written_kib_per_s = at_most_u32(1000000 * written_kib / elapsed_us)};
+    heartbeats->work.since_us = heartbeats->sent_us;
+    heartbeats->work.used_us = used_us;
+    heartbeats->work.disk = disk;
+    return heartbeats->work.last;
+}
+
+static void add_service(struct placement_heartbeats *heartbeats,
+                        const struct service_symptoms *service,
+                        Flotilla__V1__HeartbeatRequest *request) {
+    if (!range_store_has(heartbeats->node.store, FEATURE_SERVICE_REPORTS)) return;
+    const struct service_work work = measure_work(heartbeats);
+    request->backlog_percent = service->backlog_percent;
+    request->disk_wait_us = service->disk_wait_us;
+    request->probe_us = service->probe_us;
+    request->delay_us = service->delay_us;
+    request->cpu_millis = work.cpu_millis;
+    request->read_kib_per_s = work.read_kib_per_s;
+    request->written_kib_per_s = work.written_kib_per_s;
+}
+
 static void add_symptoms(struct report_list *list, Flotilla__V1__HeartbeatRequest *request) {
     struct range_store *store = list->heartbeats->node.store;
     struct range_symptoms symptoms;
     range_store_symptoms(store, &symptoms);
     if (!range_store_has(store, FEATURE_FITNESS)) return;
+    add_service(list->heartbeats, &symptoms.service, request);
     request->full = symptoms.full;
     request->unapplied_entries = at_most_u32(list->unapplied_entries);
     request->n_links = symptoms.link_count;
@@ -468,11 +501,12 @@ static void follow_settings(const struct placement_client_node *node,
 
 static void follow_verdict(struct range_store *store,
                            const Flotilla__V1__HeartbeatResponse *response) {
-    struct range_unfit_nodes verdict = {
-        .count = (uint32_t)min_u64(response->n_unfit_nodes, RANGE_UNFIT_MAX)};
+    struct range_unfit_nodes verdict = {0};
+    verdict.count =
+        placement_copy_node_ids(response->unfit_nodes, response->n_unfit_nodes, verdict.node_ids);
     verdict.full_count = (uint32_t)min_u64(response->full_count, verdict.count);
-    for (uint32_t i = 0; i < verdict.count; i++)
-        verdict.node_ids[i] = response->unfit_nodes[i];
+    verdict.drained_count = placement_copy_node_ids(response->drained_nodes,
+                                                    response->n_drained_nodes, verdict.drained_ids);
     range_store_set_verdict(store, &verdict);
 }
 

@@ -67,6 +67,10 @@ static enum status read_map(struct query *query, const Flotilla__V1__GetRangesRe
         .node_count = node_count,
         .nodes = nodes,
     };
+    map->unfit.count = placement_copy_node_ids(response->unfit_nodes, response->n_unfit_nodes,
+                                               map->unfit.node_ids);
+    map->unfit.drained_count = placement_copy_node_ids(
+        response->drained_nodes, response->n_drained_nodes, map->unfit.drained_ids);
     return STATUS_OK;
 }
 

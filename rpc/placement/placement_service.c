@@ -228,6 +228,8 @@ static void reply_heartbeat(struct placement_service *service, struct rpc_call *
     response.n_unfit_nodes = reply->unfit.count;
     response.unfit_nodes = (uint64_t *)reply->unfit.node_ids; /* only read when packed */
     response.full_count = reply->unfit.full_count;
+    response.n_drained_nodes = reply->unfit.drained_count;
+    response.drained_nodes = (uint64_t *)reply->unfit.drained_ids; /* likewise */
     response.n_wanted = reply->wanted_count;
     response.wanted = (uint64_t *)reply->wanted; /* only read when packed */
     response.n_orders = reply->order_count;
@@ -246,6 +248,13 @@ static void read_distances(const Flotilla__V1__HeartbeatRequest *message,
 
 static void read_symptoms(const Flotilla__V1__HeartbeatRequest *message,
                           struct placement_store_figures *figures) {
+    figures->service = (struct service_symptoms){.backlog_percent = message->backlog_percent,
+                                                 .disk_wait_us = message->disk_wait_us,
+                                                 .probe_us = message->probe_us,
+                                                 .delay_us = message->delay_us};
+    figures->work = (struct service_work){.cpu_millis = message->cpu_millis,
+                                          .read_kib_per_s = message->read_kib_per_s,
+                                          .written_kib_per_s = message->written_kib_per_s};
     figures->full = message->full;
     figures->unapplied_entries = message->unapplied_entries;
     for (size_t i = 0; i < message->n_links && i < PLACEMENT_LINKS_MAX; i++)
@@ -346,6 +355,10 @@ static void serve_ranges(void *ctx, struct rpc_call *call, struct slice bytes) {
     response.cluster_version = map.cluster_version;
     response.born = map.born;
     response.tls_only_ms = map.tls_only_ms;
+    response.n_unfit_nodes = map.unfit.count;
+    response.unfit_nodes = map.unfit.node_ids;
+    response.n_drained_nodes = map.unfit.drained_count;
+    response.drained_nodes = map.unfit.drained_ids;
     response.more = map.more;
     response.next = rpc_bytes_from_slice(map.next);
     response.n_nodes = map.node_count;

@@ -53,6 +53,7 @@ static void tell_unmapped(const struct router_runtime *runtime) {
 /* What every answer tells, whichever ranges it has. */
 static void hear_cluster(struct router_runtime *runtime, const struct placement_client_map *map) {
     router_set_cluster_version(runtime->router, map->cluster_version);
+    router_set_unfit_nodes(runtime->router, &map->unfit);
     if (!feature_is_on(FEATURE_PLAINTEXT_REPORTS, map->cluster_version)) return;
     const struct router_plaintext_leases leases = {
         .absent_until_us = map->asked_us + (map->tls_only_ms * UINT64_C(1000)),
@@ -215,9 +216,10 @@ static void members_came(void *ctx, enum status status, struct slice text,
 }
 
 /* A router whose map is good has no reason to talk to placement, and would miss that its members
- * or the cluster version change, and lose its leases on plaintext. So it asks for a range that does
- * not exist, which any version of placement answers. A node's heartbeats bring all but the leases,
- * and the addresses of all nodes would be too much for each node to fetch every second. */
+ * or the cluster version change or that a node is unfit, and lose its leases on plaintext. So it
+ * asks for a range that does not exist, which any version of placement answers. A node's heartbeats
+ * bring all but the leases, and the addresses of all nodes would be too much for each node to fetch
+ * every second. */
 static void members_timer_fired(struct rpc_timer *timer) {
     struct router_runtime *runtime = CONTAINER_OF(timer, struct router_runtime, members_timer);
     const struct placement_ranges_query nothing = {.range_id = UINT64_MAX,

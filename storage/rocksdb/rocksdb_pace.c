@@ -5,7 +5,8 @@
  * the load: a token bucket that time fills slowly, and each write by more than it will ever cost.
  * Compactions take from it in their filter. A backlog or a full disk lifts all limits.
  *
- * One thread looks for those two, tells the writers of the backlog, and empties the trash. */
+ * One thread looks for those two, tells the writers of the backlog, and empties the trash. It also
+ * makes the trial reads of storage_probe_reads. */
 #include <errno.h>
 #include <time.h>
 
@@ -17,6 +18,7 @@
 #include "base/resources/descriptors.h"
 #include "storage/disk_space.h"
 #include "storage/metrics.h"
+#include "storage/rocksdb/read_probe.h"
 #include "storage/rocksdb/rocksdb_internal.h"
 #include "storage/rocksdb/trash.h"
 
@@ -162,6 +164,8 @@ static void *run(void *ctx) {
     struct storage_trash *trash = NULL;
     do {
         storage_rocksdb_synced_persist(engine);
+        if (atomic_exchange(&engine->base.read_probe_wanted, false))
+            atomic_store(&engine->base.read_probe_us, storage_read_probe(engine->directory));
         bool room = has_room(engine), backlog = publish_backlog(engine);
         atomic_store(&pace->limited, room && !backlog);
         /* Concurrent compactions can overlook what is left (storage/patches/README.md). */

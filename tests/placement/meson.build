@@ -67,6 +67,7 @@ plan_test_sources = files(
   'plan/plan_colocate_test.c',
   'plan/plan_doubts_test.c',
   'plan/plan_drain_test.c',
+  'plan/plan_fitness_test.c',
   'plan/plan_fixture.c',
   'plan/plan_cases.c', 'plan/plan_choices_test.c', 'plan/plan_history_test.c', 'plan/plan_round_test.c',
   'plan/plan_levelling_test.c',

@@ -2,7 +2,8 @@
  *
  * The nearest replica is that of the router's own node, or else the one with the shortest round
  * trip. Replicas that are about equally near take turns. One replica is asked, and whatever keeps
- * it from answering sends the read to the leader. Nothing that comes of it says who leads.
+ * it from answering sends the read to the leader. Nothing that comes of it says who leads. An
+ * unfit or drained follower is not asked.
  *
  * The round trip is that of a probe, which names a range that cannot exist, so that a node of any
  * version refuses it at once. The reads themselves cannot tell it: a follower's answer includes its
@@ -32,7 +33,8 @@ bool router_nearby_probe_answered(struct router *router, uint64_t node_id, uint6
 /* UINT64_MAX: the node is not to be asked. */
 static uint64_t distance_us(struct router *router, uint64_t node_id) {
     struct router_node *node = router_node(router, node_id);
-    if (!router_node_usable(router, node_id)) return UINT64_MAX;
+    if (!router_node_usable(router, node_id) || router_node_avoided(router, node_id))
+        return UINT64_MAX;
     if (node_id != router->near_node) probe(router, node);
     if (router->now_us < node->shunned_until_us) return UINT64_MAX;
     if (node_id == router->near_node) return 0;

@@ -1,6 +1,7 @@
 /* Stale reads: any replica may answer, whoever leads. The near node's is asked first, else all in
  * turn; one that does not serve the range is followed by the next, and a whole round in vain by a
- * pause. Nothing that comes of it says who leads, and nobody who searches for that is disturbed.
+ * pause. Unfit and drained nodes are asked after the others. Nothing that comes of it says who
+ * leads, and nobody who searches for that is disturbed.
  *
  * With a greatest age, one refusal is enough: the others have heard of writes when that one has, or
  * there were none. From then on it is a read like any other, for the leader.
@@ -13,23 +14,39 @@ void router_set_near_node(struct router *router, uint64_t node_id) {
     router->near_node = node_id;
 }
 
+/* The replicas are asked in passes, each in one of them. */
+enum pass { PASS_SOUND, PASS_AVOIDED, PASS_SILENT, PASSES };
+
+static enum pass pass_of(struct router *router, uint64_t node_id) {
+    if (router_node(router, node_id)->silent) return PASS_SILENT;
+    return router_node_avoided(router, node_id) ? PASS_AVOIDED : PASS_SOUND;
+}
+
+/* An avoided replica loses its turn, or the one behind it would get two shares. */
 static uint64_t first_replica(struct router *router, const struct range_descriptor *range) {
-    for (uint32_t i = 0; i < range->replica_count; i++)
-        if (range->replicas[i].node_id == router->near_node) return i;
+    const uint32_t count = range->replica_count;
+    for (uint32_t i = 0; i < count; i++)
+        if (range->replicas[i].node_id == router->near_node &&
+            !router_node_avoided(router, router->near_node))
+            return i;
+    for (uint32_t i = 0; i < count; i++) {
+        if (!router_node_avoided(router, range->replicas[router->stale_reads % count].node_id))
+            break;
+        router->stale_reads++;
+    }
     return router->stale_reads++;
 }
 
-/* The node to ask next; 0: all have been asked. Those that left a question open come last. */
+/* The node to ask next; 0: all have been asked. */
 static uint64_t next_node(struct router *router, const struct range_descriptor *range,
                           struct router_part *part) {
     if (part->asked == 0) part->first_asked = first_replica(router, range);
     if (part->asked == 0) part->absent = 0;
     const uint32_t count = range->replica_count;
-    for (; count > 0 && part->asked < 2 * count; part->asked++) {
-        bool again = part->asked >= count;
+    for (; count > 0 && part->asked < PASSES * count; part->asked++) {
         uint64_t at = (part->first_asked + part->asked) % count;
         uint64_t node_id = range->replicas[at].node_id;
-        if (router_node_usable(router, node_id) && router_node(router, node_id)->silent == again)
+        if (router_node_usable(router, node_id) && pass_of(router, node_id) == part->asked / count)
             return node_id;
     }
     return 0;

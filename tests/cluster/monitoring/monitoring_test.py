@@ -163,6 +163,12 @@ class Incidents(unittest.TestCase):
             self.provoked.add(f"Flotilla{alert}")
             expect_firing(self.before, later, [f"Flotilla{alert}"], "Flotilla(Backup|Feed|History).*")
 
+    def test_1_a_node_is_unfit(self):
+        self.provoked.add("FlotillaNodeUnfit")
+        fit = next(series for series in self.before if "cluster_node_unfit" in series and 'reason=""' in series)
+        later = {**self.before, fit.replace('reason=""', 'reason="slow-reads"'): 1}
+        expect_firing(self.before, later, ["FlotillaNodeUnfit"], "FlotillaNode.*")
+
     def test_1_only_an_open_primary_needs_a_backup(self):
         self.provoked.add("FlotillaBackupMissing")
         never = {series: now for series, now in self.before.items() if "backup_age" not in series}

@@ -69,6 +69,25 @@ Test(placement_heartbeat, who_may_not_speak_is_told_to_stop_or_to_register) {
     cr_assert_eq(BEAT(.node_id = 0).status, STATUS_MISMATCH);
 }
 
+static uint32_t drained_in_map(void) {
+    struct placement_range_map map;
+    cr_assert_eq(
+        placement_driver_ranges(driver, group.now_us, &(struct placement_ranges_query){0}, &map),
+        STATUS_OK);
+    return map.unfit.drained_count;
+}
+
+Test(placement_heartbeat, nodes_and_routers_hear_who_is_drained_from_version_10) {
+    commit_node_state(2, PLACEMENT_NODE_DRAINING);
+    commit_node_state(3, PLACEMENT_NODE_REMOVING);
+    driver->state.range_version = feature_version(FEATURE_SERVICE_REPORTS) - 1;
+    cr_assert(BEAT(.node_id = 1).unfit.drained_count == 0 && drained_in_map() == 0);
+    driver->state.range_version++;
+    const struct placement_unfit unfit = BEAT(.node_id = 1).unfit;
+    cr_assert(unfit.drained_count == 2 && unfit.drained_ids[0] == 2 && unfit.drained_ids[1] == 3);
+    cr_assert(unfit.count == 0 && drained_in_map() == 2);
+}
+
 Test(placement_heartbeat, a_forgotten_node_leaves_the_address_book) {
     uint64_t version = BEAT(.node_id = 1).address_book_version;
     commit_node_state(2, PLACEMENT_NODE_DRAINING);

@@ -263,6 +263,32 @@ Test(placement_survey, the_node_that_bad_links_have_in_common_is_blamed) {
     cr_assert_eq(unfit_by_links(0x1f, 0x1f), 0, "all alike");
 }
 
+static enum plan_ailment verdict_for(struct service_symptoms service, struct service_work work) {
+    placement_view_node(&view, 1)->fitness = (struct plan_fitness){0};
+    BEAT(.node_id = 1, .figures.service = service, .figures.work = work);
+    for (uint64_t id = 2; id <= NODES; id++)
+        BEAT(.node_id = id, .figures.service = {.probe_us = 100, .delay_us = 100});
+    for (int round = 0; round < 5; round++)
+        after_ms(2000);
+    return survey.nodes[0].ailment;
+}
+
+Test(placement_survey, each_symptom_of_service_has_its_ailment_and_its_excuse) {
+    static const struct {
+        struct service_symptoms service;
+        struct service_work excuse;
+        enum plan_ailment ailment;
+    } rows[] = {
+        {{.backlog_percent = 80}, {.written_kib_per_s = 90000}, PLAN_BACKLOG},
+        {{.probe_us = 30000, .disk_wait_us = 30000}, {.read_kib_per_s = 90000}, PLAN_SLOW_READS},
+        {{.delay_us = 90000}, {.cpu_millis = 900}, PLAN_SLOW_SERVICE},
+    };
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        cr_assert_eq(verdict_for(rows[i].service, (struct service_work){0}), rows[i].ailment);
+        cr_assert_eq(verdict_for(rows[i].service, rows[i].excuse), PLAN_FIT);
+    }
+}
+
 Test(placement_survey, only_the_full_can_be_more_than_a_minority) {
     BEAT(.node_id = 1, .figures.unapplied_entries = 5000);
     BEAT(.node_id = 2, .figures.unapplied_entries = 5000);

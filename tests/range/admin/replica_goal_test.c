@@ -214,3 +214,26 @@ Test(replica_goal, a_removal_waits_until_a_majority_of_the_rest_has_caught_up) {
     picture.progress[1].match = COMMIT;
     cr_assert(changes(next_forced(&picture, 3), RANGE_REMOVE, 3));
 }
+
+static uint64_t heir_given(struct picture *picture, struct range_unfit_nodes unfit) {
+    const struct range_replica_goal goal = {.to = 4, .from = 1, .unfit = &unfit};
+    range_replica_goal_next(&goal, &picture->now, &picture->step);
+    cr_assert_eq(picture->step.kind, RANGE_STEP_TRANSFER);
+    return picture->step.transfer_to;
+}
+
+Test(replica_goal, the_heir_is_drained_or_unfit_only_if_no_other_will_do) {
+    struct picture picture;
+    three_voters(&picture);
+    (void)add(&picture, 4, RANGE_LEARNER);
+    struct range_unfit_nodes unfit = {.drained_count = 1, .drained_ids = {2}};
+    picture.progress[2].match = COMMIT - 1;
+    cr_assert_eq(heir_given(&picture, (struct range_unfit_nodes){0}), 2);
+    cr_assert_eq(heir_given(&picture, (struct range_unfit_nodes){.count = 1, .node_ids = {2}}), 3);
+    cr_assert_eq(heir_given(&picture, unfit), 3);
+    picture.progress[2].gets_snapshot = true;
+    cr_assert_eq(heir_given(&picture, unfit), 2, "the other could not take over");
+    picture.progress[2] = (struct range_replica_progress){30, COMMIT + 1, true, false};
+    unfit.node_ids[unfit.count++] = 3;
+    cr_assert_eq(heir_given(&picture, unfit), 2, "the other would decline");
+}

@@ -124,10 +124,14 @@ Test(range_unfit, nothing_moves_when_all_are_full_and_transfers_still_work) {
     cr_assert_eq(leader_after_transfer(second), second);
 }
 
-Test(range_unfit, the_fit_replica_wins_the_election) {
+static struct range_unfit_nodes drained(uint64_t node) {
+    return (struct range_unfit_nodes){.drained_count = 1, .drained_ids = {node}};
+}
+
+static void expect_third_to_win_elections(struct range_unfit_nodes verdict) {
     for (int round = 0; round < 8; round++) {
         cr_assert_eq(leader_after_transfer(first), first);
-        tell_all((struct range_unfit_nodes){.count = 1, .node_ids = {second}});
+        tell_all(verdict);
         uint64_t before = term();
         cluster_isolate(cluster, first, true);
         cluster_run_us(cluster, SECOND);
@@ -135,6 +139,74 @@ Test(range_unfit, the_fit_replica_wins_the_election) {
         cluster_run_us(cluster, SECOND);
         cr_assert(cluster_leader(cluster, 1) == third && term() == before + 1);
     }
+}
+
+Test(range_unfit, the_fit_replica_wins_the_election) {
+    expect_third_to_win_elections((struct range_unfit_nodes){.count = 1, .node_ids = {second}});
+}
+
+Test(range_unfit, a_drained_replica_loses_the_election_but_accepts_a_transfer) {
+    expect_third_to_win_elections(drained(second));
+    cr_assert_eq(leader_after_transfer(second), second);
+}
+
+Test(range_unfit, an_unfit_leader_passes_over_a_drained_voter_unless_there_is_no_other) {
+    for (int round = 0; round < 3; round++) {
+        struct range_unfit_nodes verdict = drained(round == 0 ? second : third);
+        verdict.node_ids[verdict.count++] = first;
+        if (round == 2) cluster_kill(cluster, second);
+        cluster_run_us(cluster, 2 * SECOND);
+        for (uint64_t node = 1; node <= 3; node++)
+            if (round < 2 || node != second)
+                range_store_set_verdict(cluster_store(cluster, node), &verdict);
+        cluster_run_us(cluster, 4 * SECOND);
+        cr_assert_eq(cluster_leader(cluster, 1), round == 1 ? second : third, "round %d", round);
+        if (round == 2) break;
+        tell_all((struct range_unfit_nodes){0});
+        cr_assert_eq(leader_after_transfer(first), first);
+    }
+}
+
+static void expect_heir_of_removed_leader(uint64_t drained_node, uint64_t heir) {
+    tell_all(drained(drained_node));
+    range_store_order(cluster_store(cluster, first), &(struct range_order){.operator_id = 1,
+                                                                           .range_id = 1,
+                                                                           .kind = RANGE_ORDER_MOVE,
+                                                                           .from_node = first,
+                                                                           .force = true});
+    cluster_run_us(cluster, SECOND);
+    cr_assert_eq(cluster_leader(cluster, 1), heir);
+}
+
+Test(range_unfit, a_removed_leader_passes_over_its_drained_second) {
+    expect_heir_of_removed_leader(second, third);
+}
+
+Test(range_unfit, a_removed_leader_passes_over_its_drained_third) {
+    expect_heir_of_removed_leader(third, second);
+}
+
+/* Of the leader, during a second of writes. */
+static uint32_t delay_us(uint64_t sync_us, uint64_t work_us) {
+    struct cluster_config config = cluster_config_default(21);
+    struct range_symptoms symptoms;
+    config.sync_us = sync_us;
+    config.work_us = work_us;
+    cluster_free(cluster);
+    cluster = cluster_new(&config);
+    struct range_store *store = cluster_store(cluster, cluster_wait_leader(cluster, 1));
+    struct buf command = cluster_put(cluster_key(1, "key"), SLICE_LITERAL("1"));
+    for (uint64_t end_us = cluster_now_us(cluster) + SECOND; cluster_now_us(cluster) < end_us;)
+        cr_assert_eq(cluster_write(cluster, 1, slice_from_buf(&command)).result, TXN_DONE);
+    buf_done(&command);
+    range_store_symptoms(store, &symptoms);
+    return symptoms.service.delay_us;
+}
+
+Test(range_unfit, slow_turns_are_a_delay_and_slow_syncs_are_not) {
+    cr_assert_geq(delay_us(100, 10000), 10000);
+    const uint32_t with_slow_syncs_us = delay_us(30000, 0);
+    cr_assert(with_slow_syncs_us > 0 && with_slow_syncs_us < 1000, "%u", with_slow_syncs_us);
 }
 
 Test(range_unfit, it_stands_when_only_its_log_can_win) {

@@ -223,6 +223,20 @@ Test(router_nearby, the_own_replica_is_asked_first_and_the_leader_next) {
     fake_done(&fake);
 }
 
+Test(router_nearby, an_unfit_or_drained_replica_is_not_asked) {
+    struct fake fake;
+    fake_start_warm(&fake, 1);
+    router_set_near_node(fake.router, 4);
+    router_set_unfit_nodes(
+        fake.router, &(struct range_unfit_nodes){
+                         .count = 1, .node_ids = {4}, .drained_count = 1, .drained_ids = {2}});
+    const uint64_t before = fake.nodes[2].requests + fake.nodes[4].requests;
+    for (int i = 0; i < 10; i++)
+        (void)read_nearby(&fake);
+    cr_assert_eq(fake.nodes[2].requests + fake.nodes[4].requests, before);
+    fake_done(&fake);
+}
+
 Test(router_nearby, a_silent_replica_costs_its_time_once) {
     struct fake fake;
     fake_start_warm(&fake, 1);

@@ -278,6 +278,24 @@ Test(router_stale, take_turns_without_a_near_node) {
     fake_done(&fake);
 }
 
+Test(router_stale, avoid_unfit_and_drained_nodes_while_another_serves) {
+    struct fake fake;
+    start(&fake);
+    router_set_near_node(fake.router, 4);
+    router_set_unfit_nodes(
+        fake.router, &(struct range_unfit_nodes){
+                         .count = 1, .node_ids = {4}, .drained_count = 1, .drained_ids = {2}});
+    for (int i = 0; i < 4 * (FAKE_NODES - 2); i++)
+        (void)expect_answer(&fake);
+    for (uint32_t node = 1; node <= FAKE_NODES; node++) {
+        cr_expect_eq(fake.nodes[node].requests, node == 2 || node == 4 ? 0 : 4);
+        fake.nodes[node].behind = node != 4;
+    }
+    (void)expect_answer(&fake);
+    cr_assert_eq(fake.nodes[4].requests, 1);
+    fake_done(&fake);
+}
+
 /* A node that does not serve the range costs a request, and one that does not answer its time,
  * once: then the others come first until it speaks again. */
 Test(router_stale, move_on_from_who_does_not_serve) {

@@ -184,6 +184,25 @@ Test(router_forward, concurrent_writes_share_one_group_and_a_lone_one_takes_no_h
     expect_each_once();
 }
 
+Test(router_forward, unfit_and_drained_nodes_are_passed_over_also_amid_a_load) {
+    struct range_unfit_nodes unfit = {0};
+    start_forwarding();
+    const uint64_t first = gatherer_node;
+    unfit.node_ids[unfit.count++] = first;
+    unfit.drained_ids[unfit.drained_count++] = first + 1;
+    router_set_unfit_nodes(fake.router, &unfit);
+    for (uint32_t node = 1; node <= FAKE_NODES; node++)
+        (void)router_node(fake.router, node); /* from now on it knows them all */
+    for (int round = 0; round < 12; round++) {
+        (void)GROWTH(forwards); /* from here on */
+        submit(WRITES, false);
+        run(ROUTER_OFFER_US / 4);
+    }
+    cr_assert_eq(gatherer_node, first + 2, "%lu after %lu", gatherer_node, first);
+    cr_assert_eq(GROWTH(forwards), WRITES);
+    expect_each_once();
+}
+
 Test(router_forward, nothing_is_offered_before_the_cluster_version) {
     start(8);
     make_offer();

@@ -195,6 +195,8 @@ static void follow_history(struct sim_node *node, const struct sim_body *body) {
 static void follow_verdict(struct sim_node *node, const struct placement_unfit *unfit) {
     struct range_unfit_nodes verdict = {.count = unfit->count, .full_count = unfit->full_count};
     memcpy(verdict.node_ids, unfit->node_ids, sizeof(verdict.node_ids));
+    verdict.drained_count = unfit->drained_count;
+    memcpy(verdict.drained_ids, unfit->drained_ids, sizeof(verdict.drained_ids));
     range_store_set_verdict(node->store, &verdict);
 }
 

@@ -128,6 +128,7 @@ static void add_symptoms(struct range_store *store, struct placement_store_figur
     struct range_symptoms symptoms;
     range_store_symptoms(store, &symptoms);
     if (range_store_version(store) < 6) return;
+    if (range_store_has(store, FEATURE_SERVICE_REPORTS)) figures->service = symptoms.service;
     figures->full = symptoms.full;
     figures->link_count = symptoms.link_count;
     for (uint32_t i = 0; i < symptoms.link_count; i++)

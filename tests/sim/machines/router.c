@@ -1,5 +1,6 @@
 /* A router's process: the router library of production, its streams to nodes, and its questions to
  * placement. Clients (clients.c) live in the same process. */
+#include "range/node/node.h"
 #include "router/core/state.h"
 #include "router/gather.h"
 #include "router/time_of_day.h"
@@ -118,6 +119,19 @@ static void learn_version(struct sim_router *router) {
             router_set_cluster_version(router->router, range_store_version(sim->nodes[i].store));
 }
 
+/* A real router hears them with the version. This one takes them from the first node that runs. */
+static void learn_unfit_nodes(struct sim_router *router) {
+    const struct sim *sim = router->host.sim;
+    for (uint32_t i = 0; i < sim->config.nodes; i++) {
+        const struct sim_node *node = &sim->nodes[i];
+        if (!node->store) continue;
+        struct range_unfit_nodes unfit;
+        range_fitness_verdict(node->store->fitness, sim_host_now_us(&node->host), &unfit);
+        router_set_unfit_nodes(router->router, &unfit);
+        return;
+    }
+}
+
 /* Now and then a few calls fill a router, amid the many requests of holds, locks and etcd. */
 static void set_bound(const struct sim_router *router) {
     const struct sim *sim = router->host.sim;
@@ -131,8 +145,10 @@ void sim_router_settle(struct sim_router *router) {
     if (!router->host.up) return;
     set_bound(router);
     if (router_cluster_version(router->router) != CLUSTER_VERSION_UNKNOWN &&
-        router->host.sim->now_us >= router->version_due_us)
+        router->host.sim->now_us >= router->version_due_us) {
         learn_version(router);
+        learn_unfit_nodes(router);
+    }
     uint64_t host_us = sim_host_now_us(&router->host);
     sim_watcher_turn(router, host_us);
     uint64_t guest_us = router->guest ? router->guest->turn(router->guest, host_us) : UINT64_MAX;
