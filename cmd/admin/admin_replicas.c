@@ -445,6 +445,7 @@ static int run_change(struct session *session) {
         return CMD_FAILED;
     }
     uint64_t first_version = session->descriptor.epoch.conf_version;
+    session->goal.unfit = router_unfit_nodes(router_runtime_router(session->runtime));
     do {
         session->steps = (uint32_t)(session->descriptor.epoch.conf_version - first_version);
         range_replica_goal_next(&session->goal, &session->now, &step);
