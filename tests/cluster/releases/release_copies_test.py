@@ -2,7 +2,7 @@
 """The backups of every release restore and continue, its feeds continue, its export imports, and
 its standby follows and takes over."""
 
-# Takes about 30 s.
+# Takes about 90 s.
 # Only in CI: it needs several seconds of processor time.
 
 import re

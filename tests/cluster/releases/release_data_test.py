@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """The data of every release opens whole, and its request ids book nothing a second time."""
 
+# Takes about 80 s.
 # Only in CI: it needs several seconds of processor time.
 
 import json

@@ -2,7 +2,7 @@
 """A release's ledger answers as it did and goes on, with its archive, its feed and its half-made
 copies. Its pair of clusters keeps the roles that a switch has given them."""
 
-# Takes about 20 s.
+# Takes about 50 s.
 # Only in CI: it needs several seconds of processor time.
 
 import sys
