@@ -26,14 +26,19 @@ static const struct command command_admin_range = {
     .name = "range", .help = "show, split, merge or move one range", .parts = range_parts};
 
 static const struct command *const admin_parts[] = {
-    &command_admin_status,     &command_admin_nodes,          &command_admin_ranges,
-    &command_admin_hot,        &command_admin_contention,     &command_admin_activity,
-    &command_admin_metrics,    &command_admin_node,           &command_admin_range,
-    &command_admin_members,    &command_admin_settings,       &command_admin_rules,
-    &command_admin_schedulers, &command_admin_operators,      &command_admin_holds,
-    &command_admin_user,       &command_admin_role,           &command_admin_audit,
-    &command_admin_join_token, &command_admin_upgrade,        &command_admin_check,
-    &command_admin_erase,      &command_admin_unsafe_recover, NULL};
+    &command_admin_status,         &command_admin_nodes,
+    &command_admin_ranges,         &command_admin_hot,
+    &command_admin_contention,     &command_admin_activity,
+    &command_admin_metrics,        &command_admin_node,
+    &command_admin_range,          &command_admin_members,
+    &command_admin_settings,       &command_admin_rules,
+    &command_admin_isolate,        &command_admin_unisolate,
+    &command_admin_schedulers,     &command_admin_operators,
+    &command_admin_holds,          &command_admin_user,
+    &command_admin_role,           &command_admin_audit,
+    &command_admin_join_token,     &command_admin_upgrade,
+    &command_admin_check,          &command_admin_erase,
+    &command_admin_unsafe_recover, NULL};
 
 /* The old names of the parts of `admin range`. */
 static const struct command *const admin_aliases[] = {

@@ -11,6 +11,7 @@ cmd_sources = files(
   'admin/admin_holds.c',
   'admin/admin_hot.c',
   'admin/admin_join_token.c',
+  'admin/admin_leaders.c',
   'admin/admin_members.c',
   'admin/admin_placement.c',
   'admin/admin_ranges.c',

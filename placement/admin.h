@@ -29,6 +29,11 @@ enum placement_admin_what {
      * (`to_node`), split (at `value`; empty: in the middle), merge or scatter. The same request
      * again is answered with the operator that is under way. */
     PLACEMENT_ADMIN_OPERATOR_ADD = 11,
+    /* `start` is the prefix, and the answer that of RULES. To isolate again changes nothing. */
+    PLACEMENT_ADMIN_ISOLATE = 13,
+    PLACEMENT_ADMIN_UNISOLATE = 14, /* likewise */
+    /* `node`; `value` is a decimal number, or auto. The answer is the node's. */
+    PLACEMENT_ADMIN_NODE_WEIGHT = 15,
     PLACEMENT_ADMIN_RANGES = 20, /* one page, from the key `start` on */
     PLACEMENT_ADMIN_BACKUP = 12, /* the answer: {backup: backup.h, in hexadecimal} */
     /* `key`: only that one. `start`: one page, of the names after it; if more follow, the

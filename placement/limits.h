@@ -21,6 +21,10 @@
 #define PLACEMENT_SETTINGS_MAX 128u
 #define PLACEMENT_SETTING_BYTES_MAX 256u /* of a key, and of a value */
 #define PLACEMENT_RULES_MAX 256u
+#define PLACEMENT_ISOLATIONS_MAX 32u
+/* A node's weight, in thousandths. */
+#define PLACEMENT_WEIGHT_MILLIS_MIN 10u
+#define PLACEMENT_WEIGHT_MILLIS_MAX 100000u
 
 /* Reports that one heartbeat may carry, and ranges that the map may hold. */
 #define PLACEMENT_REPORTS_MAX 262144u

@@ -3,6 +3,7 @@ subdir('plan')
 placement_sources = files(
   'messages.c',
   'metrics.c',
+  'driver/admin_leaders.c',
   'driver/driver.c',
   'driver/driver_admin.c',
   'driver/driver_apply.c',
@@ -16,6 +17,7 @@ placement_sources = files(
   'oracle/wall_clock.c',
   'report/admin_access.c',
   'report/admin_print.c',
+  'report/isolated.c',
   'report/admin_ranges.c',
   'report/advice.c',
   'report/decode.c',
@@ -68,6 +70,7 @@ placement_sources = files(
   'state/join_tokens.c',
   'state/member_plan.c',
   'state/members.c',
+  'state/isolation.c',
   'state/options.c',
   'state/pauses.c',
   'state/plaintext.c',

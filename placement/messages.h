@@ -406,6 +406,7 @@ struct placement_node_status {
     struct slice address, version;
     struct slice name, labels; /* the name is the address, unless it has one */
     enum placement_node_state state;
+    uint32_t weight_millis; /* as a person has set it; 0: not set */
     uint32_t range_version; /* that it understands */
     /* Heard from within two heartbeats. A node that is neither alive nor down is late: it may be
      * busy, or gone. */

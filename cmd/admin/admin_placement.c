@@ -605,8 +605,9 @@ COMMAND(label, "label", "set a node's labels, such as its zone");
 COMMAND(rename, "rename", "rename a node");
 
 static const struct command *const node_parts[] = {
-    &command_drain,        &command_undrain, &command_remove, &command_forget,
-    &command_decommission, &command_label,   &command_rename, NULL};
+    &command_drain,  &command_undrain,      &command_remove,
+    &command_forget, &command_decommission, &command_label,
+    &command_rename, &command_node_weight,  NULL};
 const struct command command_admin_node = {
     .name = "node", .help = "drain, decommission, label or rename a node", .parts = node_parts};
 

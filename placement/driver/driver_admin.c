@@ -9,6 +9,7 @@
 #include "placement/report/admin_access.h"
 #include "placement/report/admin_print.h"
 #include "placement/report/admin_ranges.h"
+#include "placement/report/isolated.h"
 #include "placement/report/status_print.h"
 #include "placement/service/service.h"
 #include "placement/state/backup.h"
@@ -40,6 +41,7 @@ static void tell(struct placement_driver *driver, enum placement_admin_what what
     switch (what) {
     case PLACEMENT_ADMIN_NODES:
     case PLACEMENT_ADMIN_NODE_SET:
+    case PLACEMENT_ADMIN_NODE_WEIGHT:
         placement_answer_nodes(driver, only, &answer);
         break;
     case PLACEMENT_ADMIN_OPERATORS:
@@ -60,7 +62,10 @@ static void tell(struct placement_driver *driver, enum placement_admin_what what
         break;
     case PLACEMENT_ADMIN_RULES:
     case PLACEMENT_ADMIN_RULE_SET:
+    case PLACEMENT_ADMIN_ISOLATE:
+    case PLACEMENT_ADMIN_UNISOLATE:
         placement_answer_rules(driver, &answer);
+        placement_answer_isolated(driver, &answer);
         break;
     case PLACEMENT_ADMIN_USERS:
         placement_answer_access(driver, ACCESS_ROW_USER, only, SLICE_EMPTY, &answer);
@@ -118,7 +123,8 @@ void placement_driver_tell_again(struct placement_driver *driver,
     if (request->what == PLACEMENT_ADMIN_ACCESS_CHANGE)
         tell_changed(driver, &request->access,
                      &(struct placement_admin_wait){.done = done, .ctx = ctx});
-    else if (request->what == PLACEMENT_ADMIN_NODE_SET)
+    else if (request->what == PLACEMENT_ADMIN_NODE_SET ||
+             request->what == PLACEMENT_ADMIN_NODE_WEIGHT)
         tell(driver, request->what, subject ? slice_from_text(node_id) : request->node, 0, done,
              ctx);
     else
@@ -501,6 +507,18 @@ static void set_rule(const struct admin_call *call) {
         propose(call, &command);
 }
 
+static void steer_leaders(const struct admin_call *call) {
+    struct placement_command command;
+    const enum status status =
+        call->request->what == PLACEMENT_ADMIN_NODE_WEIGHT
+            ? placement_driver_prepare_weight(call->driver, call->request, &command)
+            : placement_driver_prepare_isolation(call->driver, call->request, &command);
+    if (status)
+        refuse(call, status);
+    else
+        propose(call, &command);
+}
+
 static void cancel_operator(const struct admin_call *call) {
     struct placement_driver *driver = call->driver;
     uint64_t operator_id = call->request->operator_id;
@@ -686,6 +704,11 @@ void placement_driver_run_admin(struct placement_driver *driver, struct placemen
         return;
     case PLACEMENT_ADMIN_RULE_SET:
         set_rule(&call);
+        return;
+    case PLACEMENT_ADMIN_ISOLATE:
+    case PLACEMENT_ADMIN_UNISOLATE:
+    case PLACEMENT_ADMIN_NODE_WEIGHT:
+        steer_leaders(&call);
         return;
     case PLACEMENT_ADMIN_ACCESS_CHANGE:
         change_access(&call);

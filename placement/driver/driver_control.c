@@ -79,6 +79,7 @@ static void encode_nodes(struct buf *out, const struct placement_state *state) {
         encode_u8(out, (uint8_t)state->nodes[i].state);
         encode_bytes(out, slice_from_buf(&state->nodes[i].name));
         encode_bytes(out, slice_from_buf(&state->nodes[i].labels));
+        encode_varint(out, state->nodes[i].weight_millis);
     }
 }
 
@@ -288,6 +289,9 @@ static enum status encode_configuration(struct control_call *call) {
     } else if (lost.state.policy) {
         access_policy_encode_whole(&policy, lost.state.policy);
     }
+    /* Members of an older release could not read these. They are only a preference. */
+    if (!feature_is_on(FEATURE_ISOLATION, call->driver->state.range_version))
+        placement_isolations_done(&lost.state.options.isolations);
     placement_configuration_encode(&call->backup, &lost.state, slice_from_buf(&policy));
     if (call->control.request.op == CONTROL_FOLLOW && hands_over(&lost.state) &&
         feature_is_on(FEATURE_SEAMLESS_SWITCHES, call->driver->state.range_version))

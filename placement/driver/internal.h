@@ -57,6 +57,16 @@ void placement_driver_add_operators(struct placement_driver *driver);
 void placement_driver_fail_admin(struct placement_driver *driver, enum status status);
 void placement_driver_fail_operators(struct placement_driver *driver, enum status status);
 
+/* admin_leaders.c. Unless the status is OK, `driver->text` says what is wrong. The command borrows
+ * from the request. */
+
+enum status placement_driver_prepare_isolation(struct placement_driver *driver,
+                                               const struct placement_admin_request *request,
+                                               struct placement_command *ret_command) MUST_CHECK;
+enum status placement_driver_prepare_weight(struct placement_driver *driver,
+                                            const struct placement_admin_request *request,
+                                            struct placement_command *ret_command) MUST_CHECK;
+
 /* driver_control.c */
 
 /* placement_driver_control, with an id for the command that it may propose. */

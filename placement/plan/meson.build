@@ -2,6 +2,7 @@
 # base/ only.
 plan_sources = files(
   'balance.c',
+  'dedicate.c',
   'exposure.c',
   'fitness.c',
   'follow.c',
@@ -12,7 +13,8 @@ plan_sources = files(
   'round.c',
   'schedulers/balance_leaders.c', 'schedulers/balance_replicas.c', 'schedulers/colocate.c',
   'schedulers/consolidate.c',
-  'schedulers/drain.c', 'schedulers/few_peers.c', 'schedulers/hot.c', 'schedulers/loss.c',
+  'schedulers/drain.c', 'schedulers/few_peers.c', 'schedulers/hot.c', 'schedulers/isolate.c',
+  'schedulers/loss.c',
   'schedulers/merge.c', 'schedulers/relieve.c', 'schedulers/repair.c', 'schedulers/rules.c',
   'sets.c', 'share.c', 'sizes.c',
   'stand_in.c', 'step.c',

@@ -29,7 +29,8 @@
 #define PLAN_REPLICAS_MAX 16u /* as PLACEMENT_REPLICAS_MAX */
 #define PLAN_PARTNERS_MAX 4u  /* as PLACEMENT_PARTNERS_MAX */
 #define PLAN_LEVELS_MAX SETTING_LEVELS_MAX
-#define PLAN_STEPS_MAX 12u /* of one operator */
+#define PLAN_STEPS_MAX 12u    /* of one operator */
+#define PLAN_ISOLATED_MAX 32u /* as PLACEMENT_ISOLATIONS_MAX */
 #define PLAN_REASON_BYTES_MAX 160u
 #define PLAN_NOWHERE UINT32_MAX /* no node: an index into plan_view.nodes otherwise */
 
@@ -74,7 +75,9 @@ struct plan_node {
     uint32_t workers;                /* 0: it has not said, nor the next field */
     uint64_t split_operations_per_s; /* the load at which it splits a range; 0: never */
     uint32_t idle_workers;
-    uint32_t cpu_percent; /* of the CPU time that its process may use */
+    uint32_t cpu_percent;      /* of the CPU time that its process may use */
+    uint32_t processor_millis; /* thousandths of a processor that it may use; 0: it has not said */
+    uint32_t weight_millis;    /* as a person has set it: 1000 for an average node; 0: not set */
 };
 
 enum plan_role { PLAN_VOTER, PLAN_LEARNER, PLAN_CHANGING /* of a joint configuration */ };
@@ -96,8 +99,9 @@ struct plan_range {
     bool begins_at_birth_key;           /* the cluster was born with a boundary at its start */
     bool damaged;                       /* its replicas differ, or one cannot be read */
     uint32_t rule;                      /* index into plan_view.rules */
-    struct slice border;                /* where another rule begins within it; empty: none does */
-    uint32_t leader;                    /* PLAN_NOWHERE: none known */
+    uint32_t isolated;   /* the isolated prefix of its first key, from 1 on in key order; 0: none */
+    struct slice border; /* its first key under another rule or isolated prefix; empty: none */
+    uint32_t leader;     /* PLAN_NOWHERE: none known */
     uint32_t replica_count;
     struct plan_replica replicas[PLAN_REPLICAS_MAX];
     uint64_t partners[PLAN_PARTNERS_MAX]; /* ids of ranges that it often commits with, then zeros */
@@ -127,6 +131,8 @@ struct plan_view {
     const struct plan_range *ranges; /* in key order, covering the key space */
     uint32_t rule_count;
     const struct plan_rule *rules; /* at least one */
+    uint32_t isolated_count;       /* of prefixes */
+    uint64_t isolated_stamp;       /* differs if the prefixes do; not 0 if there are any */
     struct cluster_settings settings;
     bool filling;         /* a restore stages tables, which a move would void */
     bool merge_bytes_set; /* a person has set settings.merge_bytes, so no merge is larger */
@@ -242,6 +248,28 @@ struct plan_problem {
 /* Of the last round; borrowed until the next. At most 64 are kept, `ret_total` counts all. */
 const struct plan_problem *planner_problems(const struct planner *planner, uint32_t *ret_count,
                                             uint32_t *ret_total);
+
+/* ---- how far an isolated prefix has come ---- */
+
+enum plan_isolated_obstacle {
+    PLAN_ISOLATED_UNHINDERED,
+    PLAN_ISOLATED_TOO_FEW_NODES,
+    PLAN_ISOLATED_NO_PLACE, /* no node that should lead some range can get a replica of it */
+    PLAN_ISOLATED_PAUSED,
+};
+
+struct plan_isolated {
+    uint64_t range_id; /* the first that begins with the prefix; 0: none does yet */
+    uint32_t range_count;
+    uint64_t node_id;         /* that is dedicated to it; 0: none is */
+    uint32_t leaders_to_move; /* to that node, or away from it */
+    enum plan_isolated_obstacle obstacle;
+    uint64_t stuck_range_id; /* of NO_PLACE */
+};
+/* Of the last round; borrowed until the next. `number`: as in plan_range.isolated. NULL: that round
+ * had an incomplete view, or one with another stamp. */
+const struct plan_isolated *planner_isolated(const struct planner *planner, uint64_t stamp,
+                                             uint32_t number);
 
 void planner_check(const struct planner *planner);
 

@@ -112,6 +112,7 @@ void planner_round(struct planner *planner, const struct plan_view *view) {
     if (planner->rounds++ == 0) planner->first_round_ms = view->now_ms;
     planner->now_ms = view->now_ms;
     planner->problem_count = planner->problem_total = 0;
+    planner->isolated_stamp = 0;
     plan_memory_sweep(&planner->memory, view->now_ms);
     locate(planner, view);
     for (uint32_t i = 0; i < planner->entry_count;)
@@ -126,6 +127,7 @@ void planner_round(struct planner *planner, const struct plan_view *view) {
     plan_repair(&round);
     plan_drain(&round);
     plan_rules(&round);
+    plan_isolate(&round);
     plan_merge(&round);
     plan_consolidate(&round);
     plan_colocate(&round);

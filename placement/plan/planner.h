@@ -48,6 +48,9 @@ struct planner {
     struct plan_problem problems[PLAN_PROBLEMS_MAX];
     uint32_t problem_count, problem_total;
 
+    struct plan_isolated isolated[PLAN_ISOLATED_MAX + 1]; /* by plan_range.isolated; 0 is unused */
+    uint64_t isolated_stamp; /* of the view that they are of; 0: none */
+
     struct plan_memory memory;
     struct plan_heats heats;
     struct plan_unrest unrest[4]; /* by enum plan_measure */

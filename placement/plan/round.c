@@ -29,6 +29,14 @@ uint32_t plan_live_voters(const struct plan_round *round, uint32_t range) {
     return live;
 }
 
+uint32_t plan_next_leader(const struct plan_round *round, uint32_t range) {
+    const struct plan_range *row = &round->view->ranges[range];
+    const struct plan_operator *operator_ = planner_operator(round->planner, row->range_id);
+    if (!operator_ || operator_->steps[operator_->step_count - 1].kind != PLAN_STEP_LEAD)
+        return row->leader;
+    return plan_node_index(round->view, operator_->steps[operator_->step_count - 1].to);
+}
+
 static bool is_idle(const struct plan_round *round, uint32_t range) {
     const struct plan_range *row = &round->view->ranges[range];
     if (round->busy[range] || row->leader == PLAN_NOWHERE) return false;
@@ -241,7 +249,7 @@ static void follow_eligibility(struct plan_round *round) {
         hash += !plan_range_free(round, i);
     for (uint32_t i = 0; i < round->view->node_count; i++) {
         const struct plan_tally *tally = &round->tallies[i];
-        hash = hash * 31 + tally->stays + tally->takes + tally->leads;
+        hash = hash * 31 + tally->stays + tally->takes + tally->leads + tally->dedicated;
     }
     if (hash == planner->eligibility) return;
     planner->eligibility = hash;
@@ -283,6 +291,7 @@ void plan_round_begin(struct plan_round *round, struct planner *planner,
     round->held = memory_zalloc(view->range_count + 1);
     for (uint32_t i = 0; i < view->node_count; i++)
         classify(round, i);
+    plan_dedicate(round);
     for (uint32_t i = 0; i < view->range_count; i++) {
         for (uint32_t j = 0; j < view->ranges[i].replica_count; j++)
             count_replica(round, i, view->ranges[i].replicas[j].node, 1);

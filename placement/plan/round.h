@@ -20,6 +20,7 @@ enum plan_measure {
 struct plan_tally {
     double has[PLAN_MEASURES], due[PLAN_MEASURES];
     double scale[PLAN_MEASURES]; /* in which a distance from what is due is measured; above 0 */
+    double weight;               /* to which its share of leaders is in proportion */
     double present_bytes;        /* of its replicas, without what is under way */
     double coming_bytes;
     double reserve_bytes;     /* of its disk, as far as that is known */
@@ -27,12 +28,13 @@ struct plan_tally {
     double held_load;         /* the same of the held ranges that it leads */
     uint32_t coming, leaving; /* replicas on their way */
     uint32_t sending;         /* of ranges that it leads, to others */
-    bool stays;     /* its replicas are counted on: it is there, or away for a short time */
-    bool takes;     /* replicas, as far as its disk and the limits allow */
-    bool throttled; /* balancing has sent it a replica within balance_interval_ms */
-    bool repaired;  /* a repair is copying a replica to it */
-    bool reliable;  /* takes replicas, and is not on probation */
-    bool leads;     /* may be given leaders */
+    bool stays;         /* its replicas are counted on: it is there, or away for a short time */
+    bool takes;         /* replicas, as far as its disk and the limits allow */
+    bool throttled;     /* balancing has sent it a replica within balance_interval_ms */
+    bool repaired;      /* a repair is copying a replica to it */
+    bool reliable;      /* takes replicas, and is not on probation */
+    bool leads;         /* may be given leaders */
+    uint32_t dedicated; /* the isolated prefix that alone it should lead; 0: none */
 };
 
 struct plan_round {
@@ -41,13 +43,15 @@ struct plan_round {
     const struct plan_heat *heats; /* of view->ranges */
     struct plan_tally *tallies;    /* of view->nodes */
     uint8_t *busy; /* by range: its operator, and those that merge a neighbour with it */
-    bool *held;    /* ranges whose leaders colocate.c places, and balancing does not */
-    uint32_t held_count;
-    uint32_t moves, transfers; /* under way in the cluster */
-    bool throttled;            /* some node is */
-    bool has_missing_labels;   /* exposure.h */
-    uint32_t searches;         /* for a node that failed: each costs time, so they are limited */
-    uint32_t lookahead_seats;  /* that searches for cascades have looked at; limited too */
+    bool *held;    /* ranges whose leaders colocate.c or isolate.c place, and balancing does not */
+    uint32_t held_count; /* by colocate.c */
+    uint32_t dedicated_nodes[PLAN_ISOLATED_MAX +
+                             1]; /* by plan_range.isolated; PLAN_NOWHERE: it has none */
+    uint32_t moves, transfers;   /* under way in the cluster */
+    bool throttled;              /* some node is */
+    bool has_missing_labels;     /* exposure.h */
+    uint32_t searches;           /* for a node that failed: each costs time, so they are limited */
+    uint32_t lookahead_seats;    /* that searches for cascades have looked at; limited too */
     /* Ranges by the nodes that they are on: seats[seat_starts[n]] to seats[seat_starts[n + 1]]. */
     uint32_t *seat_starts, *seats;
     struct plan_peers peers;
@@ -68,6 +72,8 @@ bool plan_range_free_if_urgent(struct plan_round *round, uint32_t range, uint64_
 bool plan_range_healthy(const struct plan_round *round, uint32_t range);
 bool plan_node_answers(const struct plan_round *round, uint32_t node); /* PLAN_NOWHERE: no */
 uint32_t plan_live_voters(const struct plan_round *round, uint32_t range);
+/* The node that leads the range once its operator has ended. */
+uint32_t plan_next_leader(const struct plan_round *round, uint32_t range);
 
 /* Requests per s of a range that no split can relieve; 0: it is not such a one, or is held. */
 double plan_hot_key_load(const struct plan_round *round, uint32_t range);
@@ -107,12 +113,22 @@ void plan_seat(struct plan_round *round);
 /* Fills `peers`, once in a round. */
 const struct plan_peers *plan_count_peers(struct plan_round *round);
 
+/* dedicate.c: which nodes lead only an isolated prefix. */
+
+/* Fills `dedicated_nodes`, holds the ranges that have one, and begins the planner's `isolated`. */
+void plan_dedicate(struct plan_round *round);
+/* That of the range's prefix; PLAN_NOWHERE: it is not isolated, or no node can be spared. */
+uint32_t plan_dedicated_node(const struct plan_round *round, uint32_t range);
+/* Whether the node would lead the range without spoiling the isolation of a prefix. */
+bool plan_fits_dedication(const struct plan_round *round, uint32_t range, uint32_t node);
+
 /* share.c: what each node is due.
  *
  * Of the ranges of a rule every node gets the same part, as far as that can be: replicas of a range
  * are spread over places as evenly as the places allow, one node has one replica of a range, and no
  * disk is planned to be filled above DISK_FRACTION. Shares that ignored this could not be reached,
- * and balancing would never come to rest. */
+ * and balancing would never come to rest. Leaders are shared in proportion to the nodes' weights.
+ */
 
 /* Sets what each node is due of every measure, and its scales. */
 void plan_share(struct plan_round *round);

@@ -10,6 +10,7 @@ void plan_judge_loss(struct plan_round *round);
 void plan_repair(struct plan_round *round);
 void plan_drain(struct plan_round *round);
 void plan_rules(struct plan_round *round);
+void plan_isolate(struct plan_round *round); /* a part of the scheduler `rules` */
 void plan_merge(struct plan_round *round);
 void plan_consolidate(struct plan_round *round); /* a part of the scheduler `merge` */
 void plan_colocate(struct plan_round *round);

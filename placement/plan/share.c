@@ -111,15 +111,16 @@ static void share_among_places(struct member *members, uint32_t count, uint32_t 
     memory_free(vessels);
 }
 
-/* Leaders are shared equally among those that may lead, each of which has to have a replica. */
+/* Leaders are shared by weight among those that may lead, each of which has to have a replica. */
 static void share_leaders(const struct plan_round *round, const struct plan_rule *rule,
                           struct member *members, uint32_t count) {
     struct vessel *vessels = memory_zalloc(count * sizeof(vessels[0]));
     for (uint32_t i = 0; i < count; i++) {
+        const struct plan_tally *tally = &round->tallies[members[i].node];
         bool wanted = rule->leader_level == 0 ||
                       members[i].places[rule->leader_level - 1] == rule->leader_place;
-        bool leads = wanted && round->tallies[members[i].node].leads;
-        vessels[i] = (struct vessel){.weight = leads, .high = leads ? members[i].part : 0};
+        if (wanted && tally->leads && !tally->dedicated)
+            vessels[i] = (struct vessel){.weight = tally->weight, .high = members[i].part};
     }
     fill(vessels, count, 1);
     for (uint32_t i = 0; i < count; i++)
@@ -144,7 +145,8 @@ static struct sums *sum_rules(const struct plan_round *round) {
         row->replicas += range->replica_count;
         row->bytes += (double)range->bytes * range->replica_count;
         row->replica_load += heat->writes_per_s * range->replica_count;
-        if (range->leader == PLAN_NOWHERE) continue;
+        if (range->leader == PLAN_NOWHERE || plan_dedicated_node(round, i) != PLAN_NOWHERE)
+            continue;
         row->led += 1;
         row->leader_load += heat->writes_per_s + heat->reads_per_s;
     }
@@ -256,11 +258,36 @@ static void set_scales(struct plan_round *round) {
     }
 }
 
+/* The least weight is 1, so that `fill` can fill every node up. */
+static void weigh_nodes(struct plan_round *round) {
+    const struct plan_view *view = round->view;
+    const double mean_millis = plan_mean_processor_millis(view);
+    double least = INFINITY;
+    for (uint32_t i = 0; i < view->node_count; i++) {
+        round->tallies[i].weight = plan_weight(&view->nodes[i], mean_millis);
+        least = fmin(least, round->tallies[i].weight);
+    }
+    for (uint32_t i = 0; i < view->node_count; i++)
+        round->tallies[i].weight /= least;
+}
+
+static void share_isolated(struct plan_round *round) {
+    for (uint32_t i = 0; round->view->isolated_count > 0 && i < round->view->range_count; i++) {
+        const uint32_t node = plan_dedicated_node(round, i);
+        if (node == PLAN_NOWHERE || round->view->ranges[i].leader == PLAN_NOWHERE) continue;
+        double *due = round->tallies[node].due;
+        due[PLAN_MEASURE_LEADERS] += 1;
+        due[PLAN_MEASURE_LOAD] += round->heats[i].writes_per_s + round->heats[i].reads_per_s;
+    }
+}
+
 void plan_share(struct plan_round *round) {
+    weigh_nodes(round);
     struct sums *sums = sum_rules(round);
     for (uint32_t i = 0; i < round->view->rule_count; i++)
         if (sums[i].ranges > 0) share_rule(round, i, &sums[i]);
     memory_free(sums);
     make_room_for_hot_keys(round);
+    share_isolated(round);
     set_scales(round);
 }

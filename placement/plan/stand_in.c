@@ -21,6 +21,8 @@ struct planner *planner_stand_in(const struct planner *planner) {
     memcpy(copy->problems, planner->problems, sizeof(copy->problems));
     copy->problem_count = planner->problem_count;
     copy->problem_total = planner->problem_total;
+    memcpy(copy->isolated, planner->isolated, sizeof(copy->isolated));
+    copy->isolated_stamp = planner->isolated_stamp;
     return copy;
 }
 

@@ -125,6 +125,7 @@ uint32_t plan_target_for(struct plan_round *round, const struct plan_wish *wish,
     for (uint32_t node = 0; node < round->view->node_count; node++) {
         if (wish->level && round->view->nodes[node].places[wish->level - 1] != wish->place)
             continue;
+        if (wish->leads && !plan_is_wanted_leader(round, range, node)) continue;
         if (!may_take(round, wish, node, &obstacles)) continue;
         uint64_t isolation = rank_isolation(round, wish, node);
         if (isolation > best_isolation) {
@@ -175,16 +176,24 @@ void plan_obstacles_print(const struct plan_obstacles *obstacles,
     if (len == 0) (void)snprintf(text, PLAN_REASON_BYTES_MAX, "there is no other node");
 }
 
-bool plan_is_wanted_leader(const struct plan_round *round, uint32_t range, uint32_t node) {
+bool plan_rule_lets_lead(const struct plan_round *round, uint32_t range, uint32_t node) {
     const struct plan_rule *rule = &round->view->rules[round->view->ranges[range].rule];
     return rule->leader_level == 0 ||
            round->view->nodes[node].places[rule->leader_level - 1] == rule->leader_place;
 }
 
-bool plan_may_lead(const struct plan_round *round, uint32_t range, uint32_t node) {
+bool plan_is_wanted_leader(const struct plan_round *round, uint32_t range, uint32_t node) {
+    return plan_rule_lets_lead(round, range, node) && plan_fits_dedication(round, range, node);
+}
+
+bool plan_may_lead_if_needed(const struct plan_round *round, uint32_t range, uint32_t node) {
     const struct plan_replica *replica = plan_replica_at(&round->view->ranges[range], node);
     return replica && replica->role == PLAN_VOTER && round->tallies[node].leads &&
-           plan_is_wanted_leader(round, range, node);
+           plan_rule_lets_lead(round, range, node);
+}
+
+bool plan_may_lead(const struct plan_round *round, uint32_t range, uint32_t node) {
+    return plan_may_lead_if_needed(round, range, node) && plan_fits_dedication(round, range, node);
 }
 
 uint32_t plan_heir(const struct plan_round *round, uint32_t range) {
@@ -197,9 +206,10 @@ uint32_t plan_heir(const struct plan_round *round, uint32_t range) {
         if (!plan_node_answers(round, node) || round->view->nodes[node].state != PLAN_NODE_UP)
             continue;
         double rank = -plan_gain_of_transfer(round, range, node);
-        /* Rather one that has just started, or is elsewhere, than none. */
+        /* Rather one that is dedicated, has just started, or is elsewhere, than none. */
+        if (!plan_fits_dedication(round, range, node)) rank += 1e5;
         if (!round->tallies[node].leads) rank += 1e6;
-        if (!plan_is_wanted_leader(round, range, node)) rank += 1e7;
+        if (!plan_rule_lets_lead(round, range, node)) rank += 1e7;
         if (round->view->nodes[node].ailment) rank += 1e8;
         if (best != PLAN_NOWHERE && rank >= best_rank) continue;
         best = node;

@@ -32,15 +32,20 @@ struct plan_wish {
     uint32_t range, from;
     uint32_t level, place; /* a place of a level that counts from 1; level 0: anywhere */
     bool crowded;          /* isolation may get worse */
+    bool leads;            /* the node must be a wanted leader of the range */
     bool ignores_rule;     /* the node need not be where the rule wants the replicas */
 };
 uint32_t plan_target_for(struct plan_round *round, const struct plan_wish *wish,
                          struct plan_obstacles *ret_obstacles);
 void plan_obstacles_print(const struct plan_obstacles *obstacles, char text[PLAN_REASON_BYTES_MAX]);
 /* Whether the rule wants the range to be led where the node is. */
+bool plan_rule_lets_lead(const struct plan_round *round, uint32_t range, uint32_t node);
+/* That, and the isolated prefixes agree. */
 bool plan_is_wanted_leader(const struct plan_round *round, uint32_t range, uint32_t node);
 /* Whether the node's voter may be handed the range, as rules and the node's state go. */
 bool plan_may_lead(const struct plan_round *round, uint32_t range, uint32_t node);
+/* The same whatever is isolated, for a transfer that matters more than that. */
+bool plan_may_lead_if_needed(const struct plan_round *round, uint32_t range, uint32_t node);
 /* The follower that should lead the range when its leader must not; PLAN_NOWHERE: none may. */
 uint32_t plan_heir(const struct plan_round *round, uint32_t range);
 

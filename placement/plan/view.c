@@ -26,6 +26,21 @@ const struct plan_replica *plan_replica_at(const struct plan_range *range, uint3
     return NULL;
 }
 
+double plan_mean_processor_millis(const struct plan_view *view) {
+    double sum = 0;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < view->node_count; i++) {
+        sum += view->nodes[i].processor_millis;
+        count += view->nodes[i].processor_millis > 0;
+    }
+    return count > 0 ? sum / count : 0;
+}
+
+double plan_weight(const struct plan_node *node, double mean_processor_millis) {
+    if (node->weight_millis > 0) return node->weight_millis / 1000.0;
+    return node->processor_millis > 0 ? node->processor_millis / mean_processor_millis : 1;
+}
+
 bool plan_is_lost(const struct plan_view *view, const struct plan_node *node) {
     return node->unfit || (!node->alive && node->silent_ms >= view->settings.replace_after_ms);
 }

@@ -8,6 +8,15 @@
 uint32_t plan_node_index(const struct plan_view *view, uint64_t node_id);
 /* NULL: it has no replica there. */
 const struct plan_replica *plan_replica_at(const struct plan_range *range, uint32_t node);
+/* Over the nodes that have said how many processors they have; 0: none has. */
+double plan_mean_processor_millis(const struct plan_view *view);
+/* 1 for an average node. It is what a person has set, or else follows the node's processors. */
+double plan_weight(const struct plan_node *node, double mean_processor_millis);
+
+/* The two follow the same rule, and have the same isolated prefix or none. */
+static inline bool plan_share_rule(const struct plan_range *a, const struct plan_range *b) {
+    return a->rule == b->rule && a->isolated == b->isolated;
+}
 /* It has been silent for the setting replace-after, or has forgotten what it promised. */
 bool plan_is_lost(const struct plan_view *view, const struct plan_node *node);
 /* It has more voters than its keys need. A range with a border has keys of a rule that it does not

@@ -48,7 +48,7 @@ static const char *const problem_texts[] = {
 /* ---- places ---- */
 
 static bool is_usable(const struct plan_node *node) {
-    return node->alive && !node->unfit && node->state == PLAN_NODE_UP;
+    return node->alive && !node->unfit && !node->ailment && node->state == PLAN_NODE_UP;
 }
 
 static bool votes(const struct plan_replica *replica) {

@@ -1,6 +1,7 @@
 #include "placement/report/outlook.h"
 
 #include "placement/report/advice.h"
+#include "placement/report/isolated.h"
 #include "placement/report/status_print.h"
 #include "placement/report/survival_print.h"
 #include "placement/service/service.h"
@@ -17,6 +18,7 @@ void placement_add_outlook(struct placement_driver *driver, const struct placeme
     cJSON *list = json_add_array(json, "advice");
     if (!status->serves) return;
     placement_advise_on_locations(driver, list);
+    placement_advise_on_isolated(driver, list);
     placement_advise_on_disks(driver, list);
     placement_advise_on_pauses(driver, list);
     const struct placement_holds holds = placement_status_holds(status);

@@ -11,7 +11,8 @@
  * leaders, behind_entries, data_bytes, disk_free_bytes, disk_bytes, writes_per_s, reads_per_s
  * (null: not known), set_back_ms, disk_full_ms (for how long), problems,
  * unfit (full, slow-disk, bad-link or lag; empty: it is fit), unfit_ms,
- * unreported (its present process has not yet reported all its replicas)}],
+ * unreported (its present process has not yet reported all its replicas),
+ * weight (null: not set), processors (null: not known)}],
  *   replicas_max (of the strongest rule, and so of the cluster's own rows),
  *   leader_ms (for how long leader_member has been what it is),
  *   clock_unconfirmed (no majority of the members and nodes has shown the leader's time yet),
@@ -43,6 +44,7 @@
 #include "placement/report/last_range.h"
 #include "placement/report/majority.h"
 #include "placement/report/stalls.h"
+#include "placement/service/node_names.h"
 #include "placement/state/cluster_version.h"
 
 /* The version of ranges from which they compare their replicas (range/store.h). */
@@ -102,6 +104,10 @@ static void print_notes(const struct placement_status *status, struct buf *out) 
         else if (!node->alive && node->seen_ms_ago != UINT64_MAX)
             buf_printf(out, "node %" PRIu64 " was last heard from %.1f s ago\n", node->node_id,
                        (double)node->seen_ms_ago / 1000);
+        if (node->weight_millis > 0)
+            buf_printf(out, "node %s has the weight %g for its share of the leaders\n",
+                       placement_status_word(status, node->node_id).text,
+                       node->weight_millis / 1000.0);
         print_problems(status, node->node_id, out);
     }
 }
@@ -286,6 +292,13 @@ static void add_problems(const struct placement_status *status, uint64_t node_id
     }
 }
 
+static void add_millis(cJSON *object, const char *name, uint32_t millis) {
+    if (millis > 0)
+        json_add_decimal(object, name, millis / 1000.0, 3);
+    else
+        json_add_null(object, name);
+}
+
 void placement_status_add_node(const struct placement_status *status,
                                const struct placement_node_status *node, cJSON *nodes) {
     cJSON *object = json_add_object(nodes, NULL);
@@ -316,6 +329,8 @@ void placement_status_add_node(const struct placement_status *status,
     json_add_text(object, "unfit", plan_ailment_words((enum plan_ailment)node->ailment)->name);
     json_add_u64(object, "unfit_ms", node->unfit_ms);
     json_add_bool(object, "unreported", node->unreported);
+    add_millis(object, "weight", node->weight_millis);
+    add_millis(object, "processors", node->figures.processor_millis);
 }
 
 static void add_role(const struct placement_status *status, cJSON *object) {

@@ -193,6 +193,7 @@ static void node_status(const struct placement_driver *driver, const struct plac
         .name = placement_node_name(node),
         .labels = slice_from_buf(&node->labels),
         .state = node->state,
+        .weight_millis = node->weight_millis,
         .range_version = placement_node_program(node).cluster_version,
         .seen_ms_ago = UINT64_MAX,
         /* Also one that died before this member began to lead. */

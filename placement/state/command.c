@@ -18,7 +18,8 @@
  *   MEMBER    change u8 ‖ member id varint ‖ fate u8 ‖ for a SET: id floor varint ‖ founder u8 ‖
  *             uuid 16 bytes ‖ command version varint ‖ address, name: varint length ‖ bytes
  *   5: JOIN_TOKEN   wall clock varint ‖ token (join_tokens.h)
- *   4: NODE_SET     node id varint ‖ field u8 ‖ state u8, or text (varint length ‖ bytes)
+ *   4: NODE_SET     node id varint ‖ field u8 ‖ state u8, or text (varint length ‖ bytes),
+ *                   or in 11 a weight varint
  *   4: SETTING_SET  key, value: varint length ‖ bytes, each
  *   4: RULE_SET     rule (options.h); 5 with followers_only
  *   5: ACCESS       change (base/access/access_change.h)
@@ -28,6 +29,7 @@
  *   9: RECALL       a copy of the role (role_copy.h)
  *   9: PLAINTEXT    expiry u64 (plaintext.h)
  *   10: ANSWER      result (answers.h); it always has a request id
+ *   11: ISOLATE     prefix: varint length ‖ bytes ‖ is isolated u8
  *   6 and later: FINALIZE   cluster version varint, the one that has this version of commands
  *
  * Release d9f6cc8c wrote version 1. No release wrote version 2, and it is refused. */
@@ -40,6 +42,8 @@
 #define VERSION_RECALL PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_ROLE_COPIES))
 #define VERSION_PLAINTEXT PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_PLAINTEXT_REPORTS))
 #define VERSION_IDS PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_ADMIN_REQUEST_IDS))
+#define VERSION_WEIGHT PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_NODE_WEIGHTS))
+#define VERSION_ISOLATE PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_ISOLATION))
 #define HAS_REQUEST_ID 0x80U
 
 static bool needs_ledgers(const struct placement_command *command) {
@@ -60,6 +64,9 @@ static uint32_t version_of_body(const struct placement_command *command) {
         return VERSION_COPIES;
     if (command->kind == PLACEMENT_RECALL) return VERSION_RECALL;
     if (command->kind == PLACEMENT_PLAINTEXT) return VERSION_PLAINTEXT;
+    if (command->kind == PLACEMENT_ISOLATE) return VERSION_ISOLATE;
+    if (command->kind == PLACEMENT_NODE_SET && command->node.field == PLACEMENT_NODE_WEIGHT)
+        return VERSION_WEIGHT;
     if (command->kind == PLACEMENT_FINALIZE)
         return PLACEMENT_COMMAND_VERSION_OF(command->cluster_version);
     if (command->kind == PLACEMENT_CONTROL && control_op_is_of_role(command->control.request.op))
@@ -93,6 +100,8 @@ static void encode_node_change(struct buf *out, const struct placement_node_chan
     encode_u8(out, (uint8_t)change->field);
     if (change->field == PLACEMENT_NODE_STATE)
         encode_u8(out, (uint8_t)change->state);
+    else if (change->field == PLACEMENT_NODE_WEIGHT)
+        encode_varint(out, change->weight_millis);
     else
         encode_bytes(out, change->text);
 }
@@ -173,6 +182,10 @@ static void encode_body(struct buf *out, uint32_t version,
         return;
     case PLACEMENT_RULE_SET:
         placement_rule_encode(out, &command->rule);
+        return;
+    case PLACEMENT_ISOLATE:
+        encode_bytes(out, command->isolation.prefix);
+        encode_u8(out, command->isolation.is_isolated);
         return;
     case PLACEMENT_JOIN_TOKEN:
         encode_join_token(out, &command->join_token);
@@ -305,18 +318,40 @@ static void decode_range_ids(struct decoder *in, struct placement_command *comma
     command->range_id_count = (uint32_t)count;
 }
 
-static void decode_node_change(struct decoder *in, struct placement_node_change *change) {
+uint32_t placement_weight_decode(struct decoder *in) {
+    const uint64_t millis = decode_varint(in);
+    if (millis > PLACEMENT_WEIGHT_MILLIS_MAX ||
+        (millis > 0 && millis < PLACEMENT_WEIGHT_MILLIS_MIN))
+        in->failed = true;
+    return (uint32_t)millis;
+}
+
+static void decode_isolation(struct decoder *in, uint8_t version,
+                             struct placement_command *command) {
+    command->isolation.prefix = decode_bytes(in);
+    const uint8_t is_isolated = decode_u8(in);
+    command->isolation.is_isolated = is_isolated == 1;
+    if (version < VERSION_ISOLATE || is_isolated > 1 ||
+        !placement_isolation_is_valid(command->isolation.prefix))
+        in->failed = true;
+}
+
+static void decode_node_change(struct decoder *in, uint8_t version,
+                               struct placement_node_change *change) {
+    const enum placement_node_field last_field =
+        version < VERSION_WEIGHT ? PLACEMENT_NODE_STATE : PLACEMENT_NODE_WEIGHT;
     change->node_id = decode_varint(in);
     change->field = (enum placement_node_field)decode_u8(in);
     if (change->field == PLACEMENT_NODE_STATE)
         change->state = (enum placement_node_state)decode_u8(in);
+    else if (change->field == PLACEMENT_NODE_WEIGHT)
+        change->weight_millis = placement_weight_decode(in);
     else
         change->text = decode_bytes(in);
     size_t text_max = change->field == PLACEMENT_NODE_NAME ? PLACEMENT_NAME_BYTES_MAX
                                                            : PLACEMENT_LABELS_BYTES_MAX;
-    if (!change->node_id || change->field < PLACEMENT_NODE_NAME ||
-        change->field > PLACEMENT_NODE_STATE || change->state > PLACEMENT_NODE_GONE ||
-        change->text.len > text_max)
+    if (!change->node_id || change->field < PLACEMENT_NODE_NAME || change->field > last_field ||
+        change->state > PLACEMENT_NODE_GONE || change->text.len > text_max)
         in->failed = true;
 }
 
@@ -387,13 +422,16 @@ static void decode_body(struct decoder *in, uint8_t version, struct placement_co
         access_change_decode(in, &command->access);
         break;
     case PLACEMENT_NODE_SET:
-        decode_node_change(in, &command->node);
+        decode_node_change(in, version, &command->node);
         break;
     case PLACEMENT_SETTING_SET:
         decode_setting(in, command);
         break;
     case PLACEMENT_RULE_SET:
         placement_rule_decode(in, &command->rule);
+        break;
+    case PLACEMENT_ISOLATE:
+        decode_isolation(in, version, command);
         break;
     case PLACEMENT_JOIN_TOKEN:
         command->join_token.wall_ms = decode_varint(in);

@@ -47,6 +47,7 @@ enum placement_command_kind {
     PLACEMENT_RECALL = 22,    /* a restored placement adopts a node's copy of the role */
     PLACEMENT_PLAINTEXT = 23, /* servers may accept plaintext again, or no longer */
     PLACEMENT_ANSWER = 24,    /* only keeps the answer to a request with an id */
+    PLACEMENT_ISOLATE = 25,   /* a prefix is isolated, or no longer */
 };
 
 struct placement_form {
@@ -56,13 +57,19 @@ struct placement_form {
     struct slice split_keys; /* (varint length ‖ bytes)*, ascending */
 };
 
-enum placement_node_field { PLACEMENT_NODE_NAME = 1, PLACEMENT_NODE_LABELS, PLACEMENT_NODE_STATE };
+enum placement_node_field {
+    PLACEMENT_NODE_NAME = 1,
+    PLACEMENT_NODE_LABELS,
+    PLACEMENT_NODE_STATE,
+    PLACEMENT_NODE_WEIGHT,
+};
 
 struct placement_node_change {
     uint64_t node_id;
     enum placement_node_field field;
     struct slice text;               /* NAME, LABELS */
     enum placement_node_state state; /* STATE */
+    uint32_t weight_millis;          /* WEIGHT; 0: as if it had never been set */
 };
 
 struct placement_command {
@@ -98,11 +105,18 @@ struct placement_command {
         struct {
             struct slice key, value; /* value empty: as if it had never been set */
         } setting;
+        struct {
+            struct slice prefix;
+            bool is_isolated;
+        } isolation;
         struct placement_rule rule;     /* replicas 0: the rule that begins there ends */
         struct placement_result result; /* ANSWER */
     };
     struct placement_request_id request_id; /* if it has one, applying keeps the answer */
 };
+
+/* A varint within the limits, or 0. A failure sticks to the decoder. */
+uint32_t placement_weight_decode(struct decoder *in);
 
 /* The oldest version that has everything of it. */
 uint32_t placement_command_version(const struct placement_command *command);

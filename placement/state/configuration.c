@@ -77,7 +77,8 @@ static enum status merge_policies(struct placement_configuration *merged,
 
 /* ---- settings and rules ---- */
 
-/* Adds the settings that `into` lacks, and the rules that overlap none of its own. */
+/* Adds the settings that `into` lacks, and the rules and isolated prefixes that overlap none of its
+ * own. */
 static enum status add_options(struct placement_option_set *into,
                                const struct placement_option_set *from) {
     for (uint32_t i = 0; i < from->setting_count; i++) {
@@ -90,6 +91,11 @@ static enum status add_options(struct placement_option_set *into,
         const struct placement_rule *rule = &from->rules[i].rule;
         if (!placement_options_rule(into, rule->start) &&
             placement_options_set_rule(into, rule) == STATUS_TOO_LARGE)
+            return STATUS_TOO_LARGE;
+    }
+    for (uint32_t i = 0; i < from->isolations.count; i++) {
+        const struct slice prefix = slice_from_buf(&from->isolations.items[i].prefix);
+        if (placement_isolations_add(&into->isolations, prefix) == STATUS_TOO_LARGE)
             return STATUS_TOO_LARGE;
     }
     return STATUS_OK;

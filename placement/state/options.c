@@ -13,6 +13,7 @@ void placement_options_done(struct placement_option_set *options) {
         buf_done(&options->rules[i].bytes);
     memory_free(options->settings);
     memory_free(options->rules);
+    placement_isolations_done(&options->isolations);
     *options = (struct placement_option_set){0};
 }
 
@@ -102,6 +103,9 @@ struct slice placement_options_border(const struct placement_option_set *options
         border = rule->end;
     else if (next < options->rule_count)
         border = options->rules[next].rule.start;
+    const struct slice isolated = placement_isolations_border(&options->isolations, start);
+    if (isolated.len > 0 && (border.len == 0 || slice_compare(isolated, border) < 0))
+        border = isolated;
     return end.len == 0 || slice_compare(border, end) < 0 ? border : SLICE_EMPTY;
 }
 
@@ -176,6 +180,8 @@ enum status placement_options_set_rule(struct placement_option_set *options,
 
 #define FOLLOWERS_ONLY UINT64_C(64)
 _Static_assert(PLACEMENT_REPLICAS_MAX < FOLLOWERS_ONLY, "the flag is no count");
+#define HAS_ISOLATIONS UINT64_C(512)
+_Static_assert(PLACEMENT_RULES_MAX < HAS_ISOLATIONS, "nor is this one");
 
 void placement_rule_encode(struct buf *out, const struct placement_rule *rule) {
     encode_bytes(out, rule->start);
@@ -210,9 +216,11 @@ void placement_options_encode(struct buf *out, const struct placement_option_set
         encode_bytes(out, slice_from_buf(&options->settings[i].key));
         encode_bytes(out, slice_from_buf(&options->settings[i].value));
     }
-    encode_varint(out, options->rule_count);
+    const bool has_isolations = options->isolations.count > 0;
+    encode_varint(out, options->rule_count | (has_isolations ? HAS_ISOLATIONS : 0));
     for (uint32_t i = 0; i < options->rule_count; i++)
         buf_append(out, slice_from_buf(&options->rules[i].bytes));
+    if (has_isolations) placement_isolations_encode(out, &options->isolations);
 }
 
 /* What goes in here one by one is in order then. */
@@ -225,7 +233,7 @@ void placement_options_decode(struct decoder *in, struct placement_option_set *o
             in->failed = true;
     }
     uint64_t rules = decode_varint(in);
-    for (uint64_t i = 0; i < rules && !in->failed; i++) {
+    for (uint64_t i = 0; i < (rules & ~HAS_ISOLATIONS) && !in->failed; i++) {
         struct placement_rule rule;
         placement_rule_decode(in, &rule);
         if (in->failed || !rule.replicas ||
@@ -233,6 +241,7 @@ void placement_options_decode(struct decoder *in, struct placement_option_set *o
             placement_options_set_rule(options, &rule))
             in->failed = true;
     }
+    if (rules & HAS_ISOLATIONS) placement_isolations_decode(in, &options->isolations);
 }
 
 void placement_options_check(const struct placement_option_set *options) {
@@ -246,4 +255,5 @@ void placement_options_check(const struct placement_option_set *options) {
         ASSERT_CMP(options->rules[i].rule.replicas, >, 0);
         if (i) ASSERT(ends_by(&options->rules[i - 1].rule, options->rules[i].rule.start));
     }
+    placement_isolations_check(&options->isolations);
 }

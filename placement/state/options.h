@@ -8,6 +8,7 @@
 #include "base/codec.h"
 #include "base/status.h"
 #include "placement/limits.h"
+#include "placement/state/isolation.h"
 
 struct placement_setting {
     struct buf key, value; /* the value is never empty */
@@ -34,6 +35,7 @@ struct placement_option_set {
     uint32_t setting_count;
     struct placement_kept_rule *rules; /* ascending by start, without overlap */
     uint32_t rule_count;
+    struct placement_isolations isolations;
 };
 
 void placement_options_done(struct placement_option_set *options);
@@ -66,15 +68,16 @@ void placement_rule_encode(struct buf *out, const struct placement_rule *rule);
 /* Borrows. Checks what a rule must be to be kept; a failure sticks to the decoder. */
 void placement_rule_decode(struct decoder *in, struct placement_rule *ret_rule);
 
-/* settings varint count ‖ (key, value: varint length ‖ bytes)* ‖ rules varint count ‖ rule* */
+/* settings varint count ‖ (key, value: varint length ‖ bytes)* ‖ rules varint count,
+ * plus 512 if isolated prefixes follow ‖ rule* ‖ those prefixes (isolation.h) */
 void placement_options_encode(struct buf *out, const struct placement_option_set *options);
 /* Into empty ones. A failure sticks to the decoder. */
 void placement_options_decode(struct decoder *in, struct placement_option_set *options);
 
 void placement_options_check(const struct placement_option_set *options);
 
-/* The first key within (start, end) at which a rule begins or ends; empty: none. Borrowed until the
- * rules change. */
+/* The first key within (start, end) at which a rule or an isolated prefix begins or ends; empty:
+ * none. Borrowed until the options change. */
 struct slice placement_options_border(const struct placement_option_set *options,
                                       struct slice start, struct slice end);
 

@@ -560,6 +560,10 @@ static void apply_body(struct placement_state *state, const struct placement_com
         placement_apply_rule(state, &command->rule, outcome);
         placement_put_options(state, batch);
         return;
+    case PLACEMENT_ISOLATE:
+        placement_apply_isolation(state, command, outcome);
+        placement_put_options(state, batch);
+        return;
     case PLACEMENT_JOIN_TOKEN:
         apply_join_token(state, command, batch, outcome);
         return;

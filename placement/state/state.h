@@ -46,10 +46,11 @@ struct placement_node {
     uint32_t range_version;     /* placement_node_program has what its process understands */
     struct buf address, version;
     enum placement_node_state state;
-    struct buf name;   /* empty: it is called by its address */
-    struct buf labels; /* "region=eu,zone=a"; empty: not said */
-    /* What its own start said last of both. Only what is new at a start counts: else the next one
-     * would undo what a person has set meanwhile. */
+    struct buf name;        /* empty: it is called by its address */
+    struct buf labels;      /* "region=eu,zone=a"; empty: not said */
+    uint32_t weight_millis; /* for its share of leaders; 0: that follows its processors */
+    /* What its own start said last of its name and labels. Only what is new at a start counts: else
+     * the next one would undo what a person has set meanwhile. */
     struct buf said_name, said_labels;
 };
 
@@ -166,6 +167,9 @@ void placement_apply_node_change(struct placement_state *state,
                                  struct storage_batch *batch, struct placement_outcome *outcome);
 void placement_apply_setting(struct placement_state *state, const struct placement_command *command,
                              struct placement_outcome *outcome);
+void placement_apply_isolation(struct placement_state *state,
+                               const struct placement_command *command,
+                               struct placement_outcome *outcome);
 void placement_apply_rule(struct placement_state *state, const struct placement_rule *rule,
                           struct placement_outcome *outcome);
 

@@ -1,4 +1,5 @@
-/* Applying what people set: names, labels and states of nodes, settings and rules. */
+/* Applying what people set: names, labels, weights and states of nodes, settings, rules, and
+ * isolated prefixes. */
 #include <ctype.h>
 #include <inttypes.h>
 
@@ -174,6 +175,8 @@ void placement_apply_node_change(struct placement_state *state,
         if (!outcome->status) buf_assign(&node->name, change->text);
     } else if (change->field == PLACEMENT_NODE_LABELS) {
         buf_assign(&node->labels, change->text);
+    } else if (change->field == PLACEMENT_NODE_WEIGHT) {
+        node->weight_millis = change->weight_millis;
     } else {
         node->state = change->state;
     }
@@ -195,6 +198,27 @@ void placement_apply_setting(struct placement_state *state, const struct placeme
     if (outcome->status && outcome->text)
         buf_printf(outcome->text, "there are %u settings, which is the limit",
                    PLACEMENT_SETTINGS_MAX);
+}
+
+void placement_apply_isolation(struct placement_state *state,
+                               const struct placement_command *command,
+                               struct placement_outcome *outcome) {
+    struct placement_isolations *list = &state->options.isolations;
+    const struct slice prefix = command->isolation.prefix;
+    outcome->status = command->isolation.is_isolated ? placement_isolations_add(list, prefix)
+                                                     : placement_isolations_remove(list, prefix);
+    if (!outcome->status || !outcome->text) return;
+    if (outcome->status == STATUS_TOO_LARGE)
+        buf_printf(outcome->text,
+                   "%u prefixes are isolated, which is the limit: end one with "
+                   "`flotilla admin unisolate`",
+                   PLACEMENT_ISOLATIONS_MAX);
+    else if (outcome->status == STATUS_MISMATCH)
+        buf_printf(outcome->text, "some of these keys are isolated under another prefix: end that "
+                                  "first with `flotilla admin unisolate`");
+    else
+        buf_printf(outcome->text, "this prefix is not isolated");
+    buf_printf(outcome->text, "; `flotilla admin rules get` lists the isolated prefixes");
 }
 
 void placement_apply_rule(struct placement_state *state, const struct placement_rule *rule,

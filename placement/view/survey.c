@@ -13,6 +13,7 @@
 
 _Static_assert(PLAN_REPLICAS_MAX == PLACEMENT_REPLICAS_MAX, "a range fits into the planner's");
 _Static_assert(PLAN_PARTNERS_MAX == PLACEMENT_PARTNERS_MAX, "and so do its partners");
+_Static_assert(PLAN_ISOLATED_MAX == PLACEMENT_ISOLATIONS_MAX, "and the isolated prefixes");
 
 void placement_survey_done(struct placement_survey *survey) {
     memory_free(survey->nodes);
@@ -74,6 +75,8 @@ static void take_node(struct placement_survey *survey, const struct placement_no
         .split_operations_per_s = seen->figures.split_operations_per_s,
         .idle_workers = seen->figures.idle_workers,
         .cpu_percent = seen->figures.cpu_percent,
+        .processor_millis = seen->figures.processor_millis,
+        .weight_millis = node->weight_millis,
         .started_ms_ago = seen->started_us ? (now_us - seen->started_us) / 1000 : UINT64_MAX,
     };
     for (uint32_t i = 0; i < settings->values.levels; i++)
@@ -142,6 +145,8 @@ static void take_rules(struct placement_survey *survey, const struct placement_s
         row->followers_only = rule->followers_only && row->leader_level != 0;
     }
     survey->view.rule_count = count;
+    survey->view.isolated_count = options->isolations.count;
+    survey->view.isolated_stamp = placement_isolations_stamp(&options->isolations);
     add_rule_of_own_rows(survey, state);
 }
 
@@ -207,6 +212,8 @@ bool placement_survey_range(const struct placement_survey *survey,
         .begins_at_birth_key = is_birth_key(state, slice_from_buf(&descriptor->start)),
         .damaged = range->compared.damaged_ms != 0,
         .rule = rule_of(state, descriptor),
+        .isolated = placement_isolations_number(&state->options.isolations,
+                                                slice_from_buf(&descriptor->start)),
         .border = placement_options_border(&state->options, slice_from_buf(&descriptor->start),
                                            slice_from_buf(&descriptor->end)),
         .leader = leader,

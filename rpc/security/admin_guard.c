@@ -35,6 +35,12 @@ static struct admin_command command_of(const struct placement_admin_request *req
         return (struct admin_command){"settings set", ACCESS_ADMIN};
     case PLACEMENT_ADMIN_RULE_SET:
         return (struct admin_command){"rules set", ACCESS_ADMIN};
+    case PLACEMENT_ADMIN_ISOLATE:
+        return (struct admin_command){"isolate", ACCESS_ADMIN};
+    case PLACEMENT_ADMIN_UNISOLATE:
+        return (struct admin_command){"unisolate", ACCESS_ADMIN};
+    case PLACEMENT_ADMIN_NODE_WEIGHT:
+        return (struct admin_command){"node weight", ACCESS_ADMIN};
     case PLACEMENT_ADMIN_UPGRADE_FINALIZE:
         return (struct admin_command){"upgrade finalize", ACCESS_ADMIN};
     case PLACEMENT_ADMIN_USERS:
@@ -103,6 +109,8 @@ static void describe(const struct placement_admin_request *request, struct admin
         describe_change(&request->access, record);
     else if (request->what == PLACEMENT_ADMIN_RULE_SET)
         describe_rule(&request->rule, record);
+    else if (request->what == PLACEMENT_ADMIN_ISOLATE || request->what == PLACEMENT_ADMIN_UNISOLATE)
+        buf_assign(&record->key, request->start);
     else
         describe_other(request, record);
 }

@@ -12,7 +12,7 @@ static void evict_from_unfit_nodes(struct plan_round *round) {
         if (from == PLAN_NOWHERE || !view->nodes[from].ailment || !plan_range_free(round, i))
             continue;
         uint32_t to = plan_heir(round, i);
-        if (to == PLAN_NOWHERE || !plan_may_lead(round, i, to)) continue;
+        if (to == PLAN_NOWHERE || !plan_may_lead_if_needed(round, i, to)) continue;
         if (!plan_transfer(round, PLAN_BALANCE_LEADERS, i, to, "node %" PRIu64 " is unfit: %s",
                            view->nodes[from].node_id,
                            plan_ailment_words(view->nodes[from].ailment)->what))

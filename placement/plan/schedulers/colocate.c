@@ -47,14 +47,10 @@ struct hosts {
     double load; /* of leading the set */
 };
 
-/* The node that leads the range once its operator has ended. */
-static uint32_t next_leader(const struct plan_round *round, uint32_t range, bool *ret_ours) {
-    const struct plan_range *row = &round->view->ranges[range];
-    const struct plan_operator *operator_ = planner_operator(round->planner, row->range_id);
-    *ret_ours = operator_ && operator_->scheduler == PLAN_COLOCATE;
-    if (!operator_ || operator_->steps[operator_->step_count - 1].kind != PLAN_STEP_LEAD)
-        return row->leader;
-    return plan_node_index(round->view, operator_->steps[operator_->step_count - 1].to);
+static bool is_being_gathered(const struct plan_round *round, uint32_t range) {
+    const struct plan_operator *operator_ =
+        planner_operator(round->planner, round->view->ranges[range].range_id);
+    return operator_ && operator_->scheduler == PLAN_COLOCATE;
 }
 
 /* A node that has just started takes no leaders from one that has settled. */
@@ -62,6 +58,7 @@ static bool may_lead(const struct plan_round *round, uint32_t range, uint32_t no
     const struct plan_range *row = &round->view->ranges[range];
     const struct plan_replica *replica = plan_replica_at(row, node);
     if (!replica || replica->role == PLAN_LEARNER || !round->tallies[node].reliable) return false;
+    if (plan_dedicated_node(round, range) != PLAN_NOWHERE) return false;
     if (!plan_is_wanted_leader(round, range, node)) return false;
     return round->tallies[node].leads || row->leader == PLAN_NOWHERE ||
            !round->tallies[row->leader].leads;
@@ -115,12 +112,11 @@ static void consider(const struct plan_round *round, const struct plan_set *set,
                      struct hosts *hosts) {
     struct host host = {.node = node, .others = plan_pinned_load(round, node)};
     for (uint32_t i = 0; i < set->count; i++) {
-        bool ours;
         if (!may_lead(round, set->ranges[i], node)) return;
-        if (next_leader(round, set->ranges[i], &ours) != node) continue;
+        if (plan_next_leader(round, set->ranges[i]) != node) continue;
         host.led++;
         host.others -= plan_leader_load(round, set->ranges[i]);
-        host.awaited |= ours;
+        host.awaited |= is_being_gathered(round, set->ranges[i]);
     }
     if (has_room(round, set, &host, hosts->load) && has_cpu_time(round, set, &host))
         hosts->items[hosts->count++] = host;
@@ -140,8 +136,7 @@ static struct hosts find_hosts(const struct plan_round *round, const struct plan
 
 static void hold(struct plan_round *round, const struct plan_set *set) {
     for (uint32_t i = 0; i < set->count; i++) {
-        bool ours;
-        uint32_t range = set->ranges[i], node = next_leader(round, range, &ours);
+        uint32_t range = set->ranges[i], node = plan_next_leader(round, range);
         if (node != PLAN_NOWHERE) {
             round->tallies[node].hot_key_load -= plan_hot_key_load(round, range);
             round->tallies[node].held_load += plan_leader_load(round, range);

@@ -27,7 +27,7 @@ static bool are_small_and_cold(const struct plan_round *round, uint32_t left) {
     uint64_t age_ms = view->settings.merge_after_ms;
     /* What was cut at the birth of the cluster waits for a load that may be yet to come. */
     if (a->span_version == 1 || b->span_version == 1) return false;
-    if (a->bytes + b->bytes > view->settings.merge_bytes || a->rule != b->rule) return false;
+    if (a->bytes + b->bytes > view->settings.merge_bytes || !plan_share_rule(a, b)) return false;
     if (would_split(a, a->bytes + b->bytes) || would_split(b, a->bytes + b->bytes)) return false;
     if (view->now_ms - heat[0].since_ms < age_ms || view->now_ms - heat[1].since_ms < age_ms)
         return false;
@@ -50,7 +50,7 @@ const char *plan_merge_align(const struct plan_view *view, uint32_t left,
     for (uint32_t i = 0; i < a->replica_count; i++)
         moves += !plan_replica_at(b, a->replicas[i].node);
     if (moves == 0) return NULL;
-    if (a->rule != b->rule) return "they have different rules: see `flotilla admin rules get`";
+    if (!plan_share_rule(a, b)) return "they have different rules: see `flotilla admin rules get`";
     if (moves + 2 > PLAN_STEPS_MAX) return "too many replicas would have to move: move some first";
     if (b->leader == PLAN_NOWHERE) return "the right-hand range has no known leader: try again";
     operator_->step_count = 0;

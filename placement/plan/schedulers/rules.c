@@ -123,16 +123,15 @@ static void lead_home(struct plan_round *round, uint32_t range) {
     const struct plan_rule *rule = &view->rules[row->rule];
     uint32_t level = rule->leader_level;
     if (level == 0 || view->nodes[row->leader].places[level - 1] == rule->leader_place) return;
-    for (uint32_t i = 0; i < row->replica_count; i++) {
-        uint32_t node = row->replicas[i].node;
-        if (plan_may_lead(round, range, node)) {
-            (void)plan_transfer(round, PLAN_RULES, range, node,
-                                "its rule does not allow node %" PRIu64 " to lead it",
-                                view->nodes[row->leader].node_id);
-            return;
-        }
-        if (view->nodes[node].places[level - 1] == rule->leader_place) return; /* just not now */
+    const uint32_t heir = plan_heir(round, range);
+    if (heir != PLAN_NOWHERE && plan_may_lead_if_needed(round, range, heir)) {
+        (void)plan_transfer(round, PLAN_RULES, range, heir,
+                            "its rule does not allow node %" PRIu64 " to lead it",
+                            view->nodes[row->leader].node_id);
+        return;
     }
+    for (uint32_t i = 0; i < row->replica_count; i++)
+        if (plan_rule_lets_lead(round, range, row->replicas[i].node)) return; /* just not now */
     for (uint32_t i = 0; i < row->replica_count; i++) {
         uint32_t node = row->replicas[i].node;
         struct plan_obstacles obstacles;
@@ -156,7 +155,8 @@ static void split_at_border(struct plan_round *round, uint32_t range) {
                                       .steps = {{.kind = PLAN_STEP_SPLIT}},
                                       .span_version = row->span_version,
                                       .key = buf_from_slice(row->border),
-                                      .reason = "a rule begins or ends within it"};
+                                      .reason =
+                                          "a rule or an isolated prefix begins or ends within it"};
     plan_begin(round, range, &operator_);
 }
 

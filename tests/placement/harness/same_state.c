@@ -49,6 +49,7 @@ static void same_node(const struct placement_node *a, const struct placement_nod
     SAME_BYTES(labels);
     SAME_BYTES(said_name);
     SAME_BYTES(said_labels);
+    SAME(weight_millis);
 }
 
 static void same_descriptor(const struct placement_descriptor *a,
@@ -121,6 +122,7 @@ void assert_same_state(const struct placement_state *a, const struct placement_s
     SAME(members.count);
     SAME(options.setting_count);
     SAME(options.rule_count);
+    SAME(options.isolations.count);
     for (uint32_t i = 0; i < a->node_count; i++)
         same_node(&a->nodes[i], &b->nodes[i]);
     for (uint32_t i = 0; i < a->range_count; i++) {
@@ -135,6 +137,8 @@ void assert_same_state(const struct placement_state *a, const struct placement_s
     }
     for (uint32_t i = 0; i < a->options.rule_count; i++)
         SAME_BYTES(options.rules[i].bytes);
+    for (uint32_t i = 0; i < a->options.isolations.count; i++)
+        SAME_BYTES(options.isolations.items[i].prefix);
     same_history(&a->history, &b->history);
     SAME(answers.forgotten);
     SAME(answers.count);

@@ -116,6 +116,8 @@ static struct buf back_up_and_lose_a_cluster(void) {
     set(TEXT(SETTING_KEEP_LEAD), TEXT("9"));
     commit_command((struct placement_command){.kind = PLACEMENT_RULE_SET,
                                               .rule = {.start = TEXT("m"), .replicas = 5}});
+    commit_command(
+        (struct placement_command){.kind = PLACEMENT_ISOLATE, .isolation = {TEXT("x/"), true}});
     cr_assert_eq(control((struct control_request){.op = CONTROL_BACKUP}), STATUS_OK);
     struct buf backup = buf_from_slice(reply.backup);
     fixture_end();
@@ -145,6 +147,17 @@ Test(placement_restoring, the_configuration_comes_back_beside_what_the_cluster_h
     cr_assert(reads(placement_options_get(&state->options, TEXT("transfers")), "1"));
     cr_assert(reads(placement_options_get(&state->options, TEXT(SETTING_KEEP_LEAD)), ""));
     cr_assert_eq(placement_options_rule(&state->options, TEXT("x"))->replicas, 5);
+    cr_assert_eq(state->options.isolations.count, 0, "an older member could not read them");
+    buf_done(&backup);
+}
+
+Test(placement_restoring, isolated_prefixes_come_back_from_version_10_on) {
+    struct buf backup = back_up_and_lose_a_cluster();
+    commit_command((struct placement_command){.kind = PLACEMENT_FINALIZE, .cluster_version = 10});
+    restore.backup = slice_from_buf(&backup);
+    pass(CONTROL_RESTORE_BEGIN);
+    pass(CONTROL_RESTORE_FINISH);
+    cr_assert_eq(placement_isolations_number(&driver->state.options.isolations, TEXT("x/1")), 1);
     buf_done(&backup);
 }
 

@@ -151,7 +151,7 @@ Test(placement_report, the_names_that_are_not_decoded_are_known) {
         "ranges_joint replicas_unconfirmed timestamp_next timestamp_bound operators "
         "moment_version backup_age_ms version progress_version expires_in_ms "
         "ranges_never_compared oldest_comparison_ms_ago problems version range_version "
-        "behind_entries writes_per_s reads_per_s range count ");
+        "behind_entries writes_per_s reads_per_s range count weight processors ");
 }
 
 Test(placement_report, the_answer_about_a_node_has_every_name_that_is_decoded) {
@@ -179,7 +179,8 @@ Test(placement_report, the_answer_about_a_node_has_every_name_that_is_decoded) {
     buf_clear(&text);
     shape_list_unread(&placement_report_nodes_shape, json, &text);
     cr_assert_str_eq(buf_text(&text),
-                     "version range_version behind_entries writes_per_s reads_per_s range count ");
+                     "version range_version behind_entries writes_per_s reads_per_s range count "
+                     "weight processors ");
 }
 
 Test(placement_report, values_survive_printing_and_decoding) {

@@ -171,6 +171,14 @@ Test(placement_people, what_was_set_survives) {
     cr_assert_eq(set("levels", "zone"), STATUS_OK);
     cr_assert_eq(set_rule("b", "c", 3), STATUS_OK);
     cr_assert_eq(set_rule("x", "", 5), STATUS_OK);
+    const struct placement_command weight = {
+        .kind = PLACEMENT_NODE_SET, .node = {1, PLACEMENT_NODE_WEIGHT, .weight_millis = 500}};
+    const struct placement_command isolation = {.kind = PLACEMENT_ISOLATE,
+                                                .isolation = {SLICE_LITERAL("bb/"), true}};
+    cr_assert_eq(apply(&weight).status, STATUS_OK);
+    cr_assert_eq(apply(&isolation).status, STATUS_OK);
+    cr_assert_eq(placement_command_version(&weight), PLACEMENT_COMMAND_VERSION_OF(10));
+    cr_assert_eq(placement_command_version(&isolation), PLACEMENT_COMMAND_VERSION_OF(10));
     cr_assert_eq(storage_write(engine, batch, STORAGE_SYNCED), STATUS_OK);
     struct buf expected = snapshot_of(&state);
     struct placement_state loaded, restored;
@@ -182,6 +190,8 @@ Test(placement_people, what_was_set_survives) {
     cr_expect(slice_equal(slice_from_buf(&from_records), slice_from_buf(&expected)));
     cr_expect(slice_equal(slice_from_buf(&from_snapshot), slice_from_buf(&expected)));
     cr_expect_eq(loaded.nodes[1].state, PLACEMENT_NODE_REMOVING);
+    cr_expect_eq(loaded.nodes[0].weight_millis, 500);
+    cr_expect_eq(loaded.options.isolations.count, 1);
     for (size_t i = 0; i < expected.len; i++) { /* a damaged one is refused or consistent */
         struct placement_state damaged;
         placement_state_init(&damaged);
