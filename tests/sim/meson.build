@@ -15,7 +15,7 @@ sim_sources = sim_backup_sources + sim_etcd_sources + files(
   'clients/clients.c',
   'clients/commands.c',
   'clients/erasure.c',
-  'clients/fates.c', 'clients/flood.c',
+  'clients/fates.c', 'clients/flood.c', 'clients/steering.c',
   'clients/orphans.c',
   'clients/overload.c',
   'clients/programs.c',

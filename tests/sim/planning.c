@@ -7,6 +7,7 @@
 #include "placement/driver.h"
 #include "raft/membership/id_set.h"
 #include "tests/memory_engine/memory_engine.h"
+#include "tests/sim/clients/steering.h"
 #include "tests/sim/rules/rules.h"
 
 #define LOOK_US 200000u
@@ -125,6 +126,7 @@ static void tell(struct sim_host *host, void *ctx) {
     }
     for (uint32_t i = 0; i < sim->config.nodes; i++)
         if (!knows_state(leader, &sim->nodes[i])) set_state(leader, &sim->nodes[i]);
+    if (sim->config.fate_pause_us > 0) sim_steering_tell(leader);
     sim_host_look_at_clock(host);
 }
 
@@ -154,5 +156,6 @@ bool sim_planning_fulfilled(struct sim *sim, const struct sim_member *leader) {
     for (uint32_t i = 0; i < sim->config.members; i++)
         if (!raft_id_set_has(&leader->driver->conf.voters, sim_member_id(&sim->members[i])))
             return false;
-    return leader->driver->state.members.count == sim->config.members;
+    return leader->driver->state.members.count == sim->config.members &&
+           (sim->config.fate_pause_us == 0 || sim_steering_fulfilled(sim, leader));
 }

@@ -490,6 +490,12 @@ struct sim {
     struct sim_member members[SIM_MEMBERS_MAX];
     struct sim_member *replaced_member; /* that loses its disk; NULL: none yet */
     struct sim_timer wishes;            /* planning.c */
+    struct {                            /* steering.c */
+        uint32_t isolated_group;        /* 0: none */
+        bool wants_merge;
+        uint64_t merged_range_id, doomed_node_id;
+        struct sim_timer death;
+    } steering;
     struct sim_router routers[SIM_ROUTERS];
     struct sim_host *hosts[SIM_HOSTS_MAX];
     uint32_t host_count;
@@ -765,6 +771,9 @@ void sim_commands_run(struct sim *sim);
 
 /* fates.c */
 void sim_fates_start(struct sim *sim);
+/* For good, if the cluster can spare it now. */
+void sim_fates_die(struct sim *sim, struct sim_node *node);
+void sim_rules_repairs(struct sim *sim); /* rules_placement.c; every few seconds */
 /* A range has a replica on a node that is gone for good, or fewer than three voters. */
 bool sim_fates_missed(struct sim *sim);
 

@@ -3,6 +3,7 @@
  * the last one any more, because placement has seen to it that others have what it had. */
 #include <inttypes.h>
 
+#include "tests/sim/clients/steering.h"
 #include "tests/sim/rules/rules.h"
 
 /* Ranges have three replicas; one more node has room for what the next one loses. */
@@ -46,19 +47,25 @@ static void end(struct sim *sim, struct sim_node *node) {
     sim_timer_stop(sim, &node->host.restart);
 }
 
+static bool can_be_spared(struct sim *sim, const struct sim_node *node) {
+    return is_counted_on(node) && count_living(sim) > LIVING_MIN && !sim_fates_missed(sim);
+}
+
 /* NULL: none can be spared now. */
 static struct sim_node *some_spared(struct sim *sim) {
     struct sim_node *node = &sim->nodes[prng_below(&sim->prng, sim->config.nodes)];
-    return is_counted_on(node) && count_living(sim) > LIVING_MIN && !sim_fates_missed(sim) ? node
-                                                                                           : NULL;
+    return can_be_spared(sim, node) ? node : NULL;
 }
 
-static void die(struct sim *sim) {
-    struct sim_node *node = some_spared(sim);
-    if (!node) return;
+void sim_fates_die(struct sim *sim, struct sim_node *node) {
+    if (!node || !can_be_spared(sim, node)) return;
     sim_note(sim, "node %u: is gone for good", node->host.number);
     end(sim, node);
     sim->life.deaths++;
+}
+
+static void die(struct sim *sim) {
+    sim_fates_die(sim, some_spared(sim));
 }
 
 static void come(struct sim *sim) {
@@ -110,6 +117,9 @@ static void drain(struct sim *sim) {
 static void decide(struct sim *sim, struct sim_timer *timer) {
     static void (*const fates[])(struct sim *) = {die, die, come, come, drain, begin_to_remove};
     end_removals(sim);
+    sim_rules_repairs(sim);
+    if (sim->hurting && sim_chance(sim, 200)) sim_steering_isolate(sim);
+    if (sim->hurting && sim_chance(sim, 300)) sim_steering_merge(sim);
     if (sim->hurting) fates[prng_below(&sim->prng, sizeof(fates) / sizeof(fates[0]))](sim);
     for (uint32_t i = 0; !sim->hurting && i < sim->config.nodes; i++)
         if (sim->nodes[i].wish == PLAN_NODE_DRAINING) sim->nodes[i].wish = PLAN_NODE_UP;

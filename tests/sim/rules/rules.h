@@ -105,6 +105,8 @@ struct placed_rules {
     uint64_t term, ordered_operator;      /* newest that gave orders, and the highest id in them */
     uint64_t earlier_operator;            /* highest id of earlier terms */
     uint64_t last_operator, busy_us;      /* seen; when there was one last */
+    uint64_t hurt_us;                     /* when faults were last seen going on */
+    const struct sim_node *dedicated;     /* to an isolated prefix, in the end; NULL: none */
 };
 
 /* The newest that was seen of the range that holds a key. */

@@ -6,7 +6,8 @@
  *   a node is replaced only after it was silent for as long as was set
  *   no range ever has fewer voters than it was asked to keep, and no vote goes to a silent node
  *   replicas share places no more than before, unless one of them was lost
- *   when all is well, moves stop, and what was to be spread is */
+ *   a range with a quorum and a spare node is repaired in a bounded time
+ *   when all is well, moves stop, what was to be spread is, and an isolated prefix has its node */
 #include <inttypes.h>
 
 #include "placement/driver.h"
@@ -16,6 +17,8 @@
 #define AFTERMATH_US (15 * SIM_SECOND_US)
 /* In the end: longer than an operator that failed rests, and than a learner is left over. */
 #define REST_US (70 * SIM_SECOND_US)
+/* For a repair: the setting replace-after, the first rest after a failure, and the copy. */
+#define REPAIR_US (90 * SIM_SECOND_US)
 /* Who was away so long, or started again, more than once leads nothing for some minutes. */
 #define SILENCE_US (2 * SIM_SECOND_US)
 #define FAULTS_MAX 2u /* the first start among them */
@@ -94,8 +97,9 @@ static void check_new(struct sim *sim, const struct sim_member *member,
     if (operator_->scheduler != PLAN_BY_HAND) check_epoch(sim, member, operator_);
     if (step->to) check_target_lives(sim, member, step->to);
     const struct sim_node *from = step->from ? sim_node_by_id(sim, step->from) : NULL;
-    if (operator_->scheduler == PLAN_BY_HAND && from)
-        sim->rules->placed.evicted[from->host.number - 1]++;
+    for (uint32_t i = 0; operator_->scheduler == PLAN_BY_HAND && i < operator_->step_count; i++)
+        if (operator_->steps[i].from)
+            sim->rules->placed.evicted[sim_node_by_id(sim, operator_->steps[i].from)->host.number - 1]++;
     if (operator_->scheduler != PLAN_REPAIR || !step->to || !step->from) return;
     if (!was_lost(sim, from, 2 * SIM_SECOND_US))
         sim_broken(sim, "a node is replaced after the time that was set",
@@ -192,6 +196,41 @@ void sim_rules_placed(struct sim *sim, const struct range_descriptor *from,
                    "range %" PRIu64 ", version %" PRIu64, to->range_id, to->epoch.conf_version);
 }
 
+/* ---- repairs ---- */
+
+static bool has_spare_node(const struct sim *sim, const struct range_descriptor *descriptor) {
+    for (uint32_t i = 0; i < sim->config.nodes; i++) {
+        const struct sim_node *node = &sim->nodes[i];
+        if (node->fate == SIM_LIVES && node->wish == PLAN_NODE_UP &&
+            !range_descriptor_on_node(descriptor, node->node_id))
+            return true;
+    }
+    return false;
+}
+
+/* The bound counts from the last fault. Rests double with each failure, so the last one is at most
+ * as much longer than the first as the faults have lasted. */
+void sim_rules_repairs(struct sim *sim) {
+    struct placed_rules *placed = &sim->rules->placed;
+    if (sim->hurting) placed->hurt_us = sim->now_us;
+    if (sim->hurting || sim->now_us < (2 * placed->hurt_us) + REPAIR_US) return;
+    SIM_EACH_RANGE(sim, slot, range_id) {
+        const struct sim_node *leader = sim_rules_leader(sim, range_id);
+        if (!leader) continue;
+        const struct range_descriptor *descriptor = &sim_replica_on(leader, range_id)->descriptor;
+        for (uint32_t i = 0; i < descriptor->replica_count; i++) {
+            const struct sim_node *node = sim_node_by_id(sim, descriptor->replicas[i].node_id);
+            if (node->fate != SIM_GONE || descriptor->replicas[i].role == RANGE_LEARNER ||
+                !has_spare_node(sim, descriptor))
+                continue;
+            sim_members_note(sim);
+            sim_broken(sim, "a range with a quorum and a spare node is repaired in a bounded time",
+                       "range %" PRIu64 " still has a voter on node %u", range_id,
+                       node->host.number);
+        }
+    }
+}
+
 /* ---- in the end ---- */
 
 /* The rest begins anew: ranges that commit together stay on one node for another minute. */
@@ -212,7 +251,8 @@ struct share {
 };
 
 static bool may_lead(const struct sim *sim, uint32_t node) {
-    return sim->rules->placed.faults[node] <= FAULTS_MAX;
+    const struct placed_rules *placed = &sim->rules->placed;
+    return placed->faults[node] <= FAULTS_MAX && placed->dedicated != &sim->nodes[node];
 }
 
 static bool has_successor(struct sim *sim, uint64_t range_id, uint32_t leader) {
@@ -230,8 +270,34 @@ static void check_even(struct sim *sim, const char *what, const struct sim_node 
                a->host.number, has_a, what, b->host.number, has_b);
 }
 
+static void check_isolated(struct sim *sim, const struct placement_isolation *isolation) {
+    static const char *const rule = "an isolated prefix has a range and a node to itself";
+    const struct slice prefix = slice_from_buf(&isolation->prefix);
+    struct placed_rules *placed = &sim->rules->placed;
+    bool has_end = false;
+    SIM_EACH_RANGE(sim, slot, range_id) {
+        const struct sim_node *leader = sim_rules_leader(sim, range_id);
+        if (!leader) return;
+        const struct slice start = slice_from_buf(&sim_replica_on(leader, range_id)->descriptor.start);
+        if (slice_equal(start, prefix)) placed->dedicated = leader;
+        if (slice_equal(start, slice_from_buf(&isolation->end))) has_end = true;
+    }
+    if (!placed->dedicated || !has_end) sim_broken(sim, rule, "it is not split off");
+    SIM_EACH_RANGE(sim, slot, range_id) {
+        const struct range_replica *replica = sim_replica_on(placed->dedicated, range_id);
+        if (replica && replica->leads &&
+            !slice_has_prefix(slice_from_buf(&replica->descriptor.start), prefix) &&
+            has_successor(sim, range_id, placed->dedicated->host.number - 1))
+            sim_broken(sim, rule, "node %u leads range %" PRIu64 " too",
+                       placed->dedicated->host.number, range_id);
+    }
+}
+
 void sim_rules_spread(struct sim *sim) {
+    const struct placement_isolations *isolations =
+        &sim_rules_placement_leader(sim)->driver->state.options.isolations;
     struct share shares[SIM_NODES_MAX] = {0};
+    if (isolations->count > 0) check_isolated(sim, &isolations->items[0]);
     SIM_EACH_RANGE(sim, slot, range_id) {
         for (uint32_t i = 0; i < sim->config.nodes; i++) {
             const struct range_replica *replica = sim_replica_on(&sim->nodes[i], range_id);
