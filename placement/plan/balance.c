@@ -1,4 +1,3 @@
-#include <inttypes.h>
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -358,9 +357,9 @@ static void begin_one(struct plan_round *round, enum plan_scheduler scheduler,
     if (found->leads || !moves)
         operator_.steps[operator_.step_count++] = (struct plan_step){PLAN_STEP_LEAD, to_id, 0};
     (void)snprintf(operator_.reason, sizeof(operator_.reason),
-                   "%s: node %" PRIu64 " is %+.0f%% off target, node %" PRIu64 " is %+.0f%%",
-                   measure_names[measure], view->nodes[from].node_id,
-                   100 * distance(round, measure, from), to_id,
+                   "%s: node %s is %+.0f%% off target, node %s is %+.0f%%", measure_names[measure],
+                   plan_word(round->view, view->nodes[from].node_id).text,
+                   100 * distance(round, measure, from), plan_word(round->view, to_id).text,
                    100 * distance(round, measure, found->to));
     plan_begin(round, found->range, &operator_);
 }

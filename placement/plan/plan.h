@@ -29,9 +29,10 @@
 #define PLAN_REPLICAS_MAX 16u /* as PLACEMENT_REPLICAS_MAX */
 #define PLAN_PARTNERS_MAX 4u  /* as PLACEMENT_PARTNERS_MAX */
 #define PLAN_LEVELS_MAX SETTING_LEVELS_MAX
-#define PLAN_STEPS_MAX 12u    /* of one operator */
-#define PLAN_ISOLATED_MAX 32u /* as PLACEMENT_ISOLATIONS_MAX */
-#define PLAN_REASON_BYTES_MAX 160u
+#define PLAN_STEPS_MAX 12u      /* of one operator */
+#define PLAN_ISOLATED_MAX 32u   /* as PLACEMENT_ISOLATIONS_MAX */
+#define PLAN_NAME_BYTES_MAX 64u /* as PLACEMENT_NAME_BYTES_MAX */
+#define PLAN_REASON_BYTES_MAX 256u
 #define PLAN_NOWHERE UINT32_MAX /* no node: an index into plan_view.nodes otherwise */
 
 /* ---- the view ---- */
@@ -62,6 +63,7 @@ const struct plan_ailment_words *plan_ailment_words(enum plan_ailment ailment);
 
 struct plan_node {
     uint64_t node_id;
+    char name[PLAN_NAME_BYTES_MAX + 1]; /* empty: it has none */
     enum plan_node_state state;
     bool alive;         /* heard lately */
     bool unfit;         /* lost what it had promised: nothing of it counts as live */

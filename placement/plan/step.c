@@ -12,7 +12,6 @@
  * a target that is down, until that node is lost or is being removed. */
 #include "placement/plan/step.h"
 
-#include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -36,9 +35,9 @@ static bool in_joint_configuration(const struct plan_range *range) {
 static enum plan_verdict judge_target(const struct plan_view *view, const struct plan_node *target,
                                       char why[PLAN_REASON_BYTES_MAX]) {
     if (target->state == PLAN_NODE_REMOVING)
-        return pointless(why, "node %" PRIu64 " is being removed", target->node_id);
+        return pointless(why, "node %s is being removed", plan_word(view, target->node_id).text);
     if (plan_is_lost(view, target))
-        return pointless(why, "node %" PRIu64 " is lost", target->node_id);
+        return pointless(why, "node %s is lost", plan_word(view, target->node_id).text);
     return PLAN_STEP_UNDER_WAY;
 }
 
@@ -54,26 +53,27 @@ static enum plan_verdict judge_move(const struct plan_view *view,
     if (in_joint_configuration(now)) return PLAN_STEP_UNDER_WAY;
     bool votes = comes && comes->role == PLAN_VOTER;
     if ((!step->to || votes) && !leaves) return PLAN_STEP_REACHED;
-    if (step->to && to == PLAN_NOWHERE) return pointless(why, "node %" PRIu64 " is gone", step->to);
+    if (step->to && to == PLAN_NOWHERE)
+        return pointless(why, "node %s is gone", plan_word(view, step->to).text);
     const bool by_hand = operator_->scheduler == PLAN_BY_HAND;
     if (!step->to && !by_hand && leaves->role == PLAN_VOTER && !plan_has_surplus(view, now))
         return pointless(why, "its rules need this replica after all");
     if (!step->to) return PLAN_STEP_UNDER_WAY;
     if (votes) return judge_target(view, &view->nodes[to], why);
     if (step->from && !leaves)
-        return pointless(why, "node %" PRIu64 " no longer has a replica", step->from);
+        return pointless(why, "node %s no longer has a replica", plan_word(view, step->from).text);
     const struct plan_node *target = &view->nodes[to];
     if (by_hand) return judge_target(view, target, why);
     if (!target->alive || target->unfit)
-        return pointless(why, "node %" PRIu64 " has stopped answering", step->to);
+        return pointless(why, "node %s has stopped answering", plan_word(view, step->to).text);
     if (target->state == PLAN_NODE_REMOVING)
-        return pointless(why, "node %" PRIu64 " is being removed", step->to);
+        return pointless(why, "node %s is being removed", plan_word(view, step->to).text);
     /* Only a repair may have had to ignore the rule. */
     if (operator_->scheduler != PLAN_REPAIR && !plan_rule_allows(view, now, to, from))
-        return pointless(why, "its rule no longer allows node %" PRIu64, step->to);
+        return pointless(why, "its rule no longer allows node %s", plan_word(view, step->to).text);
     if (operator_->scheduler == PLAN_REPAIR && leaves && view->nodes[from].alive &&
         !view->nodes[from].unfit && view->nodes[from].state != PLAN_NODE_REMOVING)
-        return pointless(why, "node %" PRIu64 " is back", step->from);
+        return pointless(why, "node %s is back", plan_word(view, step->from).text);
     return PLAN_STEP_UNDER_WAY;
 }
 
@@ -82,18 +82,18 @@ static enum plan_verdict judge_lead(const struct plan_view *view,
                                     char why[PLAN_REASON_BYTES_MAX]) {
     uint64_t node_id = operator_->steps[operator_->at].to;
     uint32_t to = plan_node_index(view, node_id);
-    if (to == PLAN_NOWHERE) return pointless(why, "node %" PRIu64 " is gone", node_id);
+    if (to == PLAN_NOWHERE) return pointless(why, "node %s is gone", plan_word(view, node_id).text);
     if (view->ranges[range].leader == to) return PLAN_STEP_REACHED;
     const struct plan_replica *replica = plan_replica_at(&view->ranges[range], to);
     if (!replica || replica->role == PLAN_LEARNER)
-        return pointless(why, "node %" PRIu64 " has no voting replica", node_id);
+        return pointless(why, "node %s has no voting replica", plan_word(view, node_id).text);
     const struct plan_node *node = &view->nodes[to];
     if (operator_->scheduler == PLAN_BY_HAND) return judge_target(view, node, why);
     if (!node->alive || node->unfit || node->state != PLAN_NODE_UP)
-        return pointless(why, "node %" PRIu64 " should no longer lead", node_id);
+        return pointless(why, "node %s should no longer lead", plan_word(view, node_id).text);
     /* A drain takes an unfit heir if it has no other. */
     if (node->ailment && operator_->scheduler != PLAN_DRAIN)
-        return pointless(why, "node %" PRIu64 " has become unfit", node_id);
+        return pointless(why, "node %s has become unfit", plan_word(view, node_id).text);
     return PLAN_STEP_UNDER_WAY;
 }
 

@@ -1,5 +1,8 @@
 #include "placement/plan/view.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+
 #include "base/numbers.h"
 
 /* More than all the replicas of a range that can share one place. */
@@ -18,6 +21,16 @@ uint32_t plan_node_index(const struct plan_view *view, uint64_t node_id) {
             high = middle;
     }
     return low < view->node_count && view->nodes[low].node_id == node_id ? low : PLAN_NOWHERE;
+}
+
+struct plan_word plan_word(const struct plan_view *view, uint64_t node_id) {
+    const uint32_t node = plan_node_index(view, node_id);
+    struct plan_word word;
+    if (node != PLAN_NOWHERE && view->nodes[node].name[0])
+        memcpy(word.text, view->nodes[node].name, sizeof(word.text));
+    else
+        (void)snprintf(word.text, sizeof(word.text), "%" PRIu64, node_id); /* it fits */
+    return word;
 }
 
 const struct plan_replica *plan_replica_at(const struct plan_range *range, uint32_t node) {

@@ -6,6 +6,12 @@
 
 /* PLAN_NOWHERE: there is none with this id. */
 uint32_t plan_node_index(const struct plan_view *view, uint64_t node_id);
+/* What a sentence puts after "node": its name, or its id if it has none or is unknown. Returned by
+ * value, so that `text` can be an argument of printf. */
+struct plan_word {
+    char text[PLAN_NAME_BYTES_MAX + 1];
+};
+struct plan_word plan_word(const struct plan_view *view, uint64_t node_id);
 /* NULL: it has no replica there. */
 const struct plan_replica *plan_replica_at(const struct plan_range *range, uint32_t node);
 /* Over the nodes that have said how many processors they have; 0: none has. */

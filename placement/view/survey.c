@@ -79,6 +79,8 @@ static void take_node(struct placement_survey *survey, const struct placement_no
         .weight_millis = node->weight_millis,
         .started_ms_ago = seen->started_us ? (now_us - seen->started_us) / 1000 : UINT64_MAX,
     };
+    if (node->name.len > 0)
+        memcpy(row->name, node->name.data, min_u64(node->name.len, PLAN_NAME_BYTES_MAX));
     for (uint32_t i = 0; i < settings->values.levels; i++)
         row->places[i] = place_of(label_of(node, settings->levels[i]));
     if (row->alive && !seen->complete) survey->missing_node = node->node_id;

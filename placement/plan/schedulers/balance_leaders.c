@@ -1,6 +1,4 @@
 /* Every node leads as many ranges as it is due. A transfer costs writes a few milliseconds. */
-#include <inttypes.h>
-
 #include "placement/plan/schedulers.h"
 #include "placement/plan/target.h"
 
@@ -13,8 +11,8 @@ static void evict_from_unfit_nodes(struct plan_round *round) {
             continue;
         uint32_t to = plan_heir(round, i);
         if (to == PLAN_NOWHERE || !plan_may_lead_if_needed(round, i, to)) continue;
-        if (!plan_transfer(round, PLAN_BALANCE_LEADERS, i, to, "node %" PRIu64 " is unfit: %s",
-                           view->nodes[from].node_id,
+        if (!plan_transfer(round, PLAN_BALANCE_LEADERS, i, to, "node %s is unfit: %s",
+                           plan_word(round->view, view->nodes[from].node_id).text,
                            plan_ailment_words(view->nodes[from].ailment)->what))
             return;
     }

@@ -1,7 +1,5 @@
 /* Every node has as many bytes and replicas as it is due; a disk that is nearly full is relieved
  * whether or not that makes anything more even. */
-#include <inttypes.h>
-
 #include "placement/plan/schedulers.h"
 #include "placement/plan/target.h"
 
@@ -27,8 +25,8 @@ static bool relieve(struct plan_round *round, uint32_t node) {
     struct plan_obstacles obstacles;
     uint32_t to = plan_target(round, largest, node, &obstacles);
     if (to != PLAN_NOWHERE)
-        return plan_move(round, PLAN_BALANCE_REPLICAS, largest, to, node,
-                         "node %" PRIu64 " is nearly full", view->nodes[node].node_id);
+        return plan_move(round, PLAN_BALANCE_REPLICAS, largest, to, node, "node %s is nearly full",
+                         plan_word(round->view, view->nodes[node].node_id).text);
     if (!obstacles.busy) {
         char why[PLAN_REASON_BYTES_MAX];
         plan_obstacles_print(&obstacles, why);

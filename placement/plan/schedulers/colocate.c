@@ -169,11 +169,12 @@ static void gather(struct plan_round *round, const struct plan_set *set) {
     for (uint32_t i = 0; i < set->count; i++) {
         uint32_t range = set->ranges[i];
         if (view->ranges[range].leader == to || !plan_range_free(round, range)) continue;
-        if (!plan_transfer(
-                round, PLAN_COLOCATE, range, to,
-                "it is one of %" PRIu32 " ranges that commit together, with range %" PRIu64
-                "; node %" PRIu64 " has room to lead them",
-                set->count, view->ranges[set->ranges[i == 0]].range_id, view->nodes[to].node_id))
+        if (!plan_transfer(round, PLAN_COLOCATE, range, to,
+                           "it is one of %" PRIu32
+                           " ranges that commit together, with range %" PRIu64
+                           "; node %s has room to lead them",
+                           set->count, view->ranges[set->ranges[i == 0]].range_id,
+                           plan_word(round->view, view->nodes[to].node_id).text))
             return;
     }
 }

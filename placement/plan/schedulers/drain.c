@@ -2,8 +2,6 @@
  *
  * Leaders go first, then replicas. What cannot go is told with the reason: a drain that stands
  * still in silence is the worst of both (cockroach#18029). */
-#include <inttypes.h>
-
 #include "placement/plan/schedulers.h"
 #include "placement/plan/target.h"
 
@@ -13,7 +11,8 @@ static void move_leader(struct plan_round *round, uint32_t range) {
     const struct plan_range *row = &round->view->ranges[range];
     const struct plan_node *node = &round->view->nodes[row->leader];
     uint32_t to = plan_heir(round, range);
-    (void)plan_transfer(round, PLAN_DRAIN, range, to, "node %" PRIu64 " is being %s", node->node_id,
+    (void)plan_transfer(round, PLAN_DRAIN, range, to, "node %s is being %s",
+                        plan_word(round->view, node->node_id).text,
                         node->state == PLAN_NODE_DRAINING ? "drained" : "removed");
 }
 
@@ -30,8 +29,8 @@ static void move_replica(struct plan_round *round, uint32_t range, uint32_t from
     const struct plan_wish wish = {.range = range, .from = from, .crowded = true};
     uint32_t to = plan_target_for(round, &wish, &obstacles);
     if (to != PLAN_NOWHERE) {
-        (void)plan_move(round, PLAN_DRAIN, range, to, from, "node %" PRIu64 " is being removed",
-                        node_id);
+        (void)plan_move(round, PLAN_DRAIN, range, to, from, "node %s is being removed",
+                        plan_word(round->view, node_id).text);
     } else if (!obstacles.busy) {
         char why[PLAN_REASON_BYTES_MAX];
         plan_obstacles_print(&obstacles, why);

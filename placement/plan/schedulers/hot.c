@@ -4,8 +4,6 @@
  *
  * A range whose load is on one key can't be split. It is led apart from other such ranges,
  * and the rest make room for it: its leader is due fewer of them (share.c). */
-#include <inttypes.h>
-
 #include "placement/plan/schedulers.h"
 #include "placement/plan/target.h"
 
@@ -23,8 +21,8 @@ static void lead_apart(struct plan_round *round, uint32_t range) {
     }
     if (best != PLAN_NOWHERE) /* beyond the limits: in a later round */
         (void)plan_transfer(round, PLAN_HOT, range, best,
-                            "it has a hot key, and node %" PRIu64 " leads another hot range",
-                            round->view->nodes[row->leader].node_id);
+                            "it has a hot key, and node %s leads another hot range",
+                            plan_word(round->view, round->view->nodes[row->leader].node_id).text);
 }
 
 void plan_hot(struct plan_round *round) {

@@ -3,7 +3,6 @@
  * The split doubles the work of most of the range's writes. It pays only if the leader has no time
  * left, and if the halves can go where there is time: to other workers of its node, or to nodes
  * without a replica. The followers are no help, because they apply every write already. */
-#include <inttypes.h>
 #include <stdio.h>
 
 #include "placement/plan/imbalance.h"
@@ -59,9 +58,9 @@ static void split(struct plan_round *round, uint32_t range) {
                                       .steps = {{.kind = PLAN_STEP_SPLIT}},
                                       .span_version = row->span_version};
     (void)snprintf(operator_.reason, sizeof(operator_.reason),
-                   "its keys commit together, but its leader on node %" PRIu64
-                   " is saturated while other workers are idle",
-                   round->view->nodes[row->leader].node_id);
+                   "its keys commit together, but its leader on node %s is saturated while other "
+                   "workers are idle",
+                   plan_word(round->view, round->view->nodes[row->leader].node_id).text);
     plan_begin(round, range, &operator_);
 }
 

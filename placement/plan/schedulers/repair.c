@@ -51,18 +51,20 @@ static void replace(struct plan_round *round, uint32_t range, uint32_t lost) {
         const struct plan_node *node = &view->nodes[lost];
         if (node->unfit)
             (void)plan_move(round, PLAN_REPAIR, range, to, lost,
-                            "node %" PRIu64 " has lost acknowledged data", node_id);
+                            "node %s has lost acknowledged data",
+                            plan_word(round->view, node_id).text);
         else
             (void)plan_move(round, PLAN_REPAIR, range, to, lost,
-                            "node %" PRIu64 " has been silent for %" PRIu64 " s", node_id,
-                            node->silent_ms / 1000);
+                            "node %s has been silent for %" PRIu64 " s",
+                            plan_word(round->view, node_id).text, node->silent_ms / 1000);
         return;
     }
     if (obstacles.busy) return;
     char why[PLAN_REASON_BYTES_MAX];
     plan_obstacles_print(&obstacles, why);
     plan_problem(round->planner, node_id, row->range_id,
-                 "cannot replace its replica on lost node %" PRIu64 ": %s", node_id, why);
+                 "cannot replace its replica on lost node %s: %s",
+                 plan_word(round->view, node_id).text, why);
 }
 
 static void add(struct plan_round *round, uint32_t range, uint32_t voters, uint32_t wanted) {

@@ -1,7 +1,5 @@
 /* Replicas and leaders where the rules want them: at the places that a rule names, and as far apart
  * as the cluster allows. */
-#include <inttypes.h>
-
 #include "base/memory.h"
 #include "placement/plan/schedulers.h"
 #include "placement/plan/target.h"
@@ -73,8 +71,8 @@ static bool move_home(struct plan_round *round, uint32_t range) {
             tell_unplaced(round, range, &obstacles, "a replica is not where its rule requires");
         else
             (void)plan_move(round, PLAN_RULES, range, to, node,
-                            "its rule allows no replica on node %" PRIu64,
-                            round->view->nodes[node].node_id);
+                            "its rule allows no replica on node %s",
+                            plan_word(round->view, round->view->nodes[node].node_id).text);
         return true;
     }
     return false;
@@ -90,8 +88,8 @@ static bool isolate(struct plan_round *round, uint32_t range, uint32_t from) {
         return false;
     }
     (void)plan_move(round, PLAN_RULES, range, to, from,
-                    "node %" PRIu64 " shares a location with another replica",
-                    round->view->nodes[from].node_id);
+                    "node %s shares a location with another replica",
+                    plan_word(round->view, round->view->nodes[from].node_id).text);
     return true;
 }
 
@@ -126,8 +124,8 @@ static void lead_home(struct plan_round *round, uint32_t range) {
     const uint32_t heir = plan_heir(round, range);
     if (heir != PLAN_NOWHERE && plan_may_lead_if_needed(round, range, heir)) {
         (void)plan_transfer(round, PLAN_RULES, range, heir,
-                            "its rule does not allow node %" PRIu64 " to lead it",
-                            view->nodes[row->leader].node_id);
+                            "its rule does not allow node %s to lead it",
+                            plan_word(round->view, view->nodes[row->leader].node_id).text);
         return;
     }
     for (uint32_t i = 0; i < row->replica_count; i++)
