@@ -36,8 +36,8 @@ void admin_add_node(cJSON *object, const struct rpc_node_status *node);
 /* admin_status_limits.c. The first adds them to a node's JSON, on which the others work. */
 void admin_add_limits(cJSON *object, const struct rpc_node_status *node);
 void admin_blame_lock_for_limits(cJSON *object);
-/* A line is printed for each limit that was reached `within_ms`. */
-void admin_print_limits(const cJSON *object, uint64_t node_id, uint64_t within_ms, struct buf *out);
+/* A line is printed for each limit that was reached `within_ms`. `node`: its name or id. */
+void admin_print_limits(const cJSON *object, const char *node, uint64_t within_ms, struct buf *out);
 /* admin_status_clients.c. Adds a node's busiest clients to its JSON. */
 void admin_add_clients(cJSON *object, const struct rpc_node_status *node);
 /* Sums those of all nodes into `status`, and appends the first few for people to `lines`. */

@@ -149,7 +149,8 @@ static void node_answered(void *ctx, const struct rpc_status *status,
         return;
     }
     if (asked->node && node->node_id != 0 && node->node_id != asked->node->id) {
-        buf_printf(&asked->problem, "node %" PRIu64 " has its address now", node->node_id);
+        buf_printf(&asked->problem, "node %s has its address now",
+                   placement_report_word(&asked->command->report, node->node_id).text);
         return;
     }
     asked->ok = true;
@@ -332,7 +333,8 @@ static void print_with_answers(struct status_command *command) {
         if (asked->ok && asked->problem.len == 0)
             answering++;
         else
-            buf_printf(&out, "node %" PRIu64 " at %s DOES NOT SERVE: %.*s\n", asked->node->id,
+            buf_printf(&out, "node %s at %s DOES NOT SERVE: %.*s\n",
+                       placement_report_word(&command->report, asked->node->id).text,
                        is_void(asked) ? "an unknown address" : asked->address,
                        (int)asked->problem.len, (const char *)asked->problem.data);
     }
@@ -360,7 +362,9 @@ static void name_blockers(struct status_command *command) {
         struct asked *asked = &command->nodes[i];
         asked->node->probe.blocker = rpc_blockers_advise(&command->blockers, asked->node->id);
         if (is_behind_lock) admin_blame_lock_for_limits(asked->json);
-        admin_print_limits(asked->json, asked->node->id, LIMITS_RECENT_MS, &asked->text);
+        admin_print_limits(asked->json,
+                           placement_report_word(&command->report, asked->node->id).text,
+                           LIMITS_RECENT_MS, &asked->text);
     }
 }
 

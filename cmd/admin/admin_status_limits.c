@@ -10,15 +10,15 @@
 
 #define LIST "limits_reached"
 
-void admin_print_limits(const cJSON *object, uint64_t node_id, uint64_t within_ms,
+void admin_print_limits(const cJSON *object, const char *node, uint64_t within_ms,
                         struct buf *out) {
     for (const cJSON *limit = admin_first(object, LIST); limit; limit = limit->next) {
         const uint64_t ago_ms = admin_number(limit, "last_ms_ago");
         if (ago_ms > within_ms) continue;
         buf_printf(out,
-                   "  LIMIT %s reached on node %" PRIu64 ", %" PRIu64 " times, last %" PRIu64
+                   "  LIMIT %s reached on node %s, %" PRIu64 " times, last %" PRIu64
                    " s ago: %s; %s\n",
-                   admin_text(limit, "limit"), node_id, admin_number(limit, "count"), ago_ms / 1000,
+                   admin_text(limit, "limit"), node, admin_number(limit, "count"), ago_ms / 1000,
                    admin_text(limit, "what"), admin_text(limit, "advice"));
     }
 }

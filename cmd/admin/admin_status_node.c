@@ -12,6 +12,7 @@
 #include <stdio.h>
 
 #include "cmd/admin/admin.h"
+#include "placement/service/node_names.h"
 
 static const char *hearing_text(enum range_hearing hearing) {
     if (hearing == RANGE_HEARS) return "heard";
@@ -70,7 +71,8 @@ void admin_print_node(const struct rpc_node_status *node, const char *address, c
     print_budget(&node->budget, out);
     if (node->budget.memory_bytes > 0)
         buf_printf(out, "  clients hold %" PRIu64 " MiB\n", node->client_used_bytes >> 20);
-    admin_print_limits(object, node->node_id, UINT64_MAX, out);
+    admin_print_limits(object, placement_node_word(node->node_id, SLICE_EMPTY).text, UINT64_MAX,
+                       out);
     for (uint32_t i = 0; i < node->peer_count; i++)
         buf_printf(out, "  node %" PRIu64 " at %.*s: %s\n", node->peers[i].node_id,
                    (int)node->peers[i].address.len, (const char *)node->peers[i].address.data,

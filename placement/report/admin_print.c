@@ -30,6 +30,7 @@
 #include "placement/report/majority.h"
 #include "placement/report/status_print.h"
 #include "placement/report/waits.h"
+#include "placement/service/node_names.h"
 #include "placement/service/service.h"
 
 /* Of those that ended, when all are asked for. */
@@ -166,10 +167,14 @@ static const char *const kinds[] = {
     [PLAN_STEP_MERGE] = "merge",
 };
 
-static void print_step(const struct plan_step *step, struct buf *lines) {
+static void print_step(const struct placement_state *state, const struct plan_step *step,
+                       struct buf *lines) {
     buf_printf(lines, "%s", kinds[step->kind]);
-    if (step->from) buf_printf(lines, " from node %" PRIu64, step->from);
-    if (step->to) buf_printf(lines, " %s node %" PRIu64, step->from ? "to" : "on", step->to);
+    if (step->from)
+        buf_printf(lines, " from node %s", placement_state_word(state, step->from).text);
+    if (step->to)
+        buf_printf(lines, " %s node %s", step->from ? "to" : "on",
+                   placement_state_word(state, step->to).text);
 }
 
 static cJSON *answer_operator(const struct placement_driver *driver,
@@ -192,7 +197,7 @@ static cJSON *answer_operator(const struct placement_driver *driver,
         json_add_u64(step, "to_node", operator_->steps[i].to);
         json_add_u64(step, "from_node", operator_->steps[i].from);
         if (i) buf_printf(lines, ", then ");
-        print_step(&operator_->steps[i], lines);
+        print_step(&driver->state, &operator_->steps[i], lines);
     }
     json_add_u64(object, "ms", ms);
     buf_printf(lines, "; %s: %s; ", plan_scheduler_name(operator_->scheduler), operator_->reason);

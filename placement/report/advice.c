@@ -13,6 +13,7 @@
 #include "placement/plan/view.h"
 #include "placement/report/admin_ranges.h"
 #include "placement/report/holds.h"
+#include "placement/service/node_names.h"
 #include "placement/service/service.h"
 
 #define KEYS_NAMED_MAX 4U
@@ -56,8 +57,9 @@ static void count_node(struct some_nodes *nodes, uint64_t node_id) {
     if (nodes->count++ == 0) nodes->first_id = node_id;
 }
 
-static void say_nodes(struct some_nodes nodes, struct buf *text) {
-    buf_printf(text, "node %" PRIu64, nodes.first_id);
+static void say_nodes(const struct locations *locations, struct some_nodes nodes,
+                      struct buf *text) {
+    buf_printf(text, "node %s", placement_state_word(locations->state, nodes.first_id).text);
     if (nodes.count > 1) buf_printf(text, " and %u more", nodes.count - 1);
 }
 
@@ -113,7 +115,7 @@ struct ignored_key {
 static void note_ignored_key(const struct locations *locations, const struct ignored_key *ignored) {
     struct note note = {0};
     buf_printf(&note.what, "the label %.*s of ", TEXT_OF(ignored->key));
-    say_nodes(ignored->nodes, &note.what);
+    say_nodes(locations, ignored->nodes, &note.what);
     buf_printf(&note.what, " has no effect, because the setting levels is ");
     say_levels(&locations->settings, &note.what);
     buf_printf(&note.advice, "if it names a location, correct the nodes' --labels, or ");
@@ -187,7 +189,7 @@ static void check_level(const struct locations *locations, struct slice key) {
     struct note note = {0};
     if (count > 0) {
         buf_printf(&note.what, "the label %.*s is missing on ", TEXT_OF(key));
-        say_nodes(lacking, &note.what);
+        say_nodes(locations, lacking, &note.what);
         buf_printf(&note.what, ", so replicas may share a location, or be spread unevenly");
         buf_printf(&note.advice, "give it to all nodes or to none; `flotilla admin nodes` lists "
                                  "their labels");

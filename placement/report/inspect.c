@@ -280,6 +280,8 @@ void placement_inspect_events(const struct placement_driver *driver, uint64_t no
         json_add_bool(item, "warning", event->warning);
         json_add_u64(item, "node", event->node_id);
         json_add_u64(item, "range", event->range_id);
+        json_add_u64(item, "from_node", event->from_node);
+        json_add_u64(item, "to_node", event->to_node);
         add_text(item, &event->text);
     }
     json_add_u64(object, "total", total);

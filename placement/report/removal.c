@@ -27,13 +27,17 @@ void placement_advise_on_majority(const struct placement_report *answer, struct 
     buf_printf(out, "`, which may lose acknowledged writes");
 }
 
+static struct placement_node_word subject_word(const struct placement_report *answer) {
+    return placement_report_word(answer, placement_report_subject(answer)->id);
+}
+
 bool placement_removal_lacks_majority(const struct placement_report *answer, struct buf *why) {
     uint64_t ranges = answer->ranges_without_majority;
     if (ranges == 0) return false;
     buf_printf(why,
-               "%" PRIu64 " ranges of node %" PRIu64
-               " have lost their majority, and no replica can move without one: ",
-               ranges, placement_report_subject(answer)->id);
+               "%" PRIu64
+               " ranges of node %s have lost their majority, and no replica can move without one: ",
+               ranges, subject_word(answer).text);
     placement_advise_on_majority(answer, why);
     buf_printf(why, ". If they are running, see `flotilla admin status`");
     return true;
@@ -49,9 +53,9 @@ bool placement_removal_lacks_nodes(const struct placement_report *answer, struct
     const struct placement_report_node *node = placement_report_subject(answer);
     buf_printf(why,
                "too few nodes would remain: %s asks for %" PRIu64 " replicas of range %" PRIu64
-               ", and without node %" PRIu64 " only %" PRIu64 " nodes can hold one; first ",
+               ", and without node %s only %" PRIu64 " nodes can hold one; first ",
                shortage->by_rule ? "a rule" : "the replication factor", shortage->replicas,
-               shortage->range, node->id, shortage->nodes);
+               shortage->range, subject_word(answer).text, shortage->nodes);
     if (shortage->nodes_away > 0)
         buf_printf(why, "start or undrain the others (`flotilla admin nodes`), or ");
     buf_printf(why, "start a new node with an empty --data-dir");
@@ -69,9 +73,9 @@ bool placement_removal_crowds(const struct placement_report *answer, struct buf 
     uint64_t ranges = answer->isolation_needs;
     if (ranges == 0 || has_begun(node)) return false;
     buf_printf(why,
-               "no other node can stand in for node %" PRIu64 " (%s): %" PRIu64
+               "no other node can stand in for node %s (%s): %" PRIu64
                " ranges would have replicas that share a failure domain; add a node there first, "
                "or give --force",
-               node->id, node->labels, ranges);
+               subject_word(answer).text, node->labels, ranges);
     return true;
 }

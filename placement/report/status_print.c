@@ -89,7 +89,7 @@ static void print_problems(const struct placement_status *status, uint64_t node_
         const struct plan_problem *problem = &status->problems[i];
         if (problem->node_id != node_id) continue;
         buf_printf(out, "PROBLEM: ");
-        if (node_id) buf_printf(out, "node %" PRIu64 ": ", node_id);
+        if (node_id) buf_printf(out, "node %s: ", placement_status_word(status, node_id).text);
         if (problem->range_id) buf_printf(out, "range %" PRIu64 ": ", problem->range_id);
         buf_printf(out, "%s\n", problem->text);
     }
@@ -99,10 +99,11 @@ static void print_notes(const struct placement_status *status, struct buf *out) 
     for (uint32_t i = 0; i < status->node_count; i++) {
         const struct placement_node_status *node = &status->nodes[i];
         if (node->set_back)
-            buf_printf(out, "node %" PRIu64 " has a data directory that was set back in time\n",
-                       node->node_id);
+            buf_printf(out, "node %s has a data directory that was set back in time\n",
+                       placement_status_word(status, node->node_id).text);
         else if (!node->alive && node->seen_ms_ago != UINT64_MAX)
-            buf_printf(out, "node %" PRIu64 " was last heard from %.1f s ago\n", node->node_id,
+            buf_printf(out, "node %s was last heard from %.1f s ago\n",
+                       placement_status_word(status, node->node_id).text,
                        (double)node->seen_ms_ago / 1000);
         if (node->weight_millis > 0)
             buf_printf(out, "node %s has the weight %g for its share of the leaders\n",
@@ -187,7 +188,7 @@ static void print_held_back(const struct placement_status *status, struct buf *o
                status->range_version);
     for (uint32_t i = 0; i < status->node_count; i++)
         if (status->nodes[i].range_version == status->range_version)
-            buf_printf(out, " %" PRIu64, status->nodes[i].node_id);
+            buf_printf(out, " %s", placement_status_word(status, status->nodes[i].node_id).text);
     buf_printf(out, "\n");
 }
 
@@ -246,8 +247,8 @@ void placement_status_print(const struct placement_status *status, struct buf *o
             out,
             "NO LEASE: this member leads but cannot serve, so this report may be out of date\n");
     if (status->born && status->unreported_node)
-        buf_printf(out, "node %" PRIu64 " has not reported all of its replicas yet\n",
-                   status->unreported_node);
+        buf_printf(out, "node %s has not reported all of its replicas yet\n",
+                   placement_status_word(status, status->unreported_node).text);
     if (status->ranges_oversized > 0)
         buf_printf(out,
                    "OVERSIZED: %u ranges are too large and are not cut; `flotilla admin ranges` "

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "placement/plan/view.h"
+#include "placement/service/node_names.h"
 
 #define RANGES_NAMED_MAX 3U
 /* Most operators end sooner, and are not worth a line. */
@@ -13,6 +14,10 @@ static bool is_alive(const struct placement_driver *driver, uint64_t node_id) {
                                                 driver->config.silence_ms * 1000);
 }
 
+static struct placement_node_word word_of(const struct placement_driver *driver, uint64_t node_id) {
+    return placement_state_word(&driver->state, node_id);
+}
+
 /* Appends nothing, and returns false, if the node can do its part. */
 static bool say_unable_target(const struct placement_driver *driver, const struct plan_step *step,
                               struct buf *text) {
@@ -20,12 +25,12 @@ static bool say_unable_target(const struct placement_driver *driver, const struc
     const uint32_t node = plan_node_index(view, step->to);
     if (node == PLAN_NOWHERE) return false;
     if (!is_alive(driver, step->to)) {
-        buf_printf(text, "node %" PRIu64 ", which is down", step->to);
+        buf_printf(text, "node %s, which is down", word_of(driver, step->to).text);
         return true;
     }
     const enum plan_ailment ailment = view->nodes[node].ailment;
     if (ailment == PLAN_FIT || (step->kind == PLAN_STEP_MOVE && ailment != PLAN_FULL)) return false;
-    buf_printf(text, "node %" PRIu64 ", which is unfit: %s", step->to,
+    buf_printf(text, "node %s, which is unfit: %s", word_of(driver, step->to).text,
                plan_ailment_words(ailment)->what);
     return true;
 }
@@ -43,15 +48,17 @@ bool placement_say_operator_wait(const struct placement_driver *driver,
     switch (step->kind) {
     case PLAN_STEP_MOVE:
         if (step->to)
-            buf_printf(text, "node %" PRIu64 " to receive a snapshot and catch up", step->to);
+            buf_printf(text, "node %s to receive a snapshot and catch up",
+                       word_of(driver, step->to).text);
         else
-            buf_printf(text, "the other voters to do without node %" PRIu64, step->from);
+            buf_printf(text, "the other voters to do without node %s",
+                       word_of(driver, step->from).text);
         break;
     case PLAN_STEP_LEAD:
-        buf_printf(text, "node %" PRIu64 " to catch up and take the lead", step->to);
+        buf_printf(text, "node %s to catch up and take the lead", word_of(driver, step->to).text);
         break;
     case PLAN_STEP_SPLIT:
-        buf_printf(text, "node %" PRIu64 " to split the range", range->leader_node);
+        buf_printf(text, "node %s to split the range", word_of(driver, range->leader_node).text);
         break;
     case PLAN_STEP_MERGE:
         buf_printf(text, "all replicas of both ranges to be ready for the merge");

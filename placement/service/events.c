@@ -5,24 +5,30 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "placement/driver.h"
+#include "placement/service/node_names.h"
 #include "placement/service/service.h"
 
 #define KEY_BYTES_SHOWN 64u
 /* An election or a split leaves a range without a known leader for a moment: that is no event. */
 #define ALARM_MS_MIN 1500u
 
+static void event_done(struct placement_event *event) {
+    buf_done(&event->text);
+    buf_done(&event->work);
+}
+
 void placement_events_done(struct placement_events *events) {
     for (uint32_t i = 0; events->ring && i < PLACEMENT_EVENTS_MAX; i++)
-        buf_done(&events->ring[i].text);
+        event_done(&events->ring[i]);
     memory_free(events->ring);
 }
 
-/* Takes the place of the oldest. The caller prints its text into the result. */
+/* Takes the event's buffers, and the place of the oldest. The caller prints into the result. */
 static struct buf *add(struct placement_driver *driver, struct placement_event event) {
     struct placement_events *events = &driver->events;
     if (!events->ring) events->ring = memory_zalloc(PLACEMENT_EVENTS_MAX * sizeof(event));
     struct placement_event *slot = &events->ring[events->count++ % PLACEMENT_EVENTS_MAX];
-    buf_done(&slot->text);
+    event_done(slot);
     *slot = event;
     slot->at_us = driver->now_us;
     return &slot->text;
@@ -43,22 +49,133 @@ void placement_event_lead_moved(struct placement_driver *driver, struct slice re
                         reason);
 }
 
+/* ---- words ---- */
+
+static void say_key(const struct buf *key, struct buf *text) {
+    const bool cut = key->len > KEY_BYTES_SHOWN;
+    json_append_escaped(text, slice_make(key->data, cut ? KEY_BYTES_SHOWN : key->len));
+    if (cut) buf_printf(text, "...");
+}
+
+static void say_range(const struct placement_descriptor *range, struct buf *text) {
+    buf_printf(text, "range %" PRIu64 " [\"", range->range_id);
+    say_key(&range->start, text);
+    buf_printf(text, "\", \"");
+    say_key(&range->end, text);
+    buf_printf(text, "\")");
+}
+
+static void say_node(const struct placement_driver *driver, uint64_t node_id, struct buf *text) {
+    buf_printf(text, "node ");
+    json_append_escaped(text, slice_from_text(placement_state_word(&driver->state, node_id).text));
+}
+
+/* ---- operators ---- */
+
+static const char *verb_of(const struct plan_step *step) {
+    switch (step->kind) {
+    case PLAN_STEP_MOVE:
+        if (!step->to) return "remove the replica";
+        return step->from ? "move a replica" : "add a replica";
+    case PLAN_STEP_LEAD:
+        return "move the lead";
+    case PLAN_STEP_SPLIT:
+        return "split it";
+    case PLAN_STEP_MERGE:
+        break;
+    }
+    return "merge it with the next range";
+}
+
+static void say_step(const struct placement_driver *driver, const struct plan_step *step,
+                     struct buf *text) {
+    buf_printf(text, "%s", verb_of(step));
+    if (step->from) {
+        buf_printf(text, " from ");
+        say_node(driver, step->from, text);
+    }
+    if (step->to) {
+        buf_printf(text, " to ");
+        say_node(driver, step->to, text);
+    }
+}
+
+/* NULL: the map does not have the range. */
+static const struct placement_descriptor *descriptor_of(const struct placement_view *view,
+                                                        const struct placement_view_range *range) {
+    if (!range || range->piece_count == 0) return NULL;
+    uint32_t at = placement_spans_at(&view->spans, slice_from_buf(&range->start));
+    for (; at < view->spans.count; at++)
+        if (view->spans.pieces[at]->descriptor.range_id == range->by_id.id)
+            return &view->spans.pieces[at]->descriptor;
+    return NULL;
+}
+
+/* Fills in what the operator moves where, by the range as it is now. */
+static void describe_work(const struct placement_driver *driver,
+                          const struct plan_operator *operator_, struct placement_event *event) {
+    const struct placement_view_range *range =
+        placement_view_range(&driver->view, operator_->range_id);
+    const struct placement_descriptor *descriptor = descriptor_of(&driver->view, range);
+    if (descriptor)
+        say_range(descriptor, &event->work);
+    else
+        buf_printf(&event->work, "range %" PRIu64, operator_->range_id);
+    uint64_t leader = range ? range->leader_node : 0;
+    for (uint32_t i = 0; i < operator_->step_count; i++) {
+        struct plan_step step = operator_->steps[i];
+        if (step.kind == PLAN_STEP_LEAD) {
+            step.from = leader == step.to ? 0 : leader;
+            leader = step.to;
+        } else if (step.from == leader) {
+            leader = 0; /* The range chooses who follows a leader that leaves. */
+        }
+        buf_printf(&event->work, "%s", i == 0 ? ": " : ", then ");
+        say_step(driver, &step, &event->work);
+        if (i > 0) continue;
+        event->from_node = step.from;
+        event->to_node = step.to;
+    }
+}
+
+/* NULL: the ring has dropped it, or the operator ended before its beginning was noted. */
+static const struct placement_event *find_beginning(const struct placement_events *events,
+                                                    uint64_t operator_id) {
+    for (uint64_t i = 0; i < events->count && i < PLACEMENT_EVENTS_MAX; i++) {
+        const struct placement_event *event =
+            &events->ring[(events->count - 1 - i) % PLACEMENT_EVENTS_MAX];
+        if (event->operator_id == operator_id) return event;
+    }
+    return NULL;
+}
+
 void placement_event_operator(struct placement_driver *driver,
                               const struct plan_operator *operator_,
                               const struct plan_ended *ended) {
-    struct buf *text =
-        add(driver, (struct placement_event){
-                        .kind = ended ? "operator_ended" : "operator_begun",
-                        .warning = ended && (ended->end == PLAN_LATE || ended->end == PLAN_REFUSED),
-                        .range_id = operator_->range_id,
-                    });
-    buf_printf(text, "operator %" PRIu64 " (%s) on range %" PRIu64, operator_->operator_id,
-               plan_scheduler_name(operator_->scheduler), operator_->range_id);
+    struct placement_event event = {
+        .kind = ended ? "operator_ended" : "operator_begun",
+        .warning = ended && (ended->end == PLAN_LATE || ended->end == PLAN_REFUSED),
+        .range_id = operator_->range_id,
+        .operator_id = operator_->operator_id,
+    };
+    const struct placement_event *begun =
+        ended ? find_beginning(&driver->events, operator_->operator_id) : NULL;
+    if (begun) {
+        event.from_node = begun->from_node;
+        event.to_node = begun->to_node;
+        buf_assign(&event.work, slice_from_buf(&begun->work));
+    } else {
+        describe_work(driver, operator_, &event);
+    }
+    buf_printf(&event.text, "operator %" PRIu64 " (%s) %s on %s", operator_->operator_id,
+               plan_scheduler_name(operator_->scheduler), ended ? "ended" : "began",
+               buf_text(&event.work));
     if (ended)
-        buf_printf(text, ": %s%s%s", plan_end_name(ended->end), ended->why[0] ? ", " : "",
+        buf_printf(&event.text, "; %s%s%s", plan_end_name(ended->end), ended->why[0] ? ", " : "",
                    ended->why);
     else
-        buf_printf(text, " began: %s", operator_->reason);
+        buf_printf(&event.text, "; %s", operator_->reason);
+    (void)add(driver, event); /* its text is complete */
 }
 
 /* ---- ranges ---- */
@@ -66,12 +183,16 @@ void placement_event_operator(struct placement_driver *driver,
 static void tell_split(struct placement_driver *driver, uint64_t range_id,
                        const struct placement_descriptor *right) {
     struct buf *text = add(driver, (struct placement_event){.kind = "split", .range_id = range_id});
-    bool cut = right->start.len > KEY_BYTES_SHOWN;
     buf_printf(text, "range %" PRIu64 " was split off range %" PRIu64 " at ", right->range_id,
                range_id);
-    json_append_escaped(text,
-                        slice_make(right->start.data, cut ? KEY_BYTES_SHOWN : right->start.len));
-    if (cut) buf_printf(text, "...");
+    say_key(&right->start, text);
+}
+
+static void tell_merge(struct placement_driver *driver, const struct placement_descriptor *right,
+                       uint64_t range_id) {
+    struct buf *text = add(driver, (struct placement_event){.kind = "merge", .range_id = range_id});
+    say_range(right, text);
+    buf_printf(text, " was merged into range %" PRIu64, range_id);
 }
 
 static bool ends_later(const struct buf *end, const struct buf *other) {
@@ -90,10 +211,7 @@ static void compare_with_map(struct placement_driver *driver,
     if (told->range_id != known->range_id)
         tell_split(driver, known->range_id, told);
     else if (ends_later(&told->end, &known->end) && at + 1 < spans->count)
-        buf_printf(
-            add(driver, (struct placement_event){.kind = "merge", .range_id = told->range_id}),
-            "range %" PRIu64 " was merged into range %" PRIu64,
-            spans->pieces[at + 1]->descriptor.range_id, told->range_id);
+        tell_merge(driver, &spans->pieces[at + 1]->descriptor, told->range_id);
 }
 
 /* A new leader begins with the map of the cluster's birth: what it learns at first is old. */
@@ -108,11 +226,15 @@ void placement_events_of_heartbeat(struct placement_driver *driver,
 
 static void tell_node(struct placement_driver *driver, struct placement_event event,
                       const char *what) {
-    struct slice name = placement_node_name(placement_state_node(&driver->state, event.node_id));
+    const struct placement_node *node = placement_state_node(&driver->state, event.node_id);
     struct buf *text = add(driver, event);
-    buf_printf(text, "node %" PRIu64 " (", event.node_id);
-    json_append_escaped(text, name);
-    buf_printf(text, ") %s", what);
+    say_node(driver, event.node_id, text);
+    if (node->name.len == 0) {
+        buf_printf(text, " (");
+        json_append_escaped(text, slice_from_buf(&node->address));
+        buf_printf(text, ")");
+    }
+    buf_printf(text, " %s", what);
 }
 
 void placement_event_node_started(struct placement_driver *driver, uint64_t node_id) {

@@ -54,13 +54,67 @@ Test(placement_inspect, splits_and_merges_are_told_once_and_not_while_the_map_is
     tell(8, "f", "m", 2); /* late */
     cr_assert_eq(driver->events.count, before + 2);
     expect_newest_events(2, "text",
-                         "range 8 was merged into range 1;range 8 was split off range 1 at f;");
+                         "range 8 [\"f\", \"m\") was merged into range 1;"
+                         "range 8 was split off range 1 at f;");
 }
 
 Test(placement_inspect, the_key_of_a_split_is_escaped) {
     driver->planning.survey.settled = true;
     tell(7, "x\033[2J\xff", "", 2);
     expect_newest_events(1, "text", "range 7 was split off range 2 at x\\x1b[2J\\xff;");
+}
+
+static void name_node(uint64_t node_id, const char *name) {
+    buf_assign(&placement_state_node(&driver->state, node_id)->name, slice_from_text(name));
+}
+
+/* The range has another leader and other keys by the time that the operator ends. */
+Test(placement_inspect, both_events_of_an_operator_say_what_moved_where) {
+    struct plan_ended ended = {.operator_ = {.operator_id = 5,
+                                             .range_id = 1,
+                                             .step_count = 2,
+                                             .steps = {{.kind = PLAN_STEP_MOVE, .to = 4, .from = 3},
+                                                       {.kind = PLAN_STEP_LEAD, .to = 2}},
+                                             .reason = "why"},
+                               .end = PLAN_FINISHED};
+    name_node(1, "db1");
+    name_node(3, "db3");
+    tell(1, "", "m", 2);
+    placement_event_operator(driver, &ended.operator_, NULL);
+    driver->planning.survey.settled = false;
+    tell(1, "", "f", 3);
+    placement_view_range(&driver->view, 1)->leader_node = 2;
+    placement_event_operator(driver, &ended.operator_, &ended);
+    struct buf wanted = {0};
+    const char *by = plan_scheduler_name(PLAN_BY_HAND);
+    const char *work = "range 1 [\"\", \"m\"): move a replica from node db3 to node 4, then move "
+                       "the lead from node db1 to node 2";
+    buf_printf(&wanted, "operator 5 (%s) ended on %s; finished;", by, work);
+    buf_printf(&wanted, "operator 5 (%s) began on %s; why;", by, work);
+    expect_newest_events(2, "text", buf_text(&wanted));
+    expect_newest_events(2, "from_node", "3;3;");
+    buf_done(&wanted);
+}
+
+Test(placement_inspect, an_event_has_the_name_of_its_node) {
+    name_node(2, "db2");
+    placement_event_node_started(driver, 2);
+    expect_newest_events(1, "text", "node db2 has started;");
+}
+
+Test(placement_inspect, a_prefix_is_found_in_the_busiest_of_its_ranges) {
+    name_node(1, "db1");
+    tell(7, "m", "p/q/5", 2);
+    tell(8, "p/q/5", "p/q0", 2);
+    tell(9, "p/q0", "", 2);
+    placement_view_range(&driver->view, 8)->writes_per_s = 10;
+    placement_view_range(&driver->view, 9)->writes_per_s = 20;
+    struct placement_whereabouts found =
+        placement_inspect_keys(driver, SLICE_LITERAL("p/q/"), true);
+    cr_assert(found.first == 1 && found.count == 2 && found.range_id == 8);
+    cr_assert(found.leader_node == 1 && slice_equal(found.leader_name, SLICE_LITERAL("db1")));
+    found = placement_inspect_keys(driver, SLICE_LITERAL("p/q/"), false);
+    cr_assert(found.first == 1 && found.count == 1 && found.range_id == 7);
 }
 
 Test(placement_inspect, the_ring_keeps_the_newest_events) {

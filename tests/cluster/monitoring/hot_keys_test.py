@@ -1,0 +1,113 @@
+#!/usr/bin/env python3
+"""`flotilla admin hot` leads to the hot issuer, and tables and events show nodes by name."""
+
+# Takes about 15 s.
+
+import json
+import sys
+import unittest
+
+import cluster
+from cluster import Cluster, wait_until
+from http_port import LISTEN, get
+
+cluster.need_binary()
+
+HOT_KEY = "issuer/MUNI-77/"
+
+
+def text(*arguments):
+    code, out, err = cluster.run([*arguments, "--placement", c.placement_address])
+    assert code == 0, err
+    return out
+
+
+def hot_range():
+    return c.admin("ranges", "--key", HOT_KEY)["ranges"][0]
+
+
+def wait_keys(what, condition, *options):
+    return wait_until(what, lambda: condition(keys := c.admin("hot", *options)["keys"]) and keys, 60, poll_s=0.3)
+
+
+def wait_text(what, pattern, *arguments):
+    wait_until(what, lambda: pattern in text(*arguments), 60, poll_s=0.3)
+
+
+def lead(range_id, node):
+    c.admin("operators", "add", "lead", "--range", range_id, "--to", node)
+    wait_until("it leads", lambda: range_id in [r["id"] for r in c.admin("ranges", "--leader", node)["ranges"]])
+
+
+class HotKeys(unittest.TestCase):
+    """In the order of their names: the last one kills a node."""
+
+    def test_1_an_idle_cluster_says_so(self):
+        wait_text("it has looked", "no reads or writes were seen in the last", "admin", "hot")
+        keys = c.admin("hot")["keys"]
+        self.assertEqual((keys["problem"], keys["writes"], keys["reads"]), (None, [], []))
+
+    def test_2_reads_are_counted_and_a_key_stays_text(self):
+        key = r"\x1b[2J/\x5c/"
+        self.assertEqual(cluster.run(["get", "\x1b[2J/\\/x", "--router", c.router_address])[0], 1)
+        wait_keys("the read is seen", lambda keys: key in [one["key"] for one in keys["reads"]])
+        out = text("admin", "hot")
+        self.assertIn("MOST READ KEYS", out)
+        self.assertIn(key, out)
+        self.assertNotIn("isolate", out)
+
+    def test_3_the_hot_issuer_has_its_range_its_leader_and_advice(self):
+        range_id = hot_range()["id"]
+        lead(range_id, 2)
+        load = c.steady_load(1000)
+        wait_text("it dominates", f"\n  flotilla admin isolate --prefix {HOT_KEY}\n", "admin", "hot")
+        first = c.admin("hot")["keys"]["writes"][0]
+        self.assertEqual([first[name] for name in ("key", "range", "ranges", "leader_node", "leader_name")],
+                         [HOT_KEY, range_id, 1, 2, "db2"])
+        for command in ["admin", "hot"], ["top"]:
+            self.assertRegex(text(*command), rf"\n +\d+% +[\d.]+ +{range_id} db2 +{HOT_KEY}\n")
+        wait_keys("its leader has it", lambda keys: keys["writes"][:1] and keys["writes"][0]["key"] == HOT_KEY,
+                  "--leader", "db2")
+        self.assertNotIn(HOT_KEY, text("admin", "hot", "--leader", "db1"))
+        c.end_load(load)
+
+    def test_4_tables_and_events_name_nodes(self):
+        before = hot_range()
+        lead(before["id"], 1)
+        replicas = ",".join(f"db{node}" for node in before["nodes"])
+        self.assertRegex(text("admin", "ranges", "--key", HOT_KEY), rf" db1 +{replicas} ")
+        self.assertRegex(text("top"), rf"\n +{before['id']} db1 .* {replicas} ")
+        self.assertIn("lead on node db1", text("admin", "operators", "list"))
+
+        def ended():
+            events = json.loads(get(c.placement, "/api/v1/events", c.certs("root")).text)["events"]
+            return [one for one in events if one["kind"] == "operator_ended" and one["to_node"] == 1]
+        event = wait_until("the event is there", ended)[0]
+        self.assertIn(f'range {before["id"]} ["{before["start"]}", "{before["end"]}")', event["text"])
+        self.assertIn(" to node db1", event["text"])
+
+    def test_5_a_monitor_sees_only_keys_that_it_may_read(self):
+        monitor = c.issue("monitor", "user:monitor")
+        keys = c.admin("hot", "--certs-dir", monitor)["keys"]
+        self.assertEqual((keys["restricted"], keys["writes"], keys["reads"]), (True, [], []))
+        self.assertIn("on keys that you may read", text("admin", "hot", "--certs-dir", monitor))
+
+    def test_6_a_prefix_in_two_ranges_says_so(self):
+        c.admin("range", "split", "--key", HOT_KEY + "x")
+        wait_text("placement knows", f"{HOT_KEY} (the busiest of its 2 ranges)", "admin", "hot")
+        self.assertNotIn("isolate", text("admin", "hot"))
+
+    def test_7_a_silent_node_makes_the_answer_incomplete(self):
+        node = c.node_id(1)
+        c.nodes[1].kill()
+        wait_keys("the node is missed", lambda keys: keys["nodes_missing"] == 1)
+        self.assertIn("INCOMPLETE: 1 node did not report", text("admin", "hot"))
+        wait_text("it is named", f"node db{node} was last heard from", "admin", "status")
+
+
+if __name__ == "__main__":
+    with Cluster(ranges=4, issuers=16, secure=True, placement_options=LISTEN) as c:
+        for number in 1, 2, 3:
+            c.admin("node", "rename", number, f"db{number}")
+        passed = unittest.main(exit=False).result.wasSuccessful()
+    sys.exit(0 if passed else 1)
