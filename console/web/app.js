@@ -20,6 +20,7 @@ import key from "./key.js";
 import keys from "./keys.js";
 import leases from "./leases.js";
 import ledger from "./ledger.js";
+import { learnNames } from "./names.js";
 import nodeHistory from "./node_history.js";
 import nodes from "./nodes.js";
 import operators from "./operators.js";
@@ -123,6 +124,7 @@ async function refresh(keep = false) {
   const [summary, loaded] = await Promise.allSettled([asked, keep || view.load(parameters, asked)]);
   if (attempt !== attempts) return; // The reader has gone elsewhere meanwhile.
   cluster = summary.value ?? null;
+  if (cluster) learnNames(cluster);
   if (!keep) {
     failure = loaded.reason ?? null;
     if (!failure) shown = { view, parameters, data: loaded.value, atMs: Date.now() };

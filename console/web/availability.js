@@ -2,6 +2,7 @@
 
 import { h } from "./dom.js";
 import * as format from "./format.js";
+import { nodeWord } from "./names.js";
 import { linkTo } from "./route.js";
 import { badge, card, key, nodeColour, rangeLink, table } from "./widgets.js";
 
@@ -22,14 +23,14 @@ const STATES = {
 /** @param {Range} range */
 export const replicas = ({ nodes, roles, live }) => h("span.replicas", nodes.map((id, i) => {
   const dead = live?.[i] === false;
-  const label = [`node ${id}`, roles[i], dead && "dead"].filter(Boolean).join(", ");
+  const label = [`node ${nodeWord(id)}`, roles[i], dead && "dead"].filter(Boolean).join(", ");
   return h(dead ? "span.dead" : "span", {
     title: label,
     role: "img",
     "aria-label": label,
     class: roles[i] !== "voter" && "changing",
     style: { "border-color": dead ? "var(--bad)" : nodeColour(id) },
-  }, id);
+  }, nodeWord(id));
 }));
 
 /**

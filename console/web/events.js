@@ -17,7 +17,8 @@ const columns = (nowMs) => [
   { title: "What", cell: (e) => h("span.story", format.sentence(readable(e.text))) },
   {
     title: "Concerns",
-    cell: (e) => [e.node !== 0 && nodeLink(e.node), e.range !== 0 && rangeLink(e.range)],
+    cell: (e) => h("span.concerns", e.range !== 0 && rangeLink(e.range),
+      [e.node, e.from_node, e.to_node].filter(Boolean).map(nodeLink)),
   },
 ];
 

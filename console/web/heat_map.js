@@ -6,9 +6,10 @@ import { timeAxis } from "./chart.js";
 import { h, percentOf } from "./dom.js";
 import * as format from "./format.js";
 import { gradient, keyLabels, layOut, paint, rateOf } from "./heat_plot.js";
+import { placeOfRow, rangeBars, rangeLines } from "./heat_ranges.js";
 import { linkTo, linkWith } from "./route.js";
 import { heatLabel, readable } from "./text.js";
-import { card, choices, empty, meter, periods } from "./widgets.js";
+import { badge, card, choices, empty, meter, nodeLink, periods, rangeLink } from "./widgets.js";
 
 const DRAG_MIN = 0.015;
 const LIVE_EDGE = 0.97; // A zoom that reaches so far to the right goes on following the present.
@@ -140,6 +141,7 @@ function readout(plot, kind) {
     h("strong", `${format.rate(rateOf(column, row))} ${kind}/s`),
     ` at ${format.clock(column.end_ms)} on `, h("code", heatLabel(first)),
     keys > 1 && [" to ", h("code", heatLabel(last))],
+    placeOfRow(plot.map.rows[row]),
     column.nodes_missing > 0 && `, without ${format.counted(column.nodes_missing, "node")}`,
   ];
 }
@@ -154,7 +156,9 @@ function picture(plot, kind, redraw) {
       keyLabels(map, layout),
       h("div.heat-plot",
         { tabindex: 0, role: "application", "aria-label": label, ...handlers(plot, redraw) },
-        h("canvas", { paint: (canvas) => paint(canvas, map, layout) }), marks(plot)),
+        h("canvas", { paint: (canvas) => paint(canvas, map, layout) }),
+        rangeLines(map, layout), marks(plot)),
+      rangeBars(map, layout),
       timeAxis(layout.time)),
     h("p.readout", { "aria-live": isRead && "polite" }, readout(plot, kind)),
   ];
@@ -163,12 +167,18 @@ function picture(plot, kind, redraw) {
 const scale = ({ most }) => h("div.ramp", "0", h("span", { style: { background: gradient } }),
   `${format.rate(most)}/s`);
 
-const hottest = (map) => h("ol.hottest", map.hottest.map(({ key, operations }) =>
+// An older leader of placement tells no range.
+const whereabouts = ({ range, ranges, leader_node: leader }) => range > 0 && h("small",
+  rangeLink(range), ", ", leader ? ["led by ", nodeLink(leader)] : badge("bad", "No leader"),
+  ranges > 1 && ` (the busiest of ${format.count(ranges)})`);
+
+const hottest = (map) => h("ol.hottest", map.hottest.map(({ key, operations, ...place }) =>
   h("li",
     h("a", { href: linkTo("ranges", { search: readable(key) }), title: "Find its range" },
       h("code.key", heatLabel(key) || "first key")),
     h("span", format.percent(operations / map.operations)),
-    meter(operations / map.hottest[0].operations))));
+    meter(operations / map.hottest[0].operations),
+    whereabouts(place))));
 
 function toolbar(plot, kind, parameters) {
   const zoomed = parameters.first || parameters.last || parameters.to_ms;
@@ -211,6 +221,7 @@ export default {
         card("Hottest keys", `of ${format.rate(map.operations)} ${kind}`, hottest(map))),
       h("p.footnote", map.restricted && RESTRICTED,
         "Keys are sampled, and count up to their second slash. ",
+        "A line marks where a range begins; on the right are its id and its leader, as of now. ",
         "Hatched: nothing is known. Blue at the top: a node told nothing."),
     ];
   },

@@ -5,6 +5,7 @@ import { legend, lineChart, RATES } from "./chart.js";
 import { h } from "./dom.js";
 import { eventTable } from "./events.js";
 import * as format from "./format.js";
+import { nodeWord } from "./names.js";
 import nodesView, { nodeTable } from "./nodes.js";
 import { linkTo } from "./route.js";
 import { card, empty, PAGE, pager, periods } from "./widgets.js";
@@ -46,7 +47,7 @@ export default {
    * @param {{parameters: Record<string, string>}} context
    */
   render: ([{ nodes }, history, { events, total, now_ms: nowMs }], { parameters }) => [
-    card(`Node ${parameters.node}`, h("a", { href: linkTo("nodes") }, "All nodes"),
+    card(`Node ${nodeWord(parameters.node)}`, h("a", { href: linkTo("nodes") }, "All nodes"),
       nodes.length > 0 ? nodeTable(nodes) : empty("This node is not part of the cluster")),
     h("div.toolbar", h("h2", "History"), periods()),
     history.columns.length > 0 ? charts(history) : empty("It has reported nothing in this period"),

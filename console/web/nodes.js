@@ -3,8 +3,8 @@
 import { get } from "./api.js";
 import { h } from "./dom.js";
 import * as format from "./format.js";
+import { nodeLabel } from "./names.js";
 import { linkTo } from "./route.js";
-import { readable } from "./text.js";
 import { badge, card, empty, meter, nodeColour, nodeLink, PAGE, pager, table } from "./widgets.js";
 
 const DISK_SHARE_HIGH = 0.85;
@@ -27,7 +27,7 @@ function state(node) {
 
 const identity = (node) => [
   h("strong", nodeLink(node.id)),
-  h("small", node.name !== node.address && `${readable(node.name)} · `, node.address),
+  h("small", node.name !== node.address && `id ${node.id} · `, node.address),
   h("small", [`version ${node.version}`, node.labels].filter(Boolean).join(" · ")),
 ];
 
@@ -60,7 +60,8 @@ function comparison(title, nodes, valueOf, show) {
   const most = Math.max(...nodes.map((node) => valueOf(node) ?? 0));
   return card(title, null, h("div.bars", nodes.map((node) =>
     h("div", { style: { "--accent": nodeColour(node.id) } },
-      h("span", `node ${node.id}`), meter(valueOf(node) / most), h("span", show(valueOf(node)))))));
+      h("span.whole", { title: nodeLabel(node.id) }, nodeLabel(node.id)),
+      meter(valueOf(node) / most), h("span", show(valueOf(node)))))));
 }
 
 export default {

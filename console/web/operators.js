@@ -3,13 +3,14 @@
 import { get } from "./api.js";
 import { h } from "./dom.js";
 import * as format from "./format.js";
+import { nodeWord } from "./names.js";
 import { badge, card, empty, PAGE, pager, rangeLink, table } from "./widgets.js";
 
 function describe({ kind, from_node: from, to_node: to }) {
-  if (kind === "lead") return `Lead on node ${to}`;
+  if (kind === "lead") return `Lead on node ${nodeWord(to)}`;
   if (kind !== "move") return format.sentence(kind);
-  if (from && to) return `Move from node ${from} to ${to}`;
-  return to ? `Add on node ${to}` : `Remove from node ${from}`;
+  if (from && to) return `Move from node ${nodeWord(from)} to ${nodeWord(to)}`;
+  return to ? `Add on node ${nodeWord(to)}` : `Remove from node ${nodeWord(from)}`;
 }
 
 function progress({ outcome, step }, index) {

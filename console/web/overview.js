@@ -5,6 +5,7 @@ import { unavailableData } from "./availability.js";
 import { legend, lineChart, RATES } from "./chart.js";
 import { h } from "./dom.js";
 import * as format from "./format.js";
+import { nodeWord } from "./names.js";
 import { linkTo } from "./route.js";
 import { readable } from "./text.js";
 import { badge, card, icon, periods, prose, table } from "./widgets.js";
@@ -27,7 +28,7 @@ const verdict = (tone, title, ...content) =>
 
 function finding({ node, what, advice, since_ms_ago: sinceMs, since_at_least: atLeast }) {
   return h("li",
-    h("strong", node ? `Node ${node} ${what}` : format.sentence(what)),
+    h("strong", node ? `Node ${nodeWord(node)} ${what}` : format.sentence(what)),
     sinceMs > 0 && h("span.faint", ` for ${atLeast ? "at least " : ""}${format.duration(sinceMs)}`),
     h("p", prose(format.sentence(advice))));
 }

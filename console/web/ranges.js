@@ -5,6 +5,7 @@ import { replicas, shortfall } from "./availability.js";
 import { legend } from "./chart.js";
 import { h } from "./dom.js";
 import * as format from "./format.js";
+import { nodeLabel, nodeWord } from "./names.js";
 import { linkWith } from "./route.js";
 import { readable } from "./text.js";
 import {
@@ -19,7 +20,8 @@ const LEADERS_NAMED_MAX = 12;
 function describe(segment) {
   const what = segment.ranges === 1 ? `range ${segment.first_range}` : `${segment.ranges} ranges`;
   const led = segment.ranges_without_leader > 0
-    ? `${segment.ranges_without_leader} without a leader` : `led by node ${segment.leader_node}`;
+    ? `${segment.ranges_without_leader} without a leader`
+    : `led by node ${nodeWord(segment.leader_node)}`;
   const start = readable(segment.start) || "the first key";
   return `${what} from ${start}: ${format.bytes(segment.bytes)}, ${led}`;
 }
@@ -40,7 +42,7 @@ function keyspace({ segments }) {
   const totalBytes = segments.reduce((sum, segment) => sum + Number(segment.bytes), 0);
   const leaders = [...new Set(segments.map((s) => s.leader_node))].sort((a, b) => a - b);
   const names = leaders.slice(0, LEADERS_NAMED_MAX)
-    .map((id) => ({ label: id ? `node ${id}` : "no leader", colour: nodeColour(id) }));
+    .map((id) => ({ label: id ? nodeLabel(id) : "no leader", colour: nodeColour(id) }));
   const widths = totalBytes > 0 ? `Width is size, ${format.bytes(totalBytes)} in all`
     : "No range has reported any data yet, so all are equally wide";
   return card("Key space", legend(names),
@@ -93,7 +95,7 @@ const filters = (parameters) => [
     placeholder: "A key, a part of one, or an id", "aria-label": "Search ranges",
   }),
   parameters.node && h("a.button", { href: linkWith({ node: null, offset: null }) },
-    `On node ${parameters.node} ✕`),
+    `On node ${nodeWord(parameters.node)} ✕`),
 ];
 
 export default {

@@ -2,6 +2,7 @@
 
 import { h, percentOf } from "./dom.js";
 import * as format from "./format.js";
+import { nodeLabel } from "./names.js";
 import { current, linkTo, linkWith } from "./route.js";
 import { readable } from "./text.js";
 
@@ -35,7 +36,8 @@ export const nodeColour = (id) =>
 export const swatch = (colour) => h("span.swatch", { style: { background: colour } });
 
 export const nodeLink = (id) =>
-  h("a.node", { href: linkTo("node", { node: id }) }, swatch(nodeColour(id)), `node ${id}`);
+  h("a.node", { href: linkTo("node", { node: id }), title: `Node ${id}` },
+    swatch(nodeColour(id)), nodeLabel(id));
 
 export const rangeLink = (id) =>
   h("a.whole", { href: linkTo("ranges", { search: id }) }, `range ${id}`);

@@ -30,16 +30,16 @@ DESKTOP, PHONE = (1280, 800), (390, 844)
 # Each view, with an element that it must draw, and what that must say.
 VIEWS = {
     "overview": (".verdicts", r"(?s)is healthy.*INSECURE"),
-    "nodes": ("tbody", r"(?s)(node \d.*Up.* MB.*free.*){3}"),
+    "nodes": ("tbody", r"(?s)(db\d.*id \d.*Up.* MB.*free.*){3}"),
     "node": (".halves", r"Operations per second"),
     "routers": ("tbody", r"(?s)127.0.0.1:\d+.*Up.* MB"),
     "contention": (".card", r"waiting request"),
     "leases": (".counts", r"(?s)Holds.*Locks.*Leases"),
-    "ranges": ("tbody", r"issuer/\S+\s+node \d"),
+    "ranges": ("tbody", r"issuer/\S+\s+db\d\s+db\d"),
     "heat-map": (".heat-keys .hottest", HOT_KEY),
-    "operators": ("tbody", r"(?s)Lead on node.*Finished"),
+    "operators": ("tbody", r"(?s)Lead on node db\d.*Finished"),
     "slow-writes": ("tbody", r"(?s)redacted:\d+B.* ms"),
-    "events": ("tbody", r"was split off range"),
+    "events": ("tbody", r'(?s)ended on range 1 \["", "issuer/.*move the lead .*to node db\d.*was split off range'),
 }
 
 
@@ -117,6 +117,18 @@ class Console(unittest.TestCase):
         self.assertEqual(keys, sorted(keys))
         self.assertIn(HOT_KEY, keys[2:-2])
 
+    def test_2_a_line_is_where_the_hot_range_begins_and_its_leader_is_named(self):
+        [hot] = c.admin("ranges", "--key", HOT_KEY)["ranges"]
+        leader = f"db{hot['leader_node']}"
+        show("heat-map")
+        browser.wait_text("ol.hottest li:first-child", rf"(?s){HOT_KEY}.*range {hot['id']}, led by {leader}")
+        self.assertIn(f"{hot['id']} {leader}", browser.texts(".heat-ranges a"))
+        label, lines = browser.run("""const box = (e) => e.getBoundingClientRect();
+            return [box(document.querySelector('.heat-keys .hottest')).toJSON(),
+                    [...document.querySelectorAll('.heat-lines div')].map((e) => box(e).y)]""")
+        self.assertEqual(len(lines), len(c.admin("ranges")["ranges"]) - 1)
+        self.assertEqual(len([y for y in lines if abs(y - label["y"]) < label["height"] / 2]), 1, (label, lines))
+
     def test_3_the_keyboard_finds_the_hot_key_and_zooms(self):
         show("overview")
         tab_to("Heat map")
@@ -124,7 +136,7 @@ class Console(unittest.TestCase):
         browser.wait_text(".heat-keys", "issuer/AGCY")
         tab_to("Heat map of writes")
         browser.press(UP)
-        browser.wait_text(".readout", f"writes/s at .* on {HOT_KEY}")
+        browser.wait_text(".readout", f"writes/s at .* on {HOT_KEY}, in range \\d+, led by node db")
         browser.press(ENTER)
         browser.wait_text(".heat-keys", rf"(?s)^(?!.*issuer/AGCY).*{HOT_KEY}")
         self.assertIn("Heat map of writes", focused(), "an update took the focus away")
@@ -149,6 +161,15 @@ class Console(unittest.TestCase):
         browser.wait_text("tbody", "onerror")
         self.assertEqual(browser.texts("main img"), [])
 
+    def test_5_a_name_is_never_markup(self):
+        node = c.admin("ranges", "--key", HOT_KEY)["ranges"][0]["leader_node"]
+        c.admin("node", "rename", node, "<img/src>")
+        self.addCleanup(c.admin, "node", "rename", node, f"db{node}")
+        for view, selector in ("heat-map", ".heat-ranges"), ("heat-map", "ol.hottest"), ("ranges", ".replicas"):
+            browser.open(f"http://127.0.0.1:{port_of(c.placement)}/#/{view}")
+            browser.wait_text(selector, "<img/src>")
+            self.assertEqual(browser.texts("main img"), [])
+
     def test_5_refused_holds_come_first_and_their_keys_are_never_markup(self):
         with lease_scene(c.router_address, "show/Zürich/"), lease_scene(c.router_address, MARKUP):
             for kind, pattern in (("locks", r"(?s)Zürich/door.*for \d.*onerror.*door.*for \d"), ("leases", r"left"),
@@ -172,7 +193,7 @@ class Console(unittest.TestCase):
         self.assertEqual(browser.run("return import('./text.js').then((m) => m.readable(arguments[0]))", no_text), no_text)
         with lock_wait(c.router_address, "office/Zürich"):
             show("contention")
-            browser.wait_text("tbody", r"(?s)office/Zürich.*Transaction.*node \d")
+            browser.wait_text("tbody", r"(?s)office/Zürich.*Transaction.*db\d")
             photograph("contention")
 
     def test_6_it_is_dark_when_the_system_or_the_reader_says_so(self):
@@ -192,22 +213,22 @@ class Console(unittest.TestCase):
             "admin", "node", "decommission", c.node_id(0), "--yes", "--placement", c.placement_address])
         self.addCleanup(removal.launch().kill)
         show("operators")
-        browser.wait_text("[aria-label='Operators in progress']", r"(?s)is being removed.*Move from node \d to 4.*Step 1")
+        browser.wait_text("[aria-label='Operators in progress']", r"(?s)is being removed.*Move from node db\d to 4.*Step 1")
         photograph("operators")
         show("overview")
-        browser.wait_text(".verdicts", rf"Node {c.node_id(0)} is marked for removal")
+        browser.wait_text(".verdicts", rf"Node db{c.node_id(0)} is marked for removal")
 
     def test_7_a_dead_node_is_named_with_the_way_out(self):
         show("overview")
         c.nodes[2].kill()
-        browser.wait_text(".verdicts", rf"(?s)not healthy.*Node {c.node_id(2)} is silent.*Start it.*under-replicated")
+        browser.wait_text(".verdicts", rf"(?s)not healthy.*Node db{c.node_id(2)} is silent.*Start it.*under-replicated")
         browser.wait_text("#state", "Not healthy")  # once its ranges have new leaders
         photograph("not-healthy")
 
     def test_7_no_majority_is_told_from_under_replicated_and_comes_first(self):
         show("ranges")
         browser.wait_text("tbody", r"(?s)^(?!.*No majority).*Under-replicated")
-        self.assertEqual(set(browser.texts(".replicas .dead")), {str(c.node_id(2))})
+        self.assertEqual(set(browser.texts(".replicas .dead")), {f"db{c.node_id(2)}"})
         c.nodes[1].kill()
         browser.wait_text("tbody tr:first-child", "No majority")
         browser.run("location.hash = '#/overview'")
@@ -224,6 +245,8 @@ class Console(unittest.TestCase):
 
 
 def give_the_views_something():
+    for node in 1, 2, 3:
+        c.admin("node", "rename", node, f"db{node}")
     c.steady_load(300 if screenshots else 200)
     c.admin("range", "split", "--key", HOT_KEY)
     first = c.wait_led()["ranges"][0]
