@@ -186,8 +186,22 @@ static bool read_names(struct listing *listing) {
     return true;
 }
 
-static void add_row(struct table *table, const struct placement_report *nodes, const cJSON *range,
-                    struct buf *notes) {
+static bool do_names_fit(const struct listing *listing, size_t shown) {
+    for (size_t i = 0; i < shown; i++) {
+        size_t columns = 0;
+        const cJSON *node;
+        cJSON_ArrayForEach(node, admin_item(listing->rows[i].range, "nodes")) {
+            columns +=
+                (columns > 0) +
+                strlen(placement_report_word(&listing->nodes, (uint64_t)node->valuedouble).text);
+        }
+        if (columns > PLACEMENT_REPLICA_NAMES_COLUMNS_MAX) return false;
+    }
+    return true;
+}
+
+static void add_row(struct table *table, const struct placement_report *nodes, bool names_fit,
+                    const cJSON *range, struct buf *notes) {
     const cJSON *node = admin_first(range, "nodes"), *role = admin_first(range, "roles");
     uint64_t id = admin_number(range, "id"), leader = admin_number(range, "leader_node");
     uint64_t bytes = admin_number(range, "bytes"); /* 0 until the first flush */
@@ -200,8 +214,11 @@ static void add_row(struct table *table, const struct placement_report *nodes, c
     table_add(table, slice_from_buf(&cell));
     buf_clear(&cell);
     for (; node && cJSON_IsString(role); node = node->next, role = role->next) {
-        buf_printf(&cell, "%s%s", cell.len ? "," : "",
-                   placement_report_word(nodes, (uint64_t)node->valuedouble).text);
+        const uint64_t node_id = (uint64_t)node->valuedouble;
+        const struct placement_node_word word = names_fit
+                                                    ? placement_report_word(nodes, node_id)
+                                                    : placement_node_word(node_id, SLICE_EMPTY);
+        buf_printf(&cell, "%s%s", cell.len ? "," : "", word.text);
         if (strcmp(role->valuestring, "voter") != 0) buf_printf(&cell, "(%s)", role->valuestring);
     }
     table_add(table, slice_from_buf(&cell));
@@ -227,15 +244,17 @@ static void add_row(struct table *table, const struct placement_report *nodes, c
 }
 
 static void print_table(const struct listing *listing, size_t shown) {
-    static const struct table_column columns[] = {
+    const bool names_fit = do_names_fit(listing, shown);
+    const char *replicas = names_fit ? "NODES" : "NODE IDS";
+    const struct table_column columns[] = {
         {"ID", TABLE_NUMBER},       {"START", TABLE_KEY},      {"END", TABLE_KEY},
-        {"LEADER", TABLE_TEXT},     {"NODES", TABLE_TEXT},     {"SIZE", TABLE_NUMBER},
+        {"LEADER", TABLE_TEXT},     {replicas, TABLE_TEXT},    {"SIZE", TABLE_NUMBER},
         {"WRITES/S", TABLE_NUMBER}, {"READS/S", TABLE_NUMBER}, {0},
     };
     struct table table = {.columns = columns};
     struct buf out = {0}, notes = {0};
     for (size_t i = 0; i < shown; i++)
-        add_row(&table, &listing->nodes, listing->rows[i].range, &notes);
+        add_row(&table, &listing->nodes, names_fit, listing->rows[i].range, &notes);
     table_print_take(&table, &out);
     buf_append(&out, slice_from_buf(&notes));
     if (listing->table == &check_table && shown == 0)

@@ -95,13 +95,17 @@ static void pad(const struct frame *frame, size_t used, size_t columns) {
 }
 
 /* As db1,db2!,db3, where the replica on db2 is dead. Returns the columns that it has used. */
-static size_t print_replicas(const struct frame *frame, const struct top_range *range) {
+static size_t print_replicas(const struct frame *frame, const struct top_range *range,
+                             bool by_name) {
     struct buf text = {0};
     size_t used = 0;
     for (size_t i = 0; i < range->node_count; i++) {
         bool dead = i < range->live_count && range->live[i].known && !range->live[i].value;
+        const uint64_t node_id = range->nodes[i];
+        const struct placement_node_word word =
+            by_name ? word_of(frame, node_id) : placement_node_word(node_id, SLICE_EMPTY);
         buf_clear(&text);
-        buf_printf(&text, "%s%s%s", word_of(frame, range->nodes[i]).text, dead ? "!" : "",
+        buf_printf(&text, "%s%s%s", word.text, dead ? "!" : "",
                    i + 1 < range->node_count ? "," : "");
         used += text.len;
         print_in(frame, dead ? BAD : PLAIN, buf_text(&text));
@@ -138,7 +142,7 @@ static void print_unavailable(const struct frame *frame,
     for (size_t i = 0; i < availability->unavailable_count && i < UNAVAILABLE_SHOWN; i++) {
         const struct top_range *range = &availability->unavailable[i];
         buf_printf(frame->out, "  range %" PRIu64 " on ", range->id);
-        (void)print_replicas(frame, range); /* nothing is aligned with them */
+        (void)print_replicas(frame, range, true); /* nothing is aligned with them */
         buf_printf(frame->out, ": ");
         print_state_and_keys(frame, range);
     }
@@ -229,17 +233,18 @@ static void print_nodes(const struct frame *frame, const struct top_nodes *answe
 
 struct range_columns {
     size_t leader, replicas;
+    bool by_name; /* of the replicas */
 };
 
 static struct range_columns measure_ranges(const struct frame *frame,
-                                           const struct top_ranges *answer) {
-    struct range_columns columns = {strlen("LEADER"), REPLICAS_COLUMNS};
+                                           const struct top_ranges *answer, bool by_name) {
+    struct range_columns columns = {strlen("LEADER"), REPLICAS_COLUMNS, by_name};
     struct buf scratch = {0};
     const struct frame trial = {.out = &scratch, .overview = frame->overview};
     for (size_t i = 0; i < answer->count; i++) {
         const struct top_range *range = &answer->ranges[i];
         columns.leader = max_u64(columns.leader, strlen(word_of(frame, range->leader_node).text));
-        columns.replicas = max_u64(columns.replicas, print_replicas(&trial, range));
+        columns.replicas = max_u64(columns.replicas, print_replicas(&trial, range, by_name));
     }
     buf_done(&scratch);
     return columns;
@@ -256,10 +261,13 @@ static size_t print_leader(const struct frame *frame, const struct top_range *ra
 }
 
 static void print_ranges(const struct frame *frame, const struct top_ranges *answer) {
-    const struct range_columns columns = measure_ranges(frame, answer);
+    struct range_columns columns = measure_ranges(frame, answer, true);
+    if (columns.replicas > PLACEMENT_REPLICA_NAMES_COLUMNS_MAX)
+        columns = measure_ranges(frame, answer, false);
     struct buf heading = {0};
     buf_printf(&heading, " RANGE %-*s WRITES/S READS/S FLUSHED %-*s KEYS (HOTTEST FIRST)",
-               (int)columns.leader, "LEADER", (int)columns.replicas, "REPLICAS");
+               (int)columns.leader, "LEADER", (int)columns.replicas,
+               columns.by_name ? "REPLICAS" : "NODE IDS");
     top_print_heading(frame->out, frame->style.colour, buf_text(&heading));
     buf_done(&heading);
     for (size_t i = 0; i < answer->count; i++) {
@@ -268,7 +276,7 @@ static void print_ranges(const struct frame *frame, const struct top_ranges *ans
         pad(frame, print_leader(frame, range), columns.leader);
         buf_printf(frame->out, " %8s %7s %7s ", count(range->writes_per_s).text,
                    count(range->reads_per_s).text, flushed(range->bytes).text);
-        pad(frame, print_replicas(frame, range), columns.replicas);
+        pad(frame, print_replicas(frame, range, columns.by_name), columns.replicas);
         buf_printf(frame->out, " ");
         print_state_and_keys(frame, range);
     }

@@ -20,6 +20,11 @@ const STATES = {
   "under-replicated": ["warn", "still serves"],
 };
 
+const NAMES_LENGTH_MAX = 30; // Longer ones would crowd out the other columns, so ids stand in.
+
+/** @param {number[]} nodes */
+const doNamesFit = (nodes) => nodes.map(nodeWord).join().length <= NAMES_LENGTH_MAX;
+
 /** @param {Range} range */
 export const replicas = ({ nodes, roles, live }) => h("span.replicas", nodes.map((id, i) => {
   const dead = live?.[i] === false;
@@ -30,7 +35,7 @@ export const replicas = ({ nodes, roles, live }) => h("span.replicas", nodes.map
     "aria-label": label,
     class: roles[i] !== "voter" && "changing",
     style: { "border-color": dead ? "var(--bad)" : nodeColour(id) },
-  }, nodeWord(id));
+  }, doNamesFit(nodes) ? nodeWord(id) : id);
 }));
 
 /**

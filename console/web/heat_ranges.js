@@ -78,7 +78,7 @@ function label(run, place) {
   if (!run.range) return h("span", attributes, `${format.count(run.ranges)}+ ranges`);
   // The list of the hottest keys has these links too, so the keyboard passes them by.
   return h("a", { ...attributes, href: linkTo("ranges", { search: run.range }), tabindex: -1 },
-    `${run.range} `, h("strong", run.leader ? nodeLabel(run.leader) : "no leader"));
+    h("span", `#${run.range} `), h("strong", run.leader ? nodeLabel(run.leader) : "no leader"));
 }
 
 /**

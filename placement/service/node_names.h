@@ -6,6 +6,9 @@
 
 #include "placement/messages.h"
 
+/* A table lists a range's replicas by id if their names would be wider, and crowd out the keys. */
+#define PLACEMENT_REPLICA_NAMES_COLUMNS_MAX 30U
+
 struct placement_state;
 
 /* Returned by value, so that `text` can be an argument of printf. */

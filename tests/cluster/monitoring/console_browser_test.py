@@ -122,7 +122,7 @@ class Console(unittest.TestCase):
         leader = f"db{hot['leader_node']}"
         show("heat-map")
         browser.wait_text("ol.hottest li:first-child", rf"(?s){HOT_KEY}.*range {hot['id']}, led by {leader}")
-        self.assertIn(f"{hot['id']} {leader}", browser.texts(".heat-ranges a"))
+        self.assertIn(f"#{hot['id']} {leader}", browser.texts(".heat-ranges a"))
         label, lines = browser.run("""const box = (e) => e.getBoundingClientRect();
             return [box(document.querySelector('.heat-keys .hottest')).toJSON(),
                     [...document.querySelectorAll('.heat-lines div')].map((e) => box(e).y)]""")

@@ -71,7 +71,7 @@ class HotKeys(unittest.TestCase):
         self.assertNotIn(HOT_KEY, text("admin", "hot", "--leader", "db1"))
         c.end_load(load)
 
-    def test_4_tables_and_events_name_nodes(self):
+    def test_3_then_tables_and_events_name_nodes(self):
         before = hot_range()
         lead(before["id"], 1)
         replicas = ",".join(f"db{node}" for node in before["nodes"])
@@ -84,7 +84,16 @@ class HotKeys(unittest.TestCase):
             return [one for one in events if one["kind"] == "operator_ended" and one["to_node"] == 1]
         event = wait_until("the event is there", ended)[0]
         self.assertIn(f'range {before["id"]} ["{before["start"]}", "{before["end"]}")', event["text"])
-        self.assertIn(" to node db1", event["text"])
+        self.assertIn("move the lead from node db2 to node db1", event["text"])
+
+    def test_4_long_names_do_not_crowd_out_the_keys(self):
+        for node in 1, 2, 3:
+            c.admin("node", "rename", node, f"db{node}.example")
+            self.addCleanup(c.admin, "node", "rename", node, f"db{node}")
+        for command in ["admin", "ranges"], ["top"]:
+            wait_text("the names are known", "NODE IDS", *command)
+            self.assertRegex(text(*command), r" db\d\.example .* \d,\d,\d ")
+            self.assertNotIn("...", text(*command))
 
     def test_5_a_monitor_sees_only_keys_that_it_may_read(self):
         monitor = c.issue("monitor", "user:monitor")
