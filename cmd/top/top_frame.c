@@ -231,6 +231,10 @@ static void print_nodes(const struct frame *frame, const struct top_nodes *answe
                    answer->total - shown);
 }
 
+static struct placement_node_word leader_of(const struct frame *frame, const struct top_range *range) {
+    return placement_narrow_word(range->leader_node, word_of(frame, range->leader_node));
+}
+
 struct range_columns {
     size_t leader, replicas;
     bool by_name; /* of the replicas */
@@ -243,7 +247,7 @@ static struct range_columns measure_ranges(const struct frame *frame,
     const struct frame trial = {.out = &scratch, .overview = frame->overview};
     for (size_t i = 0; i < answer->count; i++) {
         const struct top_range *range = &answer->ranges[i];
-        columns.leader = max_u64(columns.leader, strlen(word_of(frame, range->leader_node).text));
+        columns.leader = max_u64(columns.leader, strlen(leader_of(frame, range).text));
         columns.replicas = max_u64(columns.replicas, print_replicas(&trial, range, by_name));
     }
     buf_done(&scratch);
@@ -255,14 +259,14 @@ static size_t print_leader(const struct frame *frame, const struct top_range *ra
         print_in(frame, BAD, "NONE");
         return strlen("NONE");
     }
-    const struct placement_node_word leader = word_of(frame, range->leader_node);
+    const struct placement_node_word leader = leader_of(frame, range);
     print_field(frame, leader.text, "");
     return strlen(leader.text);
 }
 
 static void print_ranges(const struct frame *frame, const struct top_ranges *answer) {
     struct range_columns columns = measure_ranges(frame, answer, true);
-    if (columns.replicas > PLACEMENT_REPLICA_NAMES_COLUMNS_MAX)
+    if (columns.replicas > PLACEMENT_NAMES_COLUMNS_MAX)
         columns = measure_ranges(frame, answer, false);
     struct buf heading = {0};
     buf_printf(&heading, " RANGE %-*s WRITES/S READS/S FLUSHED %-*s KEYS (HOTTEST FIRST)",

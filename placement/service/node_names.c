@@ -16,6 +16,11 @@ struct placement_node_word placement_node_word(uint64_t node_id, struct slice na
     return word;
 }
 
+struct placement_node_word placement_narrow_word(uint64_t node_id, struct placement_node_word word) {
+    if (strlen(word.text) <= PLACEMENT_NAMES_COLUMNS_MAX) return word;
+    return placement_node_word(node_id, SLICE_EMPTY);
+}
+
 struct slice placement_given_name(const struct placement_state *state, uint64_t node_id) {
     const struct placement_node *node = placement_state_node(state, node_id);
     return node ? slice_from_buf(&node->name) : SLICE_EMPTY;

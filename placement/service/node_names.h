@@ -6,8 +6,8 @@
 
 #include "placement/messages.h"
 
-/* A table lists a range's replicas by id if their names would be wider, and crowd out the keys. */
-#define PLACEMENT_REPLICA_NAMES_COLUMNS_MAX 30U
+/* A cell in a table of ranges has ids if the names would be wider, and crowd out the keys. */
+#define PLACEMENT_NAMES_COLUMNS_MAX 30U
 
 struct placement_state;
 
@@ -18,6 +18,8 @@ struct placement_node_word {
 
 /* `name` empty: the node has none. */
 struct placement_node_word placement_node_word(uint64_t node_id, struct slice name);
+/* For a table of ranges: `word`, or the id if that is too wide. */
+struct placement_node_word placement_narrow_word(uint64_t node_id, struct placement_node_word word);
 /* The name that a node has been given; empty if it has none, or is unknown. Borrowed. */
 struct slice placement_given_name(const struct placement_state *state, uint64_t node_id);
 struct placement_node_word placement_state_word(const struct placement_state *state,

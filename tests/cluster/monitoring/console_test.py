@@ -76,7 +76,6 @@ DOCUMENTED, OPTIONAL = documented()
 DATA_VIEWS = {"keys", "key", "ledgers", "accounts", "account", "balances", "entries", "pending", "transfer",
               "changes", "transfers", "trial-balance"}
 SEEN_ELSEWHERE = {"survey.failure",  # by console_leases_test.py
-                  "hottest[].leader_name",  # by hot_keys_test.py
                   # by client_calls_test.py, which makes a call slow and compares each of them
                   *(field for field in DOCUMENTED["slow-writes"] if field.startswith("slow_writes[].call"))}
 seen = collections.defaultdict(set)  # fields that have had a value, by view
@@ -330,7 +329,7 @@ class Console(unittest.TestCase):
         wait_api("nodes", lambda n: all(node["activity"] for node in n["nodes"]))
         code, out, err = top()
         self.assertEqual(code, 0, err)
-        self.assertRegex(out, rf'(?s)writes/s \d.*p99.*NODE.*\dMB.*% [ .\d]+ {HOT_KEY}.*RANGE.*\["{HOT_KEY}')
+        self.assertRegex(out, rf'(?s)writes/s \d.*p99.*NODE.*\dMB.*% [ .\d]+ node1 +{HOT_KEY}.*RANGE.*\["{HOT_KEY}')
         self.assertNotIn("\033", out)
         self.assertNotIn(" 0B", out, "what is not flushed yet is no data of 0 bytes")
         for name, answer in json.loads(top("--json")[1]).items():
@@ -373,8 +372,8 @@ class Console(unittest.TestCase):
         wait_api("overview", lambda o: o["problems"])
         wait_api("overview", lambda o: o["availability"] == {
             "no_majority": 0, "no_leader": 0, "under_replicated": o["range_count"], "unavailable": []})
-        self.assertRegex(top()[1], r"(?s)^(?!.*UNAVAILABLE).* 1 +under-replicated \[")
-        self.assertRegex(top()[1], "note: node 1 is drained.*undrain 1")
+        self.assertRegex(top()[1], r"(?s)^(?!.*UNAVAILABLE).* node1 +under-replicated \[")
+        self.assertRegex(top()[1], "note: node node1 is drained.*undrain 1")
         load.kill()
         c.router.kill()
         c.nodes[0].kill()
@@ -388,7 +387,7 @@ class Console(unittest.TestCase):
         overview = api("overview")
         self.assertEqual([overview["availability"][state] for state in ("no_majority", "under_replicated")],
                          [overview["range_count"], 0])
-        self.assertRegex(top()[1], r'^cluster.*\nUNAVAILABLE: \d ranges.*\n  range \d+ on 1!: no majority \["", ')
+        self.assertRegex(top()[1], r'^cluster.*\nUNAVAILABLE: \d ranges.*\n  range \d+ on node1!: no majority \["", ')
 
     def test_7_what_no_node_tells_is_not_zero(self):
         overview = wait_api("overview", lambda o: o["nodes_alive"] == 0 and o["load"]["nodes_missing"])
@@ -408,7 +407,7 @@ class Console(unittest.TestCase):
         self.assertEqual((node["answers"], node["problem"], node["activity"]), (True, None, None))
 
     def test_8_a_node_that_gets_a_name_is_shown_by_it(self):
-        self.assertEqual(api("overview")["node_names"], [])
+        self.assertEqual(api("overview")["node_names"], [{"id": 1, "name": "node1"}])
         c.admin("node", "rename", 1, "db1")
         wait_api("overview", lambda o: o["node_names"] == [{"id": 1, "name": "db1"}])
         self.assertRegex(top()[1], r"(?s)range \d+ on db1!.*! node db1 ")
