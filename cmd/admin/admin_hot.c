@@ -109,7 +109,7 @@ static bool is_plain_prefix(const char *key) {
 /* A prefix that fills several ranges has more than one leader can carry. */
 static void advise(const struct hot_keys *keys, struct buf *notes) {
     const struct top_key *key = keys->dominant;
-    if (!key || key->ranges != 1 || !is_plain_prefix(key->key)) return;
+    if (!key || key->isolated || key->ranges != 1 || !is_plain_prefix(key->key)) return;
     buf_printf(notes,
                "%s gets %.0f%% of all writes. To give it a range and a leader of its own:\n"
                "  flotilla admin isolate --prefix %s\n",
@@ -161,6 +161,7 @@ static void add_keys(const struct top_heat_map *map, cJSON *list) {
         json_add_known(object, "ranges", key->range.known ? key->ranges : UINT64_MAX);
         json_add_u64(object, "leader_node", key->leader_node);
         json_add_text(object, "leader_name", key->leader_name[0] ? key->leader_name : NULL);
+        json_add_bool(object, "isolated", key->isolated);
     }
 }
 

@@ -210,7 +210,9 @@ static void add_row(struct table *table, const struct placement_report *nodes, b
     table_add(table, bound_of(range, "start", &cell));
     table_add(table, bound_of(range, "end", &cell));
     buf_clear(&cell);
-    buf_printf(&cell, "%s", leader ? placement_narrow_word(leader, placement_report_word(nodes, leader)).text : "-");
+    buf_printf(&cell, "%s",
+               leader ? placement_narrow_word(leader, placement_report_word(nodes, leader)).text
+                      : "-");
     table_add(table, slice_from_buf(&cell));
     buf_clear(&cell);
     for (; node && cJSON_IsString(role); node = node->next, role = role->next) {

@@ -87,6 +87,7 @@ struct top_key {
     struct placement_figure range;
     uint64_t ranges, leader_node;
     const char *leader_name;
+    bool isolated;
 };
 
 struct top_column {

@@ -69,6 +69,7 @@ void top_print_keys(const struct top_heat_map *heat_map, struct top_key_list lis
         buf_printf(&text, "%-*s ", columns, leader_of(key).text);
         top_append_text(out, buf_text(&text));
         top_append_key(out, key->key);
+        if (key->isolated) buf_printf(out, " (isolated)");
         if (key->ranges > 1)
             buf_printf(out, " (the busiest of its %" PRIu64 " ranges)", key->ranges);
         buf_printf(out, "\n");

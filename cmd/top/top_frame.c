@@ -231,7 +231,8 @@ static void print_nodes(const struct frame *frame, const struct top_nodes *answe
                    answer->total - shown);
 }
 
-static struct placement_node_word leader_of(const struct frame *frame, const struct top_range *range) {
+static struct placement_node_word leader_of(const struct frame *frame,
+                                            const struct top_range *range) {
     return placement_narrow_word(range->leader_node, word_of(frame, range->leader_node));
 }
 

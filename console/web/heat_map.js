@@ -168,9 +168,9 @@ const scale = ({ most }) => h("div.ramp", "0", h("span", { style: { background: 
   `${format.rate(most)}/s`);
 
 // An older leader of placement tells no range.
-const whereabouts = ({ range, ranges, leader_node: leader }) => range > 0 && h("small",
+const whereabouts = ({ range, ranges, leader_node: leader, isolated }) => range > 0 && h("small",
   rangeLink(range), ", ", leader ? ["led by ", nodeLink(leader)] : badge("bad", "No leader"),
-  ranges > 1 && ` (the busiest of ${format.count(ranges)})`);
+  ranges > 1 && ` (the busiest of ${format.count(ranges)})`, isolated && ", isolated");
 
 const hottest = (map) => h("ol.hottest", map.hottest.map(({ key, operations, ...place }) =>
   h("li",

@@ -238,6 +238,7 @@ struct placement_whereabouts placement_inspect_keys(const struct placement_drive
         if (!busiest || load_of(range) > load_of(busiest)) busiest = range;
     }
     if (!busiest) return (struct placement_whereabouts){0};
+    found.isolated = placement_isolations_number(&driver->state.options.isolations, key) > 0;
     found.range_id = busiest->by_id.id;
     found.leader_node = is_led(driver, busiest) ? busiest->leader_node : 0;
     found.leader_name = placement_given_name(&driver->state, found.leader_node);

@@ -16,7 +16,8 @@ struct placement_node_word placement_node_word(uint64_t node_id, struct slice na
     return word;
 }
 
-struct placement_node_word placement_narrow_word(uint64_t node_id, struct placement_node_word word) {
+struct placement_node_word placement_narrow_word(uint64_t node_id,
+                                                 struct placement_node_word word) {
     if (strlen(word.text) <= PLACEMENT_NAMES_COLUMNS_MAX) return word;
     return placement_node_word(node_id, SLICE_EMPTY);
 }

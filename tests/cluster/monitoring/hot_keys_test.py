@@ -4,6 +4,7 @@
 # Takes about 15 s.
 
 import json
+import shlex
 import sys
 import unittest
 
@@ -69,6 +70,9 @@ class HotKeys(unittest.TestCase):
         wait_keys("its leader has it", lambda keys: keys["writes"][:1] and keys["writes"][0]["key"] == HOT_KEY,
                   "--leader", "db2")
         self.assertNotIn(HOT_KEY, text("admin", "hot", "--leader", "db1"))
+        c.admin(*shlex.split(text("admin", "hot").splitlines()[-1])[2:], "--no-wait")
+        self.assertRegex(text("admin", "hot"), rf"(?s)^(?!.*admin isolate).*{HOT_KEY} \(isolated\)")
+        c.admin("unisolate", "--prefix", HOT_KEY)
         c.end_load(load)
 
     def test_3_then_tables_and_events_name_nodes(self):
