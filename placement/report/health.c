@@ -285,13 +285,13 @@ static void judge_counts(struct verdict *verdict, const struct placement_report 
 
 static void judge_damage(struct verdict *verdict, const struct placement_report *status) {
     uint64_t unnamed = status->ranges_damaged;
-    char what[96], advice[128]; /* all texts fit */
+    char what[96 + sizeof(struct placement_node_word)], advice[128]; /* all texts fit */
     for (size_t i = 0; i < status->damaged_count; i++) {
         const struct placement_report_damage *range = &status->damaged[i];
         uint64_t id = range->range, node = range->unreadable_node;
         if (node)
-            (void)snprintf(what, sizeof(what),
-                           "node %" PRIu64 " cannot read its replica of range %" PRIu64, node, id);
+            (void)snprintf(what, sizeof(what), "node %s cannot read its replica of range %" PRIu64,
+                           placement_report_word(status, node).text, id);
         else
             (void)snprintf(what, sizeof(what), "the replicas of range %" PRIu64 " differ", id);
         (void)snprintf(advice, sizeof(advice),
@@ -530,11 +530,10 @@ static void find_replaced(struct verdict *verdict, const char *successor) {
     buf_done(&what);
 }
 
-static void find_newer_role(struct verdict *verdict, uint64_t node_id) {
+static void find_newer_role(struct verdict *verdict, const char *node) {
     struct buf what = {0};
-    buf_printf(&what,
-               "node %" PRIu64 " knows of a switch, promotion or restore that placement has lost",
-               node_id);
+    buf_printf(&what, "node %s knows of a switch, promotion or restore that placement has lost",
+               node);
     find(verdict, NULL, buf_text(&what), UNKNOWN_TIME,
          "if `flotilla admin upgrade status` shows cluster version 7, keep the nodes running, and "
          "restore placement from a newer backup, or finalize the upgrade if it was finalized "
@@ -556,7 +555,7 @@ static void judge_role(struct verdict *verdict, const struct placement_report *s
     const struct placement_report_standby *standby = &status->standby;
     const bool is_closed = status->restoring;
     if (status->node_with_newer_role > 0)
-        find_newer_role(verdict, status->node_with_newer_role);
+        find_newer_role(verdict, placement_report_word(status, status->node_with_newer_role).text);
     else if (is_closed && standby->known)
         find(verdict, NULL, "the cluster is being promoted and serves no clients", UNKNOWN_TIME,
              "wait for `flotilla standby promote`; if it has stopped, run it again");
