@@ -416,7 +416,7 @@ static enum status load_environment(struct loader *loader) {
     char variable[CONFIG_VARIABLE_BYTES_MAX];
     for (size_t i = 0; i < loader->table->option_count; i++) {
         const struct config_option *option = &loader->table->options[i];
-        if (option->kind == CONFIG_LIST) continue;
+        if (config_is_flag_only(option)) continue;
         config_environment_name(option->name, variable);
         const char *text = getenv(variable);
         if (!text) continue;
@@ -435,7 +435,7 @@ static bool is_for_others(const struct loader *loader, const struct config_optio
     for (size_t i = 0; i < loader->others.count; i++) {
         const struct config_option *other =
             config_find_option(loader->others.all[i], slice_from_text(pair->key));
-        if (other && (own ? other->kind == CONFIG_BOOL : other->kind != CONFIG_LIST)) return true;
+        if (other && (own ? other->kind == CONFIG_BOOL : !config_is_flag_only(other))) return true;
     }
     return false;
 }
@@ -446,9 +446,10 @@ static enum status on_file_value(void *ctx, const struct config_yaml_pair *pair)
         .kind = SOURCE_FILE, .path = loader->config_path, .line = pair->line};
     struct slice key = slice_from_text(pair->key);
     const struct config_option *option = config_find_option(loader->table, key);
-    if (is_for_others(loader, option, pair)) return STATUS_OK;
+    const struct config_option *own = option && !option->flag_only ? option : NULL;
+    if (is_for_others(loader, own, pair)) return STATUS_OK;
     if (!option) return refuse_name(loader, key, &source);
-    if (option->kind == CONFIG_LIST) {
+    if (config_is_flag_only(option)) {
         buf_printf(loader->error, "%s: can be given only on the command line (from %s, line %zu)",
                    pair->key, loader->config_path, pair->line);
         return STATUS_INVALID;

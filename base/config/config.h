@@ -55,7 +55,15 @@ struct config_option {
     const char *unit;
     uint64_t minimum, maximum; /* CONFIG_U64 only; both 0: no bounds */
     const char *help;          /* one line */
+    /* Neither the environment nor the file gives it. A released command takes a new option this
+     * way if other commands have its name, or if it consents: what is set for those must not
+     * change this one. */
+    bool flag_only;
 };
+
+static inline bool config_is_flag_only(const struct config_option *option) {
+    return option->flag_only || option->kind == CONFIG_LIST;
+}
 
 struct config_table {
     const char *command;  /* "node" */

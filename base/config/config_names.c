@@ -78,9 +78,9 @@ static enum status check_variable(const struct config_table *const *tables, size
     size_t distance_max = CONFIG_TYPING_ERRORS_MAX;
     for (size_t i = 0; i < table_count; i++) {
         const struct config_option *option = config_find_option(tables[i], name);
-        if (option && option->kind != CONFIG_LIST) return STATUS_OK;
+        if (option && !config_is_flag_only(option)) return STATUS_OK;
         option = config_nearest_option(tables[i], name, &distance_max);
-        if (option && option->kind != CONFIG_LIST) nearest = option;
+        if (option && !config_is_flag_only(option)) nearest = option;
     }
     buf_printf(error, "%.*s in the environment is not an option of any command; ",
                (int)variable.len, (const char *)variable.data);

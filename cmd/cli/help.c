@@ -54,7 +54,7 @@ static void append_usage(struct buf *out, const struct config_option *option) {
 }
 
 static void append_description(struct buf *out, const struct config_option *option) {
-    buf_printf(out, "%s (", option->help);
+    buf_printf(out, "%s%s (", option->help, option->flag_only ? "; only as a flag" : "");
     if (option->kind == CONFIG_U64 || option->kind == CONFIG_DOUBLE) {
         config_append_allowed(out, option);
         buf_printf(out, "; ");
