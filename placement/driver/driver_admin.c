@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/config/quantity.h"
+#include "placement/driver/unchanged.h"
 #include "placement/report/admin_access.h"
 #include "placement/report/admin_print.h"
 #include "placement/report/admin_ranges.h"
@@ -685,6 +686,11 @@ void placement_driver_run_admin(struct placement_driver *driver, struct placemen
                                 placement_admin_fn *done, void *ctx) {
     const struct admin_call call = {driver, request, done, ctx, id};
     if (!begin(&call, now_us)) return;
+    const enum status changed = placement_driver_check_unchanged(driver, request);
+    if (changed) {
+        refuse(&call, changed);
+        return;
+    }
     switch (request->what) {
     case PLACEMENT_ADMIN_NODE_SET:
         set_node(&call);

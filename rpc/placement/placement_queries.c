@@ -249,6 +249,7 @@ void placement_client_admin(struct placement_client *client,
     request.from_node = asked->from_node;
     request.start = rpc_bytes_from_slice(asked->start);
     request.force = asked->force;
+    request.if_unchanged = asked->if_unchanged;
     if (asked->access.kind) request.access = change_to_proto(arena, &asked->access);
     rule.start = rpc_bytes_from_slice(asked->rule.start);
     rule.end = rpc_bytes_from_slice(asked->rule.end);

@@ -459,6 +459,7 @@ static void serve_admin(void *ctx, struct rpc_call *call, struct slice bytes) {
         .from_node = message->from_node,
         .start = rpc_slice_from_bytes(message->start),
         .force = message->force,
+        .if_unchanged = message->if_unchanged,
     };
     const Flotilla__V1__PlacementRule *rule = message->rule;
     if (rule)
