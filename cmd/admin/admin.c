@@ -4,6 +4,7 @@
 #include "base/prng.h"
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
+#include "cmd/admin/node_names.h"
 #include "cmd/admin/print.h"
 #include "cmd/commands.h"
 #include "program/common.h"
@@ -12,7 +13,7 @@
 
 struct admin_options {
     struct common_options common;
-    char *address;
+    char *address, *node, *placement;
     uint64_t timeout_ms;
 };
 
@@ -23,8 +24,12 @@ struct admin_options {
         COMMON_OPTIONS(struct admin_options)
 
 static const struct config_option metrics_options[] = {
-    OPTION("address", CONFIG_ADDRESS, address, NULL, "", 0, 0,
+    OPTION("address", CONFIG_ADDRESS, address, "", "", 0, 0,
            "host:port of the process: placement, a node or a router"),
+    OPTION("node", CONFIG_WORDS, node, "", "", 0, 0, "in place of --address: a node's name or id",
+           .flag_only = true),
+    OPTION("placement", CONFIG_ADDRESSES, placement, "127.0.0.1:7001", "", 0, 0,
+           "addresses of placement's members, to look up --node", .flag_only = true),
     ADMIN_SHARED,
 };
 
@@ -33,6 +38,7 @@ static const struct config_table metrics_table = {
     .synopsis =
         "Prints the metrics of a placement member, node or router in the Prometheus text format.",
     .examples = "  flotilla admin metrics --address 127.0.0.1:7101\n"
+                "  flotilla admin metrics --node db3 --placement 127.0.0.1:7001\n"
                 "  flotilla admin metrics --address 127.0.0.1:7000 | grep rpc_server_calls\n",
     TABLE_OPTIONS(metrics_options),
 };
@@ -65,9 +71,23 @@ static void metrics_came(void *ctx, const struct rpc_status *status, struct slic
     admin->exit_code = CMD_FAILED;
 }
 
-static void run_metrics(struct admin *admin) {
+/* NULL: the reason was said. */
+static const char *choose_address(struct admin_options *options) {
+    if (!options->node[0] == !options->address[0] || strchr(options->node, ',')) {
+        common_complain_text(metrics_table.command,
+                             "--address is required, or else --node; give one server");
+        return NULL;
+    }
+    if (options->address[0]) return options->address;
+    return admin_resolve_servers_at(metrics_table.command, options->placement, options->timeout_ms,
+                                    &options->node)
+               ? options->node
+               : NULL;
+}
+
+static void run_metrics(struct admin *admin, const char *address) {
     uint64_t timeout_us = admin->options.timeout_ms * 1000;
-    struct rpc_client *client = rpc_client_new(admin->loop, admin->options.address);
+    struct rpc_client *client = rpc_client_new(admin->loop, address);
     rpc_metrics_read(client, timeout_us, metrics_came, admin);
     /* The call's deadline ends the wait. */
     (void)rpc_loop_run_until(admin->loop, &admin->answered, 2 * timeout_us + 1000000);
@@ -97,11 +117,14 @@ static int run(const struct command_args *args) {
     struct admin admin = {0};
     int loaded = common_load(args->table, args, &admin.options, &admin.options.common);
     if (loaded != COMMON_GO_ON) return loaded;
-    admin.loop = dial_loop_new();
-    run_metrics(&admin);
-    rpc_loop_free(admin.loop);
+    const char *address = choose_address(&admin.options);
+    if (address) {
+        admin.loop = dial_loop_new();
+        run_metrics(&admin, address);
+        rpc_loop_free(admin.loop);
+    }
     config_free_values(args->table, &admin.options);
-    return admin.exit_code;
+    return address ? admin.exit_code : CMD_USAGE;
 }
 
 const struct command command_admin_metrics = {

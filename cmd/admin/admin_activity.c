@@ -12,6 +12,7 @@
 #include "base/numbers.h"
 #include "cmd/admin/activity_print.h"
 #include "cmd/admin/admin.h"
+#include "cmd/admin/node_names.h"
 #include "cmd/commands.h"
 #include "rpc/activity/names.h"
 
@@ -38,8 +39,9 @@ static const struct config_option option_list[] = {
            "only those that have been open for this long"),
     OPTION("min-idle-ms", CONFIG_U64, min_idle_ms, "0", "ms", 0, UINT32_MAX,
            "only those that have been idle for this long"),
-    OPTION("server", CONFIG_ADDRESSES, server, "", "", 0, 0,
-           "ask these nodes and routers instead of all; works while placement is down"),
+    OPTION("server", CONFIG_WORDS, server, "", "", 0, 0,
+           "ask only these nodes and routers, by address or a node's name; addresses work while "
+           "placement is down"),
     CONFIRM_OPTION(struct activity_options),
     ADMIN_JSON(struct activity_options),
     OPTION("timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, 600000,
@@ -386,7 +388,8 @@ static int ask(struct activity_command *command) {
                                   .listed = listed,
                                   .ended = ended,
                                   .unanswered = json_add_array(command->json, "unanswered")};
-    if (admin_asker_init(&asker, COMMAND, options->placement, options->timeout_ms))
+    if (admin_asker_init(&asker, COMMAND, options->placement, options->timeout_ms) &&
+        admin_resolve_servers(&asker, "--server", &command->options.server))
         exit_code = list_and_end(command);
     activity_servers_done(&command->servers);
     admin_asker_done(&asker);

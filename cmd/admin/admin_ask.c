@@ -42,15 +42,19 @@ static void answered(void *ctx, enum status status, struct slice text, struct sl
                SLICE_LITERAL("placement's answer is not JSON; is it from another version?"));
 }
 
+/* `request` NULL: for the status. */
 static void ask_members(struct admin_asker *asker, const struct placement_admin_request *request) {
     asker->answered = false;
-    placement_client_admin(asker->client, request, answered, asker);
+    if (request)
+        placement_client_admin(asker->client, request, answered, asker);
+    else
+        placement_client_status(asker->client, answered, asker);
     rpc_loop_wait(asker->loop, &asker->answered);
 }
 
 /* Members that answer and do not lead are probably electing: that is waited for. So is an earlier
  * attempt that is still under way. */
-bool admin_ask(struct admin_asker *asker, const struct placement_admin_request *request) {
+static bool ask(struct admin_asker *asker, const struct placement_admin_request *request) {
     uint64_t deadline_us = rpc_loop_now_us(asker->loop) + asker->timeout_us;
     ask_members(asker, request);
     while ((asker->status == STATUS_NOT_LEADER || asker->status == STATUS_BUSY) &&
@@ -61,6 +65,14 @@ bool admin_ask(struct admin_asker *asker, const struct placement_admin_request *
     if (asker->status == STATUS_NOT_LEADER)
         buf_printf(&asker->text, "; is a majority of the members running?");
     return asker->status == STATUS_OK;
+}
+
+bool admin_ask(struct admin_asker *asker, const struct placement_admin_request *request) {
+    return ask(asker, request);
+}
+
+bool admin_ask_status(struct admin_asker *asker) {
+    return ask(asker, NULL);
 }
 
 bool admin_decode_nodes(const struct admin_asker *asker, struct placement_report *answer,

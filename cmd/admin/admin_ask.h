@@ -28,6 +28,8 @@ void admin_asker_done(struct admin_asker *asker);
 
 /* False: it was refused, or nobody answered; `status` and `text` say why. */
 bool admin_ask(struct admin_asker *asker, const struct placement_admin_request *request) MUST_CHECK;
+/* The same for the status of the cluster. */
+bool admin_ask_status(struct admin_asker *asker) MUST_CHECK;
 /* Replaces `answer` by the last answer, which is one about nodes. False: it cannot be read, and a
  * sentence was appended to `why`. */
 bool admin_decode_nodes(const struct admin_asker *asker, struct placement_report *answer,

@@ -15,6 +15,7 @@
 #include "cmd/admin/admin_ask.h"
 #include "cmd/admin/notes.h"
 #include "cmd/admin/print.h"
+#include "cmd/admin/range_choice.h"
 #include "cmd/commands.h"
 #include "program/common.h"
 #include "program/maintenance.h"
@@ -27,14 +28,16 @@
 struct check_options {
     struct common_options common;
     char *placement;
-    uint64_t range, timeout_s;
+    struct admin_range_choice range;
+    uint64_t timeout_s;
     bool json;
 };
 
 #define OPTION(...) OPTION_OF(struct check_options, __VA_ARGS__)
 
 static const struct config_option check_options[] = {
-    OPTION("range", CONFIG_U64, range, "0", "", 0, UINT64_MAX, "the range's id; 0: all ranges"),
+    ADMIN_RANGE_ID(struct check_options, "the range's id; 0: all ranges"),
+    ADMIN_RANGE_KEY(struct check_options),
     OPTION("timeout-s", CONFIG_U64, timeout_s, "60", "s", 1, 86400,
            "give up on a range after this long"),
     ADMIN_JSON(struct check_options),
@@ -140,8 +143,8 @@ static bool try_once(struct check *check, const struct router_range *range, uint
 static const struct router_range *find_range(const struct check *check, struct slice key) {
     const struct router_range *ranges = check->session.ranges;
     size_t low = 0, high = check->session.range_count;
-    if (check->options.range) {
-        while (low < high && ranges[low].descriptor.range_id != check->options.range)
+    if (check->options.range.id) {
+        while (low < high && ranges[low].descriptor.range_id != check->options.range.id)
             low++;
         return low < high ? &ranges[low] : NULL;
     }
@@ -165,10 +168,11 @@ static bool check_range(struct check *check, struct slice key) {
         if (!range)
             return maintenance_fail(
                 session, "there is no range %" PRIu64 ": `flotilla admin ranges` lists them",
-                check->options.range);
+                check->options.range.id);
         if (!try_once(check, range, patience_us, deadline_us, &wait))
             patience_us *= 2;
-        else if (check->options.range || range_descriptor_contains(&check->attempt.descriptor, key))
+        else if (check->options.range.id ||
+                 range_descriptor_contains(&check->attempt.descriptor, key))
             return true;
         else if (rpc_loop_now_us(session->loop) >= deadline_us)
             return maintenance_fail(session, "placement has not yet learned of a split: try again");
@@ -271,14 +275,15 @@ static void report(struct check *check) {
     (void)fflush(stdout); /* nobody to tell when stdout is gone */
 }
 
-static bool check_all(struct check *check) {
-    struct buf key = {0};
+/* `first_key`: of --key, or empty. */
+static bool check_all(struct check *check, struct slice first_key) {
+    struct buf key = buf_from_slice(first_key);
     bool ok = maintenance_load_map(&check->session);
     while (ok) {
         ok = check_range(check, slice_from_buf(&key));
         if (ok) report(check);
         buf_assign(&key, slice_from_buf(&check->attempt.descriptor.end));
-        if (check->options.range || key.len == 0) break;
+        if (check->options.range.id || first_key.len > 0 || key.len == 0) break;
     }
     buf_done(&key);
     return ok;
@@ -289,9 +294,17 @@ static int admin_check(const struct command_args *args) {
     const uint64_t *counts = check.counts;
     int load = common_load(&check_table, args, &check.options, &check.options.common);
     if (load != COMMON_GO_ON) return load;
+    struct buf key = {0};
+    if (!admin_range_read_key(check_table.command, &check.options.range, &key)) {
+        buf_done(&key);
+        config_free_values(&check_table, &check.options);
+        return CMD_USAGE;
+    }
     cJSON *json = json_object();
     check.ranges = json_add_array(json, "ranges");
-    bool ok = maintenance_open(&check.session, check.options.placement) && check_all(&check);
+    bool ok = maintenance_open(&check.session, check.options.placement) &&
+              check_all(&check, slice_from_buf(&key));
+    buf_done(&key);
     for (int i = 0; i < VERDICT_COUNT; i++)
         json_add_u64(json, verdict_names[i], counts[i]);
     if (ok && check.options.json)

@@ -11,7 +11,9 @@
 #include "base/table.h"
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
+#include "cmd/admin/node_names.h"
 #include "cmd/admin/print.h"
+#include "cmd/admin/range_choice.h"
 #include "cmd/commands.h"
 #include "placement/plan/plan.h"
 #include "program/common.h"
@@ -36,13 +38,12 @@ struct replicas_options {
     struct common_options common;
     char *placement;
     char *from, *to; /* nodes; NULL: the command has none such */
-    uint64_t range;
+    struct admin_range_choice range;
     uint64_t timeout_s, timeout_ms; /* the one that is not 0 counts */
     bool json, force, watch;
 };
 
 #define OPTION(...) OPTION_OF(struct replicas_options, __VA_ARGS__)
-#define REPLICAS_RANGE OPTION("range", CONFIG_U64, range, NULL, "", 1, UINT64_MAX, "the range's id")
 #define REPLICAS_SHARED(timeout_s_default)                                             \
     OPTION("timeout-s", CONFIG_U64, timeout_s, timeout_s_default, "s", 1, 86400,       \
            "stop waiting after this long; a change that has begun continues"),         \
@@ -50,19 +51,19 @@ struct replicas_options {
         COMMON_OPTIONS(struct replicas_options)
 
 static const struct config_option list_options[] = {
-    REPLICAS_RANGE,
+    ADMIN_RANGE(struct replicas_options),
     ADMIN_WATCH(struct replicas_options),
     REPLICAS_SHARED("5"),
 };
 
 static const struct config_option add_options[] = {
-    REPLICAS_RANGE,
+    ADMIN_RANGE(struct replicas_options),
     OPTION("node", CONFIG_TEXT, to, NULL, "", 0, 0, "name or id of the node that gets the replica"),
     REPLICAS_SHARED("60"),
 };
 
 static const struct config_option remove_options[] = {
-    REPLICAS_RANGE,
+    ADMIN_RANGE(struct replicas_options),
     OPTION("node", CONFIG_TEXT, from, NULL, "", 0, 0,
            "name or id of the node that loses its replica; it may be down"),
     OPTION("force", CONFIG_BOOL, force, "false", "", 0, 0,
@@ -71,7 +72,7 @@ static const struct config_option remove_options[] = {
 };
 
 static const struct config_option move_options[] = {
-    REPLICAS_RANGE,
+    ADMIN_RANGE(struct replicas_options),
     OPTION("from", CONFIG_TEXT, from, NULL, "", 0, 0,
            "name or id of the node that loses its replica; it may be down"),
     OPTION("to", CONFIG_TEXT, to, NULL, "", 0, 0, "name or id of the node that gets the replica"),
@@ -79,7 +80,7 @@ static const struct config_option move_options[] = {
 };
 
 static const struct config_option transfer_options[] = {
-    REPLICAS_RANGE,
+    ADMIN_RANGE(struct replicas_options),
     OPTION("to-node", CONFIG_TEXT, to, NULL, "", 0, 0, "name or id of the new leader's node"),
     OPTION("timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, 600000,
            "give up after this long"),
@@ -93,7 +94,7 @@ static const struct config_table list_table = {
     .synopsis = "Prints a range's replicas as its leader sees them: their nodes, their roles, and "
                 "how far each is behind.",
     .examples = "  flotilla admin range show --range 3\n"
-                "  flotilla admin range show --range 3 --json\n",
+                "  flotilla admin range show --key issuer/MUNI-77/ --json\n",
     TABLE_OPTIONS(list_options),
 };
 
@@ -118,7 +119,8 @@ static const struct config_table move_table = {
     .synopsis = "Moves a range's replica from one node to another. The new replica receives the "
                 "data and catches up, then replaces the old one in a single step, so the number of "
                 "voters never drops. Safe to run again.",
-    .examples = "  flotilla admin range move-replica --range 3 --from 2 --to 4\n",
+    .examples = "  flotilla admin range move-replica --range 3 --from 2 --to 4\n"
+                "  flotilla admin range move-replica --key issuer/MUNI-77/ --from db2 --to db4\n",
     TABLE_OPTIONS(move_options),
 };
 
@@ -126,7 +128,8 @@ static const struct config_table transfer_table = {
     .command = "admin range transfer-leader",
     .synopsis = "Transfers the leadership of a range to another node that has a replica of it, and "
                 "waits until that node leads. Safe to run again.",
-    .examples = "  flotilla admin range transfer-leader --range 3 --to-node db2\n",
+    .examples = "  flotilla admin range transfer-leader --range 3 --to-node db2\n"
+                "  flotilla admin range transfer-leader --key issuer/MUNI-77/ --to-node db2\n",
     TABLE_OPTIONS(transfer_options),
 };
 
@@ -136,6 +139,7 @@ struct session {
     const struct config_table *table;
     struct replicas_options options;
     struct admin_asker asker;
+    struct admin_node_names names; /* none with --json */
     struct range_replica_goal goal;
     struct router_runtime *runtime;
     uint64_t began_us, deadline_us;
@@ -180,8 +184,11 @@ static void tell(struct session *session, const char *text) {
     if (session->options.json || strcmp(session->told, text) == 0) return;
     (void)snprintf(session->told, sizeof(session->told), "%s", text);
     uint64_t ms = (rpc_loop_now_us(session->asker.loop) - session->began_us) / 1000;
+    struct buf line = buf_from_slice(slice_from_text(text));
+    admin_name_nodes(&session->names, &line);
     admin_printf(stdout, "%4" PRIu64 ".%03" PRIu64 " s  range %" PRIu64 ": %s\n", ms / 1000,
-                 ms % 1000, session->options.range, text);
+                 ms % 1000, session->options.range.id, buf_text(&line));
+    buf_done(&line);
     (void)fflush(stdout); /* nobody to tell when stdout is gone */
 }
 
@@ -219,7 +226,7 @@ static enum router_code ask(struct session *session, struct router_request *requ
     uint64_t limit_us = request->op == ROUTER_TRANSFER ? TRANSFER_US : REQUEST_US;
     uint64_t now_us = rpc_loop_now_us(session->asker.loop);
     uint64_t left_us = time_left_us(session);
-    request->range_id = session->options.range;
+    request->range_id = session->options.range.id;
     request->deadline_us = now_us + (left_us < limit_us ? left_us : limit_us);
     session->answered = false;
     session->request = request;
@@ -284,8 +291,9 @@ static void print_replica(const struct session *session, const struct range_repl
                           struct buf *out) {
     const struct range_replica_progress *progress =
         range_replica_progress_of(&session->now, replica);
-    buf_printf(out, "replica %" PRIu64 " on node %" PRIu64 ": %s", replica->replica_id,
-               replica->node_id, range_replica_role_name(replica->role));
+    buf_printf(out, "replica %" PRIu64 " on node ", replica->replica_id);
+    admin_say_node(&session->names, replica->node_id, out);
+    buf_printf(out, ": %s", range_replica_role_name(replica->role));
     if (replica->node_id == session->now.leader_node)
         buf_printf(out, ", leads\n");
     else if (!progress)
@@ -333,7 +341,8 @@ static void print_state(const struct session *session, struct buf *out) {
     buf_printf(out, "it has replicas on nodes ");
     for (uint32_t i = 0; i < descriptor->replica_count; i++) {
         const struct range_replica_ref *replica = &descriptor->replicas[i];
-        buf_printf(out, "%s%" PRIu64, i > 0 ? ", " : "", replica->node_id);
+        if (i > 0) buf_printf(out, ", ");
+        admin_say_node(&session->names, replica->node_id, out);
         if (replica->role != RANGE_VOTER)
             buf_printf(out, " (%s)", range_replica_role_name(replica->role));
     }
@@ -356,8 +365,9 @@ static int fail(const struct session *session, const char *why, bool again) {
     struct buf text = {0};
     /* The router's own sentences begin with the range. */
     if (strncmp(why, "range ", strlen("range ")) != 0)
-        buf_printf(&text, "range %" PRIu64 ": ", session->options.range);
+        buf_printf(&text, "range %" PRIu64 ": ", session->options.range.id);
     buf_printf(&text, "%s; ", why);
+    admin_name_nodes(&session->names, &text);
     print_state(session, &text);
     if (again && session->operator_id)
         buf_printf(&text, "; operator %" PRIu64 " continues in the background",
@@ -402,7 +412,7 @@ static bool keep_operator(struct session *session) {
         .what = session->operator_id ? PLACEMENT_ADMIN_OPERATORS : PLACEMENT_ADMIN_OPERATOR_ADD,
         .operator_id = session->operator_id,
         .key = SLICE_LITERAL("move"),
-        .range_id = session->options.range,
+        .range_id = session->options.range.id,
         .to_node = session->goal.to,
         .from_node = session->goal.from,
         .force = session->goal.force};
@@ -528,6 +538,14 @@ static int fail_transfer(struct session *session, const char *told) {
     return fail(session, why, false);
 }
 
+static void print_leader(const struct session *session) {
+    struct buf node = {0};
+    admin_say_node(&session->names, session->now.leader_node, &node);
+    admin_printf(stdout, "range %" PRIu64 ": node %s leads, in term %" PRIu64 "\n",
+                 session->options.range.id, buf_text(&node), session->now.term);
+    buf_done(&node);
+}
+
 /* Asks until the node leads: what counts is what the range says afterwards, not the answer. */
 static int run_transfer(struct session *session) {
     struct router_request request = {.op = ROUTER_TRANSFER, .to_node = session->goal.to};
@@ -537,9 +555,7 @@ static int run_transfer(struct session *session) {
         const struct range_replica_ref *to =
             range_descriptor_on_node(&session->descriptor, session->goal.to);
         if (session->now.leader_node == session->goal.to) {
-            if (!session->options.json)
-                printf("range %" PRIu64 ": node %" PRIu64 " leads, in term %" PRIu64 "\n",
-                       session->options.range, session->now.leader_node, session->now.term);
+            if (!session->options.json) print_leader(session);
             print_result(session, true);
             return CMD_OK;
         }
@@ -597,6 +613,8 @@ static int run_session(struct session *session) {
                              "a node's name is empty: give its name, address or id");
         return CMD_USAGE;
     }
+    if (!options->range.key[0] && options->range.id == 0)
+        return admin_range_missing(asker->command);
     if (refused_by_placement(options->placement, &session->text)) {
         common_complain(asker->command, &session->text);
         return CMD_FAILED;
@@ -607,7 +625,10 @@ static int run_session(struct session *session) {
         return CMD_USAGE;
     }
     session->goal.force = options->force;
-    if (options->to || options->from) await_placement(session);
+    if (options->to || options->from || options->range.key[0]) await_placement(session);
+    exit_code = admin_range_choose(asker, options->placement, &session->options.range);
+    if (exit_code != CMD_OK) return exit_code;
+    if (!options->json) admin_node_names_load(&session->names, asker);
     if ((options->to && !admin_find_node(asker, options->to, &session->goal.to)) ||
         (options->from && !admin_find_node(asker, options->from, &session->goal.from)))
         return CMD_FAILED;
@@ -631,6 +652,7 @@ static int run(const struct command_args *args) {
         exit_code = run_session(&session);
     router_runtime_free(session.runtime);
     admin_asker_done(&session.asker);
+    admin_node_names_done(&session.names);
     range_descriptor_done(&session.descriptor);
     buf_done(&session.text);
     buf_done(&session.obstacle);

@@ -18,6 +18,7 @@
 #include "base/memory.h"
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
+#include "cmd/admin/node_names.h"
 #include "cmd/admin/way_out.h"
 #include "cmd/commands.h"
 #include "placement/report/health.h"
@@ -52,8 +53,8 @@ static const struct config_option option_list[] = {
     ADMIN_JSON(struct status_options),
     OPTION("check", CONFIG_BOOL, check, "false", "", 0, 0,
            "exit with 1 unless the cluster is healthy; with --node, unless each node serves"),
-    OPTION("node", CONFIG_ADDRESSES, node, "", "", 0, 0,
-           "ask these nodes directly instead of placement; works while placement is down"),
+    OPTION("node", CONFIG_WORDS, node, "", "", 0, 0,
+           "ask these nodes directly, by address or name; addresses work while placement is down"),
     OPTION("timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, 600000,
            "give up after this long"),
     ADMIN_WATCH(struct status_options),
@@ -469,6 +470,12 @@ static int run_status(const struct command_args *args) {
     if (loaded != COMMON_GO_ON) return loaded;
     if (command.options.check && command.options.watch) {
         common_complain_text(status_table.command, "give --check or --watch, not both");
+        config_free_values(&status_table, &command.options);
+        return CMD_USAGE;
+    }
+    if (command.options.node[0] &&
+        !admin_resolve_servers_at(status_table.command, command.options.placement,
+                                  command.options.timeout_ms, &command.options.node)) {
         config_free_values(&status_table, &command.options);
         return CMD_USAGE;
     }

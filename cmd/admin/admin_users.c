@@ -1,13 +1,16 @@
 /* `flotilla admin user … | role … | audit …`. Placement checks the changes and makes the answers. A
  * new password is hashed here, and only its verifier is sent. */
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "base/access/access_limits.h"
 #include "base/assert.h"
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
+#include "cmd/admin/replacement.h"
 #include "cmd/commands.h"
 #include "cmd/kv/kv.h"
+#include "placement/state/fingerprint.h"
 #include "program/common.h"
 #include "program/password.h"
 #include "rpc/security/login/password.h"
@@ -17,6 +20,8 @@ struct user_options {
     char *placement, *new_password_file;
     uint64_t timeout_ms;
     struct access_limits limits;
+    bool has_requests_limit, has_bytes_limit; /* the option is given, be it as 0 */
+    struct admin_replacing_options replacing;
     bool json, hex, none;
     struct config_list operands;
 };
@@ -42,14 +47,21 @@ static const struct config_option limit_options[] = {
     OPTION_OF(struct user_options, "bytes-per-s", CONFIG_U64, limits.bytes_per_s, "0", "bytes/s", 0,
               UINT64_C(1) << 40,
               "most bytes written and read per second at each server; 0: no limit"),
+    ADMIN_KEEP(struct user_options, "change only the limit that you name, and keep the other"),
     SHARED};
+
+static void note_given(void *target, const char *name, bool on_command_line) {
+    struct user_options *options = target;
+    options->has_requests_limit |= strcmp(name, "requests-per-s") == 0;
+    options->has_bytes_limit |= strcmp(name, "bytes-per-s") == 0;
+}
 
 /* A request, and what its slices point to. */
 struct session {
     struct user_options options;
     struct placement_admin_request request;
     struct access_verifier verifier;
-    struct buf prefix, limits, error;
+    struct buf prefix, error;
 };
 
 static const char *operand(const struct session *session, size_t idx) {
@@ -113,13 +125,6 @@ out:
     secret_done(&again);
 }
 
-static void read_limits(struct session *session) {
-    struct access_limits limits = session->options.limits;
-    if (limits.requests_per_s > 0 || limits.bytes_per_s > 0)
-        access_limits_encode(&session->limits, limits);
-    session->request.access.limits = slice_from_buf(&session->limits);
-}
-
 static void read_operands(struct session *session) {
     struct access_change *change = &session->request.access;
     struct slice name = slice_from_text(operand(session, 0));
@@ -136,8 +141,42 @@ static void read_operands(struct session *session) {
     }
     if (change->kind == ACCESS_ROLE_GRANT || change->kind == ACCESS_ROLE_REVOKE)
         read_grant(session);
-    if (change->kind == ACCESS_USER_LIMIT) read_limits(session);
     if (change->kind == ACCESS_USER_PASSWORD && !session->options.none) read_new_password(session);
+}
+
+static void say_limits(struct access_limits limits, struct buf *text) {
+    if (limits.requests_per_s > 0)
+        buf_printf(text, "%" PRIu64 " requests/s", limits.requests_per_s);
+    if (limits.bytes_per_s > 0)
+        buf_printf(text, "%s%" PRIu64 " bytes/s", text->len > 0 ? ", " : "", limits.bytes_per_s);
+    if (text->len == 0) buf_printf(text, "no limits");
+}
+
+static int prepare_limits(const void *ctx, struct admin_asker *asker,
+                          struct admin_replacement *replacement) {
+    const struct session *session = ctx;
+    const struct user_options *options = &session->options;
+    const struct placement_admin_request look = {.what = PLACEMENT_ADMIN_USERS,
+                                                 .key = session->request.access.user};
+    /* The refusal of the change says that there is no such user. */
+    if (!admin_ask(asker, &look) && asker->status != STATUS_NOT_FOUND) return CMD_FAILED;
+    const cJSON *user = look.key.len > 0 ? admin_first(asker->json, "users") : NULL;
+    const struct access_limits was = {admin_number(user, "requests_per_s"),
+                                      admin_number(user, "bytes_per_s")};
+    struct access_limits will_be = options->replacing.keep ? was : options->limits;
+    if (options->has_requests_limit) will_be.requests_per_s = options->limits.requests_per_s;
+    if (options->has_bytes_limit) will_be.bytes_per_s = options->limits.bytes_per_s;
+    struct buf bytes = {0};
+    if (will_be.requests_per_s > 0 || will_be.bytes_per_s > 0)
+        access_limits_encode(&bytes, will_be);
+    replacement->request = session->request;
+    replacement->request.access.limits = arena_copy(&replacement->arena, slice_from_buf(&bytes));
+    buf_done(&bytes);
+    replacement->fingerprint = placement_fingerprint_limits(was);
+    say_limits(was, &replacement->was);
+    say_limits(will_be, &replacement->will_be);
+    placement_weigh_limits(was, will_be, &replacement->weakening);
+    return CMD_OK;
 }
 
 /* Leaves all pages of a list in the asker, as one answer. */
@@ -169,12 +208,15 @@ static int ask(const char *command, const struct session *session) {
     int exit_code = CMD_OK;
     if (!admin_asker_init(&asker, command, options->placement, options->timeout_ms)) {
         exit_code = CMD_USAGE;
+    } else if (session->request.access.kind == ACCESS_USER_LIMIT) {
+        const struct admin_replacer replacer = {prepare_limits, session, options->replacing,
+                                                options->json};
+        exit_code = admin_replace(&asker, &replacer);
     } else if (!ask_all_pages(&asker, session->request)) {
         common_complain(command, &asker.text);
         exit_code = CMD_FAILED;
-    } else {
-        admin_print_answer(&asker, options->json);
     }
+    if (exit_code == CMD_OK) admin_print_answer(&asker, options->json);
     admin_asker_done(&asker);
     return exit_code;
 }
@@ -188,7 +230,6 @@ static int run(const struct config_table *table, const struct placement_admin_re
     if (session.error.len) common_complain(table->command, &session.error);
     int exit_code = session.error.len ? CMD_USAGE : ask(table->command, &session);
     buf_done(&session.prefix);
-    buf_done(&session.limits);
     buf_done(&session.error);
     config_free_values(table, &session.options);
     return exit_code;
@@ -207,6 +248,7 @@ static int run(const struct config_table *table, const struct placement_admin_re
         .examples = "  flotilla admin " #noun " " #verb " " example "\n",                     \
         TABLE_OPTIONS(options_),                                                              \
         .operands_offset = offsetof(struct user_options, operands),                           \
+        .given = note_given,                                                                  \
         operands_};                                                                           \
     static int run_##noun##_##verb(const struct command_args *args) {                         \
         return run(&noun##_##verb##_table, &(struct placement_admin_request){request}, args); \
@@ -236,10 +278,11 @@ COMMAND(user, revoke, CHANGE(ACCESS_USER_REVOKE), plain_options, OPERANDS("USER 
         "revoke a role from a user", "Revokes a role from a user.", "ada shop");
 COMMAND(user, limit, CHANGE(ACCESS_USER_LIMIT), limit_options, OPERANDS("USER", 1, 1),
         "limit a user's requests and bytes per second",
-        "Replaces both limits of a user; without options it removes them. Each node and router "
-        "counts for itself. A request over a limit waits for up to a second, or is told when to "
+        "Sets the limits of a user. Without --keep, a limit that you leave out is removed. Each "
+        "node and router counts for itself. A request over a limit waits for up to a second, or is "
+        "told when to "
         "retry.",
-        "ada --requests-per-s 1000 --bytes-per-s 10MiB");
+        "ada --keep --requests-per-s 1000");
 
 COMMAND(role, list, LIST(PLACEMENT_ADMIN_ROLES), plain_options, OPERANDS("[ROLE]", 0, 1),
         "list roles and their permissions",

@@ -1,0 +1,74 @@
+#include "cmd/admin/replacement.h"
+
+#include <stdio.h>
+#include <unistd.h>
+
+#include "cmd/admin/print.h"
+#include "program/confirm.h"
+
+/* An attempt is repeated only after a question, or after another command has succeeded. */
+#define ATTEMPTS_MAX 100U
+#define AGAIN (-1)
+
+/* A script that hides standard error, or that runs in the background, would wait for ever. */
+static bool has_person(void) {
+    const pid_t foreground = tcgetpgrp(STDIN_FILENO);
+    return isatty(STDIN_FILENO) && isatty(STDERR_FILENO) &&
+           (foreground < 0 || foreground == getpgrp());
+}
+
+static void show(const char *command, const struct admin_replacer *replacer,
+                 struct admin_replacement *replacement, const char *tense) {
+    struct placement_weakening *weakening = &replacement->weakening;
+    if (replacement->was.len == 0 || (replacer->json && weakening->sentences.len == 0)) return;
+    admin_printf(stderr, "%-*s %s\n%s %s\n", (int)strlen(tense),
+                 "was:", buf_text(&replacement->was), tense, buf_text(&replacement->will_be));
+    for (const char *line = buf_text(&weakening->sentences); *line; line = strchr(line, '\n') + 1)
+        admin_printf(stderr, "WARNING: %.*s\n", (int)strcspn(line, "\n"), line);
+    if (weakening->sentences.len > 0 && weakening->drops_a_part && !replacer->options.keep)
+        admin_printf(stderr, "`flotilla %s --keep` changes only the parts that you name.\n",
+                     command);
+}
+
+/* `approved`: the fingerprint that the person has seen; 0: none. The state is read again after the
+ * question, because an older placement does not check that it is unchanged. */
+static int attempt(struct admin_asker *asker, const struct admin_replacer *replacer,
+                   struct admin_replacement *replacement, uint64_t *approved) {
+    const int exit_code = replacer->prepare(replacer->ctx, asker, replacement);
+    if (exit_code != CMD_OK) {
+        common_complain(asker->command, &asker->text);
+        return exit_code;
+    }
+    const bool asks = !replacer->options.yes && has_person();
+    const bool is_approved = *approved != 0 && *approved == replacement->fingerprint;
+    if (asks && !is_approved && replacement->weakening.endangers_data) {
+        show(asker->command, replacer, replacement, "will be:");
+        *approved = replacement->fingerprint;
+        return confirm(asker->command, false, "This weakens a protection") ? AGAIN : CMD_FAILED;
+    }
+    if (asks || replacer->options.keep || replacement->is_derived)
+        replacement->request.if_unchanged = replacement->fingerprint;
+    if (admin_ask(asker, &replacement->request)) {
+        if (!is_approved) show(asker->command, replacer, replacement, "now:");
+        return CMD_OK;
+    }
+    if (asker->status == STATUS_EXISTS && replacement->request.if_unchanged) return AGAIN;
+    common_complain(asker->command, &asker->text);
+    return CMD_FAILED;
+}
+
+int admin_replace(struct admin_asker *asker, const struct admin_replacer *replacer) {
+    uint64_t approved = 0;
+    for (uint32_t i = 0; i < ATTEMPTS_MAX; i++) {
+        struct admin_replacement replacement = {0};
+        const int exit_code = attempt(asker, replacer, &replacement, &approved);
+        arena_done(&replacement.arena);
+        buf_done(&replacement.was);
+        buf_done(&replacement.will_be);
+        buf_done(&replacement.weakening.sentences);
+        if (exit_code != AGAIN) return exit_code;
+    }
+    common_complain_text(asker->command,
+                         "other commands keep changing it; nothing was changed: try again");
+    return CMD_FAILED;
+}
