@@ -37,6 +37,7 @@ test_sources = files(
   'report/report_test.c',
   'report/reports_test.c',
   'report/status_test.c',
+  'report/weakening_test.c',
   'state/backup_test.c',
   'state/formats_test.c',
   'state/isolation_test.c',

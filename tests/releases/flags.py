@@ -12,6 +12,8 @@ FREE_DEFAULTS = re.compile(
     # They decide how fast a result comes, and not what it is.
     r".* --(batch-scheduling|tick-ms|heartbeat-ms|election-timeout-ms|workers|block-cache-bytes"
     r"|write-buffer-bytes|snapshot-bytes-per-s|compare-bytes-per-s)"
+    # 3 cut a cluster with five replicas to three. A rule now takes the number in force.
+    r"|admin rules set --replicas"
     # 0 lets the command choose: one range, and a limit that suits the length of the demo.
     r"|placement --initial-ranges|demo --limit")
 

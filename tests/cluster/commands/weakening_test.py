@@ -1,0 +1,125 @@
+#!/usr/bin/python3
+"""No admin command weakens a protection in passing: it shows the change, asks or warns, and
+changes a single part with --keep."""
+
+import concurrent.futures
+import json
+import unittest
+
+from cluster import BIN, Cluster, environment, need_binary, run
+from terminal import Terminal
+
+
+class Weakening(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.c = cls.enterClassContext(Cluster(nodes=1, ranges=1, secure=False))
+        cls.placement = ["--placement", cls.c.placement_address]
+
+    def setUp(self):
+        for rule in self.rules():
+            self.admin("rules", "set", "--start", rule["start"], "--replicas", 0)
+        self.admin("node", "label", 1, "region=eu,zone=a")
+        self.admin("settings", "set", "levels", "")
+
+    def admin(self, *words, code=0):
+        """Returns standard error."""
+        result, _, err = run(["admin", *words, *self.placement])
+        self.assertEqual(result, code, err)
+        return err
+
+    def at_terminal(self, *words):
+        return Terminal([BIN, "admin", *words, *self.placement], environment())
+
+    def rules(self):
+        return self.c.admin("rules", "get")["rules"]
+
+    def labels(self):
+        return self.c.admin("nodes", 1)["nodes"][0]["labels"]
+
+    def test_a_rule_takes_the_highest_number_of_replicas_in_its_span(self):
+        self.admin("rules", "set", "--prefix", "a/", "--leader-in", "zone=a")
+        self.admin("rules", "set", "--prefix", "b/", "--replicas", 5)
+        self.admin("rules", "set", "--start", "b/", "--leader-in", "zone=a")
+        self.assertEqual([(r["start"], r["end"], r["replicas"]) for r in self.rules()],
+                         [("a/", "a0", 1), ("b/", "", 5)])
+        for wrong in (["--replicas", 16], ["--replicas", ""], ["--prefix", ""],
+                      ["--prefix", "c/", "--end", "d"]):
+            self.admin("rules", "set", *wrong, code=2)
+
+    def test_a_script_is_warned_and_keeps_its_meaning_and_its_json(self):
+        self.admin("rules", "set", "--prefix", "a/", "--replicas", 5, "--replicas-in", "region=eu")
+        code, out, err = run(["admin", "rules", "set", "--prefix", "a/", "--replicas", 3, "--json",
+                              *self.placement])
+        rule, = json.loads(out)["rules"]
+        self.assertEqual((code, rule["replicas"], rule["replicas_in"]), (0, 3, ""))
+        for words in ('was: ["a/", "a0"): 5 replicas, all in region=eu\nnow: ["a/", "a0"): 3 replicas\n',
+                      "from 5 replicas to 3", "may leave region=eu", "--keep"):
+            self.assertIn(words, err)
+        self.assertEqual(self.admin("rules", "set", "--prefix", "a/", "--replicas", 5, "--json"), "")
+        self.assertIn("from 5 replicas to 1", self.admin("rules", "set", "--prefix", "a/", "--replicas", 0))
+        self.assertIn("the node's zone", self.admin("node", "label", 1, "region=eu"))
+        self.assertIn("share a region", self.admin("settings", "set", "levels", "zone,host"))
+
+    def test_a_person_is_asked(self):
+        self.admin("rules", "set", "--prefix", "a/", "--replicas", 5, "--replicas-in", "region=eu")
+        for words in (["rules", "set", "--prefix", "a/", "--replicas", 0],
+                      ["node", "label", 1, "zone=a"], ["settings", "set", "levels", "zone,host"]):
+            with self.at_terminal(*words) as terminal:
+                self.assertRegex(terminal.expect("[y/N]"), "(?s)was: .*will be: .*WARNING: .*region")
+                terminal.type("\n")
+                self.assertEqual(terminal.finish()[0], 1)
+        self.assertEqual((len(self.rules()), self.labels()), (1, "region=eu,zone=a"))
+        self.assertIsNone(self.c.admin("settings", "get", "levels")["settings"][0]["value"])
+        for words in (["--replicas", 7], ["--replicas", 5, "--yes"]):
+            with self.at_terminal("rules", "set", "--prefix", "a/", "--keep", *words) as terminal:
+                self.assertEqual(terminal.finish()[0], 0)
+
+    def test_a_person_is_asked_again_after_another_has_changed_the_rule(self):
+        self.admin("rules", "set", "--prefix", "a/", "--replicas", 5)
+        with self.at_terminal("rules", "set", "--prefix", "a/", "--replicas", 3) as terminal:
+            terminal.expect("[y/N]")
+            self.admin("rules", "set", "--prefix", "a/", "--keep", "--replicas-in", "region=eu")
+            terminal.type("y\n")
+            self.assertIn("may leave region=eu", terminal.expect("[y/N]"))
+            terminal.type("y\n")
+            self.assertEqual(terminal.finish()[0], 0)
+        self.assertEqual(self.rules()[0]["replicas"], 3)
+
+    def test_keep_changes_one_part(self):
+        self.admin("rules", "set", "--prefix", "é\\", "--replicas", 5, "--replicas-in", "region=eu",
+                   "--spread-over", "zone")
+        before, = self.rules()
+        self.assertNotIn("WARNING", self.admin("rules", "set", "--start", "é\\", "--keep", "--leader-in", "zone=a"))
+        self.admin("rules", "set", "--start", "é\\", "--keep", "--spread-over", "")
+        self.assertEqual(self.rules(), [{**before, "leader_in": "zone=a", "spread_over": ""}])
+
+        self.admin("node", "label", 1, "--keep", "rack=7,zone-")
+        self.assertEqual(self.labels(), "region=eu,rack=7")
+        self.assertIn("now: region,zone,host\n", self.admin("settings", "set", "levels", "--keep", "rack-"))
+        self.admin("settings", "set", "moves", "--keep", 3, code=2)
+
+        self.admin("schedulers", "resume", "all")
+        self.admin("schedulers", "pause", "hot", "--for", "1h")
+        self.assertEqual(self.c.admin("settings", "set", "paused", "--keep", "merge")["settings"][0]["value"],
+                         "hot,merge")
+        self.assertIn("now: merge\n", self.admin("settings", "set", "paused", "--keep", "hot-"))
+        self.assertIn("also resumes merge", self.admin("settings", "set", "paused", "hot"))
+
+        self.admin("user", "add", "ada")
+        self.admin("user", "limit", "ada", "--requests-per-s", 10, "--bytes-per-s", 20)
+        user, = self.c.admin("user", "limit", "ada", "--keep", "--requests-per-s", 11)["users"]
+        self.assertEqual((user["requests_per_s"], user["bytes_per_s"]), (11, 20))
+        self.assertIn("loses the limit of 20 bytes/s", self.admin("user", "limit", "ada", "--requests-per-s", 12))
+
+    def test_changes_of_different_parts_at_once_do_not_undo_each_other(self):
+        with concurrent.futures.ThreadPoolExecutor(12) as pool:
+            for value in "xyz":
+                labels = {f"k{number}={value}" for number in range(12)}
+                list(pool.map(lambda label: self.admin("node", "label", 1, "--keep", label), labels))
+                self.assertEqual(set(self.labels().split(",")), labels | {"region=eu", "zone=a"})
+
+
+if __name__ == "__main__":
+    need_binary()
+    unittest.main()
