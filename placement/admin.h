@@ -60,8 +60,8 @@ struct placement_admin_request {
     /* A move may leave no voter to spare; an emptied node is forgotten although it runs. */
     bool force;
     /* The fingerprint of what the asker saw (state/fingerprint.h); 0: any. A rule, labels, a
-     * setting or limits that have changed since are not replaced: the answer is EXISTS. Placements
-     * up to 0.6.0 do not check it. */
+     * setting or limits that have changed since are not replaced: the answer is EXISTS. From
+     * cluster version 10: older members refuse a request that has it. */
     uint64_t if_unchanged;
 };
 

@@ -104,6 +104,7 @@
     X(CARD_PAYMENTS, 9, "adjustments, postings in parts, forcing and chosen amounts")      \
     X(SERVICE_REPORTS, 10, "reports of how well a node serves, and of its processors")     \
     X(NODE_WEIGHTS, 10, "weights of nodes")                                                \
+    X(CONDITIONAL_CHANGES, 10, "admin changes that hold only if nothing has changed")      \
     X(ISOLATION, 10, "isolated prefixes")
 
 #define FEATURE_ENUMERATOR(name, version, what) FEATURE_##name,

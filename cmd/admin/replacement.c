@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/control/features.h"
 #include "cmd/admin/print.h"
 #include "program/confirm.h"
 
@@ -30,8 +31,17 @@ static void show(const char *command, const struct admin_replacer *replacer,
                      command);
 }
 
+/* Makes the request depend on what was read, if every member of placement understands that. */
+static bool make_conditional(struct admin_asker *asker, struct admin_replacement *replacement) {
+    if (!admin_ask_status(asker)) return false;
+    if (feature_is_on(FEATURE_CONDITIONAL_CHANGES,
+                      (uint32_t)admin_number(asker->json, "range_version")))
+        replacement->request.if_unchanged = replacement->fingerprint;
+    return true;
+}
+
 /* `approved`: the fingerprint that the person has seen; 0: none. The state is read again after the
- * question, because an older placement does not check that it is unchanged. */
+ * question, because before cluster version 10 placement does not check that it is unchanged. */
 static int attempt(struct admin_asker *asker, const struct admin_replacer *replacer,
                    struct admin_replacement *replacement, uint64_t *approved) {
     const int exit_code = replacer->prepare(replacer->ctx, asker, replacement);
@@ -46,9 +56,9 @@ static int attempt(struct admin_asker *asker, const struct admin_replacer *repla
         *approved = replacement->fingerprint;
         return confirm(asker->command, false, "This weakens a protection") ? AGAIN : CMD_FAILED;
     }
-    if (asks || replacer->options.keep || replacement->is_derived)
-        replacement->request.if_unchanged = replacement->fingerprint;
-    if (admin_ask(asker, &replacement->request)) {
+    const bool depends = asks || replacer->options.keep || replacement->is_derived;
+    if ((!depends || make_conditional(asker, replacement)) &&
+        admin_ask(asker, &replacement->request)) {
         if (!is_approved) show(asker->command, replacer, replacement, "now:");
         return CMD_OK;
     }
