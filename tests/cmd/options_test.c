@@ -8,6 +8,7 @@
 #include "cmd/admin/node_names.h"
 #include "cmd/commands.h"
 #include "program/command_tree.h"
+#include "program/common.h"
 
 static struct command_tree_tables tables;
 
