@@ -1,7 +1,8 @@
 #!/usr/bin/python3
-"""The life of a cluster in two minutes, under verified load: it grows, and nodes come, go, fail
-and restart. Each chapter uses an operator's commands, and waits for its outcome. Commentary goes to
-standard error, one line of JSON to standard output. Called by ./dev demo --story."""
+"""The life of a cluster in two minutes, under verified load: it grows, its hot issuer is found and
+isolated, and nodes come, fail, go and restart. Each chapter uses an operator's commands, and waits
+for its outcome. Commentary goes to standard error, one line of JSON to standard output.
+docs/hot-issuer.md has the commands to type."""
 
 import argparse
 import json
@@ -9,14 +10,16 @@ import os
 import signal
 import sys
 import time
+from typing import Any
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 os.environ.setdefault("FLOTILLA_BIN", os.path.join(ROOT, "build", "release", "cmd", "flotilla"))
 sys.path.insert(0, os.path.join(ROOT, "bench", "harness"))
 
 import cluster  # noqa: E402
+import isolation  # noqa: E402
 
-HOT_KEYS = "issuer/MUNI-77/"
+HOT_SHARE_MIN = 0.5  # of all writes
 NODE_OPTIONS = ["--workers", 1, "--split-bytes", 1 << 20]
 FILL_KEYS, FILL_VALUE_BYTES = 512, 16 << 10
 RANGES_MIN = 6  # that the fill makes
@@ -32,6 +35,7 @@ class Story:
         for node in self.c.nodes:
             node.arguments += ["--name", node.name]
         self.load = None
+        self.prefix = ""  # the isolated one
 
     def say(self, text):
         print(f"{time.monotonic() - self.began:5.1f} s  {text}", file=sys.stderr, flush=True)
@@ -48,8 +52,21 @@ class Story:
         return self.c.wait_status("the cluster is healthy", lambda status: status["healthy"])
 
     def busiest(self):
-        name = max(self.wait_healthy()["nodes"], key=lambda n: n["leaders"])["name"]
+        nodes = self.wait_healthy()["nodes"]
+        return self.node_named(max(nodes, key=lambda n: n["leaders"])["name"])
+
+    def node_named(self, name: str) -> cluster.Process:
         return next(node for node in self.c.nodes if node.name == name)
+
+    def wait_isolated(self) -> cluster.Process:
+        """Returns the running node that leads the prefix's own ranges, and nothing else."""
+        def dedicated(status: dict[str, Any]) -> cluster.Process | None:
+            name = isolation.dedicated_node(status, self.prefix)
+            return self.node_named(name) if name and self.node_named(name).running() else None
+        node = dedicated(self.c.wait_status(f"{self.prefix} is isolated", dedicated))
+        assert node
+        self.say(f"  {node.name} leads the keys of {self.prefix}, and no others")
+        return node
 
     def start_node(self):
         number = len(self.c.nodes) + 1
@@ -69,25 +86,36 @@ class Story:
             status["ranges"]) >= RANGES_MIN and all(n["replicas"] for n in status["nodes"]))
 
     def hot_issuer(self):
-        """The issuer MUNI-77 is hot. By itself it gets its own range, and a leader with room."""
-        def has_room():
-            ranges = self.c.admin("hot", "--limit", "1")["ranges"]
-            if not ranges or not ranges[0]["hot_key"]:
-                return False
-            hot = ranges[0]
-            leaders = {n["id"]: n["leaders"] for n in self.wait_healthy()["nodes"]}
-            return (hot["start"] <= HOT_KEYS < hot["end"] and
-                    leaders[hot["leader_node"]] == min(leaders.values()))
-        cluster.wait_until("it is alone in its range, whose leader has room", has_room, 180, 0.5)
-        for one in self.admin("hot", "--limit", "2")["ranges"]:
-            self.say(f"  range {one['id']} [{one['start']}, {one['end']}): "
-                     f"{one['writes_per_s']} writes/s, led by node {one['leader_node']}")
+        """One issuer gets most writes. It is found, and gets a range and a node to itself."""
+        def found() -> bool:
+            keys = self.c.admin("hot")["keys"].get("writes")
+            return bool(keys) and keys[0]["share"] >= HOT_SHARE_MIN
+        cluster.wait_until("`admin hot` names a key with most writes", found, 60, 0.5)
+        keys = self.admin("hot")["keys"]["writes"]
+        for key in keys[:3]:
+            self.say(f"  {key['key']} gets {key['share']:.0%} of the writes, in range "
+                     f"{key['range']}, which {key['leader_name'] or 'no node'} leads")
+        self.prefix = keys[0]["key"]
+        answer, = self.admin("isolate", "--prefix", self.prefix)["isolated"]
+        assert answer["state"] == "isolated", answer
 
     def node_added(self):
         """A node is added. Placement fills it."""
         nodes = self.wait_healthy()["nodes"]
         share = sum(n["replicas"] for n in nodes) // (len(nodes) + 1)
         self.wait_node(self.start_node(), "has its share", lambda n: n["replicas"] >= share - 1)
+
+    def node_replaced(self):
+        """The hot issuer's node is killed for good. Another is dedicated, and a new one starts."""
+        self.admin("settings", "set", "replace-after", "4s")
+        node = self.wait_isolated()
+        node.kill()
+        self.say(f"  SIGKILL to {node.name}")
+        self.wait_isolated()
+        self.start_node()
+        self.wait_node(node, "is replaced", lambda n: n["down"] and n["replicas"] == 0)
+        self.admin("node", "decommission", node.name, "--yes")
+        self.admin("settings", "set", "replace-after", "")
 
     def node_decommissioned(self):
         """A node is decommissioned: emptied and forgotten, with one command."""
@@ -96,17 +124,6 @@ class Story:
         assert gone["state"] == "forgotten", gone
         node.wait()
         self.say(f"  {node.name} has ended by itself")
-
-    def node_replaced(self):
-        """The node with the most leaders is killed for good. Placement replaces its replicas."""
-        node = self.busiest()
-        self.admin("settings", "set", "replace-after", "4s")
-        node.kill()
-        self.say(f"  SIGKILL to {node.name}")
-        self.start_node()
-        self.wait_node(node, "is replaced", lambda n: n["down"] and n["replicas"] == 0)
-        self.admin("node", "decommission", node.name, "--yes")
-        self.admin("settings", "set", "replace-after", "")
 
     def placement_killed(self):
         """Placement's leader is killed. Another member hands out the timestamps."""
@@ -134,15 +151,18 @@ class Story:
         self.c.wait_status("leaders come back", lambda s: all(n["leaders"] for n in s["nodes"]))
 
     def play(self, rate):
-        chapters = [self.growth, self.hot_issuer, self.node_added, self.node_decommissioned,
-                    self.node_replaced, self.placement_killed, self.rolling_restart]
+        chapters = [self.growth, self.hot_issuer, self.node_added, self.node_replaced,
+                    self.node_decommissioned, self.placement_killed, self.rolling_restart]
         self.say(f"3 members of placement, {len(self.c.nodes)} nodes, a router; "
                  f"{rate} reservations a second from now on")
         self.admin("settings", "set", "balance-interval", "1s")  # somebody is watching
+        self.say(f"  $ flotilla bench hot-issuer --zipf 2 --rate {rate} ...")
         self.load = self.c.steady_load(rate, "--zipf", 2)
         for number, chapter in enumerate(chapters, 1):
             self.say(f"{number}. {chapter.__doc__}")
             chapter()
+            if self.prefix:
+                self.wait_isolated()
             cluster.wait_served(self.load)
             status = self.wait_healthy()
             self.say(f"  healthy, {len(status['ranges'])} ranges; replicas/leaders: " + ", ".join(
@@ -151,7 +171,8 @@ class Story:
         assert figures["unknown"] == figures["refused"] == 0, figures
         self.say("{acked} reservations are read back: lost {lost}, doubled {doubled}, "
                  "overbooked {overbooked}".format(**figures))
-        return {**figures, "chapters": len(chapters), "ranges": len(status["ranges"])}
+        return {**figures, "chapters": len(chapters), "ranges": len(status["ranges"]),
+                "isolated": self.prefix}
 
 
 def main(words):

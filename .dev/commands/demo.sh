@@ -20,7 +20,7 @@ nothing was lost, doubled or overbooked.
 
     ./dev demo --seconds 20 --kill-leader
     ./dev demo --seconds 20 --ranges 1 --grow     one range becomes many, under load
-    ./dev demo --nodes 5 --story                  nodes come, go, fail and restart, with commentary
+    ./dev demo --nodes 5 --story                  a hot issuer is isolated; nodes come, fail and go
     ./dev demo --disaster                         all disks are lost; restore, and retry every write
     ./dev demo --sale                             buyers hold seats, and pay, leave or retry
     ./dev demo --wallet                           a ledger stays sound through kills and restores

@@ -25,6 +25,7 @@ def main():
     figures = json.loads(out.getvalue())
     cluster.expect_clean(figures)
     assert figures["chapters"] == 7 and figures["acked"] > 1000, figures
+    assert figures["isolated"] == "issuer/MUNI-77/", figures
     print(figures)
 
 
