@@ -2,10 +2,11 @@
 """Do more nodes give more throughput, and does more load never give less?
 
 `nodes` compares 3, 6 and 12 nodes under equal processor quotas with four separate clusters of
-three; its cgroups usually need root. `overload` gives each kind of request 30 times the calls that
+three. `isolation` compares six such nodes with and without `admin isolate` for a hot issuer. The
+cgroups of both usually need root. `overload` gives each kind of request 30 times the calls that
 saturate it. `aged` compares a used store with a new one. `beats` counts the idle beats among 100
-simulated nodes, and `oracle` times the oracle's pauses at 100,000 simulated ranges. Takes under ten
-minutes."""
+simulated nodes, and `oracle` times the oracle's pauses at 100,000 simulated ranges. Takes about a
+quarter of an hour."""
 
 import argparse
 import pathlib
@@ -25,6 +26,7 @@ import fleet  # noqa: E402
 import floors  # noqa: E402
 import manual  # noqa: E402
 import scale_out_aged  # noqa: E402
+import scale_out_isolation  # noqa: E402
 import scale_out_nodes  # noqa: E402
 import scale_out_overload  # noqa: E402
 import scale_out_simulated  # noqa: E402
@@ -33,6 +35,7 @@ from experiment import names_among, say  # noqa: E402
 GROUPS: dict[str, Callable[[argparse.Namespace], floors.Findings]] = {
     "nodes": scale_out_nodes.measure,
     "overload": scale_out_overload.measure,
+    "isolation": scale_out_isolation.measure,
     "aged": scale_out_aged.measure,
     "beats": scale_out_simulated.measure_beats,
     "oracle": scale_out_simulated.measure_oracle,
@@ -50,11 +53,14 @@ def parse_options(words: list[str]) -> argparse.Namespace:
         help=f"of requests, comma-separated, of {', '.join(kinds)}; default all. The group nodes "
         f"has only {', '.join(scale_out_nodes.BOUNDS)}, and overload lacks ledger")
     add("--rounds", type=int, default=3,
-        help="of the groups nodes and aged, and with --publish of overload; default 3")
+        help="of the groups nodes, isolation and aged, and with --publish of overload; default 3")
     add("--seconds", type=int, default=3, help="of a load, whose second half counts; default 3")
     add("--overload-seconds", type=int, default=8, help="likewise, under overload; default 8")
+    add("--isolation-seconds", type=int, default=10,
+        help="that count of each load in the group isolation; default 10")
     add("--quota", type=float, default=0.12,
-        help="processors for each node in the group nodes; default 0.12, which suits two cores")
+        help="processors for each node in the groups nodes and isolation; default 0.12, which "
+        "suits two cores")
     add("--scatter", action="store_true",
         help="move followers to random nodes, so that all nodes are Raft peers of each other")
     add("--thin-clients", action="store_true",
@@ -64,10 +70,11 @@ def parse_options(words: list[str]) -> argparse.Namespace:
     add("--out", default=ROOT / "build/benchmarks", metavar="DIR",
         help="for the picture; default build/benchmarks")
     add("--publish", action="store_true",
-        help="write the tables of nodes, overload and aged, and the picture, into docs/, and "
-        "the gains of nodes into README.md")
+        help="write the tables of nodes, isolation, overload and aged, and the picture, into "
+        "docs/, and the gains of nodes into README.md")
     options = parser.parse_args(words)
-    if options.rounds < 1 or min(options.seconds, options.overload_seconds) < 2:
+    seconds = min(options.seconds, options.overload_seconds, options.isolation_seconds)
+    if options.rounds < 1 or seconds < 2:
         parser.error("give at least one round, and at least two seconds")
     if not 0.05 <= options.quota <= 1:
         parser.error("--quota must lie between 0.05 and 1")
@@ -75,8 +82,8 @@ def parse_options(words: list[str]) -> argparse.Namespace:
         parser.error(f"--age must be above {scale_out_aged.NEW_COUNT}")
     if options.publish:
         if set(options.groups) <= set(SIMULATED):
-            parser.error("--publish needs nodes, overload or aged; the simulators are not the "
-                         "production build")
+            parser.error("--publish needs nodes, isolation, overload or aged; the simulators are "
+                         "not the production build")
         manual.check_options(parser, options.rounds)
         options.out = manual.PAGE.parent
     return options

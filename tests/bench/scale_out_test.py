@@ -14,8 +14,10 @@ sys.path += [str(ROOT / "bench/harness"), str(ROOT / "bench/experiments")]
 
 import fleet  # noqa: E402
 import floors  # noqa: E402
+import isolation  # noqa: E402
 import manual  # noqa: E402
 import scale_out  # noqa: E402
+import scale_out_isolation  # noqa: E402
 import scale_out_nodes as nodes  # noqa: E402
 import scale_out_overload as overload  # noqa: E402
 
@@ -52,6 +54,31 @@ class Nodes(unittest.TestCase):
         leaders = fleet.even_leaders([sorted((i + step) % 6 for step in range(3))
                                       for i in range(24)])
         self.assertEqual([leaders.count(node) for node in range(6)], [4] * 6)
+
+
+class Isolation(unittest.TestCase):
+    def test_a_node_is_dedicated_only_if_it_leads_exactly_the_prefix(self):
+        def dedicated(cuts, leaders):
+            keys = ["", *cuts.split(), ""]
+            return isolation.dedicated_node({
+                "nodes": [{"id": 1, "name": "one"}, {"id": 2, "name": "two"}],
+                "ranges": [{"start": start, "end": end, "leader_node": leader}
+                           for start, end, leader in zip(keys, keys[1:], leaders)]}, "a/")
+        self.assertEqual(dedicated("a/ a0", [1, 2, 1]), "two")
+        self.assertEqual(dedicated("a/ a/m a0", [1, 2, 2, 1]), "two")
+        for cuts, leaders in (("a/ a0", [1, 2, 2]), ("a/ a0", [1, 0, 1]), ("a/ b", [1, 2, 1]),
+                              ("a a0", [1, 2, 1]), ("a/ a/m a0", [1, 2, 1, 1]), ("", [2])):
+            self.assertIsNone(dedicated(cuts, leaders), (cuts, leaders))
+
+    def test_the_table_has_the_medians_of_each_arm(self):
+        def rounds(*rates):
+            return [dict.fromkeys(scale_out_isolation.LOADS,
+                                  scale_out_isolation.Point(rate, 1234, 2, 3, 0)) for rate in rates]
+        turns = {False: rounds(100, 900, 200), True: rounds(300, 100, 800)}
+        rows = scale_out_isolation.table_of(turns).splitlines()
+        self.assertRegex(rows[2], r"Not isolated.*\| 200/s \| 1,200 ms")
+        self.assertRegex(rows[3], r"Isolated.*\| 300/s")
+        self.assertEqual(scale_out_isolation.figures_of(turns)[0].value, 3)
 
 
 class Options(unittest.TestCase):
