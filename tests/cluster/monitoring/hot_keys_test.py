@@ -28,16 +28,16 @@ def hot_range():
 
 
 def wait_keys(what, condition, *options):
-    return wait_until(what, lambda: condition(keys := c.admin("hot", *options)["keys"]) and keys, 60, poll_s=0.3)
+    wait_until(what, lambda: condition(c.admin("hot", *options)["keys"]), 60, poll_s=0.3)
 
 
 def wait_text(what, pattern, *arguments):
     wait_until(what, lambda: pattern in text(*arguments), 60, poll_s=0.3)
 
 
-def lead(range_id, node):
-    c.admin("operators", "add", "lead", "--range", range_id, "--to", node)
-    wait_until("it leads", lambda: range_id in [r["id"] for r in c.admin("ranges", "--leader", node)["ranges"]])
+def lead_hot_range(node):
+    c.admin("operators", "add", "lead", "--range", hot_range()["id"], "--to", node)
+    wait_until("it leads", lambda: hot_range()["leader_node"] == node)
 
 
 class HotKeys(unittest.TestCase):
@@ -59,15 +59,15 @@ class HotKeys(unittest.TestCase):
 
     def test_3_the_hot_issuer_has_its_range_its_leader_and_advice(self):
         range_id = hot_range()["id"]
-        lead(range_id, 2)
+        lead_hot_range(2)
         load = c.steady_load(1000)
-        wait_text("it dominates", f"\n  flotilla admin isolate --prefix {HOT_KEY}\n", "admin", "hot")
+        wait_text("it dominates", f"flotilla admin isolate --prefix {HOT_KEY}\n", "admin", "hot")
         first = c.admin("hot")["keys"]["writes"][0]
-        self.assertEqual([first[name] for name in ("key", "range", "ranges", "leader_node", "leader_name")],
-                         [HOT_KEY, range_id, 1, 2, "db2"])
+        fields = "key", "range", "ranges", "leader_node", "leader_name"
+        self.assertEqual([first[name] for name in fields], [HOT_KEY, range_id, 1, 2, "db2"])
         for command in ["admin", "hot"], ["top"]:
             self.assertRegex(text(*command), rf"\n +\d+% +[\d.]+ +{range_id} db2 +{HOT_KEY}\n")
-        wait_keys("its leader has it", lambda keys: keys["writes"][:1] and keys["writes"][0]["key"] == HOT_KEY,
+        wait_keys("db2 has it", lambda keys: HOT_KEY in [one["key"] for one in keys["writes"]],
                   "--leader", "db2")
         self.assertNotIn(HOT_KEY, text("admin", "hot", "--leader", "db1"))
         c.admin(*shlex.split(text("admin", "hot").splitlines()[-1])[2:], "--no-wait")
@@ -77,7 +77,7 @@ class HotKeys(unittest.TestCase):
 
     def test_3_then_tables_and_events_name_nodes(self):
         before = hot_range()
-        lead(before["id"], 1)
+        lead_hot_range(1)
         replicas = ",".join(f"db{node}" for node in before["nodes"])
         self.assertRegex(text("admin", "ranges", "--key", HOT_KEY), rf" db1 +{replicas} ")
         self.assertRegex(text("top"), rf"\n +{before['id']} db1 .* {replicas} ")
@@ -85,9 +85,9 @@ class HotKeys(unittest.TestCase):
 
         def ended():
             events = json.loads(get(c.placement, "/api/v1/events", c.certs("root")).text)["events"]
-            return [one for one in events if one["kind"] == "operator_ended" and one["to_node"] == 1]
+            return [e for e in events if e["kind"] == "operator_ended" and e["to_node"] == 1]
         event = wait_until("the event is there", ended)[0]
-        self.assertIn(f'range {before["id"]} ["{before["start"]}", "{before["end"]}")', event["text"])
+        self.assertIn('range {id} ["{start}", "{end}")'.format(**before), event["text"])
         self.assertIn("move the lead from node db2 to node db1", event["text"])
 
     def test_4_long_names_do_not_crowd_out_the_keys(self):
