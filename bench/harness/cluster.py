@@ -446,6 +446,11 @@ class Cluster:
         match = re.search(r"ready .*node=(\d+)", self.nodes[index].log())
         return int(match.group(1))
 
+    def word(self, node_id: int) -> str:
+        """What commands print for the node: its name, which TLS gives it, or else its id."""
+        node, = self.admin("nodes", node_id)["nodes"]
+        return str(node_id if node["name"] == node["address"] else node["name"])
+
     def index_of(self, node_id):
         return next(i for i in range(len(self.nodes)) if self.node_id(i) == node_id)
 

@@ -50,5 +50,7 @@ cJSON *admin_item(const cJSON *object, const char *name);
 cJSON *admin_first(const cJSON *object, const char *array_name);
 uint64_t admin_number(const cJSON *object, const char *name);
 const char *admin_text(const cJSON *object, const char *name);
+/* Undoes json_add_escaped. */
+void admin_append_unescaped(struct buf *bytes, const cJSON *object, const char *name);
 
 #endif

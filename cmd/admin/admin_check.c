@@ -13,6 +13,7 @@
 #include "base/prng.h"
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
+#include "cmd/admin/node_names.h"
 #include "cmd/admin/notes.h"
 #include "cmd/admin/print.h"
 #include "cmd/admin/range_choice.h"
@@ -75,6 +76,7 @@ struct attempt {
 struct check {
     struct check_options options;
     struct maintenance session;
+    struct admin_node_names names; /* none with --json */
     struct attempt attempt;
     cJSON *ranges;
     uint64_t counts[VERDICT_COUNT];
@@ -130,8 +132,10 @@ static bool try_once(struct check *check, const struct router_range *range, uint
         for (uint32_t i = 0; i < attempt->descriptor.replica_count; i++) {
             if (is_settled(&attempt->answers[i])) continue;
             settled = false;
-            admin_note_wait(wait, "node %" PRIu64 " has given no checksum of range %" PRIu64 " yet",
-                            attempt->descriptor.replicas[i].node_id, request.range_id);
+            admin_note_wait(
+                wait, "node %s has given no checksum of range %" PRIu64 " yet",
+                admin_node_word(&check->names, attempt->descriptor.replicas[i].node_id).text,
+                request.range_id);
             running = running || attempt->answers[i].state == RANGE_CHECKSUM_RUNNING;
         }
         uint64_t now_us = rpc_loop_now_us(check->session.loop);
@@ -259,15 +263,16 @@ static void report(struct check *check) {
                 most > count / 2)
                 json_add_u64(outvoted, NULL, node_id);
             if (details)
-                admin_printf(stdout, "  node %" PRIu64 ": no hash (%s)\n", node_id,
-                             why_missing(answer));
+                admin_printf(stdout, "  node %s: no hash (%s)\n",
+                             admin_node_word(&check->names, node_id).text, why_missing(answer));
             continue;
         }
         (void)snprintf(hash, sizeof(hash), "%016" PRIx64, answer->hash);
         json_add_text(replica, "hash", hash);
         json_add_u64(replica, "rows", answer->rows);
         if (details)
-            printf("  node %" PRIu64 ": hash %s, %" PRIu64 " rows\n", node_id, hash, answer->rows);
+            admin_printf(stdout, "  node %s: hash %s, %" PRIu64 " rows\n",
+                         admin_node_word(&check->names, node_id).text, hash, answer->rows);
     }
     const char *advice = advise(attempt, verdict, cJSON_GetArraySize(outvoted) > 0);
     json_add_text(range, "advice", advice);
@@ -279,6 +284,7 @@ static void report(struct check *check) {
 static bool check_all(struct check *check, struct slice first_key) {
     struct buf key = buf_from_slice(first_key);
     bool ok = maintenance_load_map(&check->session);
+    if (ok && !check->options.json) admin_node_names_load_for(&check->names, &check->session);
     while (ok) {
         ok = check_range(check, slice_from_buf(&key));
         if (ok) report(check);
@@ -317,6 +323,7 @@ static int admin_check(const struct command_args *args) {
         printf("%" PRIu64 " consistent, %" PRIu64 " different, %" PRIu64 " incomplete\n",
                counts[CONSISTENT], counts[DIFFERENT], counts[INCOMPLETE]);
     range_descriptor_done(&check.attempt.descriptor);
+    admin_node_names_done(&check.names);
     maintenance_close(&check.session);
     config_free_values(&check_table, &check.options);
     return ok && counts[DIFFERENT] + counts[INCOMPLETE] == 0 ? CMD_OK : CMD_FAILED;

@@ -111,15 +111,10 @@ static int compare_rows(const void *left, const void *right) {
     return (a->position > b->position) - (a->position < b->position);
 }
 
-/* Undoes json_add_escaped. The bytes are valid until `scratch` changes. */
+/* The bytes are valid until `scratch` changes. */
 static struct slice bound_of(const cJSON *range, const char *name, struct buf *scratch) {
     buf_clear(scratch);
-    for (const char *at = admin_text(range, name); *at;) {
-        bool escaped = at[0] == '\\' && strnlen(at, 4) == 4;
-        if (!escaped || !kv_parse_hex(slice_make(at + 2, 2), scratch))
-            buf_append_byte(scratch, (uint8_t)*at);
-        at += escaped ? 4 : 1;
-    }
+    admin_append_unescaped(scratch, range, name);
     return slice_from_buf(scratch);
 }
 

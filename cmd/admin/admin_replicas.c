@@ -291,9 +291,9 @@ static void print_replica(const struct session *session, const struct range_repl
                           struct buf *out) {
     const struct range_replica_progress *progress =
         range_replica_progress_of(&session->now, replica);
-    buf_printf(out, "replica %" PRIu64 " on node ", replica->replica_id);
-    admin_say_node(&session->names, replica->node_id, out);
-    buf_printf(out, ": %s", range_replica_role_name(replica->role));
+    buf_printf(out, "replica %" PRIu64 " on node %s: %s", replica->replica_id,
+               admin_node_word(&session->names, replica->node_id).text,
+               range_replica_role_name(replica->role));
     if (replica->node_id == session->now.leader_node)
         buf_printf(out, ", leads\n");
     else if (!progress)
@@ -341,8 +341,8 @@ static void print_state(const struct session *session, struct buf *out) {
     buf_printf(out, "it has replicas on nodes ");
     for (uint32_t i = 0; i < descriptor->replica_count; i++) {
         const struct range_replica_ref *replica = &descriptor->replicas[i];
-        if (i > 0) buf_printf(out, ", ");
-        admin_say_node(&session->names, replica->node_id, out);
+        buf_printf(out, "%s%s", i > 0 ? ", " : "",
+                   admin_node_word(&session->names, replica->node_id).text);
         if (replica->role != RANGE_VOTER)
             buf_printf(out, " (%s)", range_replica_role_name(replica->role));
     }
@@ -539,11 +539,10 @@ static int fail_transfer(struct session *session, const char *told) {
 }
 
 static void print_leader(const struct session *session) {
-    struct buf node = {0};
-    admin_say_node(&session->names, session->now.leader_node, &node);
     admin_printf(stdout, "range %" PRIu64 ": node %s leads, in term %" PRIu64 "\n",
-                 session->options.range.id, buf_text(&node), session->now.term);
-    buf_done(&node);
+                 session->options.range.id,
+                 admin_node_word(&session->names, session->now.leader_node).text,
+                 session->now.term);
 }
 
 /* Asks until the node leads: what counts is what the range says afterwards, not the answer. */

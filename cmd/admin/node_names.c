@@ -1,7 +1,6 @@
 #include "cmd/admin/node_names.h"
 
 #include <ctype.h>
-#include <inttypes.h>
 #include <stdlib.h>
 
 #include "base/address.h"
@@ -21,19 +20,22 @@ void admin_node_names_load(struct admin_node_names *names, const struct admin_as
     cJSON_Delete(own.json);
 }
 
+void admin_node_names_load_for(struct admin_node_names *names, struct maintenance *session) {
+    cJSON *json = maintenance_ask_placement(
+        session, &(struct placement_admin_request){.what = PLACEMENT_ADMIN_NODES});
+    if (json) placement_report_decode_nodes(&names->nodes, json);
+    cJSON_Delete(json);
+    buf_clear(&session->error);
+}
+
 void admin_node_names_done(struct admin_node_names *names) {
     placement_report_done(&names->nodes);
 }
 
 /* ---- printing ---- */
 
-/* Placement gives a node without a name its address for one. */
-void admin_say_node(const struct admin_node_names *names, uint64_t node_id, struct buf *text) {
-    const struct placement_report_node *node = placement_report_find_node(&names->nodes, node_id);
-    if (node && node->name[0] && strcmp(node->name, node->address) != 0)
-        buf_printf(text, "%s", node->name);
-    else
-        buf_printf(text, "%" PRIu64, node_id);
+struct placement_node_word admin_node_word(const struct admin_node_names *names, uint64_t node_id) {
+    return placement_report_word(&names->nodes, node_id);
 }
 
 /* Digits that go on as in 10.0.0.7:7101 or 3rd-db are an address or a name. */
@@ -52,7 +54,8 @@ void admin_name_nodes(const struct admin_node_names *names, struct buf *text) {
         word += strlen(WORD);
         buf_append(&named, slice_make(rest, (size_t)(word - rest)));
         rest = word;
-        if (is_id(word)) admin_say_node(names, strtoull(word, &rest, 10), &named);
+        if (is_id(word))
+            buf_printf(&named, "%s", admin_node_word(names, strtoull(word, &rest, 10)).text);
     }
     buf_printf(&named, "%s", rest);
     buf_done(text);

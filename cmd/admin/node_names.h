@@ -4,6 +4,7 @@
 #define FLOTILLA_CMD_ADMIN_NODE_NAMES_H
 
 #include "cmd/admin/admin_ask.h"
+#include "program/maintenance.h"
 
 /* Zeroed: no node has a name. */
 struct admin_node_names {
@@ -12,10 +13,12 @@ struct admin_node_names {
 
 /* Leaves the asker's last answer as it is. If placement does not answer, nodes keep their ids. */
 void admin_node_names_load(struct admin_node_names *names, const struct admin_asker *asker);
+/* The same for a session that has not failed. */
+void admin_node_names_load_for(struct admin_node_names *names, struct maintenance *session);
 void admin_node_names_done(struct admin_node_names *names);
 
-/* Appends "db3", or "3" if the node has no name. */
-void admin_say_node(const struct admin_node_names *names, uint64_t node_id, struct buf *text);
+/* "db3", or "3" if the node has no name. */
+struct placement_node_word admin_node_word(const struct admin_node_names *names, uint64_t node_id);
 /* Turns each "node 3" into "node db3". Servers of every release write their sentences with ids. The
  * text must hold no keys. */
 void admin_name_nodes(const struct admin_node_names *names, struct buf *text);

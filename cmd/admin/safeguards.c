@@ -1,7 +1,5 @@
 #include "cmd/admin/safeguards.h"
 
-#include <inttypes.h>
-
 #include "program/common.h"
 #include "rpc/node/node_status.h"
 
@@ -48,10 +46,9 @@ void admin_await_safeguards(struct admin_asker *asker, bool are_on) {
         const struct placement_report_node *node = &report.nodes[i];
         if (node->alive && !confirms(asker->loop, node->address, are_on, until_us))
             common_complain_text(asker->command,
-                                 "the setting is stored, but node %" PRIu64
-                                 " has not confirmed it; "
+                                 "the setting is stored, but node %s has not confirmed it; "
                                  "that node follows it from its next heartbeat on",
-                                 node->id);
+                                 placement_report_word(&report, node->id).text);
     }
     placement_report_done(&report);
     buf_done(&why);

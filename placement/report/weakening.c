@@ -81,7 +81,7 @@ void placement_say_rule(const struct placement_rule *rule, struct buf *text) {
 
 /* ---- rules ---- */
 
-/* Begins a sentence, which the caller ends. */
+/* Begins a sentence with the words and the span. The caller ends it. */
 static struct buf *endanger(struct placement_weakening *weakening, const char *words,
                             struct span span) {
     weakening->endangers_data = true;

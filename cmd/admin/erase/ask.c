@@ -6,11 +6,13 @@
 #include "base/control/features.h"
 #include "base/memory.h"
 #include "cmd/admin/erase/erase.h"
+#include "cmd/admin/node_names.h"
 #include "cmd/admin/print.h"
 
 struct asker {
     struct maintenance *session;
     struct range_eraser *eraser;
+    struct admin_node_names names;
     unsigned told_pass;     /* whose wait was announced */
     uint64_t told_purge_id; /* likewise */
 };
@@ -76,7 +78,8 @@ static bool ask_node(struct asker *asker) {
     struct range_eraser *eraser = asker->eraser;
     const uint64_t node_id = eraser->nodes[eraser->asked].node_id;
     if (eraser->step == RANGE_ERASER_FILES && asker->told_purge_id != eraser->request.check_id) {
-        admin_printf(stderr, "rewriting the files of node %" PRIu64 "\n", node_id);
+        admin_printf(stderr, "rewriting the files of node %s\n",
+                     admin_node_word(&asker->names, node_id).text);
         asker->told_purge_id = eraser->request.check_id;
     }
     const bool answered = maintenance_ask_node(session, node_id, &eraser->request);
@@ -108,6 +111,7 @@ bool erase_run(struct maintenance *session, struct range_eraser_config config,
                struct range_eraser *eraser) {
     struct asker asker = {.session = session, .eraser = eraser};
     bool goes_on = begin(session, config, eraser);
+    if (goes_on) admin_node_names_load_for(&asker.names, session);
     while (goes_on && eraser->step != RANGE_ERASER_ENDED) {
         const uint64_t now_us = rpc_loop_now_us(session->loop);
         if (eraser->due_us > now_us) rpc_loop_pause(session->loop, eraser->due_us - now_us);
@@ -118,5 +122,6 @@ bool erase_run(struct maintenance *session, struct range_eraser_config config,
         else
             goes_on = ask_node(&asker);
     }
+    admin_node_names_done(&asker.names);
     return goes_on;
 }

@@ -1,15 +1,8 @@
 #include "cmd/admin/placement/layout.h"
 
-#include "program/hex.h"
-
 struct slice admin_unescaped(struct arena *arena, const cJSON *object, const char *name) {
     struct buf bytes = {0};
-    for (const char *at = admin_text(object, name); *at;) {
-        bool escaped = at[0] == '\\' && strnlen(at, 4) == 4;
-        if (!escaped || !kv_parse_hex(slice_make(at + 2, 2), &bytes))
-            buf_append_byte(&bytes, (uint8_t)*at);
-        at += escaped ? 4 : 1;
-    }
+    admin_append_unescaped(&bytes, object, name);
     const struct slice copy = slice_make(arena_copy_text(arena, slice_from_buf(&bytes)), bytes.len);
     buf_done(&bytes);
     return copy;

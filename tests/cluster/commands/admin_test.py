@@ -171,7 +171,7 @@ class Admin(unittest.TestCase):
         """Not "was asked to lead": the node leads when the command ends, or it says who does and why."""
         for to_node in (1, 2, 3):
             _, out, _ = admin("transfer", "--range", 3, "--to-node", to_node)
-            self.assertIn(f"node {to_node} leads", out)
+            self.assertIn(f"node {c.word(to_node)} leads", out)
             code, out, _ = admin("replicas", "--range", 3, "--json")
             self.assertEqual((code, json.loads(out)["leader_node"]), (0, to_node))
         index = c.index_of(1)
@@ -179,7 +179,7 @@ class Admin(unittest.TestCase):
         try:
             code, _, err = admin("transfer", "--range", 3, "--to-node", 1, "--timeout-ms", 2000)
             self.assertEqual(code, 1)
-            self.assertRegex(err, "node [23] still leads: node 1 (does not answer|did not take over)")
+            self.assertRegex(err, rf"node \S+ still leads: node {c.word(1)} (does not answer|did not take over)")
         finally:
             c.nodes[index].start()
 

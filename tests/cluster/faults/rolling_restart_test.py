@@ -45,7 +45,7 @@ class RollingRestart(unittest.TestCase):
             follower_id = next(c.node_id(i) for i in (1, 2) if i != c.leader_of("")[1])
             code, text = admin(c, "node", "drain", follower_id, "--timeout-s", 1)
             self.assertEqual(code, 1, text)
-            self.assertIn(f"need it until node {c.node_id(0)} has caught up", text)
+            self.assertIn(f"need it until node {c.word(c.node_id(0))} has caught up", text)
             leader_id = c.status()["ranges"][0]["leader_node"]
             code, text = admin(c, "node", "drain", leader_id, "--timeout-s", 40)
             self.assertEqual(code, 0, text)

@@ -127,7 +127,7 @@ def the_last_voter_stays():
         code, _, err = admin("remove-replica", "--node", node, "--force")
         assert code == 0, err
     refuses("last voter", "first", command="remove-replica", options=("--node", born[-1]))
-    refuses(f"node {born[0]} has no replica", options=("--from", born[0], "--to", born[1]))
+    refuses(f"node {c.word(born[0])} has no replica", options=("--from", born[0], "--to", born[1]))
     for node in born[:-1]:
         code, _, err = admin("add-replica", "--node", node)
         assert code == 0, err

@@ -48,7 +48,7 @@ class Survival(unittest.TestCase):
         leader = c.wait_led()["ranges"][0]["leader_node"]
         other = 3 - leader
         c.nodes[c.index_of(other)].stop()
-        cause = f"waits for node {other}, which is down"
+        cause = f"waits for node {c.word(other)}, which is down"
         move = ("--range", 1, "--from", leader, "--to", other, "--timeout-s", 2)
         self.expect(cause, "operators", "add", "move", *move, code=1)
         self.expect(cause, "range", "move-replica", *move, code=1)
