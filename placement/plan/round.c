@@ -121,7 +121,7 @@ static void classify(struct plan_round *round, uint32_t node) {
     tally->takes = answers && row->state == PLAN_NODE_UP && !row->ailment;
     if (answers && row->ailment)
         plan_problem(round->planner, row->node_id, 0,
-                     "%s, so it gets no leaders and no new replicas",
+                     "%s, so it gets no leaders, and replicas only for lack of other nodes",
                      plan_ailment_words(row->ailment)->what);
     bool trusted = plan_memory_watch(&round->planner->memory, row, round->view->now_ms);
     tally->reserve_bytes = (double)plan_memory_reserve_bytes(&round->planner->memory, row);

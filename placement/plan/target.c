@@ -59,6 +59,12 @@ static bool is_optional(const struct plan_round *round, const struct plan_wish *
     return !wish->crowded && plan_node_answers(round, wish->from);
 }
 
+static bool is_only_slow(const struct plan_round *round, uint32_t node) {
+    const struct plan_node *row = &round->view->nodes[node];
+    return plan_node_answers(round, node) && row->state == PLAN_NODE_UP &&
+           row->ailment != PLAN_FULL;
+}
+
 static bool may_take(const struct plan_round *round, const struct plan_wish *wish, uint32_t node,
                      struct plan_obstacles *obstacles) {
     const struct plan_range *row = &round->view->ranges[wish->range];
@@ -67,7 +73,7 @@ static bool may_take(const struct plan_round *round, const struct plan_wish *wis
     if (replica && replica->role != PLAN_LEARNER) return false;
     if (!wish->ignores_rule && !plan_rule_allows(round->view, row, node, wish->from))
         obstacle = &obstacles->elsewhere;
-    else if (!round->tallies[node].takes)
+    else if (!round->tallies[node].takes && !(wish->accepts_slow && is_only_slow(round, node)))
         obstacle = &obstacles->away;
     else if (!has_room(round, node, plan_new_replica_bytes(round->view, row)))
         obstacle = &obstacles->full;

@@ -33,6 +33,7 @@ struct plan_wish {
     uint32_t level, place; /* a place of a level that counts from 1; level 0: anywhere */
     bool crowded;          /* isolation may get worse */
     bool leads;            /* the node must be a wanted leader of the range */
+    bool accepts_slow;     /* the node may be unfit, unless it is full */
     bool ignores_rule;     /* the node need not be where the rule wants the replicas */
 };
 uint32_t plan_target_for(struct plan_round *round, const struct plan_wish *wish,

@@ -29,15 +29,21 @@ static bool has_budget(const struct plan_round *round) {
     return round->moves < round->view->settings.moves_max && round->searches < SEARCHES_MAX;
 }
 
-/* A rule that the range does not meet anyway, as after a typing error, blocks no repair. Data that
- * lies wholly within its rule's place never leaves it. */
+/* A slow replica is better than none, so an unfit node is taken if no other will do. A rule that
+ * the range does not meet anyway, as after a typing error, blocks no repair. Data that lies wholly
+ * within its rule's place never leaves it. */
 static uint32_t find_target(struct plan_round *round, uint32_t range, uint32_t lost,
                             struct plan_obstacles *ret_obstacles) {
-    const uint32_t to = plan_target(round, range, lost, ret_obstacles);
+    struct plan_wish wish = {.range = range, .from = lost};
+    uint32_t to = plan_target_for(round, &wish, ret_obstacles);
+    if (to == PLAN_NOWHERE && ret_obstacles->busy == 0 && ret_obstacles->away > 0) {
+        wish.accepts_slow = true;
+        to = plan_target_for(round, &wish, ret_obstacles);
+    }
     if (to != PLAN_NOWHERE || ret_obstacles->busy > 0 ||
         !plan_is_outside_rule(round->view, &round->view->ranges[range]))
         return to;
-    const struct plan_wish wish = {.range = range, .from = lost, .ignores_rule = true};
+    wish = (struct plan_wish){.range = range, .from = lost, .ignores_rule = true};
     return plan_target_for(round, &wish, ret_obstacles);
 }
 

@@ -43,7 +43,7 @@ Test(plan_choices, repair_replaces_only_what_is_lost) {
         {"uuld", "123", "", 1},
         {"uulo", "123", "", 1},
         {"uulf", "123", "", 1},
-        {"uuls", "123", "", 2},
+        {"uuls", "123", "1:+4-3", 1},
         {"uffu", "123", "", 1},
         {"uuffu", "1234", "", 1},
         {"uuu", "12", "1:+3"},

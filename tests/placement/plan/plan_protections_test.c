@@ -114,6 +114,18 @@ Test(plan_protections, only_a_rule_for_one_replica_or_a_silent_voter_forces_a_re
     cr_assert(planner_operator(cluster.planner, 1)->force);
 }
 
+Test(plan_protections, a_repair_takes_a_slow_node_only_if_no_other_will_do) {
+    begin(6, 1, 3);
+    cluster_node(&cluster, 4)->ailment = PLAN_FULL;
+    cluster_node(&cluster, 5)->ailment = PLAN_BACKLOG;
+    cluster_kill(&cluster, 3);
+    wait_s(5);
+    cr_assert_eq(planner_operator(cluster.planner, 1)->steps[0].to, 6);
+    cluster_kill(&cluster, 6);
+    wait_s(1);
+    cr_assert_eq(planner_operator(cluster.planner, 1)->steps[0].to, 5);
+}
+
 /* ---- operators in the way of a repair ---- */
 
 /* Range 1 is on the nodes 1 to 3, and range 2 on 2 to 4. */
