@@ -158,6 +158,7 @@ static int prepare_limits(const void *ctx, struct admin_asker *asker,
     const struct user_options *options = &session->options;
     const struct placement_admin_request look = {.what = PLACEMENT_ADMIN_USERS,
                                                  .key = session->request.access.user};
+    replacement->request = session->request;
     /* The refusal of the change says that there is no such user. */
     if (!admin_ask(asker, &look) && asker->status != STATUS_NOT_FOUND) return CMD_FAILED;
     const cJSON *user = look.key.len > 0 ? admin_first(asker->json, "users") : NULL;
@@ -169,7 +170,6 @@ static int prepare_limits(const void *ctx, struct admin_asker *asker,
     struct buf bytes = {0};
     if (will_be.requests_per_s > 0 || will_be.bytes_per_s > 0)
         access_limits_encode(&bytes, will_be);
-    replacement->request = session->request;
     replacement->request.access.limits = arena_copy(&replacement->arena, slice_from_buf(&bytes));
     buf_done(&bytes);
     replacement->fingerprint = placement_fingerprint_limits(was);

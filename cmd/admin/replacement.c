@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/assert.h"
 #include "base/control/features.h"
 #include "cmd/admin/print.h"
 #include "program/confirm.h"
@@ -40,12 +41,24 @@ static bool make_conditional(struct admin_asker *asker, struct admin_replacement
     return true;
 }
 
+/* A user who may not read may not change either. The refusal and its audit record must name the
+ * change, so a request of its kind is sent, which is invalid in case the user is admitted. */
+static void ask_for_denial(struct admin_asker *asker, const struct placement_admin_request *kind) {
+    const struct placement_admin_request invalid = {
+        .what = kind->what, .access.kind = kind->access.kind, .rule.replicas = 2};
+    const bool is_accepted = admin_ask(asker, &invalid);
+    ASSERT(!is_accepted);
+    if (asker->status == STATUS_INVALID || asker->status == STATUS_NOT_FOUND)
+        buf_assign(&asker->text, SLICE_LITERAL("your permissions have just changed: try again"));
+}
+
 /* `approved`: the fingerprint that the person has seen; 0: none. The state is read again after the
  * question, because before cluster version 10 placement does not check that it is unchanged. */
 static int attempt(struct admin_asker *asker, const struct admin_replacer *replacer,
                    struct admin_replacement *replacement, uint64_t *approved) {
     const int exit_code = replacer->prepare(replacer->ctx, asker, replacement);
     if (exit_code != CMD_OK) {
+        if (asker->status == STATUS_MISMATCH) ask_for_denial(asker, &replacement->request);
         common_complain(asker->command, &asker->text);
         return exit_code;
     }

@@ -32,7 +32,8 @@ struct admin_replacement {
 };
 
 /* Reads what is there, and fills `replacement`. Returns CMD_OK, or an exit code whose reason is the
- * asker's text. It is called again if another command comes in between. */
+ * asker's text. Even then the request has its kind. It is called again if another command comes in
+ * between. */
 typedef int admin_prepare_fn(const void *ctx, struct admin_asker *asker,
                              struct admin_replacement *replacement);
 

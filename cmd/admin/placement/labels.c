@@ -65,6 +65,7 @@ static int prepare_labels(const void *ctx, struct admin_asker *asker,
                                                  .node = slice_from_text(subject->node_id)};
     struct arena *arena = &replacement->arena;
     struct placement_layout layout = {0};
+    replacement->request.what = PLACEMENT_ADMIN_NODE_SET;
     if (!admin_layout_read_rules(asker, arena, &layout)) return CMD_FAILED;
     const bool is_known = admin_ask(asker, &look);
     if (!is_known && asker->status != STATUS_NOT_FOUND) return CMD_FAILED;

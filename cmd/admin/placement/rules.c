@@ -123,6 +123,7 @@ static int prepare(const void *ctx, struct admin_asker *asker,
                    struct admin_replacement *replacement) {
     const struct rule_options *options = ctx;
     struct placement_layout layout = {0};
+    replacement->request.what = PLACEMENT_ADMIN_RULE_SET;
     if (!admin_layout_read_rules(asker, &replacement->arena, &layout) ||
         !admin_layout_read_factor(asker, &layout))
         return CMD_FAILED;

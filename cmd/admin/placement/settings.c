@@ -70,6 +70,7 @@ static int prepare_pauses(const void *ctx, struct admin_asker *asker,
                           struct admin_replacement *replacement) {
     const struct assignment *assignment = ctx;
     struct slice was;
+    replacement->request.what = PLACEMENT_ADMIN_SCHEDULER_SET;
     if (!read_paused(asker, &replacement->arena, &was)) return CMD_FAILED;
     uint32_t paused = placement_pauses_decode(was, 0).schedulers;
     struct placement_pause_change change;

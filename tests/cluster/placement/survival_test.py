@@ -26,7 +26,7 @@ class Survival(unittest.TestCase):
         c = self.start()
         for node, zone in enumerate("aab", 1):
             self.expect("has no effect", "node", "label", node, f"az={zone}")
-        self.expect("the label az of node 1 and 2 more", "status", "--check")
+        self.expect(f"the label az of node {self.c.word(1)} and 2 more", "status", "--check")
         advice = self.expect("has no effect", "rules", "check")
         c.admin(*re.findall("`flotilla admin (.*?)`", advice)[0].split())
         self.expect('"advice":[]', "rules", "check", "--json")
