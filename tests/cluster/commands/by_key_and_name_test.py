@@ -11,8 +11,8 @@ import unittest
 from cluster import BIN, ROOT, Cluster, environment, need_binary, run, wait_until
 
 sys.path.append(f"{ROOT}/tests/releases")
-import catalog
-import flags
+import catalog  # noqa: E402
+import flags  # noqa: E402
 
 RELEASE_0_6_0 = "1651f303"
 SHARED_NAMES = {"prefix", "key", "hex", "keep", "yes", "force", "node", "placement"}
@@ -26,8 +26,10 @@ class Options(unittest.TestCase):
         new = [(command, name) for command, name in new if command in old and name in names]
         self.assertIn(("admin rules set", "prefix"), new)
         for command, name in new:
-            entry = re.search(rf"(?ms)^  --(\[no-\])?{name} .*?(?=^  --)", run([*command.split(), "--help"])[1])
-            self.assertRegex(" ".join(entry[0].split()), "only as a flag|any number of times", command)
+            entry = re.search(rf"(?ms)^  --(\[no-\])?{name} .*?(?=^  --)",
+                              run([*command.split(), "--help"])[1])
+            self.assertRegex(" ".join(entry[0].split()), "only as a flag|any number of times",
+                             command)
 
 
 class ByKeyAndName(unittest.TestCase):
@@ -38,7 +40,8 @@ class ByKeyAndName(unittest.TestCase):
             cls.c.admin("node", "rename", number, f"db{number}")
 
     def admin(self, *words, code=0, **variables):
-        result = subprocess.run([BIN, "admin", *map(str, words), "--placement", self.c.placement_address],
+        result = subprocess.run([BIN, "admin", *map(str, words), "--placement",
+                                 self.c.placement_address],
                                 env={**environment(), **variables}, stdin=subprocess.DEVNULL,
                                 capture_output=True, text=True, timeout=120, check=False)
         self.assertEqual(result.returncode, code, result.stderr)
@@ -51,7 +54,8 @@ class ByKeyAndName(unittest.TestCase):
         for key in "pqrst":
             made = self.c.admin("range", "split", "--key", key)["range"]
             self.assertEqual(self.show(key + "1")["range"], made)
-        self.assertEqual([r["id"] for r in self.c.admin("check", "--hex", "--key", "7400")["ranges"]], [made])
+        self.assertEqual([r["id"] for r in self.c.admin("check", "--hex", "--key",
+                                                        "7400")["ranges"]], [made])
         self.assertIn("1 consistent", self.admin("check", "--key", "p"))
         left = self.c.admin("range", "merge", "--key", "t")["range"]
         self.assertEqual(self.show("t1")["range"], left)
@@ -69,18 +73,22 @@ class ByKeyAndName(unittest.TestCase):
         with open(shared, "w", encoding="ascii") as file:
             file.write("prefix: a/\nkey: a\nkeep: 30d\n")
         self.admin("range", "show", "--range", 1, "--config", shared)
-        rules = self.admin("rules", "set", "--start", "zz", "--json", "--config", shared, FLOTILLA_PREFIX="b/")
+        rules = self.admin("rules", "set", "--start", "zz", "--json", "--config", shared,
+                           FLOTILLA_PREFIX="b/")
         self.assertEqual([(r["start"], r["end"]) for r in json.loads(rules)["rules"]], [("zz", "")])
 
     def test_progress_names_nodes(self):
         first, second, third = (replica["node"] for replica in self.show("a")["replicas"])
         spare, = {1, 2, 3, 4} - {first, second, third}
         self.assertIn(f"node db{second} leads",
-                      self.admin("range", "transfer-leader", "--key", "a", "--to-node", f"db{second}"))
-        moved = self.admin("range", "move-replica", "--key", "a", "--from", f"db{first}", "--to", f"db{spare}")
+                      self.admin("range", "transfer-leader", "--key", "a", "--to-node",
+                                 f"db{second}"))
+        moved = self.admin("range", "move-replica", "--key", "a", "--from", f"db{first}", "--to",
+                           f"db{spare}")
         self.assertIn(f"node db{spare}", moved)
         self.assertNotRegex(moved, r"node \d")
-        wait_until("the move's operator has ended", lambda: self.c.admin("operators", "list")["total"] == 0)
+        wait_until("the move's operator has ended",
+                   lambda: self.c.admin("operators", "list")["total"] == 0)
         self.admin("operators", "add", "lead", "--key", "a", "--to", f"db{third}")
         self.assertIn(f"on node db{third}: voter, leads", self.admin("range", "show", "--key", "a"))
         self.admin("schedulers", "resume", "drain")
@@ -93,7 +101,8 @@ class ByKeyAndName(unittest.TestCase):
 
     def test_a_server_is_asked_by_its_name(self):
         address = self.c.admin("nodes", "db3")["nodes"][0]["address"]
-        self.assertEqual([node["address"] for node in self.c.admin("status", "--node", f"db3,{address}")["nodes"]],
+        self.assertEqual([node["address"] for node in self.c.admin("status", "--node",
+                                                                   f"db3,{address}")["nodes"]],
                          [address] * 2)
         self.assertIn("range_turns_total", self.admin("metrics", "--node", "db3"))
         self.admin("activity", "--server", "db3")

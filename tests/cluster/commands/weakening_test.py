@@ -53,11 +53,14 @@ class Weakening(unittest.TestCase):
                               *self.placement])
         rule, = json.loads(out)["rules"]
         self.assertEqual((code, rule["replicas"], rule["replicas_in"]), (0, 3, ""))
-        for words in ('was: ["a/", "a0"): 5 replicas, all in region=eu\nnow: ["a/", "a0"): 3 replicas\n',
+        for words in ('was: ["a/", "a0"): 5 replicas, all in region=eu\n'
+                      'now: ["a/", "a0"): 3 replicas\n',
                       "from 5 replicas to 3", "may leave region=eu", "--keep"):
             self.assertIn(words, err)
-        self.assertEqual(self.admin("rules", "set", "--prefix", "a/", "--replicas", 5, "--json"), "")
-        self.assertIn("from 5 replicas to 1", self.admin("rules", "set", "--prefix", "a/", "--replicas", 0))
+        self.assertEqual(self.admin("rules", "set", "--prefix", "a/", "--replicas", 5, "--json"),
+                         "")
+        self.assertIn("from 5 replicas to 1",
+                      self.admin("rules", "set", "--prefix", "a/", "--replicas", 0))
         self.assertIn("the node's zone", self.admin("node", "label", 1, "region=eu"))
         self.assertIn("share a region", self.admin("settings", "set", "levels", "zone,host"))
 
@@ -66,7 +69,8 @@ class Weakening(unittest.TestCase):
         for words in (["rules", "set", "--prefix", "a/", "--replicas", 0],
                       ["node", "label", 1, "zone=a"], ["settings", "set", "levels", "zone,host"]):
             with self.at_terminal(*words) as terminal:
-                self.assertRegex(terminal.expect("[y/N]"), "(?s)was: .*will be: .*WARNING: .*region")
+                self.assertRegex(terminal.expect("[y/N]"),
+                                 "(?s)was: .*will be: .*WARNING: .*region")
                 terminal.type("\n")
                 self.assertEqual(terminal.finish()[0], 1)
         self.assertEqual((len(self.rules()), self.labels()), (1, "region=eu,zone=a"))
@@ -90,18 +94,21 @@ class Weakening(unittest.TestCase):
         self.admin("rules", "set", "--prefix", "é\\", "--replicas", 5, "--replicas-in", "region=eu",
                    "--spread-over", "zone")
         before, = self.rules()
-        self.assertNotIn("WARNING", self.admin("rules", "set", "--start", "é\\", "--keep", "--leader-in", "zone=a"))
+        self.assertNotIn("WARNING", self.admin("rules", "set", "--start", "é\\", "--keep",
+                                               "--leader-in", "zone=a"))
         self.admin("rules", "set", "--start", "é\\", "--keep", "--spread-over", "")
         self.assertEqual(self.rules(), [{**before, "leader_in": "zone=a", "spread_over": ""}])
 
         self.admin("node", "label", 1, "--keep", "rack=7,zone-")
         self.assertEqual(self.labels(), "region=eu,rack=7")
-        self.assertIn("now: region,zone,host\n", self.admin("settings", "set", "levels", "--keep", "rack-"))
+        self.assertIn("now: region,zone,host\n",
+                      self.admin("settings", "set", "levels", "--keep", "rack-"))
         self.admin("settings", "set", "moves", "--keep", 3, code=2)
 
         self.admin("schedulers", "resume", "all")
         self.admin("schedulers", "pause", "hot", "--for", "1h")
-        self.assertEqual(self.c.admin("settings", "set", "paused", "--keep", "merge")["settings"][0]["value"],
+        self.assertEqual(self.c.admin("settings", "set", "paused", "--keep",
+                                      "merge")["settings"][0]["value"],
                          "hot,merge")
         self.assertIn("now: merge\n", self.admin("settings", "set", "paused", "--keep", "hot-"))
         self.assertIn("also resumes merge", self.admin("settings", "set", "paused", "hot"))
@@ -110,13 +117,15 @@ class Weakening(unittest.TestCase):
         self.admin("user", "limit", "ada", "--requests-per-s", 10, "--bytes-per-s", 20)
         user, = self.c.admin("user", "limit", "ada", "--keep", "--requests-per-s", 11)["users"]
         self.assertEqual((user["requests_per_s"], user["bytes_per_s"]), (11, 20))
-        self.assertIn("loses the limit of 20 bytes/s", self.admin("user", "limit", "ada", "--requests-per-s", 12))
+        self.assertIn("loses the limit of 20 bytes/s",
+                      self.admin("user", "limit", "ada", "--requests-per-s", 12))
 
     def test_changes_of_different_parts_at_once_do_not_undo_each_other(self):
         with concurrent.futures.ThreadPoolExecutor(12) as pool:
             for value in "xyz":
                 labels = {f"k{number}={value}" for number in range(12)}
-                list(pool.map(lambda label: self.admin("node", "label", 1, "--keep", label), labels))
+                list(pool.map(lambda label: self.admin("node", "label", 1, "--keep", label),
+                              labels))
                 self.assertEqual(set(self.labels().split(",")), labels | {"region=eu", "zone=a"})
 
 
