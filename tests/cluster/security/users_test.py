@@ -30,7 +30,8 @@ AUDITED_AS = {"ACCESS_CHANGE": "unknown", "AUDIT_RULES": "audit list",
               "NONE": "unknown", "OPERATOR_ADD": "operators add",
               "OPERATOR_CANCEL": "operators cancel", "ROLES": "role list", "RULE_SET": "rules set",
               "SCHEDULER_SET": "schedulers set", "SETTING_SET": "settings set", "USERS": "user list",
-              "UPGRADE_FINALIZE": "upgrade finalize"}
+              "UPGRADE_FINALIZE": "upgrade finalize", "ISOLATE": "isolate",
+              "UNISOLATE": "unisolate", "NODE_WEIGHT": "node weight"}
 
 c = None
 
