@@ -44,35 +44,44 @@ static int leader_columns(const struct top_heat_map *heat_map, size_t shown) {
     return (int)columns;
 }
 
+static void print_place(const struct top_heat_map *heat_map, const struct top_key *key,
+                        int leader_width, struct buf *out) {
+    const double per_s = top_key_per_s(heat_map, key);
+    struct buf text = {0};
+    if (key->range.known)
+        buf_printf(&text, "%" PRIu64, key->range.value);
+    else
+        buf_printf(&text, "-");
+    buf_printf(out, "%8.*f %6s ", per_s < 9.95, per_s, buf_text(&text));
+    buf_clear(&text);
+    buf_printf(&text, "%-*s ", leader_width, leader_of(key).text);
+    top_append_text(out, buf_text(&text));
+    buf_done(&text);
+}
+
 void top_print_keys(const struct top_heat_map *heat_map, struct top_key_list list,
                     struct buf *out) {
     const size_t shown = min_u64(heat_map->hottest_count, list.keys_max);
     if (heat_map->operations == 0 || shown == 0) return;
     const int columns = leader_columns(heat_map, shown);
-    struct buf text = {0};
-    buf_printf(&text, "SHARE %8s  RANGE %-*s MOST %s KEYS%s, LAST %" PRIu64 " S",
-               list.reads ? "READS/S" : "WRITES/S", columns, "LEADER",
-               list.reads ? "READ" : "WRITTEN", heat_map->restricted ? " THAT YOU MAY READ" : "",
+    struct buf heading = {0};
+    buf_printf(&heading, "SHARE ");
+    if (!list.brief)
+        buf_printf(&heading, "%8s  RANGE %-*s ", list.reads ? "READS/S" : "WRITES/S", columns,
+                   "LEADER");
+    buf_printf(&heading, "MOST %s KEYS%s, LAST %" PRIu64 " S", list.reads ? "READ" : "WRITTEN",
+               heat_map->restricted ? " THAT YOU MAY READ" : "",
                (top_keys_coverage(heat_map).ms + 500) / 1000);
-    top_print_heading(out, list.colour, buf_text(&text));
+    top_print_heading(out, list.colour, buf_text(&heading));
+    buf_done(&heading);
     for (size_t i = 0; i < shown; i++) {
         const struct top_key *key = &heat_map->hottest[i];
-        const double per_s = top_key_per_s(heat_map, key);
-        buf_clear(&text);
-        if (key->range.known)
-            buf_printf(&text, "%" PRIu64, key->range.value);
-        else
-            buf_printf(&text, "-");
-        buf_printf(out, "%4.0f%% %8.*f %6s ", 100 * top_key_share(heat_map, key), per_s < 9.95,
-                   per_s, buf_text(&text));
-        buf_clear(&text);
-        buf_printf(&text, "%-*s ", columns, leader_of(key).text);
-        top_append_text(out, buf_text(&text));
+        buf_printf(out, "%4.0f%% ", 100 * top_key_share(heat_map, key));
+        if (!list.brief) print_place(heat_map, key, columns, out);
         top_append_key(out, key->key);
-        if (key->isolated) buf_printf(out, " (isolated)");
-        if (key->ranges > 1)
+        if (!list.brief && key->isolated) buf_printf(out, " (isolated)");
+        if (!list.brief && key->ranges > 1)
             buf_printf(out, " (the busiest of its %" PRIu64 " ranges)", key->ranges);
         buf_printf(out, "\n");
     }
-    buf_done(&text);
 }

@@ -55,6 +55,7 @@ double top_key_per_s(const struct top_heat_map *heat_map, const struct top_key *
 double top_key_share(const struct top_heat_map *heat_map, const struct top_key *key); /* 0 to 1 */
 
 struct top_key_list {
+    bool brief; /* only the share and the key, in the lines that scripts read from `top --once` */
     uint32_t keys_max;
     bool reads; /* the heat map is of reads */
     bool colour;

@@ -291,7 +291,8 @@ void top_print_frame(const struct top_figures *figures, struct top_style style, 
     const struct frame frame = {out, style, &figures->overview};
     print_overview(&frame, &figures->overview);
     if (figures->nodes.known) print_nodes(&frame, &figures->nodes);
-    top_print_keys(&figures->heat_map,
-                   (struct top_key_list){.keys_max = KEYS_SHOWN, .colour = style.colour}, out);
+    top_print_keys(
+        &figures->heat_map,
+        (struct top_key_list){.keys_max = KEYS_SHOWN, .brief = true, .colour = style.colour}, out);
     if (figures->ranges.known) print_ranges(&frame, &figures->ranges);
 }

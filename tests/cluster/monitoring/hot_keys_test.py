@@ -65,8 +65,8 @@ class HotKeys(unittest.TestCase):
         first = c.admin("hot")["keys"]["writes"][0]
         fields = "key", "range", "ranges", "leader_node", "leader_name"
         self.assertEqual([first[name] for name in fields], [HOT_KEY, range_id, 1, 2, "db2"])
-        for command in ["admin", "hot"], ["top"]:
-            self.assertRegex(text(*command), rf"\n +\d+% +[\d.]+ +{range_id} db2 +{HOT_KEY}\n")
+        self.assertRegex(text("admin", "hot"), rf"\n +\d+% +[\d.]+ +{range_id} db2 +{HOT_KEY}\n")
+        self.assertRegex(text("top"), rf"\n +\d+% {HOT_KEY}\n")
         wait_keys("db2 has it", lambda keys: HOT_KEY in [one["key"] for one in keys["writes"]],
                   "--leader", "db2")
         self.assertNotIn(HOT_KEY, text("admin", "hot", "--leader", "db1"))

@@ -18,13 +18,14 @@ def refusal(c, *words):
 
 
 def range_of(status, key):
-    return next(r for r in status["ranges"] if r["start"] <= key and (not r["end"] or key < r["end"]))
+    return next(r for r in status["ranges"] if not r["end"] or key < r["end"])
 
 
 def is_alone(status):
     hot = range_of(status, HOT)
     led = [r for r in status["ranges"] if r["leader_node"] == hot["leader_node"]]
-    return (hot["start"], hot["end"]) == (HOT, "issuer/MUNI-770") and hot["leader_node"] and led == [hot]
+    is_split_off = (hot["start"], hot["end"]) == (HOT, "issuer/MUNI-770")
+    return is_split_off and hot["leader_node"] and led == [hot]
 
 
 def isolate(c):
@@ -38,16 +39,16 @@ def isolate(c):
 
 
 def follow_the_rule(c):
-    c.admin("rules", "set", "--start", HOT[:-2], "--end", "issuer/MUNI-78", "--replicas", "1", "--force")
+    c.admin("rules", "set", "--prefix", HOT[:-2], "--replicas", "1", "--force")
 
     def follows(status):
-        outside = len(range_of(status, "issuer/MUNI-78")["nodes"])
+        outside = len(range_of(status, "issuer/MUNI-8")["nodes"])
         assert outside >= 3, f"the keys after the rule have {outside} replicas"
         return len(range_of(status, HOT)["nodes"]) == 1 and is_alone(status)
     c.wait_status("the prefix has the rule's one replica", follows)
-    c.admin("rules", "set", "--start", HOT[:-2], "--replicas", "0")
-    c.wait_status("it has three again", lambda s: s["healthy"] and not s["operators"] and is_alone(s)
-                  and all(r["roles"] == ["voter"] * 3 for r in s["ranges"]))
+    c.admin("rules", "set", "--prefix", HOT[:-2], "--replicas", "0")
+    c.wait_status("it has three again", lambda s: s["healthy"] and not s["operators"]
+                  and is_alone(s) and all(r["roles"] == ["voter"] * 3 for r in s["ranges"]))
 
 
 def lose_its_node_and_placement(c):
@@ -65,7 +66,8 @@ def run_out_of_nodes(c):
     others = [f"other/{number}/" for number in range(len(c.nodes) - 1)]
     for prefix in others:
         c.admin("isolate", "--prefix", prefix)
-    wait_until("the last prefix has no node", lambda: c.admin("rules", "get")["isolated"][-1]["state"] == "unmet")
+    wait_until("the last prefix has no node",
+               lambda: c.admin("rules", "get")["isolated"][-1]["state"] == "unmet")
     c.wait_status("the status notes it, and is healthy", lambda s: s["healthy"] and any(
         "too few nodes" in note["what"] for note in s["advice"]))
     for prefix in HOT, *others:
@@ -76,9 +78,11 @@ def run_out_of_nodes(c):
 def weigh(c):
     assert "0.01 to 100" in refusal(c, "node", "weight", "1", "0")
     assert c.admin("node", "weight", "1", "0.01")["nodes"][0]["weight"] == 0.01
-    c.wait_status("node 1 leads nothing", lambda s: s["nodes"][0]["leaders"] == 0 and not s["operators"])
+    c.wait_status("node 1 leads nothing",
+                  lambda s: s["nodes"][0]["leaders"] == 0 and not s["operators"])
     assert c.admin("node", "weight", "1", "auto")["nodes"][0]["weight"] is None
-    c.wait_status("all nodes lead", lambda s: all(n["leaders"] and n["processors"] for n in s["nodes"]))
+    c.wait_status("all nodes lead",
+                  lambda s: all(n["leaders"] and n["processors"] for n in s["nodes"]))
 
 
 def main():
