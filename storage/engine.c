@@ -2,6 +2,8 @@
 #include "storage/engine.h"
 
 #include "base/assert.h"
+#include "base/clock.h"
+#include "base/numbers.h"
 #include "storage/engine_impl.h"
 #include "storage/limits.h"
 
@@ -257,7 +259,9 @@ uint32_t storage_backlog_percent(const struct storage_engine *engine) {
 
 uint32_t storage_probe_reads(struct storage_engine *engine) {
     atomic_store(&engine->read_probe_wanted, true);
-    return atomic_load(&engine->read_probe_us);
+    const uint64_t began_us = atomic_load(&engine->read_probe_began_us);
+    const uint64_t age_us = began_us ? clock_monotonic_us(clock_system()) - began_us : 0;
+    return (uint32_t)min_u64(max_u64(age_us, atomic_load(&engine->read_probe_us)), UINT32_MAX);
 }
 
 uint64_t storage_synced_sequence(const struct storage_engine *engine) {

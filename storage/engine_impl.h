@@ -20,6 +20,7 @@ struct storage_engine {
     _Atomic uint32_t backlog_percent;       /* written by the engine */
     _Atomic uint32_t read_probe_us;         /* likewise, */
     _Atomic bool read_probe_wanted;         /* after it has cleared this */
+    _Atomic uint64_t read_probe_began_us;   /* of the probe under way; 0: none is */
 };
 
 struct storage_batch {

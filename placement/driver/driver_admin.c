@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/config/quantity.h"
 #include "placement/driver/unchanged.h"
+#include "placement/plan/view.h"
 #include "placement/report/admin_access.h"
 #include "placement/report/admin_print.h"
 #include "placement/report/admin_ranges.h"
@@ -538,6 +539,12 @@ static bool is_kind(const struct placement_admin_request *request, const char *k
     return slice_equal(request->key, slice_from_text(kind));
 }
 
+/* An operator with such a target would end at once, after it has displaced a repair. */
+static bool is_lost(const struct plan_view *view, uint64_t node_id) {
+    const uint32_t node = plan_node_index(view, node_id);
+    return node != PLAN_NOWHERE && plan_is_lost(view, &view->nodes[node]);
+}
+
 /* 0: `driver->text` says why there are none. */
 static uint32_t steps_of(struct placement_driver *driver, const struct plan_range *range,
                          const struct placement_admin_request *request,
@@ -553,6 +560,9 @@ static uint32_t steps_of(struct placement_driver *driver, const struct plan_rang
     }
     if (target && target->state == PLACEMENT_NODE_REMOVING)
         buf_printf(&driver->text, "node %" PRIu64 " is being removed: undrain it first", to);
+    else if (is_lost(&driver->planning.survey.view, to))
+        buf_printf(&driver->text,
+                   "node %" PRIu64 " is lost: start it first, or choose another node", to);
     else if (request->value.len > PLACEMENT_KEY_BYTES_MAX)
         buf_printf(&driver->text, "a key may have at most %u bytes", PLACEMENT_KEY_BYTES_MAX);
     else if (is_kind(request, "move") && to != from)

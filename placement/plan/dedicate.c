@@ -15,6 +15,12 @@ static bool may_dedicate(const struct plan_round *round, uint32_t range, uint32_
            plan_rule_lets_lead(round, range, node);
 }
 
+static bool can_be_led(const struct plan_round *round, uint32_t range) {
+    for (uint32_t node = 0; node < round->view->node_count; node++)
+        if (may_dedicate(round, range, node)) return true;
+    return false;
+}
+
 /* `range` is the prefix's first. `*spare`: how many more nodes may be dedicated. */
 static void choose_node(struct plan_round *round, uint32_t range, uint32_t *spare) {
     const uint32_t prefix = round->view->ranges[range].isolated;
@@ -28,6 +34,9 @@ static void choose_node(struct plan_round *round, uint32_t range, uint32_t *spar
         round->dedicated_nodes[prefix] = node;
         round->tallies[node].dedicated = prefix;
         --*spare;
+    } else if (!can_be_led(round, range)) {
+        progress->obstacle = PLAN_ISOLATED_NO_PLACE;
+        progress->stuck_range_id = progress->range_id;
     }
 }
 

@@ -90,7 +90,9 @@ static bool is_evidence(const struct cohort *cohort, const struct plan_fitness *
     const uint32_t work = fitness->work[ailment];
     if (symptom < bounds[ailment].least) return false;
     if (ailment == PLAN_SLOW_READS && fitness->disk_wait_us < bounds[ailment].least) return false;
-    return stands_out(cohort, ailment, symptom, work > bounds[ailment].light_work ? work / 2 : 0);
+    /* The followers of a hot range apply all its writes, and so may use half its leader's CPU. */
+    const uint32_t comparable = ailment == PLAN_SLOW_SERVICE ? work - (work / 10) : work / 2;
+    return stands_out(cohort, ailment, symptom, work > bounds[ailment].light_work ? comparable : 0);
 }
 
 static bool still_ails(const struct cohort *cohort, const struct plan_fitness *fitness) {

@@ -3,8 +3,8 @@
  * 1. A node is full when it says so. It refuses writes by the same word, so the two agree.
  * 2. Any other symptom counts only if it is bad in itself, and far worse than the median of the
  *    living nodes. If all are equally bad, none is unfit.
- * 3. Where work can cause the symptom, the median is of the nodes that do at least half as much of
- *    that work. So a node that is merely the busiest is compared with nobody.
+ * 3. Where work can cause the symptom, the median is of the nodes that do about as much of that
+ *    work. So a node that is merely the busiest is compared with nobody.
  * 4. A symptom has to last before it condemns, and to be absent for longer before the node is
  *    acquitted. That time doubles with each relapse.
  * 5. An unfit node has few clients. So every symptom is one that a follower has too, and a milder

@@ -74,10 +74,13 @@ bool plan_range_free_if_urgent(struct plan_round *round, uint32_t range, uint64_
     return false;
 }
 
-bool plan_range_healthy(const struct plan_round *round, uint32_t range) {
+bool plan_range_movable(const struct plan_round *round, uint32_t range) {
     const struct plan_range *row = &round->view->ranges[range];
-    return row->border.len == 0 && plan_live_voters(round, range) == row->replica_count &&
-           plan_range_free(round, range);
+    return plan_live_voters(round, range) == row->replica_count && plan_range_free(round, range);
+}
+
+bool plan_range_healthy(const struct plan_round *round, uint32_t range) {
+    return round->view->ranges[range].border.len == 0 && plan_range_movable(round, range);
 }
 
 double plan_hot_key_load(const struct plan_round *round, uint32_t range) {

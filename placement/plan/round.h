@@ -70,6 +70,8 @@ bool plan_range_free(const struct plan_round *round, uint32_t range);
 bool plan_range_free_if_urgent(struct plan_round *round, uint32_t range, uint64_t node_id);
 /* Free, under one rule, and every replica of it is a voter on a node that answers. */
 bool plan_range_healthy(const struct plan_round *round, uint32_t range);
+/* The same under any number of rules. */
+bool plan_range_movable(const struct plan_round *round, uint32_t range);
 bool plan_node_answers(const struct plan_round *round, uint32_t node); /* PLAN_NOWHERE: no */
 uint32_t plan_live_voters(const struct plan_round *round, uint32_t range);
 /* The node that leads the range once its operator has ended. */

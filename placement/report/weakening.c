@@ -108,9 +108,47 @@ static bool keeps_replicas(const struct placement_rule *was, const struct placem
            (was->followers_only || keeps_leader_in(will_be, was->replicas_in));
 }
 
+static bool is_in_use(const struct placement_layout *layout, struct slice level) {
+    for (size_t i = 0; i < layout->node_count; i++)
+        if (placement_label(layout->labels[i], level).len > 0) return true;
+    return slice_equal(level, SLICE_LITERAL("host"));
+}
+
+/* Whether the nodes have so many different values of the level. */
+static bool has_places(const struct placement_layout *layout, struct slice level, uint32_t count) {
+    struct slice seen[PLACEMENT_REPLICAS_MAX];
+    uint32_t found = 0;
+    for (size_t i = 0; i < layout->node_count && found < count && found < PLACEMENT_REPLICAS_MAX;
+         i++) {
+        const struct slice value = placement_label(layout->labels[i], level);
+        bool is_new = value.len > 0;
+        for (uint32_t j = 0; is_new && j < found; j++)
+            is_new = !slice_equal(seen[j], value);
+        if (is_new) seen[found++] = value;
+    }
+    return found == count;
+}
+
+/* The level that replicas may share under the new rule, but not under the old; empty: none. A rule
+ * that names no level spreads over all. */
+static struct slice level_given_up(const struct placement_layout *layout,
+                                   const struct placement_rule *was,
+                                   const struct placement_rule *will_be) {
+    if (was->spread_over.len > 0)
+        return is_wider(layout->levels, will_be->spread_over, was->spread_over) ? was->spread_over
+                                                                                : SLICE_EMPTY;
+    if (has_places(layout, will_be->spread_over, will_be->replicas)) return SLICE_EMPTY;
+    for (struct slice rest = layout->levels; rest.len > 0;) {
+        const struct slice level = slice_next_item(&rest);
+        if (is_wider(layout->levels, will_be->spread_over, level) && is_in_use(layout, level))
+            return level;
+    }
+    return SLICE_EMPTY;
+}
+
 /* The keys of `span` pass from one rule to another. */
-static void weigh_span(struct slice levels, struct span span, const struct placement_rule *was,
-                       const struct placement_rule *will_be,
+static void weigh_span(const struct placement_layout *layout, struct span span,
+                       const struct placement_rule *was, const struct placement_rule *will_be,
                        struct placement_weakening *weakening) {
     if (will_be->replicas < was->replicas)
         buf_printf(endanger(weakening, "the keys", span), " go from %u replicas to %u\n",
@@ -121,12 +159,10 @@ static void weigh_span(struct slice levels, struct span span, const struct place
     if (was->leader_in.len > 0 && !keeps_leader_in(will_be, was->leader_in))
         buf_printf(endanger(weakening, "the leaders of the keys", span), " may leave %.*s\n",
                    TEXT(was->leader_in));
-    if (was->spread_over.len > 0 && will_be->spread_over.len == 0)
-        buf_printf(endanger(weakening, "no rule asks any longer to spread the keys", span),
-                   " over %.*s\n", TEXT(was->spread_over));
-    else if (is_wider(levels, will_be->spread_over, was->spread_over))
+    const struct slice level = level_given_up(layout, was, will_be);
+    if (level.len > 0)
         buf_printf(endanger(weakening, "replicas of the keys", span), " may share a %.*s\n",
-                   TEXT(was->spread_over));
+                   TEXT(level));
 }
 
 static bool is_refused(const struct placement_layout *layout, const struct placement_rule *rule) {
@@ -147,24 +183,22 @@ void placement_weigh_rule(const struct placement_layout *layout, const struct pl
                           struct placement_weakening *weakening) {
     const struct placement_rule none = {.replicas = layout->replication_factor};
     const struct placement_rule *old = placement_layout_rule_at(layout, rule->start);
-    const struct slice levels = layout->levels;
     if (is_refused(layout, rule)) return;
     if (rule->replicas == 0) {
-        weigh_span(levels, span_of(old), old, &none, weakening);
+        weigh_span(layout, span_of(old), old, &none, weakening);
         return;
     }
     if (!old) {
-        weigh_span(levels, span_of(rule), &none, rule, weakening);
+        weigh_span(layout, span_of(rule), &none, rule, weakening);
         return;
     }
-    weigh_span(levels, span_of(ends_earlier(rule, old) ? rule : old), old, rule, weakening);
+    weigh_span(layout, span_of(ends_earlier(rule, old) ? rule : old), old, rule, weakening);
     if (ends_earlier(rule, old))
-        weigh_span(levels, (struct span){rule->end, old->end}, old, &none, weakening);
+        weigh_span(layout, (struct span){rule->end, old->end}, old, &none, weakening);
     if (ends_earlier(old, rule))
-        weigh_span(levels, (struct span){old->end, rule->end}, &none, rule, weakening);
+        weigh_span(layout, (struct span){old->end, rule->end}, &none, rule, weakening);
     weakening->drops_a_part = is_dropped(old->replicas_in, rule->replicas_in) ||
-                              is_dropped(old->leader_in, rule->leader_in) ||
-                              is_dropped(old->spread_over, rule->spread_over);
+                              is_dropped(old->leader_in, rule->leader_in);
 }
 
 /* ---- labels ---- */
@@ -224,12 +258,6 @@ static bool names_level(const struct placement_rule *rule, struct slice level) {
 }
 
 /* A node without the label `host` is on the host of its address. */
-static bool is_in_use(const struct placement_layout *layout, struct slice level) {
-    for (size_t i = 0; i < layout->node_count; i++)
-        if (placement_label(layout->labels[i], level).len > 0) return true;
-    return slice_equal(level, SLICE_LITERAL("host"));
-}
-
 static void weigh_lost_level(const struct placement_layout *layout, struct slice level,
                              struct placement_weakening *weakening) {
     weakening->drops_a_part = true;

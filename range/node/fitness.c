@@ -16,6 +16,7 @@
 
 #define SECOND_US UINT64_C(1000000)
 #define WINDOW_BITS ((1u << RANGE_LINK_WINDOW_S) - 1)
+#define HUNG_READ_US 1000000U
 #define SERVICE_WINDOW_US 900000U /* at least; a little less than between two heartbeats */
 #define LINKS_KEPT_MAX 4096u
 /* Less than TCP waits before it repeats a packet (rpc/replaced_functions/connect.c). */
@@ -126,6 +127,10 @@ static struct service_symptoms measure_service(const struct range_store *store, 
         .disk_wait_us = (uint32_t)min_u64(atomic_exchange(&fitness->disk_wait_us, 0), UINT32_MAX),
         .probe_us = storage_probe_reads(store->engine),
         .delay_us = take_least_delay_us(store)};
+    /* The wait of a client is noted when its read returns, which a read that hangs never does. */
+    if (fitness->service.probe_us >= HUNG_READ_US)
+        fitness->service.disk_wait_us =
+            (uint32_t)max_u64(fitness->service.disk_wait_us, fitness->service.probe_us);
     return fitness->service;
 }
 

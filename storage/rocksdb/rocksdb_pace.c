@@ -158,14 +158,20 @@ static bool empty_trash(struct storage_rocksdb_pace *pace, struct storage_trash 
     return rest(pace, left_us);
 }
 
+/* A read that hangs shows by its age. */
+static void probe_reads(struct storage_rocksdb *engine) {
+    atomic_store(&engine->base.read_probe_began_us, clock_monotonic_us(clock_system()));
+    atomic_store(&engine->base.read_probe_us, storage_read_probe(engine->directory));
+    atomic_store(&engine->base.read_probe_began_us, 0);
+}
+
 static void *run(void *ctx) {
     struct storage_rocksdb *engine = ctx;
     struct storage_rocksdb_pace *pace = &engine->pace;
     struct storage_trash *trash = NULL;
     do {
         storage_rocksdb_synced_persist(engine);
-        if (atomic_exchange(&engine->base.read_probe_wanted, false))
-            atomic_store(&engine->base.read_probe_us, storage_read_probe(engine->directory));
+        if (atomic_exchange(&engine->base.read_probe_wanted, false)) probe_reads(engine);
         bool room = has_room(engine), backlog = publish_backlog(engine);
         atomic_store(&pace->limited, room && !backlog);
         /* Concurrent compactions can overlook what is left (storage/patches/README.md). */

@@ -125,10 +125,17 @@ static int prepare(const void *ctx, struct admin_asker *asker,
     struct placement_layout layout = {0};
     replacement->request.what = PLACEMENT_ADMIN_RULE_SET;
     if (!admin_layout_read_rules(asker, &replacement->arena, &layout) ||
+        !admin_layout_read_labels(asker, &replacement->arena, &layout) ||
         !admin_layout_read_factor(asker, &layout))
         return CMD_FAILED;
     struct placement_rule rule = rule_of(options, &replacement->arena);
     const struct placement_rule *old = placement_layout_rule_at(&layout, rule.start);
+    if (old && options->replacing.keep && options->prefix[0] && !slice_equal(old->end, rule.end)) {
+        common_complain_text(
+            asker->command, "the rule that begins at this prefix has another end, which --keep "
+                            "must not change in passing: name it with --start instead of --prefix");
+        return CMD_FAILED;
+    }
     if (old && options->replacing.keep) placement_amend_rule(&rule, options->named, old);
     rule.replicas = is_auto(options) ? placement_layout_replicas_in(&layout, &rule)
                                      : parse_replicas(options->replicas);

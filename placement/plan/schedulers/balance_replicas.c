@@ -19,7 +19,7 @@ static bool relieve(struct plan_round *round, uint32_t node) {
         uint32_t range = round->seats[i];
         if (largest != PLAN_NOWHERE && view->ranges[range].bytes <= view->ranges[largest].bytes)
             continue;
-        if (plan_range_healthy(round, range)) largest = range;
+        if (plan_range_movable(round, range)) largest = range;
     }
     if (largest == PLAN_NOWHERE) return false;
     struct plan_obstacles obstacles;

@@ -120,6 +120,15 @@ Test(plan_isolate, a_rule_for_leaders_matters_more) {
     expect_no_problem();
 }
 
+Test(plan_isolate, a_rule_for_leaders_that_cannot_be_met_is_an_obstacle) {
+    cluster_begin(&cluster, 3, 6, 3);
+    cluster.rules[0].leader_level = 1;
+    cluster.rules[0].leader_place = 9;
+    isolate(2, 2);
+    settle();
+    cr_assert_eq(progress(1)->obstacle, PLAN_ISOLATED_NO_PLACE);
+}
+
 Test(plan_isolate, a_drain_takes_the_dedicated_node_if_it_has_no_other) {
     cluster_begin(&cluster, 5, 5, 3);
     isolate(3, 3);

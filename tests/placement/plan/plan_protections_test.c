@@ -75,6 +75,15 @@ Test(plan_protections, its_lost_replica_is_replaced_while_it_cannot_be_split) {
     cr_assert(cluster_has(&cluster, 1, 6));
 }
 
+Test(plan_protections, it_leaves_a_full_disk_while_it_cannot_be_split) {
+    begin(4, 1, 3);
+    cluster.ranges[0].border = SLICE_LITERAL("cache0");
+    cluster.view.settings.paused = 1U << PLAN_RULES;
+    cluster_node(&cluster, 3)->ailment = PLAN_FULL;
+    cluster_round(&cluster);
+    cr_assert_eq(scheduler_of(1), PLAN_BALANCE_REPLICAS);
+}
+
 Test(plan_protections, a_removal_ends_when_a_new_rule_needs_the_replica) {
     begin(5, 1, 5);
     give_rule(1, 3);

@@ -53,11 +53,24 @@ Test(placement_weakening, a_location_is_left_unless_the_new_rule_implies_it) {
     expect_rule(led, followers, "the leaders of the keys [\"b\", \"d\") may leave zone=a\n");
     expect_rule(led, all, "");
     expect_rule(followers, followers, "");
-    expect_rule(racks, all,
-                "no rule asks any longer to spread the keys [\"b\", \"d\") over rack\n");
+    expect_rule(racks, all, "");
+    expect_rule(RULE("b", "d", 3), racks, "replicas of the keys [\"b\", \"d\") may share a host\n");
     expect_rule(racks, RULE("b", "d", 3, .spread_over = S("zone")),
                 "replicas of the keys [\"b\", \"d\") may share a rack\n");
     expect_rule(racks, RULE("b", "d", 3, .spread_over = S("host")), "");
+}
+
+Test(placement_weakening, a_level_with_a_place_for_each_replica_gives_up_no_narrower_one) {
+    const struct slice labels[] = {S("zone=a,rack=1"), S("zone=b,rack=1"), S("zone=c,rack=1")};
+    const struct placement_rule rule = RULE("b", "d", 3, .spread_over = S("zone"));
+    struct placement_layout layout = {.replication_factor = 3, .levels = LEVELS, .labels = labels};
+    for (layout.node_count = 2; layout.node_count <= 3; layout.node_count++) {
+        struct placement_weakening weakening = {0};
+        placement_weigh_rule(&layout, &rule, &weakening);
+        expect_take(&weakening, layout.node_count == 3
+                                    ? ""
+                                    : "replicas of the keys [\"b\", \"d\") may share a rack\n");
+    }
 }
 
 Test(placement_weakening, a_rule_that_will_be_refused_weakens_nothing) {
