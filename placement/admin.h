@@ -34,6 +34,9 @@ enum placement_admin_what {
     PLACEMENT_ADMIN_UNISOLATE = 14, /* likewise */
     /* `node`; `value` is a decimal number, or auto. The answer is the node's. */
     PLACEMENT_ADMIN_NODE_WEIGHT = 15,
+    /* `rule` for some keys of another, which goes on for the rest. `if_unchanged` is of that one.
+     */
+    PLACEMENT_ADMIN_RULE_WITHIN = 16,
     PLACEMENT_ADMIN_RANGES = 20, /* one page, from the key `start` on */
     PLACEMENT_ADMIN_BACKUP = 12, /* the answer: {backup: backup.h, in hexadecimal} */
     /* `key`: only that one. `start`: one page, of the names after it; if more follow, the

@@ -62,6 +62,7 @@ placement_sources = files(
   'service/rounds.c',
   'service/status.c',
   'service/timestamps.c',
+  'service/unfit.c',
   'service/writers.c',
   'state/answers.c',
   'state/backup.c',

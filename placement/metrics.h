@@ -8,10 +8,10 @@
     X(placement_timestamps_total, COUNTER, "timestamps", "timestamps handed out")                  \
     X(placement_timestamp_requests_total, COUNTER, "requests", "requests for timestamps answered") \
     X(placement_timestamp_waits_total, COUNTER, "requests",                                        \
-      "timestamp requests that waited for the persisted bound, the lease or the clock") \
-    X(placement_timestamp_throttled_us_total, COUNTER, "us", \
-      "time in which timestamp requests waited for the clock, because demand exceeded its rate") \
-    X(placement_timestamp_lead_ms, GAUGE, "ms", "how far timestamps are ahead of the wall clock") \
+      "timestamp requests that waited for the persisted bound, the lease or the clock")            \
+    X(placement_timestamp_throttled_us_total, COUNTER, "us",                                       \
+      "time in which timestamp requests waited for the clock, because demand exceeded its rate")   \
+    X(placement_timestamp_lead_ms, GAUGE, "ms", "how far timestamps are ahead of the wall clock")  \
     X(placement_timestamp_bound, GAUGE, "timestamp", "persisted upper bound of the timestamps")    \
     X(placement_registrations_total, COUNTER, "registrations", "node registrations accepted")      \
     X(placement_refusals_total, COUNTER, "registrations",                                          \

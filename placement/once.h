@@ -20,6 +20,7 @@ static inline bool placement_admin_takes_id(enum placement_admin_what what) {
     case PLACEMENT_ADMIN_SCHEDULER_SET:
     case PLACEMENT_ADMIN_SETTING_SET:
     case PLACEMENT_ADMIN_RULE_SET:
+    case PLACEMENT_ADMIN_RULE_WITHIN:
     case PLACEMENT_ADMIN_ISOLATE:
     case PLACEMENT_ADMIN_UNISOLATE:
     case PLACEMENT_ADMIN_NODE_WEIGHT:

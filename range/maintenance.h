@@ -1,6 +1,6 @@
-/* What `flotilla admin check`, `erase` and `unsafe-recover` ask of one node, leader or not. Every request
- * may be repeated. Those that name a range are answered at once and may come to nothing: who asks
- * looks at what has happened, and asks again.
+/* What `flotilla admin check`, `erase` and `unsafe-recover` ask of one node, leader or not. Every
+ * request may be repeated. Those that name a range are answered at once and may come to nothing:
+ * who asks looks at what has happened, and asks again.
  *
  *   request   kind u8 ‖ range id, check id, node id, floor, span version varints ‖ thaw u8
  *             ‖ start, end: varint length ‖ bytes ‖ [deleted: count u8 ‖ replica id varint*]

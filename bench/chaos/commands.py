@@ -48,6 +48,7 @@ EXCUSED = {
     "It only decides where replicas go. `replace_node` moves all of a node's, and forgets it.":
         names("""admin range scatter|add-replica|remove-replica, admin operators add|cancel,
                  admin rules set, admin node forget"""),
+    "It only decides which nodes lead.": names("admin isolate|unisolate, admin node weight"),
     "It changes only the name under which a node is listed.": names("admin node rename"),
     "The clients here use no leases, locks or interactive transactions.":
         names("lease grant|keep-alive|revoke, lock|elect|txn"),

@@ -64,6 +64,7 @@ static void tell(struct placement_driver *driver, enum placement_admin_what what
         break;
     case PLACEMENT_ADMIN_RULES:
     case PLACEMENT_ADMIN_RULE_SET:
+    case PLACEMENT_ADMIN_RULE_WITHIN:
     case PLACEMENT_ADMIN_ISOLATE:
     case PLACEMENT_ADMIN_UNISOLATE:
         placement_answer_rules(driver, &answer);
@@ -473,7 +474,10 @@ static bool leads_elsewhere(const struct placement_settings *settings,
 
 static void set_rule(const struct admin_call *call) {
     struct placement_driver *driver = call->driver;
-    struct placement_command command = {.kind = PLACEMENT_RULE_SET, .rule = call->request->rule};
+    const bool is_within = call->request->what == PLACEMENT_ADMIN_RULE_WITHIN;
+    struct placement_command command = {.kind =
+                                            is_within ? PLACEMENT_RULE_WITHIN : PLACEMENT_RULE_SET,
+                                        .rule = call->request->rule};
     const struct placement_rule *rule = &command.rule;
     struct placement_settings settings;
     uint32_t level, place;
@@ -482,7 +486,7 @@ static void set_rule(const struct admin_call *call) {
         (rule->end.len && slice_compare(rule->start, rule->end) >= 0))
         buf_printf(&driver->text, "--end must come after --start");
     else if (rule->replicas >= PLACEMENT_REPLICAS_MAX ||
-             (rule->replicas && rule->replicas % 2 == 0))
+             ((rule->replicas || is_within) && rule->replicas % 2 == 0))
         buf_printf(&driver->text, "%u replicas: must be odd, 1 to %u", rule->replicas,
                    PLACEMENT_REPLICAS_MAX - 1);
     else if (rule->replicas_in.len > PLACEMENT_LABELS_BYTES_MAX ||
@@ -719,6 +723,7 @@ void placement_driver_run_admin(struct placement_driver *driver, struct placemen
         set_setting(&call, request->key, request->value);
         return;
     case PLACEMENT_ADMIN_RULE_SET:
+    case PLACEMENT_ADMIN_RULE_WITHIN:
         set_rule(&call);
         return;
     case PLACEMENT_ADMIN_ISOLATE:

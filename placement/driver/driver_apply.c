@@ -112,6 +112,7 @@ static void follow_command(struct placement_driver *driver, const struct placeme
     case PLACEMENT_NODE_SET:
     case PLACEMENT_SETTING_SET:
     case PLACEMENT_RULE_SET:
+    case PLACEMENT_RULE_WITHIN:
     case PLACEMENT_ISOLATE:
         driver->planning.outdated = true;
         return;

@@ -21,6 +21,9 @@ static uint64_t fingerprint_of(const struct placement_state *state,
                                const struct placement_admin_request *request) {
     if (request->what == PLACEMENT_ADMIN_RULE_SET)
         return fingerprint_of_rule(state, request->rule.start);
+    if (request->what == PLACEMENT_ADMIN_RULE_WITHIN)
+        return placement_fingerprint_rule(
+            placement_options_rule(&state->options, request->rule.start));
     if (request->what == PLACEMENT_ADMIN_NODE_SET)
         return fingerprint_of_labels(state, request->node);
     if (request->what == PLACEMENT_ADMIN_SETTING_SET)
@@ -30,10 +33,14 @@ static uint64_t fingerprint_of(const struct placement_state *state,
     return 0;
 }
 
+static enum placement_admin_what kind_of(enum placement_admin_what what) {
+    return what == PLACEMENT_ADMIN_RULE_WITHIN ? PLACEMENT_ADMIN_RULE_SET : what;
+}
+
 static bool is_under_way(const struct placement_admin_waits *waits,
                          enum placement_admin_what what) {
     for (uint32_t i = 0; i < waits->count; i++)
-        if (waits->items[i].what == what) return true;
+        if (kind_of(waits->items[i].what) == kind_of(what)) return true;
     return false;
 }
 

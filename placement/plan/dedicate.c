@@ -4,11 +4,12 @@
  * moves just to reach a node. After a failover, a drain or a transfer by hand, the new leader's
  * node is the dedicated one, and its other leaders move away.
  *
- * 1. A node is dedicated to one prefix at most. The first in key order has it.
+ * 1. A node is dedicated to one prefix at most. The oldest has it, so a new isolation takes
+ *    nothing from an earlier one.
  * 2. Only a node in service that the range's rule lets lead is dedicated.
  * 3. At least one node in service stays for all other ranges. */
 #include "base/assert.h"
-#include "placement/plan/target.h"
+#include "placement/plan/round.h"
 
 static bool may_dedicate(const struct plan_round *round, uint32_t range, uint32_t node) {
     return node != PLAN_NOWHERE && round->tallies[node].takes && !round->tallies[node].dedicated &&
@@ -24,7 +25,7 @@ static bool can_be_led(const struct plan_round *round, uint32_t range) {
 /* `range` is the prefix's first. `*spare`: how many more nodes may be dedicated. */
 static void choose_node(struct plan_round *round, uint32_t range, uint32_t *spare) {
     const uint32_t prefix = round->view->ranges[range].isolated;
-    const uint32_t node = plan_next_leader(round, range);
+    const uint32_t node = plan_operators_next_leader(round->planner, round->view, range);
     struct plan_isolated *progress = &round->planner->isolated[prefix];
     progress->range_id = round->view->ranges[range].range_id;
     if (*spare == 0) {
@@ -57,12 +58,16 @@ void plan_dedicate(struct plan_round *round) {
         round->dedicated_nodes[prefix] = PLAN_NOWHERE;
         planner->isolated[prefix] = (struct plan_isolated){0};
     }
-    for (uint32_t i = 0; view->isolated_count > 0 && i < view->range_count; i++) {
-        const uint32_t prefix = view->ranges[i].isolated;
-        if (prefix == 0) continue;
-        if (planner->isolated[prefix].range_count++ == 0) choose_node(round, i, &spare);
-        round->held[i] = round->dedicated_nodes[prefix] != PLAN_NOWHERE;
-    }
+    if (view->isolated_count == 0) return;
+    uint32_t first_ranges[PLAN_ISOLATED_MAX + 1] = {0};
+    for (uint32_t i = 0; i < view->range_count; i++)
+        if (planner->isolated[view->ranges[i].isolated].range_count++ == 0)
+            first_ranges[view->ranges[i].isolated] = i;
+    for (uint32_t prefix = 1; prefix <= view->isolated_count; prefix++)
+        if (planner->isolated[prefix].range_count > 0)
+            choose_node(round, first_ranges[prefix], &spare);
+    for (uint32_t i = 0; i < view->range_count; i++)
+        round->held[i] = plan_dedicated_node(round, i) != PLAN_NOWHERE;
 }
 
 const struct plan_isolated *planner_isolated(const struct planner *planner, uint64_t stamp,

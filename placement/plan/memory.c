@@ -42,6 +42,7 @@ void plan_memory_failed(struct plan_memory *memory, const struct plan_operator *
     if (urgent && !resting->urgent) resting->rest_ms = 0;
     resting->urgent = urgent;
     resting->from_node_id = failed->steps[failed->at].from;
+    resting->was_removal = failed->steps[failed->at].to == 0;
     resting->rest_ms = resting->rest_ms ? resting->rest_ms * 2 : PLAN_REST_MS;
     if (resting->rest_ms > PLAN_REST_MS_MAX) resting->rest_ms = PLAN_REST_MS_MAX;
     resting->until_ms = now_ms + resting->rest_ms;

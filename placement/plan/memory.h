@@ -22,6 +22,7 @@ struct plan_resting {
     struct idmap_node by_range;
     uint64_t until_ms, rest_ms;
     uint64_t from_node_id; /* whose replica the failed step was to move; 0: none */
+    bool was_removal;      /* of that replica, without another in its place */
     bool urgent;           /* a repair or a drain has failed; else these two do not wait */
     char why[PLAN_REASON_BYTES_MAX];
 };

@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "placement/plan/planner.h"
+#include "placement/plan/view.h"
 
 const char *plan_scheduler_name(enum plan_scheduler scheduler) {
     static const char *const names[PLAN_SCHEDULERS] = {
@@ -32,6 +33,15 @@ const char *plan_end_name(enum plan_end end) {
 
 struct plan_entry *plan_operators_of(const struct planner *planner, uint64_t range_id) {
     return (struct plan_entry *)idmap_get(&planner->by_range, range_id);
+}
+
+uint32_t plan_operators_next_leader(const struct planner *planner, const struct plan_view *view,
+                                    uint32_t range) {
+    const struct plan_range *row = &view->ranges[range];
+    const struct plan_operator *operator_ = planner_operator(planner, row->range_id);
+    if (!operator_ || operator_->steps[operator_->step_count - 1].kind != PLAN_STEP_LEAD)
+        return row->leader;
+    return plan_node_index(view, operator_->steps[operator_->step_count - 1].to);
 }
 
 /* The first entry whose id is not below `operator_id`; entry_count: none. */

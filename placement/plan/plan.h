@@ -101,7 +101,8 @@ struct plan_range {
     bool begins_at_birth_key;           /* the cluster was born with a boundary at its start */
     bool damaged;                       /* its replicas differ, or one cannot be read */
     uint32_t rule;                      /* index into plan_view.rules */
-    uint32_t isolated;   /* the isolated prefix of its first key, from 1 on in key order; 0: none */
+    uint32_t
+        isolated; /* the isolated prefix of its first key, from 1 on, the oldest first; 0: none */
     struct slice border; /* its first key under another rule or isolated prefix; empty: none */
     uint32_t leader;     /* PLAN_NOWHERE: none known */
     uint32_t replica_count;

@@ -76,6 +76,9 @@ void plan_operators_end(struct planner *planner, struct plan_entry *entry, enum 
                         const char *why);
 struct plan_entry *plan_operators_of(const struct planner *planner, uint64_t range_id);
 struct plan_entry *plan_operators_find(const struct planner *planner, uint64_t operator_id);
+/* The node that leads the range once its operator has ended. */
+uint32_t plan_operators_next_leader(const struct planner *planner, const struct plan_view *view,
+                                    uint32_t range);
 void plan_operators_done(struct planner *planner);
 
 /* ---- problems.c ---- */

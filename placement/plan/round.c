@@ -29,14 +29,6 @@ uint32_t plan_live_voters(const struct plan_round *round, uint32_t range) {
     return live;
 }
 
-uint32_t plan_next_leader(const struct plan_round *round, uint32_t range) {
-    const struct plan_range *row = &round->view->ranges[range];
-    const struct plan_operator *operator_ = planner_operator(round->planner, row->range_id);
-    if (!operator_ || operator_->steps[operator_->step_count - 1].kind != PLAN_STEP_LEAD)
-        return row->leader;
-    return plan_node_index(round->view, operator_->steps[operator_->step_count - 1].to);
-}
-
 static bool is_idle(const struct plan_round *round, uint32_t range) {
     const struct plan_range *row = &round->view->ranges[range];
     if (round->busy[range] || row->leader == PLAN_NOWHERE) return false;
@@ -52,11 +44,16 @@ bool plan_range_free(const struct plan_round *round, uint32_t range) {
 }
 
 /* The replica that could not be moved has gone another way. Unsafe recovery drops the very replicas
- * that repair is replacing, and the leader then refuses a move that has nothing left to move. */
+ * that repair is replacing, and the leader then refuses a move that has nothing left to move. Or a
+ * rule needs the voter that could not be removed. */
 static bool is_overtaken(const struct plan_view *view, uint32_t range,
                          const struct plan_resting *resting) {
-    return resting->from_node_id != 0 &&
-           !plan_replica_at(&view->ranges[range], plan_node_index(view, resting->from_node_id));
+    const struct plan_range *row = &view->ranges[range];
+    if (resting->from_node_id == 0) return false;
+    const struct plan_replica *replica =
+        plan_replica_at(row, plan_node_index(view, resting->from_node_id));
+    return !replica ||
+           (resting->was_removal && replica->role == PLAN_VOTER && !plan_has_surplus(view, row));
 }
 
 bool plan_range_free_if_urgent(struct plan_round *round, uint32_t range, uint64_t node_id) {

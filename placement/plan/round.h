@@ -74,8 +74,12 @@ bool plan_range_healthy(const struct plan_round *round, uint32_t range);
 bool plan_range_movable(const struct plan_round *round, uint32_t range);
 bool plan_node_answers(const struct plan_round *round, uint32_t node); /* PLAN_NOWHERE: no */
 uint32_t plan_live_voters(const struct plan_round *round, uint32_t range);
-/* The node that leads the range once its operator has ended. */
-uint32_t plan_next_leader(const struct plan_round *round, uint32_t range);
+/* Whether the rule wants the range to be led where the node is. */
+static inline bool plan_rule_lets_lead(const struct plan_round *round, uint32_t range,
+                                       uint32_t node) {
+    const struct plan_rule *rule = &round->view->rules[round->view->ranges[range].rule];
+    return plan_is_in(&round->view->nodes[node], rule->leader_level, rule->leader_place);
+}
 
 /* Requests per s of a range that no split can relieve; 0: it is not such a one, or is held. */
 double plan_hot_key_load(const struct plan_round *round, uint32_t range);

@@ -182,12 +182,6 @@ void plan_obstacles_print(const struct plan_obstacles *obstacles,
     if (len == 0) (void)snprintf(text, PLAN_REASON_BYTES_MAX, "there is no other node");
 }
 
-bool plan_rule_lets_lead(const struct plan_round *round, uint32_t range, uint32_t node) {
-    const struct plan_rule *rule = &round->view->rules[round->view->ranges[range].rule];
-    return rule->leader_level == 0 ||
-           round->view->nodes[node].places[rule->leader_level - 1] == rule->leader_place;
-}
-
 bool plan_is_wanted_leader(const struct plan_round *round, uint32_t range, uint32_t node) {
     return plan_rule_lets_lead(round, range, node) && plan_fits_dedication(round, range, node);
 }

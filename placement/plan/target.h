@@ -39,9 +39,7 @@ struct plan_wish {
 uint32_t plan_target_for(struct plan_round *round, const struct plan_wish *wish,
                          struct plan_obstacles *ret_obstacles);
 void plan_obstacles_print(const struct plan_obstacles *obstacles, char text[PLAN_REASON_BYTES_MAX]);
-/* Whether the rule wants the range to be led where the node is. */
-bool plan_rule_lets_lead(const struct plan_round *round, uint32_t range, uint32_t node);
-/* That, and the isolated prefixes agree. */
+/* Whether the range's rule and the isolated prefixes want it to be led by the node. */
 bool plan_is_wanted_leader(const struct plan_round *round, uint32_t range, uint32_t node);
 /* Whether the node's voter may be handed the range, as rules and the node's state go. */
 bool plan_may_lead(const struct plan_round *round, uint32_t range, uint32_t node);

@@ -43,9 +43,8 @@ static void answer_forgotten(const struct placement_node *node, cJSON *nodes, st
     json_add_u64(object, "id", node->node_id);
     json_add_escaped(object, "name", placement_node_name(node));
     json_add_text(object, "state", placement_node_state_name(node->state));
-    buf_printf(lines,
-               "node %" PRIu64 " is forgotten: neither it nor its data directory can rejoin\n",
-               node->node_id);
+    buf_printf(lines, "node %s is forgotten: neither it nor its data directory can rejoin\n",
+               placement_node_word(node->node_id, slice_from_buf(&node->name)).text);
 }
 
 static void answer_skipped(uint64_t node_id, cJSON *nodes, struct buf *lines) {

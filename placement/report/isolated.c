@@ -46,8 +46,9 @@ static void say_obstacle(const struct plan_isolated *progress, struct buf *what,
         return;
     case PLAN_ISOLATED_NO_PLACE:
         buf_printf(what, "no suitable node can take over range %" PRIu64, progress->stuck_range_id);
-        buf_printf(advice, "add a node that the range's rule allows, or check the nodes' "
-                           "locations and free space");
+        buf_printf(advice,
+                   "bring back or add a node that its rule allows: `flotilla admin nodes` shows "
+                   "which are drained or down");
         return;
     case PLAN_ISOLATED_PAUSED:
         buf_printf(what, "the scheduler rules is paused");

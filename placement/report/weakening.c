@@ -50,6 +50,18 @@ const struct placement_rule *placement_layout_rule_at(const struct placement_lay
     return NULL;
 }
 
+const struct placement_rule *placement_layout_rule_around(const struct placement_layout *layout,
+                                                          const struct placement_rule *rule) {
+    for (size_t i = 0; i < layout->rule_count; i++) {
+        const struct placement_rule *other = &layout->rules[i];
+        const int order = slice_compare(other->start, rule->start);
+        if (order <= 0 && overlap(rule, other) && !ends_earlier(other, rule) &&
+            (order < 0 || ends_earlier(rule, other)))
+            return other;
+    }
+    return NULL;
+}
+
 uint32_t placement_layout_replicas_in(const struct placement_layout *layout,
                                       const struct placement_rule *rule) {
     ASSERT_CMP(layout->replication_factor, >, 0);
@@ -199,6 +211,12 @@ void placement_weigh_rule(const struct placement_layout *layout, const struct pl
         weigh_span(layout, (struct span){old->end, rule->end}, &none, rule, weakening);
     weakening->drops_a_part = is_dropped(old->replicas_in, rule->replicas_in) ||
                               is_dropped(old->leader_in, rule->leader_in);
+}
+
+void placement_weigh_rule_within(const struct placement_layout *layout,
+                                 const struct placement_rule *rule,
+                                 struct placement_weakening *weakening) {
+    weigh_span(layout, span_of(rule), placement_layout_rule_around(layout, rule), rule, weakening);
 }
 
 /* ---- labels ---- */

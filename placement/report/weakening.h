@@ -31,6 +31,9 @@ struct placement_text_change {
 /* The rule that begins at this key; NULL: none. */
 const struct placement_rule *placement_layout_rule_at(const struct placement_layout *layout,
                                                       struct slice start);
+/* The rule that covers all keys of `rule`, and more; NULL: none. */
+const struct placement_rule *placement_layout_rule_around(const struct placement_layout *layout,
+                                                          const struct placement_rule *rule);
 /* The most replicas that a key in the span of `rule` is to have today. Always odd. */
 uint32_t placement_layout_replicas_in(const struct placement_layout *layout,
                                       const struct placement_rule *rule);
@@ -41,9 +44,13 @@ void placement_say_rule(const struct placement_rule *rule, struct buf *text);
  * nothing. */
 
 /* `rule` replaces the one at its start, or deletes it with 0 replicas. Reads the layout's rules,
- * factor and levels. */
+ * factor, levels and labels. */
 void placement_weigh_rule(const struct placement_layout *layout, const struct placement_rule *rule,
                           struct placement_weakening *weakening);
+/* `rule` takes its keys from the rule around it. */
+void placement_weigh_rule_within(const struct placement_layout *layout,
+                                 const struct placement_rule *rule,
+                                 struct placement_weakening *weakening);
 /* Of one node. Reads the layout's rules and levels. */
 void placement_weigh_labels(const struct placement_layout *layout,
                             struct placement_text_change labels,

@@ -30,6 +30,7 @@
  *   9: PLAINTEXT    expiry u64 (plaintext.h)
  *   10: ANSWER      result (answers.h); it always has a request id
  *   11: ISOLATE     prefix: varint length ‖ bytes ‖ is isolated u8
+ *   11: RULE_WITHIN rule, with replicas
  *   6 and later: FINALIZE   cluster version varint, the one that has this version of commands
  *
  * Release d9f6cc8c wrote version 1. No release wrote version 2, and it is refused. */
@@ -44,6 +45,7 @@
 #define VERSION_IDS PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_ADMIN_REQUEST_IDS))
 #define VERSION_WEIGHT PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_NODE_WEIGHTS))
 #define VERSION_ISOLATE PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_ISOLATION))
+#define VERSION_WITHIN PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_INNER_RULES))
 #define HAS_REQUEST_ID 0x80U
 
 static bool needs_ledgers(const struct placement_command *command) {
@@ -65,6 +67,7 @@ static uint32_t version_of_body(const struct placement_command *command) {
     if (command->kind == PLACEMENT_RECALL) return VERSION_RECALL;
     if (command->kind == PLACEMENT_PLAINTEXT) return VERSION_PLAINTEXT;
     if (command->kind == PLACEMENT_ISOLATE) return VERSION_ISOLATE;
+    if (command->kind == PLACEMENT_RULE_WITHIN) return VERSION_WITHIN;
     if (command->kind == PLACEMENT_NODE_SET && command->node.field == PLACEMENT_NODE_WEIGHT)
         return VERSION_WEIGHT;
     if (command->kind == PLACEMENT_FINALIZE)
@@ -181,6 +184,7 @@ static void encode_body(struct buf *out, uint32_t version,
         encode_bytes(out, command->setting.value);
         return;
     case PLACEMENT_RULE_SET:
+    case PLACEMENT_RULE_WITHIN:
         placement_rule_encode(out, &command->rule);
         return;
     case PLACEMENT_ISOLATE:
@@ -429,6 +433,10 @@ static void decode_body(struct decoder *in, uint8_t version, struct placement_co
         break;
     case PLACEMENT_RULE_SET:
         placement_rule_decode(in, &command->rule);
+        break;
+    case PLACEMENT_RULE_WITHIN:
+        placement_rule_decode(in, &command->rule);
+        if (version < VERSION_WITHIN || command->rule.replicas == 0) in->failed = true;
         break;
     case PLACEMENT_ISOLATE:
         decode_isolation(in, version, command);

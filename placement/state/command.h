@@ -39,15 +39,16 @@ enum placement_command_kind {
     PLACEMENT_JOIN_TOKEN = 17,
     PLACEMENT_SETTING_SET = 9,
     PLACEMENT_RULE_SET = 10,
-    PLACEMENT_ACCESS = 16,    /* a user or a role changes */
-    PLACEMENT_FINALIZE = 18,  /* the cluster version rises, and older programs are refused */
-    PLACEMENT_PERMIT = 19,    /* ranges may forget more */
-    PLACEMENT_CONTROL = 20,   /* a history hold changes, or a restore begins or ends */
-    PLACEMENT_RELOCATE = 21,  /* placement has moved: no recorded address is to be trusted */
-    PLACEMENT_RECALL = 22,    /* a restored placement adopts a node's copy of the role */
-    PLACEMENT_PLAINTEXT = 23, /* servers may accept plaintext again, or no longer */
-    PLACEMENT_ANSWER = 24,    /* only keeps the answer to a request with an id */
-    PLACEMENT_ISOLATE = 25,   /* a prefix is isolated, or no longer */
+    PLACEMENT_ACCESS = 16,      /* a user or a role changes */
+    PLACEMENT_FINALIZE = 18,    /* the cluster version rises, and older programs are refused */
+    PLACEMENT_PERMIT = 19,      /* ranges may forget more */
+    PLACEMENT_CONTROL = 20,     /* a history hold changes, or a restore begins or ends */
+    PLACEMENT_RELOCATE = 21,    /* placement has moved: no recorded address is to be trusted */
+    PLACEMENT_RECALL = 22,      /* a restored placement adopts a node's copy of the role */
+    PLACEMENT_PLAINTEXT = 23,   /* servers may accept plaintext again, or no longer */
+    PLACEMENT_ANSWER = 24,      /* only keeps the answer to a request with an id */
+    PLACEMENT_ISOLATE = 25,     /* a prefix is isolated, or no longer */
+    PLACEMENT_RULE_WITHIN = 26, /* some keys of a rule get one of their own */
 };
 
 struct placement_form {

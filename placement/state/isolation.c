@@ -24,57 +24,54 @@ static struct slice prefix_at(const struct placement_isolations *list, uint32_t 
     return slice_from_buf(&list->items[at].prefix);
 }
 
-/* The first one that ends after the key; `count`: none does. */
-static uint32_t first_after(const struct placement_isolations *list, struct slice key) {
-    uint32_t at = 0;
-    while (at < list->count && slice_compare(slice_from_buf(&list->items[at].end), key) <= 0)
-        at++;
-    return at;
-}
-
 const struct placement_isolation *
 placement_isolations_overlap(const struct placement_isolations *list, struct slice prefix) {
-    const uint32_t at = first_after(list, prefix);
-    if (at == list->count) return NULL;
-    const struct slice other = prefix_at(list, at);
-    return slice_has_prefix(prefix, other) || slice_has_prefix(other, prefix) ? &list->items[at]
-                                                                              : NULL;
+    for (uint32_t i = 0; i < list->count; i++)
+        if (slice_has_prefix(prefix, prefix_at(list, i)) ||
+            slice_has_prefix(prefix_at(list, i), prefix))
+            return &list->items[i];
+    return NULL;
 }
 
 enum status placement_isolations_add(struct placement_isolations *list, struct slice prefix) {
-    const uint32_t at = first_after(list, prefix);
-    if (placement_isolations_overlap(list, prefix))
-        return slice_equal(prefix_at(list, at), prefix) ? STATUS_OK : STATUS_MISMATCH;
+    const struct placement_isolation *other = placement_isolations_overlap(list, prefix);
+    if (other) return other->prefix.len == prefix.len ? STATUS_OK : STATUS_MISMATCH;
     if (list->count == PLACEMENT_ISOLATIONS_MAX) return STATUS_TOO_LARGE;
     list->items = memory_realloc(list->items, (list->count + 1) * sizeof(list->items[0]));
-    memmove(&list->items[at + 1], &list->items[at], (list->count - at) * sizeof(list->items[0]));
-    list->items[at] = (struct placement_isolation){.prefix = buf_from_slice(prefix)};
-    ASSERT(buf_assign_prefix_end(&list->items[at].end, prefix));
-    list->count++;
+    struct placement_isolation *added = &list->items[list->count++];
+    *added = (struct placement_isolation){.prefix = buf_from_slice(prefix)};
+    ASSERT(buf_assign_prefix_end(&added->end, prefix));
     return STATUS_OK;
 }
 
 enum status placement_isolations_remove(struct placement_isolations *list, struct slice prefix) {
-    const uint32_t at = first_after(list, prefix);
-    if (at == list->count || !slice_equal(prefix_at(list, at), prefix)) return STATUS_NOT_FOUND;
-    buf_done(&list->items[at].prefix);
-    buf_done(&list->items[at].end);
+    const uint32_t number = placement_isolations_number(list, prefix);
+    if (number == 0 || !slice_equal(prefix_at(list, number - 1), prefix)) return STATUS_NOT_FOUND;
+    struct placement_isolation *removed = &list->items[number - 1];
+    buf_done(&removed->prefix);
+    buf_done(&removed->end);
+    memmove(removed, removed + 1, (list->count - number) * sizeof(*removed));
     list->count--;
-    memmove(&list->items[at], &list->items[at + 1], (list->count - at) * sizeof(list->items[0]));
     return STATUS_OK;
 }
 
 uint32_t placement_isolations_number(const struct placement_isolations *list, struct slice key) {
-    const uint32_t at = first_after(list, key);
-    return at < list->count && slice_has_prefix(key, prefix_at(list, at)) ? at + 1 : 0;
+    for (uint32_t i = 0; i < list->count; i++)
+        if (slice_has_prefix(key, prefix_at(list, i))) return i + 1;
+    return 0;
 }
 
 struct slice placement_isolations_border(const struct placement_isolations *list,
                                          struct slice key) {
-    const uint32_t at = first_after(list, key);
-    if (at == list->count) return SLICE_EMPTY;
-    return slice_has_prefix(key, prefix_at(list, at)) ? slice_from_buf(&list->items[at].end)
-                                                      : prefix_at(list, at);
+    struct slice border = SLICE_EMPTY;
+    for (uint32_t i = 0; i < list->count; i++) {
+        const struct slice prefix = prefix_at(list, i);
+        if (slice_has_prefix(key, prefix)) return slice_from_buf(&list->items[i].end);
+        if (slice_compare(prefix, key) > 0 &&
+            (border.len == 0 || slice_compare(prefix, border) < 0))
+            border = prefix;
+    }
+    return border;
 }
 
 uint64_t placement_isolations_stamp(const struct placement_isolations *list) {
@@ -104,6 +101,6 @@ void placement_isolations_decode(struct decoder *in, struct placement_isolations
 
 void placement_isolations_check(const struct placement_isolations *list) {
     ASSERT_CMP(list->count, <=, PLACEMENT_ISOLATIONS_MAX);
-    for (uint32_t i = 1; i < list->count; i++)
-        ASSERT(slice_compare(slice_from_buf(&list->items[i - 1].end), prefix_at(list, i)) <= 0);
+    for (uint32_t i = 0; i < list->count; i++)
+        ASSERT(placement_isolations_overlap(list, prefix_at(list, i)) == &list->items[i]);
 }

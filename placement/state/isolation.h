@@ -14,7 +14,7 @@ struct placement_isolation {
 
 /* Zeroes are an empty list. */
 struct placement_isolations {
-    struct placement_isolation *items; /* ascending; no prefix begins with another */
+    struct placement_isolation *items; /* the oldest first; no prefix begins with another */
     uint32_t count;
 };
 

@@ -176,6 +176,27 @@ enum status placement_options_set_rule(struct placement_option_set *options,
     return STATUS_OK;
 }
 
+enum status placement_options_set_rule_within(struct placement_option_set *options,
+                                              const struct placement_rule *rule) {
+    const struct placement_rule *found = placement_options_rule(options, rule->start);
+    ASSERT_CMP(rule->replicas, >, 0);
+    if (!found || (found->end.len > 0 && !ends_by(rule, found->end))) return STATUS_MISMATCH;
+    const bool has_before = !slice_equal(found->start, rule->start);
+    const bool has_after = !slice_equal(found->end, rule->end);
+    if (options->rule_count + has_before + has_after > PLACEMENT_RULES_MAX) return STATUS_TOO_LARGE;
+    struct placement_kept_rule outer = {0};
+    keep_rule(&outer, found);
+    struct placement_rule before = outer.rule;
+    struct placement_rule after = outer.rule;
+    before.end = rule->start;
+    after.start = rule->end;
+    if (has_before) ASSERT(placement_options_set_rule(options, &before) == STATUS_OK);
+    ASSERT(placement_options_set_rule(options, rule) == STATUS_OK);
+    if (has_after) ASSERT(placement_options_set_rule(options, &after) == STATUS_OK);
+    buf_done(&outer.bytes);
+    return STATUS_OK;
+}
+
 /* ---- bytes ---- */
 
 #define FOLLOWERS_ONLY UINT64_C(64)

@@ -50,6 +50,10 @@ enum status placement_options_set(struct placement_option_set *options, struct s
  * it would overlap another one, or there is none to take away; TOO_LARGE. */
 enum status placement_options_set_rule(struct placement_option_set *options,
                                        const struct placement_rule *rule) MUST_CHECK;
+/* Sets a rule for some keys of another, which goes on for the rest of its keys. MISMATCH: no one
+ * rule covers them all; TOO_LARGE. */
+enum status placement_options_set_rule_within(struct placement_option_set *options,
+                                              const struct placement_rule *rule) MUST_CHECK;
 /* The rule of a range that begins there; NULL: none. */
 const struct placement_rule *placement_options_rule(const struct placement_option_set *options,
                                                     struct slice start);

@@ -557,7 +557,8 @@ static void apply_body(struct placement_state *state, const struct placement_com
         placement_put_options(state, batch);
         return;
     case PLACEMENT_RULE_SET:
-        placement_apply_rule(state, &command->rule, outcome);
+    case PLACEMENT_RULE_WITHIN:
+        placement_apply_rule(state, command, outcome);
         placement_put_options(state, batch);
         return;
     case PLACEMENT_ISOLATE:

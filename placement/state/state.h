@@ -170,7 +170,7 @@ void placement_apply_setting(struct placement_state *state, const struct placeme
 void placement_apply_isolation(struct placement_state *state,
                                const struct placement_command *command,
                                struct placement_outcome *outcome);
-void placement_apply_rule(struct placement_state *state, const struct placement_rule *rule,
+void placement_apply_rule(struct placement_state *state, const struct placement_command *command,
                           struct placement_outcome *outcome);
 
 /* What the process runs that registered last. */

@@ -221,15 +221,19 @@ void placement_apply_isolation(struct placement_state *state,
     buf_printf(outcome->text, "; `flotilla admin rules get` lists the isolated prefixes");
 }
 
-void placement_apply_rule(struct placement_state *state, const struct placement_rule *rule,
+void placement_apply_rule(struct placement_state *state, const struct placement_command *command,
                           struct placement_outcome *outcome) {
-    outcome->status = placement_options_set_rule(&state->options, rule);
+    const struct placement_rule *rule = &command->rule;
+    outcome->status = command->kind == PLACEMENT_RULE_WITHIN
+                          ? placement_options_set_rule_within(&state->options, rule)
+                          : placement_options_set_rule(&state->options, rule);
     if (!outcome->status || !outcome->text) return;
     if (outcome->status == STATUS_TOO_LARGE)
         buf_printf(outcome->text, "there are %u rules, which is the limit", PLACEMENT_RULES_MAX);
     else if (rule->replicas == 0)
         buf_printf(outcome->text, "no rule begins at that key");
     else
-        buf_printf(outcome->text, "another rule covers some of these keys: delete that one first, "
-                                  "or choose keys outside it");
+        buf_printf(outcome->text,
+                   "another rule covers some of these keys, and rules cannot overlap: with --keep, "
+                   "keys within one rule get their own and the others keep theirs");
 }

@@ -31,7 +31,7 @@
 
 /* A merge is rolled back when it takes longer: so long a frozen range stands still at most. */
 #define PATIENCE_ELECTIONS 10u
-#define HOW_TO_ALIGN ": `flotilla admin operators add merge` moves them first"
+#define HOW_TO_ALIGN ": `flotilla admin operators add merge --range %" PRIu64 "` moves them first"
 
 struct begin {
     struct range_epoch epoch; /* of the left range; it was made for this one */
@@ -99,7 +99,7 @@ static enum status propose_with(struct range_replica *left, struct range_replica
         buf_printf(text,
                    "ranges %" PRIu64 " and %" PRIu64 " need all replicas to be voters "
                    "on the same nodes" HOW_TO_ALIGN,
-                   range_replica_id(left), range_replica_id(right));
+                   range_replica_id(left), range_replica_id(right), range_replica_id(left));
         return STATUS_INVALID;
     }
     if (would_break_followers(left, right)) {
@@ -142,7 +142,7 @@ enum status range_merge_propose(struct range_replica *replica, struct slice key,
     uint64_t right_id = range_spans_begin_at(worker->store->spans, key);
     if (right_id == 0) { /* not for good: its snapshot may be on the way */
         buf_printf(text, "range %" PRIu64 " and the next are not on the same nodes" HOW_TO_ALIGN,
-                   range_replica_id(replica));
+                   range_replica_id(replica), range_replica_id(replica));
         return STATUS_UNAVAILABLE;
     }
     if (!range_neighbour_hold(worker, right_id, &right)) return STATUS_BUSY;

@@ -258,7 +258,8 @@ void placement_client_admin(struct placement_client *client,
     rule.replicas_in = arena_copy_text(arena, asked->rule.replicas_in);
     rule.leader_in = arena_copy_text(arena, asked->rule.leader_in);
     rule.followers_only = asked->rule.followers_only;
-    if (asked->what == PLACEMENT_ADMIN_RULE_SET) request.rule = &rule;
+    if (asked->what == PLACEMENT_ADMIN_RULE_SET || asked->what == PLACEMENT_ADMIN_RULE_WITHIN)
+        request.rule = &rule;
     if (placement_admin_takes_id(asked->what))
         placement_client_change(client, PLACEMENT_METHOD("Admin"), &request.base,
                                 client->timeout_ms, on_admin, query_free, query);

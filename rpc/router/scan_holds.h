@@ -28,11 +28,11 @@ struct rpc_scan_holds {
     /* The greatest lead of a version's time over the loop's clock. It tells a version's age. */
     int64_t lead_ms;
     struct rpc_scan_hold_slot {
-        uint64_t version; /* 0: the slot is unused */
-        uint32_t open;    /* how many scans have more pages */
+        uint64_t version;                         /* 0: the slot is unused */
+        uint32_t open;                            /* how many scans have more pages */
         uint32_t next_pages[RPC_SCAN_HOLD_SCANS]; /* hashes of their bounds; 0: unused */
-        uint64_t due_us;  /* of its next request */
-        bool is_owed;     /* placement has yet to hear that the scans have ended, or go on again */
+        uint64_t due_us;                          /* of its next request */
+        bool is_owed; /* placement has yet to hear that the scans have ended, or go on again */
         uint8_t user_len;
         uint8_t user[ACCESS_NAME_BYTES_MAX];
     } slots[RPC_SCAN_HOLD_SLOTS];

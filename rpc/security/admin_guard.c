@@ -34,6 +34,7 @@ static struct admin_command command_of(const struct placement_admin_request *req
     case PLACEMENT_ADMIN_SETTING_SET:
         return (struct admin_command){"settings set", ACCESS_ADMIN};
     case PLACEMENT_ADMIN_RULE_SET:
+    case PLACEMENT_ADMIN_RULE_WITHIN:
         return (struct admin_command){"rules set", ACCESS_ADMIN};
     case PLACEMENT_ADMIN_ISOLATE:
         return (struct admin_command){"isolate", ACCESS_ADMIN};
@@ -107,7 +108,8 @@ static void describe_other(const struct placement_admin_request *request,
 static void describe(const struct placement_admin_request *request, struct admin_record *record) {
     if (request->what == PLACEMENT_ADMIN_ACCESS_CHANGE)
         describe_change(&request->access, record);
-    else if (request->what == PLACEMENT_ADMIN_RULE_SET)
+    else if (request->what == PLACEMENT_ADMIN_RULE_SET ||
+             request->what == PLACEMENT_ADMIN_RULE_WITHIN)
         describe_rule(&request->rule, record);
     else if (request->what == PLACEMENT_ADMIN_ISOLATE || request->what == PLACEMENT_ADMIN_UNISOLATE)
         buf_assign(&record->key, request->start);

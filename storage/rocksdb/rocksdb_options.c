@@ -26,8 +26,9 @@
 #define DELETIONS_IN_WINDOW 2048
 #define MANIFEST_BYTES_MIN (4 * MIB)
 #define MANIFEST_BYTES_MAX (64 * MIB)
-#define DISK_BYTES_PER_MANIFEST_BYTE (32U << 10) /* a table of 8 MiB takes about 250 bytes there \
-                                                  */
+#define DISK_BYTES_PER_MANIFEST_BYTE                            \
+    (32U << 10) /* a table of 8 MiB takes about 250 bytes there \
+                 */
 
 /* A family fills several small memtables and flushes them as one table: searches in a small one
  * stay in the processor's cache, and the table is as large as before. As many again, and

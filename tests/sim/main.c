@@ -38,13 +38,12 @@ static const char *const usage =
     "Scenarios:\n";
 
 static const char *const every_scenario[] = {
-    "mixed",       "calm",      "network", "machines",     "disks",     "leases",
-    "snapshots",   "placement", "oracle",  "elections",    "handovers", "clocks",
-    "overdrawn",   "members",   "nights",  "backlogs",     "detours",   "splits",
-    "merges",      "retention", "life",    "transactions", "workloads", "contention",
-    "crashpoints", "commands",  "backup",  "breaks",       "etcd",      "overload",
-    "bulk",        "fitness",   "spikes",  "journals",     "standby",   "distance", "ledger",
-    "duplicates",  "erasure",   "waiting"};
+    "mixed",        "calm",      "network",    "machines",    "disks",    "leases",    "snapshots",
+    "placement",    "oracle",    "elections",  "handovers",   "clocks",   "overdrawn", "members",
+    "nights",       "backlogs",  "detours",    "splits",      "merges",   "retention", "life",
+    "transactions", "workloads", "contention", "crashpoints", "commands", "backup",    "breaks",
+    "etcd",         "overload",  "bulk",       "fitness",     "spikes",   "journals",  "standby",
+    "distance",     "ledger",    "duplicates", "erasure",     "waiting"};
 
 struct arguments {
     uint64_t seeds, from, minutes, seconds, jobs;

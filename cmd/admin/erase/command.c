@@ -78,8 +78,8 @@ static int run(const struct command_args *args) {
     struct buf prefix = {0};
     int exit_code = common_load(&erase_table, args, &options, &options.common);
     if (exit_code != COMMON_GO_ON) return exit_code;
-    exit_code =
-        parse_prefix(&options, &prefix) ? erase_prefix(&options, slice_from_buf(&prefix)) : CMD_USAGE;
+    exit_code = parse_prefix(&options, &prefix) ? erase_prefix(&options, slice_from_buf(&prefix))
+                                                : CMD_USAGE;
     buf_done(&prefix);
     config_free_values(&erase_table, &options);
     return exit_code;

@@ -119,6 +119,31 @@ static void say_rule(const struct placement_layout *layout, const struct placeme
         buf_printf(text, "no rule, so %u replicas", layout->replication_factor);
 }
 
+/* The rule out of which --keep cuts the new one; NULL: none. At a rule's own start, --end moves
+ * that rule's end instead. */
+static const struct placement_rule *rule_around(const struct rule_options *options,
+                                                const struct placement_layout *layout,
+                                                const struct placement_rule *rule) {
+    if (!options->replacing.keep || parse_replicas(options->replicas) == 0) return NULL;
+    if (!options->prefix[0] && placement_layout_rule_at(layout, rule->start)) return NULL;
+    return placement_layout_rule_around(layout, rule);
+}
+
+/* What --keep would change although it was not named; NULL: nothing. */
+static const char *find_unnamed_change(const struct rule_options *options,
+                                       const struct placement_rule *rule,
+                                       const struct placement_rule *old, bool is_within) {
+    const bool names_both = options->named.replicas_in && options->named.followers_in;
+    if (options->prefix[0] && !is_within && !slice_equal(old->end, rule->end))
+        return "the rule that begins at this prefix ends elsewhere: name it with --start instead";
+    if (old->replicas_in.len == 0 || rule->replicas_in.len == 0 || names_both ||
+        old->followers_only == rule->followers_only)
+        return NULL;
+    return old->followers_only
+               ? "the rule has --followers-in, which this would replace: give --followers-in '' too"
+               : "the rule has --replicas-in, which this would replace: give --replicas-in '' too";
+}
+
 static int prepare(const void *ctx, struct admin_asker *asker,
                    struct admin_replacement *replacement) {
     const struct rule_options *options = ctx;
@@ -129,23 +154,33 @@ static int prepare(const void *ctx, struct admin_asker *asker,
         !admin_layout_read_factor(asker, &layout))
         return CMD_FAILED;
     struct placement_rule rule = rule_of(options, &replacement->arena);
-    const struct placement_rule *old = placement_layout_rule_at(&layout, rule.start);
-    if (old && options->replacing.keep && options->prefix[0] && !slice_equal(old->end, rule.end)) {
-        common_complain_text(
-            asker->command, "the rule that begins at this prefix has another end, which --keep "
-                            "must not change in passing: name it with --start instead of --prefix");
-        return CMD_FAILED;
+    const struct placement_rule *around = rule_around(options, &layout, &rule);
+    const struct placement_rule *old =
+        around ? around : placement_layout_rule_at(&layout, rule.start);
+    if (old && options->replacing.keep) {
+        const char *error = find_unnamed_change(options, &rule, old, around != NULL);
+        if (error) {
+            common_complain_text(asker->command, "%s", error);
+            return CMD_FAILED;
+        }
+        placement_amend_rule(&rule, options->named, old);
     }
-    if (old && options->replacing.keep) placement_amend_rule(&rule, options->named, old);
     rule.replicas = is_auto(options) ? placement_layout_replicas_in(&layout, &rule)
                                      : parse_replicas(options->replicas);
     replacement->request = (struct placement_admin_request){
-        .what = PLACEMENT_ADMIN_RULE_SET, .rule = rule, .force = options->force};
+        .what = around ? PLACEMENT_ADMIN_RULE_WITHIN : PLACEMENT_ADMIN_RULE_SET,
+        .rule = rule,
+        .force = options->force};
     replacement->fingerprint = placement_fingerprint_rule(old);
     replacement->is_derived = is_auto(options);
     say_rule(&layout, old, &replacement->was);
     say_rule(&layout, &rule, &replacement->will_be);
-    placement_weigh_rule(&layout, &rule, &replacement->weakening);
+    if (around) {
+        buf_printf(&replacement->will_be, "; its other keys keep their rule");
+        placement_weigh_rule_within(&layout, &rule, &replacement->weakening);
+    } else {
+        placement_weigh_rule(&layout, &rule, &replacement->weakening);
+    }
     return CMD_OK;
 }
 

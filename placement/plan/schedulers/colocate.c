@@ -113,7 +113,8 @@ static void consider(const struct plan_round *round, const struct plan_set *set,
     struct host host = {.node = node, .others = plan_pinned_load(round, node)};
     for (uint32_t i = 0; i < set->count; i++) {
         if (!may_lead(round, set->ranges[i], node)) return;
-        if (plan_next_leader(round, set->ranges[i]) != node) continue;
+        if (plan_operators_next_leader(round->planner, round->view, set->ranges[i]) != node)
+            continue;
         host.led++;
         host.others -= plan_leader_load(round, set->ranges[i]);
         host.awaited |= is_being_gathered(round, set->ranges[i]);
@@ -136,7 +137,8 @@ static struct hosts find_hosts(const struct plan_round *round, const struct plan
 
 static void hold(struct plan_round *round, const struct plan_set *set) {
     for (uint32_t i = 0; i < set->count; i++) {
-        uint32_t range = set->ranges[i], node = plan_next_leader(round, range);
+        uint32_t range = set->ranges[i],
+                 node = plan_operators_next_leader(round->planner, round->view, range);
         if (node != PLAN_NOWHERE) {
             round->tallies[node].hot_key_load -= plan_hot_key_load(round, range);
             round->tallies[node].held_load += plan_leader_load(round, range);

@@ -50,7 +50,8 @@ const char *plan_merge_align(const struct plan_view *view, uint32_t left,
     for (uint32_t i = 0; i < a->replica_count; i++)
         moves += !plan_replica_at(b, a->replicas[i].node);
     if (moves == 0) return NULL;
-    if (!plan_share_rule(a, b)) return "they have different rules: see `flotilla admin rules get`";
+    if (a->isolated != b->isolated) return "one is isolated: see `flotilla admin rules get`";
+    if (a->rule != b->rule) return "they have different rules: see `flotilla admin rules get`";
     if (moves + 2 > PLAN_STEPS_MAX) return "too many replicas would have to move: move some first";
     if (b->leader == PLAN_NOWHERE) return "the right-hand range has no known leader: try again";
     operator_->step_count = 0;

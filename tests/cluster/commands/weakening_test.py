@@ -90,6 +90,15 @@ class Weakening(unittest.TestCase):
             self.assertEqual(terminal.finish()[0], 0)
         self.assertEqual(self.rules()[0]["replicas"], 3)
 
+    def test_keep_gives_some_keys_of_a_rule_their_own(self):
+        self.admin("rules", "set", "--prefix", "m/", "--replicas", 5, "--replicas-in", "region=eu")
+        outer, = self.rules()
+        self.assertNotIn("WARNING", self.admin("rules", "set", "--prefix", "m/n/", "--keep",
+                                               "--leader-in", "zone=a"))
+        inner = {**outer, "start": "m/n/", "end": "m/n0", "leader_in": "zone=a"}
+        self.assertEqual(self.rules(),
+                         [{**outer, "end": "m/n/"}, inner, {**outer, "start": "m/n0"}])
+
     def test_keep_changes_one_part(self):
         self.admin("rules", "set", "--prefix", "é\\", "--replicas", 5, "--replicas-in", "region=eu",
                    "--spread-over", "zone")

@@ -63,12 +63,12 @@ def lose_its_node_and_placement(c):
 
 
 def run_out_of_nodes(c):
-    others = [f"other/{number}/" for number in range(len(c.nodes) - 1)]
+    others = [f"earlier/{number}/" for number in range(len(c.nodes) - 1)]
     for prefix in others:
         c.admin("isolate", "--prefix", prefix)
     wait_until("the last prefix has no node",
                lambda: c.admin("rules", "get")["isolated"][-1]["state"] == "unmet")
-    c.wait_status("the status notes it, and is healthy", lambda s: s["healthy"] and any(
+    c.wait_status("the status notes it", lambda s: s["healthy"] and is_alone(s) and any(
         "too few nodes" in note["what"] for note in s["advice"]))
     for prefix in HOT, *others:
         left = c.admin("unisolate", "--prefix", prefix)["isolated"]

@@ -63,6 +63,13 @@ static void condemn_first(const struct kind *kind) {
     cr_assert_eq(nodes[0].ailment, kind->ailment);
 }
 
+Test(plan_fitness, a_hot_leader_is_not_compared_with_its_followers) {
+    const struct kind *service = &kinds[2];
+    begin(service, 600);
+    set(service, 0, service->bad, 1000);
+    expect_for(60, 0);
+}
+
 Test(plan_fitness, a_verdict_lasts_without_clients_and_ends_with_its_cause) {
     FOR_EACH_KIND(kind) {
         condemn_first(kind);

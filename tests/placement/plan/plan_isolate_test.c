@@ -96,13 +96,13 @@ Test(plan_isolate, an_only_replica_moves_away) {
     expect_alone(1, 1, 1);
 }
 
-Test(plan_isolate, the_last_node_stays_for_the_other_ranges) {
+Test(plan_isolate, the_newest_prefix_leaves_the_last_node_to_the_other_ranges) {
     cluster_begin(&cluster, 3, 12, 3);
-    isolate(1, 1);
-    isolate(2, 2);
     isolate(3, 3);
+    isolate(2, 2);
+    isolate(1, 1);
     settle();
-    expect_alone(1, 1, 1);
+    expect_alone(1, 3, 1);
     expect_alone(2, 2, 1);
     cr_assert_eq(progress(3)->obstacle, PLAN_ISOLATED_TOO_FEW_NODES);
     expect_no_problem();

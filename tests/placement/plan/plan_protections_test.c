@@ -94,6 +94,20 @@ Test(plan_protections, a_removal_ends_when_a_new_rule_needs_the_replica) {
     cr_assert_eq(planner_operator_count(cluster.planner), 0);
 }
 
+Test(plan_protections, a_refused_removal_holds_up_no_drain_once_the_replica_is_needed) {
+    begin(6, 1, 5);
+    give_rule(1, 3);
+    cluster_round(&cluster);
+    const uint64_t operator_id = planner_operator(cluster.planner, 1)->operator_id;
+    cr_assert_eq(planner_end(cluster.planner, operator_id, PLAN_REFUSED, SLICE_EMPTY), STATUS_OK);
+    cluster_round(&cluster);
+    cr_assert_eq(planner_operator_count(cluster.planner), 0);
+    give_rule(1, 5);
+    cluster_node(&cluster, 2)->state = PLAN_NODE_REMOVING;
+    cluster_round(&cluster);
+    cr_assert_eq(scheduler_of(1), PLAN_DRAIN);
+}
+
 Test(plan_protections, a_move_ends_when_a_new_rule_excludes_its_target) {
     begin(4, 1, 3);
     cluster_node(&cluster, 3)->state = PLAN_NODE_REMOVING;

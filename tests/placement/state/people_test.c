@@ -226,6 +226,27 @@ Test(placement_people, rules_do_not_overlap) {
     cr_expect_null(placement_options_rule(&state.options, slice_from_text("bb")));
 }
 
+static enum status set_rule_within(const char *start, const char *end, uint32_t replicas) {
+    const struct placement_command command = {
+        .kind = PLACEMENT_RULE_WITHIN,
+        .rule = {slice_from_text(start), slice_from_text(end), replicas}};
+    return apply(&command).status;
+}
+
+Test(placement_people, a_rule_within_another_leaves_the_other_keys_their_rule) {
+    cr_assert_eq(set_rule("b", "y", 5), STATUS_OK);
+    cr_expect_eq(set_rule_within("a", "c", 3), STATUS_MISMATCH);
+    cr_expect_eq(set_rule_within("c", "z", 3), STATUS_MISMATCH);
+    cr_expect_eq(set_rule_within("c", "", 3), STATUS_MISMATCH);
+    cr_expect_eq(set_rule_within("d", "e", 3), STATUS_OK);
+    cr_expect_eq(set_rule_within("b", "c", 7), STATUS_OK);
+    cr_expect_eq(set_rule_within("f", "y", 9), STATUS_OK);
+    for (const char *key = "b7c5d3e5f9x9"; *key; key += 2)
+        cr_expect_eq(placement_options_rule(&state.options, slice_make(key, 1))->replicas,
+                     (uint32_t)(key[1] - '0'));
+    cr_expect_eq(state.options.rule_count, 5);
+}
+
 /* An empty value is no value: the setting is as if nobody had ever touched it. */
 Test(placement_people, a_setting_can_be_taken_back) {
     cr_assert_eq(set("moves", "9"), STATUS_OK);

@@ -27,7 +27,8 @@ static bool next_change(const struct sim *sim, const struct placement_state *sta
                         struct buf *ret_prefix, enum placement_admin_what *ret_what) {
     const struct placement_isolations *list = &state->options.isolations;
     if (!feature_is_on(FEATURE_ISOLATION, state->range_version)) return false;
-    if (sim->steering.isolated_group) sim_clients_cut(sim, sim->steering.isolated_group, ret_prefix);
+    if (sim->steering.isolated_group)
+        sim_clients_cut(sim, sim->steering.isolated_group, ret_prefix);
     for (uint32_t i = 0; i < list->count; i++) {
         const struct slice prefix = slice_from_buf(&list->items[i].prefix);
         if (slice_equal(prefix, slice_from_buf(ret_prefix))) continue;

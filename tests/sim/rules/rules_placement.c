@@ -99,7 +99,8 @@ static void check_new(struct sim *sim, const struct sim_member *member,
     const struct sim_node *from = step->from ? sim_node_by_id(sim, step->from) : NULL;
     for (uint32_t i = 0; operator_->scheduler == PLAN_BY_HAND && i < operator_->step_count; i++)
         if (operator_->steps[i].from)
-            sim->rules->placed.evicted[sim_node_by_id(sim, operator_->steps[i].from)->host.number - 1]++;
+            sim->rules->placed
+                .evicted[sim_node_by_id(sim, operator_->steps[i].from)->host.number - 1]++;
     if (operator_->scheduler != PLAN_REPAIR || !step->to || !step->from) return;
     if (!was_lost(sim, from, 2 * SIM_SECOND_US))
         sim_broken(sim, "a node is replaced after the time that was set",
@@ -278,7 +279,8 @@ static void check_isolated(struct sim *sim, const struct placement_isolation *is
     SIM_EACH_RANGE(sim, slot, range_id) {
         const struct sim_node *leader = sim_rules_leader(sim, range_id);
         if (!leader) return;
-        const struct slice start = slice_from_buf(&sim_replica_on(leader, range_id)->descriptor.start);
+        const struct slice start =
+            slice_from_buf(&sim_replica_on(leader, range_id)->descriptor.start);
         if (slice_equal(start, prefix)) placed->dedicated = leader;
         if (slice_equal(start, slice_from_buf(&isolation->end))) has_end = true;
     }
