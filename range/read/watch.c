@@ -363,10 +363,11 @@ void range_watch_closed(struct range_pending *pending) {
     struct range_worker *worker = pending->replica->worker;
     struct look look = begin_look(pending);
     if (!look_at(&look)) {
+        bool held_back = look.closed < pending->replica->applied.last_commit_ts;
         if (look.at.after > pending->at && !begins_in_past(&look))
             refuse_future(&look);
         else if (!refuse_locked(&look))
-            answer_seen(&look, pending->at);
+            answer_seen(&look, held_back ? 0 : pending->at);
     }
     /* Like any read, it may pass its steps by the last row, and is charged for no more. */
     worker->reads->steps += min_u64(1 + look.steps, range_read_steps_max(worker));

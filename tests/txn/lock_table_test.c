@@ -213,6 +213,10 @@ static void add_group(uint64_t step) {
                                         .minimum = -(int64_t)slot,
                                         .maximum = 100,
                                         .members = slice_make(members, sizeof(members))};
+        if (slot % 5 == 0) { /* these may outlast the part's locks for writing */
+            slots[slot].kind = TXN_LOCK_READ;
+            slots[slot].members = SLICE_EMPTY;
+        }
         txn_open_part_add(range.locks, part, &slots[slot]);
         slots[slot].minimum += slots[slot].delta; /* as check_sums reads a lone add */
     }

@@ -149,7 +149,7 @@ static bool may_lie_in_journal(const struct txn_lock *lock) {
     return memmem(lock->key.data, lock->key.len, TXN_JOURNAL_MARK, TXN_JOURNAL_MARK_BYTES) != NULL;
 }
 
-/* Its locks for reading have no members. A part that has no others must not count as a writer. */
+/* Its locks for reading have no members. */
 static bool is_of_one_group(const struct txn_open_part *part) {
     bool has_members = false;
     for (size_t i = 0; i < part->lock_count; i++) {
@@ -174,7 +174,9 @@ static void put_in_order(struct txn_open_part *part) {
     size_t bytes = part->lock_count * sizeof(struct txn_lock *);
     struct txn_lock **sorted = memcpy(memory_alloc(bytes), part->locks, bytes);
     qsort(sorted, part->lock_count, sizeof(struct txn_lock *), compare_locks);
+    hashed->writers = 0;
     for (size_t i = part->lock_count; i-- > 0;) {
+        hashed->writers += sorted[i]->kind != TXN_LOCK_READ;
         entry_of(sorted[i])->next_of_part = hashed->locks;
         hashed->locks = entry_of(sorted[i]);
     }
@@ -213,6 +215,7 @@ void txn_hashed_remove_first(struct txn_locks *locks, struct txn_open_part *part
     struct lock_entry *entry = part->hashed.locks;
     unhash(locks, entry);
     part->hashed.locks = entry->next_of_part;
+    part->hashed.writers -= entry->lock.kind != TXN_LOCK_READ;
     if (part->hashed.locks) return;
     tree_remove(&locks->parts_by_key, &part->hashed.by_key);
     tree_remove(&locks->parts_by_holder, &part->hashed.by_holder);

@@ -196,8 +196,8 @@ bool txn_locks_covering_but_fences(struct txn_locks *locks, struct slice start, 
 
 /* A hashed part of at most that timestamp that lies in the span; NULL: none does. Those that reach
  * out of it are sorted on the way. */
-static const struct txn_open_part *hashed_within(struct txn_locks *locks, struct slice start,
-                                                 struct slice end, uint64_t ts) {
+static struct txn_open_part *hashed_within(struct txn_locks *locks, struct slice start,
+                                           struct slice end, uint64_t ts) {
     for (struct txn_open_part *part; (part = txn_hashed_overlapping(locks, start, end, ts));) {
         if (compare_key(part->hashed.first, start) >= 0 &&
             (end.len == 0 || compare_key(part->hashed.last, end) < 0))
@@ -232,9 +232,13 @@ uint64_t txn_locks_lowest(struct txn_locks *locks, struct slice start, struct sl
     if (txn_locks_count(locks) == 0) return lowest;
     mutex_lock(&locks->mutex);
     lowest = txn_locks_lowest_heading(locks, start);
-    for (const struct txn_open_part *part;
-         lowest > 0 && (part = hashed_within(locks, start, end, lowest - 1));)
-        lowest = part->hashed.ts;
+    for (struct txn_open_part *part;
+         lowest > 0 && (part = hashed_within(locks, start, end, lowest - 1));) {
+        if (part->hashed.writers > 0)
+            lowest = part->hashed.ts;
+        else /* a release has left only its locks for reading */
+            txn_locks_sort_part(locks, part);
+    }
     txn_lock_index_fold(&locks->by_key[EXCLUSIVE], &from, behind, fold_lowest, &lowest);
     txn_lock_index_fold(&locks->by_key[ADDS], &from, behind, fold_lowest, &lowest);
     mutex_unlock(&locks->mutex);

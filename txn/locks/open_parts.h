@@ -17,6 +17,7 @@
 struct txn_hashed_part {
     struct lock_entry *locks; /* a chain in the order of keys; NULL: it is not hashed */
     uint64_t ts;              /* of all of them */
+    size_t writers;           /* how many of them are not for reading */
     struct txn_short_key first, last;
     struct buf first_bytes; /* that lock is the first to go */
     struct tree_node by_key, by_holder;
