@@ -66,6 +66,14 @@ static void memory_empty_cache(struct storage_engine *base) {
     memory_unlock(engine);
 }
 
+uint64_t memory_engine_rows_written(struct storage_engine *base) {
+    struct memory_engine *engine = checked(base);
+    memory_lock(engine);
+    uint64_t rows = engine->rows_written;
+    memory_unlock(engine);
+    return rows;
+}
+
 uint64_t memory_engine_syncs_with_rows(struct storage_engine *base) {
     struct memory_engine *engine = checked(base);
     memory_lock(engine);

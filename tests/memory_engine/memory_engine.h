@@ -14,6 +14,7 @@ void memory_engine_seed(struct storage_engine *engine, uint64_t seed);
  * snapshots, iterators and ingests must have been freed. */
 void memory_engine_crash(struct storage_engine *engine, size_t keep_writes);
 size_t memory_engine_unsynced_writes(const struct storage_engine *engine);
+uint64_t memory_engine_rows_written(struct storage_engine *engine); /* puts and deletes */
 /* How many synced writes had rows. In RocksDB, all other writers wait for the disk then. */
 uint64_t memory_engine_syncs_with_rows(struct storage_engine *engine);
 

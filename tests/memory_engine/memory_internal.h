@@ -48,7 +48,7 @@ struct memory_engine {
     struct memory_table tables[STORAGE_FAMILY_COUNT];
     uint64_t sequence; /* of the last write */
     uint64_t synced;   /* every write up to here survives a crash */
-    uint64_t syncs_with_rows;
+    uint64_t syncs_with_rows, rows_written;
     struct list_node pins;    /* the oldest reader first */
     size_t stale_after_prune; /* versions that the last prune had to leave */
     struct list_node kept;    /* prepared ingests with a table's name; they outlive a crash */

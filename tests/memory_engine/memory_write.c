@@ -128,6 +128,7 @@ enum status memory_write(struct storage_engine *base, struct storage_batch *batc
     enum status status = memory_begin_write(engine);
     if (status == STATUS_OK) {
         memory_apply(engine, memory_batch_of(batch));
+        engine->rows_written += storage_batch_count(batch);
         if (durability == STORAGE_SYNCED && storage_batch_count(batch) > 0)
             engine->syncs_with_rows++;
         if (durability == STORAGE_SYNCED) status = memory_sync(engine);

@@ -1,5 +1,12 @@
 subdir('backup')
 subdir('etcd')
+sim_capacity_sources = files(
+  'capacity/cluster.c',
+  'capacity/load.c',
+  'capacity/machine.c',
+  'capacity/workloads.c',
+  'machines/processor.c',
+)
 sim_sources = sim_backup_sources + sim_etcd_sources + files(
   'planning.c',
   'ranges.c',
@@ -8,6 +15,7 @@ sim_sources = sim_backup_sources + sim_etcd_sources + files(
   'trace.c',
   '../../bench/append.c',
   '../../bench/history.c',
+  'capacity/slowdown.c',
   'clients/bank.c',
   'clients/bulk.c',
   'clients/client_answers.c',
@@ -95,6 +103,9 @@ sim_sources = sim_backup_sources + sim_etcd_sources + files(
 sim_deps = [base_dep, memory_engine_dep, raft_dep, txn_dep, range_dep, placement_dep, backup_dep,
             memory_objects_dep, leases_dep, ledger_dep, etcd_watch_dep, sim_etcd_clients_dep]
 sim_lib = static_library('sim', sim_sources, dependencies: sim_deps, implicit_include_directories: false)
+sim_capacity_lib = static_library('sim_capacity', sim_capacity_sources, dependencies: sim_deps,
+  implicit_include_directories: false)
+sim_deps = [declare_dependency(link_with: sim_capacity_lib)] + sim_deps
 sim_deps += single_threaded_dep
 
 flotilla_sim = executable('flotilla_sim', 'main.c', link_whole: sim_lib, dependencies: sim_deps,
@@ -109,6 +120,11 @@ idle_beats = executable('idle_beats', 'idle_beats.c',
   implicit_include_directories: false, include_directories: root_inc)
 test('idle_beats', idle_beats, suite: 'program', timeout: 300,
   args: ['--nodes', sanitized ? '16' : '100', '--seconds', '1', '--beats-max', '240'])
+
+scale_out = executable('scale_out', 'capacity/scale_out.c', dependencies: sim_deps,
+  implicit_include_directories: false, include_directories: root_inc)
+test('scale_out', scale_out, suite: 'program', timeout: 300,
+  args: ['--nodes', '4', '--percent', '5', '--warm-up', '1', '--seconds', '1'])
 
 if criterion_dep.found()
   test('sim', executable('test_sim', files('rules/history_test.c', 'rules/linearizability_test.c', 'rules/serial_test.c', 'sim_test.c'),

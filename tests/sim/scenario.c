@@ -192,6 +192,8 @@ static const struct scenario scenarios[] = {
     {.name = "overload",
      .what = "30 times the transfers that saturate the nodes; in odd seeds under any fault",
      .programs = SIM_PROGRAMS_OVERLOAD},
+    {.name = "slowdown",
+     .what = "finite processors at half of their capacity, and slow for a while; any kind of work"},
     {.name = "journals",
      .what = "journaled transfers and statements; bounds, locks and keys in a head; any fault",
      .faults = EVERYTHING,
@@ -520,7 +522,7 @@ static void choose_overload(struct sim *sim) {
     struct sim_config *config = &sim->config;
     config->ranges = SERIAL_KEYS;
     config->workers = 1;
-    config->command_us = (uint32_t)prng_between(&sim->prng, 300, 600);
+    config->costs.ns[SIM_WORK_COMMAND] = 1000 * (uint32_t)prng_between(&sim->prng, 300, 600);
     config->apply_round_commands = 8;
     config->append_bytes_max = config->catch_up_bytes = config->log_work_min = 0;
     config->read_steps_max = 0;
@@ -531,7 +533,7 @@ static void choose_overload(struct sim *sim) {
     if (config->faultless) return;
     choose_weights(sim, EVERYTHING);
     config->large_groups = sim_chance(sim, 500);
-    if (config->large_groups) config->command_us = 0;
+    if (config->large_groups) config->costs = (struct sim_costs){0};
 }
 
 static void choose_bulk(struct sim *sim) {

@@ -18,6 +18,7 @@
 #include "tests/sim/backup/backup.h"
 #include "tests/sim/backup/breaks.h"
 #include "tests/sim/backup/standby/standby.h"
+#include "tests/sim/capacity/slowdown.h"
 #include "tests/sim/clients/bulk.h"
 #include "tests/sim/clients/erasure.h"
 #include "tests/sim/clients/overload.h"
@@ -436,15 +437,7 @@ static void run_phases(struct sim *sim, struct sim_result *ret_result) {
     sim_rules_try_half_failure(sim);
 }
 
-void sim_run(const struct sim_options *options, struct sim_result *ret_result) {
-    struct sim *sim = MEMORY_NEW(struct sim);
-    sim->options = *options;
-    sim->now_us = SIM_SECOND_US;
-    prng_init(&sim->prng, options->seed);
-    current = sim;
-    note_count = 0;
-    (void)signal(SIGABRT, on_signal);
-    (void)signal(SIGALRM, on_signal);
+static void run_world(struct sim *sim, struct sim_result *ret_result) {
     create(sim);
     *ret_result = (struct sim_result){0};
     if (sim_keeps_ledger(sim))
@@ -484,6 +477,21 @@ void sim_run(const struct sim_options *options, struct sim_result *ret_result) {
     ret_result->events = sim->events;
     ret_result->virtual_us = sim->now_us - SIM_SECOND_US;
     destroy(sim);
+}
+
+void sim_run(const struct sim_options *options, struct sim_result *ret_result) {
+    struct sim *sim = MEMORY_NEW(struct sim);
+    sim->options = *options;
+    sim->now_us = SIM_SECOND_US;
+    prng_init(&sim->prng, options->seed);
+    current = sim;
+    note_count = 0;
+    (void)signal(SIGABRT, on_signal);
+    (void)signal(SIGALRM, on_signal);
+    if (sim_slows_down(sim))
+        sim_slowdown_run(sim, ret_result);
+    else
+        run_world(sim, ret_result);
     memory_free(sim);
     current = NULL;
     (void)signal(SIGABRT, SIG_DFL);

@@ -24,6 +24,7 @@
 #include "range/store.h"
 #include "router/router.h"
 #include "tests/memory_engine/memory_engine.h"
+#include "tests/sim/machines/processor.h"
 #include "tests/sim/sim.h"
 #include "txn/reserved.h"
 
@@ -424,7 +425,7 @@ struct sim_config {
     uint32_t append_bytes_max;     /* 0: as in production */
     uint32_t catch_up_bytes;       /* 0: as in production */
     uint32_t apply_round_commands; /* 0: as in production */
-    uint32_t command_us;           /* that a worker takes to apply a command */
+    struct sim_costs costs;        /* of a worker's turns; mostly none */
     bool large_groups;       /* routers admit all transfers at once, and nearly all join groups */
     uint32_t log_work_min;   /* 0: as in production */
     uint32_t read_steps_max; /* 0: as in production */

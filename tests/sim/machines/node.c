@@ -4,7 +4,6 @@
 
 #include "base/numbers.h"
 #include "range/disk_room.h"
-#include "range/metrics.h"
 #include "range/worker/worker.h"
 #include "tests/sim/clients/programs.h"
 #include "tests/sim/machines/links.h"
@@ -398,7 +397,8 @@ static void worker_turn(struct sim_node *node, uint32_t index) {
     uint64_t leaving = worker->migrations->wanted;
     bool may_leave = leaving != 0 && range_worker_find(worker, leaving);
     uint64_t row_reads = sim_disk_threads_row_reads(node);
-    int64_t applied = atomic_load(&metric_range_commands_applied_total.value);
+    struct sim_work before = {0};
+    sim_work_of_store(&before, node->host.engine);
     follow_settings(node);
     bool interim = driver->syncing && sim->now_us < driver->sync_done_us;
     if (interim) {
@@ -414,11 +414,11 @@ static void worker_turn(struct sim_node *node, uint32_t index) {
     if (sim_disk_threads_row_reads(node) != row_reads)
         sim_broken(sim, "no worker waits for the disk", "node %u, worker %u", node->host.number,
                    index);
-    applied = atomic_load(&metric_range_commands_applied_total.value) - applied;
-    driver->rest_until_us = sim->now_us + TURN_US + (uint64_t)applied * sim->config.command_us +
-                            sim_disk_stall_time(&node->host);
-    if (driver->syncing && !interim)
-        driver->sync_done_us += (uint64_t)applied * sim->config.command_us;
+    struct sim_work after = {0};
+    sim_work_of_store(&after, node->host.engine);
+    const uint64_t busy_us = sim_work_ns(&sim->config.costs, &before, &after) / 1000;
+    driver->rest_until_us = sim->now_us + TURN_US + busy_us + sim_disk_stall_time(&node->host);
+    if (driver->syncing && !interim) driver->sync_done_us += busy_us;
     if (driver->syncing)
         sim_rules_before_sync(sim, node, index);
     else

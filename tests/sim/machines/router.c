@@ -64,7 +64,8 @@ void sim_router_start(struct sim_router *router) {
         config.default_timeout_us = router->host.sim->config.phase_timeout_us;
     config.lone_writes_max = config.seed % 4 > 0; /* a few clients must make a crowd */
     config.window_min = config.seed % 3 == 0;     /* and fill a window */
-    if (router->host.sim->config.command_us > 0) config.window_min = SLOW_NODES_WINDOW_MIN;
+    if (router->host.sim->config.costs.ns[SIM_WORK_COMMAND] > 0)
+        config.window_min = SLOW_NODES_WINDOW_MIN;
     if (router->host.sim->config.large_groups) config.window_min = 2 * TXN_GROUP_MEMBERS_MAX;
     /* There a tiny window would make each client wait for a round trip of every other. */
     if (router->host.sim->config.programs == SIM_PROGRAMS_DISTANCE ||
