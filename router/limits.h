@@ -138,7 +138,8 @@ _Static_assert(RANGE_ROW_BYTES + TXN_KEY_BYTES_MAX + TXN_TRACKED_VALUE_BYTES_MAX
 /* A node's admission queue has so many permits at least. */
 #define ROUTER_WINDOW_MIN_DEFAULT 128u
 
-/* Groups (coordinator/lane.h). More writes than these in a lane make it crowded, for a while. */
+/* Groups (coordinator/batch/lane.h). More writes than these in a lane make it crowded, for a while.
+ */
 #define ROUTER_LONE_WRITES_MAX_DEFAULT 8u
 #define ROUTER_LANE_CROWDED_US 100000u
 /* The next group waits no longer for the one before it. */

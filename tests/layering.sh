@@ -45,6 +45,7 @@ range_order="protocol formats lanes eraser core apply node inbox disk requests s
 range_orchestrators="replica worker"
 # Sub-folders of which only the order is checked. "." stands for the sources directly in the folder.
 declare -A orders=([router]="claims admission core coordinator once watching . interactive"
+    [router/coordinator]="wait batch commit ."
     [backup]=". archive agent restore standby feed io"
     [placement]="plan state oracle view service . report driver")
 SOURCES_PER_FOLDER_MAX=32

@@ -2,7 +2,7 @@
  * the next, and what the client hears. The core keeps the call and its deadline. */
 #include <inttypes.h>
 
-#include "router/coordinator/group.h"
+#include "router/coordinator/batch/group.h"
 #include "router/metrics.h"
 
 static void on_end(void *ctx, const struct router_reply *reply) {

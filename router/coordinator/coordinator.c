@@ -2,7 +2,7 @@
 #include "router/coordinator/coordinator.h"
 
 #include "router/bulk.h"
-#include "router/coordinator/group.h"
+#include "router/coordinator/batch/group.h"
 #include "router/metrics.h"
 #include "router/time_of_day.h"
 #include "storage/mvcc.h"

@@ -7,12 +7,12 @@
 #define FLOTILLA_ROUTER_COORDINATOR_TRANSACTION_H
 
 #include "router/claims/shortcuts.h"
+#include "router/coordinator/batch/forward.h"
+#include "router/coordinator/batch/lane.h"
+#include "router/coordinator/commit/state.h"
 #include "router/coordinator/coordinator.h"
-#include "router/coordinator/forward.h"
-#include "router/coordinator/key_wait.h"
-#include "router/coordinator/lane.h"
-#include "router/coordinator/sleep.h"
-#include "router/coordinator/state.h"
+#include "router/coordinator/wait/key_wait.h"
+#include "router/coordinator/wait/sleep.h"
 #include "router/core/core.h"
 #include "txn/locks/locks.h"
 

@@ -1,5 +1,6 @@
 /* Chooses the node that gets a program's writes across ranges. Such writes form groups at their
- * router (router/coordinator/lane.h), and one router makes fewer and larger groups than several.
+ * router (router/coordinator/batch/lane.h), and one router makes fewer and larger groups than
+ * several.
  *
  * While few are open, each goes to the leader of its anchor. When a crowd is open, the next write's
  * leader becomes the shared router for a second. So programs choose different nodes, as their keys

@@ -40,6 +40,8 @@ class Layering(unittest.TestCase):
                 ("rpc/a.c", "range/core/core.h", False),
                 ("router/coordinator/a.c", "router/core/core.h", True),
                 ("router/core/a.c", "router/coordinator/coordinator.h", False),
+                ("router/coordinator/commit/a.c", "router/coordinator/batch/group.h", True),
+                ("router/coordinator/wait/a.c", "router/coordinator/batch/group.h", False),
                 ("placement/state/a.c", "placement/view/view.h", False),
                 ("rpc/a.c", "backup/objects.h", False),
                 ("etcd/kv/a.c", "rpc/grpc/loop.h", False),

@@ -1,5 +1,5 @@
 /* A table of contended keys, each with a fair queue of waiters. A range's leader queues locks for
- * update in one (range/locks/), and a router its own writes (router/coordinator/key_wait.h).
+ * update in one (range/locks/), and a router its own writes (router/coordinator/wait/key_wait.h).
  *
  * Invariants:
  * 1. The table has a queue for a key exactly while a waiter is in it.

@@ -18,7 +18,7 @@
 #ifndef FLOTILLA_ROUTER_COORDINATOR_SLEEP_H
 #define FLOTILLA_ROUTER_COORDINATOR_SLEEP_H
 
-#include "router/coordinator/key_heat.h"
+#include "router/coordinator/wait/key_heat.h"
 #include "router/core/core.h"
 #include "txn/locks/locks.h"
 

@@ -1,6 +1,6 @@
 /* A slot belongs to one key. Other keys that fall on it wear its count down, and take it over at
  * zero, so a hot key keeps its slot (the majority vote of Boyer and Moore). */
-#include "router/coordinator/key_heat.h"
+#include "router/coordinator/wait/key_heat.h"
 
 #include "base/codec.h"
 

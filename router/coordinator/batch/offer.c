@@ -1,4 +1,4 @@
-#include "router/coordinator/offer.h"
+#include "router/coordinator/batch/offer.h"
 
 #include "base/numbers.h"
 

@@ -2,7 +2,7 @@
 #include <stdatomic.h>
 #include <stdio.h>
 
-#include "router/coordinator/offer.h"
+#include "router/coordinator/batch/offer.h"
 #include "router/gather.h"
 #include "router/metrics.h"
 #include "tests/range/harness/router_fake.h"

@@ -1,4 +1,4 @@
-#include "router/coordinator/alone.h"
+#include "router/coordinator/batch/alone.h"
 
 #include "router/metrics.h"
 #include "txn/group/group.h"

@@ -1,6 +1,6 @@
 /* The table of the coordinator's transitions, judged by the rules of tests/models/transactions.pml
  * rather than by a second copy of it. */
-#include "router/coordinator/state.h"
+#include "router/coordinator/commit/state.h"
 
 #include <criterion/criterion.h>
 #include <signal.h>

@@ -1,4 +1,4 @@
-#include "router/coordinator/width.h"
+#include "router/coordinator/batch/width.h"
 
 #include "base/codec.h"
 #include "base/numbers.h"

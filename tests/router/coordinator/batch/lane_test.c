@@ -1,5 +1,5 @@
 /* When a lane lets its next group leave. */
-#include "router/coordinator/lane.h"
+#include "router/coordinator/batch/lane.h"
 #include "tests/range/harness/router_fake.h"
 
 #define WRITES 30U

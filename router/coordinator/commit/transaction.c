@@ -13,7 +13,7 @@
 
 #include "base/log.h"
 #include "router/bulk.h"
-#include "router/coordinator/group.h"
+#include "router/coordinator/batch/group.h"
 #include "router/metrics.h"
 #include "txn/locks/fence.h"
 #include "txn/participant/transaction.h"

@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 
 #include "placement/oracle/timestamps.h"
-#include "router/coordinator/width.h"
+#include "router/coordinator/batch/width.h"
 #include "router/limits.h"
 
 static struct router_width width;

@@ -1,5 +1,5 @@
 /* A range that does not answer keeps no key of another range locked
- * (router/coordinator/stall.c). */
+ * (router/coordinator/commit/stall.c). */
 #include "tests/range/harness/coordinator_script.h"
 
 COORDINATOR_SUITE(router_stall);

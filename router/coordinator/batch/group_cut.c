@@ -3,7 +3,7 @@
 #include <stdatomic.h>
 
 #include "base/numbers.h"
-#include "router/coordinator/group.h"
+#include "router/coordinator/batch/group.h"
 
 #define MEMBER_KEYS_MAX (2 * TXN_MEMBER_OPS_MAX)
 /* The last member may bring ranges and nodes beyond the limits. */

@@ -1,4 +1,4 @@
-#include "router/coordinator/key_wait.h"
+#include "router/coordinator/wait/key_wait.h"
 
 #include "txn/locks/priority.h"
 

@@ -6,7 +6,7 @@
  * 4. A recoverer acts on a commit only when it is recorded (RECOVERY_ACTS_BEFORE_THE_RECORD).
  *
  * And only the owner forgets: a recoverer cannot know whether it still wants the outcome. */
-#include "router/coordinator/state.h"
+#include "router/coordinator/commit/state.h"
 
 #include "base/assert.h"
 

@@ -10,7 +10,7 @@
 #ifndef FLOTILLA_ROUTER_COORDINATOR_FORWARD_H
 #define FLOTILLA_ROUTER_COORDINATOR_FORWARD_H
 
-#include "router/coordinator/offer.h"
+#include "router/coordinator/batch/offer.h"
 
 struct coordinator_client;
 

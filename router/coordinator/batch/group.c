@@ -1,5 +1,5 @@
 /* What becomes of the members of a group. */
-#include "router/coordinator/group.h"
+#include "router/coordinator/batch/group.h"
 
 #include "router/metrics.h"
 

@@ -9,7 +9,7 @@
 #include "router/gather.h"
 
 #include "base/numbers.h"
-#include "router/coordinator/group.h"
+#include "router/coordinator/batch/group.h"
 #include "router/metrics.h"
 
 #define SOURCES_MAX (ROUTER_GATHER_WRITES_MAX / 2)

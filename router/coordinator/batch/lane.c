@@ -1,4 +1,4 @@
-#include "router/coordinator/lane.h"
+#include "router/coordinator/batch/lane.h"
 
 #include "base/numbers.h"
 #include "txn/group/group.h"

@@ -9,9 +9,9 @@
 #ifndef FLOTILLA_ROUTER_COORDINATOR_LANE_H
 #define FLOTILLA_ROUTER_COORDINATOR_LANE_H
 
-#include "router/coordinator/alone.h"
-#include "router/coordinator/key_heat.h"
-#include "router/coordinator/width.h"
+#include "router/coordinator/batch/alone.h"
+#include "router/coordinator/batch/width.h"
+#include "router/coordinator/wait/key_heat.h"
 #include "router/core/core.h"
 #include "txn/locks/wait_queue.h"
 

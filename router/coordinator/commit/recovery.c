@@ -4,7 +4,7 @@
  * It begins with PUSH at the anchor. If the transaction has time to live, a second one follows when
  * that is over. A heartbeat in between ends the recovery. Time decides only when the participants
  * are checked, never what the outcome is. */
-#include "router/coordinator/group.h"
+#include "router/coordinator/batch/group.h"
 #include "router/metrics.h"
 #include "txn/participant/transaction.h"
 

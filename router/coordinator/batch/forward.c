@@ -1,4 +1,4 @@
-#include "router/coordinator/forward.h"
+#include "router/coordinator/batch/forward.h"
 
 #include "base/numbers.h"
 #include "router/coordinator/transaction.h"
