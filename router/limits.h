@@ -55,7 +55,9 @@
 /* A transaction that goes out of the way of an older one does so as often, with growing pauses,
  * before it asks whether that one lives. */
 #define ROUTER_LOCK_PAUSES_MAX 6u
-/* A part of a transaction that goes unanswered for so many attempt time-outs is stalled: 2 s by
+/* A range that is silent for so long gets no new batches. */
+#define ROUTER_SUSPECT_US 200000U
+/* A part of a transaction whose range is silent for so many attempt time-outs is stalled: 2 s by
  * default, which outlasts an election. The time doubles for the next attempts of that write. */
 #define ROUTER_STALL_ATTEMPT_TIMEOUTS 4u
 #define ROUTER_STALL_DOUBLINGS_MAX 6u
@@ -135,7 +137,7 @@ _Static_assert(RANGE_ROW_BYTES + TXN_KEY_BYTES_MAX + TXN_TRACKED_VALUE_BYTES_MAX
 /* After a range has refused a hand-over for its cluster version, none is tried for so long. */
 #define ROUTER_HAND_OVER_PAUSE_US 1000000u
 
-/* A node's admission queue has so many permits at least. */
+/* A node's admission queue has so many permits at least, if the node answers them in time. */
 #define ROUTER_WINDOW_MIN_DEFAULT 128u
 
 /* Groups (coordinator/batch/lane.h). More writes than these in a lane make it crowded, for a while.
@@ -156,18 +158,15 @@ _Static_assert(RANGE_ROW_BYTES + TXN_KEY_BYTES_MAX + TXN_TRACKED_VALUE_BYTES_MAX
 /* No group is formed for so long after a range has refused one as invalid. */
 #define ROUTER_LANES_CLOSED_US 5000000u
 /* All members of a group wait for its slowest node. So it takes no further one once it has so many
- * nodes or ranges, and none for a range that has owed an answer for so long. */
+ * nodes or ranges. */
 #define ROUTER_GROUP_NODES_MAX 16u
 #define ROUTER_GROUP_RANGES_MAX 240u
-#define ROUTER_GROUP_SILENCE_US 200000u
 #define ROUTER_GROUP_TIMESTAMPS_MAX 65536U /* members times ranges: 16 ms of the oracle's */
 /* Likewise once one of its parts has so many bytes of keys and values, or all have four times that.
  */
 #define ROUTER_GROUP_PART_BYTES_MAX (256U << 10)
 /* A key that the router has lately seen so often at most is cold, and needs no lane of its own. */
 #define ROUTER_COLD_KEY_HEAT_MAX 2U
-/* Prewrites end at the earliest deadline of the members, but get this much if any member has it. */
-#define ROUTER_GROUP_TIME_US 1000000U
 /* A write goes alone when so many groups have not decided it. */
 #define ROUTER_GROUP_MISSES_MAX 8u
 

@@ -64,7 +64,7 @@ struct router_config {
     uint64_t seed;
     uint64_t slow_us;         /* calls that take so long are logged with their stages; 0: none */
     uint32_t lone_writes_max; /* of a lane, before they form groups; 8, or 1 if they conflict */
-    uint32_t window_min;      /* prewrites that may be open at a node however slow it is; 128 */
+    uint32_t window_min;      /* prewrites that may be open at a node that is not overloaded; 128 */
     /* Once it uses so many nodes, it may forward writes to a node's router, where they share groups
      * with those of other routers. 0: it never does. */
     uint32_t forward_nodes_min;

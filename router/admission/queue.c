@@ -410,11 +410,12 @@ void admission_stop_waiting(struct admission_ticket *ticket) {
 
 /* Takes the tenant's overdue tickets out of its open work. Returns when it may next have room, if
  * none of its requests ends before. */
-static uint64_t review_tenant(struct admission_tenant *tenant, uint64_t now_us) {
+static uint64_t review_tenant(struct admission_tenant *tenant, uint64_t grace_us, uint64_t now_us) {
     const struct admission_window *window = &tenant->queue->window;
     uint64_t usual_us = window->descent.phase == DESCENT_OVER ? window->throttled.base_us
                                                               : window->descent.latency_before_us;
     uint64_t life_us = tenant->is_bulk ? BULK_OVERDUE_US : max_u64(4 * usual_us, OVERDUE_US_MIN);
+    life_us = max_u64(life_us, grace_us);
     LIST_FOR_EACH_SAFE (node, &tenant->open) {
         struct admission_ticket *oldest = CONTAINER_OF(node, struct admission_ticket, in_open);
         if (now_us < oldest->opened_us + life_us) return oldest->opened_us + life_us;
@@ -425,19 +426,13 @@ static uint64_t review_tenant(struct admission_tenant *tenant, uint64_t now_us) 
     return tenant->rest_until_us > now_us ? tenant->rest_until_us : UINT64_MAX;
 }
 
-uint64_t admission_review(struct admission_queue *queue, uint64_t now_us) {
+uint64_t admission_review(struct admission_queue *queue, uint64_t grace_us, uint64_t now_us) {
     uint64_t next_us = UINT64_MAX;
     LIST_FOR_EACH (node, &queue->blocked) {
         struct admission_tenant *tenant = CONTAINER_OF(node, struct admission_tenant, in_blocked);
-        next_us = min_u64(next_us, review_tenant(tenant, now_us));
+        next_us = min_u64(next_us, review_tenant(tenant, grace_us, now_us));
         follow_signal(tenant, now_us);
         queue->window.share_was_full |= !tenant->is_bulk && !has_room(tenant, now_us);
-    }
-    LIST_FOR_EACH_SAFE (node, &queue->permits) {
-        struct admission_permit *oldest = CONTAINER_OF(node, struct admission_permit, link);
-        uint64_t end_us = oldest->taken_us + ADMISSION_PERMIT_LIFE_US;
-        if (now_us < end_us) return min_u64(next_us, end_us);
-        admission_give_back(oldest);
     }
     return next_us;
 }

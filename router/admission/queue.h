@@ -12,7 +12,8 @@
  *    least the queue's floor. Bulk requests go one at a time instead, with rests between. Nobody is
  *    throttled while the node says that its disk is what is slow.
  *
- * What stays open for long waits for something other than the node, and gives up its place.
+ * A request that stays open far longer than the node takes waits for something else, and gives up
+ * its place in the share. A permit lasts until its owner gives it back.
  * Waiting decides nothing. Nothing here reads a clock, and a queue is used by one thread. */
 #ifndef FLOTILLA_ROUTER_ADMISSION_QUEUE_H
 #define FLOTILLA_ROUTER_ADMISSION_QUEUE_H
@@ -28,7 +29,6 @@
  * client. So that a client does not throttle itself, it signals a multiple of its peak load. */
 #define ADMISSION_TENANT_IS_PART 1U
 #define ADMISSION_BULK_WORK 128U /* about 500 keys, or 512 KiB */
-#define ADMISSION_PERMIT_LIFE_US 500000U
 /* Work that has begun goes first. The priorities of txn/locks/priority.h follow. */
 #define ADMISSION_RANK_BEGUN 0U
 #define ADMISSION_RANKS 4U
@@ -94,8 +94,9 @@ uint64_t admission_wait(struct admission_queue *queue, struct admission_ticket *
 void admission_stop_waiting(struct admission_ticket *ticket);
 /* Of the tenant of a ticket that waits. */
 struct pace *admission_pace(const struct admission_ticket *ticket);
-/* Frees the places of what is overdue. Returns when time alone may next make room for somebody. */
-uint64_t admission_review(struct admission_queue *queue, uint64_t now_us);
+/* Frees the places of what is overdue, which nothing is within `grace_us`. Returns when time alone
+ * may next make room for somebody. */
+uint64_t admission_review(struct admission_queue *queue, uint64_t grace_us, uint64_t now_us);
 /* Ends the wait of the next ticket, which takes its permits. NULL: none has room. */
 struct admission_ticket *admission_next(struct admission_queue *queue, uint64_t now_us);
 

@@ -53,13 +53,15 @@ static bool add_sample(struct admission_latency *latency, uint64_t sample_us, ui
 
 void admission_window_init(struct admission_window *window, uint32_t permits_min, uint64_t now_us) {
     *window = (struct admission_window){.prewrites.since_us = now_us,
+                                        .answered_us = now_us,
                                         .permits = permits_min,
                                         .permits_min = permits_min,
-                                        .least_us = UINT64_MAX};
+                                        .least_us = UINT64_MAX,
+                                        .distance_us = UINT64_MAX};
 }
 
 void admission_window_take(struct admission_window *window, uint64_t now_us) {
-    if (window->permits_taken == 0 && now_us > window->prewrites.since_us + FORGET_US) {
+    if (window->permits_taken == 0 && now_us > window->answered_us + FORGET_US) {
         window->permits = window->permits_min;
         window->prewrites.mean_us = window->group_us = window->permits_peak = 0;
         window->least_us = UINT64_MAX;
@@ -70,16 +72,29 @@ void admission_window_take(struct admission_window *window, uint64_t now_us) {
     if (window->permits_taken > window->permits_peak) window->permits_peak++;
 }
 
-/* The latency of a queue is proportional to its length. A period halves or doubles the permits at
- * most, and adds some only if all were used. */
+/* Small windows make small batches, which cost a node more for each write. So a window keeps
+ * `permits_min`, unless the node has so much work that it cannot answer as many in time. */
+static uint64_t least_permits(const struct admission_window *window, uint64_t used) {
+    if (window->has_slow_disk || window->distance_us == UINT64_MAX) return window->permits_min;
+    const uint64_t allowed_us = window->distance_us + ADMISSION_DELAY_US_MAX;
+    const uint64_t mean_us = window->prewrites.mean_us;
+    const uint64_t known = mean_us > allowed_us ? used : window->permits;
+    const uint64_t answered = known * allowed_us / mean_us;
+    return min_u64(max_u64(answered, ADMISSION_PERMITS_LEAST), window->permits_min);
+}
+
+/* The latency of a queue is proportional to its length. A period doubles the permits at most, and
+ * adds some only if all were used. It halves them at most, unless locks are about to expire. */
 static void resize_permits(struct admission_window *window, uint64_t queue_us) {
     const struct admission_latency *latency = &window->prewrites;
     ASSERT_CMP(latency->mean_us, >, 0); /* invariant 2 */
     uint64_t used = min_u64(window->permits_peak, window->permits);
     uint64_t permits = used * (latency->base_us + queue_us) / latency->mean_us;
-    permits = min_u64(max_u64(permits, used / 2), 2 * used);
+    if (latency->mean_us < ADMISSION_DELAY_US_MAX) permits = max_u64(permits, used / 2);
+    permits = min_u64(permits, 2 * used);
     if (used < window->permits) permits = min_u64(permits, window->permits);
-    window->permits = (uint32_t)max_u64(permits, window->permits_min);
+    const uint64_t least = least_permits(window, used);
+    window->permits = (uint32_t)(least < window->permits_min ? least : max_u64(permits, least));
 }
 
 void admission_window_note_group(struct admission_window *window, uint32_t parts,
@@ -94,12 +109,14 @@ void admission_window_note_group(struct admission_window *window, uint32_t parts
 void admission_window_note_prewrite(struct admission_window *window, uint64_t latency_us,
                                     bool met_lock, uint64_t now_us) {
     struct admission_latency *latency = &window->prewrites;
+    window->answered_us = now_us;
     if (!met_lock) window->least_us = min_u64(window->least_us, max_u64(latency_us, 1));
     uint64_t answers = latency->answers + 1;
     if (!add_sample(latency, latency_us, 2, now_us)) return;
     bool may_rise = latency->base_us == 0 || window->permits_peak < window->permits_min;
     if (window->least_us < (may_rise ? UINT64_MAX : latency->base_us))
         latency->base_us = window->least_us;
+    window->distance_us = min_u64(window->distance_us, window->least_us);
     resize_permits(window, ADMISSION_QUEUE_US + window->group_us / answers);
     window->group_us = 0;
     window->least_us = UINT64_MAX;

@@ -7,6 +7,8 @@
  * - The *permits* aim at the base plus ADMISSION_QUEUE_US, so distance alone does not shrink them.
  *   A group pays for each of its ranges, whatever its size. So wide ones may take longer, and grow,
  *   the more writes wait here. That also makes writes wait about equally long at all routers.
+ *   They fall below `permits_min` only if the node does not answer so many within
+ *   ADMISSION_DELAY_US_MAX. So its queue does not grow with the number of routers.
  * - The *share* aims at the base plus a quarter. A flood hides the base, so the share first
  *   *descends* for as long as that shortens the latency. */
 #ifndef FLOTILLA_ROUTER_ADMISSION_WINDOW_H
@@ -16,6 +18,8 @@
 #include <stdint.h>
 
 #define ADMISSION_QUEUE_US 50000U
+#define ADMISSION_DELAY_US_MAX 500000U /* the life of a lock */
+#define ADMISSION_PERMITS_LEAST 8U
 #define ADMISSION_GROUP_US_PER_PART 3000U
 #define ADMISSION_GROUP_US_MAX 180000U
 /* After so long without a congestion signal, the share grows whatever the latency. */
@@ -43,6 +47,9 @@ struct admission_window {
     uint32_t permits_peak; /* in this period, */
     uint64_t least_us;     /* and its quickest prewrite */
     uint64_t group_us;     /* what its prewrites may take longer, in all */
+    uint64_t answered_us;  /* when the last one was answered */
+    uint64_t distance_us;  /* the quickest prewrite ever; the base may include others' load */
+    bool has_slow_disk;    /* so the node has said; fewer prewrites would be no quicker */
     /* ---- the share of work that each throttled tenant may have open ---- */
     struct admission_latency throttled;
     uint64_t share;

@@ -139,12 +139,13 @@ static void encode_attempt(struct router_part *part, const struct route *route, 
 }
 
 static uint64_t patience_us(const struct router_part *part) {
-    uint64_t patience_us = router_part_bypasses_leader(part)
-                               ? ROUTER_SEARCH_PATIENCE_US
-                               : part->call->router->config.attempt_timeout_us;
-    uint64_t doubled_us = patience_us << min_u64(part->silences, DOUBLINGS_MAX);
-    return max_u64(doubled_us, router_overload_patience_us(part, part->node_id)) +
-           router_part_transfer_us(part);
+    const struct router *router = part->call->router;
+    uint64_t patience_us = router_part_bypasses_leader(part) ? ROUTER_SEARCH_PATIENCE_US
+                                                             : router->config.attempt_timeout_us;
+    patience_us <<= min_u64(part->silences, DOUBLINGS_MAX);
+    if (part->call->op == ROUTER_WRITE)
+        patience_us = max_u64(patience_us, router_silence_write_us(router, part->node_id));
+    return patience_us + router_part_transfer_us(part);
 }
 
 /* Silence is only watched where something can be done about it. */
@@ -165,6 +166,7 @@ void router_part_send(struct router_part *part, struct route *route, uint64_t no
     if (!router_part_bypasses_leader(part) && !waits) router_silence_sent(router, route, node_id);
     list_push_back(&node->framed, &part->link);
     router_overload_send(part, route);
+    part->asked_us = router->now_us;
     if (router_part_repeatable(part) && !waits)
         router_timer_set(router, &part->timer, router->now_us + patience_us(part));
     if (node->frame.len >= ROUTER_FRAME_BYTES) router_node_send(router, node);
@@ -173,18 +175,21 @@ void router_part_send(struct router_part *part, struct route *route, uint64_t no
 static void unanswered(struct router_part *part) {
     struct router *router = part->call->router;
     struct route *route = router_part_last_route(part);
-    /* It answers others: this part stands in its queue, where another attempt would stand too. */
-    uint64_t heard_us = router_overload_heard_us(part, route);
-    if (heard_us > 0 && router->now_us < heard_us + patience_us(part)) {
-        router_timer_set(router, &part->timer, heard_us + patience_us(part));
+    const struct router_wait wait = {.awaited = part->call->op == ROUTER_WRITE ? ROUTER_AWAITS_WRITE
+                                                                               : ROUTER_AWAITS_READ,
+                                     .since_us = part->asked_us,
+                                     .timeout_us = patience_us(part)};
+    const bool is_at_leader = route && !route->searching && route->leader_node == part->node_id;
+    const uint64_t silent_us = is_at_leader ? router_silent_at_us(router, route, wait) : 0;
+    if (router->now_us < silent_us) { /* another attempt would stand in the same queue */
+        router_timer_set(router, &part->timer, silent_us);
         return;
     }
     part->silences++;
     router_overdue_note(part);
     if (route && (route->leader_node == 0 || route->leader_node == part->node_id))
         route->silent_node = part->node_id;
-    if (route && !route->searching && route->leader_node == part->node_id)
-        route_search(router, route, part->node_id);
+    if (is_at_leader) route_search(router, route, part->node_id);
     router_part_give_up(part, "the node did not answer");
 }
 

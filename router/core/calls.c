@@ -200,8 +200,7 @@ static void describe_no_leader(struct buf *out, const struct router_call *call,
 
 /* A leader tells a request that waits for a lock sooner than this. */
 static bool has_silent_leader(const struct router *router, const struct route *route) {
-    return route->unheard_us > 0 &&
-           router->now_us >= route->unheard_us + router->config.attempt_timeout_us / 2;
+    return route_is_silent(router, route, router->config.attempt_timeout_us / 2);
 }
 
 bool route_is_failing(const struct router *router, const struct route *route) {

@@ -100,16 +100,13 @@ void router_overload_send(struct router_part *part, struct route *route);
 void router_overload_leave(struct router_part *part);
 void router_overload_locked(const struct router_part *part);
 void router_overload_served(struct router_part *part);
-/* A write waits so long for that node at least, going by its recent ones. 0 for other parts. */
-uint64_t router_overload_patience_us(const struct router_part *part, uint64_t node_id);
-/* True: the range cannot do it in time, and call.retry_after_us is set. */
 /* What slow links may need to carry its command to the leader, and on to the followers. Silence
  * counts only after that, because another attempt would stand behind this one. */
 uint64_t router_part_transfer_us(const struct router_part *part);
+/* True: the range cannot do it in time, and call.retry_after_us is set. */
 bool router_overload_refuses(struct router_part *part, struct route *route);
 bool router_overload_persists(const struct router_part *part); /* it waits rather than fails */
 bool router_overload_may_retry(struct router_part *part, struct route *route, uint64_t pause_us);
-uint64_t router_overload_heard_us(const struct router_part *part, const struct route *route);
 
 /* ---- stages.c ---- */
 void router_stages_sent(const struct router_part *part); /* its frame has left */

@@ -5,6 +5,7 @@
 #define FLOTILLA_ROUTER_CORE_CORE_H
 
 #include "router/core/admit/admit.h"
+#include "router/core/silence.h"
 #include "router/core/state.h"
 
 void router_core_init(struct router *router, const struct router_config *config,

@@ -6,10 +6,7 @@
  *     costs the node nothing. A node that blames its disk is left to refuse by itself.
  *   - BUSY is waited out as long as the range answers others: what it has done pays for a
  *     tenth of an attempt more. So attempts exceed requests by a tenth at most, whatever happens.
- *   - A node that answers others of the range is not silent: who waits in its queue is not sent
- *     once more (router_part_timer). Nor is one that does writes of other ranges after a long
- *     wait, since its ranges take turns.
- *   - A node whose writes all take long has a slow disk. A write waits twice that long for it. */
+ */
 #include "base/numbers.h"
 #include "range/lanes/lanes.h"
 #include "router/core/routes.h"
@@ -17,8 +14,6 @@
 /* A rate is learnt only from writes that are served. After a stall it may be so low that one write
  * shuts out all others. If that one's client is too impatient, the rate would never rise again. */
 #define RATE_PER_S_MIN (UINT64_C(10) * ROUTER_WORK_PER_WRITE)
-#define WRITE_US_AGE_MAX 10000000U
-#define PATIENCE_ATTEMPTS_MAX 4U
 
 /* NULL: the part was sent to another one, which is forgotten. */
 static struct route *route_of(const struct router_part *part) {
@@ -65,32 +60,7 @@ uint64_t router_part_transfer_us(const struct router_part *part) {
     return range_lanes_allowance_us(part->call->command.len);
 }
 
-static uint64_t usual_write_us(const struct router *router, const struct router_node *node) {
-    return router->now_us < node->wrote_us + WRITE_US_AGE_MAX ? node->write_us : 0;
-}
-
-uint64_t router_overload_patience_us(const struct router_part *part, uint64_t node_id) {
-    const struct router *router = part->call->router;
-    struct idmap_node *node = idmap_get(&router->nodes, node_id);
-    if (part->call->op != ROUTER_WRITE || !node) return 0;
-    return min_u64(2 * usual_write_us(router, CONTAINER_OF(node, struct router_node, by_id)),
-                   PATIENCE_ATTEMPTS_MAX * router->config.attempt_timeout_us);
-}
-
-/* It rises by halves and falls by eighths, so that a few writes are enough to show a slow disk.
- * A large write shows the link instead, and has an allowance of its own. */
-static void time_write(const struct router_part *part) {
-    const struct router *router = part->call->router;
-    struct router_node *node = node_of(part);
-    uint64_t took_us = router->now_us - min_u64(part->call->last_sent_us, router->now_us);
-    uint64_t usual_us = usual_write_us(router, node);
-    node->write_us = took_us > usual_us ? usual_us + (took_us - usual_us) / 2
-                                        : usual_us - (usual_us - took_us) / 8;
-    node->wrote_us = router->now_us;
-}
-
 void router_overload_served(struct router_part *part) {
-    if (part->call->op == ROUTER_WRITE && router_part_transfer_us(part) == 0) time_write(part);
     struct route *route = router_part_last_route(part);
     if (route && route->retry_credit < ROUTER_RETRY_CREDIT_MAX) route->retry_credit++;
     route = route_of(part);
@@ -100,9 +70,6 @@ void router_overload_served(struct router_part *part) {
     if (route->pace.rate_per_s > 0)
         route->pace.rate_per_s = max_u64(route->pace.rate_per_s, RATE_PER_S_MIN);
     part->work = 0;
-    struct router *router = part->call->router;
-    if (router->now_us > part->call->last_sent_us + router->config.attempt_timeout_us / 2)
-        node_of(part)->queues_us = router->now_us;
 }
 
 /* The router cannot tell which of its open writes only wait for a lock. So what it has measured
@@ -160,10 +127,4 @@ bool router_overload_may_retry(struct router_part *part, struct route *route, ui
     if (route->retry_credit < ROUTER_RETRY_COST) return false;
     route->retry_credit -= ROUTER_RETRY_COST;
     return true;
-}
-
-/* When the part's node last showed that the part only stands in its queue. 0: it has not. */
-uint64_t router_overload_heard_us(const struct router_part *part, const struct route *route) {
-    if (!route || route->searching || route->leader_node != part->node_id) return 0;
-    return max_u64(route->heard_us, node_of(part)->queues_us);
 }

@@ -237,15 +237,6 @@ static bool refuses_to_serve(enum range_reply_code code) {
            code == RANGE_REPLY_UNAVAILABLE;
 }
 
-/* Its leader is there, whoever else still waits. */
-static void hear_range(const struct router_part *part, enum range_reply_code code) {
-    struct router *router = part->call->router;
-    struct route *route = router_part_last_route(part);
-    if (!route || router_part_bypasses_leader(part) || route->leader_node != part->node_id) return;
-    route->unheard_us = 0;
-    if (code == RANGE_REPLY_OK || code == RANGE_REPLY_BUSY) route->heard_us = router->now_us;
-}
-
 /* The answer to a probe of a node's distance, or to an attempt that was given up. */
 static enum status on_unawaited(struct router *router, uint64_t node_id,
                                 const struct range_reply *reply) {
@@ -264,7 +255,7 @@ static enum status on_unawaited(struct router *router, uint64_t node_id,
     router_silence_heard_late(router, node_id, reply->call_id);
     struct router_part *part = router_overdue_answered(router, node_id, reply);
     if (!part) return STATUS_OK;
-    hear_range(part, reply->code);
+    router_silence_heard(part, reply->code);
     return on_ok(part, reply);
 }
 
@@ -287,7 +278,7 @@ enum status router_on_reply(struct router *router, uint64_t node_id,
         router_nearby_refused(part, reply);
         return STATUS_OK;
     }
-    hear_range(part, reply->code);
+    router_silence_heard(part, reply->code);
     switch (reply->code) {
     case RANGE_REPLY_OK:
         return on_ok(part, reply);

@@ -3,6 +3,7 @@
 #define FLOTILLA_ROUTER_CORE_ROUTES_H
 
 #include "router/core/calls.h"
+#include "router/core/silence.h"
 
 /* ---- cache.c ---- */
 /* The range that holds the last keys before `end`; empty end: the last range. */
@@ -47,13 +48,5 @@ bool router_node_usable(struct router *router, uint64_t node_id);
 /* To append a call to; it leaves with the next flush. */
 struct buf *router_node_frame(struct router *router, struct router_node *node);
 void router_nodes_done(struct router *router);
-
-/* ---- silence.c ---- */
-/* A request leaves for the node; not a stale read, which anybody answers. */
-void router_silence_sent(struct router *router, struct route *route, uint64_t node_id);
-/* The part's call is over before it was answered. */
-void router_silence_late(const struct router_part *part);
-/* An answer to an attempt that is not known any more. */
-void router_silence_heard_late(struct router *router, uint64_t node_id, uint64_t attempt_id);
 
 #endif

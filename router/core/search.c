@@ -78,8 +78,9 @@ static void search_step(struct router *router, struct route *route) {
         return;
     }
     uint32_t silences = probe->silences < 4 ? probe->silences : 4;
-    uint64_t patience_us = max_u64((uint64_t)ROUTER_SEARCH_PATIENCE_US << silences,
-                                   router_overload_patience_us(probe, node_id));
+    uint64_t patience_us = (uint64_t)ROUTER_SEARCH_PATIENCE_US << silences;
+    if (probe->call->op == ROUTER_WRITE)
+        patience_us = max_u64(patience_us, router_silence_write_us(router, node_id));
     router_timer_set(router, &route->timer,
                      router->now_us + patience_us + router_part_transfer_us(probe));
     router->retries_total++;

@@ -66,9 +66,11 @@ struct route {
     uint64_t serial;       /* of this route; one that is learned again has another */
     struct pace pace;      /* writes that its leader was given */
     uint32_t retry_credit; /* a decided request pays one in, an attempt after BUSY costs several */
-    uint64_t heard_us;     /* when its leader last answered a request; 0: never */
-    uint64_t unheard_us;   /* when it was first sent one since then; 0: nothing waits */
-    uint32_t writes_open;  /* attempts of writes and steps that wait for its answer, */
+    /* ---- silence.c ---- */
+    uint64_t wrote_us;        /* when its leader last answered a write; 0: never */
+    uint64_t heard_us;        /* when it last answered any request; 0: never */
+    uint64_t unheard_us;      /* when it was first sent one since then; 0: nothing waits */
+    uint32_t writes_open;     /* attempts of writes and steps that wait for its answer, */
     uint64_t writes_since_us; /* and since when there has been any */
     uint64_t stalled_us;      /* when a layer above last found it silent; 0: never */
     /* ---- the search for the leader (search.c) ---- */
@@ -106,8 +108,9 @@ struct router_node {
     bool down;
     bool silent;             /* has let the time of a stale read pass, and said nothing since */
     uint64_t retry_at_us;    /* when a node that is down may be tried all the same */
-    uint64_t queues_us;      /* when it last did a write that had waited for long; 0: never */
-    uint64_t write_us;       /* how long its writes take of late (overload.c) */
+    uint64_t lag_us;         /* how long its slowest recent answer took (silence.c), */
+    uint64_t lagged_us;      /* and when that came */
+    uint64_t write_us;       /* how long its writes take of late */
     uint64_t wrote_us;       /* when it last did one */
     struct buf frame;        /* empty: nothing to send */
     struct list_node framed; /* parts in the frame */
@@ -149,6 +152,7 @@ struct router_part {
     struct router_timer timer;
     struct idmap_node attempt; /* router.attempts; id: call id on the wire */
     uint64_t node_id;          /* FRAMED, SENT: whom it was given to */
+    uint64_t asked_us;         /* FRAMED, SENT: since when */
     uint64_t range_id;         /* of the last dispatch; 0: none */
     struct range_epoch sent;   /* epoch of range_id in the last attempt */
     bool fits;                 /* WRITE: its keys lie in range_id as of `sent` */
@@ -196,6 +200,7 @@ struct router_room {
 };
 
 struct router_permit {
+    struct router_call *call;
     uint64_t range_id;
     struct admission_permit permit;
 };
@@ -204,6 +209,7 @@ struct router_permit {
 struct router_admittance {
     enum { ADMITTANCE_PASSED, ADMITTANCE_NEW, ADMITTANCE_PAID } stage;
     bool has_begun;          /* it has had permits before, or others may be waiting for it */
+    bool is_readmitted;      /* its permits were revoked once */
     struct account *account; /* counted, or NULL */
     uint64_t bytes;          /* of its request */
     struct admission_ticket ticket;

@@ -35,8 +35,23 @@ static void give_up(struct coordinator_client *client) {
     take_back(client, true);
 }
 
+/* The gatherer has the time to roll back a group that stalls, and to say so. */
+static uint64_t silent_at_us(const struct coordinator_client *client) {
+    const uint64_t timeout_us =
+        client->coordinator->stall_us + client->call->router->config.attempt_timeout_us;
+    return router_admit_silent_at_us(
+        client->call,
+        (struct router_wait){ROUTER_AWAITS_PROGRESS, client->forward.sent_us, timeout_us});
+}
+
 static void on_alarm(struct router_alarm *alarm) {
-    give_up(CONTAINER_OF(alarm, struct coordinator_client, forward.alarm));
+    struct coordinator_client *client =
+        CONTAINER_OF(alarm, struct coordinator_client, forward.alarm);
+    const uint64_t silent_us = silent_at_us(client);
+    if (client->call->router->now_us < silent_us)
+        router_timer_set(client->call->router, &alarm->timer, silent_us);
+    else
+        give_up(client);
 }
 
 void router_coordinator_lose_gatherer(struct router_coordinator *coordinator, uint64_t node_id) {
@@ -101,15 +116,12 @@ bool coordinator_forward(struct coordinator_client *client, const struct txn_com
     return true;
 }
 
-/* The gatherer has the time to roll back a group that stalls, and to say so. Its deadline is on its
- * own clock, so a write that reaches it after this router has given up costs nothing. */
+/* The deadline is on the gatherer's clock, so a write that reaches it too late costs nothing. */
 static void encode_write(struct coordinator_forwards *forwards, struct coordinator_client *client) {
     const struct router_call *call = client->call;
     struct router *router = call->router;
     struct coordinator_forward *forward = &client->forward;
-    const uint64_t patience_end_us =
-        router->now_us + client->coordinator->stall_us + router->config.attempt_timeout_us;
-    const uint64_t end_us = min_u64(patience_end_us, call->deadline.node.key);
+    const uint64_t end_us = call->deadline.node.key;
     const struct range_forward_message write = {
         .kind = RANGE_FORWARD_WRITE,
         .id = router->next_attempt_id++,
@@ -121,7 +133,8 @@ static void encode_write(struct coordinator_forwards *forwards, struct coordinat
     forward->state = FORWARD_SENT;
     idmap_put(&forwards->by_id, &forward->by_id, write.id);
     forward->alarm.fire = on_alarm;
-    router_timer_set(router, &forward->alarm.timer, patience_end_us);
+    forward->sent_us = router->now_us;
+    router_timer_set(router, &forward->alarm.timer, silent_at_us(client));
     router_call_part(call)->uncertain = true;
 }
 
@@ -166,6 +179,7 @@ static void hear_of_write(struct coordinator_forwards *forwards, uint64_t node_i
     if (client->forward.node_id != node_id) return;
     if (reply->kind == RANGE_FORWARD_DECIDED) {
         router->logical_ts = max_u64(router->logical_ts, reply->outcome.commit_ts);
+        router_admit_hear_forwarded(client->call, client->forward.sent_us);
         router_call_answer(client->call, &reply->outcome);
     } else if (reply->kind == RANGE_FORWARD_RETURNED) {
         metric_add(&metric_router_forwards_returned_total, 1);

@@ -35,7 +35,7 @@ struct coordinator_forward {
     struct list_node link;
     struct idmap_node by_id;
     struct router_alarm alarm; /* the patience with the gatherer */
-    uint64_t node_id;
+    uint64_t node_id, sent_us;
 };
 
 void coordinator_forwards_init(struct coordinator_forwards *forwards, struct router *router);

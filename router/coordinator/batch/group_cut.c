@@ -40,24 +40,14 @@ struct cut {
     struct range ranges[CUT_RANGES_MAX];
 };
 
-/* All members wait for the slowest range, so one that may be in trouble gets only lone writes. A
- * queue at its node is no trouble: lone writes would only make that longer. */
-static bool is_healthy(const struct router *router, const struct route *route) {
-    if (!route || route->leader_node == 0 || route->searching ||
-        route->stalled_us > route->heard_us)
-        return false;
-    uint64_t due_us = route->unheard_us + ROUTER_GROUP_SILENCE_US;
-    if (route->unheard_us == 0 || router->now_us < due_us) return true;
-    return router->now_us < due_us + 2 * router_admit_queue_us(router, route->leader_node);
-}
-
-/* False: a range is not fit, or one has all keys of a write that `must_span`. */
+/* False: one range has all keys of a write that `must_span`, or one is not responsive, and all
+ * members would wait for it. */
 static bool find_routes(const struct router *router, const struct txn_command *command,
                         bool must_span, const struct route **ret_routes) {
     bool spans = false;
     for (uint32_t i = 0; i < command->op_count + command->guard_count; i++) {
         ret_routes[i] = route_cache_find(&router->cache, coordinator_key_at(command, i));
-        if (!is_healthy(router, ret_routes[i])) return false;
+        if (!route_is_responsive(router, ret_routes[i], ROUTER_SUSPECT_US)) return false;
         spans |= ret_routes[i] != ret_routes[0];
     }
     return spans || !must_span;
@@ -156,6 +146,13 @@ static bool take_member(struct cut *cut, struct coordinator_client *client, stru
     return true;
 }
 
+/* The write waits for its silent range in admission, and is batched when the range is back. Alone,
+ * it would add to the work of a node that may only be slow. */
+static void admit_again(struct coordinator_client *client) {
+    coordinator_member_leave(client);
+    router_part_pause(router_call_part(client->call), 0);
+}
+
 static void take_members(struct cut *cut, struct router_lane *lane) {
     uint32_t most = (uint32_t)min_u64(lane->waiting, router_lanes_members_max(lane->lanes));
     cut->members = ARENA_NEW_ARRAY(&cut->transaction->arena, struct member, most);
@@ -167,7 +164,9 @@ static void take_members(struct cut *cut, struct router_lane *lane) {
         }
         struct coordinator_client *client =
             CONTAINER_OF(router_lane_board(lane), struct coordinator_client, member.place);
-        if (!take_member(cut, client, lane->key))
+        if (router_admit_revoke(client->call))
+            admit_again(client);
+        else if (!take_member(cut, client, lane->key))
             coordinator_member_go_alone(client, ROUTER_ALONE_TROUBLE);
     }
 }
@@ -254,9 +253,7 @@ static void attach_members(const struct cut *cut) {
     *group = (struct router_group){
         .members = cut->member_count,
         .clients = ARENA_NEW_ARRAY(arena, struct coordinator_client *, cut->member_count),
-        .client_count = cut->member_count,
-        .deadline_us = UINT64_MAX};
-    uint64_t latest_us = 0;
+        .client_count = cut->member_count};
     transaction->group = group;
     transaction->age = UINT64_MAX;
     transaction->user = arena_copy(arena, cut->members[0].client->call->user);
@@ -266,11 +263,8 @@ static void attach_members(const struct cut *cut) {
         client->member.index = i;
         router_call_part(client->call)->uncertain = true; /* should its deadline pass meanwhile */
         transaction->age = min_u64(transaction->age, client->call->age);
-        group->deadline_us = min_u64(group->deadline_us, client->call->deadline.node.key);
-        latest_us = max_u64(latest_us, client->call->deadline.node.key);
+        group->deadline_us = max_u64(group->deadline_us, client->call->deadline.node.key);
     }
-    uint64_t enough_us = transaction->coordinator->router->now_us + ROUTER_GROUP_TIME_US;
-    group->deadline_us = max_u64(group->deadline_us, min_u64(enough_us, latest_us));
 }
 
 static uint32_t ranges_max(struct router_lanes *lanes) {

@@ -28,7 +28,7 @@ static uint64_t wait_factor(const struct router_lane *lane) {
 /* A group that sets out while the last one stands in a queue would only stand there too. */
 static uint64_t patience_end_us(const struct router_lane *lane) {
     return lane->departed_us + wait_factor(lane) * ROUTER_LANE_PATIENCE_US +
-           min_u64(2 * lane->lanes->queue_us, ROUTER_GROUP_SILENCE_US);
+           min_u64(2 * lane->lanes->queue_us, ROUTER_SUSPECT_US);
 }
 
 uint32_t router_lanes_members_max(const struct router_lanes *lanes) {

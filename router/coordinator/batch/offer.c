@@ -133,7 +133,8 @@ void router_offers_hear(struct router_offers *offers, uint64_t node_id,
 static void on_alarm(struct router_alarm *alarm) {
     struct router_offers *offers = CONTAINER_OF(alarm, struct router_offers, alarm);
     struct router *router = offers->router;
-    if (is_overdue(offers, router->config.attempt_timeout_us)) {
+    const uint64_t grace_us = router_silence_grace_us(router, offers->node_id);
+    if (is_overdue(offers, router->config.attempt_timeout_us + grace_us)) {
         const uint64_t silent_node = offers->node_id;
         choose_after(offers, silent_node);
         offers->on_silence(offers, silent_node);
@@ -179,6 +180,5 @@ void router_offers_leave(struct router_offers *offers, uint64_t own_us) {
     offers->open--;
     /* A write that has waited for a lock or an election must not excuse a slow gatherer. */
     if (own_us > 0)
-        offers->own_write_us =
-            smooth(offers->own_write_us, min_u64(own_us, ROUTER_GROUP_SILENCE_US));
+        offers->own_write_us = smooth(offers->own_write_us, min_u64(own_us, ROUTER_SUSPECT_US));
 }

@@ -18,15 +18,18 @@
 #include "router/coordinator/transaction.h"
 #include "router/metrics.h"
 
-/* A range that answers others is only busy, and is waited for as long as the client waits. A write
- * that merely takes long gets more time with each attempt, or it would never commit. */
+/* A slow range is waited for as long as the clients wait. A write that merely takes long gets more
+ * time with each attempt, or it would never commit. */
 static uint64_t due_us(const struct participant *participant) {
+    const struct router_coordinator *coordinator = participant->transaction->coordinator;
     const struct coordinator_client *client = participant->transaction->client;
-    const struct route *route = coordinator_route(participant);
-    uint64_t since_us = participant->unanswered_us;
-    if (client && route && route->heard_us > since_us) since_us = route->heard_us;
-    return since_us +
-           (participant->transaction->coordinator->stall_us << (client ? client->stalls : 0));
+    const struct router_wait wait = {.awaited = ROUTER_AWAITS_PROGRESS,
+                                     .since_us = participant->unanswered_us,
+                                     .timeout_us = coordinator->stall_us
+                                                   << (client ? client->stalls : 0)};
+    const bool has_clients = client || participant->transaction->group;
+    return router_silent_at_us(coordinator->router,
+                               has_clients ? coordinator_route(participant) : NULL, wait);
 }
 
 static bool is_silent(const struct participant *participant) {

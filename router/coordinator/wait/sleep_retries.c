@@ -34,7 +34,10 @@ static void review(struct retry_line *retries) {
 static void widen(struct retry_line *retries, uint32_t more) {
     struct router *router = retries->line.coordinator->router;
     retries->window = (uint32_t)min_u64(retries->window + more, TXN_GROUP_MEMBERS_MAX);
-    router_timer_set(router, &retries->alarm.timer, router->now_us + PATIENCE_US);
+    const struct route *route = route_cache_find(&router->cache, retries->line.by_name.key);
+    const uint64_t grace_us = route ? router_silence_grace_us(router, route->leader_node) : 0;
+    router_timer_set(router, &retries->alarm.timer,
+                     router->now_us + max_u64(PATIENCE_US, grace_us));
 }
 
 static void on_alarm(struct router_alarm *alarm) {

@@ -23,8 +23,7 @@
 /* Enough to find the leader. An overloaded node loses many ranges at once, and each has these. */
 #define RANGE_PERMITS 2U
 
-_Static_assert(ADMISSION_PERMIT_LIFE_US == TXN_LOCK_TTL_MS * 1000 &&
-                   2 * (ADMISSION_QUEUE_US + ADMISSION_GROUP_US_MAX) < ADMISSION_PERMIT_LIFE_US,
+_Static_assert(2 * (ADMISSION_QUEUE_US + ADMISSION_GROUP_US_MAX) < TXN_LOCK_TTL_MS * 1000,
                "the two rounds between a commit and its release take less than a lock's life");
 
 /* ---- queues ---- */
@@ -37,11 +36,14 @@ static void arm(struct router_queue *queue) {
     router_queue_review_soon(queue);
 }
 
-/* The queue of the range's present leader, or else its own, which lasts while it is used. */
-static struct router_queue *queue_for(struct router *router, uint64_t range_id) {
+/* The queue of the range's leader if it is responsive. Otherwise its own, which lasts while it is
+ * used. */
+static struct router_queue *queue_for(const struct router_call *call, uint64_t range_id) {
+    struct router *router = call->router;
+    const uint64_t timeout_us =
+        call->admittance.is_readmitted ? ROUTER_SUSPECT_US : router->config.attempt_timeout_us;
     const struct route *route = route_cache_by_id(&router->cache, range_id);
-    if (route && route->leader_node != 0 && !route->searching &&
-        route->stalled_us <= route->heard_us)
+    if (route_is_responsive(router, route, timeout_us))
         return &router_node(router, route->leader_node)->queue;
     struct idmap_node *node = idmap_get(&router->range_queues, range_id);
     if (node) return CONTAINER_OF(node, struct router_queue, by_range);
@@ -59,6 +61,8 @@ void router_admit_hear(const struct router_call *prewrite, enum txn_result resul
     struct router_queue *queue = &router_node(router, prewrite->last_node_id)->queue;
     uint64_t latency_us = router->now_us - prewrite->last_sent_us;
     if (result == TXN_LOCKED) latency_us -= min_u64(latency_us, RANGE_LOCK_PATIENCE_US);
+    queue->admission.window.has_slow_disk =
+        admission_has_slow_disk(&queue->admission, router->now_us);
     admission_window_note_group(&queue->admission.window, group_parts,
                                 queue->admission.waiting_for_permits);
     admission_window_note_prewrite(&queue->admission.window, latency_us, result == TXN_LOCKED,
@@ -84,7 +88,7 @@ static void want_range_of(struct router_call *call, struct slice key) {
         own->permits = grown;
     }
     own->permits[own->permit_count++] =
-        (struct router_permit){.range_id = route->descriptor.range_id};
+        (struct router_permit){.call = call, .range_id = route->descriptor.range_id};
 }
 
 static void want_permits(struct router_call *call, const struct txn_command *command) {
@@ -100,8 +104,46 @@ static void take_permits(struct router_call *call) {
     struct router_admittance *own = &call->admittance;
     own->has_begun |= own->ticket.needs_permit;
     for (uint32_t i = 0; i < own->permit_count; i++)
-        admission_take(&queue_for(call->router, own->permits[i].range_id)->admission,
+        admission_take(&queue_for(call, own->permits[i].range_id)->admission,
                        &own->permits[i].permit, call->router->now_us);
+}
+
+static bool is_outdated(const struct router *router, const struct router_permit *its) {
+    if (!its->permit.queue) return false;
+    const struct route *route = route_cache_by_id(&router->cache, its->range_id);
+    return CONTAINER_OF(its->permit.queue, struct router_queue, admission)->node_id != 0 &&
+           !route_is_responsive(router, route, ROUTER_SUSPECT_US);
+}
+
+bool router_admit_revoke(struct router_call *call) {
+    struct router_admittance *own = &call->admittance;
+    for (uint32_t i = 0; i < own->permit_count; i++) {
+        if (!is_outdated(call->router, &own->permits[i])) continue;
+        own->is_readmitted = true;
+        router_admit_release(call);
+        return true;
+    }
+    return false;
+}
+
+uint64_t router_admit_silent_at_us(const struct router_call *call, struct router_wait wait) {
+    const struct router *router = call->router;
+    if (call->admittance.permit_count == 0) return router_silent_at_us(router, NULL, wait);
+    uint64_t first_us = UINT64_MAX;
+    for (uint32_t i = 0; i < call->admittance.permit_count; i++) {
+        const struct route *route =
+            route_cache_by_id(&router->cache, call->admittance.permits[i].range_id);
+        first_us = min_u64(first_us, router_silent_at_us(router, route, wait));
+    }
+    return first_us;
+}
+
+void router_admit_hear_forwarded(const struct router_call *call, uint64_t sent_us) {
+    for (uint32_t i = 0; i < call->admittance.permit_count; i++) {
+        struct route *route =
+            route_cache_by_id(&call->router->cache, call->admittance.permits[i].range_id);
+        if (route) router_silence_heard_forwarded(call->router, route, sent_us);
+    }
 }
 
 /* Of the write's queues that are full, the one in which it would wait longest. NULL: none is. With
@@ -110,7 +152,7 @@ static void take_permits(struct router_call *call) {
 static struct router_queue *find_full(struct router_call *call, uint32_t factor) {
     struct router_queue *found = NULL;
     for (uint32_t i = 0; i < call->admittance.permit_count; i++) {
-        struct router_queue *queue = queue_for(call->router, call->admittance.permits[i].range_id);
+        struct router_queue *queue = queue_for(call, call->admittance.permits[i].range_id);
         const struct admission_queue *its = &queue->admission;
         if (its->window.permits_taken < (uint64_t)factor * its->window.permits &&
             (factor > 1 || its->waiting_for_permits == 0))
@@ -152,7 +194,8 @@ static bool is_bulk(const struct admission_ticket *ticket) {
 static uint64_t wait_us_max(struct router_call *call, uint64_t node_id) {
     uint64_t half_us = pace_patience_us(call->router->now_us, call->deadline.node.key);
     if (is_bulk(&call->admittance.ticket)) return half_us;
-    uint64_t work_us = router_overload_patience_us(router_call_part(call), node_id);
+    uint64_t work_us =
+        call->op == ROUTER_WRITE ? router_silence_write_us(call->router, node_id) : 0;
     return 2 * half_us - min_u64(max_u64(work_us, half_us / 2), half_us);
 }
 
@@ -218,16 +261,45 @@ static void let_in(struct router_call *call) {
     router_part_ready(router_call_part(call));
 }
 
+/* A write that waits for a silent range gives back all its permits, or it would close the queues of
+ * healthy nodes. Further writes of that range wait in its own queue. Returns when to look again. */
+static uint64_t review_permits(struct router_queue *queue) {
+    struct router *router = queue->router;
+    const struct list_node *permits = &queue->admission.permits;
+    const uint64_t timeout_us = router->config.attempt_timeout_us;
+    uint64_t next_us = UINT64_MAX;
+    for (const struct list_node *link = permits->next; link != permits;) {
+        const struct router_permit *its = CONTAINER_OF(link, struct router_permit, permit.link);
+        const struct router_wait wait = {ROUTER_AWAITS_PROGRESS, its->permit.taken_us, timeout_us};
+        if (router->now_us < wait.since_us + timeout_us) /* the rest are younger still */
+            return min_u64(next_us, wait.since_us + timeout_us);
+        const uint64_t silent_us =
+            router_silent_at_us(router, route_cache_by_id(&router->cache, its->range_id), wait);
+        if (router->now_us < silent_us) {
+            next_us = min_u64(next_us, silent_us);
+            link = link->next;
+        } else {
+            router_admit_release(its->call);
+            link = permits->next; /* it may have had several here */
+        }
+    }
+    return next_us;
+}
+
 static void on_alarm(struct router_alarm *alarm) {
     struct router_queue *queue = CONTAINER_OF(alarm, struct router_queue, alarm);
     struct admission_queue *admission = &queue->admission;
-    uint64_t now_us = queue->router->now_us, next_us = admission_review(admission, now_us);
+    const uint64_t now_us = queue->router->now_us;
+    const uint64_t grace_us = router_silence_grace_us(queue->router, queue->node_id);
+    const uint64_t permits_us =
+        min_u64(review_permits(queue), now_us + queue->router->config.attempt_timeout_us);
+    uint64_t next_us = admission_review(admission, grace_us, now_us);
     for (struct admission_ticket *ticket; (ticket = admission_next(admission, now_us));) {
         let_in(CONTAINER_OF(ticket, struct router_call, admittance.ticket));
-        next_us = admission_review(admission, now_us);
+        next_us = admission_review(admission, grace_us, now_us);
     }
     if (admission->waiting > 0)
-        router_timer_set(queue->router, &alarm->timer, next_us);
+        router_timer_set(queue->router, &alarm->timer, min_u64(next_us, permits_us));
     else if (queue->node_id == 0 && admission->window.permits_taken == 0)
         router_range_queue_free(queue);
 }

@@ -2,8 +2,9 @@
  * nodes (router/admission/queue.h).
  *
  * A call counts in the queue of the node that leads its first key. Each attempt of a write across
- * ranges also needs a permit for each range, from the queue of its leader. A range without a leader
- * has a queue of its own, so the writes that need it keep no others waiting.
+ * ranges also needs a permit for each range, from the queue of its leader. A range that is not
+ * responsive (silence.h) has a queue of its own, so the writes that need it keep no others waiting.
+ * A permit lasts until its prewrite is answered, or a range of its write is silent.
  *
  * Invariants:
  * 1. A call that waits has no permit and no attempt under way, so a refusal has changed nothing.
@@ -12,7 +13,7 @@
 #ifndef FLOTILLA_ROUTER_CORE_ADMIT_ADMIT_H
 #define FLOTILLA_ROUTER_CORE_ADMIT_ADMIT_H
 
-#include "router/core/state.h"
+#include "router/core/silence.h"
 
 void router_admit_begin(struct router_call *call, const struct router_request *request);
 void router_admit_end(struct router_call *call, const struct router_reply *reply);
@@ -24,6 +25,14 @@ bool router_admit_call(struct router_part *part, const struct route *route);
  * behind it could get its place here, and hand the turn back to it for ever. */
 bool router_admit_prewrites(struct router_call *call, const struct txn_command *command,
                             bool has_turn);
+
+/* Before a write joins a batch. True: it had a node's permit for a range that is silent by now. It
+ * has lost its permits, and will wait in that range's queue when it is ready again. */
+bool router_admit_revoke(struct router_call *call);
+/* For a write that another router coordinates: when the first of its ranges is silent, and that it
+ * has been decided. */
+uint64_t router_admit_silent_at_us(const struct router_call *call, struct router_wait wait);
+void router_admit_hear_forwarded(const struct router_call *call, uint64_t sent_us);
 
 /* The write's prewrite in this range has been answered. */
 void router_admit_return(struct router_call *call, uint64_t range_id);

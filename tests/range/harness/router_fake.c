@@ -23,8 +23,14 @@ static void deliver_later(struct fake *fake, bool to_router, uint64_t node_id, s
     event->node_id = node_id;
     event->generation = fake->nodes[node_id].generation;
     buf_assign(&event->frame, frame);
+    struct fake_node *node = &fake->nodes[node_id];
+    uint64_t sent_us = fake->now_us;
+    if (to_router && node->request_us > 0) {
+        if (node->busy_until_us > sent_us) sent_us = node->busy_until_us;
+        sent_us = node->busy_until_us = sent_us + node->request_us;
+    }
     heap_push(&fake->events, &event->node,
-              fake->now_us + prng_between(&fake->prng, fake->delay_min_us, fake->delay_max_us));
+              sent_us + prng_between(&fake->prng, fake->delay_min_us, fake->delay_max_us));
 }
 
 static void event_free(struct event *event) {
@@ -399,6 +405,8 @@ static void node_receive(struct fake *fake, uint64_t node_id, struct slice frame
         node->requests++;
         if (request.kind == RANGE_WRITE) node->writes_seen++;
         if (chance(fake, fake->faults.lose_request)) continue;
+        const struct fake_range *range = range_by_id(fake, request.range_id);
+        if (range && range->is_mute) continue;
         struct range_reply reply = serve(fake, node_id, &request);
         if (fake->slow_page_bytes > 0 && request.kind == RANGE_SCAN &&
             reply.code == RANGE_REPLY_OK && request.byte_limit >= fake->slow_page_bytes)

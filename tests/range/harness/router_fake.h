@@ -25,8 +25,9 @@ struct fake_node {
     uint32_t generation; /* of the stream: what is on the way dies with it */
     uint64_t requests, frames;
     uint64_t writes_seen;
-    uint64_t as_of; /* what it says with stale reads */
-    bool behind;    /* refuses those: it does not know the range as it is asked for */
+    uint64_t request_us, busy_until_us; /* it answers one request at a time, each in so long */
+    uint64_t as_of;                     /* what it says with stale reads */
+    bool behind; /* refuses those: it does not know the range as it is asked for */
 };
 
 struct fake_range {
@@ -34,6 +35,7 @@ struct fake_range {
     uint64_t leader; /* node; 0: none */
     uint64_t hint;   /* what followers say; FAKE_HINT_TRUE: the leader, if it lives */
     uint64_t hint_at[FAKE_NODES + 1]; /* the same per node, when not 0 */
+    bool is_mute;                     /* its requests are never answered */
     uint64_t gone_from;               /* this node has the range no more; 0: every node has it */
 };
 

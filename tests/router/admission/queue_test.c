@@ -82,7 +82,7 @@ static void talk_to_node(struct admission_queue *queue) {
 }
 
 static void let_in(struct admission_queue *queue) {
-    (void)admission_review(queue, now_us); /* it is called at every step */
+    (void)admission_review(queue, 0, now_us); /* it is called at every step */
     for (struct admission_ticket *next; (next = admission_next(queue, now_us));)
         serve(next);
 }

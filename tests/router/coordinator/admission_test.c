@@ -175,7 +175,7 @@ Test(router_admission, range_without_a_leader_keeps_no_write_of_its_node_waiting
     fake_lead(&fake, "h", 0);
     aim(WRITES - 1, "aq");
     submit_all();
-    run_us(ADMISSION_PERMIT_LIFE_US + 10000);
+    run_us(ROUTER_ATTEMPT_TIMEOUT_US_DEFAULT + 10000);
     expect_done(&writes[WRITES - 1]);
     cr_assert_eq(writes[0].answer.times, 0);
     fake_lead(&fake, "h", 2);

@@ -240,7 +240,7 @@ Test(router_forward, copy_that_arrives_after_its_deadline_costs_nothing) {
     start_forwarding();
     out.is_blocked = true;
     submit(WRITES, false);
-    run(3 * FAKE_SECOND);
+    run(ROUTER_TIMEOUT_US_DEFAULT);
     (void)GROWTH(transactions); /* from here on */
     expect_each_once();
     cr_assert_eq(GROWTH(transactions), 0);
