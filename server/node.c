@@ -413,6 +413,7 @@ static enum status open_directory(void *ctx, struct buf *error) {
         .directory = options->data_dir,
         .block_cache_bytes = process->daemon.budget.block_cache_bytes,
         .write_buffer_bytes = process->daemon.budget.write_buffer_bytes,
+        .stagger = prng_seed_from_system(),
         .key_filter_bytes = process->daemon.budget.key_filter_bytes,
         .compaction_threads = process->daemon.budget.compaction_threads,
         .min_free_bytes = options->min_free_bytes,

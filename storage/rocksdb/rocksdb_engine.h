@@ -17,6 +17,7 @@ struct storage_rocksdb_config {
     const char *directory;            /* created when missing, parents included */
     uint64_t block_cache_bytes;       /* 0: 64 MiB */
     uint64_t write_buffer_bytes;      /* all families together; 0: 32 MiB */
+    uint64_t stagger;                 /* random; flushes come up to a quarter earlier. 0: none do */
     uint64_t key_filter_bytes;        /* of the filter of absent keys; 0: 2 MiB */
     uint32_t compaction_threads;      /* 0: one */
     uint64_t min_free_bytes;          /* refuse to open below; 0: no check */

@@ -9,6 +9,7 @@
 #define MIB (1ull << 20)
 #define BLOCK_CACHE_BYTES_DEFAULT (64 * MIB)
 #define WRITE_BUFFER_BYTES_DEFAULT (32 * MIB)
+#define STAGGER_DIVISOR 4U
 #define TABLE_BYTES_MAX (16 * MIB) /* in the first two levels */
 #define TABLE_BYTES_MIN MIB
 #define SLICE_TABLES_MIN 3U
@@ -143,18 +144,19 @@ static rocksdb_options_t *make_family(uint64_t buffer_bytes, uint64_t all_buffer
     return options;
 }
 
-static void make_families(struct storage_rocksdb *engine, uint64_t buffer_bytes) {
+static void make_families(struct storage_rocksdb *engine, uint64_t used_bytes,
+                          uint64_t buffer_bytes) {
     rocksdb_cache_t *cache = engine->block_cache;
 
     /* Entries are written in order and deleted soon after: mostly they live and die in the
      * memtable. Reads go to recent indexes; nothing is worth a filter or compressing. */
-    rocksdb_options_t *raft = make_family(buffer_bytes / 2, buffer_bytes);
+    rocksdb_options_t *raft = make_family(used_bytes / 2, buffer_bytes);
     rocksdb_options_set_level0_file_num_compaction_trigger(raft, 2 * L0_COMPACTION_TRIGGER);
     set_table(raft, cache, false, false);
     engine->family_options[STORAGE_RAFT] = raft;
 
     /* A point read seeks the newest version; the filters are over the key without its version. */
-    rocksdb_options_t *data = make_family(buffer_bytes / 2, buffer_bytes);
+    rocksdb_options_t *data = make_family(used_bytes / 2, buffer_bytes);
     rocksdb_options_set_prefix_extractor(
         data, rocksdb_slicetransform_create(NULL, nothing_to_free, version_prefix, has_version,
                                             is_any_prefix, version_prefix_name));
@@ -173,7 +175,7 @@ static void make_families(struct storage_rocksdb *engine, uint64_t buffer_bytes)
     /* Point reads that mostly find nothing: a lock that is not there, a request never seen before.
      */
     for (unsigned family = STORAGE_LOCK; family <= STORAGE_META; family++) {
-        rocksdb_options_t *options = make_family(buffer_bytes / 4, buffer_bytes);
+        rocksdb_options_t *options = make_family(used_bytes / 4, buffer_bytes);
         rocksdb_options_set_memtable_prefix_bloom_size_ratio(options, 0.1);
         rocksdb_options_set_memtable_whole_key_filtering(options, 1);
         set_table(options, cache, true, true);
@@ -224,14 +226,14 @@ static void set_slices(struct storage_rocksdb *engine, const struct storage_rock
                                                  compacting->slice_bytes_max);
 }
 
-static void set_database_options(rocksdb_options_t *options, uint64_t buffer_bytes) {
+static void set_database_options(rocksdb_options_t *options, uint64_t used_bytes) {
     rocksdb_options_set_create_if_missing(options, 1);
     rocksdb_options_set_create_missing_column_families(options, 1);
     rocksdb_options_set_paranoid_checks(options, 1);
     /* A second flush at a time would expose faults of RocksDB 7.8.3 (storage/patches/README.md). */
     rocksdb_options_set_max_background_flushes(options, 1);
     /* A family that is seldom written must not keep old log files alive for ever. */
-    rocksdb_options_set_max_total_wal_size(options, 2 * buffer_bytes);
+    rocksdb_options_set_max_total_wal_size(options, 2 * used_bytes);
     /* Written steadily, so that no sync has to carry out seconds of work at once. */
     rocksdb_options_set_bytes_per_sync(options, STORAGE_ROCKSDB_PIECE_BYTES);
     rocksdb_options_set_wal_bytes_per_sync(options, MIB / 2);
@@ -252,17 +254,21 @@ void storage_rocksdb_make_options(struct storage_rocksdb *engine,
                                   const struct storage_rocksdb_config *config) {
     uint64_t buffer_bytes =
         config->write_buffer_bytes ? config->write_buffer_bytes : WRITE_BUFFER_BYTES_DEFAULT;
+    /* Replicas get the same writes. With equal buffers they would all flush at the same moment, and
+     * no majority would be quick. A full log causes flushes too, so its limit differs alike. */
+    const uint64_t used_bytes =
+        buffer_bytes - config->stagger % (buffer_bytes / STAGGER_DIVISOR + 1);
     engine->block_cache = make_block_cache(config->block_cache_bytes ? config->block_cache_bytes
                                                                      : BLOCK_CACHE_BYTES_DEFAULT);
     engine->options = rocksdb_options_create();
-    set_database_options(engine->options, buffer_bytes);
+    set_database_options(engine->options, used_bytes);
     engine->manifest_bytes_max = manifest_bytes_max(config->directory);
     rocksdb_options_set_max_manifest_file_size(engine->options, engine->manifest_bytes_max);
     rocksdb_options_set_max_open_files(engine->options, open_tables_max(engine->block_cache));
     engine->pace.buffer_bytes = buffer_bytes;
     rocksdb_options_set_max_background_compactions(
         engine->options, config->compaction_threads ? (int)config->compaction_threads : 1);
-    make_families(engine, buffer_bytes);
+    make_families(engine, used_bytes, buffer_bytes);
     set_slices(engine, config, buffer_bytes);
 
     engine->buffered = rocksdb_writeoptions_create();

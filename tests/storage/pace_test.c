@@ -1,5 +1,6 @@
 /* The pace of work in the background: the rate of compactions, and the trash. */
 #include <fcntl.h>
+#include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -40,6 +41,37 @@ Test(pace, the_engine_counts_what_is_written) {
     put(&harness, STORAGE_META, "key", "value");
     cr_assert_geq(storage_rocksdb_of(harness.engine)->pace.written_bytes, before + 8);
     harness_done(&harness);
+}
+
+/* How many values are written before a family's first memtable is full, which begins a new log. */
+static uint32_t writes_until_full(uint64_t stagger) {
+    struct harness harness = {.kind = ENGINE_ROCKSDB};
+    struct buf error = {0};
+    char key[16], value[1000] = {0};
+    scratch_directory(harness.directory);
+    const struct storage_rocksdb_config config = {
+        .directory = harness.directory, .write_buffer_bytes = 8U << 20, .stagger = stagger};
+    cr_assert_eq(storage_rocksdb_open(&config, &error, &harness.engine), STATUS_OK);
+    harness.batch = storage_batch_new(harness.engine);
+    const struct storage_rocksdb *engine = storage_rocksdb_of(harness.engine);
+    memset(value, 'v', sizeof(value) - 1);
+    uint32_t writes = 0;
+    for (uint64_t full = 0; full == 0; writes++) {
+        (void)snprintf(key, sizeof(key), "%u", writes);
+        put(&harness, STORAGE_META, key, value);
+        cr_assert_eq(rocksdb_property_int_cf(engine->db, engine->families[STORAGE_META],
+                                             "rocksdb.num-immutable-mem-table", &full),
+                     0);
+    }
+    harness_done(&harness);
+    return writes;
+}
+
+Test(pace, staggered_engines_fill_their_memtables_at_different_times) {
+    const uint32_t whole = writes_until_full(0), less = writes_until_full(1U << 20);
+    const uint32_t least = writes_until_full(2U << 20);
+    cr_assert(least < less && less < whole, "%u %u %u", least, less, whole);
+    cr_assert_geq(writes_until_full(UINT64_MAX), least);
 }
 
 static uint32_t percent(uint64_t tables, uint64_t pending_gib, uint64_t live_gib) {
