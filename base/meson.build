@@ -24,6 +24,7 @@ base_sources = files(
   'access/file_advice.c',
   'access/secret.c',
   'control/control.c',
+  'control/delays.c',
   'control/features.c',
   'control/role.c',
   'control/settings.c',

@@ -91,12 +91,11 @@ static inline uint32_t range_limit(uint32_t configured, uint32_t limit) {
 
 /* ---- log entries ---- */
 /* While an entry of a range is on its way to a quorum nearby, commands gather for the next one
- * (group commit): until it is applied, until so many wait, or until it has been on its way for so
- * long. The last bound is for a quorum that stalls; it is looked at with the worker's ticks. A
- * worker with much to do is late by itself, and saves most by gathering: for it the bound is so
- * many of the turns that it makes of late. */
+ * (group commit): until it is applied, until so many wait, or until it has been on its way for
+ * DELAY_PREVIOUS_ENTRY. The last bound is for a quorum that stalls; it is looked at with the
+ * worker's ticks. A worker with much to do is late by itself, and saves most by gathering: for it
+ * the bound is so many of the turns that it makes of late. */
 #define RANGE_GATHER_COMMANDS_MAX 128u
-#define RANGE_GATHER_US_MAX 20000u
 #define RANGE_GATHER_TURNS 64u
 /* A round trip of up to two such steps may be nothing but the work at its ends. Each further step
  * is room for one more round under way, to a quorum or to the oracle (gather.c). */

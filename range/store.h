@@ -17,6 +17,7 @@
 
 #include "base/clock.h"
 #include "base/containers/mailbox.h"
+#include "base/control/delays.h"
 #include "base/control/features.h"
 #include "base/control/role.h"
 #include "base/control/settings.h"
@@ -106,6 +107,7 @@ struct range_store_config {
     uint32_t gather_apply_bytes;   /* that a follower may leave for a later tick to apply */
     uint32_t log_work_min;         /* work that a range's log is always given; 0: as much as pays
                                     * (RANGE_LOG_WORK_MIN). Tests keep it shallow. */
+    struct delays delays;
     uint32_t overlap_step_us; /* 0: RANGE_OVERLAP_STEP_US. Tests overlap rounds sooner, or never. */
     uint32_t effects_bytes;   /* 0: RANGE_EFFECTS_BYTES */
     uint32_t read_steps_max;  /* of one read; 0: RANGE_READ_STEPS_MAX. Tests cut reads short. */

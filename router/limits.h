@@ -2,6 +2,7 @@
 #ifndef FLOTILLA_ROUTER_LIMITS_H
 #define FLOTILLA_ROUTER_LIMITS_H
 
+#include "base/control/delays.h"
 #include "range/protocol/request.h"
 
 /* Defaults for zeros in struct router_config. */
@@ -129,11 +130,8 @@ _Static_assert(RANGE_ROW_BYTES + TXN_KEY_BYTES_MAX + TXN_TRACKED_VALUE_BYTES_MAX
                    ROUTER_REPLY_BYTES_MAX,
                "one row always fits");
 
-/* How long a step of clean-up waits for a request to travel with, and how long none that removes
- * locks does after a read or a conflict (linger.c). */
-#define ROUTER_LINGER_US 2000u
+/* After a read or a conflict, no clean-up that removes locks is delayed for so long. */
 #define ROUTER_LINGER_SUSPEND_US 20000u
-#define ROUTER_HANDED_OVER_LINGER_US 20000u
 /* After a range has refused a hand-over for its cluster version, none is tried for so long. */
 #define ROUTER_HAND_OVER_PAUSE_US 1000000u
 
@@ -144,12 +142,9 @@ _Static_assert(RANGE_ROW_BYTES + TXN_KEY_BYTES_MAX + TXN_TRACKED_VALUE_BYTES_MAX
  */
 #define ROUTER_LONE_WRITES_MAX_DEFAULT 8u
 #define ROUTER_LANE_CROWDED_US 100000u
-/* The next group waits no longer for the one before it. */
-#define ROUTER_LANE_PATIENCE_US 20000u
-/* After a group with fewer members per range than these, the next waits at most so long for their
- * clients to write again. */
+/* After a group with fewer members per range than these, the next waits for their clients to write
+ * again (DELAY_CALLERS). */
 #define ROUTER_GROUP_THIN_MEMBERS 8u
-#define ROUTER_LANE_RETURN_US 4000u
 /* After a group with more ranges than members, a lane's writes go in about so many groups at once,
  * of at least so many members. */
 #define ROUTER_SPARSE_GROUPS 3U

@@ -8,6 +8,7 @@
 #ifndef FLOTILLA_ROUTER_H
 #define FLOTILLA_ROUTER_H
 
+#include "base/control/delays.h"
 #include "base/control/features.h"
 #include "range/protocol/request.h"
 #include "range/protocol/unfit_nodes.h"
@@ -70,6 +71,7 @@ struct router_config {
     uint32_t forward_nodes_min;
     /* The members of groups so far, at all routers of its process; NULL: it is the only one. */
     const _Atomic int64_t *process_group_members;
+    struct delays delays;
     bool plaintext; /* its callers may be anybody: users may repeat their keyed writes */
 };
 

@@ -443,13 +443,26 @@ static void close_all(struct daemon *daemon) {
     audit_close();
 }
 
+/* It is no option, because only benchmarks have a use for it. */
+static enum status load_delays(struct daemon *daemon, struct buf *error) {
+    const char *names = getenv("BENCH_DELAYS_OFF");
+    if (!names || !names[0]) return STATUS_OK;
+    enum status status = delays_parse(names, error, &daemon->delays);
+    if (status == STATUS_OK)
+        log_warn("delays_off", "BENCH_DELAYS_OFF=%s", names);
+    else
+        buf_printf(error, " (BENCH_DELAYS_OFF)");
+    return status;
+}
+
 int daemon_main(struct daemon *daemon, const struct command_args *args) {
     const struct config_table *table = daemon->role->table;
     struct buf error = {0};
     signals_ignore_hangups(log_hangup);
     int loaded = common_load(table, args, daemon->common, daemon->common);
     if (loaded != COMMON_GO_ON) return loaded;
-    enum status status = open_all(daemon, &error);
+    enum status status = load_delays(daemon, &error);
+    if (status == STATUS_OK) status = open_all(daemon, &error);
     if (status == STATUS_OK) {
         daemon->waiting_timer.fire = note_waiting;
         note_waiting(&daemon->waiting_timer);

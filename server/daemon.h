@@ -11,6 +11,7 @@
 #ifndef FLOTILLA_CMD_DAEMON_H
 #define FLOTILLA_CMD_DAEMON_H
 
+#include "base/control/delays.h"
 #include "base/resources/budget.h"
 #include "program/common.h"
 #include "rpc/http/monitoring.h"
@@ -120,6 +121,7 @@ struct daemon {
     struct rpc_identity identity; /* of the server; set by `open_directory`, or zero */
     struct buf engine_path, address; /* both end with a zero byte */
     struct budget budget;            /* of a node or a router; set by `prepare` */
+    struct delays delays;            /* all are on, except in a benchmark */
     bool spares_first_loop;          /* it gets no connections; likewise */
     struct storage_engine *engine;
     struct rpc_loop *loop;

@@ -238,6 +238,7 @@ static enum status open_store(struct node_process *process, struct buf *error) {
         .heartbeat_ticks = (uint32_t)(options->heartbeat_ms / options->tick_ms),
         .election_ticks = (uint32_t)(options->election_timeout_ms / options->tick_ms),
         .quorum_patience_ticks = (uint32_t)(RANGE_QUORUM_PATIENCE_MS / options->tick_ms),
+        .delays = process->daemon.delays,
         .gather_apply_bytes = RANGE_GATHER_APPLY_BYTES,
         .quiesce_ticks =
             (uint32_t)((options->quiesce_ms + options->tick_ms - 1) / options->tick_ms),
@@ -446,6 +447,7 @@ static enum status open_router(struct node_process *process, struct buf *error) 
         .client = process->placement,
         .beside_store = true,
         .router = {.seed = prng_seed_from_system(),
+                   .delays = process->daemon.delays,
                    .slow_us = process->options.slow_ms * 1000,
                    .forward_nodes_min = ROUTER_FORWARD_NODES_MIN},
         .mapped = process->options.serve_clients ? range_map_came : NULL,

@@ -133,6 +133,7 @@ static enum status open_router(void *ctx, struct buf *error) {
                    .attempt_timeout_us = options->attempt_timeout_ms * 1000,
                    .outstanding_max = (uint32_t)options->outstanding_max,
                    .outstanding_bytes_max = options->outstanding_bytes_max,
+                   .delays = process->daemon.delays,
                    .seed = prng_seed_from_system(),
                    .slow_us = options->slow_ms * 1000,
                    .forward_nodes_min = ROUTER_FORWARD_NODES_MIN},

@@ -327,7 +327,7 @@ static void await_successor(struct range_replica *replica, const struct txn_part
                            slice_from_buf(&replica->descriptor.end), &finish->id, &worker->arena,
                            &lock) &&
         lock.age == TXN_AGE_PAST_WAITING)
-        range_company_linger(replica);
+        range_company_linger(replica, DELAY_HOT_KEY_FINISH);
 }
 
 /* One-range writes leave the key free, so they all go ahead of the next prewrite. */

@@ -16,22 +16,21 @@
 
 #include "base/numbers.h"
 
-#define LINGER_US 2000U
-#define PIGGYBACK_US 4000U
-/* The locks of a group last so much longer at most. Any request that meets one ends the wait. */
-#define DEFER_US 50000U
 /* The oracle's answers wait in the same queues as all else, and for one sync at most. The rest of
  * their delay tells how busy the node is. The pace is a multiple of that, beyond usual jitter. */
 #define JITTER_US 5000U
 #define PACE_FACTOR 16U
-#define PACE_US_MAX 120000U
-#define TIME_LEFT_US_MIN (UINT64_C(3) * PACE_US_MAX) /* of a step that is paced */
+#define TIME_LEFT_US_MIN (UINT64_C(3) * DELAY_PACING_US) /* of a step that is paced */
 #define FORGET_US 1000000U /* without an answer for so long, the worker is not busy */
 #define DELAY_SMOOTHING 8U
 #define DELAY_US_MAX 40000U /* of one answer, so that one stall begins no pacing */
 /* Parts scatter if so many come between two answers, with so few operations on average. */
 #define SCATTERED_PARTS_MIN 4U
 #define SCATTERED_OPS_MAX 4U
+
+static uint64_t bound_us(const struct range_worker *worker, enum delay delay) {
+    return delay_bound_us(worker->store->config.delays, delay);
+}
 
 bool range_company_suits(const struct txn_part *part) {
     if (part->phase == TXN_FORGET) return true;
@@ -42,7 +41,7 @@ bool range_company_suits(const struct txn_part *part) {
 
 static uint64_t pace_us(const struct range_worker *worker) {
     const uint64_t delay_us = max_u64(worker->commands->delay_us, JITTER_US) - JITTER_US;
-    return min_u64(PACE_FACTOR * delay_us, PACE_US_MAX);
+    return min_u64(PACE_FACTOR * delay_us, bound_us(worker, DELAY_PACING));
 }
 
 void range_company_admit_step(struct range_pending *pending, const struct txn_command *command,
@@ -82,13 +81,16 @@ static uint64_t paced_until_us(const struct range_pending *pending) {
 
 void range_company_enqueued(struct range_pending *pending) {
     bool has_company = pending->replica->commands->waiting_count > RANGE_GATHER_COMMANDS_MAX;
-    pending->not_before_us = pending->may_defer && !has_company ? pending->since_us + DEFER_US : 0;
+    pending->not_before_us =
+        pending->may_defer && !has_company
+            ? pending->since_us + bound_us(pending->replica->worker, DELAY_RELEASE)
+            : 0;
 }
 
-void range_company_linger(struct range_replica *replica) {
+void range_company_linger(struct range_replica *replica, enum delay delay) {
     if (replica->commands->waiting_count != 1) return;
     range_pending_of(replica->commands->waiting.next)->not_before_us =
-        replica->worker->now_us + LINGER_US;
+        replica->worker->now_us + bound_us(replica->worker, delay);
 }
 
 void range_company_hurry(struct range_replica *replica) {
@@ -114,7 +116,7 @@ static uint64_t due_us(const struct range_replica *replica, bool *ret_piggybacks
         struct range_pending *pending = range_pending_of(link);
         if (pending->not_before_us == 0 && pending->may_piggyback &&
             pending->admitted_us == worker->commands->expecting_us) {
-            pending->not_before_us = pending->admitted_us + PIGGYBACK_US;
+            pending->not_before_us = pending->admitted_us + bound_us(worker, DELAY_PIGGYBACK);
             pending->piggybacks = true;
         }
         const bool is_paced = pending->may_pace && pending->not_before_us <= worker->now_us;
@@ -149,6 +151,6 @@ uint64_t range_company_next_us(const struct range_worker *worker) {
     if (list_empty(&worker->commands->waiting)) return UINT64_MAX;
     uint64_t at_us = worker->commands->next_due_us;
     uint64_t paced_us = last_ask_us(worker) + pace_us(worker);
-    bool is_soon = at_us > worker->now_us && at_us <= worker->now_us + PIGGYBACK_US;
+    bool is_soon = at_us > worker->now_us && at_us <= worker->now_us + DELAY_PIGGYBACK_US;
     return min_u64(is_soon ? at_us : UINT64_MAX, paced_us > worker->now_us ? paced_us : UINT64_MAX);
 }

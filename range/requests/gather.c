@@ -11,6 +11,8 @@
  * The end of a round brings a turn, so none of this needs a timer. */
 #include "range/requests/internal.h"
 
+#include "base/numbers.h"
+
 /* A way, and the rounds that are on it. */
 struct way {
     uint64_t round_trip_us;
@@ -75,9 +77,10 @@ bool range_gather_for_entry(const struct range_replica *replica) {
     if (list_empty(&commands->proposed) || range_worker_syncs_slowly(worker)) return false;
     if (commands->waiting_count >= RANGE_GATHER_COMMANDS_MAX) return false;
     uint64_t oldest_us = range_pending_of(commands->proposed.next)->since_us;
-    uint64_t patience_us = RANGE_GATHER_TURNS * worker->turn_us;
-    if (patience_us < RANGE_GATHER_US_MAX) patience_us = RANGE_GATHER_US_MAX;
-    if (worker->now_us >= oldest_us + patience_us) return false;
+    uint64_t bound_us = delay_bound_us(worker->store->config.delays, DELAY_PREVIOUS_ENTRY);
+    if (bound_us == 0) return false;
+    if (worker->now_us >= oldest_us + max_u64(bound_us, RANGE_GATHER_TURNS * worker->turn_us))
+        return false;
     uint64_t newest_us = range_pending_of(commands->proposed.prev)->since_us;
     const struct way way = {.round_trip_us = quorum_round_trip_us(replica),
                             .commands = commands->pending_count - commands->waiting_count,

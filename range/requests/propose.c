@@ -49,7 +49,7 @@ static struct list_node *place_for(const struct range_pending *pending) {
         const struct range_pending *ahead = range_pending_of(link);
         if (ahead->passes || ahead->last_ask > worker->oracle.answered) continue;
         if (is_overdue(ahead, worker->now_us)) continue;
-        return worker->now_us > ahead->since_us + RANGE_GATHER_US_MAX ? link : waiting;
+        return worker->now_us > ahead->since_us + DELAY_PREVIOUS_ENTRY_US ? link : waiting;
     }
     return waiting;
 }

@@ -190,7 +190,7 @@ void range_company_admit_step(struct range_pending *pending, const struct txn_co
 /* A group has lined up for a key in this turn, so the holder's FINISH is expected. */
 void range_company_expect(struct range_worker *worker);
 /* If only one command waits, it waits a little for the next one. */
-void range_company_linger(struct range_replica *replica);
+void range_company_linger(struct range_replica *replica, enum delay delay);
 void range_company_hurry(struct range_replica *replica); /* makes all of them due */
 /* When the worker needs a turn for it; UINT64_MAX: never. */
 uint64_t range_company_next_us(const struct range_worker *worker);

@@ -243,7 +243,7 @@ Test(range_faults, settles_what_a_shorter_log_replaced_before_leading_again) {
         struct range_request settled = write_of(&with_id, 1, 20 * SECOND);
         calls[i] = cluster_send(cluster, old, i < LOST / 2 ? &settled : &request);
         /* An entry each: once the first has waited, nobody is gathered behind it any more. */
-        cluster_run_us(cluster, i == 0 ? RANGE_GATHER_US_MAX + 2000 : 2000);
+        cluster_run_us(cluster, i == 0 ? DELAY_PREVIOUS_ENTRY_US + 2000 : 2000);
         buf_done(&with_id);
     }
     cr_assert_geq(last_index(cluster, old), first + LOST);

@@ -261,7 +261,7 @@ static uint64_t pause_of(const struct router_transaction *transaction) {
     bool was_in_vain = group->client_count == group->members &&
                        group->clients[first]->member.place.lane->key.len > 0;
     if (transaction->commit_ts > 0 && !was_in_vain) return 0;
-    return router_backoff_us(router, router->config.backoff_min_us, ROUTER_LANE_PATIENCE_US,
+    return router_backoff_us(router, router->config.backoff_min_us, DELAY_PREVIOUS_BATCH_US,
                              group->clients[first]->member.misses);
 }
 

@@ -123,7 +123,7 @@ static bool take_member(struct cut *cut, struct coordinator_client *client, stru
     struct arena *arena = &cut->transaction->arena;
     struct member *member = &cut->members[cut->member_count];
     const struct route *routes[MEMBER_KEYS_MAX] = {0};
-    if (client->call->deadline.node.key < router->now_us + ROUTER_LANE_PATIENCE_US ||
+    if (client->call->deadline.node.key < router->now_us + DELAY_PREVIOUS_BATCH_US ||
         router->now_us < client->coordinator->lanes.closed_until_us)
         return false;
     enum status status =

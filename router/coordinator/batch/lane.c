@@ -5,9 +5,6 @@
 
 /* Escrow adds share their key, so it counts as less contended than one that is overwritten. */
 #define ESCROW_HEAT_DIVISOR 8U
-/* Forwarded writes have taken a hop for the sake of full groups, and their clients need longer to
- * write again. So their lane's waits may last so many times as long. */
-#define GATHERING_WAIT_FACTOR 5U
 
 static void free_lane(struct router_lane *lane) {
     ASSERT_CMP(lane->writes, ==, 0);
@@ -21,14 +18,21 @@ static bool is_held(const struct router_lane *lane) {
     return lane->lanes->router->now_us < lane->held_until_us && lane->waiting < lane->expected;
 }
 
-static uint64_t wait_factor(const struct router_lane *lane) {
-    return lane->departure < lane->gathers_until ? GATHERING_WAIT_FACTOR : 1;
+static uint64_t bound_us(const struct router_lane *lane, enum delay delay) {
+    return delay_bound_us(lane->lanes->router->config.delays, delay);
+}
+
+/* Forwarded writes have taken a hop for the sake of full groups, and their clients need longer to
+ * write again. So their lane's waits may last longer. 0: it has no such writes. */
+static uint64_t proxy_bound_us(const struct router_lane *lane, enum delay delay) {
+    return lane->departure < lane->gathers_until ? bound_us(lane, delay) : 0;
 }
 
 /* A group that sets out while the last one stands in a queue would only stand there too. */
 static uint64_t patience_end_us(const struct router_lane *lane) {
-    return lane->departed_us + wait_factor(lane) * ROUTER_LANE_PATIENCE_US +
-           min_u64(2 * lane->lanes->queue_us, ROUTER_SUSPECT_US);
+    return lane->departed_us +
+           max_u64(bound_us(lane, DELAY_PREVIOUS_BATCH), proxy_bound_us(lane, DELAY_PROXY_BATCH)) +
+           min_u64(2 * lane->lanes->queue_us, bound_us(lane, DELAY_NODE_QUEUE));
 }
 
 uint32_t router_lanes_members_max(const struct router_lanes *lanes) {
@@ -40,7 +44,7 @@ uint32_t router_lanes_members_max(const struct router_lanes *lanes) {
 /* A crowd goes in a few groups that overlap, so that one is judged while another is synced. Nodes
  * that have a queue gain more from fewer groups. */
 static uint32_t full_group(const struct router_lane *lane) {
-    if (!lane->sparse && lane->lanes->queue_us > ROUTER_LANE_PATIENCE_US) return lane->room;
+    if (!lane->sparse && lane->lanes->queue_us > DELAY_PREVIOUS_BATCH_US) return lane->room;
     uint32_t share = lane->writes / (lane->sparse ? ROUTER_SPARSE_GROUPS : ROUTER_DENSE_GROUPS);
     uint32_t least = lane->sparse ? ROUTER_SPARSE_MEMBERS_MIN : TXN_PART_MEMBERS_MAX;
     return (uint32_t)min_u64(max_u64(share, least), lane->room);
@@ -300,14 +304,14 @@ bool router_lanes_gather_sequence(struct router_lanes *lanes, const struct route
 
 static bool departs_soon(const struct router_lane *lane) {
     return lane->under_way == 0 && is_held(lane) &&
-           lane->held_until_us <= lane->lanes->router->now_us + ROUTER_LANE_RETURN_US;
+           lane->held_until_us <= lane->lanes->router->now_us + bound_us(lane, DELAY_ESCROW_JOIN);
 }
 
 /* Alone, the write would wait at the leader, and keep the next group out meanwhile. */
 static bool keeps_key_locked(const struct router_lane *lane, const struct router_call *call) {
     uint64_t now_us = call->router->now_us;
-    return now_us < lane->crowded_until_us && now_us >= lane->mixed_until_us &&
-           priority_of(call) == lane->priority;
+    return bound_us(lane, DELAY_HOT_KEY_JOIN) > 0 && now_us < lane->crowded_until_us &&
+           now_us >= lane->mixed_until_us && priority_of(call) == lane->priority;
 }
 
 struct router_lane *router_lanes_find_departing(struct router_lanes *lanes,
@@ -316,7 +320,7 @@ struct router_lane *router_lanes_find_departing(struct router_lanes *lanes,
     struct txn_command command;
     if (router->now_us >= lanes->crowded_until_us || call->service != CALL_CLIENT ||
         call->attempts > 0 || router_call_part(call)->uncertain ||
-        call->deadline.node.key < router->now_us + ROUTER_LANE_PATIENCE_US)
+        call->deadline.node.key < router->now_us + DELAY_HOT_KEY_JOIN_US)
         return NULL;
     enum status status = txn_command_decode(call->command, &router->scratch, &command);
     ASSERT_CMP(status, ==, STATUS_OK); /* it was encoded here */
@@ -351,8 +355,9 @@ void router_lane_expect_return(const struct router_lane_place *place) {
     uint64_t now_us = lane->lanes->router->now_us;
     if (place->departure != lane->departure) return;
     lane->expected = (uint32_t)min_u64(lane->waiting + lane->under_way, TXN_PART_MEMBERS_MAX);
-    lane->held_until_us = now_us + min_u64((now_us - lane->departed_us) / 2,
-                                           wait_factor(lane) * ROUTER_LANE_RETURN_US);
+    const uint64_t most_us =
+        max_u64(bound_us(lane, DELAY_CALLERS), proxy_bound_us(lane, DELAY_PROXY_CALLERS));
+    lane->held_until_us = now_us + min_u64((now_us - lane->departed_us) / 2, most_us);
 }
 
 void router_lane_wait_again(struct router_lane_place *place, uint64_t pause_us) {

@@ -90,7 +90,7 @@ bool router_lanes_gather_sequence(struct router_lanes *lanes, const struct route
                                   uint64_t sequence);
 /* For a new write of one range: the lane in which it would wait if it spanned ranges, provided that
  * groups take turns at its key. With only escrow adds and inserts: provided that the next group
- * leaves within ROUTER_LANE_RETURN_US. Else NULL. */
+ * leaves within DELAY_ESCROW_JOIN_US. Else NULL. */
 struct router_lane *router_lanes_find_departing(struct router_lanes *lanes,
                                                 const struct router_call *call);
 void router_lane_ride(struct router_lane *lane, struct router_lane_place *place);

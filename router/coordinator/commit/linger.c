@@ -12,6 +12,8 @@
  */
 #include "router/coordinator/transaction.h"
 
+#include "base/numbers.h"
+
 static void resume_all(struct list_node *list) {
     struct list_node *link;
     while ((link = list_pop_front(list)))
@@ -44,9 +46,11 @@ static bool holds_hot_key(const struct router_transaction *transaction) {
 
 /* A group waits for the next group, which comes within about the time that it has taken itself. */
 static uint64_t linger_us(const struct router_transaction *transaction) {
-    uint64_t taken_us = transaction->coordinator->router->now_us - transaction->begun_us;
-    if (!transaction->group || taken_us < ROUTER_LINGER_US) return ROUTER_LINGER_US;
-    return taken_us < ROUTER_LANE_PATIENCE_US ? taken_us : ROUTER_LANE_PATIENCE_US;
+    const struct router *router = transaction->coordinator->router;
+    const uint64_t least_us = delay_bound_us(router->config.delays, DELAY_CLEAN_UP);
+    const uint64_t most_us = delay_bound_us(router->config.delays, DELAY_BATCH_CLEAN_UP);
+    if (!transaction->group) return least_us;
+    return max_u64(least_us, min_u64(router->now_us - transaction->begun_us, most_us));
 }
 
 static bool has_handed_over(const struct router_transaction *transaction) {
@@ -60,6 +64,10 @@ static bool has_handed_over(const struct router_transaction *transaction) {
 
 /* All go when the first of them is due. */
 static void linger_in(struct list_node *list, struct router_transaction *transaction, uint64_t us) {
+    if (us == 0) {
+        coordinator_resume(transaction);
+        return;
+    }
     struct router_coordinator *coordinator = transaction->coordinator;
     struct router_timer *timer = &coordinator->linger_alarm.timer;
     uint64_t not_before_us = coordinator->router->now_us + us;
@@ -73,7 +81,8 @@ void coordinator_linger(struct router_transaction *transaction) {
     struct router *router = coordinator->router;
     bool holds_locks = transaction->state != COORDINATOR_RELEASED;
     if (has_handed_over(transaction))
-        linger_in(&coordinator->handed_over, transaction, ROUTER_HANDED_OVER_LINGER_US);
+        linger_in(&coordinator->handed_over, transaction,
+                  delay_bound_us(router->config.delays, DELAY_RECORD_CLEAN_UP));
     else if (transaction->role == COORDINATOR_RECOVERER || transaction->hands_over ||
              transaction->client || holds_hot_key(transaction) ||
              (holds_locks && router->now_us < coordinator->linger_suspended_until_us))

@@ -73,8 +73,8 @@ void leader_init(void) {
     const struct router_config config = {.default_timeout_us = LEADER_TIMEOUT_US,
                                          .attempt_timeout_us = 10 * LEADER_TIMEOUT_US,
                                          .lone_writes_max = UINT32_MAX,
-                                         .backoff_min_us = ROUTER_LINGER_US / 2,
-                                         .backoff_max_us = ROUTER_LINGER_US / 2};
+                                         .backoff_min_us = DELAY_CLEAN_UP_US / 2,
+                                         .backoff_max_us = DELAY_CLEAN_UP_US / 2};
     log_set_level(LOG_NONE);
     arena_init(&arena, 0);
     leader_router = router_new(&config, &(struct router_io){NULL, take_frame, ignore_lack});

@@ -47,11 +47,11 @@ const char *leader_questions(void);
         cr_assert_str_eq(asked_, wanted, "asked: \"%s\"", asked_); \
     } while (0)
 /* When lingering and backing off are over. */
-#define ASKED_SOON(wanted)             \
-    do {                               \
-        ASKED("");                     \
-        leader_pass(ROUTER_LINGER_US); \
-        ASKED(wanted);                 \
+#define ASKED_SOON(wanted)              \
+    do {                                \
+        ASKED("");                      \
+        leader_pass(DELAY_CLEAN_UP_US); \
+        ASKED(wanted);                  \
     } while (0)
 #define ALL_OVER()                                                       \
     do {                                                                 \

@@ -83,7 +83,7 @@ Test(range_proposal, a_timestamp_must_be_above_all_that_are_applied_or_in_the_lo
     give_timestamps(applied + 1, 2);
     reply = solo_ask(solo_put("a", "5"));
     solo_safe_point(SOLO_LEFT, applied);
-    solo_run_us(RANGE_GATHER_US_MAX);
+    solo_run_us(DELAY_PREVIOUS_ENTRY_US);
     give_timestamps(applied + 2, 1);
     SOLO_EXPECT(reply, RANGE_REPLY_UNAVAILABLE);
     solo_safe_point(SOLO_LEFT, applied + 9);
@@ -214,7 +214,7 @@ Test(range_proposal, commands_gather_behind_an_entry_until_they_are_many_or_it_i
     solo_ask(solo_put("a", "1"));
     cr_assert_eq(last_index(), before + 2);
     solo_ask(solo_put("a", "1"));
-    solo_run_us(RANGE_GATHER_US_MAX - SOLO_TICK_US);
+    solo_run_us(DELAY_PREVIOUS_ENTRY_US - SOLO_TICK_US);
     cr_assert_eq(last_index(), before + 2);
     solo_run_us(SOLO_TICK_US);
     cr_assert_eq(last_index(), before + 3);
@@ -271,7 +271,7 @@ Test(range_proposal, commands_whose_place_another_leader_took_may_be_sent_again)
     solo.peers_held = true;
     const struct range_reply *first = solo_ask(solo_put("a", "1")),
                              *second = solo_ask(solo_put("a", "2"));
-    solo_run_us(RANGE_GATHER_US_MAX);
+    solo_run_us(DELAY_PREVIOUS_ENTRY_US);
     struct raft_entry entry = {.id = {.term = last.term + 1, .index = last.index + 1},
                                .kind = RAFT_ENTRY_NORMAL};
     solo_message(SOLO_LEFT, (struct raft_message){.kind = RAFT_MSG_APPEND,
@@ -309,7 +309,7 @@ Test(range_proposal, the_log_is_given_its_share_and_an_idle_range_one_command) {
     cr_assert_eq(solo.next_ts, first_ts + 3, "timestamps only for those that fit");
     for (uint32_t i = 0; i < 10; i++)
         solo_send(solo_put(i < 5 ? "h" : "q", "1"));
-    solo_run_us(2 * RANGE_GATHER_US_MAX);
+    solo_run_us(2 * DELAY_PREVIOUS_ENTRY_US);
     for (uint64_t range = SOLO_LEFT; range <= SOLO_RIGHT; range++)
         cr_assert_eq(solo_replica(range)->commands->waiting_count, range == SOLO_RIGHT ? 4 : 2);
     solo_resume();
@@ -370,7 +370,7 @@ Test(range_proposal, all_who_wait_go_along_to_another_worker) {
     uint64_t locked = solo_write(solo_lock("c"));
     solo.peers_held = true;
     const struct range_reply *in_log = solo_ask(solo_put("a", "1"));
-    solo_run_us(RANGE_GATHER_US_MAX);
+    solo_run_us(DELAY_PREVIOUS_ENTRY_US);
     solo.oracle_held = true;
     const struct range_reply *replies[] = {in_log,
                                            solo_ask(solo_put("a", "2")),

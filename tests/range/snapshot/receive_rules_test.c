@@ -450,7 +450,7 @@ Test(range_receive_rules, proposals_that_it_may_hold_are_unknown) {
     solo.silent[2] = solo.silent[3] = true;
     for (size_t i = 0; i < COUNT(replies); i++) {
         replies[i] = script_put(replica, "d");
-        script_pass(RANGE_GATHER_US_MAX + TICK_US);
+        script_pass(DELAY_PREVIOUS_ENTRY_US + TICK_US);
     }
     cr_assert(header() == RANGE_SNAPSHOT_CONTINUE && finish() == RANGE_SNAPSHOT_INSTALLED);
     cr_assert(replies[0]->code == RANGE_REPLY_UNKNOWN && replies[1]->code == RANGE_REPLY_UNKNOWN);

@@ -185,7 +185,7 @@ Test(router_group, locked_payer_holds_up_no_other_member) {
         fake_run(&fake, fake.now_us + 10);
     cr_assert(locked.code == ROUTER_OK && locked.outcome.result == TXN_DONE);
     submit_all();
-    fake_run(&fake, fake.now_us + ROUTER_LANE_PATIENCE_US);
+    fake_run(&fake, fake.now_us + DELAY_PREVIOUS_BATCH_US);
     cr_assert_gt(patient_prewrites, 0);
     for (uint32_t i = 0; i < WRITES; i++)
         cr_assert_eq(writes[i].answer.times, i != WRITES / 2, "%u", i);

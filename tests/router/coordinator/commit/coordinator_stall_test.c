@@ -171,7 +171,7 @@ Test(router_stall, write_that_waits_for_its_anchor_passes_its_turn_on) {
     leader_write("", "=h =r");
     ASKED("");
     leader_pass(STALL_US);
-    leader_pass(ROUTER_LINGER_US);
+    leader_pass(DELAY_CLEAN_UP_US);
     ASKED("prewrite h =h; prewrite r =r");
 }
 

@@ -147,7 +147,7 @@ Test(router_coordinator, anchor_is_released_unless_its_range_had_all_its_keys) {
 
 Test(router_coordinator, releases_nothing_before_the_anchor_has_the_outcome) {
     commit();
-    leader_pass(ROUTER_LINGER_US);
+    leader_pass(DELAY_CLEAN_UP_US);
     for (int i = 0; i <= RETRIES; i++) {
         ASKED("finish a 20");
         leader_fail('a', ROUTER_UNKNOWN);
@@ -171,7 +171,7 @@ Test(router_coordinator, later_commit_does_not_prolong_lingering) {
     leader_write("", "=b =i");
     ASKED("prewrite b =b; prewrite i =i");
     commit();
-    leader_pass(ROUTER_LINGER_US - 1);
+    leader_pass(DELAY_CLEAN_UP_US - 1);
     leader_say('b', TXN_DONE, 30);
     leader_fail('i', ROUTER_UNKNOWN);
     ASKED("check i");
@@ -421,7 +421,7 @@ Test(router_coordinator, anchor_that_knows_the_outcome_needs_no_finish) {
         ASKED("check a");
         leader_say('a', committed ? TXN_COMMITTED : TXN_ENDED, 20);
         cr_assert_eq(client->answered, committed);
-        leader_pass(ROUTER_LINGER_US);
+        leader_pass(DELAY_CLEAN_UP_US);
         ASKED(committed ? "release a 20; release h 20" : "release h");
     }
 }

@@ -35,7 +35,7 @@ Test(router_hand_over, all_ranges_hear_at_once_and_the_records_wait_for_the_next
     ASKED("release h 20; write b =b");
     cr_assert(!leader_command('h')->part->early);
     leader_say_span('h', TXN_DONE, "g", "p");
-    leader_pass(ROUTER_HANDED_OVER_LINGER_US);
+    leader_pass(DELAY_RECORD_CLEAN_UP_US);
     ASKED("forget a");
 }
 

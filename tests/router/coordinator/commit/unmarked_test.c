@@ -30,7 +30,7 @@ Test(router_unmarked, a_part_whose_prewrite_was_repeated_leaves_its_mark) {
     prewrite_both();
     router_node_down(leader_router, 1, leader_router->now_us);
     router_node_up(leader_router, 1, leader_router->now_us);
-    leader_pass(ROUTER_LINGER_US);
+    leader_pass(DELAY_CLEAN_UP_US);
     ASKED("prewrite h =h");
     commit_and_finish();
     cr_assert(!leader_command('h')->part->unmarked);

@@ -100,7 +100,7 @@ Test(router_conflicts, locked_write_is_not_sent_again_just_before_its_deadline) 
         cr_assert(leader_questions()[0]);
         leader_pass(40000);
         leader_say_locked('h', lock);
-        leader_pass(ROUTER_LINGER_US);
+        leader_pass(DELAY_CLEAN_UP_US);
         if (i == 0) leader_answer_claim(RANGE_CLAIM_HELD);
     }
     leader_pass(20000);
@@ -187,7 +187,7 @@ Test(router_conflicts, turn_passes_to_a_higher_priority_after_a_failed_attempt) 
     leader_write_as(TXN_PRIORITY_HIGH, "=e =h");
     leader_say_locked('h', lock_of("h", OLDER));
     roll_back();
-    leader_pass(ROUTER_LINGER_US);
+    leader_pass(DELAY_CLEAN_UP_US);
     leader_pass(0);
     ASKED("prewrite e =e; prewrite h =h");
     fail_both('e', 'h');
@@ -310,10 +310,10 @@ Test(router_conflicts, write_wakes_when_its_claim_fails) {
 Test(router_conflicts, claim_that_outlives_its_write_is_released) {
     const struct client *client = leader_write("", "=h");
     ASKED("write h =h");
-    leader_pass(ROUTER_LINGER_US);
+    leader_pass(DELAY_CLEAN_UP_US);
     meet_lock_for_update('h');
     CLAIMED("acquire h");
-    leader_pass(LEADER_TIMEOUT_US - ROUTER_LINGER_US);
+    leader_pass(LEADER_TIMEOUT_US - DELAY_CLEAN_UP_US);
     cr_assert(client->answered && client->code == ROUTER_TIMEOUT);
     CLAIMED("release h");
     leader_answer_claim(RANGE_CLAIM_HELD);
@@ -323,7 +323,7 @@ Test(router_conflicts, claim_that_outlives_its_write_is_released) {
 Test(router_conflicts, write_whose_turn_comes_too_late_passes_it_on) {
     begin();
     line_up();
-    leader_pass(LEADER_TIMEOUT_US - ROUTER_LINGER_US);
+    leader_pass(LEADER_TIMEOUT_US - DELAY_CLEAN_UP_US);
     leader_answer_claim(RANGE_CLAIM_HELD);
     CLAIMED("release h");
     ASKED("");
