@@ -196,6 +196,7 @@ static void sweep_orphans(struct capacity_event *event) {
 static void open_store(struct capacity_machine *node) {
     const struct range_store_config config = {.node_id = node->node_id,
                                               .workers = 1,
+                                              .delays = node->cluster->config.delays,
                                               .tick_us = TICK_US,
                                               .heartbeat_ticks = 5,
                                               .election_ticks = 15,
@@ -243,6 +244,7 @@ static void start_node(struct capacity_machine *node) {
 static void start_router(struct capacity_machine *machine) {
     struct capacity_cluster *cluster = machine->cluster;
     const struct router_config config = {.seed = prng_next(&cluster->prng),
+                                         .delays = cluster->config.delays,
                                          .forward_nodes_min = ROUTER_FORWARD_NODES_MIN};
     const struct router_io io = {.ctx = machine, .send = send_requests, .refresh = ask_for_map};
     machine->router = router_new(&config, &io);

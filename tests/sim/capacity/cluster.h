@@ -75,6 +75,7 @@ struct capacity_config {
     uint32_t ranges;
     uint32_t speed_ppm; /* of each machine */
     bool scatters;      /* followers lie on random nodes, and not on the leader's next two */
+    struct delays delays;
     /* Appends the first key of a range, from the second on. */
     void (*append_start)(struct buf *out, uint32_t range, uint32_t ranges);
 };

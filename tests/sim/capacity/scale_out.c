@@ -20,6 +20,7 @@ static const char usage[] =
     "    --rate R       in place of that: operations a second for each node, in an open loop\n"
     "    --percent P    of a processor, for each machine (default 12)\n"
     "    --scatter 1    followers lie on random nodes, and not on the leader's next two\n"
+    "    --delays-off D comma-separated names in base/control/delays.h (default none)\n"
     "    --warm-up S    virtual seconds that are not counted (default 2)\n"
     "    --seconds S    virtual seconds that are counted (default 3)\n"
     "    --seed S       (default 1)\n";
@@ -27,12 +28,22 @@ static const char usage[] =
 struct options {
     const struct capacity_workload *workload;
     uint64_t nodes, routers, ranges, in_flight, rate, percent, scatter, warm_up_s, seconds, seed;
+    struct delays delays;
 };
 
 static const struct capacity_workload *find_workload(const char *name) {
     for (uint32_t i = 0; i < CAPACITY_WORKLOAD_COUNT; i++)
         if (strcmp(capacity_workloads[i].name, name) == 0) return &capacity_workloads[i];
     return NULL;
+}
+
+static bool parse_delays(const char *text, struct delays *ret_delays) {
+    struct buf error = {0};
+    const enum status status = delays_parse(text, &error, ret_delays);
+    if (status != STATUS_OK)
+        fprintf(stderr, "scale_out: %.*s\n", (int)error.len, (const char *)error.data);
+    buf_done(&error);
+    return status == STATUS_OK;
 }
 
 static bool parse_option(struct options *options, const char *name, const char *text) {
@@ -49,6 +60,7 @@ static bool parse_option(struct options *options, const char *name, const char *
         options->workload = find_workload(text);
         return options->workload != NULL;
     }
+    if (strcmp(name, "--delays-off") == 0) return parse_delays(text, &options->delays);
     char *end;
     errno = 0;
     const uint64_t value = strtoull(text, &end, 10);
@@ -100,6 +112,7 @@ int main(int argc, char **argv) {
     if (!parse_options(&options, argc, argv)) return 2;
     log_set_level(LOG_ERROR);
     const struct capacity_config config = {.seed = options.seed,
+                                           .delays = options.delays,
                                            .nodes = (uint32_t)options.nodes,
                                            .routers = (uint32_t)(options.nodes + options.routers),
                                            .ranges = (uint32_t)(options.nodes * options.ranges),
