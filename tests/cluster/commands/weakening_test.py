@@ -18,7 +18,8 @@ class Weakening(unittest.TestCase):
 
     def setUp(self):
         for rule in self.rules():
-            self.admin("rules", "set", "--start", rule["start"], "--replicas", 0)
+            start = rule["start"].encode().decode("unicode_escape").encode("latin-1").decode()
+            self.admin("rules", "set", "--start", start, "--replicas", 0)
         self.admin("node", "label", 1, "region=eu,zone=a")
         self.admin("settings", "set", "levels", "")
 
