@@ -40,8 +40,7 @@ static const struct route *among_keys(const struct router_call *call) {
 static const struct route *among_own_ranges(const struct router_call *call) {
     const struct coordinator_client *client = coordinator_client_of(call);
     if (!client) return NULL;
-    const struct route *found =
-        among_participants(client->transaction ? client->transaction : client->member.of);
+    const struct route *found = among_participants(client->transaction);
     return worse(call->router, found, among_keys(call));
 }
 

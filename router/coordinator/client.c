@@ -5,14 +5,25 @@
 #include "router/coordinator/batch/group.h"
 #include "router/metrics.h"
 
+/* The write and its own transaction part. The caller gives the write its next state. */
+static void detach(struct coordinator_client *client) {
+    ASSERT_CMP(client->state, ==, WRITE_COMMITTING);
+    coordinator_heartbeat_stop(client->transaction);
+    client->transaction->client = NULL;
+    client->transaction = NULL;
+    coordinator_member_leave(client);
+    router_admit_release(client->call);
+}
+
 static void on_end(void *ctx, const struct router_reply *reply) {
     struct coordinator_client *client = ctx;
-    if (client->transaction) coordinator_client_detach(client->transaction);
+    if (client->state == WRITE_COMMITTING) detach(client);
     coordinator_member_leave(client);
     coordinator_client_stop_waiting(client);
     coordinator_sleep_done(client);
     struct txn_outcome outcome;
     const struct router_reply told = coordinator_forward_end(client, reply, &outcome);
+    coordinator_write_enter(client, WRITE_ENDED);
     client->done(client->ctx, &told);
 }
 
@@ -36,8 +47,9 @@ struct coordinator_client *coordinator_client(struct router_coordinator *coordin
 /* Before each attempt. True: the write sleeps, and becomes ready again. */
 static bool falls_asleep(struct coordinator_client *client) {
     struct coordinator_sleep *sleep = &client->sleep;
-    const bool was_parked = sleep->is_parked;
-    sleep->is_parked = false;
+    const bool was_parked = client->state == WRITE_PARKED;
+    if (was_parked) coordinator_write_enter(client, WRITE_ROUTING);
+    ASSERT_CMP(client->state, ==, WRITE_ROUTING);
     if (sleep->for_retry.line)
         coordinator_lock_join_lasting(client, sleep->for_retry.line->by_name.key);
     if (coordinator_sleep_is_due(client)) {
@@ -48,7 +60,7 @@ static bool falls_asleep(struct coordinator_client *client) {
     } else {
         sleep_place_leave(&sleep->for_lock);
     }
-    return sleep->is_parked;
+    return client->state == WRITE_PARKED;
 }
 
 bool router_coordinator_sleeps(const struct router_call *call) {
@@ -92,19 +104,19 @@ void coordinator_client_prewritten(const struct participant *participant,
     }
 }
 
-void coordinator_client_detach(struct router_transaction *transaction) {
+void coordinator_client_abandon(struct router_transaction *transaction) {
+    struct coordinator_client *client = transaction->client;
     coordinator_heartbeat_stop(transaction);
-    if (transaction->group) coordinator_group_detach(transaction);
-    if (!transaction->client) return;
-    coordinator_member_leave(transaction->client);
-    router_admit_release(transaction->client->call);
-    transaction->client->transaction = NULL;
-    transaction->client = NULL;
+    if (transaction->group) coordinator_group_abandon(transaction);
+    if (!client) return;
+    detach(client);
+    coordinator_write_enter(client, WRITE_IN_DOUBT);
 }
 
 /* The write is over: the next in line may go. Returns the call, for the caller to end. */
 static struct router_call *dismiss(struct coordinator_client *client) {
-    coordinator_client_detach(client->transaction);
+    detach(client);
+    coordinator_write_enter(client, WRITE_ROUTING);
     router_key_wait_leave(&client->coordinator->key_waits, &client->key_wait);
     return client->call;
 }
@@ -152,7 +164,8 @@ void coordinator_client_give_back(struct router_transaction *transaction) {
         router_call_fail(dismiss(client), transaction->failed, slice_from_buf(&transaction->why));
         return;
     }
-    coordinator_client_detach(transaction);
+    detach(client);
+    coordinator_write_enter(client, WRITE_ROUTING);
     metric_add(&metric_router_transactions_retried_total, 1);
     router_part_back_off(part);
     coordinator_claims_join(client);

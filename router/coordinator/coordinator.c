@@ -151,7 +151,7 @@ static void begin_transaction(struct coordinator_client *client) {
         call->holds_claims && call->router->now_us >= client->coordinator->hands_over_from_us;
     client->transaction = transaction;
     client->was_uncertain = part->uncertain;
-    part->state = PART_HELD;
+    coordinator_write_enter(client, WRITE_COMMITTING);
     part->uncertain = true; /* should its deadline pass meanwhile */
     coordinator_heartbeat_start(transaction);
     bool stalled = coordinator_watch_for_stalls(transaction);
@@ -205,6 +205,7 @@ static enum router_alone_cause enter_lane(struct coordinator_client *client,
 static bool waits_in_lane(struct coordinator_client *client, const struct txn_command *command) {
     client->member.cause = enter_lane(client, command);
     if (client->member.cause != ROUTER_ALONE_NO_CAUSE) return false;
+    coordinator_write_enter(client, WRITE_QUEUED);
     router_key_wait_leave(&client->coordinator->key_waits, &client->key_wait);
     return true;
 }
@@ -214,7 +215,7 @@ static bool hold_in_sequence(struct router_call *call) {
     if (!client || client->member.sequence == 0) return false;
     const struct txn_command command = coordinator_client_command(client, &call->router->scratch);
     if (!enter_sequence(client, &command)) return false;
-    router_call_part(call)->state = PART_HELD;
+    coordinator_write_enter(client, WRITE_QUEUED);
     return true;
 }
 
@@ -222,10 +223,10 @@ bool router_coordinator_hold(struct router_coordinator *coordinator, struct rout
     if (hold_in_sequence(call)) return true;
     struct router_lane *lane = router_lanes_find_departing(&coordinator->lanes, call);
     if (!lane) return false;
-    struct coordinator_member *member = &coordinator_client(coordinator, call)->member;
-    if (member->alone || member->skips_lane) return false;
-    router_lane_ride(lane, &member->place);
-    router_call_part(call)->state = PART_HELD;
+    struct coordinator_client *client = coordinator_client(coordinator, call);
+    if (client->member.alone || client->member.skips_lane) return false;
+    router_lane_ride(lane, &client->member.place);
+    coordinator_write_enter(client, WRITE_QUEUED);
     return true;
 }
 
@@ -237,10 +238,9 @@ static void await_turn(struct coordinator_client *client) {
 }
 
 static void begin_attempt(struct coordinator_client *client, const struct txn_command *command) {
-    if (coordinator_forward(client, command) || waits_in_lane(client, command))
-        router_call_part(client->call)->state = PART_HELD;
-    else if (router_key_wait_take_turn(&client->coordinator->key_waits, &client->key_wait,
-                                       client->call->age, command))
+    if (coordinator_forward(client, command) || waits_in_lane(client, command)) return;
+    if (router_key_wait_take_turn(&client->coordinator->key_waits, &client->key_wait,
+                                  client->call->age, command))
         begin_transaction(client);
     else
         await_turn(client);

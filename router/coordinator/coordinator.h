@@ -13,6 +13,8 @@ struct router_coordinator *router_coordinator_new(struct router *router);
 void router_coordinator_free(struct router_coordinator *coordinator); /* it is idle */
 /* No transaction is under way, and no write waits for its turn. */
 bool router_coordinator_idle(const struct router_coordinator *coordinator);
+/* Between entry points. False: a write breaks an invariant of write_state.h, as `flaw` says. */
+bool router_coordinator_check(const struct router_coordinator *coordinator, struct buf *flaw);
 /* Sends the clean-up that lingers. */
 void router_coordinator_drain(struct router_coordinator *coordinator);
 /* For a router whose owner waits for the clean-up: leaders would let that of a hand-over linger. */

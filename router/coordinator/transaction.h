@@ -13,6 +13,7 @@
 #include "router/coordinator/coordinator.h"
 #include "router/coordinator/wait/key_wait.h"
 #include "router/coordinator/wait/sleep.h"
+#include "router/coordinator/write_state.h"
 #include "router/core/core.h"
 #include "txn/locks/locks.h"
 
@@ -50,8 +51,7 @@ struct router_coordinator {
 /* A client as a member of groups (group.h). */
 struct coordinator_member {
     struct router_lane_place place;
-    struct router_transaction *of; /* NULL: it is in none */
-    uint32_t index;
+    uint32_t index;                /* in its group, while it has one */
     uint32_t misses;               /* groups that have not decided it */
     bool was_left_out;             /* by its last group, which has committed */
     bool alone;                    /* it joins no more */
@@ -75,7 +75,8 @@ struct coordinator_client {
     struct router_call *call;
     router_done_fn *done; /* the client's own; the coordinator's stands in its place in the call */
     void *ctx;
-    struct router_transaction *transaction; /* NULL: between two attempts */
+    enum write_state state;                 /* only coordinator_write_enter writes it */
+    struct router_transaction *transaction; /* its own or its group's; NULL: it has none */
     struct router_key_wait key_wait;
     struct coordinator_sleep sleep;
     struct coordinator_member member;
@@ -168,6 +169,13 @@ static inline void coordinator_enter(struct router_transaction *transaction,
     coordinator_state_enter(&transaction->state, transaction->role, next);
 }
 
+/* A write that goes back to the core is then made ready, or paused, by the caller. */
+static inline void coordinator_write_enter(struct coordinator_client *client,
+                                           enum write_state next) {
+    write_state_enter(&client->state, next);
+    if (write_state_is_held(next)) router_part_hold(router_call_part(client->call));
+}
+
 /* Everything but a prewrite keeps or frees locks, for which others may be waiting. */
 static inline enum call_service coordinator_service(enum txn_phase phase) {
     return phase == TXN_PREWRITE ? CALL_STEP : CALL_URGENT_STEP;
@@ -250,7 +258,8 @@ void coordinator_client_prewritten(const struct participant *participant,
                                    const struct router_call *prewrite,
                                    const struct router_reply *reply);
 /* These three do nothing when the client is gone. */
-void coordinator_client_detach(struct router_transaction *transaction);
+/* The transaction ends without an outcome for the client, which hears UNKNOWN at its deadline. */
+void coordinator_client_abandon(struct router_transaction *transaction);
 /* Tells the outcome. Without one, of a commit, the client stays if its retry can find that. */
 void coordinator_client_answer(struct router_transaction *transaction);
 /* The client hears what stood in the way, or its write is tried again. */

@@ -91,7 +91,7 @@ struct router_part *router_overdue_answered(struct router *router, uint64_t node
     if (overdue->node_id != node_id) return NULL;
     /* A get that was cut or trimmed meanwhile has no places for these rows. */
     bool usable =
-        reply->code == RANGE_REPLY_OK && part->state != PART_HELD && part->last == overdue->last;
+        reply->code == RANGE_REPLY_OK && router_part_is_listed(part) && part->last == overdue->last;
     if (usable) go_back_to(overdue);
     forget(overdue);
     return usable ? part : NULL;

@@ -10,6 +10,7 @@
  *   FRAMED    node.framed       encoded in the frame for a node; leaves at the next flush
  *   SENT      node.sent         the node has it; `timer` is the patience with it
  *   PAUSED    router.paused     backing off; `timer` is its end
+ *   ADMITTING none              in an admission queue, which makes it ready (admit/)
  *   HELD      none              a layer above has taken it over, and pauses it or ends the call
  *
  * Invariants:
@@ -131,6 +132,7 @@ enum part_state {
     PART_FRAMED,
     PART_SENT,
     PART_PAUSED,
+    PART_ADMITTING,
     PART_HELD,
 };
 
@@ -173,6 +175,10 @@ struct router_part {
     uint32_t overdue_count;
 };
 
+static inline bool router_part_is_listed(const struct router_part *part) {
+    return part->state != PART_ADMITTING && part->state != PART_HELD;
+}
+
 /* Decided writes that went the same way (stages.c). */
 struct router_stage_run {
     uint64_t begun_us, first_sent_us, last_sent_us, done_us;
@@ -205,7 +211,7 @@ struct router_permit {
     struct admission_permit permit;
 };
 
-/* A client's call on its way in (admit/). While it waits it has one part, PAUSED or HELD. */
+/* A client's call on its way in (admit/). While it waits it has one part, PAUSED or ADMITTING. */
 struct router_admittance {
     enum { ADMITTANCE_PASSED, ADMITTANCE_NEW, ADMITTANCE_PAID } stage;
     bool has_begun;          /* it has had permits before, or others may be waiting for it */

@@ -846,8 +846,10 @@ void sim_rules_await_status(struct sim *sim); /* lets time pass; nothing may be 
 void sim_orphans_start(struct sim *sim);
 /* rules_locks.c */
 bool sim_rules_routers_rest(struct sim *sim); /* they have no transaction, and no queue for a key */
-bool sim_rules_unclaimed(struct sim *sim);    /* no node has a lock for update */
-bool sim_rules_unlocked(struct sim *sim);     /* no node has a lock, in memory or on disk */
+/* The invariants of router/coordinator/write_state.h. */
+void sim_rules_writes(struct sim *sim, const struct sim_host *host, const struct router *router);
+bool sim_rules_unclaimed(struct sim *sim);     /* no node has a lock for update */
+bool sim_rules_unlocked(struct sim *sim);      /* no node has a lock, in memory or on disk */
 bool sim_rules_records_ended(struct sim *sim); /* of transactions: all that are left will expire */
 void sim_rules_note_locks(struct sim *sim);    /* for the report */
 /* rules_bounds.c: nothing is held any more for requests, messages and snapshots. */

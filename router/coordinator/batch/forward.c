@@ -10,20 +10,19 @@ static struct coordinator_client *client_at(struct list_node *link) {
 
 static void detach(struct coordinator_client *client) {
     struct coordinator_forward *forward = &client->forward;
-    if (forward->state != FORWARD_QUEUED && forward->state != FORWARD_SENT) return;
-    if (forward->state == FORWARD_SENT)
+    if (client->state != WRITE_FORWARDING && client->state != WRITE_FORWARDED) return;
+    if (client->state == WRITE_FORWARDED)
         ASSERT(idmap_remove(&client->coordinator->forwards.by_id, forward->by_id.id));
     list_remove(&forward->link);
     router_timer_clear(client->call->router, &forward->alarm.timer);
-    forward->state = FORWARD_OVER;
 }
 
 /* The write goes on at this router. */
 static void take_back(struct coordinator_client *client, bool is_in_doubt) {
     struct router_part *part = router_call_part(client->call);
-    ASSERT_CMP(part->state, ==, PART_HELD);
     detach(client);
-    if (is_in_doubt) client->forward.state = FORWARD_IN_DOUBT;
+    coordinator_write_enter(client, WRITE_ROUTING);
+    client->forward.was_given_up = is_in_doubt;
     part->uncertain = is_in_doubt;
     router_admit_release(client->call);
     router_part_ready(part);
@@ -104,14 +103,15 @@ static bool has_time(const struct router_call *call) {
 bool coordinator_forward(struct coordinator_client *client, const struct txn_command *command) {
     struct coordinator_forwards *forwards = &client->coordinator->forwards;
     struct coordinator_forward *forward = &client->forward;
-    if (forward->state != FORWARD_NEW) return false;
-    forward->state = is_fit(client, command) ? FORWARD_KEPT : FORWARD_UNFIT;
-    if (forward->state == FORWARD_UNFIT) return false;
+    if (forward->choice != FORWARD_NEW) return false;
+    forward->choice = is_fit(client, command) ? FORWARD_KEPT : FORWARD_UNFIT;
+    if (forward->choice == FORWARD_UNFIT) return false;
     forward->node_id = router_offers_enter(&forwards->offers, client->call);
     if (forward->node_id == 0 || !has_time(client->call)) return false;
     if (!client->call->has_request_id) router_write_draw_id(client->call, command);
     client->call->has_private_id = false;
-    forward->state = FORWARD_QUEUED;
+    forward->choice = FORWARD_CHOSEN;
+    coordinator_write_enter(client, WRITE_FORWARDING);
     list_push_back(&forwards->queued, &forward->link);
     return true;
 }
@@ -130,7 +130,7 @@ static void encode_write(struct coordinator_forwards *forwards, struct coordinat
         .user = call->user,
         .command = call->command};
     range_forward_encode(&forwards->frame, &write);
-    forward->state = FORWARD_SENT;
+    coordinator_write_enter(client, WRITE_FORWARDED);
     idmap_put(&forwards->by_id, &forward->by_id, write.id);
     forward->alarm.fire = on_alarm;
     forward->sent_us = router->now_us;
@@ -217,7 +217,7 @@ enum status router_coordinator_hear_gatherer(struct router_coordinator *coordina
 /* Nothing records that a presumed guard has failed, and it may hold again for the gatherer. */
 static bool may_be_overturned(const struct coordinator_client *client,
                               const struct txn_outcome *outcome) {
-    if (client->forward.state != FORWARD_IN_DOUBT) return false;
+    if (!client->forward.was_given_up) return false;
     const struct txn_command command = coordinator_client_command(client, &client->call->arena);
     return txn_guess_was_wrong(&command, outcome);
 }
@@ -227,8 +227,9 @@ struct router_reply coordinator_forward_end(struct coordinator_client *client,
                                             struct txn_outcome *storage) {
     const struct router_call *call = client->call;
     struct router_reply told = *reply;
-    if (client->forward.state == FORWARD_NEW || client->forward.state == FORWARD_UNFIT) return told;
-    const bool is_own = client->forward.state == FORWARD_KEPT && reply->code == ROUTER_OK;
+    if (client->forward.choice == FORWARD_NEW || client->forward.choice == FORWARD_UNFIT)
+        return told;
+    const bool is_own = client->forward.choice == FORWARD_KEPT && reply->code == ROUTER_OK;
     router_offers_leave(&client->coordinator->forwards.offers,
                         is_own ? call->router->now_us - call->begun_us : 0);
     detach(client);

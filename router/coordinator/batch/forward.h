@@ -21,17 +21,16 @@ struct coordinator_forwards {
     struct buf frame;              /* scratch */
 };
 
-/* Of a write; zeroed at first. Its state only advances. */
+/* Of a write; zeroed at first. */
 struct coordinator_forward {
+    /* It is made once, before the first attempt. */
     enum {
         FORWARD_NEW,
-        FORWARD_UNFIT, /* it can join no group; in all later states it counts in the load */
+        FORWARD_UNFIT, /* it can join no group; with the two below it counts in the load */
         FORWARD_KEPT,
-        FORWARD_QUEUED, /* until the flush */
-        FORWARD_SENT,
-        FORWARD_OVER,     /* the gatherer does nothing more with it */
-        FORWARD_IN_DOUBT, /* the gatherer may still make it */
-    } state;
+        FORWARD_CHOSEN,
+    } choice;
+    bool was_given_up; /* the gatherer may still make it */
     struct list_node link;
     struct idmap_node by_id;
     struct router_alarm alarm; /* the patience with the gatherer */

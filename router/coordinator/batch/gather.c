@@ -197,8 +197,8 @@ static void begin_guest(struct source *source, const struct range_forward_messag
     if (!call) return;
     call->age = write->age;
     struct coordinator_client *client = coordinator_client(coordinator, call);
-    client->forward.state = FORWARD_UNFIT;
-    router_part_hold(router_call_part(call));
+    client->forward.choice = FORWARD_UNFIT;
+    coordinator_write_enter(client, WRITE_QUEUED);
     if (!router_lane_enter_crowd(&coordinator->lanes, &client->member.place, call, command))
         return_guest(call);
 }

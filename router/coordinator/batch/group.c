@@ -4,9 +4,9 @@
 #include "router/metrics.h"
 
 static void leave_group(struct coordinator_client *client) {
-    struct router_transaction *transaction = client->member.of;
+    struct router_transaction *transaction = client->transaction;
     if (!transaction) return;
-    client->member.of = NULL;
+    client->transaction = NULL;
     transaction->group->clients[client->member.index] = NULL;
     if (--transaction->group->client_count == 0) coordinator_heartbeat_stop(transaction);
 }
@@ -25,6 +25,7 @@ static void ban(struct coordinator_member *member, enum router_alone_cause cause
 void coordinator_member_go_alone(struct coordinator_client *client, enum router_alone_cause cause) {
     ASSERT_CMP(cause, !=, ROUTER_ALONE_NO_CAUSE);
     coordinator_member_leave(client);
+    coordinator_write_enter(client, WRITE_ROUTING);
     client->member.skips_lane = true;
     client->member.cause = cause;
     router_part_pause(router_call_part(client->call), 0);
@@ -180,6 +181,7 @@ bool coordinator_group_decide(struct router_transaction *transaction) {
 
 /* It stays until its locks are released, because its next attempt would meet them. */
 static void leave_out(struct coordinator_client *client) {
+    if (client->state != WRITE_LEFT_OUT) coordinator_write_enter(client, WRITE_LEFT_OUT);
     router_call_part(client->call)->uncertain = false;
     router_lane_arrive(&client->member.place);
     router_admit_release(client->call);
@@ -210,7 +212,7 @@ void coordinator_group_answer(struct router_transaction *transaction) {
     if (txn_decision_decode(group->decision, transaction->commit_ts, &transaction->arena,
                             &decision) != STATUS_OK ||
         decision.members != group->members || decision.excerpt) {
-        coordinator_group_detach(transaction);
+        coordinator_group_abandon(transaction);
         return;
     }
     group->fates = decision;
@@ -279,9 +281,11 @@ static void try_again(struct coordinator_client *client, uint64_t pause_us) {
         coordinator_member_go_alone(client, member->cause);
     } else if (coordinator_sleep_is_due(client) || member->place.lane->is_sequence) {
         coordinator_member_leave(client);
+        coordinator_write_enter(client, WRITE_ROUTING);
         router_part_pause(router_call_part(client->call), pause_us);
     } else {
         sleep_place_leave(&client->sleep.for_lock);
+        coordinator_write_enter(client, WRITE_QUEUED);
         router_lane_wait_again(&member->place, pause_us);
     }
 }
@@ -313,8 +317,12 @@ void coordinator_group_give_back(struct router_transaction *transaction) {
     }
 }
 
-void coordinator_group_detach(struct router_transaction *transaction) {
+void coordinator_group_abandon(struct router_transaction *transaction) {
     struct router_group *group = transaction->group;
-    for (uint32_t i = 0; group->client_count > 0; i++)
-        if (group->clients[i]) coordinator_member_leave(group->clients[i]);
+    for (uint32_t i = 0; group->client_count > 0; i++) {
+        struct coordinator_client *client = group->clients[i];
+        if (!client) continue;
+        coordinator_member_leave(client);
+        coordinator_write_enter(client, WRITE_IN_DOUBT);
+    }
 }

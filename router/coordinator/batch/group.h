@@ -26,7 +26,7 @@ struct router_group {
 bool coordinator_group_cut(struct router_transaction *transaction, struct router_lane *lane);
 
 /* ---- group.c ---- */
-/* The write leaves its lane and its group, if it has any. */
+/* The write leaves its lane and its group, if it has any. It has no transaction of its own. */
 void coordinator_member_leave(struct coordinator_client *client);
 /* For one attempt. */
 void coordinator_member_go_alone(struct coordinator_client *client, enum router_alone_cause cause);
@@ -58,6 +58,6 @@ void coordinator_group_answer(struct router_transaction *transaction);
 /* The outcome is final, and what the members that are left have locked is being released. */
 void coordinator_group_give_back(struct router_transaction *transaction);
 /* Members that are left hear UNKNOWN at their deadlines. */
-void coordinator_group_detach(struct router_transaction *transaction);
+void coordinator_group_abandon(struct router_transaction *transaction);
 
 #endif

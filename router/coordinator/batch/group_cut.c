@@ -150,6 +150,7 @@ static bool take_member(struct cut *cut, struct coordinator_client *client, stru
  * it would add to the work of a node that may only be slow. */
 static void admit_again(struct coordinator_client *client) {
     coordinator_member_leave(client);
+    coordinator_write_enter(client, WRITE_ROUTING);
     router_part_pause(router_call_part(client->call), 0);
 }
 
@@ -259,7 +260,8 @@ static void attach_members(const struct cut *cut) {
     transaction->user = arena_copy(arena, cut->members[0].client->call->user);
     for (uint32_t i = 0; i < cut->member_count; i++) {
         struct coordinator_client *client = group->clients[i] = cut->members[i].client;
-        client->member.of = transaction;
+        coordinator_write_enter(client, WRITE_BATCHED);
+        client->transaction = transaction;
         client->member.index = i;
         router_call_part(client->call)->uncertain = true; /* should its deadline pass meanwhile */
         transaction->age = min_u64(transaction->age, client->call->age);

@@ -49,7 +49,7 @@ struct router_transaction *coordinator_new(struct router_coordinator *coordinato
 void coordinator_end(struct router_transaction *transaction) {
     ASSERT_CMP(transaction->open, ==, 0);
     coordinator_enter(transaction, COORDINATOR_ENDED);
-    coordinator_client_detach(transaction);
+    coordinator_client_abandon(transaction);
     ASSERT(bytesmap_remove(&transaction->coordinator->transactions, transaction->by_id.key));
     router_timer_clear(transaction->coordinator->router, &transaction->stall_alarm.timer);
     transaction->coordinator->recoveries -= transaction->role == COORDINATOR_RECOVERER;

@@ -26,16 +26,25 @@ bool coordinator_sleep_is_due(const struct coordinator_client *client) {
 void coordinator_sleep_park(struct coordinator_client *client, uint64_t until_us) {
     struct router_call *call = client->call;
     struct router_part *part = router_call_part(call);
-    ASSERT(!client->transaction && !client->member.of); /* invariant 1 */
     until_us = min_u64(until_us, call->deadline.node.key + 1);
-    client->sleep.is_parked = true;
+    coordinator_write_enter(client, WRITE_PARKED);
     if (part->locks_met == 0) part->locks_met = 1;
     router_admit_rest(call);
     router_part_pause(part, until_us - min_u64(until_us, call->router->now_us));
 }
 
 void coordinator_sleep_look_again(const struct coordinator_client *client) {
-    if (client->sleep.is_parked) router_part_ready(router_call_part(client->call));
+    if (client->state == WRITE_PARKED) router_part_ready(router_call_part(client->call));
+}
+
+static bool will_wake(const struct sleep_place *place) {
+    return !place->is_asleep || place->line->is_asking || place->line->alarm.timer.node.slot != 0;
+}
+
+bool coordinator_sleep_will_end(const struct coordinator_client *client) {
+    const struct coordinator_sleep *sleep = &client->sleep;
+    return will_wake(&sleep->for_claims) && will_wake(&sleep->for_lock) &&
+           will_wake(&sleep->for_retry);
 }
 
 void coordinator_sleep_done(struct coordinator_client *client) {

@@ -35,6 +35,9 @@ struct sleep_line {
     struct arena arena;
     struct list_node asleep, awake; /* places */
     uint32_t asleep_count, awake_count;
+    /* ---- what will wake them (invariant 3) ---- */
+    bool is_asking; /* a request is under way */
+    struct router_alarm alarm;
 };
 
 struct sleep_place {
@@ -54,7 +57,6 @@ struct sleep_stay {
 /* Of a write; zeroed at first. */
 struct coordinator_sleep {
     struct sleep_place for_claims, for_lock, for_retry;
-    bool is_parked; /* its own pause is over, and only a line holds it back */
     /* ---- sleep_claims.c ---- */
     struct buf refused_at[2]; /* the last keys whose locks for update have refused it */
     bool wants_claims;        /* that has happened in this attempt */
@@ -79,6 +81,7 @@ void coordinator_sleep_park(struct coordinator_client *client, uint64_t until_us
 uint64_t coordinator_sleep_end_us(const struct coordinator_sleep *sleep); /* 0: it is awake */
 bool coordinator_sleep_is_due(const struct coordinator_client *client);
 void coordinator_sleep_look_again(const struct coordinator_client *client); /* if it is parked */
+bool coordinator_sleep_will_end(const struct coordinator_client *client);   /* invariant 3 */
 void coordinator_sleep_done(struct coordinator_client *client);             /* it is in no line */
 void coordinator_sleep_lines_done(struct coordinator_sleep_lines *lines);   /* none is left */
 

@@ -12,7 +12,7 @@
 #define SLEEPS_BEFORE_ALL_KEYS 2U
 #define FIRST_PATIENCE_US 250000U
 
-/* Its name is its priority, as a zigzag varint, and its keys. */
+/* Its name is its priority, as a zigzag varint, and its keys. Unless it is asking, it holds all. */
 struct claim_line {
     struct sleep_line line;
     struct router_port port;
@@ -20,7 +20,6 @@ struct claim_line {
     struct arena set_arena;
     uint64_t id[2], age;
     uint64_t patience_us, advanced_us; /* with one key, and since when it waits for that */
-    bool is_acquiring;                 /* a request is under way; else all keys are held */
     bool has_stepped_back;
 };
 
@@ -100,7 +99,7 @@ static void hurry(struct coordinator_client *client) {
     struct router_part *part = router_call_part(client->call);
     part->pauses = 0;
     if (part->state != PART_PAUSED || client->call->admittance.ticket.line) return;
-    client->sleep.is_parked = true;
+    if (client->state != WRITE_PARKED) coordinator_write_enter(client, WRITE_PARKED);
     coordinator_sleep_look_again(client);
 }
 
@@ -108,7 +107,7 @@ static void acquire(struct claim_line *claims);
 
 static void on_acquired(void *ctx, const struct router_reply *reply) {
     struct claim_line *claims = ctx;
-    claims->is_acquiring = false;
+    claims->line.is_asking = false;
     if (reply->code != ROUTER_OK || claims->line.asleep_count == 0) {
         end(claims);
     } else if (take_answer(claims, reply)) {
@@ -129,7 +128,7 @@ static void acquire(struct claim_line *claims) {
     struct arena arena = {0};
     sleep_line_describe(&claims->line, &arena, &described);
     request.claim = &described;
-    claims->is_acquiring = true;
+    claims->line.is_asking = true;
     submit(claims->line.coordinator, &request, on_acquired, claims);
     arena_done(&arena);
 }
@@ -194,7 +193,7 @@ static void join(struct coordinator_client *client) {
     }
     sleep_place_take(place, &claims->line, client);
     if (txn_command_is_attempt(&command)) sleep_place_doubt(place);
-    if (!claims->is_acquiring) acquire(claims);
+    if (!claims->line.is_asking) acquire(claims);
     buf_done(&name);
     arena_done(&arena);
 }
@@ -215,7 +214,7 @@ void coordinator_claims_leave(struct coordinator_client *client) {
     if (!line || line->asleep_count + line->awake_count > 0) return;
     struct claim_line *claims = CONTAINER_OF(line, struct claim_line, line);
     sleep_line_close(line);
-    if (claims->is_acquiring)
+    if (claims->line.is_asking)
         router_txn_notify(&claims->port,
                           router_lock_set_request(&claims->set, RANGE_CLAIM_RELEASE));
     else

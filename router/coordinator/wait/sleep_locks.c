@@ -38,6 +38,7 @@ static void ask(struct lock_line *waiting) {
     struct arena arena = {0};
     sleep_line_describe(&waiting->line, &arena, &claim);
     waiting->ask_us = router->now_us + pause_us + ASK_EVERY_US;
+    waiting->line.is_asking = true;
     router_call_start(router, &request, CALL_STEP, pause_us, on_answer, waiting);
     arena_done(&arena);
 }
@@ -93,6 +94,7 @@ static void on_answer(void *ctx, const struct router_reply *reply) {
     struct lock_line *waiting = ctx;
     struct router_coordinator *coordinator = waiting->line.coordinator;
     struct txn_lock lock;
+    waiting->line.is_asking = false;
     const bool is_locked = reply->code == ROUTER_OK && reply->outcome &&
                            txn_lock_decode(reply->outcome->detail, &lock) == STATUS_OK;
     if (is_locked) coordinator->sleep_lines.recover(coordinator, &lock);

@@ -16,7 +16,6 @@
 /* Its name is the key for which its writes were probably left out. */
 struct retry_line {
     struct sleep_line line;
-    struct router_alarm alarm;
     uint32_t window;
 };
 
@@ -26,7 +25,7 @@ static void review(struct retry_line *retries) {
     while (line->asleep_count > 0 && line->awake_count < retries->window)
         sleep_line_wake_first(line);
     if (line->awake_count > 0) return;
-    router_timer_clear(line->coordinator->router, &retries->alarm.timer);
+    router_timer_clear(line->coordinator->router, &retries->line.alarm.timer);
     sleep_line_done(line);
     memory_free(retries);
 }
@@ -36,12 +35,12 @@ static void widen(struct retry_line *retries, uint32_t more) {
     retries->window = (uint32_t)min_u64(retries->window + more, TXN_GROUP_MEMBERS_MAX);
     const struct route *route = route_cache_find(&router->cache, retries->line.by_name.key);
     const uint64_t grace_us = route ? router_silence_grace_us(router, route->leader_node) : 0;
-    router_timer_set(router, &retries->alarm.timer,
+    router_timer_set(router, &retries->line.alarm.timer,
                      router->now_us + max_u64(PATIENCE_US, grace_us));
 }
 
 static void on_alarm(struct router_alarm *alarm) {
-    struct retry_line *retries = CONTAINER_OF(alarm, struct retry_line, alarm);
+    struct retry_line *retries = CONTAINER_OF(alarm, struct retry_line, line.alarm);
     LIST_FOR_EACH_SAFE (link, &retries->line.awake)
         sleep_place_leave(sleep_place_of(link));
     widen(retries, retries->window);
@@ -54,7 +53,7 @@ static struct retry_line *line_for(struct router_coordinator *coordinator, struc
     if (node) return CONTAINER_OF(node, struct retry_line, line.by_name);
     struct retry_line *retries = MEMORY_NEW(struct retry_line);
     sleep_line_init(&retries->line, coordinator, table, key);
-    retries->alarm.fire = on_alarm;
+    retries->line.alarm.fire = on_alarm;
     widen(retries, FIRST_WINDOW);
     return retries;
 }

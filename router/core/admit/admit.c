@@ -210,7 +210,7 @@ static bool keep_waiting(struct router_call *call, uint64_t expected_us) {
     bool is_crowded = router->outstanding > router->config.outstanding_max / 2 ||
                       router->outstanding_bytes > router->config.outstanding_bytes_max / 2;
     if (own->has_begun || own->waits_in->node_id == 0) {
-        router_call_part(call)->state = PART_HELD;
+        router_call_part(call)->state = PART_ADMITTING;
     } else if (router->now_us + (is_bulk(&own->ticket) ? 0 : expected_us) < own->until_us &&
                !(is_throttled && is_crowded && !call->is_admitted)) {
         router_part_pause(router_call_part(call), own->until_us - router->now_us);

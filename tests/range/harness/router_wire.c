@@ -59,7 +59,7 @@ static void check(struct router *router) {
         ASSERT(call->deadline.node.slot != 0 && !list_empty(&call->parts));
         bytes += call->charged_bytes;
         LIST_FOR_EACH (each, &call->parts)
-            parts += CONTAINER_OF(each, struct router_part, in_call)->state != PART_HELD;
+            parts += router_part_is_listed(CONTAINER_OF(each, struct router_part, in_call));
     }
     for (uint64_t id = 1; id <= WIRE_NODES; id++) {
         const struct router_node *node = router_node(router, id);
@@ -75,6 +75,8 @@ static void check(struct router *router) {
     ASSERT_CMP(router->spare_part_count, ==, length(&router->spare_parts));
     ASSERT_CMP(router->refreshes_total, ==, wire.refreshes);
     ASSERT(list_empty(&router->unrouted) || router->refresh_timer.node.slot != 0);
+    struct buf flaw = {0};
+    ASSERT(router_coordinator_check(router->coordinator, &flaw));
     ASSERT(!router->entered && router_next_us(router) > router->now_us);
 }
 

@@ -15,6 +15,14 @@ bool sim_rules_routers_rest(struct sim *sim) {
     return true;
 }
 
+void sim_rules_writes(struct sim *sim, const struct sim_host *host, const struct router *router) {
+    struct buf flaw = {0};
+    if (!router_coordinator_check(router->coordinator, &flaw))
+        sim_broken(sim, "a write has one state, and something to wake it", "router %u: %.*s",
+                   host->number, (int)flaw.len, (const char *)flaw.data);
+    buf_done(&flaw);
+}
+
 static struct storage_iterator *rows_of(const struct sim_node *node, enum storage_family family) {
     struct buf begin = {0}, end = {0};
     mvcc_span_bounds(family, SLICE_EMPTY, SLICE_EMPTY, &begin, &end);

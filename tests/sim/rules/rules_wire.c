@@ -400,6 +400,7 @@ void sim_rules_router(struct sim *sim, const struct sim_host *host, const struct
     struct known_route before[SIM_RANGES_MAX + 1];
     memcpy(before, sim->rules->known[host->number - 1], sizeof(before));
     sim_rules_router_began(sim, host);
+    sim_rules_writes(sim, host, router);
     for (size_t i = 0; i < router->cache.count; i++) {
         const struct range_descriptor *descriptor = &router->cache.ordered[i]->descriptor;
         uint32_t slot = sim_range_slot(sim, descriptor->range_id);
