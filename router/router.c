@@ -31,18 +31,17 @@ static void dispatch(struct router *router, struct router_part *part) {
     struct router_call *call = part->call;
     if (call->op == ROUTER_WRITE && router_coordinator_returns(call)) return;
     struct route *route = router_part_route(part);
-    struct txn_command command;
     if (!route || !router_admit_call(part, route)) return;
     if (call->op == ROUTER_WRITE && router_coordinator_sleeps(call)) return;
     if (call->op == ROUTER_WRITE && router_coordinator_begin_bulk(router->coordinator, call))
         return;
-    bool fits = call->op != ROUTER_WRITE || router_write_fits(part, route, &command);
+    bool fits = call->op != ROUTER_WRITE || router_write_fits(part, route);
     if (fits && call->op == ROUTER_WRITE && router_coordinator_hold(router->coordinator, call))
         return;
     if (fits)
         router_part_dispatch(part, route);
     else if (call->service == CALL_CLIENT)
-        router_coordinator_begin(router->coordinator, call, &command);
+        router_coordinator_begin(router->coordinator, call);
     else /* its range was split since its transaction was cut */
         router_call_answer(call, &(struct txn_outcome){.result = TXN_REFUSED_WRONG_RANGE});
 }

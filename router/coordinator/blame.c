@@ -22,18 +22,13 @@ static const struct route *among_participants(const struct router_transaction *t
 }
 
 /* A write has no participants while it waits for its turn, or for its next attempt. */
-static const struct route *among_keys(const struct router_call *call) {
+static const struct route *among_keys(struct router_call *call) {
     const struct router *router = call->router;
     const struct route *found = NULL;
-    struct arena arena = {0};
-    struct txn_command command;
-    enum status status = txn_command_decode(call->command, &arena, &command);
-    ASSERT_CMP(status, ==, STATUS_OK); /* the router encoded it */
-    for (uint32_t i = 0; i < command.op_count; i++)
-        found = worse(router, found, route_cache_find(&router->cache, command.ops[i].key));
-    for (uint32_t i = 0; i < command.guard_count; i++)
-        found = worse(router, found, route_cache_find(&router->cache, command.guards[i].key));
-    arena_done(&arena);
+    const struct txn_command *command = router_write_command(call);
+    for (uint32_t i = 0; i < command->op_count + command->guard_count; i++)
+        found =
+            worse(router, found, route_cache_find(&router->cache, coordinator_key_at(command, i)));
     return found;
 }
 
@@ -41,7 +36,7 @@ static const struct route *among_own_ranges(const struct router_call *call) {
     const struct coordinator_client *client = coordinator_client_of(call);
     if (!client) return NULL;
     const struct route *found = among_participants(client->transaction);
-    return worse(call->router, found, among_keys(call));
+    return worse(call->router, found, among_keys(client->call));
 }
 
 /* Of the writes that take turns at a key, only the first meets the lock. */

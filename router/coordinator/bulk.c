@@ -16,10 +16,7 @@ bool router_coordinator_begin_bulk(struct router_coordinator *coordinator,
                                    struct router_call *call) {
     const struct coordinator_client *client = coordinator_client_of(call);
     if (!client || (!client->fence && client->large.cut_count == 0)) return false;
-    struct txn_command command;
-    enum status status = txn_command_decode(call->command, &call->router->scratch, &command);
-    ASSERT_CMP(status, ==, STATUS_OK); /* the router encoded it */
-    router_coordinator_begin(coordinator, call, &command);
+    router_coordinator_begin(coordinator, call);
     return true;
 }
 

@@ -212,9 +212,7 @@ static bool waits_in_lane(struct coordinator_client *client, const struct txn_co
 
 static bool hold_in_sequence(struct router_call *call) {
     struct coordinator_client *client = coordinator_client_of(call);
-    if (!client || client->member.sequence == 0) return false;
-    const struct txn_command command = coordinator_client_command(client, &call->router->scratch);
-    if (!enter_sequence(client, &command)) return false;
+    if (!client || !enter_sequence(client, router_write_command(call))) return false;
     coordinator_write_enter(client, WRITE_QUEUED);
     return true;
 }
@@ -254,8 +252,8 @@ static bool has_turn(const struct coordinator_client *client) {
                                          client->member.sequence));
 }
 
-void router_coordinator_begin(struct router_coordinator *coordinator, struct router_call *call,
-                              const struct txn_command *command) {
+void router_coordinator_begin(struct router_coordinator *coordinator, struct router_call *call) {
+    const struct txn_command *command = router_write_command(call);
     struct coordinator_client *client = coordinator_client(coordinator, call);
     struct router_part *part = router_call_part(call);
     if (!router_intervals_fit(&coordinator->router->cache, command))

@@ -34,11 +34,10 @@ bool router_coordinator_begin_bulk(struct router_coordinator *coordinator,
 /* Before each attempt of a write, whether it spans ranges or not. True: it is blocked, and becomes
  * ready again in its turn. */
 bool router_coordinator_sleeps(const struct router_call *call);
-/* Begins a transaction for a client's write, `command`, that does not fit its range. The write may
+/* Begins a transaction for a client's write that does not fit its range. The write may
  * have to wait for admission, for its turn or for the range map first; then it becomes ready again.
  */
-void router_coordinator_begin(struct router_coordinator *coordinator, struct router_call *call,
-                              const struct txn_command *command);
+void router_coordinator_begin(struct router_coordinator *coordinator, struct router_call *call);
 /* True: a client's write that fits its range waits for a group that is about to leave, to share its
  * log entry. It stays a command of its own, and becomes ready again. */
 bool router_coordinator_hold(struct router_coordinator *coordinator, struct router_call *call);

@@ -186,15 +186,6 @@ static inline struct route *coordinator_route(const struct participant *particip
                             participant->key);
 }
 
-/* The command borrows from the call and the arena. */
-static inline struct txn_command coordinator_client_command(const struct coordinator_client *client,
-                                                            struct arena *arena) {
-    struct txn_command command;
-    enum status status = txn_command_decode(client->call->command, arena, &command);
-    ASSERT_CMP(status, ==, STATUS_OK); /* the router encoded it */
-    return command;
-}
-
 /* The keys of the operations come first, and then those of the guards. */
 static inline struct slice coordinator_key_at(const struct txn_command *command, uint32_t at) {
     return at < command->op_count ? command->ops[at].key

@@ -29,6 +29,8 @@ void router_call_abandon(struct router_call *call, struct slice text);
 /* Likewise, and the text names the part's range, or the failing one that the call waits for. */
 void router_part_abandon(struct router_part *part, const char *why);
 
+/* The write's command. It is decoded once, into the call's arena. */
+const struct txn_command *router_write_command(struct router_call *call);
 /* Gives a write without a request id, `command`, one of its own, so that it can be repeated. */
 void router_write_draw_id(struct router_call *call, const struct txn_command *command);
 
@@ -46,9 +48,8 @@ void route_describe_failure(struct buf *out, const struct router_call *call,
 /* ---- parts ---- */
 /* Takes a ready part off its list. NULL: it waits for the range map, or is not needed any more. */
 struct route *router_part_route(struct router_part *part);
-/* Whether the range has all keys of the write. If not, `ret_command` is the write, in scratch. */
-bool router_write_fits(struct router_part *part, const struct route *route,
-                       struct txn_command *ret_command);
+/* Whether the range has all keys of the write. */
+bool router_write_fits(struct router_part *part, const struct route *route);
 void router_part_dispatch(struct router_part *part, struct route *route); /* a write must fit */
 void router_part_ready(struct router_part *part);
 void router_part_hold(struct router_part *part);

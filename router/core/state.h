@@ -288,11 +288,12 @@ struct router_call {
     uint32_t row_limit, byte_limit;
     /* ---- WRITE; SPLIT: the key ---- */
     struct slice command, anchor;
-    uint64_t age;         /* of all its attempts (txn/locks/priority.h) */
-    struct slice missing; /* a key of which no range is known, if not the anchor */
-    bool has_private_id;  /* as in its request, while no attempt with that id is in doubt */
-    bool has_request_id;  /* or is a step: it may come twice */
-    bool has_drawn_id;    /* its client gave none, and does not know this one */
+    const struct txn_command *decoded; /* router_write_command keeps it; NULL: not yet */
+    uint64_t age;                      /* of all its attempts (txn/locks/priority.h) */
+    struct slice missing;              /* a key of which no range is known, if not the anchor */
+    bool has_private_id; /* as in its request, while no attempt with that id is in doubt */
+    bool has_request_id; /* or is a step: it may come twice */
+    bool has_drawn_id;   /* its client gave none, and does not know this one */
     /* ---- operators ---- */
     uint64_t range_id;
     uint64_t to_node;         /* TRANSFER, CLOSE */

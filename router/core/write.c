@@ -56,6 +56,21 @@ bool router_write_begin(struct router_call *call, const struct router_request *r
     return true;
 }
 
+static const struct txn_command *decode(const struct router_call *call, struct arena *arena) {
+    struct txn_command *command = arena_alloc(arena, sizeof(*command));
+    enum status status = txn_command_decode(call->command, arena, command);
+    ASSERT_CMP(status, ==, STATUS_OK); /* it was encoded here */
+    return command;
+}
+
+const struct txn_command *router_write_command(struct router_call *call) {
+    if (!call->decoded) {
+        call->decoded = decode(call, &call->arena);
+        router_call_charge(call);
+    }
+    return call->decoded;
+}
+
 /* The id is not `short_lived`: with a high priority, that marks the write of a fence's owner, which
  * passes locks for update (range/locks/update_locks.c). */
 void router_write_draw_id(struct router_call *call, const struct txn_command *command) {
@@ -68,21 +83,23 @@ void router_write_draw_id(struct router_call *call, const struct txn_command *co
     named.request_id = slice_make(words, sizeof(words));
     encode(call, &named);
     call->command = arena_copy(&call->arena, slice_from_buf(&router->encoded));
+    call->decoded = NULL;
     call->has_request_id = call->has_drawn_id = true;
     router_call_charge(call);
 }
 
-bool router_write_fits(struct router_part *part, const struct route *route,
-                       struct txn_command *ret_command) {
-    const struct router_call *call = part->call;
+/* Nothing else reads the command of a step, so its call does not keep it. */
+bool router_write_fits(struct router_part *part, const struct route *route) {
+    struct router_call *call = part->call;
     const struct range_descriptor *range = &route->descriptor;
     if (part->fits && part->range_id == range->range_id &&
         part->sent.span_version == range->epoch.span_version)
         return true;
-    enum status status = txn_command_decode(call->command, &call->router->scratch, ret_command);
-    ASSERT_CMP(status, ==, STATUS_OK); /* it was encoded here */
+    const struct txn_command *command = call->service == CALL_CLIENT
+                                            ? router_write_command(call)
+                                            : decode(call, &call->router->scratch);
     part->fits =
-        txn_command_within(ret_command, slice_from_buf(&range->start), slice_from_buf(&range->end));
+        txn_command_within(command, slice_from_buf(&range->start), slice_from_buf(&range->end));
     return part->fits;
 }
 

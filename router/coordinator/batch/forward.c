@@ -218,8 +218,8 @@ enum status router_coordinator_hear_gatherer(struct router_coordinator *coordina
 static bool may_be_overturned(const struct coordinator_client *client,
                               const struct txn_outcome *outcome) {
     if (!client->forward.was_given_up) return false;
-    const struct txn_command command = coordinator_client_command(client, &client->call->arena);
-    return txn_guess_was_wrong(&command, outcome);
+    const struct txn_command *command = router_write_command(client->call);
+    return txn_guess_was_wrong(command, outcome);
 }
 
 struct router_reply coordinator_forward_end(struct coordinator_client *client,

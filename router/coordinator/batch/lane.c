@@ -315,20 +315,18 @@ static bool keeps_key_locked(const struct router_lane *lane, const struct router
 }
 
 struct router_lane *router_lanes_find_departing(struct router_lanes *lanes,
-                                                const struct router_call *call) {
+                                                struct router_call *call) {
     struct router *router = lanes->router;
-    struct txn_command command;
     if (router->now_us >= lanes->crowded_until_us || call->service != CALL_CLIENT ||
         call->attempts > 0 || router_call_part(call)->uncertain ||
         call->deadline.node.key < router->now_us + DELAY_HOT_KEY_JOIN_US)
         return NULL;
-    enum status status = txn_command_decode(call->command, &router->scratch, &command);
-    ASSERT_CMP(status, ==, STATUS_OK); /* it was encoded here */
-    if (!admits(lanes, &command)) return NULL;
-    struct router_lane *lane = find_lane(lanes, call, choose_key(lanes, call, &command));
+    const struct txn_command *command = router_write_command(call);
+    if (!admits(lanes, command)) return NULL;
+    struct router_lane *lane = find_lane(lanes, call, choose_key(lanes, call, command));
     if (!lane) return NULL;
     if (lane->key.len > 0) return keeps_key_locked(lane, call) ? lane : NULL;
-    return departs_soon(lane) && txn_command_has_escrow(&command) ? lane : NULL;
+    return departs_soon(lane) && txn_command_has_escrow(command) ? lane : NULL;
 }
 
 void router_lane_ride(struct router_lane *lane, struct router_lane_place *place) {

@@ -92,7 +92,7 @@ bool router_lanes_gather_sequence(struct router_lanes *lanes, const struct route
  * groups take turns at its key. With only escrow adds and inserts: provided that the next group
  * leaves within DELAY_ESCROW_JOIN_US. Else NULL. */
 struct router_lane *router_lanes_find_departing(struct router_lanes *lanes,
-                                                const struct router_call *call);
+                                                struct router_call *call);
 void router_lane_ride(struct router_lane *lane, struct router_lane_place *place);
 void router_lane_leave(struct router_lane_place *place); /* if it is in one */
 /* Its group has left it out, so nobody waits for it. */

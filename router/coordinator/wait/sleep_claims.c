@@ -178,24 +178,22 @@ static struct claim_line *line_for(const struct coordinator_client *client, stru
  * renewed, whereas its line would wait behind it. So it tries now and then, and keeps its place. */
 static void join(struct coordinator_client *client) {
     struct sleep_place *place = &client->sleep.for_claims;
-    struct arena arena = {0};
     struct buf name = {0};
-    const struct txn_command command = coordinator_client_command(client, &arena);
+    const struct txn_command *command = router_write_command(client->call);
     struct claim_line *claims;
     if (place->is_asleep) {
         claims = CONTAINER_OF(place->line, struct claim_line, line);
         sleep_place_leave(place);
     } else {
         coordinator_claims_leave(client);
-        name_line(client, &command, &name);
+        name_line(client, command, &name);
         claims = line_for(client, slice_from_buf(&name));
         client->sleep.claim_sleeps++;
     }
     sleep_place_take(place, &claims->line, client);
-    if (txn_command_is_attempt(&command)) sleep_place_doubt(place);
+    if (txn_command_is_attempt(command)) sleep_place_doubt(place);
     if (!claims->line.is_asking) acquire(claims);
     buf_done(&name);
-    arena_done(&arena);
 }
 
 void coordinator_claims_join(struct coordinator_client *client) {

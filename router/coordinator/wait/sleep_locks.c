@@ -66,10 +66,8 @@ static bool excludes(const struct txn_lock *lock, const struct router_call *call
 
 /* For each write behind a lock that lasts. Invariant 4. */
 static void settle_in(struct coordinator_client *client, const struct txn_lock *lock) {
-    struct arena arena = {0};
-    const struct txn_command command = coordinator_client_command(client, &arena);
-    if (!excludes(lock, client->call, &command)) sleep_place_doubt(&client->sleep.for_lock);
-    arena_done(&arena);
+    const struct txn_command *command = router_write_command(client->call);
+    if (!excludes(lock, client->call, command)) sleep_place_doubt(&client->sleep.for_lock);
     const struct txn_wait_queue *turns = client->key_wait.waiter.queue;
     if (turns && !slice_equal(turns->by_key.key, lock->key))
         router_key_wait_leave(&client->coordinator->key_waits, &client->key_wait);
@@ -186,15 +184,13 @@ void coordinator_lock_join_lasting(struct coordinator_client *client, struct sli
     const struct bytesmap *lasting = &client->coordinator->sleep_lines.lasting;
     if (lasting->count == 0) return;
     const bool is_suspect = bytesmap_get(lasting, key) != NULL;
-    struct arena arena = {0};
-    const struct txn_command command = coordinator_client_command(client, &arena);
-    for (uint32_t i = 0; i < command.op_count + command.guard_count; i++) {
-        struct bytesmap_node *node = bytesmap_get(lasting, coordinator_key_at(&command, i));
+    const struct txn_command *command = router_write_command(client->call);
+    for (uint32_t i = 0; i < command->op_count + command->guard_count; i++) {
+        struct bytesmap_node *node = bytesmap_get(lasting, coordinator_key_at(command, i));
         if (!node) continue;
         const struct txn_lock *lock = &CONTAINER_OF(node, struct lock_line, by_key)->lock;
-        if (excludes(lock, client->call, &command)) coordinator_lock_join(client, lock);
+        if (excludes(lock, client->call, command)) coordinator_lock_join(client, lock);
     }
-    arena_done(&arena);
     if (!is_suspect || client->sleep.for_lock.line) return;
     client->member.skips_lane = true; /* only a lone write hears whose lock it meets */
     client->member.cause = ROUTER_ALONE_CONTENTION;

@@ -77,10 +77,9 @@ static struct slice guess_key(const struct participant *part, const struct txn_c
 void coordinator_retry_join(struct coordinator_client *client, const struct participant *part,
                             uint32_t op) {
     struct sleep_place *place = &client->sleep.for_retry;
-    struct arena arena = {0};
-    const struct txn_command command = coordinator_client_command(client, &arena);
+    const struct txn_command *command = router_write_command(client->call);
     const struct slice key =
-        op > 0 && op < command.op_count ? command.ops[op].key : guess_key(part, &command);
+        op > 0 && op < command->op_count ? command->ops[op].key : guess_key(part, command);
     struct retry_line *retries = line_for(client->coordinator, key);
     const bool was_here = place->line == &retries->line;
     if (was_here) {
@@ -96,7 +95,6 @@ void coordinator_retry_join(struct coordinator_client *client, const struct part
     }
     review(retries);
     coordinator_lock_join_lasting(client, key);
-    arena_done(&arena);
 }
 
 void coordinator_retry_leave(struct coordinator_client *client) {

@@ -331,9 +331,8 @@ bool router_admit_call(struct router_part *part, const struct route *route) {
     if (admission_enter(&own->counts_in->admission, &own->ticket, call->router->now_us))
         return true;
     metric_add(&metric_router_requests_held_back_total, 1);
-    struct txn_command command;
-    if (call->op == ROUTER_WRITE && !router_write_fits(part, route, &command))
-        want_permits(call, &command); /* so that it waits once for both */
+    if (call->op == ROUTER_WRITE && !router_write_fits(part, route))
+        want_permits(call, router_write_command(call)); /* so that it waits once for both */
     part->fits = false; /* a fence or a large write must not pass for one of a single range */
     return wait_in(own->counts_in, call);
 }
