@@ -4,6 +4,7 @@
 # Takes about 15 s.
 
 import json
+import re
 import shlex
 import sys
 import unittest
@@ -27,12 +28,18 @@ def hot_range():
     return c.admin("ranges", "--key", HOT_KEY)["ranges"][0]
 
 
+# What is hot changes from one look to the next, so every claim waits for a look of its own.
 def wait_keys(what, condition, *options):
     wait_until(what, lambda: condition(c.admin("hot", *options)["keys"]), 60, poll_s=0.3)
 
 
-def wait_text(what, pattern, *arguments):
-    wait_until(what, lambda: pattern in text(*arguments), 60, poll_s=0.3)
+def wait_match(what, pattern, *arguments):
+    """Returns the whole text."""
+    return wait_until(what, lambda: re.search(pattern, text(*arguments)), 60, poll_s=0.3).string
+
+
+def wait_text(what, words, *arguments):
+    return wait_match(what, re.escape(words), *arguments)
 
 
 def lead_hot_range(node):
@@ -45,33 +52,41 @@ class HotKeys(unittest.TestCase):
 
     def test_1_an_idle_cluster_says_so(self):
         wait_text("it has looked", "no reads or writes were seen in the last", "admin", "hot")
-        keys = c.admin("hot")["keys"]
-        self.assertEqual((keys["problem"], keys["writes"], keys["reads"]), (None, [], []))
+        wait_keys("so does its JSON",
+                  lambda keys: (keys["problem"], keys["writes"], keys["reads"]) == (None, [], []))
 
     def test_2_reads_are_counted_and_a_key_stays_text(self):
         key = r"\x1b[2J/\x5c/"
-        self.assertEqual(cluster.run(["get", "\x1b[2J/\\/x", "--router", c.router_address])[0], 1)
-        wait_keys("the read is seen", lambda keys: key in [one["key"] for one in keys["reads"]])
-        out = text("admin", "hot")
+
+        def read():
+            code = cluster.run(["get", "\x1b[2J/\\/x", "--router", c.router_address])[0]
+            self.assertEqual(code, 1)
+            return True
+        wait_keys("the read is seen",
+                  lambda keys: read() and key in [one["key"] for one in keys["reads"]])
+        out = wait_until("it is shown", lambda: read() and re.search(
+            re.escape(key), text("admin", "hot")), 60, poll_s=0.3).string
         self.assertIn("MOST READ KEYS", out)
-        self.assertIn(key, out)
         self.assertNotIn("isolate", out)
 
     def test_3_the_hot_issuer_has_its_range_its_leader_and_advice(self):
         range_id = hot_range()["id"]
         lead_hot_range(2)
         load = c.steady_load(1000)
-        wait_text("it dominates", f"flotilla admin isolate --prefix {HOT_KEY}\n", "admin", "hot")
-        first = c.admin("hot")["keys"]["writes"][0]
+        out = wait_text("it dominates", f"flotilla admin isolate --prefix {HOT_KEY}\n",
+                        "admin", "hot")
         fields = "key", "range", "ranges", "leader_node", "leader_name"
-        self.assertEqual([first[name] for name in fields], [HOT_KEY, range_id, 1, 2, "db2"])
-        self.assertRegex(text("admin", "hot"), rf"\n +\d+% +[\d.]+ +{range_id} db2 +{HOT_KEY}\n")
-        self.assertRegex(text("top"), rf"\n +\d+% {HOT_KEY}\n")
+        wait_keys("it comes first", lambda keys: [
+            [one[name] for name in fields] for one in keys["writes"][:1]
+        ] == [[HOT_KEY, range_id, 1, 2, "db2"]])
+        self.assertRegex(out, rf"\n +\d+% +[\d.]+ +{range_id} db2 +{HOT_KEY}\n")
+        wait_match("top has it", rf"\n +\d+% {HOT_KEY}\n", "top")
         wait_keys("db2 has it", lambda keys: HOT_KEY in [one["key"] for one in keys["writes"]],
                   "--leader", "db2")
         self.assertNotIn(HOT_KEY, text("admin", "hot", "--leader", "db1"))
-        c.admin(*shlex.split(text("admin", "hot").splitlines()[-1])[2:], "--no-wait")
-        self.assertRegex(text("admin", "hot"), rf"(?s)^(?!.*admin isolate).*{HOT_KEY} \(isolated\)")
+        c.admin(*shlex.split(out.splitlines()[-1])[2:], "--no-wait")
+        self.assertNotIn("admin isolate",
+                         wait_text("it is marked", f"{HOT_KEY} (isolated)", "admin", "hot"))
         c.admin("unisolate", "--prefix", HOT_KEY)
         c.end_load(load)
 
@@ -80,7 +95,7 @@ class HotKeys(unittest.TestCase):
         lead_hot_range(1)
         replicas = ",".join(f"db{node}" for node in before["nodes"])
         self.assertRegex(text("admin", "ranges", "--key", HOT_KEY), rf" db1 +{replicas} ")
-        self.assertRegex(text("top"), rf"\n +{before['id']} db1 .* {replicas} ")
+        wait_match("top has it", rf"\n +{before['id']} db1 .* {replicas} ", "top")
         self.assertIn("lead on node db1", text("admin", "operators", "list"))
 
         def ended():
@@ -95,9 +110,9 @@ class HotKeys(unittest.TestCase):
             c.admin("node", "rename", node, f"db{node}.example")
             self.addCleanup(c.admin, "node", "rename", node, f"db{node}")
         for command in ["admin", "ranges"], ["top"]:
-            wait_text("the names are known", "NODE IDS", *command)
-            self.assertRegex(text(*command), r" db\d\.example .* \d,\d,\d ")
-            self.assertNotIn("...", text(*command))
+            out = wait_text("the names are known", "NODE IDS", *command)
+            self.assertRegex(out, r" db\d\.example .* \d,\d,\d ")
+            self.assertNotIn("...", out)
 
     def test_5_a_monitor_sees_only_keys_that_it_may_read(self):
         monitor = c.issue("monitor", "user:monitor")
@@ -114,7 +129,7 @@ class HotKeys(unittest.TestCase):
         node = c.node_id(1)
         c.nodes[1].kill()
         wait_keys("the node is missed", lambda keys: keys["nodes_missing"] == 1)
-        self.assertIn("INCOMPLETE: 1 node did not report", text("admin", "hot"))
+        wait_text("it says so", "INCOMPLETE: 1 node did not report", "admin", "hot")
         wait_text("it is named", f"node db{node} was last heard from", "admin", "status")
 
 
