@@ -355,7 +355,10 @@ void router_lane_expect_return(const struct router_lane_place *place) {
     lane->expected = (uint32_t)min_u64(lane->waiting + lane->under_way, TXN_PART_MEMBERS_MAX);
     const uint64_t most_us =
         max_u64(bound_us(lane, DELAY_CALLERS), proxy_bound_us(lane, DELAY_PROXY_CALLERS));
-    lane->held_until_us = now_us + min_u64((now_us - lane->departed_us) / 2, most_us);
+    /* The answer to a forwarded write and its caller's next write each take one more hop. */
+    const uint64_t taken_us = now_us - lane->departed_us;
+    const uint64_t return_us = lane->departure < lane->gathers_until ? taken_us : taken_us / 2;
+    lane->held_until_us = now_us + min_u64(return_us, most_us);
 }
 
 void router_lane_wait_again(struct router_lane_place *place, uint64_t pause_us) {
