@@ -53,7 +53,7 @@ struct router_io {
 };
 
 /* For servers. A smaller cluster has few routers, and its writes are spared the hop. */
-#define ROUTER_FORWARD_NODES_MIN 4U
+#define ROUTER_FORWARD_NODES_MIN 3U
 
 struct router_config {
     uint64_t default_timeout_us; /* 5 s */

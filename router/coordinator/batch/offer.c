@@ -8,7 +8,7 @@
 #define SMOOTHING 8U
 #define PERIOD_WRITES 128U
 /* A router with more than this part of a gatherer's capacity forms its own groups. */
-#define THIN_DIVISOR 4U
+#define THIN_DIVISOR 2U
 /* Writes that scatter over more ranges would hardly share one in any group (width.h). */
 #define RANGES_MAX (RANGE_FORWARD_BITS / 2)
 

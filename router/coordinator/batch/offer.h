@@ -16,7 +16,7 @@
 /* A gatherer is full with so many writes for each of their ranges, and at least the minimum. Each
  * user's ranges count apart, as its groups do. */
 #define ROUTER_GATHER_WRITES_PER_RANGE 12U
-#define ROUTER_GATHER_WRITES_MIN 128U
+#define ROUTER_GATHER_WRITES_MIN 192U
 #define ROUTER_GATHER_WRITES_MAX 512U
 /* With more ranges than these, a gatherer sends a part for almost every write. Two or three nodes
  * would then do much of the cluster's work, so each takes only the minimum. */

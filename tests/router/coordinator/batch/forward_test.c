@@ -21,7 +21,7 @@ static struct fake fake;
 static struct router_io to_ranges;
 static struct way out, back;
 static uint64_t gatherer_node;
-static struct answer answers[WRITES];
+static struct answer answers[ROUTER_GATHER_WRITES_MIN];
 static struct txn_guard *guard; /* of every write; NULL: none */
 static uint32_t submitted;
 static bool has_company = true;
@@ -200,6 +200,17 @@ Test(router_forward, unfit_and_drained_nodes_are_passed_over_also_amid_a_load) {
     }
     cr_assert_eq(gatherer_node, first + 2, "%lu after %lu", gatherer_node, first);
     cr_assert_eq(GROWTH(forwards), WRITES);
+    expect_each_once();
+}
+
+Test(router_forward, load_is_offered_if_two_of_its_size_fit_one_node) {
+    start(CLUSTER_VERSION_NEWEST);
+    submit(ROUTER_GATHER_WRITES_MIN / 2 + 1, false);
+    run(FAKE_SECOND);
+    cr_assert_eq(gatherer_node, 0);
+    submit(ROUTER_GATHER_WRITES_MIN / 2, false);
+    run(FAKE_SECOND);
+    cr_assert_neq(gatherer_node, 0);
     expect_each_once();
 }
 
