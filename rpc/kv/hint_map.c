@@ -73,40 +73,10 @@ void kv_hint_map_put(struct kv_hint_map *map, const struct kv_hint *hint) {
     map->spans[first] = span_new(map, hint);
 }
 
-static const struct kv_hint_span *span_of(const struct kv_hint_map *map, struct slice key) {
-    size_t at = seek(map, key);
-    if (at == map->count || slice_compare(map->spans[at]->start, key) > 0) return NULL;
-    return map->spans[at];
-}
-
 uint64_t kv_hint_map_find(const struct kv_hint_map *map, struct slice key) {
-    const struct kv_hint_span *span = span_of(map, key);
-    return span ? span->node_id : 0;
-}
-
-bool kv_hint_map_is_across_ranges(const struct kv_hint_map *map,
-                                  const struct router_request *write) {
-    const struct txn_command *command = write->command;
-    const struct kv_hint_span *span = span_of(map, txn_command_anchor(command));
-    /* Without a scope, the record of an idempotency key lies behind all other keys. */
-    if (write->once && write->once->scope.len == 0 && (!span || span->end.len > 0)) return true;
-    if (span) return !txn_command_within(command, span->start, span->end);
-    for (uint32_t i = 0; i < command->op_count; i++)
-        if (span_of(map, command->ops[i].key)) return true;
-    for (uint32_t i = 0; i < command->guard_count; i++)
-        if (span_of(map, command->guards[i].key)) return true;
-    return false;
-}
-
-uint64_t kv_hint_map_find_partner(const struct kv_hint_map *map, const struct txn_command *command,
-                                  uint64_t leader) {
-    for (uint32_t i = 0; i < command->op_count + command->guard_count; i++) {
-        const struct slice key = i < command->op_count ? command->ops[i].key
-                                                       : command->guards[i - command->op_count].key;
-        const uint64_t node_id = kv_hint_map_find(map, key);
-        if (node_id != 0 && node_id != leader) return node_id;
-    }
-    return 0;
+    size_t at = seek(map, key);
+    if (at == map->count || slice_compare(map->spans[at]->start, key) > 0) return 0;
+    return map->spans[at]->node_id;
 }
 
 void kv_hint_map_forget(struct kv_hint_map *map, uint64_t node_id) {

@@ -22,13 +22,6 @@ void kv_hint_map_done(struct kv_hint_map *map); /* it is empty afterwards */
 /* Copies the span, and drops those that overlap it. A hint that makes no sense is ignored. */
 void kv_hint_map_put(struct kv_hint_map *map, const struct kv_hint *hint);
 uint64_t kv_hint_map_find(const struct kv_hint_map *map, struct slice key); /* a node; 0: none */
-/* For a write that has a hint key: whether it needs several ranges, as far as the spans tell. Keys
- * that lie in no span count as lying together. */
-bool kv_hint_map_is_across_ranges(const struct kv_hint_map *map,
-                                  const struct router_request *write);
-/* The first node other than `leader` that has a key of the command; 0: none is known. */
-uint64_t kv_hint_map_find_partner(const struct kv_hint_map *map, const struct txn_command *command,
-                                  uint64_t leader);
 void kv_hint_map_forget(struct kv_hint_map *map, uint64_t node_id);
 
 #endif

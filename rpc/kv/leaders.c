@@ -4,7 +4,6 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "rpc/kv/hint_map.h"
-#include "rpc/kv/shared_router.h"
 #include "rpc/security/tls/loopback.h"
 #include "rpc/security/tls/tls.h"
 
@@ -33,7 +32,6 @@ struct kv_leaders {
     uint32_t given_count;
     uint64_t cluster_id; /* of the hints in `map` */
     struct kv_hint_map map;
-    struct kv_shared_router shared;
     struct way **ways;
     size_t way_count, way_cap;
     struct rpc_timer timer;
@@ -169,22 +167,16 @@ static void on_open(void *ctx, const struct rpc_handshake *server) {
     if (foreign && way->kind == WAY_HOME) kv_hint_map_done(&leaders->map);
 }
 
-static void forget_node(const struct way *way) {
-    kv_hint_map_forget(&way->leaders->map, way->node_id);
-    kv_shared_router_leave(&way->leaders->shared, way->node_id,
-                           rpc_loop_now_us(way->leaders->loop));
-}
-
 static void on_silent(void *ctx) {
     struct way *way = ctx;
-    forget_node(way);
+    kv_hint_map_forget(&way->leaders->map, way->node_id);
     rest(way);
 }
 
 static void on_close(void *ctx) {
     struct way *way = ctx;
     if (way->to_close) return;
-    if (way->node_id != 0) forget_node(way);
+    if (way->node_id != 0) kv_hint_map_forget(&way->leaders->map, way->node_id);
     way->identified = false;
     way->node_id = 0;
     close_soon(way);
@@ -243,48 +235,6 @@ static void tend(struct rpc_timer *timer) {
     }
 }
 
-/* ---- requests ---- */
-
-/* Without an open pipe to that node, or with node 0, the request goes by its home. */
-static void submit_to(struct kv_leaders *leaders, struct kv_client *home, uint64_t node_id,
-                      const struct router_request *request, router_done_fn *done, void *ctx) {
-    struct kv_client *via = node_id != 0 ? pipe_to_node(leaders, node_id, home) : home;
-    if (!via) dial_soon(leaders, node_id);
-    kv_client_submit_via(home, via ? via : home, request, done, ctx);
-}
-
-struct write_across_ranges {
-    struct kv_leaders *leaders;
-    uint64_t node_id;
-    router_done_fn *done;
-    void *ctx;
-};
-
-static void on_written_across_ranges(void *ctx, const struct router_reply *reply) {
-    const struct write_across_ranges write = *(struct write_across_ranges *)ctx;
-    struct kv_shared_router *shared = &write.leaders->shared;
-    const uint64_t now_us = rpc_loop_now_us(write.leaders->loop);
-    memory_free(ctx);
-    shared->open--;
-    if (reply->code == ROUTER_OK)
-        kv_shared_router_note_answer(shared, write.node_id, now_us);
-    else if (reply->code != ROUTER_INVALID && reply->code != ROUTER_DENIED)
-        kv_shared_router_leave(shared, write.node_id, now_us);
-    write.done(write.ctx, reply);
-}
-
-static void submit_across_ranges(struct kv_leaders *leaders, struct kv_client *home,
-                                 uint64_t leader, const struct router_request *request,
-                                 router_done_fn *done, void *ctx) {
-    struct write_across_ranges *write = MEMORY_NEW(struct write_across_ranges);
-    leaders->shared.open++;
-    uint64_t partner = kv_hint_map_find_partner(&leaders->map, request->command, leader);
-    uint64_t node_id =
-        kv_shared_router_choose(&leaders->shared, leader, partner, rpc_loop_now_us(leaders->loop));
-    *write = (struct write_across_ranges){leaders, node_id, done, ctx};
-    submit_to(leaders, home, node_id, request, on_written_across_ranges, write);
-}
-
 /* ---- the public face ---- */
 
 struct kv_leaders *kv_leaders_new(struct rpc_loop *loop, const char *addresses, bool insecure) {
@@ -331,11 +281,9 @@ void kv_leaders_submit(struct kv_leaders *leaders, struct kv_client *home,
     struct slice key;
     bool has_key = leaders->map.count > 0 && kv_hint_key(request, &key);
     uint64_t leader = has_key ? kv_hint_map_find(&leaders->map, key) : 0;
-    if (has_key && request->op == ROUTER_WRITE &&
-        kv_hint_map_is_across_ranges(&leaders->map, request))
-        submit_across_ranges(leaders, home, leader, request, done, ctx);
-    else
-        submit_to(leaders, home, leader, request, done, ctx);
+    struct kv_client *via = leader != 0 ? pipe_to_node(leaders, leader, home) : home;
+    if (!via) dial_soon(leaders, leader);
+    kv_client_submit_via(home, via ? via : home, request, done, ctx);
 }
 
 void kv_leaders_flush(struct kv_leaders *leaders) {

@@ -1,6 +1,4 @@
 /* A client that sends each request to the node that leads its range, as far as hints have told.
- * Many writes across ranges go to one node instead (shared_router.h), and very many to nodes that
- * each serve a few leaders (leader_ring.h).
  *
  * A request starts at a *home*: a kv_client that fails over between the given addresses. It leaves
  * by another pipe only if that is open already, so it never waits for a connection. When that pipe

@@ -6,7 +6,6 @@
 import { Invalid } from "./errors";
 import { asFailure, within } from "./link";
 import { NOBODY, type Pipe } from "./pipe";
-import { SharedRouter } from "./router";
 import type { Server } from "./server";
 import { keyOf, Spans } from "./spans";
 import { Way } from "./way";
@@ -17,7 +16,6 @@ const OPEN_MS = 10_000;
 
 /** The session's own server is its home. Only a home decides which cluster is meant. */
 export class Leaders {
-  readonly shared = new SharedRouter();
   private spans = new Spans();
   private cluster = NOBODY;
   private home?: Pipe; // that answered last
@@ -29,16 +27,10 @@ export class Leaders {
     for (const address of given) this.put(serverAt(address), true);
   }
 
-  isAcrossRanges({ write }: PipeCall): boolean {
-    return write && this.spans.size > 0 ? this.spans.isAcrossRanges(write) : false;
-  }
-
   /** Without one, the call goes home. */
-  wayFor(call: PipeCall, isAcross: boolean, homeAddress: string): Way | undefined {
+  wayFor(call: PipeCall, homeAddress: string): Way | undefined {
     const key = this.spans.size > 0 && !this.closed ? keyOf(call) : undefined;
-    const leader = key && this.spans.find(key);
-    const partner = (): string | undefined => this.spans.findPartner(call, leader);
-    const node = key && isAcross ? this.shared.choose(leader, partner) : leader;
+    const node = key && this.spans.find(key);
     if (!node) return undefined;
     const { home } = this;
     if (home?.node === node && home.link.address === homeAddress && !home.broken) return undefined;
@@ -71,11 +63,6 @@ export class Leaders {
     for (const way of this.ways.values()) way.server.disconnect();
   }
 
-  private forget(node: string): void {
-    this.spans.forget(node);
-    this.shared.leave(node);
-  }
-
   private changeCluster(cluster: string): void {
     [this.cluster, this.spans] = [cluster, new Spans()];
     this.open.clear();
@@ -86,7 +73,7 @@ export class Leaders {
   }
 
   private put(server: Server, given: boolean): Way {
-    const way = new Way(server, given, (node) => this.forget(node));
+    const way = new Way(server, given, (node) => this.spans.forget(node));
     this.ways.set(server.address, way);
     return way;
   }
@@ -140,6 +127,6 @@ export class Leaders {
     way.node = undefined;
     if (this.open.get(pipe.node) !== way) return;
     this.open.delete(pipe.node);
-    this.forget(pipe.node);
+    this.spans.forget(pipe.node);
   }
 }

@@ -303,11 +303,10 @@ export class Session {
    * only forward the call to it.
    */
   private async askLeader(
-    race: Race<PipeReply>, call: PipeCall, isAcross: boolean, attempts: Attempts,
-    atHome: Try<PipeReply>,
+    race: Race<PipeReply>, call: PipeCall, attempts: Attempts, atHome: Try<PipeReply>,
   ): Promise<PipeReply> {
     for (;;) {
-      const way = this.leaders.wayFor(call, isAcross, this.address());
+      const way = this.leaders.wayFor(call, this.address());
       if (!way) break;
       let isOverdue = false;
       const onSilent = (): void => {
@@ -317,10 +316,8 @@ export class Session {
       const timer = attempts.whenOverdue(onSilent);
       try {
         const caller = { shareMs: attempts.shareMs(), race, onSilent };
-        const reply = await attempts.answerOf(race, () => {
-          const attempt = way.call(call, attempts.limitMs(), caller);
-          return isAcross ? this.leaders.shared.observe(way.node, attempt) : attempt;
-        });
+        const reply = await attempts.answerOf(
+          race, () => way.call(call, attempts.limitMs(), caller));
         if (reply.hint) this.leaders.learn(reply.hint);
         return reply;
       } catch (error) {
@@ -343,9 +340,6 @@ export class Session {
 
   private async pipedInLine(call: PipeCall, attempts: Attempts): Promise<PipeReply> {
     if (!this.line.tryEnter(false)) await attempts.waitIn(this.line);
-    const { shared } = this.leaders;
-    const isAcross = this.leaders.isAcrossRanges(call);
-    if (isAcross) shared.open++;
     try {
       const needed = call.write ? versionNeeded(call.write) : 0;
       const atHome: Try<PipeReply> = async (link, race, server) => {
@@ -357,15 +351,13 @@ export class Session {
           return { write } as PipeReply;
         }
         const pipe = server.pipe(link);
-        const attempt = pipe.call(call, attempts.limitMs(), undefined, race);
-        const reply = await (isAcross ? shared.observe(pipe.node, attempt) : attempt);
+        const reply = await pipe.call(call, attempts.limitMs(), undefined, race);
         this.leaders.heardAtHome(pipe, reply);
         return reply;
       };
       if (needed > this.provenVersion) return await this.atHome(attempts, atHome);
-      return await attempts.race((race) => this.askLeader(race, call, isAcross, attempts, atHome));
+      return await attempts.race((race) => this.askLeader(race, call, attempts, atHome));
     } finally {
-      if (isAcross) shared.open--;
       this.line.leave();
     }
   }

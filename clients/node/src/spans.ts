@@ -44,29 +44,9 @@ export class Spans {
   }
 
   find(key: Buffer): string | undefined {
-    return this.spanOf(key)?.node;
-  }
-
-  /** As far as the spans tell. Keys that lie in no span count as lying together. */
-  isAcrossRanges(write: NonNullable<PipeCall["write"]>): boolean {
-    const anchor = anchorOf(write);
-    if (!Buffer.isBuffer(anchor)) return false;
-    const span = this.spanOf(anchor);
-    // Without a scope, the record of an idempotency key lies behind all other keys.
-    if (write.idempotencyKey?.length && !write.scope && span?.end !== "") return true;
-    const { guards = [], operations = [] } = write;
-    return [...operations, ...guards].some(
-      ({ key }) => Buffer.isBuffer(key) && this.spanOf(key) !== span);
-  }
-
-  /** The first node other than `leader` that has a key of the write. */
-  findPartner({ write }: PipeCall, leader?: string): string | undefined {
-    const { guards = [], operations = [] } = write ?? {};
-    for (const { key } of [...operations, ...guards]) {
-      const node = Buffer.isBuffer(key) ? this.find(key) : undefined;
-      if (node && node !== leader) return node;
-    }
-    return undefined;
+    const bound = key.toString("latin1");
+    const span = this.spans.at(this.seek(bound));
+    return span && span.start <= bound ? span.node : undefined;
   }
 
   /** Drops the spans that overlap it. One that makes no sense is ignored. */
@@ -86,12 +66,6 @@ export class Spans {
   forget(node: string): void {
     this.release(this.spans.filter((span) => span.node === node));
     this.spans = this.spans.filter((span) => span.node !== node);
-  }
-
-  private spanOf(key: Buffer): Span | undefined {
-    const bound = key.toString("latin1");
-    const span = this.spans.at(this.seek(bound));
-    return span && span.start <= bound ? span : undefined;
   }
 
   private release(spans: Span[]): void {

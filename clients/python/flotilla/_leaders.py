@@ -12,7 +12,6 @@ from ._link import Failure
 from ._pipe import Pipe
 from ._route import Route
 from ._server import Server
-from ._shared_router import SharedRouter
 from ._spans import Spans, key_of
 from .v1 import kv_pb2 as kv
 
@@ -24,7 +23,6 @@ class Leaders:
     """The session's own server is its home. Only a home decides which cluster is meant."""
 
     def __init__(self, given: Iterable[str], server_at: Callable[[str], Server]) -> None:
-        self.shared = SharedRouter()
         self._server_at = server_at
         self._spans = Spans()
         self._cluster = 0
@@ -33,16 +31,10 @@ class Leaders:
         self._open: dict[int, Route] = {}  # by node
         self._closed = False
 
-    def is_across_ranges(self, call: kv.PipeCall) -> bool:
-        return (bool(self._spans) and call.HasField("write")
-                and self._spans.is_across_ranges(call.write))
-
-    def route_for(self, call: kv.PipeCall, is_across: bool, home_address: str) -> Route | None:
+    def route_for(self, call: kv.PipeCall, home_address: str) -> Route | None:
         """None: the call goes home."""
         key = key_of(call) if self._spans else None
         node = 0 if key is None else self._spans.find(key)
-        if is_across:
-            node = self.shared.choose(node, lambda leader: self._spans.find_partner(call, leader))
         if not node or self._closed:
             return None
         home = self._home
@@ -74,8 +66,8 @@ class Leaders:
             found.advertised_for = hint.node_id
 
     def _forget(self, node: int) -> None:
+        """In the present spans, which may have been replaced since the route was made."""
         self._spans.forget(node)
-        self.shared.leave(node)
 
     def _change_cluster(self, cluster: int) -> None:
         self._cluster, self._spans, self._open = cluster, Spans(), {}

@@ -301,16 +301,14 @@ class Session:
             raise failure from None
 
     async def _ask_leader(
-            self, local: Local, call: kv.PipeCall, is_across: bool, attempts: Attempts,
+            self, local: Local, call: kv.PipeCall, attempts: Attempts,
             ask_home: Callable[[], Coroutine[Any, Any, kv.PipeReply]]) -> kv.PipeReply:
         """After a failure the call goes home, at once. A busy leader is asked again, since the home
         would only forward the call to it."""
-        while route := local.leaders.route_for(call, is_across, local.servers[0].address):
+        while route := local.leaders.route_for(call, local.servers[0].address):
             hedge = Hedge(ask_home)
             try:
                 attempt = self._try_route(local, route, call, attempts, hedge.begin)
-                if is_across:
-                    attempt = local.leaders.shared.observe(route.node or 0, attempt)
                 return await hedge.run(attempt, attempts.overdue_s())
             except Failure as failure:
                 if failure.is_final or hedge.has_begun() or attempts.left_s() < ATTEMPT_S_MIN:
@@ -347,7 +345,6 @@ class Session:
     async def piped(self, call: kv.PipeCall, attempts: Attempts) -> kv.PipeReply:
         local, needed = self.here(), cluster_version_for(call.write)
         attempts.is_piped = True
-        shared, is_across = local.leaders.shared, local.leaders.is_across_ranges(call)
 
         async def ask(server: Server, link: Link) -> kv.PipeReply:
             if needed > link.cluster_version:  # an older server would end the pipe of all calls
@@ -357,23 +354,19 @@ class Session:
                 self._cluster_version = max(self._cluster_version, needed)
                 return kv.PipeReply(write=kv.WriteResponse.FromString(answer))
             pipe = server.pipe(link)
-            attempt = pipe.call(call, attempts.limit_s())
-            reply = await (shared.observe(pipe.node, attempt) if is_across else attempt)
+            reply = await pipe.call(call, attempts.limit_s())
             local.leaders.heard_at_home(pipe, reply)
             return reply
 
         if not local.line.try_enter(False):
             await self._wait_in_line(local.line, attempts)
-        shared.open += is_across
         try:
             if needed > self._cluster_version:
                 return await self._ask_home(attempts, ask)
-            return await self._ask_leader(local, call, is_across, attempts,
-                                          lambda: self._ask_home(attempts, ask))
+            return await self._ask_leader(local, call, attempts, lambda: self._ask_home(attempts, ask))
         except Failure as failure:
             raise attempts.error(failure) from None
         finally:
-            shared.open -= is_across
             local.line.leave()
 
     def unary(self, method: str, request: bytes, attempts: Attempts, urgent: bool,

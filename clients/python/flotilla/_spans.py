@@ -51,34 +51,11 @@ class Spans:
 
     def find(self, key: bytes) -> int:
         """A node, or 0."""
-        at = self._index(key)
-        return self._rests[at][1] if at >= 0 else 0
-
-    def is_across_ranges(self, write: kv.WriteRequest) -> bool:
-        """As far as the spans tell. Keys that lie in no span count as lying together."""
-        anchor = anchor_of(write)
-        if anchor is None:
-            return False
-        at = self._index(anchor)
-        # Without a scope, the record of an idempotency key lies behind all other keys.
-        if write.idempotency_key and not write.scope and (at < 0 or self._rests[at][0]):
-            return True
-        return (any(self._index(operation.key) != at for operation in write.operations)
-                or any(self._index(guard.key) != at for guard in write.guards))
-
-    def find_partner(self, call: kv.PipeCall, leader: int) -> int:
-        """The first node other than `leader` that has a key of the write, or 0."""
-        write = call.write
-        keys = [step.key for step in write.operations] + [step.key for step in write.guards]
-        return next((node for node in map(self.find, keys) if node not in (0, leader)), 0)
-
-    def _index(self, key: bytes) -> int:
-        """Of the key's span, or -1."""
         at = bisect.bisect_right(self._starts, key) - 1
         if at < 0:
-            return -1
-        end = self._rests[at][0]
-        return at if not end or key < end else -1
+            return 0
+        end, node = self._rests[at]
+        return node if not end or key < end else 0
 
     def put(self, start: bytes, end: bytes, node: int) -> None:
         """Drops the spans that overlap it. One that makes no sense is ignored."""

@@ -7,8 +7,6 @@ import {
   add, Client, ifAbsent, ifEquals, ifExists, ifUnchanged, ifVersion, insert, Invalid, put, Refused,
   remove,
 } from "../../../clients/node/dist/index.js";
-import { Code, Failure } from "../../../clients/node/dist/link.js";
-import { SharedRouter } from "../../../clients/node/dist/router.js";
 import { Spans, SPANS_MAX } from "../../../clients/node/dist/spans.js";
 import { Way } from "../../../clients/node/dist/way.js";
 
@@ -301,80 +299,6 @@ test("the spans of hints agree with a plain list", () => {
     assert.deepEqual(keys.map((key) => spans.find(key)),
       keys.map((_, at) => plain.find((old) => old.first <= at && at < old.behind)?.node));
   }
-});
-
-test("the spans of hints tell a write across ranges from one within a range", () => {
-  const spans = new Spans();
-  spans.put(Buffer.from("h"), Buffer.from("q"), "1");
-  spans.put(Buffer.from("q"), Buffer.alloc(0), "1");
-  const isAcross = (keys, more) => {
-    const [anchor, other] = [...keys].map((key) => ({ key: Buffer.from(key) }));
-    return [{ operations: [anchor, other] }, { operations: [anchor], guards: [other] }].map(
-      (steps) => spans.isAcrossRanges({ ...steps, ...more }));
-  };
-  for (const keys of ["hp", "ag"]) assert.deepEqual(isAcross(keys), [false, false], keys);
-  for (const keys of ["hq", "hg", "gh"]) assert.deepEqual(isAcross(keys), [true, true], keys);
-  const idempotencyKey = Buffer.from("7");
-  assert.deepEqual(isAcross("hp", { idempotencyKey }), [true, true]);
-  assert.deepEqual(isAcross("qz", { idempotencyKey }), [false, false]);
-  assert.deepEqual(isAcross("hp", { idempotencyKey, scope: Buffer.from("h") }), [false, false]);
-});
-
-test("a shared router is left when it is silent or full, or its time is over", async () => {
-  let now = 0;
-  const shared = new SharedRouter(() => now);
-  const choose = (leaders) => [...leaders].map((leader) => shared.choose(leader)).join("");
-  shared.open = 8;
-  assert.equal(choose("12"), "12");
-  shared.open++;
-  assert.equal(choose("12"), "11");
-  for (; now < 1000; now += 180) {
-    assert.equal(choose("2"), "1");
-    await shared.observe("1", Promise.resolve());
-  }
-  assert.equal(choose("23"), "22");
-  now += 200;
-  assert.equal(choose("31"), "33");
-  for (const [code, chosen] of [[Code.INVALID_ARGUMENT, "3"], [Code.RESOURCE_EXHAUSTED, "1"]]) {
-    await assert.rejects(shared.observe("3", Promise.reject(new Failure(code, ""))));
-    assert.equal(choose("1"), chosen);
-  }
-});
-
-test("a heavy load gives each node as many writes, of few leaders", () => {
-  let now = 0;
-  const shared = new SharedRouter(() => now);
-  const id = (node) => (node ? `${node}` : undefined);
-  const choose = (...pairs) => pairs.map(
-    ([leader, partner]) => Number(shared.choose(id(leader), () => id(partner)) ?? 0));
-  shared.open = 257;
-  for (const [count, most] of [[100, 15], [4, 3], [12, 5]]) {
-    now += 1000;
-    const pairs = range(count - 1).flatMap(
-      (far) => range(count).map((at) => [1 + at, 1 + (at + far + 1) % count]));
-    for (let writes = 0; writes <= 100; writes += count) choose(...pairs); // teaches it the nodes
-    const chosen = choose(...pairs);
-    for (const node of range(count)) {
-      const own = pairs.filter((_, at) => chosen[at] === 1 + node);
-      assert.equal(own.length, count - 1);
-      assert.ok(new Set(own.flat()).size <= most);
-    }
-  }
-  assert.deepEqual(choose([1, 5], [3, 0], [0, 3], [12, 13]), [2, 3, 0, 12]);
-  shared.leave("2");
-  assert.deepEqual(choose([1, 5], [1, 3], [11, 1]), [1, 3, 1]);
-  choose(...range(100).map((turn) => [1, 2 + turn % 11]));
-  assert.deepEqual(choose([1, 3], [11, 1], [5, 7]), [1, 11, 7], "node 1 is hot");
-});
-
-test("the partner is the first other known leader", () => {
-  const [spans, step] = [new Spans(), (key) => ({ key: Buffer.from(key) })];
-  spans.put(Buffer.from("h"), Buffer.from("q"), "1");
-  spans.put(Buffer.from("q"), Buffer.from(""), "2");
-  const write = { operations: [step("a"), step("h")] };
-  assert.equal(spans.findPartner({ write }, "1"), undefined);
-  write.guards = [step("z")];
-  assert.deepEqual(["1", "2"].map((leader) => spans.findPartner({ write }, leader)), ["2", "1"]);
 });
 
 test("the spans of hints are bounded", () => {

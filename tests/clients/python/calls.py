@@ -11,9 +11,7 @@ import unittest.mock
 
 import flotilla
 from flotilla import add, if_absent, if_equals, if_exists, if_unchanged, if_version, insert, put
-from flotilla._link import Code, Failure
 from flotilla._route import Route
-from flotilla._shared_router import LONE_WRITES, PATIENCE_S, PERIOD_S, WRITES_MAX, SharedRouter
 from flotilla._spans import BYTES_MAX, SPANS_MAX, Spans
 from flotilla._values import to_span
 from flotilla.v1 import kv_pb2
@@ -314,74 +312,6 @@ class Hints(unittest.IsolatedAsyncioTestCase):
             nodes = {at: its_node for its_keys, its_node in plain for at in its_keys}
             self.assertEqual(list(map(spans.find, keys)),
                              [nodes.get(at, 0) for at in range(len(keys))])
-
-    def test_the_spans_tell_a_write_across_ranges_from_one_within_a_range(self):
-        def is_across(anchor, other, **more):
-            return [spans.is_across_ranges(kv_pb2.WriteRequest(**steps, **more)) for steps in (
-                {"operations": [{"key": anchor}, {"key": other}]},
-                {"operations": [{"key": anchor}], "guards": [{"key": other}]})]
-        spans = Spans()
-        spans.put(b"h", b"q", 1)
-        spans.put(b"q", b"", 1)
-        for keys, expected in ((b"hp", False), (b"ag", False), (b"hq", True), (b"hg", True),
-                               (b"gh", True)):
-            self.assertEqual(is_across(keys[:1], keys[1:]), [expected] * 2, keys)
-        self.assertEqual(is_across(b"h", b"p", idempotency_key=b"7"), [True] * 2)
-        self.assertEqual(is_across(b"q", b"z", idempotency_key=b"7"), [False] * 2)
-        self.assertEqual(is_across(b"h", b"p", idempotency_key=b"7", scope=b"h"), [False] * 2)
-
-    async def test_a_shared_router_is_left_when_it_is_silent_or_full_or_its_time_is_over(self):
-        now, answer = 0, unittest.mock.AsyncMock()
-        shared = SharedRouter(lambda: now)
-        shared.open = LONE_WRITES
-        self.assertEqual([shared.choose(1), shared.choose(2)], [1, 2])
-        shared.open += 1
-        self.assertEqual([shared.choose(1), shared.choose(2)], [1, 1])
-        while now < PERIOD_S:
-            self.assertEqual(shared.choose(2), 1)
-            await shared.observe(1, answer())
-            now += PATIENCE_S * 0.9
-        self.assertEqual([shared.choose(2), shared.choose(3)], [2, 2])
-        now += PATIENCE_S
-        self.assertEqual([shared.choose(3), shared.choose(1)], [3, 3])
-        for code, chosen in (Code.INVALID_ARGUMENT, 3), (Code.RESOURCE_EXHAUSTED, 1):
-            answer.side_effect = Failure(code, "")
-            with self.assertRaises(Failure):
-                await shared.observe(3, answer())
-            self.assertEqual(shared.choose(1), chosen)
-
-    def test_a_heavy_load_gives_each_node_as_many_writes_of_few_leaders(self):
-        now = 0
-        shared = SharedRouter(lambda: now)
-        shared.open = WRITES_MAX + 1
-
-        def choose(*pairs):
-            return [shared.choose(leader, lambda _: partner) for leader, partner in pairs]
-
-        for count, most in (100, 15), (4, 3), (12, 5):
-            now += PERIOD_S
-            pairs = [(1 + at, 1 + (at + far) % count) for far in range(1, count)
-                     for at in range(count)]
-            choose(*pairs * (1 + 100 // count))  # teaches it the nodes
-            chosen = choose(*pairs)
-            for node in range(1, count + 1):
-                own = [pair for pair, to in zip(pairs, chosen) if to == node]
-                self.assertEqual(len(own), count - 1)
-                self.assertLessEqual(len({leader for pair in own for leader in pair}), most)
-        self.assertEqual(choose((1, 5), (3, 0), (0, 3), (12, 13)), [2, 3, 0, 12])
-        shared.leave(2)
-        self.assertEqual(choose((1, 5), (1, 3), (11, 1)), [1, 3, 1])
-        choose(*[(1, 2 + turn % 11) for turn in range(100)])
-        self.assertEqual(choose((1, 3), (11, 1), (5, 7)), [1, 11, 7], "node 1 is hot")
-
-    def test_the_partner_is_the_first_other_known_leader(self):
-        spans = Spans()
-        spans.put(b"h", b"q", 1)
-        spans.put(b"q", b"", 2)
-        call = kv_pb2.PipeCall(write={"operations": [{"key": b"a"}, {"key": b"h"}]})
-        self.assertEqual(spans.find_partner(call, 1), 0)
-        call.write.guards.add(key=b"z")
-        self.assertEqual([spans.find_partner(call, leader) for leader in (1, 2)], [2, 1])
 
     def test_the_spans_are_bounded(self):
         for width, most in (8, SPANS_MAX), (4096, BYTES_MAX // 8192):

@@ -27,7 +27,6 @@ CALLS = 10
 ROOT = pathlib.Path(cluster.ROOT)
 CROWDS = ([sys.executable, "-B", ROOT / "tests/clients/python/crowd.py"],
           ["node", ROOT / "tests/clients/node/crowd.mjs"])
-LONE_WRITES, SHARED_WRITES_MAX = 8, 256
 numbers = itertools.count()
 
 
@@ -180,7 +179,7 @@ class Plain(unittest.TestCase):
             self.assertRegex(outcome, "^unknown ", language)
             direct.expect(f"get {key}", "ok 1")
 
-    def test_a_crowd_of_writes_across_ranges_shares_a_node_until_that_is_full(self):
+    def test_writes_across_ranges_go_to_their_anchors_and_the_nodes_batch_them(self):
         """A call of libflotilla blocks, so it has no crowds."""
         fronts = self.dropper(HOME), self.dropper(UNADVERTISED), self.front
         given = ",".join(front.address for front in fronts)
@@ -197,9 +196,10 @@ class Plain(unittest.TestCase):
         for command in CROWDS:
             with subprocess.Popen([*command, given, LETTERS], stdin=subprocess.PIPE,
                                   stdout=subprocess.PIPE, text=True, env=environment) as program:
-                wait_until("a few go to their leaders", lambda: spread(6) == [2, 2, 2])
-                wait_until("a crowd shares a node", lambda: max(spread(60)) >= 60 - LONE_WRITES)
-                wait_until("the rest is spread", lambda: min(spread(SHARED_WRITES_MAX + 90)) >= 30)
+                wait_until("many go to their leaders", lambda: spread(300) == [100, 100, 100])
+                proxied = Growth("router_gathered_total", *self.c.nodes)
+                wait_until("a node batches the writes of others", lambda: all(
+                    [spread(30) == [10, 10, 10] for _ in range(10)]) and proxied.so_far())
 
     def test_a_node_of_another_cluster_gets_no_call(self):
         """It has the id of the leader."""

@@ -65,52 +65,6 @@ Test(kv_hint_map, ignores_a_hint_that_makes_no_sense) {
     cr_assert_eq(map.count, 0);
 }
 
-/* A write of two keys; the second is guarded if `guards`. */
-static bool is_across(const struct kv_hint_map *map, uint32_t anchor, uint32_t other, bool guards,
-                      const struct router_once *once) {
-    struct txn_op ops[] = {{.kind = TXN_OP_PUT, .key = key_at(anchor)},
-                           {.kind = TXN_OP_PUT, .key = key_at(other)}};
-    struct txn_guard guard = {.kind = TXN_GUARD_ABSENT, .key = key_at(other)};
-    const struct txn_command command = {
-        .guard_count = guards, .guards = &guard, .op_count = 2 - guards, .ops = ops};
-    return kv_hint_map_is_across_ranges(
-        map, &(struct router_request){.op = ROUTER_WRITE, .command = &command, .once = once});
-}
-
-Test(kv_hint_map, tells_a_write_across_ranges_from_one_within_a_range) {
-    const struct router_once once = {.key = SLICE_LITERAL("order-7")};
-    struct kv_hint_map map = {0};
-    kv_hint_map_put(&map, &(struct kv_hint){key_at(10), key_at(20), .node_id = 1});
-    kv_hint_map_put(&map, &(struct kv_hint){key_at(20), key_at(KEYS), .node_id = 1});
-    for (int guards = 0; guards < 2; guards++) {
-        cr_assert_not(is_across(&map, 10, 19, guards, NULL));
-        cr_assert_not(is_across(&map, 1, 9, guards, NULL));
-        cr_assert(is_across(&map, 10, 20, guards, NULL));
-        cr_assert(is_across(&map, 10, 9, guards, NULL));
-        cr_assert(is_across(&map, 9, 10, guards, NULL));
-    }
-    cr_assert(is_across(&map, 10, 19, false, &once));
-    cr_assert_not(is_across(&map, 20, 30, false, &once));
-    const struct router_once scoped = {.key = once.key, .scope = key_at(10)};
-    cr_assert_not(is_across(&map, 10, 19, false, &scoped));
-    kv_hint_map_done(&map);
-}
-
-Test(kv_hint_map, finds_another_leader_of_a_write) {
-    struct kv_hint_map map = {0};
-    kv_hint_map_put(&map, &(struct kv_hint){key_at(10), key_at(20), .node_id = 1});
-    kv_hint_map_put(&map, &(struct kv_hint){key_at(20), key_at(30), .node_id = 2});
-    struct txn_op ops[] = {{.kind = TXN_OP_PUT, .key = key_at(1)},
-                           {.kind = TXN_OP_PUT, .key = key_at(10)}};
-    struct txn_guard guard = {.kind = TXN_GUARD_ABSENT, .key = key_at(20)};
-    struct txn_command command = {.guards = &guard, .op_count = 2, .ops = ops};
-    cr_assert_eq(kv_hint_map_find_partner(&map, &command, 1), 0);
-    command.guard_count = 1;
-    cr_assert_eq(kv_hint_map_find_partner(&map, &command, 1), 2);
-    cr_assert_eq(kv_hint_map_find_partner(&map, &command, 2), 1);
-    kv_hint_map_done(&map);
-}
-
 static void fill(struct kv_hint_map *map, uint32_t spans, size_t key_bytes) {
     static char start[TXN_KEY_BYTES_MAX], end[TXN_KEY_BYTES_MAX];
     for (uint32_t i = 0; i < spans; i++) {
