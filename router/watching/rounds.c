@@ -206,7 +206,8 @@ static void send_close(struct router_watch *watch, const struct round *round, st
     }
     *call = (struct round_call){
         .watch = watch, .issued = close.issued, .hearing = hearing, .share = share};
-    uint64_t slack_us = 0; /* its answer may come behind a slow one to a question */
+    /* Its answer may come behind a slow one to a question, or wait in the node's queue. */
+    uint64_t slack_us = router_silence_grace_us(router, members[0].node_id);
     for (uint32_t i = 0; i < count; i++) {
         call->members[i] = members[i];
         questions[i] = members[i].question;
