@@ -98,7 +98,7 @@ static inline uint32_t range_limit(uint32_t configured, uint32_t limit) {
 #define RANGE_GATHER_COMMANDS_MAX 128u
 #define RANGE_GATHER_TURNS 64u
 /* A round trip of up to two such steps may be nothing but the work at its ends. Each further step
- * is room for one more round under way, to a quorum or to the oracle (gather.c). */
+ * is room for one more round under way, to a quorum or to the oracle (pipeline.c). */
 #define RANGE_OVERLAP_STEP_US 500u
 #define RANGE_OVERLAP_MAX 8u
 /* A worker whose syncs take longer waits more than it works, and saves turns rather than work. */

@@ -14,7 +14,7 @@ void range_announced_note(struct range_replica *replica, const struct txn_part *
     waits->announced[waits->announced_total++ % RANGE_ANNOUNCED_MAX] =
         (struct range_announced){.id = part->id, .commit_ts = part->commit_ts};
     if (!is_watched && list_empty(&replica->lock_waits->behind_locks.requests))
-        range_company_linger(replica, DELAY_HAND_OVER);
+        range_delay_for_successor(replica, DELAY_HAND_OVER);
 }
 
 /* 0: not known. */

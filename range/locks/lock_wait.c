@@ -83,7 +83,7 @@ static void wait(struct range_pending *pending, struct slice detail) {
     }
     pending->since_us = worker->now_us;
     list_push_back(&waiters->requests, &pending->link);
-    range_company_hurry(pending->replica);
+    range_delay_end(pending->replica);
     metric_add(&metric_range_lock_waits_total, 1);
     if (list_empty(&waiters->in_worker))
         list_push_back(&worker->lock_waits->behind_locks, &waiters->in_worker);
@@ -238,7 +238,7 @@ bool range_lock_wait_bars(struct range_replica *replica, const struct txn_comman
 }
 
 static void line_up(struct range_pending *pending, struct slice detail) {
-    range_company_expect(pending->replica->worker);
+    range_delay_expect_finish(pending->replica->worker);
     pending->state = RANGE_PENDING_LOCKED_COMMAND;
     wait(pending, detail);
 }
@@ -327,7 +327,7 @@ static void await_successor(struct range_replica *replica, const struct txn_part
                            slice_from_buf(&replica->descriptor.end), &finish->id, &worker->arena,
                            &lock) &&
         lock.age == TXN_AGE_PAST_WAITING)
-        range_company_linger(replica, DELAY_HOT_KEY_FINISH);
+        range_delay_for_successor(replica, DELAY_HOT_KEY_FINISH);
 }
 
 /* One-range writes leave the key free, so they all go ahead of the next prewrite. */

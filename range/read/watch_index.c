@@ -54,7 +54,7 @@ void range_watch_sleep(struct range_pending *pending, const struct range_request
     if (!idmap_get(&watches->by_call, id)) idmap_put(&watches->by_call, &sleeper->by_call, id);
     pending->sleeper = sleeper;
     watches->behind_locks += behind_lock;
-    if (behind_lock) range_company_hurry(pending->replica); /* a release may be waiting */
+    if (behind_lock) range_delay_end(pending->replica); /* a release may be waiting */
     list_remove(&pending->link);
     list_push_back(&watches->asleep, &pending->link);
 }

@@ -50,7 +50,7 @@ struct range_authorizer {
     _Atomic uint64_t audited[RANGE_AUDITED_MAX];
 };
 
-/* ---- gather.c ---- */
+/* ---- pipeline.c ---- */
 
 struct range_distance {
     uint64_t node_id; /* 0: unused */
@@ -58,11 +58,11 @@ struct range_distance {
 };
 
 /* Whether the replica's waiting commands go on waiting, for an entry that more of them share. */
-bool range_gather_for_entry(const struct range_replica *replica);
+bool range_pipeline_holds_entry(const struct range_replica *replica);
 /* Of a worker that has an ask under way: whether it may have one more; and if so, whether the
  * `waiting` commands that would share it go on waiting all the same. */
-bool range_gather_asks_overlap(const struct range_worker *worker);
-bool range_gather_for_ask(const struct range_worker *worker, uint32_t waiting);
+bool range_pipeline_asks_overlap(const struct range_worker *worker);
+bool range_pipeline_holds_ask(const struct range_worker *worker, uint32_t waiting);
 
 /* ---- overload.c ---- */
 
@@ -123,11 +123,11 @@ struct range_worker_commands {
     struct range_ask asks[RANGE_ORACLE_ASKS_MAX]; /* those under way, by number */
     bool has_lost_passer;                         /* range_propose_take_lost_passer */
     struct round_trip oracle_trip;
-    uint64_t last_answer_took_us; /* of the oracle; 0: unknown, or it ended an outage */
-    uint64_t expecting_us;        /* when a group last lined up for a key (company.c) */
-    uint64_t next_due_us;         /* of the commands that wait for company */
-    uint64_t delay_us;            /* of the oracle's answers, while groups scatter; smoothed */
-    uint64_t prewrites, prewritten_ops;           /* of groups, since the oracle's last answer */
+    uint64_t last_answer_took_us;       /* of the oracle; 0: unknown, or it ended an outage */
+    uint64_t expecting_us;              /* when a batch last queued for a key (delay.c) */
+    uint64_t next_due_us;               /* of the commands that are delayed */
+    uint64_t oracle_lag_us;             /* of its answers, while batches scatter; smoothed */
+    uint64_t prewrites, prewritten_ops; /* of batches, since the oracle's last answer */
     struct range_distance nodes[RANGE_DISTANCES]; /* by node id; one may displace another */
 };
 
@@ -136,13 +136,13 @@ static inline struct range_ask *range_ask_of(const struct range_worker *worker, 
     return &worker->commands->asks[number % RANGE_ORACLE_ASKS_MAX];
 }
 
-/* ---- company.c ---- */
+/* ---- delay.c ---- */
 
-void range_company_enqueued(struct range_pending *pending);
-void range_company_hear_oracle(struct range_worker *worker, uint64_t took_us);
+void range_delay_enqueued(struct range_pending *pending);
+void range_delay_note_oracle(struct range_worker *worker, uint64_t took_us);
 /* Whether any command, or the time, is to be asked for now. */
-bool range_company_is_due(struct range_worker *worker);
+bool range_delay_is_due(struct range_worker *worker);
 /* Whether the range's commands go on waiting although the worker makes a round. */
-bool range_company_holds(const struct range_replica *replica);
+bool range_delay_holds(const struct range_replica *replica);
 
 #endif

@@ -68,7 +68,7 @@ void range_propose_enqueue(struct range_pending *pending) {
     replica->commands->pending_bytes += pending->bytes.len;
     replica->worker->clients->pending_bytes += pending->bytes.len;
     range_overload_enter(pending);
-    range_company_enqueued(pending);
+    range_delay_enqueued(pending);
 }
 
 uint64_t range_propose_oracle_wait_us(const struct range_worker *worker) {
@@ -134,7 +134,7 @@ static uint32_t count_for_worker(struct range_worker *worker, uint64_t ask) {
     uint32_t count = 0;
     LIST_FOR_EACH (node, &worker->commands->waiting) {
         struct range_replica *replica = RANGE_REPLICA_OF(node, range_replica_commands, in_waiting);
-        if (takes_commands(replica) && !range_gather_for_entry(replica))
+        if (takes_commands(replica) && !range_pipeline_holds_entry(replica))
             count += count_for_replica(replica, ask);
     }
     return count == 0 && worker->oracle.time_wanted ? 1 : count; /* 1: for no command */
@@ -142,11 +142,11 @@ static uint32_t count_for_worker(struct range_worker *worker, uint64_t ask) {
 
 /* One ask serves all commands that wait together. */
 void range_propose_ask(struct range_worker *worker) {
-    bool is_due = range_company_is_due(worker);
+    bool is_due = range_delay_is_due(worker);
     if (worker->oracle.answered < worker->oracle.asked) {
         refuse_when_late(worker);
-        if (!range_gather_asks_overlap(worker)) return;
-        if (range_gather_for_ask(worker, count_for_worker(worker, 0))) return;
+        if (!range_pipeline_asks_overlap(worker)) return;
+        if (range_pipeline_holds_ask(worker, count_for_worker(worker, 0))) return;
     }
     if (!is_due) return;
     uint32_t count = count_for_worker(worker, worker->oracle.asked + 1);
@@ -319,7 +319,7 @@ bool range_propose_timestamps(struct range_worker *worker, uint64_t first, uint3
     round_trip_note(&worker->commands->oracle_trip, asked_us, worker->now_us);
     uint64_t took_us = worker->now_us - asked_us;
     metric_observe(&metric_range_timestamp_latency_us, took_us);
-    range_company_hear_oracle(worker, took_us);
+    range_delay_note_oracle(worker, took_us);
     worker->commands->last_answer_took_us = took_us < ORACLE_OUTAGE_US ? took_us : 0;
     if (count == 0) {
         refuse_all_waiting(worker);

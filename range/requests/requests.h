@@ -68,7 +68,7 @@ struct range_pending {
     struct raft_log_id id;  /* PROPOSED, CHANGE, ADMIN */
     uint64_t arrived_us;    /* a command: when its frame came in */
     uint64_t admitted_us;   /* a command: the time of the turn that took it out of the mailbox */
-    uint64_t not_before_us; /* WAITING: it makes no round of its own before (company.c) */
+    uint64_t not_before_us; /* WAITING: it makes no round of its own before (delay.c) */
     uint64_t first_ask;     /* WAITING: number of the first ask of the oracle for it; 0: none */
     uint64_t last_ask;      /* WAITING: of the last; an answer may leave commands over */
     uint64_t asked_us;      /* with an ask, PROPOSED: when its timestamp was asked for */
@@ -181,27 +181,27 @@ bool range_authorize(struct range_worker *worker, struct range_client *client,
 /* A lock names keys of its whole transaction. So only those see it who may recover transactions. */
 bool range_may_see_locks(struct range_worker *worker, const struct range_client *client);
 
-/* ---- company.c ---- */
+/* ---- delay.c ---- */
 
-bool range_company_suits(const struct txn_part *part); /* it may piggyback */
+bool range_delay_may_piggyback(const struct txn_part *part);
 /* A transaction's step, which has its deadline. `is_awaited`: others may want its keys. */
-void range_company_admit_step(struct range_pending *pending, const struct txn_command *command,
-                              bool is_awaited);
-/* A group has lined up for a key in this turn, so the holder's FINISH is expected. */
-void range_company_expect(struct range_worker *worker);
+void range_delay_admit_step(struct range_pending *pending, const struct txn_command *command,
+                            bool is_awaited);
+/* A batch has queued for a key in this loop iteration, so the holder's FINISH is expected. */
+void range_delay_expect_finish(struct range_worker *worker);
 /* If only one command waits, it waits a little for the next one. */
-void range_company_linger(struct range_replica *replica, enum delay delay);
-void range_company_hurry(struct range_replica *replica); /* makes all of them due */
+void range_delay_for_successor(struct range_replica *replica, enum delay delay);
+void range_delay_end(struct range_replica *replica); /* makes all of them due */
 /* When the worker needs a turn for it; UINT64_MAX: never. */
-uint64_t range_company_next_us(const struct range_worker *worker);
+uint64_t range_delay_next_us(const struct range_worker *worker);
 
-/* ---- gather.c ---- */
+/* ---- pipeline.c ---- */
 
 /* A message came from that node. Responses tell how far away it is. */
-void range_gather_hear(struct range_worker *worker, uint64_t from_node,
-                       const struct raft_message *message);
+void range_pipeline_note_response(struct range_worker *worker, uint64_t from_node,
+                                  const struct raft_message *message);
 /* The oracle has moved. Its next answer tells how far away it is. */
-void range_gather_forget_oracle(struct range_worker *worker);
+void range_pipeline_forget_oracle(struct range_worker *worker);
 
 /* ---- overload.c ---- */
 

@@ -339,12 +339,12 @@ static void admit_write(struct admission *call) {
     pending->admitted_us = call->worker->now_us;
     pending->has_request_id = command.request_id.len > 0;
     pending->settles = only_settles(command.part);
-    pending->may_piggyback = command.part && range_company_suits(command.part);
+    pending->may_piggyback = command.part && range_delay_may_piggyback(command.part);
     pending->passes = is_step;
     pending->may_defer = may_defer(call->replica, command.part);
     const bool has_claims = call->replica->lock_waits->claims.queues.count > 0;
     if (command.part)
-        range_company_admit_step(pending, &command, has_claims || has_lock_waits(call->replica));
+        range_delay_admit_step(pending, &command, has_claims || has_lock_waits(call->replica));
     range_lock_room_reserve(pending, &command);
     if (call->request.client.len > 0) range_contention_name(pending, call->request.client);
     if (has_claims)

@@ -73,7 +73,7 @@ static enum fate step_message(struct range_replica *replica, uint64_t from_node,
     range_stray_complaint(replica, from_node, message);
     range_replica_touch(replica);
     range_stages_acknowledged(replica, message);
-    range_gather_hear(replica->worker, from_node, message);
+    range_pipeline_note_response(replica->worker, from_node, message);
     /* A leader that unsafe recovery has forced may have keys that a newer range serves. */
     if (message->kind == RAFT_MSG_READ_INDEX && range_unsafe_recovery_pending(replica))
         return DROPPED;

@@ -219,7 +219,7 @@ static void process_item(struct range_worker *worker, struct range_item *item) {
         range_read_at_answered(worker, range_propose_timestamps(worker, item->first, item->count));
         break;
     case RANGE_ITEM_ORACLE_MOVED:
-        range_gather_forget_oracle(worker);
+        range_pipeline_forget_oracle(worker);
         break;
     case RANGE_ITEM_CREATE:
         range_create_replica(worker, range_item_bytes(item), item->flag);
@@ -544,7 +544,7 @@ void range_worker_synced(struct range_worker *worker, uint64_t now_us) {
 }
 
 uint64_t range_worker_next_us(const struct range_worker *worker) {
-    uint64_t linger_us = range_company_next_us(worker);
+    uint64_t linger_us = range_delay_next_us(worker);
     return linger_us < worker->next_tick_us ? linger_us : worker->next_tick_us;
 }
 

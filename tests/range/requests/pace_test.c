@@ -67,7 +67,7 @@ Test(range_pace, parts_that_come_apart_share_the_next_round) {
     solo_run_us(due_us - solo.now_us - SOLO_TICK_US);
     const struct range_reply *second = solo_ask(prewrite(1));
     SOLO_EXPECT(first, SOLO_WAITS);
-    cr_assert_eq(range_company_next_us(solo.worker), due_us);
+    cr_assert_eq(range_delay_next_us(solo.worker), due_us);
     solo_run_us(SOLO_TICK_US);
     SOLO_EXPECT(first, RANGE_REPLY_OK);
     SOLO_EXPECT(second, RANGE_REPLY_OK);

@@ -1,15 +1,17 @@
-/* Commands that wait for company, instead of making a round of their own. Each has one time,
- * `not_before_us`. A range asks for timestamps once any of its commands is due.
+/* The batching delays of a leader (base/control/delays.h): steps of transactions wait for other
+ * commands, to share their *round*, which is a request to the oracle, a log entry and a sync. Each
+ * command has one time, `not_before_us`. A range asks for timestamps once any of its commands is
+ * due, and then takes all of them.
  *
- * - A group's release is *deferred*: nobody waits for it, so it joins its range's next entry.
- * - A step whose successor is on its way *lingers* for that.
- * - A group that lines up for a hot key cannot commit before that key's holder has finished. So its
- *   other parts, and the clean-up that came with them, *piggyback* on the worker's next round. Each
- *   group then costs one round instead of two.
- * - Groups that scatter over many ranges have a member or two in each, and each part would cost an
- *   entry. A worker that lacks CPU then *paces* the steps of transactions: it leaves time between
- *   their rounds, so that those of several routers share entries. Any other command, and any wait
- *   for a lock in their range, begins a round for them too.
+ * - DELAY_RELEASE: nobody waits for a batch's release, so it joins its range's next entry.
+ * - DELAY_HOT_KEY_FINISH, DELAY_HAND_OVER: a step waits for the successor that is on its way.
+ * - DELAY_PIGGYBACK: a batch that queues for a hot key cannot commit before that key's holder has
+ *   finished. So its other parts, and the clean-up that came with them, join the worker's next
+ *   round. Each batch then costs one round instead of two.
+ * - DELAY_PACING: batches that scatter over many ranges have a write or two in each, and each part
+ *   would cost an entry. A worker that lacks CPU then leaves time between the rounds of such steps,
+ *   so that those of several routers share entries. Any other command, and any wait for a lock in
+ *   their range, begins a round for them too.
  *
  * This saves work and decides nothing. */
 #include "range/requests/internal.h"
@@ -17,13 +19,14 @@
 #include "base/numbers.h"
 
 /* The oracle's answers wait in the same queues as all else, and for one sync at most. The rest of
- * their delay tells how busy the node is. The pace is a multiple of that, beyond usual jitter. */
+ * their time, the *lag*, tells how busy the node is. The pace is a multiple of that, beyond usual
+ * jitter. */
 #define JITTER_US 5000U
 #define PACE_FACTOR 16U
 #define TIME_LEFT_US_MIN (UINT64_C(3) * DELAY_PACING_US) /* of a step that is paced */
 #define FORGET_US 1000000U /* without an answer for so long, the worker is not busy */
-#define DELAY_SMOOTHING 8U
-#define DELAY_US_MAX 40000U /* of one answer, so that one stall begins no pacing */
+#define LAG_SMOOTHING 8U
+#define LAG_US_MAX 40000U /* of one answer, so that one stall begins no pacing */
 /* Parts scatter if so many come between two answers, with so few operations on average. */
 #define SCATTERED_PARTS_MIN 4U
 #define SCATTERED_OPS_MAX 4U
@@ -32,7 +35,7 @@ static uint64_t bound_us(const struct range_worker *worker, enum delay delay) {
     return delay_bound_us(worker->store->config.delays, delay);
 }
 
-bool range_company_suits(const struct txn_part *part) {
+bool range_delay_may_piggyback(const struct txn_part *part) {
     if (part->phase == TXN_FORGET) return true;
     if (!txn_part_is_of_group(part)) return false;
     return part->phase == TXN_RELEASE ||
@@ -40,12 +43,12 @@ bool range_company_suits(const struct txn_part *part) {
 }
 
 static uint64_t pace_us(const struct range_worker *worker) {
-    const uint64_t delay_us = max_u64(worker->commands->delay_us, JITTER_US) - JITTER_US;
-    return min_u64(PACE_FACTOR * delay_us, bound_us(worker, DELAY_PACING));
+    const uint64_t lag_us = max_u64(worker->commands->oracle_lag_us, JITTER_US) - JITTER_US;
+    return min_u64(PACE_FACTOR * lag_us, bound_us(worker, DELAY_PACING));
 }
 
-void range_company_admit_step(struct range_pending *pending, const struct txn_command *command,
-                              bool is_awaited) {
+void range_delay_admit_step(struct range_pending *pending, const struct txn_command *command,
+                            bool is_awaited) {
     struct range_worker *worker = pending->replica->worker;
     const enum txn_phase phase = command->part->phase;
     const bool recovers = phase == TXN_CHECK || phase == TXN_PUSH;
@@ -56,15 +59,16 @@ void range_company_admit_step(struct range_pending *pending, const struct txn_co
     worker->commands->prewritten_ops += command->op_count;
 }
 
-void range_company_hear_oracle(struct range_worker *worker, uint64_t took_us) {
+void range_delay_note_oracle(struct range_worker *worker, uint64_t took_us) {
     struct range_worker_commands *commands = worker->commands;
     const uint64_t calm_us = commands->oracle_trip.least_us + worker->sync_us;
-    const uint64_t delay_us = took_us - min_u64(took_us, calm_us);
+    const uint64_t lag_us = took_us - min_u64(took_us, calm_us);
     const bool scatters = commands->prewrites >= SCATTERED_PARTS_MIN &&
                           commands->prewritten_ops <= SCATTERED_OPS_MAX * commands->prewrites;
-    const uint64_t sample_us = scatters ? min_u64(delay_us, DELAY_US_MAX) : 0;
-    if (worker->now_us >= worker->oracle.newest_us + FORGET_US) commands->delay_us = 0;
-    commands->delay_us = ((DELAY_SMOOTHING - 1) * commands->delay_us + sample_us) / DELAY_SMOOTHING;
+    const uint64_t sample_us = scatters ? min_u64(lag_us, LAG_US_MAX) : 0;
+    if (worker->now_us >= worker->oracle.newest_us + FORGET_US) commands->oracle_lag_us = 0;
+    commands->oracle_lag_us =
+        ((LAG_SMOOTHING - 1) * commands->oracle_lag_us + sample_us) / LAG_SMOOTHING;
     commands->prewrites = commands->prewritten_ops = 0;
 }
 
@@ -79,21 +83,21 @@ static uint64_t paced_until_us(const struct range_pending *pending) {
     return min_u64(last_ask_us(worker), ready_us) + pace_us(worker);
 }
 
-void range_company_enqueued(struct range_pending *pending) {
-    bool has_company = pending->replica->commands->waiting_count > RANGE_GATHER_COMMANDS_MAX;
+void range_delay_enqueued(struct range_pending *pending) {
+    bool is_full = pending->replica->commands->waiting_count > RANGE_GATHER_COMMANDS_MAX;
     pending->not_before_us =
-        pending->may_defer && !has_company
+        pending->may_defer && !is_full
             ? pending->since_us + bound_us(pending->replica->worker, DELAY_RELEASE)
             : 0;
 }
 
-void range_company_linger(struct range_replica *replica, enum delay delay) {
+void range_delay_for_successor(struct range_replica *replica, enum delay delay) {
     if (replica->commands->waiting_count != 1) return;
     range_pending_of(replica->commands->waiting.next)->not_before_us =
         replica->worker->now_us + bound_us(replica->worker, delay);
 }
 
-void range_company_hurry(struct range_replica *replica) {
+void range_delay_end(struct range_replica *replica) {
     uint32_t count = 0; /* none behind so many was deferred */
     LIST_FOR_EACH (link, &replica->commands->waiting) {
         if (count++ == RANGE_GATHER_COMMANDS_MAX) return;
@@ -102,12 +106,12 @@ void range_company_hurry(struct range_replica *replica) {
     }
 }
 
-void range_company_expect(struct range_worker *worker) {
+void range_delay_expect_finish(struct range_worker *worker) {
     worker->commands->expecting_us = worker->now_us;
 }
 
-/* When the first of the range's commands is due; 0: now. Only what came in the same turn as a group
- * that lines up piggybacks, before or after it. */
+/* When the first of the range's commands is due; 0: now. Only what came in the same loop iteration
+ * as a batch that queues for a key piggybacks, before or after it. */
 static uint64_t due_us(const struct range_replica *replica, bool *ret_piggybacks) {
     const struct range_worker *worker = replica->worker;
     uint64_t first_us = UINT64_MAX;
@@ -128,12 +132,12 @@ static uint64_t due_us(const struct range_replica *replica, bool *ret_piggybacks
     return first_us;
 }
 
-bool range_company_holds(const struct range_replica *replica) {
+bool range_delay_holds(const struct range_replica *replica) {
     bool piggybacks = false;
     return due_us(replica, &piggybacks) > 0 && !piggybacks;
 }
 
-bool range_company_is_due(struct range_worker *worker) {
+bool range_delay_is_due(struct range_worker *worker) {
     bool is_due = worker->oracle.time_wanted, piggybacks = false;
     worker->commands->next_due_us = UINT64_MAX;
     LIST_FOR_EACH (node, &worker->commands->waiting) {
@@ -147,7 +151,7 @@ bool range_company_is_due(struct range_worker *worker) {
 }
 
 /* Other waits end with the first tick behind them, so they need no timer. */
-uint64_t range_company_next_us(const struct range_worker *worker) {
+uint64_t range_delay_next_us(const struct range_worker *worker) {
     if (list_empty(&worker->commands->waiting)) return UINT64_MAX;
     uint64_t at_us = worker->commands->next_due_us;
     uint64_t paced_us = last_ask_us(worker) + pace_us(worker);

@@ -48,9 +48,9 @@ static void start(void) {
     rider = prewrite(2, "b");
 }
 
-TestSuite(range_ride, .init = start, .fini = solo_done);
+TestSuite(range_piggyback, .init = start, .fini = solo_done);
 
-Test(range_ride, a_finish_and_all_parts_of_the_next_group_share_a_round) {
+Test(range_piggyback, a_finish_and_all_parts_of_the_next_group_share_a_round) {
     SOLO_EXPECT(rider, SOLO_WAITS);
     SOLO_EXPECT(finish(1), RANGE_REPLY_OK);
     SOLO_EXPECT(in_line, RANGE_REPLY_OK);
@@ -58,19 +58,19 @@ Test(range_ride, a_finish_and_all_parts_of_the_next_group_share_a_round) {
     cr_assert_eq(solo.worker->oracle.asked, asked_before + 1);
 }
 
-Test(range_ride, another_write_is_not_held_up) {
+Test(range_piggyback, another_write_is_not_held_up) {
     SOLO_EXPECT(solo_ask(solo_put("c", "1")), RANGE_REPLY_OK);
     SOLO_EXPECT(rider, RANGE_REPLY_OK);
 }
 
-Test(range_ride, a_rider_goes_alone_if_no_round_comes) {
+Test(range_piggyback, a_rider_goes_alone_if_no_round_comes) {
     cr_assert_leq(range_worker_next_us(solo.worker), solo.now_us + 4000);
     solo_run_us(SOLO_TICK_US);
     SOLO_EXPECT(rider, RANGE_REPLY_OK);
     SOLO_EXPECT(in_line, SOLO_WAITS);
 }
 
-Test(range_ride, one_range_writes_of_the_key_pass_between_two_groups) {
+Test(range_piggyback, one_range_writes_of_the_key_pass_between_two_groups) {
     const struct range_reply *first = solo_ask(solo_put(HOT, "1"));
     const struct range_reply *second = solo_ask(solo_put(HOT, "2"));
     SOLO_EXPECT(first, SOLO_WAITS);

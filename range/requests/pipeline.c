@@ -1,22 +1,23 @@
-/* When commands wait for those that come after them.
+/* How many round trips a leader keeps under way, and so when commands wait for later ones.
  *
- * A command makes two rounds: to the oracle, and to its quorum. A round costs much the same however
- * many commands share it. Where it takes only the time of its work, one is under way at a time, and
- * the commands that come meanwhile share the next. Time in the network is no work, and waiting for
- * it saves nothing. So a way that is long has room for further rounds (`overlap`), and one begins
- * when it carries its share of the commands or the last one has had its share of the time.
+ * A command makes two round trips: to the oracle, and to its quorum. Each costs much the same
+ * however many commands share it. Where it takes only the time of its work, one is under way at a
+ * time, and the commands that come meanwhile share the next (DELAY_PREVIOUS_ENTRY). Time in the
+ * network is no work, and waiting for it saves nothing. So over a distance several are under way
+ * (`overlap`). Another begins when it carries its share of the commands, or when the last one has
+ * had its share of the time.
  *
- * A slow disk gathers commands by itself: those that come during a sync share the next entry.
+ * A slow disk batches by itself: the commands that come during a sync share the next entry.
  *
- * The end of a round brings a turn, so none of this needs a timer. */
+ * The end of a round trip wakes the worker, so none of this needs a timer. */
 #include "range/requests/internal.h"
 
 #include "base/numbers.h"
 
-/* A way, and the rounds that are on it. */
-struct way {
+/* The round trips that are under way to one destination. */
+struct pipeline {
     uint64_t round_trip_us;
-    uint64_t commands; /* in those rounds */
+    uint64_t commands; /* in those round trips */
     uint64_t newest_age_us;
 };
 
@@ -27,16 +28,17 @@ static uint64_t overlap(const struct range_worker *worker, uint64_t round_trip_u
     return steps > 0 ? steps - 1 : 0;
 }
 
-static bool has_room(const struct range_worker *worker, const struct way *way, uint64_t waiting) {
-    uint64_t rounds = overlap(worker, way->round_trip_us);
-    return rounds > 0 &&
-           (waiting * rounds >= way->commands || way->newest_age_us * rounds >= way->round_trip_us);
+static bool has_capacity(const struct range_worker *worker, const struct pipeline *pipeline,
+                         uint64_t waiting) {
+    uint64_t rounds = overlap(worker, pipeline->round_trip_us);
+    return rounds > 0 && (waiting * rounds >= pipeline->commands ||
+                          pipeline->newest_age_us * rounds >= pipeline->round_trip_us);
 }
 
-/* ---- the way to a quorum ---- */
+/* ---- to a quorum ---- */
 
-void range_gather_hear(struct range_worker *worker, uint64_t from_node,
-                       const struct raft_message *message) {
+void range_pipeline_note_response(struct range_worker *worker, uint64_t from_node,
+                                  const struct raft_message *message) {
     bool echoes =
         message->kind == RAFT_MSG_HEARTBEAT_RESPONSE || message->kind == RAFT_MSG_APPEND_RESPONSE;
     if (!echoes || message->sent_us == 0 || message->sent_us > worker->now_us) return;
@@ -68,12 +70,12 @@ static uint64_t quorum_round_trip_us(const struct range_replica *replica) {
     return count > 0 && sorted[count / 2] != UINT64_MAX ? sorted[count / 2] : 0;
 }
 
-bool range_gather_for_entry(const struct range_replica *replica) {
+bool range_pipeline_holds_entry(const struct range_replica *replica) {
     const struct range_worker *worker = replica->worker;
     const struct range_replica_commands *commands = replica->commands;
     if (range_overload_log_room(replica, range_pending_of(commands->waiting.next)->passes) == 0)
         return true;
-    if (range_overload_pauses(replica) || range_company_holds(replica)) return true;
+    if (range_overload_pauses(replica) || range_delay_holds(replica)) return true;
     if (list_empty(&commands->proposed) || range_worker_syncs_slowly(worker)) return false;
     if (commands->waiting_count >= RANGE_GATHER_COMMANDS_MAX) return false;
     uint64_t oldest_us = range_pending_of(commands->proposed.next)->since_us;
@@ -82,29 +84,29 @@ bool range_gather_for_entry(const struct range_replica *replica) {
     if (worker->now_us >= oldest_us + max_u64(bound_us, RANGE_GATHER_TURNS * worker->turn_us))
         return false;
     uint64_t newest_us = range_pending_of(commands->proposed.prev)->since_us;
-    const struct way way = {.round_trip_us = quorum_round_trip_us(replica),
-                            .commands = commands->pending_count - commands->waiting_count,
-                            .newest_age_us =
-                                worker->now_us > newest_us ? worker->now_us - newest_us : 0};
-    return !has_room(worker, &way, commands->waiting_count);
+    const struct pipeline pipeline = {
+        .round_trip_us = quorum_round_trip_us(replica),
+        .commands = commands->pending_count - commands->waiting_count,
+        .newest_age_us = worker->now_us > newest_us ? worker->now_us - newest_us : 0};
+    return !has_capacity(worker, &pipeline, commands->waiting_count);
 }
 
-/* ---- the way to the oracle ---- */
+/* ---- to the oracle ---- */
 
-void range_gather_forget_oracle(struct range_worker *worker) {
+void range_pipeline_forget_oracle(struct range_worker *worker) {
     worker->commands->oracle_trip = (struct round_trip){0};
 }
 
-bool range_gather_asks_overlap(const struct range_worker *worker) {
+bool range_pipeline_asks_overlap(const struct range_worker *worker) {
     return worker->oracle.asked - worker->oracle.answered < RANGE_ORACLE_ASKS_MAX &&
            overlap(worker, worker->commands->oracle_trip.least_us) > 0;
 }
 
-bool range_gather_for_ask(const struct range_worker *worker, uint32_t waiting) {
+bool range_pipeline_holds_ask(const struct range_worker *worker, uint32_t waiting) {
     uint64_t newest_us = range_ask_of(worker, worker->oracle.asked)->asked_us;
-    struct way way = {.round_trip_us = worker->commands->oracle_trip.least_us,
-                      .newest_age_us = worker->now_us - newest_us};
+    struct pipeline pipeline = {.round_trip_us = worker->commands->oracle_trip.least_us,
+                                .newest_age_us = worker->now_us - newest_us};
     for (uint64_t number = worker->oracle.answered + 1; number <= worker->oracle.asked; number++)
-        way.commands += range_ask_of(worker, number)->count;
-    return !has_room(worker, &way, waiting);
+        pipeline.commands += range_ask_of(worker, number)->count;
+    return !has_capacity(worker, &pipeline, waiting);
 }
