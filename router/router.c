@@ -3,9 +3,9 @@
 #include "router/coordinator/coordinator.h"
 #include "router/core/core.h"
 #include "router/entry.h"
-#include "router/gather.h"
 #include "router/once/once.h"
 #include "router/once/scoped.h"
+#include "router/proxy.h"
 
 struct router *router_new(const struct router_config *config, const struct router_io *io) {
     struct router *router = MEMORY_NEW(struct router);
@@ -148,17 +148,18 @@ static enum status hear_ranges(struct router *router, uint64_t node_id, struct s
 enum status router_replies(struct router *router, uint64_t node_id, struct slice frame,
                            uint64_t now_us) {
     bool outermost = router_enter(router, now_us);
-    enum status status = range_is_forward_frame(frame)
-                             ? router_coordinator_hear_gatherer(router->coordinator, node_id, frame)
-                             : hear_ranges(router, node_id, frame);
+    enum status status =
+        range_is_forward_frame(frame)
+            ? router_coordinator_receive_from_proxy(router->coordinator, node_id, frame)
+            : hear_ranges(router, node_id, frame);
     router_leave(router, outermost);
     return status;
 }
 
-enum status router_gather(struct router *router, struct router_peer *peer, struct slice frame,
-                          uint64_t now_us) {
+enum status router_proxy_receive(struct router *router, struct router_peer *peer,
+                                 struct slice frame, uint64_t now_us) {
     bool outermost = router_enter(router, now_us);
-    enum status status = router_coordinator_gather(router->coordinator, peer, frame);
+    enum status status = router_coordinator_proxy_receive(router->coordinator, peer, frame);
     router_leave(router, outermost);
     return status;
 }
@@ -166,7 +167,7 @@ enum status router_gather(struct router *router, struct router_peer *peer, struc
 void router_node_down(struct router *router, uint64_t node_id, uint64_t now_us) {
     bool outermost = router_enter(router, now_us);
     router_on_node_down(router, node_id);
-    router_coordinator_lose_gatherer(router->coordinator, node_id);
+    router_coordinator_lose_proxy(router->coordinator, node_id);
     router_leave(router, outermost);
 }
 

@@ -53,7 +53,7 @@ static void open_loop(struct client_loop *client, const struct client_loops_firs
     client->runtime = new_router(client->loop, first->router);
     placement_client_bind(router_runtime_placement(client->runtime), first->cluster_id);
     if (first->node)
-        rpc_node_set_gatherer(first->node, client->loop, router_runtime_router(client->runtime));
+        rpc_node_set_proxy(first->node, client->loop, router_runtime_router(client->runtime));
     if (first->only_etcd) return;
     client->service = kv_service_new(client->loop, branch, router_runtime_router(client->runtime));
     kv_service_give_hints(client->service, router_runtime_nodes(client->runtime));

@@ -113,7 +113,7 @@ static void drain_step(struct rpc_timer *timer) {
 
 static void hand_over(void *ctx) {
     struct node_process *process = ctx;
-    rpc_node_stop_gathering(process->node);
+    rpc_node_stop_proxies(process->node);
     range_drain_begin(&process->drain, process->store,
                       rpc_loop_now_us(process->daemon.loop) + process->options.drain_ms * 1000);
     process->drain_timer.fire = drain_step;
@@ -470,8 +470,7 @@ static enum status open_router(struct node_process *process, struct buf *error) 
         rpc_server_set_adds_local(process->daemon.server, false);
         kv_service_set_ready(process->local_service, false);
     }
-    rpc_node_set_gatherer(process->node, process->daemon.loop,
-                          router_runtime_router(process->router));
+    rpc_node_set_proxy(process->node, process->daemon.loop, router_runtime_router(process->router));
     console_data_serve(process->daemon.server);
     bool routes = process->service || process->options.daemon.etcd_listen[0];
     const struct client_loops_first first = {.loop = process->daemon.loop,

@@ -1,4 +1,4 @@
-/* What a router and the *gatherer* of its writes, a node's own router, say to each other
+/* What a router and the *batching proxy* of its writes, a node's own router, say to each other
  * (docs/internals/groups.md). These frames travel on the stream of requests, from cluster version 9
  * on. Their first byte tells them from those of request.h, and no store sees them.
  *
@@ -45,10 +45,10 @@ struct range_forward_message {
     enum range_forward_kind kind;
     uint64_t id;
     struct range_forward_load load; /* OFFER */
-    uint64_t deadline_us;           /* WRITE: on the gatherer's clock */
+    uint64_t deadline_us;           /* WRITE: on the proxy's clock */
     uint64_t age;                   /* WRITE: txn/locks/priority.h */
     struct slice user, command;     /* WRITE: as in range_request */
-    uint64_t clock_us;              /* ACCEPTED: the gatherer's */
+    uint64_t clock_us;              /* ACCEPTED: the proxy's */
     struct txn_outcome outcome;     /* DECIDED */
 };
 

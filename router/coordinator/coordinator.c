@@ -34,7 +34,7 @@ struct router_coordinator *router_coordinator_new(struct router *router) {
     coordinator->shortcuts.port = (struct router_port){coordinator, port_submit, port_now_us};
     router_lanes_init(&coordinator->lanes, router, &coordinator->key_waits.table);
     coordinator_forwards_init(&coordinator->forwards, router);
-    coordinator_gatherer_init(&coordinator->gatherer);
+    coordinator_proxy_init(&coordinator->proxy);
     return coordinator;
 }
 
@@ -47,7 +47,7 @@ void router_coordinator_free(struct router_coordinator *coordinator) {
     coordinator_sleep_lines_done(&coordinator->sleep_lines);
     router_lanes_done(&coordinator->lanes);
     coordinator_forwards_done(&coordinator->forwards);
-    coordinator_gatherer_done(&coordinator->gatherer);
+    coordinator_proxy_done(&coordinator->proxy);
     memory_free(coordinator);
 }
 

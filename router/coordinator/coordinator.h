@@ -53,15 +53,16 @@ void router_coordinator_resolve(struct router_coordinator *coordinator, struct s
 /* Before frames are sent. False: no write waits to be forwarded. */
 bool router_coordinator_send_forwards(struct router_coordinator *coordinator);
 /* As router_replies, for a frame of range/protocol/forward_message.h. */
-enum status router_coordinator_hear_gatherer(struct router_coordinator *coordinator,
-                                             uint64_t node_id, struct slice frame) MUST_CHECK;
+enum status router_coordinator_receive_from_proxy(struct router_coordinator *coordinator,
+                                                  uint64_t node_id, struct slice frame) MUST_CHECK;
 /* The node will not answer. Any writes that it has are repeated here. */
-void router_coordinator_lose_gatherer(struct router_coordinator *coordinator, uint64_t node_id);
+void router_coordinator_lose_proxy(struct router_coordinator *coordinator, uint64_t node_id);
 
-/* ---- as a gatherer ---- */
-/* As router_gather. */
-enum status router_coordinator_gather(struct router_coordinator *coordinator,
-                                      struct router_peer *peer, struct slice frame) MUST_CHECK;
+/* ---- as a proxy ---- */
+/* As router_proxy_receive. */
+enum status router_coordinator_proxy_receive(struct router_coordinator *coordinator,
+                                             struct router_peer *peer,
+                                             struct slice frame) MUST_CHECK;
 /* For a call that is ready. True: it was another router's write, and is gone. */
 bool router_coordinator_returns(struct router_call *call);
 void router_coordinator_answer_sources(struct router_coordinator *coordinator);

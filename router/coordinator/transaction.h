@@ -17,12 +17,12 @@
 #include "router/core/core.h"
 #include "txn/locks/locks.h"
 
-/* Of gather.c, which explains the words. */
-struct coordinator_gatherer {
+/* Of proxy.c, which explains the words. */
+struct coordinator_proxy {
     struct list_node sources;
     struct list_node unflushed; /* sources that have replies */
-    uint32_t source_count, guests;
-    bool has_scout;
+    uint32_t source_count, open_writes;
+    bool has_probe;
 };
 
 struct router_coordinator {
@@ -33,7 +33,7 @@ struct router_coordinator {
     struct coordinator_sleep_lines sleep_lines;
     struct router_lanes lanes;
     struct coordinator_forwards forwards;
-    struct coordinator_gatherer gatherer;
+    struct coordinator_proxy proxy;
     uint64_t stall_us;                /* after which an unanswered participant is stalled */
     struct list_node lingering;       /* transactions */
     struct router_alarm linger_alarm; /* when the first has waited long enough */
@@ -230,9 +230,9 @@ void coordinator_submit_large(struct router_coordinator *coordinator,
                               const struct router_request *request, router_done_fn *done,
                               void *ctx);
 
-/* ---- gather.c ---- */
-void coordinator_gatherer_init(struct coordinator_gatherer *gatherer);
-void coordinator_gatherer_done(struct coordinator_gatherer *gatherer); /* no guest is left */
+/* ---- proxy.c ---- */
+void coordinator_proxy_init(struct coordinator_proxy *proxy);
+void coordinator_proxy_done(struct coordinator_proxy *proxy); /* no write is left */
 
 /* ---- blame.c ---- */
 bool coordinator_blame(const struct router_call *call, struct buf *text); /* as router.blame */

@@ -33,12 +33,11 @@ void rpc_node_free(struct rpc_node *node); /* after rpc_node_stop and range_stor
  * be there until rpc_node_stop and range_store_free have returned. */
 void rpc_node_serve_requests(struct rpc_node *node, struct rpc_loop *loop,
                              struct rpc_server *server);
-/* That loop's router takes the writes that others forward (router/gather.h). Before the loop runs.
+/* That loop's router takes the writes that others forward (router/proxy.h). Before the loop runs.
  * The router must be there until rpc_node_stop has returned. */
-void rpc_node_set_gatherer(struct rpc_node *node, const struct rpc_loop *loop,
-                           struct router *router);
+void rpc_node_set_proxy(struct rpc_node *node, const struct rpc_loop *loop, struct router *router);
 /* For a node that is about to stop. The writes that it has taken are still answered. */
-void rpc_node_stop_gathering(struct rpc_node *node);
+void rpc_node_stop_proxies(struct rpc_node *node);
 
 /* Valid for the node's life. Sending before start, or to a node without an address, drops. */
 const struct range_transport *rpc_node_transport(struct rpc_node *node);

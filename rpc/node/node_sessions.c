@@ -6,7 +6,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/resources/reached.h"
-#include "router/gather.h"
+#include "router/proxy.h"
 #include "rpc/limits.h"
 #include "rpc/link/frame.h"
 #include "rpc/metrics.h"
@@ -22,7 +22,7 @@ struct node_door {
     struct list_node in_node;
     struct rpc_loop *loop;
     struct range_store *store; /* NULL before start and after stop */
-    struct router *gatherer;   /* of this loop; NULL: forwarded writes are declined */
+    struct router *proxy;      /* of this loop; NULL: forwarded writes are declined */
     uint64_t node_id;
     bool stopped;
     struct list_node sessions; /* open */
@@ -91,12 +91,13 @@ static void peer_release(struct router_peer *peer) {
     session_release(&CONTAINER_OF(peer, struct node_session, peer)->base);
 }
 
-/* A gatherer writes for whichever user a frame names, so it takes none from a user's session. */
-static enum status gather(struct node_session *session, struct slice frame) {
+/* A batching proxy writes for whichever user a frame names, so it takes none from a user's session.
+ */
+static enum status take_forwarded(struct node_session *session, struct slice frame) {
     const struct node_door *door = session->door;
-    if (!door->gatherer || session->base.user.len > 0)
-        return router_gather_decline(&session->peer, frame);
-    return router_gather(door->gatherer, &session->peer, frame, rpc_loop_now_us(door->loop));
+    if (!door->proxy || session->base.user.len > 0)
+        return router_proxy_decline(&session->peer, frame);
+    return router_proxy_receive(door->proxy, &session->peer, frame, rpc_loop_now_us(door->loop));
 }
 
 static void session_message(void *ctx, struct rpc_stream *stream, struct slice message) {
@@ -106,7 +107,7 @@ static void session_message(void *ctx, struct rpc_stream *stream, struct slice m
     struct slice frame;
     enum status status = rpc_frame_open(message, &in) ? STATUS_OK : STATUS_CORRUPTION;
     while (store && status == STATUS_OK && rpc_frame_next(&in, &frame)) {
-        status = range_is_forward_frame(frame) ? gather(session, frame)
+        status = range_is_forward_frame(frame) ? take_forwarded(session, frame)
                                                : range_store_requests(store, &session->base, frame);
         if (status != STATUS_BUSY) continue;
         metric_add(&metric_rpc_node_request_frames_refused_total, 1);
@@ -194,22 +195,21 @@ void rpc_node_serve_requests(struct rpc_node *node, struct rpc_loop *loop,
     rpc_server_add(server, &method, 1, door);
 }
 
-void rpc_node_set_gatherer(struct rpc_node *node, const struct rpc_loop *loop,
-                           struct router *router) {
+void rpc_node_set_proxy(struct rpc_node *node, const struct rpc_loop *loop, struct router *router) {
     LIST_FOR_EACH (at, &node->doors) {
         struct node_door *door = CONTAINER_OF(at, struct node_door, in_node);
-        if (door->loop == loop) door->gatherer = router;
+        if (door->loop == loop) door->proxy = router;
     }
 }
 
-static void unset_gatherer(void *door) {
-    ((struct node_door *)door)->gatherer = NULL;
+static void unset_proxy(void *door) {
+    ((struct node_door *)door)->proxy = NULL;
 }
 
-void rpc_node_stop_gathering(struct rpc_node *node) {
+void rpc_node_stop_proxies(struct rpc_node *node) {
     LIST_FOR_EACH (at, &node->doors) {
         struct node_door *door = CONTAINER_OF(at, struct node_door, in_node);
-        rpc_loop_call_and_wait(door->loop, unset_gatherer, door);
+        rpc_loop_call_and_wait(door->loop, unset_proxy, door);
     }
 }
 

@@ -34,7 +34,7 @@ static void give_up(struct coordinator_client *client) {
     take_back(client, true);
 }
 
-/* The gatherer has the time to roll back a group that stalls, and to say so. */
+/* The proxy has the time to roll back a batch that stalls, and to say so. */
 static uint64_t silent_at_us(const struct coordinator_client *client) {
     const uint64_t timeout_us =
         client->coordinator->stall_us + client->call->router->config.attempt_timeout_us;
@@ -53,14 +53,14 @@ static void on_alarm(struct router_alarm *alarm) {
         give_up(client);
 }
 
-void router_coordinator_lose_gatherer(struct router_coordinator *coordinator, uint64_t node_id) {
+void router_coordinator_lose_proxy(struct router_coordinator *coordinator, uint64_t node_id) {
     router_offers_pass_over(&coordinator->forwards.offers, node_id);
     LIST_FOR_EACH_SAFE (link, &coordinator->forwards.sent)
         if (client_at(link)->forward.node_id == node_id) give_up(client_at(link));
 }
 
 static void on_silence(struct router_offers *offers, uint64_t node_id) {
-    router_coordinator_lose_gatherer(offers->router->coordinator, node_id);
+    router_coordinator_lose_proxy(offers->router->coordinator, node_id);
 }
 
 void coordinator_forwards_init(struct coordinator_forwards *forwards, struct router *router) {
@@ -93,7 +93,7 @@ static bool is_fit(const struct coordinator_client *client, const struct txn_com
            router_alone_cause_of(command, router->cluster_version) == ROUTER_ALONE_NO_CAUSE;
 }
 
-/* A write with less time could not be repeated if the gatherer were silent. */
+/* A write with less time could not be repeated if the proxy were silent. */
 static bool has_time(const struct router_call *call) {
     const struct router *router = call->router;
     return call->deadline.node.key >
@@ -116,7 +116,7 @@ bool coordinator_forward(struct coordinator_client *client, const struct txn_com
     return true;
 }
 
-/* The deadline is on the gatherer's clock, so a write that reaches it too late costs nothing. */
+/* The deadline is on the proxy's clock, so a write that reaches it too late costs nothing. */
 static void encode_write(struct coordinator_forwards *forwards, struct coordinator_client *client) {
     const struct router_call *call = client->call;
     struct router *router = call->router;
@@ -169,8 +169,8 @@ bool router_coordinator_send_forwards(struct router_coordinator *coordinator) {
 
 /* ---- the way back ---- */
 
-static void hear_of_write(struct coordinator_forwards *forwards, uint64_t node_id,
-                          const struct range_forward_message *reply) {
+static void receive_outcome(struct coordinator_forwards *forwards, uint64_t node_id,
+                            const struct range_forward_message *reply) {
     struct idmap_node *by_id = idmap_get(&forwards->by_id, reply->id);
     if (!by_id) return; /* it was given up */
     struct coordinator_client *client =
@@ -189,8 +189,8 @@ static void hear_of_write(struct coordinator_forwards *forwards, uint64_t node_i
     }
 }
 
-enum status router_coordinator_hear_gatherer(struct router_coordinator *coordinator,
-                                             uint64_t node_id, struct slice frame) {
+enum status router_coordinator_receive_from_proxy(struct router_coordinator *coordinator,
+                                                  uint64_t node_id, struct slice frame) {
     struct arena *arena = &coordinator->router->reply_arena;
     struct decoder in = range_forward_open(frame);
     struct range_forward_message reply;
@@ -199,12 +199,12 @@ enum status router_coordinator_hear_gatherer(struct router_coordinator *coordina
         case RANGE_FORWARD_ACCEPTED:
         case RANGE_FORWARD_UNSHARED:
         case RANGE_FORWARD_FULL:
-            router_offers_hear(&coordinator->forwards.offers, node_id, &reply);
+            router_offers_receive(&coordinator->forwards.offers, node_id, &reply);
             break;
         case RANGE_FORWARD_DECIDED:
         case RANGE_FORWARD_RETURNED:
         case RANGE_FORWARD_UNKNOWN:
-            hear_of_write(&coordinator->forwards, node_id, &reply);
+            receive_outcome(&coordinator->forwards, node_id, &reply);
             break;
         case RANGE_FORWARD_OFFER:
         case RANGE_FORWARD_WRITE:
@@ -214,7 +214,7 @@ enum status router_coordinator_hear_gatherer(struct router_coordinator *coordina
     return in.failed ? STATUS_CORRUPTION : STATUS_OK;
 }
 
-/* Nothing records that a presumed guard has failed, and it may hold again for the gatherer. */
+/* Nothing records that a presumed guard has failed, and it may hold again for the proxy. */
 static bool may_be_overturned(const struct coordinator_client *client,
                               const struct txn_outcome *outcome) {
     if (!client->forward.was_given_up) return false;
@@ -226,14 +226,14 @@ struct router_reply coordinator_forward_end(struct coordinator_client *client,
                                             const struct router_reply *reply,
                                             struct txn_outcome *storage) {
     const struct router_call *call = client->call;
-    struct router_reply told = *reply;
+    struct router_reply reported = *reply;
     if (client->forward.choice == FORWARD_NEW || client->forward.choice == FORWARD_UNFIT)
-        return told;
+        return reported;
     const bool is_own = client->forward.choice == FORWARD_KEPT && reply->code == ROUTER_OK;
     router_offers_leave(&client->coordinator->forwards.offers,
                         is_own ? call->router->now_us - call->begun_us : 0);
     detach(client);
-    if (reply->code != ROUTER_OK) return told;
+    if (reply->code != ROUTER_OK) return reported;
     if (may_be_overturned(client, reply->outcome))
         return (struct router_reply){
             .code = ROUTER_UNKNOWN,
@@ -243,7 +243,7 @@ struct router_reply coordinator_forward_end(struct coordinator_client *client,
     if (call->has_drawn_id) { /* its client has sent it once */
         *storage = *reply->outcome;
         storage->replayed = false;
-        told.outcome = storage;
+        reported.outcome = storage;
     }
-    return told;
+    return reported;
 }

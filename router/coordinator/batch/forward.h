@@ -1,10 +1,10 @@
-/* Writes that this router forwards to a gatherer (gather.c), which offer.h has chosen.
+/* Writes that this router forwards to a batching proxy (proxy.c), which offer.h has chosen.
  *
  * Invariants:
  * 1. Only a write's first attempt is forwarded, after its admission. It keeps its permits here.
- * 2. It has a request id, whose outcome the gatherer records. So this router may repeat it.
- * 3. It is `uncertain` from then on, unless it was never sent or the gatherer has returned it.
- * 4. Only outcomes come from the gatherer. Every failure that a client hears is this router's own.
+ * 2. It has a request id, whose outcome the proxy records. So this router may repeat it.
+ * 3. It is `uncertain` from then on, unless it was never sent or the proxy has returned it.
+ * 4. Only outcomes come from the proxy. Every failure that a client receives is this router's own.
  *
  * Private to router/coordinator/. */
 #ifndef FLOTILLA_ROUTER_COORDINATOR_FORWARD_H
@@ -26,14 +26,14 @@ struct coordinator_forward {
     /* It is made once, before the first attempt. */
     enum {
         FORWARD_NEW,
-        FORWARD_UNFIT, /* it can join no group; with the two below it counts in the load */
+        FORWARD_UNFIT, /* it can join no batch; with the two below it counts in the load */
         FORWARD_KEPT,
         FORWARD_CHOSEN,
     } choice;
-    bool was_given_up; /* the gatherer may still make it */
+    bool was_given_up; /* the proxy may still make it */
     struct list_node link;
     struct idmap_node by_id;
-    struct router_alarm alarm; /* the patience with the gatherer */
+    struct router_alarm alarm; /* when the proxy counts as silent */
     uint64_t node_id, sent_us;
 };
 
@@ -41,7 +41,7 @@ void coordinator_forwards_init(struct coordinator_forwards *forwards, struct rou
 void coordinator_forwards_done(struct coordinator_forwards *forwards); /* no write is left */
 /* Before each attempt. True: the write is forwarded, and is answered or becomes ready again. */
 bool coordinator_forward(struct coordinator_client *client, const struct txn_command *command);
-/* The call is over. Returns what its client hears, which may point to `storage`. */
+/* The call is over. Returns what its client receives, which may point to `storage`. */
 struct router_reply coordinator_forward_end(struct coordinator_client *client,
                                             const struct router_reply *reply,
                                             struct txn_outcome *storage);

@@ -7,9 +7,9 @@
 #define TRIP_ALLOWED_US_MIN 10000U
 #define SMOOTHING 8U
 #define PERIOD_WRITES 128U
-/* A router with more than this part of a gatherer's capacity forms its own groups. */
+/* A router with more than this part of a proxy's capacity forms its own batches. */
 #define THIN_DIVISOR 2U
-/* Writes that scatter over more ranges would hardly share one in any group (width.h). */
+/* Writes that scatter over more ranges would hardly share one in any batch (width.h). */
 #define RANGES_MAX (RANGE_FORWARD_BITS / 2)
 
 static uint64_t smooth(uint64_t mean, uint64_t sample) {
@@ -25,7 +25,7 @@ static struct range_forward_load load_of(const struct router_offers *offers) {
     return load;
 }
 
-/* Ranges age by writes and not by time, or a slow cluster would lose its gatherers. */
+/* Ranges age by writes and not by time, or a slow cluster would lose its proxies. */
 static void age_load(struct router_offers *offers) {
     offers->last.writes = offers->recent.writes;
     if (offers->noted >= PERIOD_WRITES) {
@@ -40,16 +40,16 @@ struct range_forward_load router_offers_kept_load(const struct router_offers *of
     return offers->is_accepted ? (struct range_forward_load){0} : load_of(offers);
 }
 
-uint32_t router_gather_capacity(const struct range_forward_load *load) {
+uint32_t router_proxy_capacity(const struct range_forward_load *load) {
     const uint32_t ranges = range_forward_load_ranges(load);
-    if (ranges > ROUTER_GATHER_DENSE_RANGES_MAX) return ROUTER_GATHER_WRITES_MIN;
-    const uint32_t writes = ROUTER_GATHER_WRITES_PER_RANGE * ranges;
-    return (uint32_t)max_u64(writes, ROUTER_GATHER_WRITES_MIN);
+    if (ranges > ROUTER_PROXY_DENSE_RANGES_MAX) return ROUTER_PROXY_WRITES_MIN;
+    const uint32_t writes = ROUTER_PROXY_WRITES_PER_RANGE * ranges;
+    return (uint32_t)max_u64(writes, ROUTER_PROXY_WRITES_MIN);
 }
 
 static bool is_thin(const struct range_forward_load *load) {
     const uint32_t ranges = range_forward_load_ranges(load);
-    return load->writes > 1 && load->writes <= router_gather_capacity(load) / THIN_DIVISOR &&
+    return load->writes > 1 && load->writes <= router_proxy_capacity(load) / THIN_DIVISOR &&
            ranges > 0 && ranges <= RANGES_MAX;
 }
 
@@ -112,8 +112,8 @@ static void make_offer(struct router_offers *offers) {
     buf_done(&frame);
 }
 
-void router_offers_hear(struct router_offers *offers, uint64_t node_id,
-                        const struct range_forward_message *reply) {
+void router_offers_receive(struct router_offers *offers, uint64_t node_id,
+                           const struct range_forward_message *reply) {
     const uint64_t now_us = offers->router->now_us;
     if (node_id != offers->node_id || offers->offer_id == 0 || reply->id != offers->offer_id)
         return;
@@ -178,7 +178,7 @@ uint64_t router_offers_enter(struct router_offers *offers, const struct router_c
 void router_offers_leave(struct router_offers *offers, uint64_t own_us) {
     ASSERT_CMP(offers->open, >, 0);
     offers->open--;
-    /* A write that has waited for a lock or an election must not excuse a slow gatherer. */
+    /* A write that has waited for a lock or an election must not excuse a slow proxy. */
     if (own_us > 0)
         offers->own_write_us = smooth(offers->own_write_us, min_u64(own_us, ROUTER_SUSPECT_US));
 }

@@ -1,9 +1,9 @@
 /* Whether a router forwards its writes across ranges, and to which node.
  *
- * A router whose groups would be thin offers its load to the nodes in the order of their ids, so
+ * A router whose batches would be thin offers its load to the nodes in the order of their ids, so
  * all routers meet at the same few. It passes over a node that is full, slow, silent, unfit or
  * drained, and stops at its own. It repeats the offer while the load lasts, which also shows that
- * the gatherer lives.
+ * the proxy lives.
  *
  * This saves work and decides nothing. Private to router/coordinator/. */
 #ifndef FLOTILLA_ROUTER_COORDINATOR_OFFER_H
@@ -13,14 +13,14 @@
 #include "router/core/core.h"
 
 #define ROUTER_OFFER_US 100000U /* between two offers */
-/* A gatherer is full with so many writes for each of their ranges, and at least the minimum. Each
- * user's ranges count apart, as its groups do. */
-#define ROUTER_GATHER_WRITES_PER_RANGE 12U
-#define ROUTER_GATHER_WRITES_MIN 192U
-#define ROUTER_GATHER_WRITES_MAX 512U
-/* With more ranges than these, a gatherer sends a part for almost every write. Two or three nodes
+/* A proxy is full with so many writes for each of their ranges, and at least the minimum. Each
+ * user's ranges count apart, as its batches do. */
+#define ROUTER_PROXY_WRITES_PER_RANGE 12U
+#define ROUTER_PROXY_WRITES_MIN 192U
+#define ROUTER_PROXY_WRITES_MAX 512U
+/* With more ranges than these, a proxy sends a part for almost every write. Two or three nodes
  * would then do much of the cluster's work, so each takes only the minimum. */
-#define ROUTER_GATHER_DENSE_RANGES_MAX (ROUTER_GATHER_WRITES_MAX / ROUTER_GATHER_WRITES_PER_RANGE)
+#define ROUTER_PROXY_DENSE_RANGES_MAX (ROUTER_PROXY_WRITES_MAX / ROUTER_PROXY_WRITES_PER_RANGE)
 
 struct router_offers {
     struct router *router;
@@ -48,13 +48,13 @@ void router_offers_init(struct router_offers *offers, struct router *router,
 uint64_t router_offers_enter(struct router_offers *offers, const struct router_call *call);
 /* `own_us`: how long it took, if this router has decided it by itself; else 0. */
 void router_offers_leave(struct router_offers *offers, uint64_t own_us);
-void router_offers_hear(struct router_offers *offers, uint64_t node_id,
-                        const struct range_forward_message *reply);
+void router_offers_receive(struct router_offers *offers, uint64_t node_id,
+                           const struct range_forward_message *reply);
 /* If that node gets the offers, the next one does from now on. */
 void router_offers_pass_over(struct router_offers *offers, uint64_t node_id);
 /* Of the writes that the router does not forward. */
 struct range_forward_load router_offers_kept_load(const struct router_offers *offers);
-/* The writes that fill a gatherer of the load's ranges. */
-uint32_t router_gather_capacity(const struct range_forward_load *load);
+/* The writes that fill a proxy of the load's ranges. */
+uint32_t router_proxy_capacity(const struct range_forward_load *load);
 
 #endif

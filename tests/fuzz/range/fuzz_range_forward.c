@@ -1,6 +1,6 @@
-/* Any bytes as a frame of forwarded writes, for a gatherer and for the router that forwards. */
+/* Any bytes as a frame of forwarded writes, for a proxy and for the router that forwards. */
 #include "base/assert.h"
-#include "router/gather.h"
+#include "router/proxy.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -28,8 +28,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct router_peer peer = {check_replies, keep, keep};
     struct router *router = router_new(&(struct router_config){0}, &io);
     router_set_cluster_version(router, CLUSTER_VERSION_NEWEST);
-    const bool is_taken = router_gather(router, &peer, frame, 1) == STATUS_OK;
-    ASSERT(router_gather_decline(&peer, frame) == STATUS_OK || !is_taken);
+    const bool is_taken = router_proxy_receive(router, &peer, frame, 1) == STATUS_OK;
+    ASSERT(router_proxy_decline(&peer, frame) == STATUS_OK || !is_taken);
     ASSERT(router_replies(router, 1, frame, 1) != STATUS_OK || !is_taken || size == 1);
     router_flush(router, 1);
     router_free(router);

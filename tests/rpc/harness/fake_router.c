@@ -1,6 +1,6 @@
 /* The stand-in for the router. */
 #include "base/assert.h"
-#include "router/gather.h"
+#include "router/proxy.h"
 #include "tests/rpc/harness/fake_range.h"
 
 void router_node_up(struct router *router, uint64_t node_id, uint64_t now_us) {
@@ -40,11 +40,11 @@ uint64_t router_next_us(const struct router *router) {
 }
 
 /* No test of the transport forwards writes, so such a frame closes its stream. */
-enum status router_gather_decline(struct router_peer *peer, struct slice frame) {
+enum status router_proxy_decline(struct router_peer *peer, struct slice frame) {
     return STATUS_CORRUPTION;
 }
 
-enum status router_gather(struct router *router, struct router_peer *peer, struct slice frame,
-                          uint64_t now_us) {
-    return router_gather_decline(peer, frame);
+enum status router_proxy_receive(struct router *router, struct router_peer *peer,
+                                 struct slice frame, uint64_t now_us) {
+    return router_proxy_decline(peer, frame);
 }

@@ -106,7 +106,7 @@ static void receive_requests(const struct message *message) {
     const struct slice frame = slice_from_buf(&message->frame);
     enum status status =
         range_is_forward_frame(frame)
-            ? router_gather(node->router, &stream->peer, frame, read_us(node->cluster))
+            ? router_proxy_receive(node->router, &stream->peer, frame, read_us(node->cluster))
             : range_store_requests(node->store, &stream->session, frame);
     if (status == STATUS_BUSY)
         range_store_refuse_frame(&stream->session, frame, 1000);

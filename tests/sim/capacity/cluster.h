@@ -13,7 +13,7 @@
 #include "base/prng.h"
 #include "placement/oracle/timestamps.h"
 #include "range/orphans.h"
-#include "router/gather.h"
+#include "router/proxy.h"
 #include "tests/sim/machines/processor.h"
 
 #define CAPACITY_SECOND_US UINT64_C(1000000)

@@ -1,6 +1,6 @@
 #include "tests/sim/machines/gatherer.h"
 
-#include "router/gather.h"
+#include "router/proxy.h"
 
 /* The stream from one process of a router to one node. */
 struct sim_peer {
@@ -76,7 +76,7 @@ void sim_gatherer_receive(struct sim_router *router, const struct sim_message *m
     if (message->kind == SIM_FORWARDS) {
         struct router_peer *peer = &peer_of(router, message)->base;
         retain(peer);
-        status = router_gather(router->router, peer, frame, host_us);
+        status = router_proxy_receive(router->router, peer, frame, host_us);
         release(peer);
     } else {
         status = router_replies(router->router, message->body->number, frame, host_us);

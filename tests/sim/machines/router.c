@@ -2,7 +2,7 @@
  * placement. Clients (clients.c) live in the same process. */
 #include "range/node/node.h"
 #include "router/core/state.h"
-#include "router/gather.h"
+#include "router/proxy.h"
 #include "router/time_of_day.h"
 #include "tests/sim/machines/gatherer.h"
 #include "tests/sim/world.h"

@@ -3,8 +3,8 @@
 #include <stdio.h>
 
 #include "router/coordinator/batch/offer.h"
-#include "router/gather.h"
 #include "router/metrics.h"
+#include "router/proxy.h"
 #include "tests/range/harness/router_fake.h"
 
 #define WRITES 12U
@@ -20,8 +20,8 @@ struct way {
 static struct fake fake;
 static struct router_io to_ranges;
 static struct way out, back;
-static uint64_t gatherer_node;
-static struct answer answers[ROUTER_GATHER_WRITES_MIN];
+static uint64_t proxy_node;
+static struct answer answers[ROUTER_PROXY_WRITES_MIN];
 static struct txn_guard *guard; /* of every write; NULL: none */
 static uint32_t submitted;
 static bool has_company = true;
@@ -51,7 +51,7 @@ static enum status send_frame(void *ctx, uint64_t node_id, struct slice frame) {
         expect_prewrites_of_caller(frame);
         return to_ranges.send(ctx, node_id, frame);
     }
-    gatherer_node = node_id;
+    proxy_node = node_id;
     encode_bytes(&out.frames, frame);
     return STATUS_OK;
 }
@@ -76,8 +76,9 @@ static enum range_forward_kind offer(uint32_t other, uint32_t writes, const char
         range_forward_load_note(&message.load, slice_from_text(user), range_id);
     range_forward_encode(&frame, &message);
     others[other] = (struct router_peer){note_verdict, keep, keep};
-    cr_assert_eq(router_gather(fake.router, &others[other], slice_from_buf(&frame), fake.now_us),
-                 STATUS_OK);
+    cr_assert_eq(
+        router_proxy_receive(fake.router, &others[other], slice_from_buf(&frame), fake.now_us),
+        STATUS_OK);
     router_flush(fake.router, fake.now_us);
     buf_done(&frame);
     return verdict;
@@ -87,8 +88,8 @@ static void carry(struct way *way) {
     if (way->is_blocked || way->frames.len == 0) return;
     for (struct decoder in = decoder_make(slice_from_buf(&way->frames)); decoder_left(&in) > 0;) {
         const struct slice frame = decode_bytes(&in);
-        cr_assert_eq(way == &out ? router_gather(fake.router, &source, frame, fake.now_us)
-                                 : router_replies(fake.router, gatherer_node, frame, fake.now_us),
+        cr_assert_eq(way == &out ? router_proxy_receive(fake.router, &source, frame, fake.now_us)
+                                 : router_replies(fake.router, proxy_node, frame, fake.now_us),
                      STATUS_OK);
     }
     buf_clear(&way->frames);
@@ -187,7 +188,7 @@ Test(router_forward, concurrent_writes_share_one_group_and_a_lone_one_takes_no_h
 Test(router_forward, unfit_and_drained_nodes_are_passed_over_also_amid_a_load) {
     struct range_unfit_nodes unfit = {0};
     start_forwarding();
-    const uint64_t first = gatherer_node;
+    const uint64_t first = proxy_node;
     unfit.node_ids[unfit.count++] = first;
     unfit.drained_ids[unfit.drained_count++] = first + 1;
     router_set_unfit_nodes(fake.router, &unfit);
@@ -198,26 +199,26 @@ Test(router_forward, unfit_and_drained_nodes_are_passed_over_also_amid_a_load) {
         submit(WRITES, false);
         run(ROUTER_OFFER_US / 4);
     }
-    cr_assert_eq(gatherer_node, first + 2, "%lu after %lu", gatherer_node, first);
+    cr_assert_eq(proxy_node, first + 2, "%lu after %lu", proxy_node, first);
     cr_assert_eq(GROWTH(forwards), WRITES);
     expect_each_once();
 }
 
 Test(router_forward, load_is_offered_if_two_of_its_size_fit_one_node) {
     start(CLUSTER_VERSION_NEWEST);
-    submit(ROUTER_GATHER_WRITES_MIN / 2 + 1, false);
+    submit(ROUTER_PROXY_WRITES_MIN / 2 + 1, false);
     run(FAKE_SECOND);
-    cr_assert_eq(gatherer_node, 0);
-    submit(ROUTER_GATHER_WRITES_MIN / 2, false);
+    cr_assert_eq(proxy_node, 0);
+    submit(ROUTER_PROXY_WRITES_MIN / 2, false);
     run(FAKE_SECOND);
-    cr_assert_neq(gatherer_node, 0);
+    cr_assert_neq(proxy_node, 0);
     expect_each_once();
 }
 
 Test(router_forward, nothing_is_offered_before_the_cluster_version) {
     start(8);
     make_offer();
-    cr_assert_eq(gatherer_node, 0);
+    cr_assert_eq(proxy_node, 0);
 }
 
 static void lose_outcomes(bool has_private_id) {
@@ -266,7 +267,7 @@ Test(router_forward, slow_ranges_cause_no_repeat) {
     cr_assert(GROWTH(gathered) == WRITES && GROWTH(forwards_lost) == 0);
 }
 
-Test(router_forward, slow_gatherer_gets_no_writes) {
+Test(router_forward, slow_proxy_gets_no_writes) {
     start(CLUSTER_VERSION_NEWEST);
     out.is_blocked = true;
     make_offer();
@@ -302,10 +303,10 @@ Test(router_forward, unrecorded_refusal_is_told_only_if_no_copy_is_left) {
     expect_answers(ROUTER_UNKNOWN);
 }
 
-Test(router_forward, gatherer_takes_shared_loads_up_to_its_capacity) {
+Test(router_forward, proxy_takes_shared_loads_up_to_its_capacity) {
     start(CLUSTER_VERSION_NEWEST);
     has_company = false;
-    const uint32_t half = ROUTER_GATHER_WRITES_MIN / 2;
+    const uint32_t half = ROUTER_PROXY_WRITES_MIN / 2;
     cr_assert_eq(offer(0, half, "ada"), RANGE_FORWARD_UNSHARED);
     cr_assert_eq(offer(1, half, "bea"), RANGE_FORWARD_UNSHARED);
     cr_assert_eq(offer(2, half, "ada"), RANGE_FORWARD_ACCEPTED);
@@ -317,15 +318,15 @@ Test(router_forward, gatherer_takes_shared_loads_up_to_its_capacity) {
     cr_assert_eq(offer(3, half, "ada"), RANGE_FORWARD_UNSHARED);
 }
 
-Test(router_forward, gatherer_of_many_ranges_is_full_with_the_fewest_writes) {
+Test(router_forward, proxy_of_many_ranges_is_full_with_the_fewest_writes) {
     start(CLUSTER_VERSION_NEWEST);
     has_company = false;
-    const uint32_t half = ROUTER_GATHER_WRITES_MIN / 2;
-    offered_ranges = ROUTER_GATHER_DENSE_RANGES_MAX;
+    const uint32_t half = ROUTER_PROXY_WRITES_MIN / 2;
+    offered_ranges = ROUTER_PROXY_DENSE_RANGES_MAX;
     cr_assert_eq(offer(0, half, "ada"), RANGE_FORWARD_UNSHARED);
     for (uint32_t other = 1; other <= 3; other++)
         cr_assert_eq(offer(other, half, "ada"), RANGE_FORWARD_ACCEPTED);
-    offered_ranges = ROUTER_GATHER_DENSE_RANGES_MAX + 4; /* some may share a bit */
+    offered_ranges = ROUTER_PROXY_DENSE_RANGES_MAX + 4; /* some may share a bit */
     ;
     cr_assert_eq(offer(3, half, "ada"), RANGE_FORWARD_FULL);
     cr_assert_eq(offer(2, half, "ada"), RANGE_FORWARD_ACCEPTED);

@@ -18,7 +18,7 @@ CALLS = 6
 LONG_S = 120
 
 
-class Gathering(unittest.TestCase):
+class BatchingProxy(unittest.TestCase):
     def setUp(self) -> None:
         c = self.c = Cluster(nodes=5, split_keys=b",".join(KEYS[1:]).decode(), secure=True, loops=1)
         for process in (*c.nodes, c.router):
@@ -53,13 +53,13 @@ class Gathering(unittest.TestCase):
         for _ in range(10):
             self.write()
 
-    def write_until_gathered(self, *nodes: cluster.Process) -> None:
-        gathered = Growth("router_gathered_total", *nodes)
+    def write_until_proxied(self, *nodes: cluster.Process) -> None:
+        proxied = Growth("router_gathered_total", *nodes)
 
-        def has_gathered() -> bool:
+        def has_proxied() -> bool:
             self.warm_up()
-            return bool(gathered.so_far())
-        wait_until("a node gathers writes", has_gathered, LONG_S)
+            return bool(proxied.so_far())
+        wait_until("a node batches forwarded writes", has_proxied, LONG_S)
 
     def freeze_amid_writes(self, node: cluster.Process) -> None:
         lost = Growth("router_forwards_lost_total", *self.servers)
@@ -72,13 +72,13 @@ class Gathering(unittest.TestCase):
             return bool(lost.so_far())
         wait_until("a server repeats what it had forwarded", has_repeated, LONG_S)
 
-    def test_writes_outlive_their_gatherer(self) -> None:
+    def test_writes_outlive_their_proxy(self) -> None:
         first, *others = self.nodes
-        self.write_until_gathered(first)
+        self.write_until_proxied(first)
         self.freeze_amid_writes(first)
         self.warm_up()
         first.kill()
-        self.write_until_gathered(*others)
+        self.write_until_proxied(*others)
         for key in KEYS:
             row = self.stubs[0].Get(self.kv.GetRequest(key=key), timeout=LONG_S)
             self.assertEqual(int(row.value), self.sent)

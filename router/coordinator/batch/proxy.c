@@ -1,39 +1,40 @@
-/* The gatherer: it takes the writes of other routers, its *guests*, into its own groups.
+/* The batching proxy: it takes the forwarded writes of other routers into its own batches.
  *
  * Invariants:
- * 1. A guest goes straight into its lane, as its user's write. Its own router has admitted it.
- * 2. A guest is never forwarded again. One that would sleep or go alone is returned to its router,
- *    which knows the client. Only the *scout* stays (router_coordinator_returns).
- * 3. A guest is returned only while it is not `uncertain`.
- * 4. Sources and guests are bounded. */
-#include "router/gather.h"
+ * 1. A forwarded write goes straight into its batch queue, as its user's write. Its own router has
+ *    admitted it.
+ * 2. It is never forwarded again. One that would be parked or commit unbatched is returned to its
+ *    router, which knows the client. Only the *probe* stays (router_coordinator_returns).
+ * 3. It is returned only while it is not `uncertain`.
+ * 4. Sources and their writes are bounded. */
+#include "router/proxy.h"
 
 #include "base/numbers.h"
 #include "router/coordinator/batch/group.h"
 #include "router/metrics.h"
 
-#define SOURCES_MAX (ROUTER_GATHER_WRITES_MAX / 2)
-#define GUESTS_MAX (2 * ROUTER_GATHER_WRITES_MAX)
+#define SOURCES_MAX (ROUTER_PROXY_WRITES_MAX / 2)
+#define OPEN_WRITES_MAX (2 * ROUTER_PROXY_WRITES_MAX)
 #define OFFER_LIFE_US (5 * ROUTER_OFFER_US)
 /* A source that was accepted stays until the capacity is exceeded by this part. */
 #define SLACK_DIVISOR 4U
 
-/* A router that has made an offer. It lives as long as that offer, or its guests. */
+/* A router that has made an offer. It lives as long as that offer, or its writes. */
 struct source {
     struct list_node in_sources, in_unflushed;
     struct router_coordinator *coordinator;
     struct router_peer *peer;       /* counted */
-    struct range_forward_load load; /* zeros: its offer has lapsed, or found no room */
+    struct range_forward_load load; /* zeros: its offer has lapsed, or found no capacity */
     bool is_accepted;
-    uint32_t guests;
+    uint32_t open_writes;
     struct router_alarm alarm;
     struct buf replies;
 };
 
-struct guest {
+struct forwarded_write {
     struct source *source;
     uint64_t id;
-    bool is_scout;
+    bool is_probe;
 };
 
 /* ---- sources ---- */
@@ -43,8 +44,8 @@ static struct source *source_at(struct list_node *link) {
 }
 
 static void free_source(struct source *source) {
-    ASSERT_CMP(source->guests, ==, 0);
-    source->coordinator->gatherer.source_count--;
+    ASSERT_CMP(source->open_writes, ==, 0);
+    source->coordinator->proxy.source_count--;
     router_timer_clear(source->coordinator->router, &source->alarm.timer);
     list_remove(&source->in_sources);
     list_remove(&source->in_unflushed);
@@ -62,7 +63,7 @@ static void on_lapse(struct router_alarm *alarm) {
     struct source *source = CONTAINER_OF(alarm, struct source, alarm);
     source->load = (struct range_forward_load){0};
     source->is_accepted = false;
-    if (source->guests > 0 || source->replies.len > 0)
+    if (source->open_writes > 0 || source->replies.len > 0)
         keep_source(source);
     else
         free_source(source);
@@ -70,41 +71,41 @@ static void on_lapse(struct router_alarm *alarm) {
 
 /* NULL: there are too many. */
 static struct source *source_for(struct router_coordinator *coordinator, struct router_peer *peer) {
-    struct coordinator_gatherer *gatherer = &coordinator->gatherer;
-    LIST_FOR_EACH (link, &gatherer->sources)
+    struct coordinator_proxy *proxy = &coordinator->proxy;
+    LIST_FOR_EACH (link, &proxy->sources)
         if (source_at(link)->peer == peer) return source_at(link);
-    if (gatherer->source_count == SOURCES_MAX) return NULL;
+    if (proxy->source_count == SOURCES_MAX) return NULL;
     struct source *source = MEMORY_NEW(struct source);
     *source = (struct source){.coordinator = coordinator, .peer = peer, .alarm.fire = on_lapse};
     peer->retain(peer);
     list_init(&source->in_unflushed);
-    list_push_back(&gatherer->sources, &source->in_sources);
-    gatherer->source_count++;
+    list_push_back(&proxy->sources, &source->in_sources);
+    proxy->source_count++;
     keep_source(source);
     return source;
 }
 
 static void reply_to(struct source *source, const struct range_forward_message *reply) {
     if (source->replies.len == 0)
-        list_push_back(&source->coordinator->gatherer.unflushed, &source->in_unflushed);
+        list_push_back(&source->coordinator->proxy.unflushed, &source->in_unflushed);
     range_forward_encode(&source->replies, reply);
 }
 
 void router_coordinator_answer_sources(struct router_coordinator *coordinator) {
-    for (struct list_node *link; (link = list_pop_front(&coordinator->gatherer.unflushed));) {
+    for (struct list_node *link; (link = list_pop_front(&coordinator->proxy.unflushed));) {
         struct source *source = CONTAINER_OF(link, struct source, in_unflushed);
         source->peer->send(source->peer, slice_from_buf(&source->replies));
         buf_clear(&source->replies);
     }
 }
 
-void coordinator_gatherer_init(struct coordinator_gatherer *gatherer) {
-    list_init(&gatherer->sources);
-    list_init(&gatherer->unflushed);
+void coordinator_proxy_init(struct coordinator_proxy *proxy) {
+    list_init(&proxy->sources);
+    list_init(&proxy->unflushed);
 }
 
-void coordinator_gatherer_done(struct coordinator_gatherer *gatherer) {
-    LIST_FOR_EACH_SAFE (link, &gatherer->sources)
+void coordinator_proxy_done(struct coordinator_proxy *proxy) {
+    LIST_FOR_EACH_SAFE (link, &proxy->sources)
         free_source(source_at(link));
 }
 
@@ -123,7 +124,7 @@ static void add_if_shared(struct range_forward_load *sum, const struct range_for
     range_forward_load_unite(sum, other);
 }
 
-/* The capacity counts open writes. Those pile up at a gatherer that lacks CPU, so it then sends
+/* The capacity counts open writes. Those pile up at a proxy that lacks CPU, so it then sends
  * sources on to the next node. */
 static enum range_forward_kind judge_offer(const struct source *source) {
     const struct router_coordinator *coordinator = source->coordinator;
@@ -131,19 +132,19 @@ static enum range_forward_kind judge_offer(const struct source *source) {
     struct range_forward_load shared = source->load;
     uint64_t writes = (uint64_t)own.writes + source->load.writes;
     add_if_shared(&shared, &source->load, &own);
-    LIST_FOR_EACH (link, &coordinator->gatherer.sources) {
+    LIST_FOR_EACH (link, &coordinator->proxy.sources) {
         const struct source *other = source_at(link);
         if (other == source) continue;
         add_if_shared(&shared, &source->load, &other->load);
         if (other->is_accepted) writes += other->load.writes;
     }
-    uint32_t capacity = router_gather_capacity(&shared);
+    uint32_t capacity = router_proxy_capacity(&shared);
     if (source->is_accepted) capacity += capacity / SLACK_DIVISOR;
     if (writes > capacity) return RANGE_FORWARD_FULL;
     uint32_t lone_max = coordinator->router->config.lone_writes_max;
     if (lone_max == 0) lone_max = ROUTER_LONE_WRITES_MAX_DEFAULT;
-    const bool makes_groups = shared.writes > source->load.writes && shared.writes > lone_max;
-    return makes_groups ? RANGE_FORWARD_ACCEPTED : RANGE_FORWARD_UNSHARED;
+    const bool makes_batches = shared.writes > source->load.writes && shared.writes > lone_max;
+    return makes_batches ? RANGE_FORWARD_ACCEPTED : RANGE_FORWARD_UNSHARED;
 }
 
 static void take_offer(struct source *source, const struct range_forward_message *offer) {
@@ -157,50 +158,50 @@ static void take_offer(struct source *source, const struct range_forward_message
     reply_to(source, &reply);
 }
 
-/* ---- guests ---- */
+/* ---- forwarded writes ---- */
 
-static void on_guest_end(void *ctx, const struct router_reply *reply) {
-    struct guest *guest = ctx;
-    struct coordinator_gatherer *gatherer = &guest->source->coordinator->gatherer;
-    struct range_forward_message told = {.kind = RANGE_FORWARD_RETURNED, .id = guest->id};
+static void on_write_end(void *ctx, const struct router_reply *reply) {
+    struct forwarded_write *forwarded = ctx;
+    struct coordinator_proxy *proxy = &forwarded->source->coordinator->proxy;
+    struct range_forward_message reported = {.kind = RANGE_FORWARD_RETURNED, .id = forwarded->id};
     if (reply->code == ROUTER_OK) {
-        told.kind = RANGE_FORWARD_DECIDED;
-        told.outcome = *reply->outcome;
+        reported.kind = RANGE_FORWARD_DECIDED;
+        reported.outcome = *reply->outcome;
         metric_add(&metric_router_gathered_total, 1);
     } else if (reply->code == ROUTER_UNKNOWN) {
-        told.kind = RANGE_FORWARD_UNKNOWN;
+        reported.kind = RANGE_FORWARD_UNKNOWN;
     }
-    reply_to(guest->source, &told);
-    if (guest->is_scout) gatherer->has_scout = false;
-    guest->source->guests--;
-    gatherer->guests--;
-    memory_free(guest);
+    reply_to(forwarded->source, &reported);
+    if (forwarded->is_probe) proxy->has_probe = false;
+    forwarded->source->open_writes--;
+    proxy->open_writes--;
+    memory_free(forwarded);
 }
 
-static void return_guest(struct router_call *call) {
-    router_call_abandon(call, SLICE_LITERAL("no group has taken the write"));
+static void return_write(struct router_call *call) {
+    router_call_abandon(call, SLICE_LITERAL("no batch has taken the write"));
 }
 
-static void begin_guest(struct source *source, const struct range_forward_message *write,
+static void begin_write(struct source *source, const struct range_forward_message *write,
                         const struct txn_command *command) {
     struct router_coordinator *coordinator = source->coordinator;
     const struct router_request request = {.op = ROUTER_WRITE,
                                            .user = write->user,
                                            .deadline_us = write->deadline_us,
                                            .command = command};
-    struct guest *guest = MEMORY_NEW(struct guest);
-    *guest = (struct guest){.source = source, .id = write->id};
-    source->guests++;
-    coordinator->gatherer.guests++;
+    struct forwarded_write *forwarded = MEMORY_NEW(struct forwarded_write);
+    *forwarded = (struct forwarded_write){.source = source, .id = write->id};
+    source->open_writes++;
+    coordinator->proxy.open_writes++;
     struct router_call *call =
-        router_call_start(coordinator->router, &request, CALL_CLIENT, 0, on_guest_end, guest);
+        router_call_start(coordinator->router, &request, CALL_CLIENT, 0, on_write_end, forwarded);
     if (!call) return;
     call->age = write->age;
     struct coordinator_client *client = coordinator_client(coordinator, call);
     client->forward.choice = FORWARD_UNFIT;
     coordinator_write_enter(client, WRITE_QUEUED);
     if (!router_lane_enter_crowd(&coordinator->lanes, &client->member.place, call, command))
-        return_guest(call);
+        return_write(call);
 }
 
 /* False: no router sends such a write. */
@@ -211,38 +212,38 @@ static bool take_write(struct source *source, const struct range_forward_message
     if (txn_command_decode(write->command, arena, &command) != STATUS_OK || command.part ||
         command.commit_ts != 0 || command.unbounded || command.request_id.len == 0)
         return false;
-    if (coordinator->gatherer.guests < GUESTS_MAX &&
+    if (coordinator->proxy.open_writes < OPEN_WRITES_MAX &&
         write->deadline_us > coordinator->router->now_us)
-        begin_guest(source, write, &command);
+        begin_write(source, write, &command);
     else
         reply_to(source,
                  &(struct range_forward_message){.kind = RANGE_FORWARD_RETURNED, .id = write->id});
     return true;
 }
 
-/* Only lone writes find a range's leader or its new bounds, and a gatherer may have none of its
- * own. So one guest at a time goes alone here. */
+/* Only unbatched writes find a range's leader or its new bounds, and a proxy may have none of its
+ * own. So one forwarded write at a time commits unbatched here, as a probe. */
 bool router_coordinator_returns(struct router_call *call) {
     const struct coordinator_client *client = coordinator_client_of(call);
-    if (!client || client->done != on_guest_end) return false;
-    struct guest *guest = client->ctx;
-    struct coordinator_gatherer *gatherer = &client->coordinator->gatherer;
+    if (!client || client->done != on_write_end) return false;
+    struct forwarded_write *forwarded = client->ctx;
+    struct coordinator_proxy *proxy = &client->coordinator->proxy;
     const enum router_alone_cause cause = client->member.cause;
-    if (!gatherer->has_scout && (cause == ROUTER_ALONE_TROUBLE || cause == ROUTER_ALONE_QUIET))
-        gatherer->has_scout = guest->is_scout = true;
-    if (guest->is_scout) return false;
-    return_guest(call);
+    if (!proxy->has_probe && (cause == ROUTER_ALONE_TROUBLE || cause == ROUTER_ALONE_QUIET))
+        proxy->has_probe = forwarded->is_probe = true;
+    if (forwarded->is_probe) return false;
+    return_write(call);
     return true;
 }
 
 /* ---- frames ---- */
 
-enum status router_coordinator_gather(struct router_coordinator *coordinator,
-                                      struct router_peer *peer, struct slice frame) {
+enum status router_coordinator_proxy_receive(struct router_coordinator *coordinator,
+                                             struct router_peer *peer, struct slice frame) {
     struct router *router = coordinator->router;
     struct source *source =
         router_has(router, FEATURE_GATHERED_WRITES) ? source_for(coordinator, peer) : NULL;
-    if (!source) return router_gather_decline(peer, frame);
+    if (!source) return router_proxy_decline(peer, frame);
     struct arena *arena = &router->reply_arena;
     struct decoder in = range_forward_open(frame);
     struct range_forward_message request;
@@ -255,7 +256,7 @@ enum status router_coordinator_gather(struct router_coordinator *coordinator,
     return in.failed ? STATUS_CORRUPTION : STATUS_OK;
 }
 
-enum status router_gather_decline(struct router_peer *peer, struct slice frame) {
+enum status router_proxy_decline(struct router_peer *peer, struct slice frame) {
     struct arena arena = {0};
     struct buf replies = {0};
     struct decoder in = range_forward_open(frame);
