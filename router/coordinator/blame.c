@@ -42,9 +42,8 @@ static const struct route *among_own_ranges(const struct router_call *call) {
 /* Of the writes that take turns at a key, only the first meets the lock. */
 static const struct router_call *first_in_line(const struct router_call *call) {
     const struct coordinator_client *client = coordinator_client_of(call);
-    if (!client || !client->key_wait.waiter.queue) return call;
-    struct txn_waiter *first = txn_wait_holder(client->key_wait.waiter.queue);
-    return CONTAINER_OF(first, struct coordinator_client, key_wait.waiter)->call;
+    const struct coordinator_client *head = client ? coordinator_key_head(client) : NULL;
+    return head ? head->call : call;
 }
 
 static const struct route *behind_lock(const struct router_call *call) {

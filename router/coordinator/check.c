@@ -19,11 +19,13 @@ static bool will_flush(const struct router_lane_place *place) {
     return place->waits && (!list_empty(&place->lane->in_due) || is_set(&place->lane->alarm.timer));
 }
 
-/* A write that is too late for another attempt is parked until its deadline on purpose. */
+/* A write that is too late for another attempt is parked until its deadline on purpose. One that
+ * has been woken may back off again, for the late answer to an attempt that it had given up. */
 static bool will_be_unparked(const struct coordinator_client *client) {
     const struct router_part *part = router_call_part(client->call);
-    return part->state != PART_PAUSED || part->timer.node.key < client->call->deadline.node.key ||
-           coordinator_sleep_is_due(client) || router_part_is_late_after_lock(part, 0);
+    if (part->state != PART_PAUSED || coordinator_sleep_is_asleep(&client->sleep)) return true;
+    return router_part_is_late_after_lock(part, 0) ||
+           (part->uncertain && part->timer.node.key < client->call->deadline.node.key);
 }
 
 /* Invariant 1. */

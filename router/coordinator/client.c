@@ -68,15 +68,8 @@ bool router_coordinator_sleeps(const struct router_call *call) {
     return client && falls_asleep(client);
 }
 
-/* Others wait for the write, so its back-off ends. */
-void coordinator_client_wake(struct router_key_wait *wait) {
-    struct router_part *part =
-        router_call_part(CONTAINER_OF(wait, struct coordinator_client, key_wait)->call);
-    if (part->state == PART_PAUSED) router_part_pause(part, 0);
-}
-
 void coordinator_client_stop_waiting(struct coordinator_client *client) {
-    router_key_wait_leave(&client->coordinator->key_waits, &client->key_wait);
+    coordinator_key_leave(client);
     coordinator_claims_leave(client);
     sleep_place_leave(&client->sleep.for_lock);
     coordinator_retry_leave(client);
@@ -117,7 +110,7 @@ void coordinator_client_abandon(struct router_transaction *transaction) {
 static struct router_call *dismiss(struct coordinator_client *client) {
     detach(client);
     coordinator_write_enter(client, WRITE_ROUTING);
-    router_key_wait_leave(&client->coordinator->key_waits, &client->key_wait);
+    coordinator_key_leave(client);
     return client->call;
 }
 

@@ -9,9 +9,6 @@
 #include "txn/expiry.h"
 #include "txn/locks/fence.h"
 
-/* A queued write is woken when its turn has come; it looks by itself only so often. */
-#define LOOK_AGAIN_US 1000000u
-
 static void port_submit(void *ctx, const struct router_request *request, router_done_fn *done,
                         void *done_ctx) {
     router_coordinator_submit(ctx, request, done, done_ctx);
@@ -25,14 +22,13 @@ struct router_coordinator *router_coordinator_new(struct router *router) {
     struct router_coordinator *coordinator = MEMORY_NEW(struct router_coordinator);
     coordinator->router = router;
     router->blame = coordinator_blame;
-    coordinator->key_waits.wake = coordinator_client_wake;
     coordinator->sleep_lines.recover = coordinator_recover;
     coordinator->stall_us = ROUTER_STALL_ATTEMPT_TIMEOUTS * router->config.attempt_timeout_us;
     coordinator->linger_alarm.fire = coordinator_linger_alarm;
     list_init(&coordinator->lingering);
     list_init(&coordinator->handed_over);
     coordinator->shortcuts.port = (struct router_port){coordinator, port_submit, port_now_us};
-    router_lanes_init(&coordinator->lanes, router, &coordinator->key_waits.table);
+    router_lanes_init(&coordinator->lanes, router, &coordinator->sleep_lines);
     coordinator_forwards_init(&coordinator->forwards, router);
     coordinator_proxy_init(&coordinator->proxy);
     return coordinator;
@@ -43,7 +39,6 @@ void router_coordinator_free(struct router_coordinator *coordinator) {
     bytesmap_done(&coordinator->transactions);
     idmap_done(&coordinator->heartbeats);
     bytesmap_done(&coordinator->shortcuts.reads);
-    txn_wait_table_done(&coordinator->key_waits.table);
     coordinator_sleep_lines_done(&coordinator->sleep_lines);
     router_lanes_done(&coordinator->lanes);
     coordinator_forwards_done(&coordinator->forwards);
@@ -56,7 +51,7 @@ void router_coordinator_stop_handing_over(struct router_coordinator *coordinator
 }
 
 bool router_coordinator_idle(const struct router_coordinator *coordinator) {
-    return coordinator->transactions.count == 0 && coordinator->key_waits.table.queues.count == 0 &&
+    return coordinator->transactions.count == 0 && coordinator->sleep_lines.for_keys.count == 0 &&
            coordinator->lanes.waiting == 0;
 }
 
@@ -206,7 +201,7 @@ static bool waits_in_lane(struct coordinator_client *client, const struct txn_co
     client->member.cause = enter_lane(client, command);
     if (client->member.cause != ROUTER_ALONE_NO_CAUSE) return false;
     coordinator_write_enter(client, WRITE_QUEUED);
-    router_key_wait_leave(&client->coordinator->key_waits, &client->key_wait);
+    coordinator_key_leave(client);
     return true;
 }
 
@@ -231,14 +226,12 @@ bool router_coordinator_hold(struct router_coordinator *coordinator, struct rout
 static void await_turn(struct coordinator_client *client) {
     coordinator_member_leave(client);
     coordinator_retry_leave(client);
-    router_admit_rest(client->call);
-    router_part_pause(router_call_part(client->call), LOOK_AGAIN_US);
+    coordinator_key_await_turn(client);
 }
 
 static void begin_attempt(struct coordinator_client *client, const struct txn_command *command) {
     if (coordinator_forward(client, command) || waits_in_lane(client, command)) return;
-    if (router_key_wait_take_turn(&client->coordinator->key_waits, &client->key_wait,
-                                  client->call->age, command))
+    if (coordinator_key_take_turn(client))
         begin_transaction(client);
     else
         await_turn(client);
@@ -246,7 +239,7 @@ static void begin_attempt(struct coordinator_client *client, const struct txn_co
 
 /* A sequence is admitted as a whole, or its second group would meet the locks of its first. */
 static bool has_turn(const struct coordinator_client *client) {
-    return txn_waiter_holds(&client->key_wait.waiter) ||
+    return coordinator_key_head(client) == client ||
            (client->member.sequence != 0 &&
             router_lanes_gather_sequence(&client->coordinator->lanes, client->call,
                                          client->member.sequence));

@@ -11,7 +11,6 @@
 #include "router/coordinator/batch/lane.h"
 #include "router/coordinator/commit/state.h"
 #include "router/coordinator/coordinator.h"
-#include "router/coordinator/wait/key_wait.h"
 #include "router/coordinator/wait/sleep.h"
 #include "router/coordinator/write_state.h"
 #include "router/core/core.h"
@@ -29,7 +28,6 @@ struct router_coordinator {
     struct router *router;
     struct bytesmap transactions; /* by id */
     size_t recoveries;            /* how many of them are other routers' */
-    struct router_key_waits key_waits;
     struct coordinator_sleep_lines sleep_lines;
     struct router_lanes lanes;
     struct coordinator_forwards forwards;
@@ -77,7 +75,6 @@ struct coordinator_client {
     void *ctx;
     enum write_state state;                 /* only coordinator_write_enter writes it */
     struct router_transaction *transaction; /* its own or its group's; NULL: it has none */
-    struct router_key_wait key_wait;
     struct coordinator_sleep sleep;
     struct coordinator_member member;
     struct coordinator_forward forward;
@@ -242,7 +239,6 @@ struct coordinator_client *coordinator_client_of(const struct router_call *call)
 /* Made on first use. */
 struct coordinator_client *coordinator_client(struct router_coordinator *coordinator,
                                               struct router_call *call);
-void coordinator_client_wake(struct router_key_wait *wait);
 void coordinator_client_stop_waiting(struct coordinator_client *client);
 /* A prewrite is over: the clients that it was for give back their permits of its range. */
 void coordinator_client_prewritten(const struct participant *participant,

@@ -1,4 +1,4 @@
-/* Random joins, leaves and yields, against a model that has no queues: it searches all waiters for
+/* Random joins and leaves, against a model that has no queues: it searches all waiters for
  * the one that comes next. */
 #include "txn/locks/wait_queue.h"
 
@@ -21,7 +21,7 @@ struct entry {
 static struct txn_wait_table table;
 static struct entry entries[WAITERS];
 static uint64_t arrivals;
-static uint32_t handovers, yields;
+static uint32_t handovers;
 
 /* Each key is a prefix of the next one. */
 static struct slice key_at(uint64_t key) {
@@ -63,17 +63,6 @@ static void leave(struct entry *entry) {
     handovers++;
 }
 
-static void yield(struct entry *holder, uint64_t rank) {
-    struct entry *heir = model_next(holder->key, holder);
-    if (heir && heir->rank >= rank) heir = NULL;
-    cr_assert_eq(txn_wait_yield(&holder->waiter, rank), heir ? &heir->waiter : NULL);
-    if (!heir) return;
-    heir->holds = true;
-    holder->holds = false;
-    holder->arrival = arrivals++;
-    yields++;
-}
-
 static bool queue_matches(const struct txn_wait_queue *queue, uint64_t key) {
     const struct entry *expected = model_next(key, NULL);
     uint32_t length = 0;
@@ -101,8 +90,6 @@ static void take_random_step(struct prng *prng) {
     uint64_t rank = prng_below(prng, RANKS) << 62; /* ages use the highest bits */
     if (!entry->queued)
         join(entry, prng_below(prng, KEYS), rank);
-    else if (entry->holds && prng_below(prng, 2) == 0)
-        yield(entry, rank);
     else
         leave(entry);
 }
@@ -119,5 +106,5 @@ Test(txn_wait_queue, keeps_the_order_of_the_model) {
             if (entries[i].queued) leave(&entries[i]);
         txn_wait_table_done(&table);
     }
-    cr_assert(handovers > SEEDS && yields > SEEDS, "the steps must contend");
+    cr_assert(handovers > SEEDS, "the steps must contend");
 }

@@ -47,11 +47,3 @@ struct txn_waiter *txn_wait_leave(struct txn_wait_table *table, struct txn_waite
     memory_free(queue);
     return NULL;
 }
-
-struct txn_waiter *txn_wait_yield(struct txn_waiter *holder, uint64_t rank) {
-    ASSERT(txn_waiter_holds(holder));
-    if (holder->queue->length == 1 || txn_waiter_of(holder->link.next)->rank >= rank) return NULL;
-    list_remove(&holder->link);
-    insert_by_rank(holder);
-    return txn_wait_holder(holder->queue);
-}

@@ -1,9 +1,9 @@
 /* A table of contended keys, each with a fair queue of waiters. A range's leader queues locks for
- * update in one (range/locks/), and a router its own writes (router/coordinator/wait/key_wait.h).
+ * update in one (range/locks/).
  *
  * Invariants:
  * 1. The table has a queue for a key exactly while a waiter is in it.
- * 2. The first waiter of a queue holds the key. It stays first until it leaves or yields.
+ * 2. The first waiter of a queue holds the key. It stays first until it leaves.
  * 3. The others stand by rank, the lowest first, and within a rank in the order in which they came.
  *
  * The table only keeps order. It returns the waiter whose turn has come, and its user wakes that
@@ -44,9 +44,6 @@ void txn_wait_join(struct txn_wait_table *table, struct txn_waiter *waiter, stru
                    uint64_t rank);
 /* Returns the waiter that holds the key in its place; NULL: the key has no new holder. */
 struct txn_waiter *txn_wait_leave(struct txn_wait_table *table, struct txn_waiter *waiter);
-/* If the next waiter's rank is below `rank`, the holder hands it the key and queues again. Returns
- * the new holder, or NULL. */
-struct txn_waiter *txn_wait_yield(struct txn_waiter *holder, uint64_t rank);
 
 static inline struct txn_waiter *txn_waiter_of(const struct list_node *link) {
     return CONTAINER_OF(link, struct txn_waiter, link);

@@ -82,7 +82,7 @@ static void on_alarm(struct router_alarm *alarm) {
 }
 
 void router_lanes_init(struct router_lanes *lanes, struct router *router,
-                       const struct txn_wait_table *turns) {
+                       const struct coordinator_sleep_lines *turns) {
     *lanes = (struct router_lanes){.router = router, .turns = turns};
     list_init(&lanes->due);
 }
@@ -161,7 +161,7 @@ static bool pools_cold_keys(struct router_lanes *lanes, const struct router_call
 
 /* The estimate may be too low, so a key is not cold while a write takes its turn there. */
 static bool is_cold(const struct router_lanes *lanes, struct slice key, uint32_t heat) {
-    return heat <= ROUTER_COLD_KEY_HEAT_MAX && !txn_wait_find(lanes->turns, key);
+    return heat <= ROUTER_COLD_KEY_HEAT_MAX && coordinator_key_line_length(lanes->turns, key) == 0;
 }
 
 /* Counts the write's keys, and returns that of its lane. The first one that it overwrites gives way
@@ -243,15 +243,15 @@ static bool is_crowded(struct router_lane *lane) {
     const struct router *router = lane->lanes->router;
     uint32_t room = router->config.lone_writes_max;
     if (room == 0) room = lane->key.len > 0 ? 1 : ROUTER_LONE_WRITES_MAX_DEFAULT;
-    const struct txn_wait_queue *turns =
-        lane->key.len > 0 ? txn_wait_find(lane->lanes->turns, lane->key) : NULL;
-    if (lane->waiting + lane->under_way + (turns ? turns->length - 1 : 0) >= room)
+    const uint32_t turns =
+        lane->key.len > 0 ? coordinator_key_line_length(lane->lanes->turns, lane->key) : 0;
+    if (lane->waiting + lane->under_way + (turns > 0 ? turns - 1 : 0) >= room)
         lane->lanes->crowded_until_us = lane->crowded_until_us =
             router->now_us + ROUTER_LANE_CROWDED_US;
     return router->now_us < lane->crowded_until_us;
 }
 
-/* Only lone writes get a key in the order of their priorities (key_wait.h). */
+/* Only lone writes get a key in the order of their priorities (sleep_keys.c). */
 static bool is_mixed(struct router_lane *lane, const struct router_call *call) {
     uint64_t now_us = call->router->now_us;
     if (priority_of(call) != lane->priority) lane->mixed_until_us = now_us + ROUTER_LANE_CROWDED_US;

@@ -11,13 +11,12 @@
 
 #include "router/coordinator/batch/alone.h"
 #include "router/coordinator/batch/width.h"
-#include "router/coordinator/wait/key_heat.h"
+#include "router/coordinator/wait/sleep.h"
 #include "router/core/core.h"
-#include "txn/locks/wait_queue.h"
 
 struct router_lanes {
     struct router *router;
-    const struct txn_wait_table *turns; /* of lone writes (key_wait.h) */
+    const struct coordinator_sleep_lines *turns; /* of lone writes (sleep_keys.c) */
     struct bytesmap by_name;
     struct list_node due;      /* lanes whose next group begins at the next flush */
     uint64_t closed_until_us;  /* a range has shown that it knows no groups */
@@ -65,7 +64,7 @@ struct router_lane_place {
 };
 
 void router_lanes_init(struct router_lanes *lanes, struct router *router,
-                       const struct txn_wait_table *turns);
+                       const struct coordinator_sleep_lines *turns);
 void router_lanes_done(struct router_lanes *lanes);                  /* no write is left */
 uint32_t router_lanes_members_max(const struct router_lanes *lanes); /* of one group */
 /* Whether a member's operation makes its group wait for the key. A put of an absent key does not.

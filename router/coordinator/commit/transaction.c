@@ -503,20 +503,17 @@ static uint32_t pauses_of(const struct coordinator_client *client) {
 static bool follows_commit(const struct participant *participant, const struct txn_lock *lock) {
     const struct router_transaction *transaction = participant->transaction;
     const struct router_transaction *holder = coordinator_find(transaction->coordinator, lock);
-    const struct txn_waiter *waiter = &transaction->client->key_wait.waiter;
+    const struct coordinator_client *head = coordinator_key_head(transaction->client);
     return holder && holder->commit_ts > 0 && participant->resends < RESENDS_MAX &&
-           (waiter->queue ? txn_waiter_holds(waiter) : pauses_of(transaction->client) == 0);
+           (head ? head == transaction->client : pauses_of(transaction->client) == 0);
 }
 
 /* Those that want the same keys share one queue, whichever key each found locked first. */
 static void join_queue(const struct participant *participant, struct slice key) {
     const struct router_transaction *transaction = participant->transaction;
-    struct router_key_waits *waits = &transaction->coordinator->key_waits;
-    struct router_key_wait *wait = &transaction->client->key_wait;
     for (uint32_t i = 0; i < transaction->participant_count; i++)
-        router_key_wait_join_any(waits, wait, transaction->age,
-                                 &transaction->participants[i].command);
-    router_key_wait_join(waits, wait, transaction->age, &participant->command, key);
+        coordinator_key_join_any(transaction->client, &transaction->participants[i].command);
+    coordinator_key_join(transaction->client, &participant->command, key);
 }
 
 /* The older one waits, the younger one goes out of the way (range/locks/lock_wait.c); but nobody

@@ -14,6 +14,7 @@ static uint64_t end_us_of(const struct sleep_place *place) {
     return place->is_asleep ? place->until_us : 0;
 }
 
+/* A turn at a key does not count, since a write needs none to join a group. */
 uint64_t coordinator_sleep_end_us(const struct coordinator_sleep *sleep) {
     return max_u64(max_u64(end_us_of(&sleep->for_claims), end_us_of(&sleep->for_lock)),
                    end_us_of(&sleep->for_retry));
@@ -37,19 +38,32 @@ void coordinator_sleep_look_again(const struct coordinator_client *client) {
     if (client->state == WRITE_PARKED) router_part_ready(router_call_part(client->call));
 }
 
+void coordinator_sleep_hurry(struct coordinator_client *client) {
+    struct router_part *part = router_call_part(client->call);
+    if (part->state != PART_PAUSED || client->call->admittance.ticket.line) return;
+    if (client->state != WRITE_PARKED) coordinator_write_enter(client, WRITE_PARKED);
+    router_part_ready(part);
+}
+
+bool coordinator_sleep_is_asleep(const struct coordinator_sleep *sleep) {
+    return coordinator_sleep_end_us(sleep) > 0 || sleep->for_key.is_asleep;
+}
+
 static bool will_wake(const struct sleep_place *place) {
     return !place->is_asleep || place->line->is_asking || place->line->alarm.timer.node.slot != 0;
 }
 
 bool coordinator_sleep_will_end(const struct coordinator_client *client) {
     const struct coordinator_sleep *sleep = &client->sleep;
+    if (sleep->for_key.line && sleep->for_key.line->awake_count != 1) return false;
     return will_wake(&sleep->for_claims) && will_wake(&sleep->for_lock) &&
            will_wake(&sleep->for_retry);
 }
 
 void coordinator_sleep_done(struct coordinator_client *client) {
     struct coordinator_sleep *sleep = &client->sleep;
-    ASSERT(!sleep->for_claims.line && !sleep->for_lock.line && !sleep->for_retry.line);
+    ASSERT(!sleep->for_claims.line && !sleep->for_lock.line && !sleep->for_retry.line &&
+           !sleep->for_key.line);
     buf_done(&sleep->refused_at[0]);
     buf_done(&sleep->refused_at[1]);
 }
@@ -128,6 +142,8 @@ void sleep_line_describe(const struct sleep_line *line, struct arena *arena,
 
 void coordinator_sleep_lines_done(struct coordinator_sleep_lines *lines) {
     ASSERT_CMP(lines->for_claims.count + lines->for_locks.count + lines->for_retries.count, ==, 0);
+    ASSERT_CMP(lines->for_keys.count, ==, 0);
+    bytesmap_done(&lines->for_keys);
     bytesmap_done(&lines->for_claims);
     bytesmap_done(&lines->for_locks);
     bytesmap_done(&lines->for_retries);

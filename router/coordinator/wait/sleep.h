@@ -5,12 +5,15 @@
  *   a lock for update                 claims the key at its leader               sleep_claims.c
  *   a transaction's lock              asks the leader to tell when that is gone  sleep_locks.c
  *   whatever left them out of groups  lets a few try at a time                   sleep_retries.c
+ *   this router's writes of a key     lets one try at a time, oldest first       sleep_keys.c
  *
  * Invariants:
  * 1. A sleeping write has no attempt under way and no permit, and counts in no tenant's load. It is
  *    still a call, which bounds the number of sleepers and ends each at its deadline.
- * 2. A write sleeps only after an attempt. So a repeat or a refusal is answered as it always is.
- * 3. A line with sleepers has a request under way, or an alarm set. If the request fails they wake.
+ * 2. A write sleeps only after an attempt, unless it waits for a turn at a key. So a repeat or a
+ *    refusal is answered as it always is.
+ * 3. A line with sleepers has a request under way, an alarm set, or a head that will pass its turn
+ *    on. If the request fails they wake.
  * 4. A write is in one line of each kind at most. While it sleeps behind a lock that lasts, it has
  *    no claim, and no turn at another key. While it sleeps for claims, it has no turn at all.
  *
@@ -56,7 +59,7 @@ struct sleep_stay {
 
 /* Of a write; zeroed at first. */
 struct coordinator_sleep {
-    struct sleep_place for_claims, for_lock, for_retry;
+    struct sleep_place for_claims, for_lock, for_retry, for_key;
     /* ---- sleep_claims.c ---- */
     struct buf refused_at[2]; /* the last keys whose locks for update have refused it */
     bool wants_claims;        /* that has happened in this attempt */
@@ -68,7 +71,7 @@ struct coordinator_sleep {
 
 /* Of a router; zeroed at first, except for `recover`. */
 struct coordinator_sleep_lines {
-    struct bytesmap for_claims, for_locks, for_retries;
+    struct bytesmap for_claims, for_locks, for_retries, for_keys;
     struct bytesmap lasting;          /* lines for locks that last, by their key alone */
     struct router_key_heat left_outs; /* the keys of members that were left out */
     /* Has the holder of a lock recovered. The coordinator sets it when it is made. */
@@ -81,11 +84,14 @@ void coordinator_sleep_park(struct coordinator_client *client, uint64_t until_us
 uint64_t coordinator_sleep_end_us(const struct coordinator_sleep *sleep); /* 0: it is awake */
 bool coordinator_sleep_is_due(const struct coordinator_client *client);
 void coordinator_sleep_look_again(const struct coordinator_client *client); /* if it is parked */
-bool coordinator_sleep_will_end(const struct coordinator_client *client);   /* invariant 3 */
-void coordinator_sleep_done(struct coordinator_client *client);             /* it is in no line */
-void coordinator_sleep_lines_done(struct coordinator_sleep_lines *lines);   /* none is left */
+/* Its turn has come, so its back-off ends. */
+void coordinator_sleep_hurry(struct coordinator_client *client);
+bool coordinator_sleep_is_asleep(const struct coordinator_sleep *sleep);  /* in any line */
+bool coordinator_sleep_will_end(const struct coordinator_client *client); /* invariant 3 */
+void coordinator_sleep_done(struct coordinator_client *client);           /* it is in no line */
+void coordinator_sleep_lines_done(struct coordinator_sleep_lines *lines); /* none is left */
 
-/* For the three kinds. None of these sends or answers anything. */
+/* For the four kinds. None of these sends or answers anything. */
 void sleep_line_init(struct sleep_line *line, struct router_coordinator *coordinator,
                      struct bytesmap *table, struct slice name);
 void sleep_line_close(struct sleep_line *line);
@@ -131,5 +137,19 @@ bool coordinator_lock_lasts(const struct coordinator_client *client); /* the one
 void coordinator_retry_join(struct coordinator_client *client, const struct participant *part,
                             uint32_t op);
 void coordinator_retry_leave(struct coordinator_client *client);
+
+/* ---- sleep_keys.c ---- */
+/* Joins a line that one of the command's keys has already, unless the write is in one. */
+void coordinator_key_join_any(struct coordinator_client *client, const struct txn_command *command);
+/* Likewise the line of `key`, on which `command`, a share of the write, has met a lock. */
+void coordinator_key_join(struct coordinator_client *client, const struct txn_command *command,
+                          struct slice key);
+/* Before a transaction of the write's own. False: it must await its turn. */
+bool coordinator_key_take_turn(struct coordinator_client *client);
+void coordinator_key_await_turn(struct coordinator_client *client); /* parks it */
+void coordinator_key_leave(struct coordinator_client *client);
+/* Whose turn it is in the write's line; NULL: the write is in none. */
+struct coordinator_client *coordinator_key_head(const struct coordinator_client *client);
+uint32_t coordinator_key_line_length(const struct coordinator_sleep_lines *lines, struct slice key);
 
 #endif

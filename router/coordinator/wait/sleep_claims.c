@@ -94,15 +94,6 @@ static bool take_answer(struct claim_line *claims, const struct router_reply *re
     return set->held < set->count;
 }
 
-/* The write has its claims, so its back-off ends. */
-static void hurry(struct coordinator_client *client) {
-    struct router_part *part = router_call_part(client->call);
-    part->pauses = 0;
-    if (part->state != PART_PAUSED || client->call->admittance.ticket.line) return;
-    if (client->state != WRITE_PARKED) coordinator_write_enter(client, WRITE_PARKED);
-    coordinator_sleep_look_again(client);
-}
-
 static void acquire(struct claim_line *claims);
 
 static void on_acquired(void *ctx, const struct router_reply *reply) {
@@ -117,7 +108,8 @@ static void on_acquired(void *ctx, const struct router_reply *reply) {
         while (claims->line.asleep_count > 0) {
             struct coordinator_client *client = sleep_place_of(claims->line.asleep.next)->client;
             sleep_line_wake_first(&claims->line);
-            hurry(client);
+            router_call_part(client->call)->pauses = 0; /* it has its claims */
+            coordinator_sleep_hurry(client);
         }
     }
 }
@@ -200,7 +192,7 @@ void coordinator_claims_join(struct coordinator_client *client) {
     const bool wants_claims = client->sleep.wants_claims;
     client->sleep.wants_claims = false;
     if (!wants_claims || coordinator_lock_lasts(client)) return;
-    router_key_wait_leave(&client->coordinator->key_waits, &client->key_wait);
+    coordinator_key_leave(client);
     coordinator_retry_leave(client);
     join(client);
 }

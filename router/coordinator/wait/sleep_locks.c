@@ -68,9 +68,8 @@ static bool excludes(const struct txn_lock *lock, const struct router_call *call
 static void settle_in(struct coordinator_client *client, const struct txn_lock *lock) {
     const struct txn_command *command = router_write_command(client->call);
     if (!excludes(lock, client->call, command)) sleep_place_doubt(&client->sleep.for_lock);
-    const struct txn_wait_queue *turns = client->key_wait.waiter.queue;
-    if (turns && !slice_equal(turns->by_key.key, lock->key))
-        router_key_wait_leave(&client->coordinator->key_waits, &client->key_wait);
+    const struct sleep_line *turns = client->sleep.for_key.line;
+    if (turns && !slice_equal(turns->by_name.key, lock->key)) coordinator_key_leave(client);
     coordinator_claims_leave(client);
     coordinator_retry_leave(client);
     coordinator_sleep_look_again(client);

@@ -39,7 +39,7 @@ Test(router_lane, a_group_waits_for_the_one_before_it) {
 }
 
 Test(router_lane, writes_of_two_equally_hot_keys_stay_in_one_lane) {
-    static const struct txn_wait_table turns;
+    static const struct coordinator_sleep_lines turns;
     fake_start_warm(&fake, 1);
     router_lanes_init(&lanes, fake.router, &turns);
     const struct router_call call = {.router = fake.router};

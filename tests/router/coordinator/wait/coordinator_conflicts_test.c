@@ -178,7 +178,7 @@ Test(router_conflicts, turns_go_by_priority_and_age_and_pass_at_once) {
     fail_both('d', 'h');
     ASKED("prewrite b =b; prewrite h =h");
     fail_both('b', 'h');
-    cr_assert_eq(leader_router->coordinator->key_waits.table.queues.count, 0);
+    cr_assert_eq(leader_router->coordinator->sleep_lines.for_keys.count, 0);
 }
 
 Test(router_conflicts, turn_passes_to_a_higher_priority_after_a_failed_attempt) {
@@ -362,7 +362,7 @@ Test(router_conflicts, commit_of_a_transaction_tries_again_without_its_turn) {
 Test(router_conflicts, write_with_claims_leaves_its_queue) {
     take_the_turn();
     line_up();
-    cr_assert_eq(leader_router->coordinator->key_waits.table.queues.count, 0);
+    cr_assert_eq(leader_router->coordinator->sleep_lines.for_keys.count, 0);
 }
 
 Test(router_conflicts, guards_escrows_and_other_keys_pass_a_queue) {
@@ -381,7 +381,7 @@ Test(router_conflicts, queue_is_begun_by_who_wants_the_key_alone_and_has_read_no
         leader_write("id", writes[i]);
         cr_assert(leader_questions()[0]);
         leader_say_locked('h', lock_of("h", OLDER));
-        cr_assert_eq(leader_router->coordinator->key_waits.table.queues.count, i == 3);
+        cr_assert_eq(leader_router->coordinator->sleep_lines.for_keys.count, i == 3);
     }
 }
 
@@ -390,11 +390,11 @@ Test(router_conflicts, turn_does_not_disturb_an_attempt_that_is_under_way) {
     ASKED("prewrite b =b; prewrite h =h");
     take_the_turn();
     leader_say_locked('b', lock_of("b", OLDER));
-    cr_assert_eq(leader_router->coordinator->key_waits.table.queues.count, 1,
+    cr_assert_eq(leader_router->coordinator->sleep_lines.for_keys.count, 1,
                  "it has joined the queue of its other key");
     fail_both('a', 'h');
     ASKED_SOON("");
-    cr_assert_eq(leader_router->coordinator->key_waits.table.queues.count, 1);
+    cr_assert_eq(leader_router->coordinator->sleep_lines.for_keys.count, 1);
 }
 
 /* ---- sleeping behind a transaction's lock ---- */
