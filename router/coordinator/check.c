@@ -47,7 +47,7 @@ static bool will_move_on(const struct coordinator_client *client) {
     case WRITE_COMMITTING:
         return will_advance(client);
     case WRITE_IN_DOUBT:
-        return true;
+        return true; /* its deadline */
     case WRITE_ENDED:
         break;
     }
@@ -76,6 +76,8 @@ static const char *flaw_of(const struct coordinator_client *client) {
     if (client->member.place.waits != (client->state == WRITE_QUEUED))
         return "its batch queue does not agree";
     if (may_be_applied(client->state) && !part->uncertain) return "it counts as not applied";
+    if (client->state == WRITE_IN_DOUBT && coordinator_sleep_is_in_line(&client->sleep))
+        return "others may wait for it";
     if (!will_move_on(client)) return "nothing will move it on";
     if (!coordinator_sleep_will_end(client)) return "nothing will wake its wait queue";
     return NULL;

@@ -104,6 +104,7 @@ void coordinator_client_abandon(struct router_transaction *transaction) {
     if (!client) return;
     detach(client);
     coordinator_write_enter(client, WRITE_IN_DOUBT);
+    coordinator_client_stop_waiting(client);
 }
 
 /* The write is over: the next in line may go. Returns the call, for the caller to end. */

@@ -20,7 +20,7 @@ static const struct {
     [WRITE_FORWARDED] = {"forwarded", TO(ROUTING)},
     [WRITE_QUEUED] = {"queued", TO(BATCHED) | TO(ROUTING)},
     [WRITE_BATCHED] = {"batched", TO(LEFT_OUT) | TO(IN_DOUBT)},
-    [WRITE_LEFT_OUT] = {"left out", TO(QUEUED) | TO(ROUTING) | TO(IN_DOUBT)},
+    [WRITE_LEFT_OUT] = {"left out", TO(QUEUED) | TO(ROUTING)},
     [WRITE_COMMITTING] = {"committing", TO(ROUTING) | TO(IN_DOUBT)},
     [WRITE_IN_DOUBT] = {"in doubt", 0},
     [WRITE_ENDED] = {"ended", 0},

@@ -17,7 +17,8 @@
  * 1. Whatever the last column names is under way, or has its alarm set.
  * 2. The write's part is PART_HELD exactly in the states from FORWARDING to IN_DOUBT.
  * 3. The write has a transaction exactly while it is BATCHED, LEFT_OUT or COMMITTING.
- * 4. The write is `uncertain` while it is FORWARDED, BATCHED, COMMITTING or IN_DOUBT. */
+ * 4. The write is `uncertain` while it is FORWARDED, BATCHED, COMMITTING or IN_DOUBT.
+ * 5. A write that is IN_DOUBT is in no wait queue, so nobody waits for its deadline. */
 #ifndef FLOTILLA_ROUTER_COORDINATOR_WRITE_STATE_H
 #define FLOTILLA_ROUTER_COORDINATOR_WRITE_STATE_H
 

@@ -322,7 +322,12 @@ void coordinator_group_abandon(struct router_transaction *transaction) {
     for (uint32_t i = 0; group->client_count > 0; i++) {
         struct coordinator_client *client = group->clients[i];
         if (!client) continue;
+        if (client->state == WRITE_LEFT_OUT) {
+            coordinator_member_go_alone(client, ROUTER_ALONE_TROUBLE);
+            continue;
+        }
         coordinator_member_leave(client);
         coordinator_write_enter(client, WRITE_IN_DOUBT);
+        coordinator_client_stop_waiting(client);
     }
 }

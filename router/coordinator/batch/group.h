@@ -57,7 +57,8 @@ bool coordinator_group_decide(struct router_transaction *transaction);
 void coordinator_group_answer(struct router_transaction *transaction);
 /* The outcome is final, and what the members that are left have locked is being released. */
 void coordinator_group_give_back(struct router_transaction *transaction);
-/* Members that are left hear UNKNOWN at their deadlines. */
+/* The transaction ends early. Members that it has left out go alone, and the others hear UNKNOWN
+ * at their deadlines. */
 void coordinator_group_abandon(struct router_transaction *transaction);
 
 #endif

@@ -49,6 +49,11 @@ bool coordinator_sleep_is_asleep(const struct coordinator_sleep *sleep) {
     return coordinator_sleep_end_us(sleep) > 0 || sleep->for_key.is_asleep;
 }
 
+bool coordinator_sleep_is_in_line(const struct coordinator_sleep *sleep) {
+    return sleep->for_claims.line || sleep->for_lock.line || sleep->for_retry.line ||
+           sleep->for_key.line;
+}
+
 static bool will_wake(const struct sleep_place *place) {
     return !place->is_asleep || place->line->is_asking || place->line->alarm.timer.node.slot != 0;
 }
@@ -62,8 +67,7 @@ bool coordinator_sleep_will_end(const struct coordinator_client *client) {
 
 void coordinator_sleep_done(struct coordinator_client *client) {
     struct coordinator_sleep *sleep = &client->sleep;
-    ASSERT(!sleep->for_claims.line && !sleep->for_lock.line && !sleep->for_retry.line &&
-           !sleep->for_key.line);
+    ASSERT(!coordinator_sleep_is_in_line(sleep));
     buf_done(&sleep->refused_at[0]);
     buf_done(&sleep->refused_at[1]);
 }

@@ -87,6 +87,7 @@ void coordinator_sleep_look_again(const struct coordinator_client *client); /* i
 /* Its turn has come, so its back-off ends. */
 void coordinator_sleep_hurry(struct coordinator_client *client);
 bool coordinator_sleep_is_asleep(const struct coordinator_sleep *sleep);  /* in any line */
+bool coordinator_sleep_is_in_line(const struct coordinator_sleep *sleep); /* asleep or awake */
 bool coordinator_sleep_will_end(const struct coordinator_client *client); /* invariant 3 */
 void coordinator_sleep_done(struct coordinator_client *client);           /* it is in no line */
 void coordinator_sleep_lines_done(struct coordinator_sleep_lines *lines); /* none is left */

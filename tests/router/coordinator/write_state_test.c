@@ -27,6 +27,10 @@ Test(write_state, a_batched_write_is_tried_again_only_if_it_was_left_out) {
     cr_assert_eq(reach(IN(BATCHED), IN(LEFT_OUT)), IN(IN_DOUBT) | IN(ENDED));
 }
 
+Test(write_state, a_write_that_was_left_out_is_in_doubt_only_after_another_attempt) {
+    cr_assert_eq(reach(IN(LEFT_OUT), OPEN) & IN(IN_DOUBT), 0);
+}
+
 Test(write_state, a_write_parks_only_between_attempts) {
     cr_assert_eq(reach(~IN(ROUTING), IN(ROUTING)) & IN(PARKED), 0);
 }

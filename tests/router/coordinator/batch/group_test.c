@@ -102,6 +102,23 @@ Test(router_group, escrows_that_depend_on_open_ones_join_a_later_group) {
     cr_assert_lt(prewrites, WRITES);
 }
 
+Test(router_group, left_out_writes_go_on_although_the_commit_is_never_recorded) {
+    const uint64_t outage_us = UINT64_C(12) * ROUTER_TIMEOUT_US_DEFAULT;
+    start(true, 25);
+    for (uint32_t i = 0; i < WRITES; i++)
+        writes[i].request.deadline_us = fake.now_us + 2 * outage_us;
+    submit_all();
+    while (writes[ROUTER_LONE_WRITES_MAX_DEFAULT].answer.times == 0)
+        fake_run(&fake, fake.now_us + 1);
+    cr_assert_eq(writes[WRITES - 1].answer.times, 0);
+    fake_kill(&fake, 1);
+    fake_run(&fake, fake.now_us + outage_us);
+    fake_revive(&fake, 1);
+    fake_run(&fake, fake.now_us + outage_us / 2);
+    for (uint32_t i = 0; i < WRITES; i++)
+        cr_assert(writes[i].answer.times == 1 && writes[i].answer.code == ROUTER_OK, "%u", i);
+}
+
 Test(router_group, writes_of_one_range_join_the_crowd_at_their_key) {
     start(false, 25);
     for (uint32_t i = 2; i < WRITES; i += 2)

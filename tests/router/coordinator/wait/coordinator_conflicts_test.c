@@ -194,6 +194,18 @@ Test(router_conflicts, turn_passes_to_a_higher_priority_after_a_failed_attempt) 
     ASKED(PREWRITES);
 }
 
+Test(router_conflicts, write_in_doubt_passes_its_turn_on) {
+    take_the_turn();
+    leader_write("", "=c =h");
+    const char *asked;
+    do {
+        leader_fail('a', ROUTER_UNKNOWN);
+        leader_fail('h', ROUTER_UNKNOWN);
+        asked = leader_questions();
+    } while (strcmp(asked, "check a; check h") == 0);
+    cr_assert_str_eq(asked, "prewrite c =c; prewrite h =h");
+}
+
 static void meet_lock_for_update(char key) {
     const char name[] = {key, 0};
     struct txn_lock lock = lock_of(name, OLDER);
