@@ -2,7 +2,7 @@
  * until the lock is gone, and are then begun anew: nothing of them was done. Whoever waits too long
  * is told whose lock it is, and its router sees to the transaction
  * (router/coordinator/commit/recovery.c). Writes then sleep at their router, and one AWAIT waits
- * here for all of them (router/coordinator/wait/sleep.h).
+ * here for all of them (router/coordinator/wait/wait.h).
  *
  * Deadlocks. A command of one range and a read hold nothing while they wait. A prewrite holds the
  * locks of its transaction's other parts, so it waits only for younger transactions; for an older

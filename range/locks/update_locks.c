@@ -9,7 +9,7 @@
  * Deadlocks. A transaction that holds locks gives way when the holder that it would wait for is
  * blocked itself and outranks it (cautious waiting, Hsu and Zhang 1992, with ranks). In a cycle all
  * are blocked, so its lowest member gives way. A prewrite has locks elsewhere, and never waits:
- * its router claims the keys for it (router/coordinator/wait/sleep.h).
+ * its router claims the keys for it (router/coordinator/wait/wait.h).
  *
  * A waiter is answered as soon as its turn comes. After RANGE_CLAIM_PATIENCE_US it is sent back and
  * asks again, which is how deadlocks are found. One that holds nothing is in none, and stays

@@ -1,7 +1,7 @@
 /* Large writes and fences (router/bulk.h). Both are transactions even within one range. */
 #include "router/bulk.h"
 
-#include "router/coordinator/transaction.h"
+#include "router/coordinator/commit/commit.h"
 #include "txn/locks/fence.h"
 
 static struct coordinator_client *take_over(struct router_coordinator *coordinator,

@@ -3,6 +3,7 @@
 
 #include "router/bulk.h"
 #include "router/coordinator/batch/group.h"
+#include "router/coordinator/commit/commit.h"
 #include "router/metrics.h"
 #include "router/time_of_day.h"
 #include "storage/mvcc.h"
@@ -18,9 +19,21 @@ static uint64_t port_now_us(void *ctx) {
     return ((const struct router_coordinator *)ctx)->router->now_us;
 }
 
+static void end_write(struct coordinator_client *client, const struct router_reply *reply) {
+    if (client->state == WRITE_COMMITTING) coordinator_client_detach(client);
+    coordinator_member_leave(client);
+    coordinator_client_stop_waiting(client);
+    coordinator_sleep_done(client);
+    struct txn_outcome outcome;
+    const struct router_reply told = coordinator_forward_end(client, reply, &outcome);
+    coordinator_write_enter(client, WRITE_ENDED);
+    client->done(client->ctx, &told);
+}
+
 struct router_coordinator *router_coordinator_new(struct router *router) {
     struct router_coordinator *coordinator = MEMORY_NEW(struct router_coordinator);
     coordinator->router = router;
+    coordinator->end_write = end_write;
     router->blame = coordinator_blame;
     coordinator->sleep_lines.recover = coordinator_recover;
     coordinator->stall_us = ROUTER_STALL_ATTEMPT_TIMEOUTS * router->config.attempt_timeout_us;
@@ -167,6 +180,7 @@ bool router_coordinator_begin_group(struct router_coordinator *coordinator) {
     metric_add(&metric_router_groups_total, 1);
     metric_add(&metric_router_group_members_total, transaction->group->members);
     metric_add(&metric_router_transactions_total, transaction->group->members);
+    transaction->group->on_empty = coordinator_heartbeat_stop;
     coordinator_heartbeat_start(transaction);
     bool stalled = coordinator_watch_for_stalls(transaction);
     ASSERT(!stalled); /* such a range gets no members */
@@ -221,6 +235,11 @@ bool router_coordinator_hold(struct router_coordinator *coordinator, struct rout
     router_lane_ride(lane, &client->member.place);
     coordinator_write_enter(client, WRITE_QUEUED);
     return true;
+}
+
+bool router_coordinator_sleeps(const struct router_call *call) {
+    struct coordinator_client *client = coordinator_client_of(call);
+    return client && coordinator_sleep_begins(client);
 }
 
 static void await_turn(struct coordinator_client *client) {

@@ -8,7 +8,7 @@ static void leave_group(struct coordinator_client *client) {
     if (!transaction) return;
     client->transaction = NULL;
     transaction->group->clients[client->member.index] = NULL;
-    if (--transaction->group->client_count == 0) coordinator_heartbeat_stop(transaction);
+    if (--transaction->group->client_count == 0) transaction->group->on_empty(transaction);
 }
 
 void coordinator_member_leave(struct coordinator_client *client) {
@@ -284,7 +284,7 @@ static void try_again(struct coordinator_client *client, uint64_t pause_us) {
         coordinator_write_enter(client, WRITE_ROUTING);
         router_part_pause(router_call_part(client->call), pause_us);
     } else {
-        sleep_place_leave(&client->sleep.for_lock);
+        coordinator_lock_leave(client);
         coordinator_write_enter(client, WRITE_QUEUED);
         router_lane_wait_again(&member->place, pause_us);
     }

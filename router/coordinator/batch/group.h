@@ -16,8 +16,9 @@ struct router_group {
     /* ---- of an owner ---- */
     struct coordinator_client **clients; /* by member; NULL: that one is gone */
     uint32_t client_count;
-    struct txn_decision fates; /* decoded; no members: it was not */
-    uint64_t deadline_us;      /* of its prewrites */
+    void (*on_empty)(struct router_transaction *transaction); /* its last client has left */
+    struct txn_decision fates;                                /* decoded; no members: it was not */
+    uint64_t deadline_us;                                     /* of its prewrites */
 };
 
 /* ---- group_cut.c ---- */

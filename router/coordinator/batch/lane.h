@@ -11,7 +11,7 @@
 
 #include "router/coordinator/batch/alone.h"
 #include "router/coordinator/batch/width.h"
-#include "router/coordinator/wait/sleep.h"
+#include "router/coordinator/wait/wait.h"
 #include "router/core/core.h"
 
 struct router_lanes {

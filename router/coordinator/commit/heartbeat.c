@@ -5,7 +5,7 @@
  * follows a pause after the answer, so a slow range gets fewer commands, and not more. A heartbeat
  * counts from its timestamp, but is answered only after two syncs. So a few small rounds may
  * overlap, or locks would expire on a slow disk although their coordinator lives. */
-#include "router/coordinator/transaction.h"
+#include "router/coordinator/commit/commit.h"
 
 /* A younger transaction is left to the next round, which it may not live to see. */
 #define FIRST_BEAT_US_MIN (ROUTER_HEARTBEAT_US / 2)

@@ -1,5 +1,5 @@
 /* Cuts the guards of intervals where ranges end, so that each piece has one range. */
-#include "router/coordinator/transaction.h"
+#include "router/coordinator/commit/commit.h"
 
 /* Takes the first piece off `rest`; false: that is the last one. Where no range is known, all the
  * rest is one piece: whoever routes it finds its key missing. */

@@ -10,7 +10,7 @@
  *
  * A transaction that has handed its keys over has only records left. It waits for the next write.
  */
-#include "router/coordinator/transaction.h"
+#include "router/coordinator/commit/commit.h"
 
 #include "base/numbers.h"
 

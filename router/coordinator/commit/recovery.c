@@ -5,6 +5,7 @@
  * that is over. A heartbeat in between ends the recovery. Time decides only when the participants
  * are checked, never what the outcome is. */
 #include "router/coordinator/batch/group.h"
+#include "router/coordinator/commit/commit.h"
 #include "router/metrics.h"
 #include "txn/participant/transaction.h"
 

@@ -15,7 +15,7 @@
  * A silent range counts as stalled until its leader answers again. Meanwhile, new attempts that
  * need it prewrite at their anchor alone, which knows whether the request is done already, and are
  * rolled back at once. Their clients wait for the stalled range without holding a lock. */
-#include "router/coordinator/transaction.h"
+#include "router/coordinator/commit/commit.h"
 #include "router/metrics.h"
 
 /* A slow range is waited for as long as the clients wait. A write that merely takes long gets more

@@ -7,7 +7,7 @@
  *
  * Each question is a write of its own, and may be asked twice. What is left to do after the client
  * was answered goes on by itself. If this router dies, another one recovers it. */
-#include "router/coordinator/transaction.h"
+#include "router/coordinator/commit/commit.h"
 
 #include <inttypes.h>
 

@@ -1,5 +1,5 @@
 /* A write is cut into the participants of a transaction, one for each range that is cached. */
-#include "router/coordinator/transaction.h"
+#include "router/coordinator/commit/commit.h"
 
 /* The participants of a command while it is cut. */
 struct cut {

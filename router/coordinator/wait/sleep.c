@@ -1,5 +1,5 @@
 /* What the lines of all kinds share: how a write falls asleep, and how it wakes. */
-#include "router/coordinator/wait/sleep.h"
+#include "router/coordinator/wait/queue.h"
 
 #include "base/numbers.h"
 #include "range/protocol/client_name.h"

@@ -1,4 +1,4 @@
-/* Writes that a lock for update has refused (sleep.h). Their line claims the key as an interactive
+/* Writes that a lock for update has refused (wait.h). Their line claims the key as an interactive
  * transaction does. Its claim keeps out transactions, but no writes. So once it is granted, all of
  * them go on together, and the last one releases it. Nobody renews it meanwhile: a write that is
  * stuck for another reason holds nobody up for longer than its time to live.
@@ -8,6 +8,7 @@
  * and waits long for the next one *steps back*: it releases them, waits for that key alone, and
  * begins anew with twice the patience. It does the same to break a deadlock. */
 #include "router/coordinator/transaction.h"
+#include "router/coordinator/wait/queue.h"
 
 #define SLEEPS_BEFORE_ALL_KEYS 2U
 #define FIRST_PATIENCE_US 250000U

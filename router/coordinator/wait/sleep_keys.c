@@ -1,4 +1,4 @@
-/* Writes that take turns at a contended key (sleep.h). After a write has met a transaction's lock,
+/* Writes that take turns at a contended key (wait.h). After a write has met a transaction's lock,
  * it lines up with this router's other writes of that key. Otherwise each would lock some ranges,
  * roll back, and obstruct the one that could commit.
  *
@@ -6,6 +6,7 @@
  * needed only for a transaction of the write's own: any write may leave the line for a group.
  * A write with guards never lines up, since its reads would grow old. */
 #include "router/coordinator/transaction.h"
+#include "router/coordinator/wait/queue.h"
 #include "txn/locks/priority.h"
 
 /* A write is woken when its turn has come. So often it looks whether a group would take it. */

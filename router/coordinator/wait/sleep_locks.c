@@ -1,4 +1,4 @@
-/* Writes that have met the lock of a transaction (sleep.h). Their line waits at the key's leader in
+/* Writes that have met the lock of a transaction (wait.h). Their line waits at the key's leader in
  * their place, outside the log and in nobody's way. Each time that the leader sends it back, it has
  * the holder recovered, unless that is alive. From the first time on, the lock *lasts*.
  *
@@ -6,6 +6,7 @@
 #include "base/numbers.h"
 #include "range/limits.h"
 #include "router/coordinator/transaction.h"
+#include "router/coordinator/wait/queue.h"
 #include "txn/locks/fence.h"
 
 /* Long enough for a dead holder to be recovered. */
@@ -193,6 +194,10 @@ void coordinator_lock_join_lasting(struct coordinator_client *client, struct sli
     if (!is_suspect || client->sleep.for_lock.line) return;
     client->member.skips_lane = true; /* only a lone write hears whose lock it meets */
     client->member.cause = ROUTER_ALONE_CONTENTION;
+}
+
+void coordinator_lock_leave(struct coordinator_client *client) {
+    sleep_place_leave(&client->sleep.for_lock);
 }
 
 bool coordinator_lock_lasts(const struct coordinator_client *client) {

@@ -1,4 +1,4 @@
-/* Members that a range has left out of their group (sleep.h). A verdict names no holder, and often
+/* Members that a range has left out of their group (wait.h). A verdict names no holder, and often
  * there is none: near a bound, the adds of one group put each other in doubt. Were all of them to
  * join the next group, most would be left out again.
  *
@@ -7,6 +7,7 @@
  * A member that is left out again stays first, so it soon goes alone and finds the holder. */
 #include "base/numbers.h"
 #include "router/coordinator/transaction.h"
+#include "router/coordinator/wait/queue.h"
 
 #define FIRST_WINDOW 8U
 #define MISS_COST 2U

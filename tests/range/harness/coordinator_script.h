@@ -12,7 +12,7 @@
 
 #include <criterion/criterion.h>
 
-#include "router/coordinator/transaction.h"
+#include "router/coordinator/commit/commit.h"
 #include "router/entry.h"
 #include "txn/locks/locks.h"
 

@@ -18,30 +18,16 @@
  *    no claim, and no turn at another key. While it sleeps for claims, it has no turn at all.
  *
  * Sleeping saves work and decides nothing: locks do. Private to router/coordinator/. */
-#ifndef FLOTILLA_ROUTER_COORDINATOR_SLEEP_H
-#define FLOTILLA_ROUTER_COORDINATOR_SLEEP_H
+#ifndef FLOTILLA_ROUTER_COORDINATOR_WAIT_H
+#define FLOTILLA_ROUTER_COORDINATOR_WAIT_H
 
 #include "router/coordinator/wait/key_heat.h"
 #include "router/core/core.h"
 #include "txn/locks/locks.h"
 
-#define SLEEP_ARENA_BLOCK_BYTES 512U
-
 struct coordinator_client;
 struct participant;
-
-/* Embedded in the lines of each kind. */
-struct sleep_line {
-    struct bytesmap_node by_name;
-    struct bytesmap *table; /* NULL: it is closed, and newcomers form another line */
-    struct router_coordinator *coordinator;
-    struct arena arena;
-    struct list_node asleep, awake; /* places */
-    uint32_t asleep_count, awake_count;
-    /* ---- what will wake them (invariant 3) ---- */
-    bool is_asking; /* a request is under way */
-    struct router_alarm alarm;
-};
+struct sleep_line;
 
 struct sleep_place {
     struct sleep_line *line; /* NULL: it is in none */
@@ -78,38 +64,18 @@ struct coordinator_sleep_lines {
     void (*recover)(struct router_coordinator *coordinator, const struct txn_lock *lock);
 };
 
+/* ---- wait.c ---- */
+/* Before each attempt. True: the write is parked, and becomes ready again. */
+bool coordinator_sleep_begins(struct coordinator_client *client);
+void coordinator_client_stop_waiting(struct coordinator_client *client); /* it leaves every line */
+
 /* ---- sleep.c ---- */
-/* Pauses the write until that time, or until just after its deadline. */
-void coordinator_sleep_park(struct coordinator_client *client, uint64_t until_us);
-uint64_t coordinator_sleep_end_us(const struct coordinator_sleep *sleep); /* 0: it is awake */
 bool coordinator_sleep_is_due(const struct coordinator_client *client);
-void coordinator_sleep_look_again(const struct coordinator_client *client); /* if it is parked */
-/* Its turn has come, so its back-off ends. */
-void coordinator_sleep_hurry(struct coordinator_client *client);
 bool coordinator_sleep_is_asleep(const struct coordinator_sleep *sleep);  /* in any line */
 bool coordinator_sleep_is_in_line(const struct coordinator_sleep *sleep); /* asleep or awake */
 bool coordinator_sleep_will_end(const struct coordinator_client *client); /* invariant 3 */
 void coordinator_sleep_done(struct coordinator_client *client);           /* it is in no line */
 void coordinator_sleep_lines_done(struct coordinator_sleep_lines *lines); /* none is left */
-
-/* For the four kinds. None of these sends or answers anything. */
-void sleep_line_init(struct sleep_line *line, struct router_coordinator *coordinator,
-                     struct bytesmap *table, struct slice name);
-void sleep_line_close(struct sleep_line *line);
-void sleep_line_done(struct sleep_line *line); /* its writes wake, and are in it no more */
-void sleep_line_wake_first(struct sleep_line *line);
-/* Tells operators who waits. The claim borrows from the arena. */
-void sleep_line_describe(const struct sleep_line *line, struct arena *arena,
-                         struct range_claim *claim);
-void sleep_place_take(struct sleep_place *place, struct sleep_line *line,
-                      struct coordinator_client *client);
-/* The line may miss the write's turn, so the write tries again after a pause that grows. */
-void sleep_place_doubt(struct sleep_place *place);
-void sleep_place_leave(struct sleep_place *place); /* if it is in a line */
-
-static inline struct sleep_place *sleep_place_of(const struct list_node *link) {
-    return CONTAINER_OF(link, struct sleep_place, link);
-}
 
 /* ---- sleep_claims.c ---- */
 /* A lock for update has refused the attempt under way. */
@@ -130,6 +96,7 @@ void coordinator_lock_give_up_place(struct coordinator_client *client, const str
 /* For a member that was left out, probably for that key: it joins the line of a lock that lasts and
  * is in its way, if there is one. */
 void coordinator_lock_join_lasting(struct coordinator_client *client, struct slice key);
+void coordinator_lock_leave(struct coordinator_client *client);
 bool coordinator_lock_lasts(const struct coordinator_client *client); /* the one that it awaits */
 
 /* ---- sleep_retries.c ---- */
