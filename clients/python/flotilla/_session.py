@@ -363,7 +363,8 @@ class Session:
         try:
             if needed > self._cluster_version:
                 return await self._ask_home(attempts, ask)
-            return await self._ask_leader(local, call, attempts, lambda: self._ask_home(attempts, ask))
+            return await self._ask_leader(local, call, attempts,
+                                          lambda: self._ask_home(attempts, ask))
         except Failure as failure:
             raise attempts.error(failure) from None
         finally:
