@@ -68,11 +68,12 @@ run_experiment() { # name, options...
         build_node_client
         need_node_etcd3
     fi
-    if [[ $1 == scale-out && ($* != *--groups* || $* =~ beats|oracle) ]]; then
-        build_release tests/sim/idle_beats tests/placement_sim/flotilla_{placement_sim,oracle_pauses}
+    if [[ $1 == scale-out && ($* != *--groups* || $* =~ beats|oracle|capacity) ]]; then
+        build_release tests/sim/{idle_beats,scale_out} \
+            tests/placement_sim/flotilla_{placement_sim,oracle_pauses}
         set -- "$@" --simulators build/release/tests
     fi
-    [[ -n ${FLOTILLA_BIN:-} ]] || build_for_comparison
+    [[ -n ${FLOTILLA_BIN:-} || " $* " == *" --groups capacity "* ]] || build_for_comparison
     run_script "$@"
 }
 

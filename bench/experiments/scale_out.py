@@ -5,8 +5,8 @@
 three. `isolation` compares six such nodes with and without `admin isolate` for a hot issuer. The
 cgroups of both usually need root. `overload` gives each kind of request 30 times the calls that
 saturate it. `aged` compares a used store with a new one. `beats` counts the idle beats among 100
-simulated nodes, and `oracle` times the oracle's pauses at 100,000 simulated ranges. Takes about a
-quarter of an hour."""
+simulated nodes, and `oracle` times the oracle's pauses at 100,000 simulated ranges. `capacity`
+simulates transfers on 3, 12 and 48 nodes. Takes about a quarter of an hour."""
 
 import argparse
 import pathlib
@@ -39,6 +39,7 @@ GROUPS: dict[str, Callable[[argparse.Namespace], floors.Findings]] = {
     "aged": scale_out_aged.measure,
     "beats": scale_out_simulated.measure_beats,
     "oracle": scale_out_simulated.measure_oracle,
+    "capacity": scale_out_simulated.measure_capacity,
 }
 SIMULATED = ("beats", "oracle")  # one run of a development build, so they are not published
 
@@ -70,8 +71,8 @@ def parse_options(words: list[str]) -> argparse.Namespace:
     add("--out", default=ROOT / "build/benchmarks", metavar="DIR",
         help="for the picture; default build/benchmarks")
     add("--publish", action="store_true",
-        help="write the tables of nodes, isolation, overload and aged, and the picture, into "
-        "docs/, and the gains of nodes into README.md")
+        help="write the tables of nodes, isolation, overload, aged and capacity, and the picture, "
+        "into docs/, and the gains of nodes into README.md")
     options = parser.parse_args(words)
     seconds = min(options.seconds, options.overload_seconds, options.isolation_seconds)
     if options.rounds < 1 or seconds < 2:
@@ -82,9 +83,10 @@ def parse_options(words: list[str]) -> argparse.Namespace:
         parser.error(f"--age must be above {scale_out_aged.NEW_COUNT}")
     if options.publish:
         if set(options.groups) <= set(SIMULATED):
-            parser.error("--publish needs nodes, isolation, overload or aged; the simulators are "
-                         "not the production build")
-        manual.check_options(parser, options.rounds)
+            parser.error("--publish needs nodes, isolation, overload, aged or capacity; the other "
+                         "simulators are not the production build")
+        if options.groups != ["capacity"]:  # virtual time is the same in every build
+            manual.check_options(parser, options.rounds)
         options.out = manual.PAGE.parent
     return options
 
@@ -105,7 +107,9 @@ def main() -> int:
         figures += found.figures
         if found.details:
             print(f"{found.details}\n", flush=True)
-        if found.details and options.publish and name not in SIMULATED:
+        if options.publish and name == "capacity":
+            scale_out_simulated.publish_capacity(found)
+        elif found.details and options.publish and name not in SIMULATED:
             manual.publish(f"scale-out {name}", command, found.details,
                            rounds=f"Each figure is the median of {options.rounds} rounds.")
     return floors.report(figures, failed)

@@ -6,10 +6,12 @@ import subprocess
 from typing import Any
 
 import fleet
-from floors import Figure, Findings, at_most, markdown_table, shown
+import manual
+from floors import Figure, Findings, at_least, at_most, markdown_table, shown
 
 NODES = 100
 WORKERS = 8
+CAPACITY_NODES = (3, 12, 48)
 
 
 def simulate(options: argparse.Namespace, program: str, *words: object) -> Any:
@@ -47,3 +49,24 @@ def measure_oracle(options: argparse.Namespace) -> Findings:
         ["Simulated cluster", "A planning round", "The oracle's longest pause"],
         [[f"{found['nodes']:,} nodes with {found['ranges']:,} ranges",
           f"{shown(found['round_ms'])} ms", f"{shown(found['pause_ms'])} ms"]]))
+
+
+def measure_capacity(options: argparse.Namespace) -> Findings:
+    """The load of the group `nodes`, on simulated processors."""
+    runs = {nodes: simulate(options, "sim/scale_out", "--nodes", nodes) for nodes in CAPACITY_NODES}
+    rows, before = [], 0
+    for nodes, run in runs.items():
+        gain = f" ({run['per_s'] / before:.1f}×)" if before else ""
+        rows.append([f"{nodes} nodes, {run['ranges']} ranges", manual.rate(run["per_s"]) + gain,
+                     f"{run['commands']:.1f}", f"{run['entries']:.1f}"])
+        before = run["per_s"]
+    figure = Figure("simulated_gain", "Transfers of 48 simulated nodes, against 12",
+                    runs[48]["per_s"] / runs[12]["per_s"], at_least(3.2, goal=4))
+    return Findings([figure], markdown_table(
+        ["Simulated cluster", "Transfers", "Commands for each", "Log entries for each"], rows))
+
+
+def publish_capacity(found: Findings) -> None:
+    text = ("Simulated with `./dev bench scale-out --groups capacity`, which gives the same "
+            f"figures on any\nmachine.\n\n{found.details}")
+    manual.PAGE.write_text(manual.with_section(manual.PAGE.read_text(), "scale-out capacity", text))

@@ -3,6 +3,7 @@
 #include "base/codec.h"
 #include "base/numbers.h"
 #include "router/core/state.h"
+#include "router/metrics.h"
 #include "tests/sim/capacity/cluster.h"
 
 #define SYNC_US_MIN 200U
@@ -92,6 +93,8 @@ static void turn_worker(struct capacity_machine *machine) {
 static void count_work(struct capacity_machine *machine) {
     if (machine->engine) sim_work_of_store(&machine->work, machine->engine);
     machine->work.counts[SIM_WORK_ATTEMPT] = machine->router->next_attempt_id;
+    machine->work.counts[SIM_WORK_MEMBER] =
+        (uint64_t)atomic_load(&metric_router_group_members_total.value);
 }
 
 static void begin_turn(struct capacity_machine *machine, struct capacity_thread *thread,

@@ -5,6 +5,8 @@
 #include <inttypes.h>
 
 #include "base/numbers.h"
+#include "range/metrics.h"
+#include "router/metrics.h"
 #include "tests/sim/capacity/load.h"
 
 #define RULE_HALF "a cluster serves half of its capacity"
@@ -16,9 +18,31 @@
 #define JUDGED_S 4U
 #define REST_S 15U
 
+/* What most often explains a rate that stays low. */
+static const struct {
+    const char *name;
+    const struct metric *metric;
+} causes[] = {
+    {"transactions", &metric_router_transactions_total},
+    {"batches", &metric_router_groups_total},
+    {"members", &metric_router_group_members_total},
+    {"forwards", &metric_router_forwards_total},
+    {"retried", &metric_router_transactions_retried_total},
+    {"stalled", &metric_router_transactions_stalled_total},
+    {"recovered", &metric_router_transactions_recovered_total},
+    {"alone for trouble", &metric_router_alone_trouble_total},
+    {"requests", &metric_range_requests_total},
+    {"busy", &metric_range_refused_busy_total},
+    {"late", &metric_range_refused_late_total},
+    {"locked", &metric_range_refused_locked_total},
+    {"not leader", &metric_range_refused_not_leader_total},
+};
+#define CAUSE_COUNT (sizeof(causes) / sizeof(causes[0]))
+
 struct run {
     struct sim *sim;
     struct capacity_load *load;
+    int64_t noted[CAUSE_COUNT];
 };
 
 bool sim_slows_down(const struct sim *sim) {
@@ -27,6 +51,18 @@ bool sim_slows_down(const struct sim *sim) {
 
 static double commands_each(const struct capacity_figures *figures) {
     return (double)figures->commands / (double)max_u64(figures->done, 1);
+}
+
+static void note_causes(struct run *run, uint64_t seconds) {
+    struct buf text = {0};
+    for (size_t i = 0; i < CAUSE_COUNT; i++) {
+        const int64_t total = atomic_load(&causes[i].metric->value);
+        buf_printf(&text, " %" PRId64 " %s,", (total - run->noted[i]) / (int64_t)seconds,
+                   causes[i].name);
+        run->noted[i] = total;
+    }
+    sim_note(run->sim, "   %.*s", (int)text.len - 1, (const char *)text.data);
+    buf_done(&text);
 }
 
 static struct capacity_figures pass(struct run *run, const char *what, uint64_t seconds) {
@@ -39,6 +75,7 @@ static struct capacity_figures pass(struct run *run, const char *what, uint64_t 
              what, figures.begun / seconds, figures.done / seconds, figures.given_up / seconds,
              commands_each(&figures), run->load->open, 100 * figures.mean_use,
              100 * figures.most_use);
+    note_causes(run, seconds);
     return figures;
 }
 

@@ -4,16 +4,17 @@
 #include "tests/memory_engine/memory_engine.h"
 
 const struct sim_costs sim_real_costs = {{
-    [SIM_WORK_WAKE] = 3000,
-    [SIM_WORK_SYNC] = 30000,
+    [SIM_WORK_WAKE] = 8000,
+    [SIM_WORK_SYNC] = 80000,
     [SIM_WORK_FRAME] = 15000,
-    [SIM_WORK_CALL] = 15000,
-    [SIM_WORK_ATTEMPT] = 5000,
-    [SIM_WORK_REQUEST] = 5000,
+    [SIM_WORK_CALL] = 4000,
+    [SIM_WORK_ATTEMPT] = 4000,
+    [SIM_WORK_MEMBER] = 15000,
+    [SIM_WORK_REQUEST] = 4000,
     [SIM_WORK_RAFT_MESSAGE] = 1000,
-    [SIM_WORK_ENTRY] = 5000,
-    [SIM_WORK_COMMAND] = 8000,
-    [SIM_WORK_ROW] = 4000,
+    [SIM_WORK_ENTRY] = 2000,
+    [SIM_WORK_COMMAND] = 3500,
+    [SIM_WORK_ROW] = 3500,
     [SIM_WORK_EVENT] = 2000,
 }};
 

@@ -14,6 +14,7 @@ enum sim_work_kind {
     SIM_WORK_FRAME,   /* sent or received over the network */
     SIM_WORK_CALL,    /* of a client, at its router */
     SIM_WORK_ATTEMPT, /* a router's request to a range or a gatherer, with its reply */
+    SIM_WORK_MEMBER,  /* a write in a batch, at its coordinator */
     /* ---- counted by sim_work_of_store ---- */
     SIM_WORK_REQUEST,      /* at a range */
     SIM_WORK_RAFT_MESSAGE, /* sent or received */
