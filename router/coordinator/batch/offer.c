@@ -76,6 +76,8 @@ static void choose_after(struct router_offers *offers, uint64_t node_id) {
     offers->node_id = next;
     offers->restart_us = router->now_us + RESTART_US;
     offers->is_accepted = false;
+    offers->has_passed_over = node_id != 0;
+    offers->accepted_writes = 0;
     offers->offer_id = offers->trip_us = 0;
 }
 
@@ -126,8 +128,14 @@ void router_offers_receive(struct router_offers *offers, uint64_t node_id,
     }
     offers->is_accepted = reply->kind == RANGE_FORWARD_ACCEPTED;
     if (!offers->is_accepted) return;
+    if (offers->accepted_writes == 0) offers->accepted_writes = offers->offered_writes;
     offers->clock_offset_us = reply->clock_us - now_us;
     offers->restart_us = now_us + RESTART_US;
+}
+
+static bool should_restart(const struct router_offers *offers) {
+    if (!offers->is_accepted) return offers->router->now_us >= offers->restart_us;
+    return offers->has_passed_over && 2 * load_of(offers).writes <= offers->accepted_writes;
 }
 
 static void on_alarm(struct router_alarm *alarm) {
@@ -142,7 +150,7 @@ static void on_alarm(struct router_alarm *alarm) {
     if (router_node_avoided(router, offers->node_id)) choose_after(offers, offers->node_id);
     if (offers->is_accepted) router_exchange_signals(router);
     if (offers->offer_id == 0) {
-        if (!offers->is_accepted && router->now_us >= offers->restart_us) choose_after(offers, 0);
+        if (should_restart(offers)) choose_after(offers, 0);
         make_offer(offers);
     }
     age_load(offers);

@@ -3,7 +3,8 @@
  * A router whose batches would be thin offers its load to the nodes in the order of their ids, so
  * all routers meet at the same few. It passes over a node that is full, slow, silent, unfit or
  * drained, and stops at its own. It repeats the offer while the load lasts, which also shows that
- * the proxy lives.
+ * the proxy lives. Once its load has halved it begins with the first node again, or the proxies of
+ * a busy moment would go on dividing a load that fits one.
  *
  * This saves work and decides nothing. Private to router/coordinator/. */
 #ifndef FLOTILLA_ROUTER_COORDINATOR_OFFER_H
@@ -36,6 +37,8 @@ struct router_offers {
     uint64_t node_id;    /* that gets the offers; 0: none is left */
     uint64_t restart_us; /* unless it accepts, the first node is asked again then */
     bool is_accepted;
+    bool has_passed_over;     /* an earlier node, */
+    uint32_t accepted_writes; /* and its load when this one accepted; 0: it has not */
     uint32_t offered_writes;
     uint64_t offer_id, offer_us; /* of the offer that is not answered; id 0: none */
     uint64_t trip_us;            /* the smoothed round trip of offers; 0: not known */
