@@ -121,6 +121,12 @@ void router_assume_time_of_day(struct router *router, uint64_t wall_ms, uint64_t
     coordinator->is_time_assumed = true;
 }
 
+uint64_t coordinator_oracle_ts(const struct router_coordinator *coordinator) {
+    if (coordinator->heard_ts == 0) return 0;
+    const uint64_t since_ms = (coordinator->router->now_us - coordinator->heard_us) / 1000;
+    return coordinator->heard_ts + (since_ms << MVCC_TS_COUNTER_BITS);
+}
+
 /* It is dated (txn/expiry.h) once the coordinator can estimate the oracle's time. */
 static struct txn_id draw_id(const struct router_coordinator *coordinator) {
     struct prng *prng = &coordinator->router->prng;
@@ -128,9 +134,8 @@ static struct txn_id draw_id(const struct router_coordinator *coordinator) {
     const uint64_t words[2] = {prng_next(prng), prng_next(prng)};
     _Static_assert(sizeof(words) == sizeof(id.bytes), "an id is two random words");
     memcpy(id.bytes, words, sizeof(words));
-    uint64_t since_ms = (coordinator->router->now_us - coordinator->heard_us) / 1000;
-    if (coordinator->heard_ts > 0)
-        txn_id_date(&id, coordinator->heard_ts + (since_ms << MVCC_TS_COUNTER_BITS));
+    const uint64_t now_ts = coordinator_oracle_ts(coordinator);
+    if (now_ts > 0) txn_id_date(&id, now_ts);
     return id;
 }
 

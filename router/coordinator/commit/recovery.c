@@ -4,9 +4,11 @@
  * It begins with PUSH at the anchor. If the transaction has time to live, a second one follows when
  * that is over. A heartbeat in between ends the recovery. Time decides only when the participants
  * are checked, never what the outcome is. */
+#include "base/numbers.h"
 #include "router/coordinator/batch/group.h"
 #include "router/coordinator/commit/commit.h"
 #include "router/metrics.h"
+#include "storage/mvcc.h"
 #include "txn/participant/transaction.h"
 
 /* Another router's transaction: its anchor says what else there is. */
@@ -131,8 +133,26 @@ static void on_pushed(void *ctx, const struct router_reply *reply) {
     }
 }
 
+static uint64_t grace_us_at(const struct router *router, struct slice key) {
+    const struct route *route = route_cache_find(&router->cache, key);
+    return route ? router_silence_grace_us(router, route->leader_node) : 0;
+}
+
+/* On slow nodes a living transaction outlasts the life of its locks, because its prewrite, its
+ * finish and its release each stand in a queue. Every router that met them would add to that. */
+static bool may_be_queued(const struct router_coordinator *coordinator,
+                          const struct txn_lock *lock) {
+    const struct router *router = coordinator->router;
+    const uint64_t grace_ms =
+        max_u64(grace_us_at(router, lock->anchor), grace_us_at(router, lock->key)) / 1000;
+    const uint64_t now_ts = coordinator_oracle_ts(coordinator);
+    if (grace_ms <= TXN_LOCK_TTL_MS || now_ts == 0) return false;
+    return now_ts < lock->ts + (2 * grace_ms << MVCC_TS_COUNTER_BITS);
+}
+
 void coordinator_recover(struct router_coordinator *coordinator, const struct txn_lock *lock) {
     if (coordinator_find(coordinator, lock)) return; /* it is seen to */
+    if (may_be_queued(coordinator, lock)) return;    /* who meets the lock again asks again */
     if (coordinator->recoveries >= coordinator->router->config.outstanding_max) return;
     struct router_transaction *transaction =
         coordinator_new(coordinator, &lock->id, COORDINATOR_RECOVERER);
