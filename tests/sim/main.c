@@ -43,7 +43,7 @@ static const char *const every_scenario[] = {
     "nights",       "backlogs",  "detours",    "splits",      "merges",   "retention", "life",
     "transactions", "workloads", "contention", "crashpoints", "commands", "backup",    "breaks",
     "etcd",         "overload",  "bulk",       "fitness",     "spikes",   "journals",  "standby",
-    "distance",     "ledger",    "duplicates", "erasure",     "waiting"};
+    "distance",     "ledger",    "duplicates", "erasure",     "waiting",  "slowdown"};
 
 struct arguments {
     uint64_t seeds, from, minutes, seconds, jobs;

@@ -113,7 +113,7 @@ flotilla_sim = executable('flotilla_sim', 'main.c', link_whole: sim_lib, depende
 
 # A quick look in every test run. CI adds more seeds, and ./dev sim runs any number.
 test('simulated_clusters', flotilla_sim, timeout: 900, suite: 'program', priority: 3,
-  args: ['--scenario', 'all', '--seconds', '6', '--jobs', '1', '--seeds', sanitized or meson.is_cross_build() ? '24' : '38'])
+  args: ['--scenario', 'all', '--seconds', '6', '--jobs', '1', '--seeds', sanitized or meson.is_cross_build() ? '24' : '41'])
 
 idle_beats = executable('idle_beats', 'idle_beats.c',
   dependencies: [base_dep, memory_engine_dep, range_dep, single_threaded_dep],
