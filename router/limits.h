@@ -138,31 +138,32 @@ _Static_assert(RANGE_ROW_BYTES + TXN_KEY_BYTES_MAX + TXN_TRACKED_VALUE_BYTES_MAX
 /* A node's admission queue has so many permits at least, if the node answers them in time. */
 #define ROUTER_WINDOW_MIN_DEFAULT 128u
 
-/* Groups (coordinator/batch/lane.h). More writes than these in a lane make it crowded, for a while.
- */
+/* Batches (coordinator/batch/queue.h). More writes than these in a batch queue make it contended,
+ * for a while. */
 #define ROUTER_LONE_WRITES_MAX_DEFAULT 8u
-#define ROUTER_LANE_CROWDED_US 100000u
-/* After a group with fewer members per range than these, the next waits for their clients to write
+#define ROUTER_BATCH_CONTENDED_US 100000u
+/* After a batch with fewer members per range than these, the next waits for their clients to write
  * again (DELAY_CALLERS). */
-#define ROUTER_GROUP_THIN_MEMBERS 8u
-/* After a group with more ranges than members, a lane's writes go in about so many groups at once,
- * of at least so many members. */
-#define ROUTER_SPARSE_GROUPS 3U
+#define ROUTER_BATCH_THIN_MEMBERS 8u
+/* After a batch with more ranges than members, a batch queue's writes go in about so many batches
+ * at once, of at least so many members. */
+#define ROUTER_SPARSE_BATCHES 3U
 #define ROUTER_SPARSE_MEMBERS_MIN 6U
-#define ROUTER_DENSE_GROUPS 2U /* likewise after any other group, of at least 128 members */
-/* No group is formed for so long after a range has refused one as invalid. */
-#define ROUTER_LANES_CLOSED_US 5000000u
-/* All members of a group wait for its slowest node. So it takes no further one once it has so many
+#define ROUTER_DENSE_BATCHES 2U /* likewise after any other batch, of at least 128 members */
+/* No batch is formed for so long after a range has refused one as invalid. */
+#define ROUTER_BATCH_QUEUES_CLOSED_US 5000000u
+/* All members of a batch wait for its slowest node. So it takes no further one once it has so many
  * nodes or ranges. */
-#define ROUTER_GROUP_NODES_MAX 16u
-#define ROUTER_GROUP_RANGES_MAX 240u
-#define ROUTER_GROUP_TIMESTAMPS_MAX 65536U /* members times ranges: 16 ms of the oracle's */
+#define ROUTER_BATCH_NODES_MAX 16u
+#define ROUTER_BATCH_RANGES_MAX 240u
+#define ROUTER_BATCH_TIMESTAMPS_MAX 65536U /* members times ranges: 16 ms of the oracle's */
 /* Likewise once one of its parts has so many bytes of keys and values, or all have four times that.
  */
-#define ROUTER_GROUP_PART_BYTES_MAX (256U << 10)
-/* A key that the router has lately seen so often at most is cold, and needs no lane of its own. */
+#define ROUTER_BATCH_PART_BYTES_MAX (256U << 10)
+/* A key that the router has lately seen so often at most is cold, and needs no batch queue of its
+ * own. */
 #define ROUTER_COLD_KEY_HEAT_MAX 2U
-/* A write goes alone when so many groups have not decided it. */
-#define ROUTER_GROUP_MISSES_MAX 8u
+/* A write commits unbatched when so many batches have not decided it. */
+#define ROUTER_BATCH_MISSES_MAX 8u
 
 #endif

@@ -32,7 +32,7 @@ static void dispatch(struct router *router, struct router_part *part) {
     if (call->op == ROUTER_WRITE && router_coordinator_returns(call)) return;
     struct route *route = router_part_route(part);
     if (!route || !router_admit_call(part, route)) return;
-    if (call->op == ROUTER_WRITE && router_coordinator_sleeps(call)) return;
+    if (call->op == ROUTER_WRITE && router_coordinator_parks(call)) return;
     if (call->op == ROUTER_WRITE && router_coordinator_begin_bulk(router->coordinator, call))
         return;
     bool fits = call->op != ROUTER_WRITE || router_write_fits(part, route);
@@ -90,10 +90,10 @@ void router_submit_narrowed(struct router *router, const struct router_request *
     router_submit(router, &narrowed, now_us, done, ctx);
 }
 
-/* Groups begin last, so that they have all writes of the batch. */
+/* Batches begin last, so that they have all writes of this flush. */
 static bool has_frames(struct router *router, bool outermost) {
     while (outermost && (router_coordinator_send_forwards(router->coordinator) ||
-                         router_coordinator_begin_group(router->coordinator)))
+                         router_coordinator_begin_batch(router->coordinator)))
         settle(router);
     return !list_empty(&router->unflushed);
 }

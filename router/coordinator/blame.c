@@ -1,7 +1,7 @@
 /* Which range a failure names. A call may wait at a healthy range because of another one: a write
  * needs all its ranges, and a lock stays until the ranges of its holder answer. Only the text of a
  * failure depends on this file. */
-#include "router/coordinator/transaction.h"
+#include "router/coordinator/internal.h"
 
 /* Of the ranges that fail, keeps the one that has not answered for longest. Either may be NULL. */
 static const struct route *worse(const struct router *router, const struct route *found,
@@ -40,7 +40,7 @@ static const struct route *among_own_ranges(const struct router_call *call) {
 }
 
 /* Of the writes that take turns at a key, only the first meets the lock. */
-static const struct router_call *first_in_line(const struct router_call *call) {
+static const struct router_call *head_of_queue(const struct router_call *call) {
     const struct coordinator_client *client = coordinator_client_of(call);
     const struct coordinator_client *head = client ? coordinator_key_head(client) : NULL;
     return head ? head->call : call;
@@ -57,7 +57,7 @@ static const struct route *behind_lock(const struct router_call *call) {
 bool coordinator_blame(const struct router_call *call, struct buf *text) {
     const struct route *own = among_own_ranges(call);
     const struct route *route = own ? own : behind_lock(call);
-    if (!route) route = behind_lock(first_in_line(call));
+    if (!route) route = behind_lock(head_of_queue(call));
     if (!route) return false;
     buf_clear(text);
     route_describe_failure(text, call, route);

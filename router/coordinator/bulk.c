@@ -7,8 +7,8 @@
 static struct coordinator_client *take_over(struct router_coordinator *coordinator,
                                             struct router_call *call) {
     struct coordinator_client *client = coordinator_client(coordinator, call);
-    client->member.alone = true;
-    client->member.cause = ROUTER_ALONE_STEPS;
+    client->member.unbatched = true;
+    client->member.cause = ROUTER_UNBATCHED_STEPS;
     return client;
 }
 

@@ -1,6 +1,6 @@
 /* The invariants of write_state.h, for the simulator and for tests. */
 #include "router/bulk.h"
-#include "router/coordinator/batch/group.h"
+#include "router/coordinator/batch/batch.h"
 
 static bool is_set(const struct router_timer *timer) {
     return timer->node.slot != 0;
@@ -15,15 +15,16 @@ static bool will_advance(const struct coordinator_client *client) {
     return link->next && !list_empty(link) && is_set(&client->coordinator->linger_alarm.timer);
 }
 
-static bool will_flush(const struct router_lane_place *place) {
-    return place->waits && (!list_empty(&place->lane->in_due) || is_set(&place->lane->alarm.timer));
+static bool will_flush(const struct router_batch_queue_place *place) {
+    return place->waits &&
+           (!list_empty(&place->queue->in_due) || is_set(&place->queue->alarm.timer));
 }
 
 /* A write that is too late for another attempt is parked until its deadline on purpose. One that
  * has been woken may back off again, for the late answer to an attempt that it had given up. */
 static bool will_be_unparked(const struct coordinator_client *client) {
     const struct router_part *part = router_call_part(client->call);
-    if (part->state != PART_PAUSED || coordinator_sleep_is_asleep(&client->sleep)) return true;
+    if (part->state != PART_PAUSED || coordinator_wait_is_blocked(&client->wait)) return true;
     return router_part_is_late_after_lock(part, 0) ||
            (part->uncertain && part->timer.node.key < client->call->deadline.node.key);
 }
@@ -59,7 +60,7 @@ static bool has_its_transaction(const struct coordinator_client *client) {
     const struct router_transaction *transaction = client->transaction;
     if (client->state == WRITE_COMMITTING) return transaction && transaction->client == client;
     if (client->state != WRITE_BATCHED && client->state != WRITE_LEFT_OUT) return !transaction;
-    return transaction && transaction->group->clients[client->member.index] == client;
+    return transaction && transaction->batch->clients[client->member.index] == client;
 }
 
 static bool may_be_applied(enum write_state state) {
@@ -76,10 +77,10 @@ static const char *flaw_of(const struct coordinator_client *client) {
     if (client->member.place.waits != (client->state == WRITE_QUEUED))
         return "its batch queue does not agree";
     if (may_be_applied(client->state) && !part->uncertain) return "it counts as not applied";
-    if (client->state == WRITE_IN_DOUBT && coordinator_sleep_is_in_line(&client->sleep))
+    if (client->state == WRITE_IN_DOUBT && coordinator_wait_is_queued(&client->wait))
         return "others may wait for it";
     if (!will_move_on(client)) return "nothing will move it on";
-    if (!coordinator_sleep_will_end(client)) return "nothing will wake its wait queue";
+    if (!coordinator_wait_will_end(client)) return "nothing will wake its wait queue";
     return NULL;
 }
 

@@ -1,6 +1,6 @@
 /* The coordinator takes a write over by standing in for its callback. The core keeps the call and
  * its deadline. */
-#include "router/coordinator/transaction.h"
+#include "router/coordinator/internal.h"
 
 static void on_end(void *ctx, const struct router_reply *reply) {
     struct coordinator_client *client = ctx;

@@ -2,7 +2,7 @@
 #include "router/coordinator/coordinator.h"
 
 #include "router/bulk.h"
-#include "router/coordinator/batch/group.h"
+#include "router/coordinator/batch/batch.h"
 #include "router/coordinator/commit/commit.h"
 #include "router/metrics.h"
 #include "router/time_of_day.h"
@@ -23,7 +23,7 @@ static void end_write(struct coordinator_client *client, const struct router_rep
     if (client->state == WRITE_COMMITTING) coordinator_client_detach(client);
     coordinator_member_leave(client);
     coordinator_client_stop_waiting(client);
-    coordinator_sleep_done(client);
+    coordinator_wait_done(client);
     struct txn_outcome outcome;
     const struct router_reply told = coordinator_forward_end(client, reply, &outcome);
     coordinator_write_enter(client, WRITE_ENDED);
@@ -35,13 +35,13 @@ struct router_coordinator *router_coordinator_new(struct router *router) {
     coordinator->router = router;
     coordinator->end_write = end_write;
     router->blame = coordinator_blame;
-    coordinator->sleep_lines.recover = coordinator_recover;
+    coordinator->wait_queues.recover = coordinator_recover;
     coordinator->stall_us = ROUTER_STALL_ATTEMPT_TIMEOUTS * router->config.attempt_timeout_us;
     coordinator->linger_alarm.fire = coordinator_linger_alarm;
     list_init(&coordinator->lingering);
     list_init(&coordinator->handed_over);
     coordinator->shortcuts.port = (struct router_port){coordinator, port_submit, port_now_us};
-    router_lanes_init(&coordinator->lanes, router, &coordinator->sleep_lines);
+    router_batch_queues_init(&coordinator->batch_queues, router, &coordinator->wait_queues);
     coordinator_forwards_init(&coordinator->forwards, router);
     coordinator_proxy_init(&coordinator->proxy);
     return coordinator;
@@ -52,8 +52,8 @@ void router_coordinator_free(struct router_coordinator *coordinator) {
     bytesmap_done(&coordinator->transactions);
     idmap_done(&coordinator->heartbeats);
     bytesmap_done(&coordinator->shortcuts.reads);
-    coordinator_sleep_lines_done(&coordinator->sleep_lines);
-    router_lanes_done(&coordinator->lanes);
+    coordinator_wait_queues_done(&coordinator->wait_queues);
+    router_batch_queues_done(&coordinator->batch_queues);
     coordinator_forwards_done(&coordinator->forwards);
     coordinator_proxy_done(&coordinator->proxy);
     memory_free(coordinator);
@@ -64,15 +64,15 @@ void router_coordinator_stop_handing_over(struct router_coordinator *coordinator
 }
 
 bool router_coordinator_idle(const struct router_coordinator *coordinator) {
-    return coordinator->transactions.count == 0 && coordinator->sleep_lines.for_keys.count == 0 &&
-           coordinator->lanes.waiting == 0;
+    return coordinator->transactions.count == 0 && coordinator->wait_queues.for_keys.count == 0 &&
+           coordinator->batch_queues.waiting == 0;
 }
 
-/* Then the clean-up that lingers travels with its group. */
-static bool may_wait_in_lane(const struct router_coordinator *coordinator,
-                             const struct router_request *request) {
+/* Then the clean-up that lingers travels with its batch. */
+static bool may_wait_in_batch_queue(const struct router_coordinator *coordinator,
+                                    const struct router_request *request) {
     return request->op == ROUTER_WRITE &&
-           router_lanes_may_take(&coordinator->lanes, request->command);
+           router_batch_queues_may_take(&coordinator->batch_queues, request->command);
 }
 
 void router_coordinator_submit(struct router_coordinator *coordinator,
@@ -86,7 +86,7 @@ void router_coordinator_submit(struct router_coordinator *coordinator,
     if (coordinator->transactions.count > 0 && request->op != ROUTER_WRITE)
         coordinator_linger_suspend(coordinator);
     else if (coordinator->transactions.count > 0 && !header &&
-             !may_wait_in_lane(coordinator, request))
+             !may_wait_in_batch_queue(coordinator, request))
         router_coordinator_drain(coordinator);
     const struct router_callback callback = router_shortcuts_attach(
         &coordinator->shortcuts, request, (struct router_callback){done, ctx});
@@ -155,7 +155,7 @@ static void begin_transaction(struct coordinator_client *client) {
         return;
     }
     metric_add(&metric_router_transactions_total, 1);
-    if (!client->member.was_counted) router_alone_count(client->member.cause);
+    if (!client->member.was_counted) router_unbatched_count(client->member.cause);
     client->member.was_counted = true;
     transaction->age = call->age;
     if (call->user.len > 0) transaction->user = arena_copy(&transaction->arena, call->user);
@@ -171,21 +171,21 @@ static void begin_transaction(struct coordinator_client *client) {
     coordinator_prewrite(transaction, stalled ? COORDINATOR_GIVING_UP : COORDINATOR_PREWRITING);
 }
 
-bool router_coordinator_begin_group(struct router_coordinator *coordinator) {
-    if (list_empty(&coordinator->lanes.due)) return false;
+bool router_coordinator_begin_batch(struct router_coordinator *coordinator) {
+    if (list_empty(&coordinator->batch_queues.due)) return false;
     router_coordinator_drain(coordinator); /* it brings back the members that were left out */
-    struct router_lane *lane = router_lanes_depart(&coordinator->lanes);
-    if (!lane) return true;
+    struct router_batch_queue *queue = router_batch_queues_flush(&coordinator->batch_queues);
+    if (!queue) return true;
     const struct txn_id id = draw_id(coordinator);
     struct router_transaction *transaction = coordinator_new(coordinator, &id, COORDINATOR_OWNER);
-    if (!coordinator_group_cut(transaction, lane)) {
+    if (!coordinator_batch_cut(transaction, queue)) {
         coordinator_end(transaction);
         return true;
     }
     metric_add(&metric_router_groups_total, 1);
-    metric_add(&metric_router_group_members_total, transaction->group->members);
-    metric_add(&metric_router_transactions_total, transaction->group->members);
-    transaction->group->on_empty = coordinator_heartbeat_stop;
+    metric_add(&metric_router_group_members_total, transaction->batch->members);
+    metric_add(&metric_router_transactions_total, transaction->batch->members);
+    transaction->batch->on_empty = coordinator_heartbeat_stop;
     coordinator_heartbeat_start(transaction);
     bool stalled = coordinator_watch_for_stalls(transaction);
     ASSERT(!stalled); /* such a range gets no members */
@@ -198,27 +198,30 @@ static bool enter_sequence(struct coordinator_client *client, const struct txn_c
     struct coordinator_member *member = &client->member;
     const uint64_t sequence = member->sequence;
     member->sequence = 0;
-    return sequence != 0 && router_lane_enter_sequence(&client->coordinator->lanes, &member->place,
-                                                       client->call, command, sequence);
+    return sequence != 0 &&
+           router_batch_queue_enter_sequence(&client->coordinator->batch_queues, &member->place,
+                                             client->call, command, sequence);
 }
 
-/* A write whose earlier attempt may be open joins no group. */
-static enum router_alone_cause enter_lane(struct coordinator_client *client,
-                                          const struct txn_command *command) {
+/* A write whose earlier attempt may be open joins no batch. */
+static enum router_unbatched_cause enter_batch_queue(struct coordinator_client *client,
+                                                     const struct txn_command *command) {
     struct coordinator_member *member = &client->member;
-    bool skips = member->skips_lane;
-    member->skips_lane = false;
-    if (skips || member->alone) return member->cause;
-    if (router_call_part(client->call)->uncertain) return ROUTER_ALONE_TROUBLE;
-    if (enter_sequence(client, command)) return ROUTER_ALONE_NO_CAUSE;
-    return router_lane_enter(&client->coordinator->lanes, &member->place, client->call, command);
+    bool skips = member->skips_batch;
+    member->skips_batch = false;
+    if (skips || member->unbatched) return member->cause;
+    if (router_call_part(client->call)->uncertain) return ROUTER_UNBATCHED_TROUBLE;
+    if (enter_sequence(client, command)) return ROUTER_UNBATCHED_NO_CAUSE;
+    return router_batch_queue_enter(&client->coordinator->batch_queues, &member->place,
+                                    client->call, command);
 }
 
-/* One that has taken turns at a key makes way for the next, so a queue of lone writes turns into a
- * group. */
-static bool waits_in_lane(struct coordinator_client *client, const struct txn_command *command) {
-    client->member.cause = enter_lane(client, command);
-    if (client->member.cause != ROUTER_ALONE_NO_CAUSE) return false;
+/* One that has taken turns at a key makes way for the next, so a queue of unbatched writes turns
+ * into a batch. */
+static bool waits_in_batch_queue(struct coordinator_client *client,
+                                 const struct txn_command *command) {
+    client->member.cause = enter_batch_queue(client, command);
+    if (client->member.cause != ROUTER_UNBATCHED_NO_CAUSE) return false;
     coordinator_write_enter(client, WRITE_QUEUED);
     coordinator_key_leave(client);
     return true;
@@ -233,18 +236,19 @@ static bool hold_in_sequence(struct router_call *call) {
 
 bool router_coordinator_hold(struct router_coordinator *coordinator, struct router_call *call) {
     if (hold_in_sequence(call)) return true;
-    struct router_lane *lane = router_lanes_find_departing(&coordinator->lanes, call);
-    if (!lane) return false;
+    struct router_batch_queue *queue =
+        router_batch_queues_find_flushing(&coordinator->batch_queues, call);
+    if (!queue) return false;
     struct coordinator_client *client = coordinator_client(coordinator, call);
-    if (client->member.alone || client->member.skips_lane) return false;
-    router_lane_ride(lane, &client->member.place);
+    if (client->member.unbatched || client->member.skips_batch) return false;
+    router_batch_queue_join(queue, &client->member.place);
     coordinator_write_enter(client, WRITE_QUEUED);
     return true;
 }
 
-bool router_coordinator_sleeps(const struct router_call *call) {
+bool router_coordinator_parks(const struct router_call *call) {
     struct coordinator_client *client = coordinator_client_of(call);
-    return client && coordinator_sleep_begins(client);
+    return client && coordinator_wait_parks(client);
 }
 
 static void await_turn(struct coordinator_client *client) {
@@ -254,19 +258,19 @@ static void await_turn(struct coordinator_client *client) {
 }
 
 static void begin_attempt(struct coordinator_client *client, const struct txn_command *command) {
-    if (coordinator_forward(client, command) || waits_in_lane(client, command)) return;
+    if (coordinator_forward(client, command) || waits_in_batch_queue(client, command)) return;
     if (coordinator_key_take_turn(client))
         begin_transaction(client);
     else
         await_turn(client);
 }
 
-/* A sequence is admitted as a whole, or its second group would meet the locks of its first. */
+/* A sequence is admitted as a whole, or its second batch would meet the locks of its first. */
 static bool has_turn(const struct coordinator_client *client) {
     return coordinator_key_head(client) == client ||
            (client->member.sequence != 0 &&
-            router_lanes_gather_sequence(&client->coordinator->lanes, client->call,
-                                         client->member.sequence));
+            router_batch_queues_have_sequence(&client->coordinator->batch_queues, client->call,
+                                              client->member.sequence));
 }
 
 void router_coordinator_begin(struct router_coordinator *coordinator, struct router_call *call) {
@@ -294,7 +298,7 @@ static void meet_lock(struct router_coordinator *coordinator, struct router_part
     } else if (lock->ts == 0) {
         coordinator_claims_note(client, lock);
         coordinator_claims_join(client);
-    } else if (coordinator_lock_has_outlasted(client, lock, &client->sleep.stay, false)) {
+    } else if (coordinator_lock_has_outlasted(client, lock, &client->wait.stay, false)) {
         coordinator_lock_give_up_place(client, lock);
     }
 }

@@ -33,16 +33,16 @@ bool router_coordinator_begin_bulk(struct router_coordinator *coordinator,
                                    struct router_call *call);
 /* Before each attempt of a write, whether it spans ranges or not. True: it is blocked, and becomes
  * ready again in its turn. */
-bool router_coordinator_sleeps(const struct router_call *call);
+bool router_coordinator_parks(const struct router_call *call);
 /* Begins a transaction for a client's write that does not fit its range. The write may
  * have to wait for admission, for its turn or for the range map first; then it becomes ready again.
  */
 void router_coordinator_begin(struct router_coordinator *coordinator, struct router_call *call);
-/* True: a client's write that fits its range waits for a group that is about to leave, to share its
- * log entry. It stays a command of its own, and becomes ready again. */
+/* True: a client's write that fits its range waits for a batch that is about to be flushed, to
+ * share its log entry. It stays a command of its own, and becomes ready again. */
 bool router_coordinator_hold(struct router_coordinator *coordinator, struct router_call *call);
-/* Before frames are sent. False: no lane has writes that are due. */
-bool router_coordinator_begin_group(struct router_coordinator *coordinator);
+/* Before frames are sent. False: no batch queue has writes that are due. */
+bool router_coordinator_begin_batch(struct router_coordinator *coordinator);
 /* A leader has refused the part for the locks in `detail`. The part pauses, or its call ends. */
 void router_coordinator_on_locked(struct router_coordinator *coordinator, struct router_part *part,
                                   struct slice detail);

@@ -1,7 +1,7 @@
 #include "router/coordinator/batch/forward.h"
 
 #include "base/numbers.h"
-#include "router/coordinator/transaction.h"
+#include "router/coordinator/internal.h"
 #include "router/metrics.h"
 
 static struct coordinator_client *client_at(struct list_node *link) {
@@ -81,7 +81,7 @@ void coordinator_forwards_done(struct coordinator_forwards *forwards) {
 static bool is_first_attempt(const struct coordinator_client *client) {
     const struct coordinator_member *member = &client->member;
     return client->call->attempts == 0 && !router_call_part(client->call)->uncertain &&
-           !member->alone && !member->skips_lane && member->misses == 0;
+           !member->unbatched && !member->skips_batch && member->misses == 0;
 }
 
 static bool is_fit(const struct coordinator_client *client, const struct txn_command *command) {
@@ -90,7 +90,7 @@ static bool is_fit(const struct coordinator_client *client, const struct txn_com
     return nodes_min > 0 && router->nodes.count >= nodes_min &&
            router_has(router, FEATURE_GATHERED_WRITES) && is_first_attempt(client) &&
            client->member.sequence == 0 && !client->call->holds_claims &&
-           router_alone_cause_of(command, router->cluster_version) == ROUTER_ALONE_NO_CAUSE;
+           router_unbatched_cause_of(command, router->cluster_version) == ROUTER_UNBATCHED_NO_CAUSE;
 }
 
 /* A write with less time could not be repeated if the proxy were silent. */

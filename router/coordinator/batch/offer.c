@@ -170,7 +170,8 @@ void router_offers_init(struct router_offers *offers, struct router *router,
 
 uint64_t router_offers_enter(struct router_offers *offers, const struct router_call *call) {
     struct router *router = offers->router;
-    if (++offers->open > 1) offers->concurrent_until_us = router->now_us + ROUTER_LANE_CROWDED_US;
+    if (++offers->open > 1)
+        offers->concurrent_until_us = router->now_us + ROUTER_BATCH_CONTENDED_US;
     if (router->now_us >= offers->concurrent_until_us) return 0;
     offers->recent.writes = (uint32_t)max_u64(offers->recent.writes, offers->open);
     offers->noted++;

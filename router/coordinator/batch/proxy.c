@@ -10,7 +10,7 @@
 #include "router/proxy.h"
 
 #include "base/numbers.h"
-#include "router/coordinator/batch/group.h"
+#include "router/coordinator/batch/batch.h"
 #include "router/metrics.h"
 
 #define SOURCES_MAX (ROUTER_PROXY_WRITES_MAX / 2)
@@ -200,7 +200,8 @@ static void begin_write(struct source *source, const struct range_forward_messag
     struct coordinator_client *client = coordinator_client(coordinator, call);
     client->forward.choice = FORWARD_UNFIT;
     coordinator_write_enter(client, WRITE_QUEUED);
-    if (!router_lane_enter_crowd(&coordinator->lanes, &client->member.place, call, command))
+    if (!router_batch_queue_enter_forwarded(&coordinator->batch_queues, &client->member.place, call,
+                                            command))
         return_write(call);
 }
 
@@ -228,8 +229,8 @@ bool router_coordinator_returns(struct router_call *call) {
     if (!client || client->done != on_write_end) return false;
     struct forwarded_write *forwarded = client->ctx;
     struct coordinator_proxy *proxy = &client->coordinator->proxy;
-    const enum router_alone_cause cause = client->member.cause;
-    if (!proxy->has_probe && (cause == ROUTER_ALONE_TROUBLE || cause == ROUTER_ALONE_QUIET))
+    const enum router_unbatched_cause cause = client->member.cause;
+    if (!proxy->has_probe && (cause == ROUTER_UNBATCHED_TROUBLE || cause == ROUTER_UNBATCHED_QUIET))
         proxy->has_probe = forwarded->is_probe = true;
     if (forwarded->is_probe) return false;
     return_write(call);

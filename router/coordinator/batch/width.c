@@ -25,7 +25,7 @@ uint32_t router_width_limit(struct router_width *width, struct router_width_load
     uint64_t ranges = max_u64(width->ranges, width->last_ranges);
     uint64_t members = max_u64(load.members - width->members_before, width->last_members);
     uint64_t useful =
-        ranges > ROUTER_WIDTH_SCATTERED_RANGES ? ROUTER_WIDTH_NARROW : ROUTER_GROUP_RANGES_MAX;
+        ranges > ROUTER_WIDTH_SCATTERED_RANGES ? ROUTER_WIDTH_NARROW : ROUTER_BATCH_RANGES_MAX;
     uint64_t affordable = TIMESTAMPS_PER_WINDOW / max_u64(load.processes, 1) / max_u64(members, 1);
     return (uint32_t)max_u64(min_u64(useful, affordable), ROUTER_WIDTH_MIN);
 }

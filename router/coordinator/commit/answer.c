@@ -1,7 +1,7 @@
 /* What the end of an attempt means for its client: an answer, a failure, or another attempt. */
 #include <inttypes.h>
 
-#include "router/coordinator/batch/group.h"
+#include "router/coordinator/batch/batch.h"
 #include "router/coordinator/commit/commit.h"
 #include "router/metrics.h"
 
@@ -21,15 +21,15 @@ void coordinator_client_prewritten(const struct participant *participant,
     struct router_coordinator *coordinator = transaction->coordinator;
     if (reply->code == ROUTER_OK) {
         router_admit_hear(prewrite, reply->outcome->result,
-                          transaction->group ? transaction->participant_count : 0);
-        coordinator->lanes.queue_us =
+                          transaction->batch ? transaction->participant_count : 0);
+        coordinator->batch_queues.node_queue_us =
             router_admit_queue_us(coordinator->router, prewrite->last_node_id);
     }
     if (transaction->client)
         router_admit_return(transaction->client->call, prewrite->last_range_id);
-    for (uint32_t i = 0; transaction->group && i < participant->share_count; i++) {
+    for (uint32_t i = 0; transaction->batch && i < participant->share_count; i++) {
         struct coordinator_client *client =
-            transaction->group->clients[participant->shares[i].member];
+            transaction->batch->clients[participant->shares[i].member];
         if (client) router_admit_return(client->call, prewrite->last_range_id);
     }
 }
@@ -37,7 +37,7 @@ void coordinator_client_prewritten(const struct participant *participant,
 void coordinator_client_abandon(struct router_transaction *transaction) {
     struct coordinator_client *client = transaction->client;
     coordinator_heartbeat_stop(transaction);
-    if (transaction->group) coordinator_group_abandon(transaction);
+    if (transaction->batch) coordinator_batch_abandon(transaction);
     if (!client) return;
     coordinator_client_detach(client);
     coordinator_write_enter(client, WRITE_IN_DOUBT);
@@ -54,7 +54,7 @@ static struct router_call *dismiss(struct coordinator_client *client) {
 
 void coordinator_client_answer(struct router_transaction *transaction) {
     struct coordinator_client *client = transaction->client;
-    if (transaction->group) coordinator_group_answer(transaction);
+    if (transaction->batch) coordinator_batch_answer(transaction);
     if (!client) return;
     if (transaction->outcome)
         router_call_answer(dismiss(client), transaction->outcome);
@@ -82,7 +82,7 @@ static void blame_stalled_range(struct router_transaction *transaction) {
 /* After a commit whose results were lost, the next attempt finds them in the request's record. */
 void coordinator_client_give_back(struct router_transaction *transaction) {
     struct coordinator_client *client = transaction->client;
-    if (transaction->group) coordinator_group_give_back(transaction);
+    if (transaction->batch) coordinator_batch_give_back(transaction);
     if (!client) return;
     struct router_part *part = router_call_part(client->call);
     part->uncertain = client->was_uncertain || transaction->commit_ts > 0;

@@ -1,9 +1,9 @@
-/* Two-phase commit, for one write or for a group, and the recovery of other routers' transactions.
+/* Two-phase commit, for one write or for a batch, and the recovery of other routers' transactions.
  * state.h has the life of a transaction. Private to router/coordinator/. */
 #ifndef FLOTILLA_ROUTER_COORDINATOR_COMMIT_H
 #define FLOTILLA_ROUTER_COORDINATOR_COMMIT_H
 
-#include "router/coordinator/transaction.h"
+#include "router/coordinator/internal.h"
 
 /* ---- transaction.c; a function that moves a transaction on may free it ---- */
 struct router_transaction *coordinator_new(struct router_coordinator *coordinator,

@@ -37,19 +37,19 @@ void coordinator_linger_suspend(struct router_coordinator *coordinator) {
     resume_all(&coordinator->lingering);
 }
 
-/* Groups of other routers are likely to wait for the keys that it overwrites. */
+/* Batches of other routers are likely to wait for the keys that it overwrites. */
 static bool holds_hot_key(const struct router_transaction *transaction) {
     enum txn_patience patience = transaction->participants->patience;
     if (transaction->state == COORDINATOR_COMMITTED) return patience != TXN_NEVER_WAITS;
     return transaction->state == COORDINATOR_RECORDED && patience == TXN_WAITS;
 }
 
-/* A group waits for the next group, which comes within about the time that it has taken itself. */
+/* A batch waits for the next batch, which comes within about the time that it has taken itself. */
 static uint64_t linger_us(const struct router_transaction *transaction) {
     const struct router *router = transaction->coordinator->router;
     const uint64_t least_us = delay_bound_us(router->config.delays, DELAY_CLEAN_UP);
     const uint64_t most_us = delay_bound_us(router->config.delays, DELAY_BATCH_CLEAN_UP);
-    if (!transaction->group) return least_us;
+    if (!transaction->batch) return least_us;
     return max_u64(least_us, min_u64(router->now_us - transaction->begun_us, most_us));
 }
 

@@ -5,7 +5,7 @@
  * that is over. A heartbeat in between ends the recovery. Time decides only when the participants
  * are checked, never what the outcome is. */
 #include "base/numbers.h"
-#include "router/coordinator/batch/group.h"
+#include "router/coordinator/batch/batch.h"
 #include "router/coordinator/commit/commit.h"
 #include "router/metrics.h"
 #include "storage/mvcc.h"
@@ -19,7 +19,7 @@ static void learn_participants(struct router_transaction *transaction,
         ARENA_NEW_ARRAY(arena, struct participant, prewritten->other_count + 1);
     struct decoder others = decoder_make(prewritten->others);
     struct decoder numbers = decoder_make(prewritten->numbers);
-    coordinator_group_learn(transaction, prewritten->members, SLICE_EMPTY);
+    coordinator_batch_learn(transaction, prewritten->members, SLICE_EMPTY);
     participants[0] = transaction->participants[0];
     for (uint32_t i = 1; i <= prewritten->other_count; i++)
         participants[i] = (struct participant){.transaction = transaction,
@@ -92,7 +92,7 @@ void coordinator_on_checked(struct participant *participant, const struct router
     participant->hold = outcome->result == TXN_COMMITTED ? HOLD_LOCKED : HOLD_NEVER;
     if (!anchor) return;
     participant->recorded = true;
-    coordinator_group_learn(transaction, 0, outcome->detail);
+    coordinator_batch_learn(transaction, 0, outcome->detail);
     if (outcome->result == TXN_COMMITTED)
         coordinator_set_committed(transaction, outcome->commit_ts);
     if (transaction->role == COORDINATOR_RECOVERER) release_met(transaction);

@@ -27,7 +27,7 @@ static uint64_t due_us(const struct participant *participant) {
                                      .since_us = participant->unanswered_us,
                                      .timeout_us = coordinator->stall_us
                                                    << (client ? client->stalls : 0)};
-    const bool has_clients = client || participant->transaction->group;
+    const bool has_clients = client || participant->transaction->batch;
     return router_silent_at_us(coordinator->router,
                                has_clients ? coordinator_route(participant) : NULL, wait);
 }

@@ -13,7 +13,7 @@
 
 #include "base/log.h"
 #include "router/bulk.h"
-#include "router/coordinator/batch/group.h"
+#include "router/coordinator/batch/batch.h"
 #include "router/metrics.h"
 #include "txn/locks/fence.h"
 #include "txn/participant/transaction.h"
@@ -22,7 +22,8 @@
 #define FAILURES_MAX 8u
 /* A participant is sent again so often for locks that are on their way out. */
 #define RESENDS_MAX 3u
-/* A group's part hears of one lock for update at a time. After so many, its members go alone. */
+/* A batch's part hears of one lock for update at a time. After so many, its members commit
+ * unbatched. */
 #define WITHDRAWALS_MAX 8U
 /* After a node has refused an `unmarked` step, none is sent for so long. */
 #define MARKS_US 60000000u
@@ -79,7 +80,7 @@ static void on_answer(void *ctx, const struct router_reply *reply);
 static uint64_t deadline_of(const struct participant *participant, enum txn_phase phase) {
     const struct router_transaction *transaction = participant->transaction;
     const struct router *router = transaction->coordinator->router;
-    if (transaction->group && phase == TXN_PREWRITE) return transaction->group->deadline_us - 1;
+    if (transaction->batch && phase == TXN_PREWRITE) return transaction->batch->deadline_us - 1;
     if (!transaction->client) return 0;
     uint64_t client_us = transaction->client->call->deadline.node.key - 1;
     if (phase == TXN_PREWRITE || (phase == TXN_RELEASE && participant->stalled)) return client_us;
@@ -108,7 +109,7 @@ static void ask(struct participant *participant, enum txn_phase phase, struct tx
     header->anchor = transaction->anchor;
     header->key = participant->key;
     header->unmarked = participant->unmarked = needs_no_mark(participant, header);
-    if (transaction->group) coordinator_group_fill(participant, header);
+    if (transaction->batch) coordinator_batch_fill(participant, header);
     command->part = header;
     if (phase == TXN_PREWRITE) request.user = transaction->user;
     request.deadline_us = deadline_of(participant, phase);
@@ -135,13 +136,13 @@ static void prewrite(struct participant *participant) {
         for (uint32_t i = 1; i < transaction->participant_count; i++)
             encode_bytes(&others, transaction->participants[i].key);
         /* An anchor names another part. A fence in one range names one that never comes. */
-        bool is_alone = transaction->participant_count == 1;
-        ASSERT(!is_alone || txn_id_is_fence(&transaction->id));
-        if (is_alone) encode_bytes(&others, participant->last);
+        bool is_unbatched = transaction->participant_count == 1;
+        ASSERT(!is_unbatched || txn_id_is_fence(&transaction->id));
+        if (is_unbatched) encode_bytes(&others, participant->last);
         for (uint32_t i = 0; i < transaction->number_count; i++)
             encode_varint(&numbers, transaction->number_sources[i]);
         header = (struct txn_part){.fingerprint = transaction->fingerprint,
-                                   .other_count = transaction->participant_count - 1 + is_alone,
+                                   .other_count = transaction->participant_count - 1 + is_unbatched,
                                    .others = slice_from_buf(&others),
                                    .number_count = transaction->number_count,
                                    .numbers = slice_from_buf(&numbers)};
@@ -255,7 +256,7 @@ static void release(struct router_transaction *transaction, enum coordinator_sta
     if (transaction->role == COORDINATOR_RECOVERER) coordinator_form_lines(transaction);
     for (uint32_t i = 0; i < transaction->participant_count; i++)
         if (!transaction->participants[i].follows) release_line(&transaction->participants[i]);
-    if (transaction->group) coordinator_group_give_back(transaction);
+    if (transaction->batch) coordinator_batch_give_back(transaction);
     close_one(transaction);
 }
 
@@ -385,7 +386,7 @@ static void commit(struct router_transaction *transaction) {
         stand(transaction);
         return;
     }
-    if (transaction->group && !coordinator_group_decide(transaction)) {
+    if (transaction->batch && !coordinator_batch_decide(transaction)) {
         log_error("router_group_undecided", "reason=\"a range's verdicts are malformed\"");
         coordinator_end(transaction);
         return;
@@ -453,7 +454,7 @@ static txn_amount *copy_numbers(struct router_transaction *transaction,
 
 void coordinator_keep_numbers(struct participant *participant, const struct txn_outcome *outcome) {
     if (outcome->detail.len > 0)
-        participant->verdicts = arena_copy(&participant->transaction->arena, outcome->detail);
+        participant->votes = arena_copy(&participant->transaction->arena, outcome->detail);
     participant->number_count = outcome->number_count;
     participant->numbers = copy_numbers(participant->transaction, outcome);
 }
@@ -548,28 +549,28 @@ static void meet_lock(struct participant *participant, struct slice detail) {
     prewrite(participant);
 }
 
-/* As meet_lock for a key that the group overwrites. Any other is kept for a write that waits at the
- * leader, or locked for update: the group goes on without the members that need it. */
-static void meet_lock_in_group(struct participant *participant, struct slice detail) {
+/* As meet_lock for a key that the batch overwrites. Any other is kept for a write that waits at the
+ * leader, or locked for update: the batch goes on without the members that need it. */
+static void meet_lock_in_batch(struct participant *participant, struct slice detail) {
     struct router_transaction *transaction = participant->transaction;
     struct txn_lock lock;
     if (txn_lock_decode(detail, &lock) != STATUS_OK) lock = (struct txn_lock){0};
     if (lock.ts == 0) {
-        coordinator_group_note_claim(participant, &lock);
+        coordinator_batch_note_claim(participant, &lock);
         bool is_hopeless = participant->resends >= WITHDRAWALS_MAX;
-        if (!coordinator_group_withdraw(participant, is_hopeless ? SLICE_EMPTY : lock.key)) return;
-    } else if (!coordinator_group_waits_for(participant, lock.key)) {
-        if (!coordinator_group_withdraw(participant, lock.key)) return;
+        if (!coordinator_batch_withdraw(participant, is_hopeless ? SLICE_EMPTY : lock.key)) return;
+    } else if (!coordinator_batch_waits_for(participant, lock.key)) {
+        if (!coordinator_batch_withdraw(participant, lock.key)) return;
     } else if (is_older(transaction, &lock)) {
         coordinator_recover(transaction->coordinator, &lock);
-        if (!coordinator_group_stop_waiting(participant, lock.key) &&
-            coordinator_group_give_up_place(participant, &lock))
+        if (!coordinator_batch_stop_waiting(participant, lock.key) &&
+            coordinator_batch_give_up_place(participant, &lock))
             return;
     } else {
         const struct router_transaction *holder = coordinator_find(transaction->coordinator, &lock);
         bool is_leaving = holder && holder->commit_ts > 0 && participant->resends < RESENDS_MAX;
-        if (!is_leaving && !coordinator_group_stop_waiting(participant, lock.key)) {
-            coordinator_group_give_way(transaction, &lock);
+        if (!is_leaving && !coordinator_batch_stop_waiting(participant, lock.key)) {
+            coordinator_batch_give_way(transaction, &lock);
             return;
         }
     }
@@ -599,8 +600,8 @@ static void on_prewritten(struct participant *participant, const struct router_r
         transaction->failed = reply->code;
         if (transaction->client)
             transaction->client->call->met_standby = reply->reason == REASON_STANDBY;
-    } else if (outcome->result == TXN_LOCKED && transaction->group) {
-        meet_lock_in_group(participant, outcome->detail);
+    } else if (outcome->result == TXN_LOCKED && transaction->batch) {
+        meet_lock_in_batch(participant, outcome->detail);
     } else if (outcome->result == TXN_LOCKED) {
         meet_lock(participant, outcome->detail);
     } else if (outcome->replayed || outcome->result == TXN_REFUSED_REQUEST_ID_REUSED) {
@@ -655,7 +656,7 @@ static void on_finished(struct participant *participant, const struct router_rep
          * other locks: they are released, and the request is tried again. */
         transaction->outcome = NULL;
     } else if (outcome->result == TXN_COMMITTED) {
-        coordinator_group_learn(transaction, 0, txn_answered_decision(outcome->detail));
+        coordinator_batch_learn(transaction, 0, txn_answered_decision(outcome->detail));
         if (transaction->commit_ts == 0) coordinator_set_committed(transaction, outcome->commit_ts);
         pass_over_anchor(participant, outcome->detail);
     } else if (outcome->result == TXN_ENDED) {

@@ -1,6 +1,6 @@
 /* How often this router's writes have lately named a key: an estimate in fixed memory, which may be
- * too low. It only chooses lanes and patience, and decides nothing. Private to router/coordinator/.
- */
+ * too low. It only chooses batch queues and wait queues, and decides nothing. Private to
+ * router/coordinator/. */
 #ifndef FLOTILLA_ROUTER_COORDINATOR_KEY_HEAT_H
 #define FLOTILLA_ROUTER_COORDINATOR_KEY_HEAT_H
 

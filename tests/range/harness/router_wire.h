@@ -6,7 +6,7 @@
 
 #include <criterion/criterion.h>
 
-#include "router/coordinator/transaction.h"
+#include "router/coordinator/internal.h"
 #include "router/core/routes.h"
 #include "router/entry.h"
 

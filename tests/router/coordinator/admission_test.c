@@ -9,7 +9,7 @@
 #define WINDOW 4U
 #define WRITES 40U
 
-/* Inserts a row in each of two ranges. Its guard keeps it out of groups. */
+/* Inserts a row in each of two ranges. Its guard keeps it out of batches. */
 struct transfer {
     char rows[2][16];
     struct txn_guard guard;

@@ -1,4 +1,5 @@
-/* Which forms of a write stay in groups, and what the counters say of those that go alone. */
+/* Which forms of a write stay in batches, and what the counters say of those that commit unbatched.
+ */
 #include <stdio.h>
 
 #include "router/limits.h"
@@ -21,13 +22,13 @@ struct payment {
 
 static struct fake fake;
 static struct payment payments[WRITES];
-static uint32_t largest_group, largest_part_bytes;
+static uint32_t largest_batch, largest_part_bytes;
 static uint8_t row[TXN_MEMBER_BYTES_MAX];
 
 static void count(void *ctx, const struct txn_command *command, const struct txn_outcome *outcome) {
     if (!command->part || command->part->members == 0) return;
     uint32_t bytes = (uint32_t)txn_command_encoded_bytes(command);
-    if (command->part->members > largest_group) largest_group = command->part->members;
+    if (command->part->members > largest_batch) largest_batch = command->part->members;
     if (bytes > largest_part_bytes) largest_part_bytes = bytes;
 }
 
@@ -88,14 +89,14 @@ static void run_all(enum txn_result result) {
     cr_assert_eq(txn_locks_count(fake.locks), 0);
 }
 
-static void expect_one_group(void) {
-    cr_assert_eq(largest_group, GROUPED);
+static void expect_one_batch(void) {
+    cr_assert_eq(largest_batch, GROUPED);
     cr_assert_eq(metric_router_alone_quiet_total.value, WRITES - GROUPED);
     cr_assert_eq(metric_router_transactions_total.value, WRITES);
 }
 
-static void expect_all_alone(const struct metric *cause) {
-    cr_assert_eq(largest_group, 0);
+static void expect_all_unbatched(const struct metric *cause) {
+    cr_assert_eq(largest_batch, 0);
     cr_assert_eq(cause->value, WRITES);
 }
 
@@ -103,31 +104,31 @@ Test(router_forms, guard_in_a_third_range) {
     start(2, CLUSTER_VERSION_NEWEST);
     guard_all("q");
     run_all(TXN_DONE);
-    expect_one_group();
+    expect_one_batch();
 }
 
-Test(router_forms, guard_that_alone_lies_in_another_range_refuses_its_members) {
+Test(router_forms, guard_that_unbatched_lies_in_another_range_refuses_its_members) {
     struct answer frozen = {0};
     start(1, CLUSTER_VERSION_NEWEST);
     fake_put(&fake, "q", "frozen", NULL, &frozen);
     fake_run(&fake, fake.now_us + FAKE_SECOND);
     guard_all("q");
     run_all(TXN_REFUSED_GUARD);
-    expect_one_group();
+    expect_one_batch();
 }
 
-Test(router_forms, guard_goes_alone_before_cluster_version_8) {
+Test(router_forms, guard_goes_unbatched_before_cluster_version_8) {
     start(2, feature_version(FEATURE_LARGE_MEMBERS) - 1);
     guard_all("q");
     run_all(TXN_DONE);
-    expect_all_alone(&metric_router_alone_guard_total);
+    expect_all_unbatched(&metric_router_alone_guard_total);
 }
 
-Test(router_forms, guard_on_a_key_that_the_write_changes_goes_alone) {
+Test(router_forms, guard_on_a_key_that_the_write_changes_goes_unbatched) {
     start(2, CLUSTER_VERSION_NEWEST);
     guard_all(NULL);
     run_all(TXN_DONE);
-    expect_all_alone(&metric_router_alone_guard_total);
+    expect_all_unbatched(&metric_router_alone_guard_total);
 }
 
 Test(router_forms, add_that_returns_the_balance_of_a_cold_key) {
@@ -135,11 +136,11 @@ Test(router_forms, add_that_returns_the_balance_of_a_cold_key) {
     for (uint32_t i = 0; i < WRITES; i++)
         payments[i].ops[0].escrow = false;
     run_all(TXN_DONE);
-    cr_assert_eq(largest_group, GROUPED - ROUTER_LONE_WRITES_MAX_DEFAULT);
+    cr_assert_eq(largest_batch, GROUPED - ROUTER_LONE_WRITES_MAX_DEFAULT);
     cr_assert_eq(payments[WRITES - 1].answer.first_number, 1);
 }
 
-Test(router_forms, sweep_of_a_hot_fee_account_stays_out_of_the_group_of_its_payments) {
+Test(router_forms, sweep_of_a_hot_fee_account_stays_out_of_the_batch_of_its_payments) {
     start(2, CLUSTER_VERSION_NEWEST);
     for (uint32_t i = 0; i < WRITES; i++) {
         payments[i].ops[1].key = SLICE_LITERAL("house");
@@ -147,47 +148,47 @@ Test(router_forms, sweep_of_a_hot_fee_account_stays_out_of_the_group_of_its_paym
     }
     payments[WRITES - 1].ops[1].escrow = false;
     run_all(TXN_DONE);
-    cr_assert_eq(largest_group, GROUPED - 1);
+    cr_assert_eq(largest_batch, GROUPED - 1);
 }
 
 Test(router_forms, sixteen_operations) {
     start(TXN_MEMBER_OPS_MAX, CLUSTER_VERSION_NEWEST);
     run_all(TXN_DONE);
-    expect_one_group();
+    expect_one_batch();
 }
 
-Test(router_forms, seventeen_operations_go_alone) {
+Test(router_forms, seventeen_operations_go_unbatched) {
     start(OPS_MAX, CLUSTER_VERSION_NEWEST);
     run_all(TXN_DONE);
-    expect_all_alone(&metric_router_alone_steps_total);
+    expect_all_unbatched(&metric_router_alone_steps_total);
 }
 
 Test(router_forms, rows_of_a_few_kibibytes) {
     start(2, CLUSTER_VERSION_NEWEST);
     insert_rows(6000);
     run_all(TXN_DONE);
-    expect_one_group();
+    expect_one_batch();
 }
 
-Test(router_forms, part_of_a_group_is_bounded_in_bytes) {
+Test(router_forms, part_of_a_batch_is_bounded_in_bytes) {
     start(2, CLUSTER_VERSION_NEWEST);
     fake.config.lone_writes_max = 1;
     fake_new_router(&fake);
     router_set_cluster_version(fake.router, CLUSTER_VERSION_NEWEST);
     insert_rows(8000);
     run_all(TXN_DONE);
-    cr_assert_gt(largest_part_bytes, ROUTER_GROUP_PART_BYTES_MAX);
-    cr_assert_lt(largest_part_bytes, ROUTER_GROUP_PART_BYTES_MAX + 2 * TXN_MEMBER_BYTES_MAX);
+    cr_assert_gt(largest_part_bytes, ROUTER_BATCH_PART_BYTES_MAX);
+    cr_assert_lt(largest_part_bytes, ROUTER_BATCH_PART_BYTES_MAX + 2 * TXN_MEMBER_BYTES_MAX);
 }
 
-Test(router_forms, larger_rows_go_alone) {
+Test(router_forms, larger_rows_go_unbatched) {
     start(2, CLUSTER_VERSION_NEWEST);
     insert_rows(sizeof(row));
     run_all(TXN_DONE);
-    expect_all_alone(&metric_router_alone_bytes_total);
+    expect_all_unbatched(&metric_router_alone_bytes_total);
 }
 
-Test(router_forms, repeats_are_sent_back_by_their_group) {
+Test(router_forms, repeats_are_sent_back_by_their_batch) {
     start(2, CLUSTER_VERSION_NEWEST);
     run_all(TXN_DONE);
     run_all(TXN_DONE);

@@ -25,8 +25,8 @@ static struct answer answers[ROUTER_PROXY_WRITES_MIN];
 static struct txn_guard *guard; /* of every write; NULL: none */
 static uint32_t submitted;
 static bool has_company = true;
-static uint32_t offered_ranges = 3;     /* by other routers */
-static enum range_forward_kind verdict; /* on the last offer of another router */
+static uint32_t offered_ranges = 3;  /* by other routers */
+static enum range_forward_kind vote; /* on the last offer of another router */
 
 static void expect_prewrites_of_caller(struct slice frame) {
     struct arena arena = {0};
@@ -61,7 +61,7 @@ static void send_back(struct router_peer *peer, struct slice frame) {
 }
 
 static void note_verdict(struct router_peer *peer, struct slice frame) {
-    verdict = (enum range_forward_kind)frame.data[1];
+    vote = (enum range_forward_kind)frame.data[1];
 }
 
 static void keep(struct router_peer *peer) {}
@@ -81,7 +81,7 @@ static enum range_forward_kind offer(uint32_t other, uint32_t writes, const char
         STATUS_OK);
     router_flush(fake.router, fake.now_us);
     buf_done(&frame);
-    return verdict;
+    return vote;
 }
 
 static void carry(struct way *way) {
@@ -173,11 +173,11 @@ static void tear_down(void) {
 
 TestSuite(router_forward, .fini = tear_down);
 
-Test(router_forward, concurrent_writes_share_one_group_and_a_lone_one_takes_no_hop) {
+Test(router_forward, concurrent_writes_share_one_batch_and_a_lone_one_takes_no_hop) {
     start_forwarding();
     (void)GROWTH(groups); /* from here on */
     submit(WRITES, false);
-    run(ROUTER_LANE_CROWDED_US);
+    run(ROUTER_BATCH_CONTENDED_US);
     cr_assert(GROWTH(forwards) == WRITES && GROWTH(gathered) == WRITES && GROWTH(groups) == 1);
     submit(1, false);
     run(ROUTER_OFFER_US);
@@ -293,7 +293,7 @@ Test(router_forward, unrecorded_refusal_is_told_only_if_no_copy_is_left) {
     start_forwarding();
     guard = &guess;
     submit(WRITES, true);
-    run(ROUTER_LANE_CROWDED_US - STEP_US);
+    run(ROUTER_BATCH_CONTENDED_US - STEP_US);
     expect_answers(ROUTER_OK);
     cr_assert(GROWTH(forwards_returned) == WRITES &&
               answers[0].outcome.result == TXN_REFUSED_GUARD);

@@ -1,4 +1,4 @@
-/* A member costs a timestamp for each range of its group, so groups must not grow wide in vain. */
+/* A member costs a timestamp for each range of its batch, so batches must not grow wide in vain. */
 #include <criterion/criterion.h>
 
 #include "placement/oracle/timestamps.h"
@@ -13,28 +13,28 @@ static void touch(uint64_t ranges) {
         router_width_note_range(&width, id);
 }
 
-Test(router_width, groups_are_wide_while_their_ranges_are_few) {
+Test(router_width, batches_are_wide_while_their_ranges_are_few) {
     for (uint32_t round = 0; round < 10; round++)
         touch(256);
-    cr_assert_eq(router_width_limit(&width, light, 1), ROUTER_GROUP_RANGES_MAX);
+    cr_assert_eq(router_width_limit(&width, light, 1), ROUTER_BATCH_RANGES_MAX);
 }
 
-Test(router_width, groups_are_narrow_while_writes_scatter) {
+Test(router_width, batches_are_narrow_while_writes_scatter) {
     touch(1024);
     cr_assert_eq(router_width_limit(&width, light, 1), ROUTER_WIDTH_NARROW);
     cr_assert_eq(router_width_limit(&width, light, ROUTER_WIDTH_WINDOW_US), ROUTER_WIDTH_NARROW);
     touch(64);
     cr_assert_eq(router_width_limit(&width, light, UINT64_C(2) * ROUTER_WIDTH_WINDOW_US),
-                 ROUTER_GROUP_RANGES_MAX);
+                 ROUTER_BATCH_RANGES_MAX);
 }
 
-Test(router_width, first_groups_after_a_pause_are_narrow_if_many_ranges_are_known) {
+Test(router_width, first_batches_after_a_pause_are_narrow_if_many_ranges_are_known) {
     const struct router_width_load load = {.known_ranges = 1024};
     const uint64_t later_us = UINT64_C(9) * ROUTER_WIDTH_WINDOW_US;
     cr_assert_eq(router_width_limit(&width, load, later_us), ROUTER_WIDTH_NARROW);
     touch(64);
     cr_assert_eq(router_width_limit(&width, load, later_us + ROUTER_WIDTH_WINDOW_US),
-                 ROUTER_GROUP_RANGES_MAX);
+                 ROUTER_BATCH_RANGES_MAX);
 }
 
 Test(router_width, routers_together_stay_within_the_oracle) {
@@ -46,5 +46,5 @@ Test(router_width, routers_together_stay_within_the_oracle) {
     load.members = 1000000;
     cr_assert_eq(router_width_limit(&width, load, ROUTER_WIDTH_WINDOW_US), ROUTER_WIDTH_MIN);
     cr_assert_eq(router_width_limit(&width, load, UINT64_C(2) * ROUTER_WIDTH_WINDOW_US),
-                 ROUTER_GROUP_RANGES_MAX);
+                 ROUTER_BATCH_RANGES_MAX);
 }

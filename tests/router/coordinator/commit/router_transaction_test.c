@@ -445,7 +445,7 @@ static void name_if_empty(void *orphans, const struct txn_lock *lock) {
     if (slice_equal(lock->key, lock->end)) txn_lock_encode(orphans, lock);
 }
 
-/* The part of a group that took no member is in nobody's way. Nodes report it as an orphan. */
+/* The part of a batch that took no member is in nobody's way. Nodes report it as an orphan. */
 static void resolve_empty_parts(struct fake *fake) {
     struct buf orphans = {0};
     txn_locks_each_holder(fake->locks, SLICE_EMPTY, SLICE_EMPTY, UINT64_MAX, name_if_empty,

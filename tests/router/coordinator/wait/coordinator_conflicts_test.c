@@ -178,7 +178,7 @@ Test(router_conflicts, turns_go_by_priority_and_age_and_pass_at_once) {
     fail_both('d', 'h');
     ASKED("prewrite b =b; prewrite h =h");
     fail_both('b', 'h');
-    cr_assert_eq(leader_router->coordinator->sleep_lines.for_keys.count, 0);
+    cr_assert_eq(leader_router->coordinator->wait_queues.for_keys.count, 0);
 }
 
 Test(router_conflicts, turn_passes_to_a_higher_priority_after_a_failed_attempt) {
@@ -213,7 +213,7 @@ static void meet_lock_for_update(char key) {
     leader_say_locked(key, lock);
 }
 
-static void line_up(void) {
+static void queue_up(void) {
     meet_lock_for_update('h');
     roll_back();
     CLAIMED("acquire h");
@@ -224,10 +224,10 @@ static void commit_both(void) {
     leader_say('h', TXN_DONE, 10);
 }
 
-Test(router_conflicts, write_lines_up_behind_locks_for_update) {
+Test(router_conflicts, write_queues_up_behind_locks_for_update) {
     leader_write_as(TXN_PRIORITY_LOW, "=a =h");
     ASKED(PREWRITES);
-    line_up();
+    queue_up();
     leader_pass(LEADER_TIMEOUT_US / 2);
     ASKED("");
     const struct range_claim *claim = leader_answer_claim(RANGE_CLAIM_HELD);
@@ -239,10 +239,10 @@ Test(router_conflicts, write_lines_up_behind_locks_for_update) {
     CLAIMED("release h");
 }
 
-Test(router_conflicts, full_router_lines_its_writes_up) {
+Test(router_conflicts, full_router_queues_its_writes_up) {
     begin();
     leader_router->config.outstanding_max = 1;
-    line_up();
+    queue_up();
 }
 
 /* Otherwise the writes that fill it would wait for a dead router's locks for ever. */
@@ -254,7 +254,7 @@ Test(router_conflicts, full_router_prewrites_and_recovers) {
 }
 
 /* Each of its keys has refused the write. It has got "h", and asks for "i". */
-static void line_up_for_both(void) {
+static void queue_up_for_both(void) {
     leader_write("", "=h =i");
     ASKED("write h =h =i");
     struct txn_lock lock = lock_of("i", OLDER);
@@ -281,8 +281,8 @@ static void expect_step_back(void) {
     ASKED("");
 }
 
-Test(router_conflicts, write_that_gives_way_lines_up_again_as_the_oldest) {
-    line_up_for_both();
+Test(router_conflicts, write_that_gives_way_queues_up_again_as_the_oldest) {
+    queue_up_for_both();
     leader_answer_claim(RANGE_CLAIM_WAITING);
     CLAIMED("blocked h; acquire i");
     leader_answer_claim(RANGE_CLAIM_DEADLOCK);
@@ -290,7 +290,7 @@ Test(router_conflicts, write_that_gives_way_lines_up_again_as_the_oldest) {
 }
 
 Test(router_conflicts, write_keeps_one_key_while_it_waits_for_another_for_longer_each_time) {
-    line_up_for_both();
+    queue_up_for_both();
     leader_pass(300000);
     leader_answer_claim(RANGE_CLAIM_WAITING);
     expect_step_back();
@@ -301,9 +301,9 @@ Test(router_conflicts, write_keeps_one_key_while_it_waits_for_another_for_longer
     ASKED("prewrite h =h; prewrite i =i");
 }
 
-Test(router_conflicts, write_lines_up_again_when_its_claim_is_lost) {
+Test(router_conflicts, write_queues_up_again_when_its_claim_is_lost) {
     begin();
-    line_up();
+    queue_up();
     leader_answer_claim(RANGE_CLAIM_HELD);
     ASKED(PREWRITES);
     meet_lock_for_update('h');
@@ -313,7 +313,7 @@ Test(router_conflicts, write_lines_up_again_when_its_claim_is_lost) {
 
 Test(router_conflicts, write_wakes_when_its_claim_fails) {
     begin();
-    line_up();
+    queue_up();
     ASKED_SOON("");
     leader_refuse_claim(RANGE_REPLY_DENIED, lock_of("h", OLDER));
     ASKED(PREWRITES);
@@ -334,7 +334,7 @@ Test(router_conflicts, claim_that_outlives_its_write_is_released) {
 
 Test(router_conflicts, write_whose_turn_comes_too_late_passes_it_on) {
     begin();
-    line_up();
+    queue_up();
     leader_pass(LEADER_TIMEOUT_US - DELAY_CLEAN_UP_US);
     leader_answer_claim(RANGE_CLAIM_HELD);
     CLAIMED("release h");
@@ -373,8 +373,8 @@ Test(router_conflicts, commit_of_a_transaction_tries_again_without_its_turn) {
 
 Test(router_conflicts, write_with_claims_leaves_its_queue) {
     take_the_turn();
-    line_up();
-    cr_assert_eq(leader_router->coordinator->sleep_lines.for_keys.count, 0);
+    queue_up();
+    cr_assert_eq(leader_router->coordinator->wait_queues.for_keys.count, 0);
 }
 
 Test(router_conflicts, guards_escrows_and_other_keys_pass_a_queue) {
@@ -387,13 +387,13 @@ Test(router_conflicts, guards_escrows_and_other_keys_pass_a_queue) {
     ASKED("prewrite b =b; prewrite i =i");
 }
 
-Test(router_conflicts, queue_is_begun_by_who_wants_the_key_alone_and_has_read_nothing) {
+Test(router_conflicts, queue_is_begun_by_who_wants_the_key_unbatched_and_has_read_nothing) {
     static const char *const writes[] = {"?a =h", "=a ~h =i", "@a ?b =h", "@a =h"};
     for (size_t i = 0; i < 4; i++) {
         leader_write("id", writes[i]);
         cr_assert(leader_questions()[0]);
         leader_say_locked('h', lock_of("h", OLDER));
-        cr_assert_eq(leader_router->coordinator->sleep_lines.for_keys.count, i == 3);
+        cr_assert_eq(leader_router->coordinator->wait_queues.for_keys.count, i == 3);
     }
 }
 
@@ -402,16 +402,16 @@ Test(router_conflicts, turn_does_not_disturb_an_attempt_that_is_under_way) {
     ASKED("prewrite b =b; prewrite h =h");
     take_the_turn();
     leader_say_locked('b', lock_of("b", OLDER));
-    cr_assert_eq(leader_router->coordinator->sleep_lines.for_keys.count, 1,
+    cr_assert_eq(leader_router->coordinator->wait_queues.for_keys.count, 1,
                  "it has joined the queue of its other key");
     fail_both('a', 'h');
     ASKED_SOON("");
-    cr_assert_eq(leader_router->coordinator->sleep_lines.for_keys.count, 1);
+    cr_assert_eq(leader_router->coordinator->wait_queues.for_keys.count, 1);
 }
 
 /* ---- sleeping behind a transaction's lock ---- */
 
-Test(router_conflicts, younger_one_sleeps_and_its_line_recovers_the_holder) {
+Test(router_conflicts, younger_one_sleeps_and_its_queue_recovers_the_holder) {
     router_set_cluster_version(leader_router, CLUSTER_VERSION_NEWEST);
     begin();
     leader_say_locked('h', lock_of("h", OLDER));

@@ -3,12 +3,12 @@
  * A *client* is a write, over all its attempts. A *transaction* is one attempt, and may outlive its
  * client. A *participant* is the transaction's share of one range. A *question* is a command to a
  * participant, with a `header` (struct txn_part) that names the phase. */
-#ifndef FLOTILLA_ROUTER_COORDINATOR_TRANSACTION_H
-#define FLOTILLA_ROUTER_COORDINATOR_TRANSACTION_H
+#ifndef FLOTILLA_ROUTER_COORDINATOR_INTERNAL_H
+#define FLOTILLA_ROUTER_COORDINATOR_INTERNAL_H
 
 #include "router/claims/shortcuts.h"
 #include "router/coordinator/batch/forward.h"
-#include "router/coordinator/batch/lane.h"
+#include "router/coordinator/batch/queue.h"
 #include "router/coordinator/commit/state.h"
 #include "router/coordinator/coordinator.h"
 #include "router/coordinator/wait/wait.h"
@@ -30,8 +30,8 @@ struct router_coordinator {
     void (*end_write)(struct coordinator_client *client, const struct router_reply *reply);
     struct bytesmap transactions; /* by id */
     size_t recoveries;            /* how many of them are other routers' */
-    struct coordinator_sleep_lines sleep_lines;
-    struct router_lanes lanes;
+    struct coordinator_wait_queues wait_queues;
+    struct router_batch_queues batch_queues;
     struct coordinator_forwards forwards;
     struct coordinator_proxy proxy;
     uint64_t stall_us;                /* after which an unanswered participant is stalled */
@@ -48,18 +48,18 @@ struct router_coordinator {
     bool is_time_assumed;        /* those are by the router's own clock, which may be ahead */
 };
 
-/* A client as a member of groups (group.h). */
+/* A client as a member of batches (batch/batch.h). */
 struct coordinator_member {
-    struct router_lane_place place;
-    uint32_t index;                /* in its group, while it has one */
-    uint32_t misses;               /* groups that have not decided it */
-    bool was_left_out;             /* by its last group, which has committed */
-    bool alone;                    /* it joins no more */
-    bool skips_lane;               /* its next attempt goes alone */
-    enum router_alone_cause cause; /* why it last had to */
-    bool was_counted;              /* as a write that went alone */
-    uint64_t sequence;             /* as in its request, until its first attempt */
-    uint16_t exact_ops;            /* likewise */
+    struct router_batch_queue_place place;
+    uint32_t index;                    /* in its batch, while it has one */
+    uint32_t misses;                   /* batches that have not decided it */
+    bool was_left_out;                 /* by its last batch, which has committed */
+    bool unbatched;                    /* it joins no more */
+    bool skips_batch;                  /* its next attempt commits unbatched */
+    enum router_unbatched_cause cause; /* why it last had to */
+    bool was_counted;                  /* as a write that committed unbatched */
+    uint64_t sequence;                 /* as in its request, until its first attempt */
+    uint16_t exact_ops;                /* likewise */
 };
 
 /* What a large write (router/bulk.h) has beyond its call's command. It is borrowed. */
@@ -76,8 +76,8 @@ struct coordinator_client {
     router_done_fn *done; /* the client's own; the coordinator's stands in its place in the call */
     void *ctx;
     enum write_state state;                 /* only coordinator_write_enter writes it */
-    struct router_transaction *transaction; /* its own or its group's; NULL: it has none */
-    struct coordinator_sleep sleep;
+    struct router_transaction *transaction; /* its own or its batch's; NULL: it has none */
+    struct coordinator_wait wait;
     struct coordinator_member member;
     struct coordinator_forward forward;
     struct coordinator_large large;
@@ -102,7 +102,7 @@ struct participant {
     enum txn_phase phase;         /* of its last question */
     uint64_t unanswered_us;       /* since when its range owes an answer; 0: it owes none */
     uint32_t resends;
-    struct sleep_stay stay;
+    struct wait_stay stay;
     struct participant *next; /* in its line (transaction_cut.c); NULL: none */
     bool follows;             /* it is the `next` of another */
     bool sent_once; /* its prewrite, which that attempt has answered: no copy is on its way */
@@ -117,11 +117,11 @@ struct participant {
     uint64_t lock_ts;
     uint32_t number_count, next_number; /* results of its adds */
     txn_amount *numbers;
-    /* ---- of a group ---- */
+    /* ---- of a batch ---- */
     uint32_t share_count;
     struct txn_share *shares;
     enum txn_patience patience;
-    struct slice verdicts;
+    struct slice votes;
 };
 
 struct router_transaction {
@@ -143,7 +143,7 @@ struct router_transaction {
     uint32_t guard_count;             /* of the whole */
     uint32_t number_count;
     uint32_t *number_sources;   /* the participant of each result */
-    struct router_group *group; /* NULL: it is none, as far as is known */
+    struct router_batch *batch; /* NULL: it is none, as far as is known */
     /* ---- what became of it ---- */
     uint64_t commit_ts;          /* 0: not committed, as far as is known */
     struct txn_outcome *outcome; /* a commit, or a refusal for good; NULL: none to tell */

@@ -1,4 +1,4 @@
-/* Groups from the router's side. The ranges evaluate what they are asked. */
+/* Batches from the router's side. The ranges evaluate what they are asked. */
 #include <stdio.h>
 
 #include "router/limits.h"
@@ -17,14 +17,14 @@ struct reservation {
 
 static struct fake fake;
 static struct reservation writes[WRITES];
-static uint32_t prewrites, commits, largest_group, patient_prewrites;
+static uint32_t prewrites, commits, largest_batch, patient_prewrites;
 
 static void count(void *ctx, const struct txn_command *command, const struct txn_outcome *outcome) {
     commits += outcome->result == TXN_COMMITTED;
     if (!command->part || command->part->phase != TXN_PREWRITE) return;
     prewrites++;
     patient_prewrites += command->part->patience == TXN_WAITS;
-    if (command->part->members > largest_group) largest_group = command->part->members;
+    if (command->part->members > largest_batch) largest_batch = command->part->members;
 }
 
 static void start(bool escrow, int64_t limit) {
@@ -49,7 +49,7 @@ static void tear_down(void) {
     fake_done(&fake);
 }
 
-TestSuite(router_group, .fini = tear_down);
+TestSuite(router_batch, .fini = tear_down);
 
 static void submit_all(void) {
     for (uint32_t i = 0; i < WRITES; i++)
@@ -84,25 +84,25 @@ static void expect_done(uint32_t wanted) {
     cr_assert(done == wanted && rows.row_count == wanted + 1 && strstr(rows.rows, counter));
 }
 
-Test(router_group, crowd_shares_a_transaction_up_to_the_limit_and_beyond) {
+Test(router_batch, crowd_shares_a_transaction_up_to_the_limit_and_beyond) {
     start(false, 25);
     submit_all();
     run();
     expect_done(25);
-    cr_assert(largest_group == WRITES - 1 && prewrites < 12);
+    cr_assert(largest_batch == WRITES - 1 && prewrites < 12);
     cr_assert_eq(txn_locks_count(fake.locks), 0);
 }
 
-Test(router_group, escrows_that_depend_on_open_ones_join_a_later_group) {
+Test(router_batch, escrows_that_depend_on_open_ones_join_a_later_batch) {
     start(true, 25);
     submit_all();
     run();
     expect_done(25);
-    cr_assert_eq(largest_group, WRITES - ROUTER_LONE_WRITES_MAX_DEFAULT);
+    cr_assert_eq(largest_batch, WRITES - ROUTER_LONE_WRITES_MAX_DEFAULT);
     cr_assert_lt(prewrites, WRITES);
 }
 
-Test(router_group, left_out_writes_go_on_although_the_commit_is_never_recorded) {
+Test(router_batch, left_out_writes_go_on_although_the_commit_is_never_recorded) {
     const uint64_t outage_us = UINT64_C(12) * ROUTER_TIMEOUT_US_DEFAULT;
     start(true, 25);
     for (uint32_t i = 0; i < WRITES; i++)
@@ -119,14 +119,14 @@ Test(router_group, left_out_writes_go_on_although_the_commit_is_never_recorded) 
         cr_assert(writes[i].answer.times == 1 && writes[i].answer.code == ROUTER_OK, "%u", i);
 }
 
-Test(router_group, writes_of_one_range_join_the_crowd_at_their_key) {
+Test(router_batch, writes_of_one_range_join_the_crowd_at_their_key) {
     start(false, 25);
     for (uint32_t i = 2; i < WRITES; i += 2)
         writes[i].row[0] = 'b';
     submit_all();
     run();
     expect_done(25);
-    cr_assert_eq(largest_group, WRITES - 1);
+    cr_assert_eq(largest_batch, WRITES - 1);
     submit_all();
     run();
     expect_done(25);
@@ -139,7 +139,7 @@ static void pay(const char *payee, bool escrow, bool journal, bool keyed) {
     start(escrow, INT64_MAX);
     router_set_cluster_version(fake.router, CLUSTER_VERSION_NEWEST);
     for (uint32_t round = 0; round < 2; round++) {
-        prewrites = largest_group = patient_prewrites = 0;
+        prewrites = largest_batch = patient_prewrites = 0;
         for (uint32_t i = 0; i < WRITES; i++) {
             struct reservation *write = &writes[i];
             (void)snprintf(write->row, sizeof(write->row), "h%u-%u", round, i); /* it fits */
@@ -164,17 +164,17 @@ static void pay(const char *payee, bool escrow, bool journal, bool keyed) {
     }
 }
 
-Test(router_group, payments_share_a_group_whatever_the_name_of_their_payee) {
+Test(router_batch, payments_share_a_batch_whatever_the_name_of_their_payee) {
     for (uint32_t form = 0; form < 16; form++) {
         if (form > 0) fake_done(&fake);
         pay(form & 1 ? "a" : "z", form & 2, form & 4, form & 8);
-        cr_assert_eq(largest_group, WRITES - 1, "form %u: %u", form, largest_group);
+        cr_assert_eq(largest_batch, WRITES - 1, "form %u: %u", form, largest_batch);
         cr_assert_leq(prewrites, 9, "form %u: %u", form, prewrites);
         cr_assert_eq(patient_prewrites, 0, "form %u waits for its payers", form);
     }
 }
 
-Test(router_group, group_waits_for_payers_that_have_just_paid) {
+Test(router_batch, batch_waits_for_payers_that_have_just_paid) {
     pay("z", false, false, false);
     for (uint32_t i = 0; i < WRITES; i++) {
         writes[i].command.request_id = SLICE_EMPTY;
@@ -185,7 +185,7 @@ Test(router_group, group_waits_for_payers_that_have_just_paid) {
     cr_assert_gt(patient_prewrites, 0);
 }
 
-Test(router_group, locked_payer_holds_up_no_other_member) {
+Test(router_batch, locked_payer_holds_up_no_other_member) {
     static struct answer locked;
     pay("z", true, false, false);
     struct txn_op *payer = &writes[WRITES / 2].ops[1];
@@ -210,7 +210,7 @@ Test(router_group, locked_payer_holds_up_no_other_member) {
     cr_assert_eq(writes[WRITES / 2].answer.code, ROUTER_OK);
 }
 
-Test(router_group, users_and_priorities_stay_apart) {
+Test(router_batch, users_and_priorities_stay_apart) {
     start(true, WRITES);
     for (uint32_t i = 0; i < WRITES; i++) {
         writes[i].request.user = slice_from_text(i % 2 ? "ann" : "bob");
@@ -219,19 +219,19 @@ Test(router_group, users_and_priorities_stay_apart) {
     submit_all();
     run();
     expect_done(WRITES);
-    cr_assert_eq(largest_group, WRITES / 4 - ROUTER_LONE_WRITES_MAX_DEFAULT);
+    cr_assert_eq(largest_batch, WRITES / 4 - ROUTER_LONE_WRITES_MAX_DEFAULT);
 }
 
-Test(router_group, writes_go_alone_before_cluster_version_5) {
+Test(router_batch, writes_go_unbatched_before_cluster_version_5) {
     start(true, WRITES);
     fake.lacks_groups = true;
     submit_all();
     run();
     expect_done(WRITES);
-    cr_assert_eq(largest_group, 0);
+    cr_assert_eq(largest_batch, 0);
 }
 
-Test(router_group, write_that_expires_in_its_lane_has_changed_nothing) {
+Test(router_batch, write_that_expires_in_its_queue_has_changed_nothing) {
     struct reservation *hasty = &writes[WRITES - 1];
     start(false, WRITES);
     fake.delay_min_us = fake.delay_max_us = 5000;
@@ -246,7 +246,7 @@ Test(router_group, write_that_expires_in_its_lane_has_changed_nothing) {
     expect_done(WRITES);
 }
 
-Test(router_group, stalled_range_holds_up_only_its_own_members_for_good) {
+Test(router_batch, stalled_range_holds_up_only_its_own_members_for_good) {
     start(true, WRITES);
     fake.faults.no_hint = 100;
     fake_lead(&fake, "q", 0);
@@ -256,7 +256,7 @@ Test(router_group, stalled_range_holds_up_only_its_own_members_for_good) {
         cr_assert_eq(writes[i].answer.code == ROUTER_OK, i % 2 == 0, "%u", i);
 }
 
-Test(router_group, crowd_stays_together_behind_the_lock_of_a_dead_router) {
+Test(router_batch, crowd_stays_together_behind_the_lock_of_a_dead_router) {
     start(false, WRITES);
     writes[0].request.priority = TXN_PRIORITY_HIGH;
     fake_submit(&fake, &writes[0].request, &writes[0].answer);
@@ -271,7 +271,7 @@ Test(router_group, crowd_stays_together_behind_the_lock_of_a_dead_router) {
     cr_assert_lt(commits, WRITES / 2);
 }
 
-Test(router_group, crowd_that_an_election_has_scattered_gathers_again) {
+Test(router_batch, crowd_that_an_election_has_scattered_gathers_again) {
     start(false, WRITES);
     fake_lead(&fake, "a", 0);
     fake_submit(&fake, &writes[0].request, &writes[0].answer);
@@ -285,7 +285,7 @@ Test(router_group, crowd_that_an_election_has_scattered_gathers_again) {
     cr_assert_lt(commits, WRITES / 2);
 }
 
-Test(router_group, router_dies_at_any_moment_and_each_retry_hears_the_same) {
+Test(router_batch, router_dies_at_any_moment_and_each_retry_hears_the_same) {
     for (uint64_t step = 0; step < 60; step++) {
         uint64_t told_ts[WRITES];
         if (step > 0) fake_done(&fake);

@@ -1,4 +1,4 @@
-/* Groups of more members than one part may have, and releases with excerpts. */
+/* Batches of more members than one part may have, and releases with excerpts. */
 #include <stdio.h>
 
 #include "base/memory.h"
@@ -19,12 +19,12 @@ struct transfer {
 
 static struct fake fake;
 static struct transfer *transfers;
-static uint32_t largest_group, largest_part, longest_release, excerpts;
+static uint32_t largest_batch, largest_part, longest_release, excerpts;
 
 static void count(void *ctx, const struct txn_command *command, const struct txn_outcome *outcome) {
     const struct txn_part *part = command->part;
     if (!part) return;
-    if (part->members > largest_group) largest_group = part->members;
+    if (part->members > largest_batch) largest_batch = part->members;
     if (command->op_count > largest_part) largest_part = command->op_count;
     if (part->phase != TXN_RELEASE) return;
     if (part->decision.len > longest_release) longest_release = (uint32_t)part->decision.len;
@@ -68,7 +68,7 @@ static void stop(void) {
     memory_free(transfers);
 }
 
-TestSuite(router_large_group, .fini = stop);
+TestSuite(router_large_batch, .fini = stop);
 
 static void submit_all(void) {
     for (uint32_t i = 0; i < WRITES; i++)
@@ -103,29 +103,29 @@ static void expect_each_once(void) {
     cr_assert_eq(sum, 3 * WRITES, "%s", rows.rows);
 }
 
-Test(router_large_group, release_carries_a_byte_for_each_of_its_own_members) {
+Test(router_large_batch, release_carries_a_byte_for_each_of_its_own_members) {
     start(CLUSTER_VERSION_NEWEST, RANGES);
     submit_all();
     expect_each_once();
-    cr_assert_gt(largest_group, 4 * TXN_PART_MEMBERS_MAX);
+    cr_assert_gt(largest_batch, 4 * TXN_PART_MEMBERS_MAX);
     cr_assert(excerpts > 0 && longest_release <= 4 + TXN_PART_MEMBERS_MAX);
 }
 
-Test(router_large_group, part_has_no_more_members_than_a_small_group) {
+Test(router_large_batch, part_has_no_more_members_than_a_small_batch) {
     start(CLUSTER_VERSION_NEWEST, 2);
     submit_all();
     expect_each_once();
-    cr_assert(largest_group == TXN_PART_MEMBERS_MAX && largest_part == TXN_PART_MEMBERS_MAX);
+    cr_assert(largest_batch == TXN_PART_MEMBERS_MAX && largest_part == TXN_PART_MEMBERS_MAX);
 }
 
-Test(router_large_group, neither_is_sent_before_cluster_version_7) {
+Test(router_large_batch, neither_is_sent_before_cluster_version_7) {
     start(6, RANGES);
     submit_all();
     expect_each_once();
-    cr_assert(largest_group == TXN_PART_MEMBERS_MAX && excerpts == 0);
+    cr_assert(largest_batch == TXN_PART_MEMBERS_MAX && excerpts == 0);
 }
 
-Test(router_large_group, member_that_is_short_of_time_fails_no_other) {
+Test(router_large_batch, member_that_is_short_of_time_fails_no_other) {
     start(CLUSTER_VERSION_NEWEST, RANGES);
     const struct transfer *hasty = &transfers[WRITES / 2];
     fake.delay_min_us = fake.delay_max_us = 40000;
@@ -142,7 +142,7 @@ Test(router_large_group, member_that_is_short_of_time_fails_no_other) {
                   at->answer.code == (at == hasty ? ROUTER_UNKNOWN : ROUTER_OK));
 }
 
-Test(router_large_group, another_router_finishes_it) {
+Test(router_large_batch, another_router_finishes_it) {
     for (uint64_t step = 1; step < 12; step += 2) {
         if (step > 1) stop();
         start(CLUSTER_VERSION_NEWEST, RANGES);

@@ -1,11 +1,12 @@
-/* Writes that have met the lock of a transaction (wait.h). Their line waits at the key's leader in
+/* Writes that have met the lock of a transaction (wait.h). Their queue waits at the key's leader in
  * their place, outside the log and in nobody's way. Each time that the leader sends it back, it has
  * the holder recovered, unless that is alive. From the first time on, the lock *lasts*.
  *
- * Before cluster version 9 there are no such lines, and the writes try again after their pauses. */
+ * Before cluster version 9 there are no such queues, and the writes try again after their
+ * pauses. */
 #include "base/numbers.h"
 #include "range/limits.h"
-#include "router/coordinator/transaction.h"
+#include "router/coordinator/internal.h"
 #include "router/coordinator/wait/queue.h"
 #include "txn/locks/fence.h"
 
@@ -15,9 +16,9 @@
 /* A leader that has no room for waiters answers at once. */
 #define ASK_EVERY_US (RANGE_LOCK_PATIENCE_US / 2)
 
-/* Its name is the holder's id and the key. Only the answer to its question frees it. */
-struct lock_line {
-    struct sleep_line line;
+/* Its name is the holder's id and the key. Only the answer to its request frees it. */
+struct lock_queue {
+    struct wait_queue queue;
     struct bytesmap_node by_key; /* in `lasting`, if it `is_listed` */
     struct txn_lock lock;        /* its key, id and anchor; once it lasts, its kind too */
     uint64_t id, met_us, ask_us; /* when a write first met the lock; when it may ask again */
@@ -26,8 +27,8 @@ struct lock_line {
 
 static void on_answer(void *ctx, const struct router_reply *reply);
 
-static void ask(struct lock_line *waiting) {
-    struct router *router = waiting->line.coordinator->router;
+static void ask(struct lock_queue *waiting) {
+    struct router *router = waiting->queue.coordinator->router;
     const struct txn_lock *lock = &waiting->lock;
     struct range_claim claim = {.action = RANGE_CLAIM_AWAIT,
                                 .for_write = true,
@@ -37,9 +38,9 @@ static void ask(struct lock_line *waiting) {
         .op = ROUTER_GET, .claim = &claim, .key_count = 1, .keys = &lock->key};
     const uint64_t pause_us = waiting->ask_us - min_u64(waiting->ask_us, router->now_us);
     struct arena arena = {0};
-    sleep_line_describe(&waiting->line, &arena, &claim);
+    wait_queue_describe(&waiting->queue, &arena, &claim);
     waiting->ask_us = router->now_us + pause_us + ASK_EVERY_US;
-    waiting->line.is_asking = true;
+    waiting->queue.is_asking = true;
     router_call_start(router, &request, CALL_STEP, pause_us, on_answer, waiting);
     arena_done(&arena);
 }
@@ -68,35 +69,35 @@ static bool excludes(const struct txn_lock *lock, const struct router_call *call
 /* For each write behind a lock that lasts. Invariant 4. */
 static void settle_in(struct coordinator_client *client, const struct txn_lock *lock) {
     const struct txn_command *command = router_write_command(client->call);
-    if (!excludes(lock, client->call, command)) sleep_place_doubt(&client->sleep.for_lock);
-    const struct sleep_line *turns = client->sleep.for_key.line;
+    if (!excludes(lock, client->call, command)) wait_place_doubt(&client->wait.for_lock);
+    const struct wait_queue *turns = client->wait.for_key.queue;
     if (turns && !slice_equal(turns->by_name.key, lock->key)) coordinator_key_leave(client);
     coordinator_claims_leave(client);
     coordinator_retry_leave(client);
-    coordinator_sleep_look_again(client);
+    coordinator_wait_look_again(client);
 }
 
-static void note_lasting(struct lock_line *waiting) {
-    struct bytesmap *lasting = &waiting->line.coordinator->sleep_lines.lasting;
+static void note_lasting(struct lock_queue *waiting) {
+    struct bytesmap *lasting = &waiting->queue.coordinator->wait_queues.lasting;
     if (!bytesmap_get(lasting, waiting->lock.key)) {
         bytesmap_put(lasting, &waiting->by_key, waiting->lock.key);
         waiting->is_listed = true;
     }
     if (waiting->lasts) return;
     waiting->lasts = true;
-    LIST_FOR_EACH (link, &waiting->line.asleep)
-        settle_in(sleep_place_of(link)->client, &waiting->lock);
+    LIST_FOR_EACH (link, &waiting->queue.blocked)
+        settle_in(wait_place_of(link)->client, &waiting->lock);
 }
 
 static void on_answer(void *ctx, const struct router_reply *reply) {
-    struct lock_line *waiting = ctx;
-    struct router_coordinator *coordinator = waiting->line.coordinator;
+    struct lock_queue *waiting = ctx;
+    struct router_coordinator *coordinator = waiting->queue.coordinator;
     struct txn_lock lock;
-    waiting->line.is_asking = false;
+    waiting->queue.is_asking = false;
     const bool is_locked = reply->code == ROUTER_OK && reply->outcome &&
                            txn_lock_decode(reply->outcome->detail, &lock) == STATUS_OK;
-    if (is_locked) coordinator->sleep_lines.recover(coordinator, &lock);
-    if (is_locked && waiting->line.asleep_count > 0) {
+    if (is_locked) coordinator->wait_queues.recover(coordinator, &lock);
+    if (is_locked && waiting->queue.blocked_count > 0) {
         const struct slice detail = reply->outcome->detail;
         waiting->lock.kind = (enum txn_lock_kind)detail.data[detail.len - 1];
         note_lasting(waiting);
@@ -104,8 +105,8 @@ static void on_answer(void *ctx, const struct router_reply *reply) {
         return;
     }
     if (waiting->is_listed)
-        ASSERT(bytesmap_remove(&coordinator->sleep_lines.lasting, waiting->lock.key));
-    sleep_line_done(&waiting->line);
+        ASSERT(bytesmap_remove(&coordinator->wait_queues.lasting, waiting->lock.key));
+    wait_queue_done(&waiting->queue);
     memory_free(waiting);
 }
 
@@ -115,25 +116,25 @@ static struct buf name_of(const struct txn_lock *lock) {
     return name;
 }
 
-static struct lock_line *find_line(const struct router_coordinator *coordinator,
-                                   const struct txn_lock *lock) {
+static struct lock_queue *find_queue(const struct router_coordinator *coordinator,
+                                     const struct txn_lock *lock) {
     struct buf name = name_of(lock);
     struct bytesmap_node *node =
-        bytesmap_get(&coordinator->sleep_lines.for_locks, slice_from_buf(&name));
+        bytesmap_get(&coordinator->wait_queues.for_locks, slice_from_buf(&name));
     buf_done(&name);
-    return node ? CONTAINER_OF(node, struct lock_line, line.by_name) : NULL;
+    return node ? CONTAINER_OF(node, struct lock_queue, queue.by_name) : NULL;
 }
 
-static struct lock_line *line_new(struct router_coordinator *coordinator,
-                                  const struct txn_lock *lock) {
-    struct lock_line *waiting = MEMORY_NEW(struct lock_line);
+static struct lock_queue *queue_new(struct router_coordinator *coordinator,
+                                    const struct txn_lock *lock) {
+    struct lock_queue *waiting = MEMORY_NEW(struct lock_queue);
     struct buf name = name_of(lock);
-    sleep_line_init(&waiting->line, coordinator, &coordinator->sleep_lines.for_locks,
+    wait_queue_init(&waiting->queue, coordinator, &coordinator->wait_queues.for_locks,
                     slice_from_buf(&name));
     buf_done(&name);
-    waiting->lock = (struct txn_lock){.key = arena_copy(&waiting->line.arena, lock->key),
+    waiting->lock = (struct txn_lock){.key = arena_copy(&waiting->queue.arena, lock->key),
                                       .id = lock->id,
-                                      .anchor = arena_copy(&waiting->line.arena, lock->anchor)};
+                                      .anchor = arena_copy(&waiting->queue.arena, lock->anchor)};
     waiting->id = prng_next(&coordinator->router->prng);
     waiting->met_us = coordinator->router->now_us;
     return waiting;
@@ -141,16 +142,16 @@ static struct lock_line *line_new(struct router_coordinator *coordinator,
 
 /* ---- writes ---- */
 
-static bool has_lines(const struct coordinator_client *client) {
+static bool has_queues(const struct coordinator_client *client) {
     return feature_is_on(FEATURE_LONG_WAITS, client->call->router->cluster_version);
 }
 
 void coordinator_lock_join(struct coordinator_client *client, const struct txn_lock *lock) {
-    if (!has_lines(client) || client->sleep.for_lock.line) return;
-    struct lock_line *known = find_line(client->coordinator, lock);
-    struct lock_line *waiting = known ? known : line_new(client->coordinator, lock);
+    if (!has_queues(client) || client->wait.for_lock.queue) return;
+    struct lock_queue *known = find_queue(client->coordinator, lock);
+    struct lock_queue *waiting = known ? known : queue_new(client->coordinator, lock);
     coordinator_note_holder(client->call, lock);
-    sleep_place_take(&client->sleep.for_lock, &waiting->line, client);
+    wait_place_take(&client->wait.for_lock, &waiting->queue, client);
     if (waiting->lasts) settle_in(client, &waiting->lock);
     if (!known) ask(waiting);
 }
@@ -159,48 +160,48 @@ void coordinator_lock_join(struct coordinator_client *client, const struct txn_l
  * that gives it up must roll back. So a write stays for longer each time. Holders that are merely
  * slow then cost it a few attempts, and cannot starve it. */
 static uint64_t grace_us(const struct coordinator_client *client, bool is_prewrite) {
-    const uint32_t step = client->sleep.places_given_up + is_prewrite;
+    const uint32_t step = client->wait.places_given_up + is_prewrite;
     return step == 0 ? 0 : GRACE_US << min_u64(step - 1, GRACE_DOUBLINGS_MAX);
 }
 
 bool coordinator_lock_has_outlasted(const struct coordinator_client *client,
-                                    const struct txn_lock *lock, struct sleep_stay *stay,
+                                    const struct txn_lock *lock, struct wait_stay *stay,
                                     bool is_prewrite) {
     const uint64_t now_us = client->call->router->now_us;
-    if (!has_lines(client) || client->large.cut_count > 0) return false;
-    if (!txn_id_equal(&stay->holder, &lock->id)) *stay = (struct sleep_stay){lock->id, now_us};
-    const struct lock_line *known = find_line(client->coordinator, lock);
+    if (!has_queues(client) || client->large.cut_count > 0) return false;
+    if (!txn_id_equal(&stay->holder, &lock->id)) *stay = (struct wait_stay){lock->id, now_us};
+    const struct lock_queue *known = find_queue(client->coordinator, lock);
     if (known) stay->since_us = min_u64(stay->since_us, known->met_us);
     return now_us >= stay->since_us + grace_us(client, is_prewrite);
 }
 
 void coordinator_lock_give_up_place(struct coordinator_client *client,
                                     const struct txn_lock *lock) {
-    if (!client->sleep.for_lock.line) client->sleep.places_given_up++;
+    if (!client->wait.for_lock.queue) client->wait.places_given_up++;
     coordinator_lock_join(client, lock);
 }
 
 void coordinator_lock_join_lasting(struct coordinator_client *client, struct slice key) {
-    const struct bytesmap *lasting = &client->coordinator->sleep_lines.lasting;
+    const struct bytesmap *lasting = &client->coordinator->wait_queues.lasting;
     if (lasting->count == 0) return;
     const bool is_suspect = bytesmap_get(lasting, key) != NULL;
     const struct txn_command *command = router_write_command(client->call);
     for (uint32_t i = 0; i < command->op_count + command->guard_count; i++) {
         struct bytesmap_node *node = bytesmap_get(lasting, coordinator_key_at(command, i));
         if (!node) continue;
-        const struct txn_lock *lock = &CONTAINER_OF(node, struct lock_line, by_key)->lock;
+        const struct txn_lock *lock = &CONTAINER_OF(node, struct lock_queue, by_key)->lock;
         if (excludes(lock, client->call, command)) coordinator_lock_join(client, lock);
     }
-    if (!is_suspect || client->sleep.for_lock.line) return;
-    client->member.skips_lane = true; /* only a lone write hears whose lock it meets */
-    client->member.cause = ROUTER_ALONE_CONTENTION;
+    if (!is_suspect || client->wait.for_lock.queue) return;
+    client->member.skips_batch = true; /* only an unbatched write hears whose lock it meets */
+    client->member.cause = ROUTER_UNBATCHED_CONTENTION;
 }
 
 void coordinator_lock_leave(struct coordinator_client *client) {
-    sleep_place_leave(&client->sleep.for_lock);
+    wait_place_leave(&client->wait.for_lock);
 }
 
 bool coordinator_lock_lasts(const struct coordinator_client *client) {
-    const struct sleep_line *line = client->sleep.for_lock.line;
-    return line && CONTAINER_OF(line, struct lock_line, line)->lasts;
+    const struct wait_queue *queue = client->wait.for_lock.queue;
+    return queue && CONTAINER_OF(queue, struct lock_queue, queue)->lasts;
 }

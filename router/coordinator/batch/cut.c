@@ -1,14 +1,14 @@
-/* The writes of a lane become the members of a group, which has a participant for each range that
- * any of them names. */
+/* The writes of a batch queue become the members of a batch, which has a participant for each range
+ * that any of them names. */
 #include <stdatomic.h>
 
 #include "base/numbers.h"
-#include "router/coordinator/batch/group.h"
+#include "router/coordinator/batch/batch.h"
 
 #define MEMBER_KEYS_MAX (2 * TXN_MEMBER_OPS_MAX)
 /* The last member may bring ranges and nodes beyond the limits. */
-#define CUT_RANGES_MAX (ROUTER_GROUP_RANGES_MAX + MEMBER_KEYS_MAX)
-#define CUT_NODES_MAX (ROUTER_GROUP_NODES_MAX + MEMBER_KEYS_MAX)
+#define CUT_RANGES_MAX (ROUTER_BATCH_RANGES_MAX + MEMBER_KEYS_MAX)
+#define CUT_NODES_MAX (ROUTER_BATCH_NODES_MAX + MEMBER_KEYS_MAX)
 
 struct member {
     struct coordinator_client *client;
@@ -31,8 +31,8 @@ struct cut {
     uint32_t ranges_max; /* width.h */
     uint64_t nodes[CUT_NODES_MAX];
     struct member *members;
-    bool has_key;             /* its lane has one */
-    bool is_sequence;         /* its lane is one */
+    bool has_key;             /* its queue has one */
+    bool is_sequence;         /* its queue is one */
     bool expects_locks;       /* on another key that a member overwrites */
     uint32_t recent_keys;     /* of those, the ones that were written a moment ago */
     uint32_t fullest;         /* the most members that a range has */
@@ -59,20 +59,20 @@ static void add_range(struct cut *cut, const struct route *route) {
         at++;
     if (at == cut->node_count) cut->nodes[cut->node_count++] = route->leader_node;
     cut->ranges[cut->range_count++] = (struct range){.route = route};
-    router_width_note_range(&cut->transaction->coordinator->lanes.width,
+    router_width_note_range(&cut->transaction->coordinator->batch_queues.width,
                             route->descriptor.range_id);
 }
 
 static bool is_wide(const struct cut *cut) {
-    return cut->node_count >= ROUTER_GROUP_NODES_MAX || cut->range_count >= cut->ranges_max ||
-           cut->most_bytes >= ROUTER_GROUP_PART_BYTES_MAX ||
-           cut->bytes / 4 >= ROUTER_GROUP_PART_BYTES_MAX;
+    return cut->node_count >= ROUTER_BATCH_NODES_MAX || cut->range_count >= cut->ranges_max ||
+           cut->most_bytes >= ROUTER_BATCH_PART_BYTES_MAX ||
+           cut->bytes / 4 >= ROUTER_BATCH_PART_BYTES_MAX;
 }
 
-/* Each part takes a timestamp for every member, and the oracle has only so many. */
+/* Each participant takes a timestamp for every member, and the oracle has only so many. */
 static bool is_full(const struct cut *cut) {
     return cut->fullest == TXN_PART_MEMBERS_MAX ||
-           cut->member_count * cut->range_count >= ROUTER_GROUP_TIMESTAMPS_MAX;
+           cut->member_count * cut->range_count >= ROUTER_BATCH_TIMESTAMPS_MAX;
 }
 
 static uint16_t place_of(struct cut *cut, const struct route *route) {
@@ -104,35 +104,38 @@ static void count_key(struct cut *cut, const struct member *member, uint32_t at)
     cut->fullest = (uint32_t)max_u64(cut->fullest, range->member_count);
 }
 
-/* A key that was written a moment ago may still be locked. A group that waits for such keys makes
+/* A key that was written a moment ago may still be locked. A batch that waits for such keys makes
  * its rivals roll back, so one of them is not reason enough, unless its member is left out again.
  */
-static void weigh_locks(struct cut *cut, const struct member *member, struct slice lane_key) {
+static void weigh_locks(struct cut *cut, const struct member *member, struct slice queue_key) {
     const struct coordinator_client *client = member->client;
     const struct txn_command *command = &member->command;
     cut->expects_locks |= client->member.was_left_out && client->member.misses > 1;
     for (const struct txn_op *op = command->ops; op < command->ops + command->op_count; op++)
-        if (router_lane_takes_turns(command, op) && !slice_equal(op->key, lane_key))
-            cut->recent_keys += router_key_heat_of(&client->coordinator->lanes.heat, op->key) > 1;
+        if (router_batch_queue_takes_turns(command, op) && !slice_equal(op->key, queue_key))
+            cut->recent_keys +=
+                router_key_heat_of(&client->coordinator->batch_queues.heat, op->key) > 1;
     cut->expects_locks |= cut->recent_keys > 1;
 }
 
-/* The range of the lane's key is the anchor's, so that FINISH frees that key for the next group. */
-static bool take_member(struct cut *cut, struct coordinator_client *client, struct slice lane_key) {
+/* The range of the queue's key is the anchor's, so that FINISH frees that key for the next batch.
+ */
+static bool take_member(struct cut *cut, struct coordinator_client *client,
+                        struct slice queue_key) {
     const struct router *router = client->coordinator->router;
     struct arena *arena = &cut->transaction->arena;
     struct member *member = &cut->members[cut->member_count];
     const struct route *routes[MEMBER_KEYS_MAX] = {0};
     if (client->call->deadline.node.key < router->now_us + DELAY_PREVIOUS_BATCH_US ||
-        router->now_us < client->coordinator->lanes.closed_until_us)
+        router->now_us < client->coordinator->batch_queues.closed_until_us)
         return false;
     enum status status =
         txn_command_decode(arena_copy(arena, client->call->command), arena, &member->command);
     ASSERT_CMP(status, ==, STATUS_OK); /* it was encoded here */
     if (!find_routes(router, &member->command, !cut->has_key && !cut->is_sequence, routes))
         return false;
-    if (cut->range_count == 0 && lane_key.len > 0)
-        add_range(cut, route_cache_find(&router->cache, lane_key));
+    if (cut->range_count == 0 && queue_key.len > 0)
+        add_range(cut, route_cache_find(&router->cache, queue_key));
     for (uint32_t i = 0; i < member->command.op_count + member->command.guard_count; i++) {
         member->range_of[i] = place_of(cut, routes[i]);
         count_key(cut, member, i);
@@ -141,161 +144,168 @@ static bool take_member(struct cut *cut, struct coordinator_client *client, stru
     for (uint32_t i = 0; cut->is_sequence && i < member->command.op_count; i++)
         if (client->member.exact_ops >> i & 1) member->command.ops[i].escrow = false;
     member->client = client;
-    if (cut->has_key) weigh_locks(cut, member, lane_key); /* else its keys are cold */
+    if (cut->has_key) weigh_locks(cut, member, queue_key); /* else its keys are cold */
     cut->member_count++;
     return true;
 }
 
-/* The write waits for its silent range in admission, and is batched when the range is back. Alone,
- * it would add to the work of a node that may only be slow. */
+/* The write waits for its silent range in admission, and is batched when the range is back.
+ * Unbatched, it would add to the work of a node that may only be slow. */
 static void admit_again(struct coordinator_client *client) {
     coordinator_member_leave(client);
     coordinator_write_enter(client, WRITE_ROUTING);
     router_part_pause(router_call_part(client->call), 0);
 }
 
-static void take_members(struct cut *cut, struct router_lane *lane) {
-    uint32_t most = (uint32_t)min_u64(lane->waiting, router_lanes_members_max(lane->lanes));
+static void take_members(struct cut *cut, struct router_batch_queue *queue) {
+    uint32_t most =
+        (uint32_t)min_u64(queue->waiting, router_batch_queues_members_max(queue->queues));
     cut->members = ARENA_NEW_ARRAY(&cut->transaction->arena, struct member, most);
-    for (uint32_t left = lane->waiting; left > 0 && cut->member_count < most && !is_full(cut);
+    for (uint32_t left = queue->waiting; left > 0 && cut->member_count < most && !is_full(cut);
          left--) {
         if (is_wide(cut)) {
-            router_lane_depart_again(lane);
+            router_batch_queue_flush_again(queue);
             return;
         }
-        struct coordinator_client *client =
-            CONTAINER_OF(router_lane_board(lane), struct coordinator_client, member.place);
+        struct coordinator_client *client = CONTAINER_OF(router_batch_queue_take_next(queue),
+                                                         struct coordinator_client, member.place);
         if (router_admit_revoke(client->call))
             admit_again(client);
-        else if (!take_member(cut, client, lane->key))
-            coordinator_member_go_alone(client, ROUTER_ALONE_TROUBLE);
+        else if (!take_member(cut, client, queue->key))
+            coordinator_member_unbatch(client, ROUTER_UNBATCHED_TROUBLE);
     }
 }
 
-static struct txn_share *share_of(struct participant *part, uint16_t member) {
-    if (part->share_count == 0 || part->shares[part->share_count - 1].member != member)
-        part->shares[part->share_count++] = (struct txn_share){.member = member};
-    return &part->shares[part->share_count - 1];
+static struct txn_share *share_of(struct participant *participant, uint16_t member) {
+    if (participant->share_count == 0 ||
+        participant->shares[participant->share_count - 1].member != member)
+        participant->shares[participant->share_count++] = (struct txn_share){.member = member};
+    return &participant->shares[participant->share_count - 1];
 }
 
-/* A member goes on only once its group is known to have left it out. So a private id needs no
+/* A member goes on only once its batch is known to have left it out. So a private id needs no
  * record, which spares every replica a lookup. */
 static void deal_shares(const struct cut *cut, uint16_t index) {
     const struct member *member = &cut->members[index];
     const struct txn_command *command = &member->command;
-    struct participant *parts = cut->transaction->participants;
+    struct participant *participants = cut->transaction->participants;
     uint32_t anchor = txn_command_anchor_op(command);
     for (uint32_t i = 0; i < command->op_count; i++) {
         const struct txn_op *op = &command->ops[i];
-        struct participant *part = &parts[member->range_of[i]];
-        struct txn_share *share = share_of(part, index);
+        struct participant *participant = &participants[member->range_of[i]];
+        struct txn_share *share = share_of(participant, index);
         share->positions |= (uint16_t)(1U << i);
-        part->command.ops[part->command.op_count++] = *op;
-        if (cut->expects_locks && router_lane_takes_turns(command, op)) part->patience = TXN_WAITS;
+        participant->command.ops[participant->command.op_count++] = *op;
+        if (cut->expects_locks && router_batch_queue_takes_turns(command, op))
+            participant->patience = TXN_WAITS;
         if (i != anchor || member->client->call->has_private_id) continue;
         share->request_id = command->request_id;
         share->fingerprint = txn_command_fingerprint(member->client->call->command);
     }
     for (uint32_t i = 0; i < command->guard_count; i++) {
-        struct participant *part = &parts[member->range_of[command->op_count + i]];
-        share_of(part, index)->guard_positions |= (uint16_t)(1U << i);
-        part->command.guards[part->command.guard_count++] = command->guards[i];
+        struct participant *participant = &participants[member->range_of[command->op_count + i]];
+        share_of(participant, index)->guard_positions |= (uint16_t)(1U << i);
+        participant->command.guards[participant->command.guard_count++] = command->guards[i];
     }
 }
 
 /* Of two ranges that are equally busy, that of holds frees its rows first, for confirmations. */
-static bool is_busier(const struct participant *part, const struct participant *other) {
-    if (part->share_count != other->share_count) return part->share_count > other->share_count;
-    return part->command.guard_count > other->command.guard_count;
+static bool is_busier(const struct participant *participant, const struct participant *other) {
+    if (participant->share_count != other->share_count)
+        return participant->share_count > other->share_count;
+    return participant->command.guard_count > other->command.guard_count;
 }
 
 /* Nothing can be rolled back while the anchor's range is down, so most members should need it. */
-static void put_busiest_first(struct participant *parts, uint32_t count) {
-    struct participant *busiest = parts;
-    for (struct participant *part = parts; part < parts + count; part++)
-        if (is_busier(part, busiest)) busiest = part;
-    const struct participant first = *parts;
-    *parts = *busiest;
+static void put_busiest_first(struct participant *participants, uint32_t count) {
+    struct participant *busiest = participants;
+    for (struct participant *participant = participants; participant < participants + count;
+         participant++)
+        if (is_busier(participant, busiest)) busiest = participant;
+    const struct participant first = *participants;
+    *participants = *busiest;
     *busiest = first;
 }
 
 static void make_participants(const struct cut *cut) {
     struct router_transaction *transaction = cut->transaction;
     struct arena *arena = &transaction->arena;
-    struct participant *parts = ARENA_NEW_ARRAY(arena, struct participant, cut->range_count);
+    struct participant *participants = ARENA_NEW_ARRAY(arena, struct participant, cut->range_count);
     bool others_wait = false;
-    transaction->participants = parts;
+    transaction->participants = participants;
     transaction->participant_count = cut->range_count;
     for (uint32_t i = 0; i < cut->range_count; i++)
-        parts[i] = (struct participant){
+        participants[i] = (struct participant){
             .transaction = transaction,
             .command.guards = ARENA_NEW_ARRAY(arena, struct txn_guard, cut->ranges[i].guard_count),
             .command.ops = ARENA_NEW_ARRAY(arena, struct txn_op, cut->ranges[i].op_count),
             .shares = ARENA_NEW_ARRAY(arena, struct txn_share, cut->ranges[i].member_count)};
     for (uint32_t i = 0; i < cut->member_count; i++)
         deal_shares(cut, (uint16_t)i);
-    for (struct participant *part = parts; part < parts + cut->range_count; part++) {
-        txn_command_span(&part->command, &part->first, &part->last);
-        part->key = part->first;
-        others_wait |= part != parts && part->patience == TXN_WAITS;
+    for (struct participant *participant = participants;
+         participant < participants + cut->range_count; participant++) {
+        txn_command_span(&participant->command, &participant->first, &participant->last);
+        participant->key = participant->first;
+        others_wait |= participant != participants && participant->patience == TXN_WAITS;
     }
     if (cut->has_key)
-        parts->patience = others_wait ? TXN_WAITS : TXN_WAITS_ONLY_HERE;
+        participants->patience = others_wait ? TXN_WAITS : TXN_WAITS_ONLY_HERE;
     else
-        put_busiest_first(parts, cut->range_count);
-    transaction->anchor = parts->key;
+        put_busiest_first(participants, cut->range_count);
+    transaction->anchor = participants->key;
 }
 
 /* It is as old as its oldest member. One that is short of time must not fail all the others. */
 static void attach_members(const struct cut *cut) {
     struct router_transaction *transaction = cut->transaction;
     struct arena *arena = &transaction->arena;
-    struct router_group *group = arena_alloc(arena, sizeof(*group));
-    *group = (struct router_group){
+    struct router_batch *batch = arena_alloc(arena, sizeof(*batch));
+    *batch = (struct router_batch){
         .members = cut->member_count,
         .clients = ARENA_NEW_ARRAY(arena, struct coordinator_client *, cut->member_count),
         .client_count = cut->member_count};
-    transaction->group = group;
+    transaction->batch = batch;
     transaction->age = UINT64_MAX;
     transaction->user = arena_copy(arena, cut->members[0].client->call->user);
     for (uint32_t i = 0; i < cut->member_count; i++) {
-        struct coordinator_client *client = group->clients[i] = cut->members[i].client;
+        struct coordinator_client *client = batch->clients[i] = cut->members[i].client;
         coordinator_write_enter(client, WRITE_BATCHED);
         client->transaction = transaction;
         client->member.index = i;
         router_call_part(client->call)->uncertain = true; /* should its deadline pass meanwhile */
         transaction->age = min_u64(transaction->age, client->call->age);
-        group->deadline_us = max_u64(group->deadline_us, client->call->deadline.node.key);
+        batch->deadline_us = max_u64(batch->deadline_us, client->call->deadline.node.key);
     }
 }
 
-static uint32_t ranges_max(struct router_lanes *lanes) {
-    const struct router *router = lanes->router;
+static uint32_t ranges_max(struct router_batch_queues *queues) {
+    const struct router *router = queues->router;
     const _Atomic int64_t *of_process = router->config.process_group_members;
     const struct router_width_load load = {.members = of_process ? (uint64_t)atomic_load(of_process)
-                                                                 : lanes->members,
+                                                                 : queues->members,
                                            .known_ranges = router->cache.count,
                                            .processes = router->nodes.count};
-    return router_width_limit(&lanes->width, load, router->now_us);
+    return router_width_limit(&queues->width, load, router->now_us);
 }
 
-bool coordinator_group_cut(struct router_transaction *transaction, struct router_lane *lane) {
+bool coordinator_batch_cut(struct router_transaction *transaction,
+                           struct router_batch_queue *queue) {
     struct cut cut = {.transaction = transaction,
-                      .ranges_max = ranges_max(lane->lanes),
-                      .has_key = lane->key.len > 0,
-                      .is_sequence = lane->is_sequence};
-    take_members(&cut, lane);
+                      .ranges_max = ranges_max(queue->queues),
+                      .has_key = queue->key.len > 0,
+                      .is_sequence = queue->is_sequence};
+    take_members(&cut, queue);
     if (cut.range_count < 2) { /* its members need no transaction */
         for (uint32_t i = 0; i < cut.member_count; i++) {
-            coordinator_member_go_alone(cut.members[i].client, ROUTER_ALONE_QUIET);
+            coordinator_member_unbatch(cut.members[i].client, ROUTER_UNBATCHED_QUIET);
             router_part_ready(router_call_part(cut.members[i].client->call)); /* in their order */
         }
         return false;
     }
     uint64_t room = min_u64(cut.member_count * TXN_PART_MEMBERS_MAX / cut.fullest,
-                            ROUTER_GROUP_TIMESTAMPS_MAX / cut.range_count);
-    lane->room = (uint32_t)min_u64(room, router_lanes_members_max(lane->lanes));
-    lane->lanes->members += cut.member_count;
+                            ROUTER_BATCH_TIMESTAMPS_MAX / cut.range_count);
+    queue->room = (uint32_t)min_u64(room, router_batch_queues_members_max(queue->queues));
+    queue->queues->members += cut.member_count;
     attach_members(&cut);
     make_participants(&cut);
     return true;
