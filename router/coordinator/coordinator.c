@@ -121,12 +121,6 @@ void router_assume_time_of_day(struct router *router, uint64_t wall_ms, uint64_t
     coordinator->is_time_assumed = true;
 }
 
-uint64_t coordinator_oracle_ts(const struct router_coordinator *coordinator) {
-    if (coordinator->heard_ts == 0) return 0;
-    const uint64_t since_ms = (coordinator->router->now_us - coordinator->heard_us) / 1000;
-    return coordinator->heard_ts + (since_ms << MVCC_TS_COUNTER_BITS);
-}
-
 /* It is dated (txn/expiry.h) once the coordinator can estimate the oracle's time. */
 static struct txn_id draw_id(const struct router_coordinator *coordinator) {
     struct prng *prng = &coordinator->router->prng;

@@ -185,9 +185,6 @@ static inline struct route *coordinator_route(const struct participant *particip
                             participant->key);
 }
 
-/* An estimate of the oracle's time; 0: there is none yet. */
-uint64_t coordinator_oracle_ts(const struct router_coordinator *coordinator);
-
 /* The keys of the operations come first, and then those of the guards. */
 static inline struct slice coordinator_key_at(const struct txn_command *command, uint32_t at) {
     return at < command->op_count ? command->ops[at].key

@@ -15,6 +15,8 @@ void coordinator_decide(struct router_transaction *transaction);  /* by the answ
 void coordinator_resume(struct router_transaction *transaction);  /* from a state that lingers */
 void coordinator_keep_numbers(struct participant *participant, const struct txn_outcome *outcome);
 void coordinator_set_committed(struct router_transaction *transaction, uint64_t commit_ts);
+/* An estimate of the oracle's time; 0: there is none yet. */
+uint64_t coordinator_oracle_ts(const struct router_coordinator *coordinator);
 
 /* ---- recovery.c ---- */
 /* A lock has stood in the way for long: its transaction is finished, unless that is alive. */

@@ -15,6 +15,7 @@
 #include "router/bulk.h"
 #include "router/coordinator/batch/batch.h"
 #include "router/metrics.h"
+#include "storage/mvcc.h"
 #include "txn/locks/fence.h"
 #include "txn/participant/transaction.h"
 
@@ -576,6 +577,12 @@ static void meet_lock_in_batch(struct participant *participant, struct slice det
     }
     participant->resends++;
     prewrite(participant);
+}
+
+uint64_t coordinator_oracle_ts(const struct router_coordinator *coordinator) {
+    if (coordinator->heard_ts == 0) return 0;
+    const uint64_t since_ms = (coordinator->router->now_us - coordinator->heard_us) / 1000;
+    return coordinator->heard_ts + (since_ms << MVCC_TS_COUNTER_BITS);
 }
 
 static void hear_time(struct router_coordinator *coordinator, const struct txn_outcome *outcome) {
