@@ -44,8 +44,6 @@
     X(HOT_KEY_FINISH, "hot-key-finish", 2000)                                                 \
     /* It ends a transaction whose keys go to the next holder of a lock for update. */        \
     X(HAND_OVER, "hand-over", 2000)                                                           \
-    /* It arrived together with a batch that waits for a hot key. */                          \
-    X(PIGGYBACK, "piggyback", 4000)                                                           \
     /* It is a step of a transaction, batches scatter, and the worker lacks CPU. */           \
     X(PACING, "pacing", 120000)
 

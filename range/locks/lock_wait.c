@@ -238,7 +238,6 @@ bool range_lock_wait_bars(struct range_replica *replica, const struct txn_comman
 }
 
 static void line_up(struct range_pending *pending, struct slice detail) {
-    range_delay_expect_finish(pending->replica->worker);
     pending->state = RANGE_PENDING_LOCKED_COMMAND;
     wait(pending, detail);
 }

@@ -5,9 +5,6 @@
  *
  * - DELAY_RELEASE: nobody waits for a batch's release, so it joins its range's next entry.
  * - DELAY_HOT_KEY_FINISH, DELAY_HAND_OVER: a step waits for the successor that is on its way.
- * - DELAY_PIGGYBACK: a batch that queues for a hot key cannot commit before that key's holder has
- *   finished. So its other parts, and the clean-up that came with them, join the worker's next
- *   round. Each batch then costs one round instead of two.
  * - DELAY_PACING: batches that scatter over many ranges have a write or two in each, and each part
  *   would cost an entry. A worker that lacks CPU then leaves time between the rounds of such steps,
  *   so that those of several routers share entries. Any other command, and any wait for a lock in
@@ -25,6 +22,8 @@
 #define PACE_FACTOR 16U
 #define TIME_LEFT_US_MIN (UINT64_C(3) * DELAY_PACING_US) /* of a step that is paced */
 #define FORGET_US 1000000U /* without an answer for so long, the worker is not busy */
+/* A delay that ends so soon gets a timer. */
+#define SHORT_DELAY_US_MAX 4000U
 #define LAG_SMOOTHING 8U
 #define LAG_US_MAX 40000U /* of one answer, so that one stall begins no pacing */
 /* Parts scatter if so many come between two answers, with so few operations on average. */
@@ -33,13 +32,6 @@
 
 static uint64_t bound_us(const struct range_worker *worker, enum delay delay) {
     return delay_bound_us(worker->store->config.delays, delay);
-}
-
-bool range_delay_may_piggyback(const struct txn_part *part) {
-    if (part->phase == TXN_FORGET) return true;
-    if (!txn_part_is_of_group(part)) return false;
-    return part->phase == TXN_RELEASE ||
-           (part->phase == TXN_PREWRITE && part->patience == TXN_NEVER_WAITS);
 }
 
 static uint64_t pace_us(const struct range_worker *worker) {
@@ -106,43 +98,33 @@ void range_delay_end(struct range_replica *replica) {
     }
 }
 
-void range_delay_expect_finish(struct range_worker *worker) {
-    worker->commands->expecting_us = worker->now_us;
-}
-
-/* When the first of the range's commands is due; 0: now. Only what came in the same loop iteration
- * as a batch that queues for a key piggybacks, before or after it. */
-static uint64_t due_us(const struct range_replica *replica, bool *ret_piggybacks) {
+/* When the first of the range's commands is due; 0: now. */
+static uint64_t due_us(const struct range_replica *replica, bool *ret_is_paced) {
     const struct range_worker *worker = replica->worker;
     uint64_t first_us = UINT64_MAX;
     if (replica->commands->waiting_count >= RANGE_GATHER_COMMANDS_MAX) return 0;
     LIST_FOR_EACH (link, &replica->commands->waiting) {
-        struct range_pending *pending = range_pending_of(link);
-        if (pending->not_before_us == 0 && pending->may_piggyback &&
-            pending->admitted_us == worker->commands->expecting_us) {
-            pending->not_before_us = pending->admitted_us + bound_us(worker, DELAY_PIGGYBACK);
-            pending->piggybacks = true;
-        }
+        const struct range_pending *pending = range_pending_of(link);
         const bool is_paced = pending->may_pace && pending->not_before_us <= worker->now_us;
         const uint64_t at_us = is_paced ? paced_until_us(pending) : pending->not_before_us;
         if (at_us <= worker->now_us) return 0;
-        *ret_piggybacks |= is_paced || pending->piggybacks;
+        *ret_is_paced |= is_paced;
         first_us = min_u64(first_us, at_us);
     }
     return first_us;
 }
 
 bool range_delay_holds(const struct range_replica *replica) {
-    bool piggybacks = false;
-    return due_us(replica, &piggybacks) > 0 && !piggybacks;
+    bool is_paced = false;
+    return due_us(replica, &is_paced) > 0 && !is_paced;
 }
 
 bool range_delay_is_due(struct range_worker *worker) {
-    bool is_due = worker->oracle.time_wanted, piggybacks = false;
+    bool is_due = worker->oracle.time_wanted, is_paced = false;
     worker->commands->next_due_us = UINT64_MAX;
     LIST_FOR_EACH (node, &worker->commands->waiting) {
         uint64_t at_us =
-            due_us(RANGE_REPLICA_OF(node, range_replica_commands, in_waiting), &piggybacks);
+            due_us(RANGE_REPLICA_OF(node, range_replica_commands, in_waiting), &is_paced);
         is_due |= at_us == 0;
         if (at_us > 0)
             worker->commands->next_due_us = min_u64(worker->commands->next_due_us, at_us);
@@ -155,6 +137,6 @@ uint64_t range_delay_next_us(const struct range_worker *worker) {
     if (list_empty(&worker->commands->waiting)) return UINT64_MAX;
     uint64_t at_us = worker->commands->next_due_us;
     uint64_t paced_us = last_ask_us(worker) + pace_us(worker);
-    bool is_soon = at_us > worker->now_us && at_us <= worker->now_us + DELAY_PIGGYBACK_US;
+    bool is_soon = at_us > worker->now_us && at_us <= worker->now_us + SHORT_DELAY_US_MAX;
     return min_u64(is_soon ? at_us : UINT64_MAX, paced_us > worker->now_us ? paced_us : UINT64_MAX);
 }

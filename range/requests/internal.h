@@ -124,7 +124,6 @@ struct range_worker_commands {
     bool has_lost_passer;                         /* range_propose_take_lost_passer */
     struct round_trip oracle_trip;
     uint64_t last_answer_took_us;       /* of the oracle; 0: unknown, or it ended an outage */
-    uint64_t expecting_us;              /* when a batch last queued for a key (delay.c) */
     uint64_t next_due_us;               /* of the commands that are delayed */
     uint64_t oracle_lag_us;             /* of its answers, while batches scatter; smoothed */
     uint64_t prewrites, prewritten_ops; /* of batches, since the oracle's last answer */

@@ -58,8 +58,7 @@ struct range_pending {
     bool has_waited;       /* a command: for a transaction's lock */
     bool reserves;         /* a command: its range's reservation ends with it */
     uint32_t sleepers;     /* CLAIM, AWAIT: as in range_claim */
-    bool has_claims; /* LOCKED_COMMAND: its router claims its keys, and those claims are shown */
-    bool may_piggyback, piggybacks; /* WAITING: by its kind; by its time of arrival too */
+    bool has_claims;   /* LOCKED_COMMAND: its router claims its keys, and those claims are shown */
     bool passes;       /* WAITING: a transaction's step, or it has waited for a key already */
     bool may_defer;    /* WAITING: nobody waits for it, so it needs no entry of its own */
     bool may_pace;     /* WAITING: a busy worker may keep it for its next round */
@@ -183,12 +182,9 @@ bool range_may_see_locks(struct range_worker *worker, const struct range_client 
 
 /* ---- delay.c ---- */
 
-bool range_delay_may_piggyback(const struct txn_part *part);
 /* A transaction's step, which has its deadline. `is_awaited`: others may want its keys. */
 void range_delay_admit_step(struct range_pending *pending, const struct txn_command *command,
                             bool is_awaited);
-/* A batch has queued for a key in this loop iteration, so the holder's FINISH is expected. */
-void range_delay_expect_finish(struct range_worker *worker);
 /* If only one command waits, it waits a little for the next one. */
 void range_delay_for_successor(struct range_replica *replica, enum delay delay);
 void range_delay_end(struct range_replica *replica); /* makes all of them due */

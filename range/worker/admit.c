@@ -339,7 +339,6 @@ static void admit_write(struct admission *call) {
     pending->admitted_us = call->worker->now_us;
     pending->has_request_id = command.request_id.len > 0;
     pending->settles = only_settles(command.part);
-    pending->may_piggyback = command.part && range_delay_may_piggyback(command.part);
     pending->passes = is_step;
     pending->may_defer = may_defer(call->replica, command.part);
     const bool has_claims = call->replica->lock_waits->claims.queues.count > 0;

@@ -58,7 +58,7 @@ test_sources = files(
   'requests/overload_test.c',
   'requests/pace_test.c',
   'requests/proposal_test.c',
-  'requests/piggyback_test.c',
+  'requests/hot_key_test.c',
   'size/size_test.c',
   'snapshot/install_test.c',
   'snapshot/long_log_test.c',

@@ -36,7 +36,6 @@ static const struct range_reply *finish(uint8_t group) {
 }
 
 static const struct range_reply *in_line;
-static const struct range_reply *rider;
 static uint64_t asked_before;
 
 static void start(void) {
@@ -45,32 +44,18 @@ static void start(void) {
     SOLO_EXPECT(prewrite(1, HOT), RANGE_REPLY_OK);
     asked_before = solo.worker->oracle.asked;
     in_line = prewrite(2, HOT);
-    rider = prewrite(2, "b");
 }
 
-TestSuite(range_piggyback, .init = start, .fini = solo_done);
+TestSuite(range_hot_key, .init = start, .fini = solo_done);
 
-Test(range_piggyback, a_finish_and_all_parts_of_the_next_group_share_a_round) {
-    SOLO_EXPECT(rider, SOLO_WAITS);
+Test(range_hot_key, a_finish_and_the_next_batch_share_a_round) {
+    SOLO_EXPECT(in_line, SOLO_WAITS);
     SOLO_EXPECT(finish(1), RANGE_REPLY_OK);
     SOLO_EXPECT(in_line, RANGE_REPLY_OK);
-    SOLO_EXPECT(rider, RANGE_REPLY_OK);
     cr_assert_eq(solo.worker->oracle.asked, asked_before + 1);
 }
 
-Test(range_piggyback, another_write_is_not_held_up) {
-    SOLO_EXPECT(solo_ask(solo_put("c", "1")), RANGE_REPLY_OK);
-    SOLO_EXPECT(rider, RANGE_REPLY_OK);
-}
-
-Test(range_piggyback, a_rider_goes_alone_if_no_round_comes) {
-    cr_assert_leq(range_worker_next_us(solo.worker), solo.now_us + 4000);
-    solo_run_us(SOLO_TICK_US);
-    SOLO_EXPECT(rider, RANGE_REPLY_OK);
-    SOLO_EXPECT(in_line, SOLO_WAITS);
-}
-
-Test(range_piggyback, one_range_writes_of_the_key_pass_between_two_groups) {
+Test(range_hot_key, one_range_writes_of_the_key_pass_between_two_groups) {
     const struct range_reply *first = solo_ask(solo_put(HOT, "1"));
     const struct range_reply *second = solo_ask(solo_put(HOT, "2"));
     SOLO_EXPECT(first, SOLO_WAITS);
