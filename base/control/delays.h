@@ -31,8 +31,6 @@
     /* ---- at a router: the clean-up of a transaction waits for the next request ---- */     \
     /* No read or conflict suggests that its locks are awaited. */                            \
     X(CLEAN_UP, "clean-up", 2000)                                                             \
-    /* The same, and it is a batch. */                                                        \
-    X(BATCH_CLEAN_UP, "batch-clean-up", 20000)                                                \
     /* It has handed its keys over, so only its records are left. */                          \
     X(RECORD_CLEAN_UP, "record-clean-up", 20000)                                              \
     /* ---- at a leader: a command waits for its range's next log entry ---- */               \

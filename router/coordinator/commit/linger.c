@@ -12,8 +12,6 @@
  */
 #include "router/coordinator/commit/commit.h"
 
-#include "base/numbers.h"
-
 static void resume_all(struct list_node *list) {
     struct list_node *link;
     while ((link = list_pop_front(list)))
@@ -42,15 +40,6 @@ static bool holds_hot_key(const struct router_transaction *transaction) {
     enum txn_patience patience = transaction->participants->patience;
     if (transaction->state == COORDINATOR_COMMITTED) return patience != TXN_NEVER_WAITS;
     return transaction->state == COORDINATOR_RECORDED && patience == TXN_WAITS;
-}
-
-/* A batch waits for the next batch, which comes within about the time that it has taken itself. */
-static uint64_t linger_us(const struct router_transaction *transaction) {
-    const struct router *router = transaction->coordinator->router;
-    const uint64_t least_us = delay_bound_us(router->config.delays, DELAY_CLEAN_UP);
-    const uint64_t most_us = delay_bound_us(router->config.delays, DELAY_BATCH_CLEAN_UP);
-    if (!transaction->batch) return least_us;
-    return max_u64(least_us, min_u64(router->now_us - transaction->begun_us, most_us));
 }
 
 static bool has_handed_over(const struct router_transaction *transaction) {
@@ -88,5 +77,6 @@ void coordinator_linger(struct router_transaction *transaction) {
              (holds_locks && router->now_us < coordinator->linger_suspended_until_us))
         coordinator_resume(transaction);
     else
-        linger_in(&coordinator->lingering, transaction, linger_us(transaction));
+        linger_in(&coordinator->lingering, transaction,
+                  delay_bound_us(router->config.delays, DELAY_CLEAN_UP));
 }
