@@ -4,7 +4,7 @@
 Each turn starts a new cluster, with some of the delays of base/control/delays.h turned off. By
 default a load is run without each delay that was made for it, and without all of those together.
 The table has the medians, and how much worse they are than with every delay on. The loads under
-quotas need cgroups, and so usually root. Takes about a quarter of an hour."""
+quotas need cgroups, and so usually root. Takes about ten minutes."""
 
 import argparse
 import contextlib
