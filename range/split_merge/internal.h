@@ -58,6 +58,15 @@ struct range_split {
     struct slice key;
 };
 
+/* ---- split_journals.c ---- */
+
+/* What the disk pool's last search has found. */
+struct range_split_verdict {
+    uint64_t search_id;   /* a checksum of the split key and the range's end */
+    uint64_t until_us;    /* 0: there is none */
+    size_t counter_bytes; /* so long a prefix of the key is a counter whose head is cut; 0: none */
+};
+
 /* ---- split_size.c ---- */
 
 /* Of a replica. */
@@ -66,6 +75,7 @@ struct range_replica_splits {
     uint64_t retry_us;     /* when it may split by itself again */
     uint64_t warn_us;      /* when it may say again that it cannot be split */
     struct range_cohesion_window window;
+    struct range_split_verdict journal_verdict;
 };
 
 /* split_journals.c. INVALID: the key lies in the head of a journal, as `text` says. BUSY: the rows

@@ -11,22 +11,25 @@
  *    have left all entries to the next range.
  *
  * The worker searches only the engine's cache. If rows are missing there, the answer is BUSY, and
- * the disk pool runs the same search to fetch them for the next request. */
+ * the disk pool runs the same search. The next request takes that verdict if it misses too, since a
+ * busy cache may never keep the rows for long enough. */
+#include "base/codec.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/numbers.h"
 #include "range/disk/disk.h"
 #include "range/split_merge/internal.h"
 #include "txn/journal/entry.h"
 
 #define DELETED_KEYS_MAX 1000U
+#define VERDICT_LIFE_US 2000000U /* a journal may begin at any time */
 
 struct journal_search {
     struct slice split_key, range_end;
     uint64_t ts;           /* the least that the range's next add may have */
-    struct buf *refusal;   /* gets the reason; NULL: the rows are only fetched */
     uint32_t deleted_keys; /* that the search has passed */
     bool has_stopped;      /* before the range's end */
-    bool cuts_head;        /* the result: the split must be refused */
+    size_t counter_bytes;  /* the result, as in struct range_split_verdict */
 };
 
 /* Refuses the split if `key` lies among the entries of a journal whose head has the split key. */
@@ -34,12 +37,7 @@ static void refuse_if_head_is_cut(struct journal_search *search, struct slice ke
     const struct slice counter = txn_journal_counter_of(key);
     const bool is_among_entries = counter.len < key.len;
     if (!is_among_entries || !txn_journal_is_cut(search->split_key, counter, search->ts)) return;
-    search->cuts_head = true;
-    if (search->refusal)
-        buf_printf(
-            search->refusal,
-            "no range can begin between %s and its journal; split at that key, or at an entry",
-            log_key(counter));
+    search->counter_bytes = counter.len;
 }
 
 /* Rules 1 and 2. True: the search goes on to the next key. */
@@ -49,7 +47,7 @@ static bool visit_key(void *ctx, struct slice key, const struct mvcc_version *ne
     refuse_if_head_is_cut(search, key);
     if (is_deleted) search->deleted_keys++;
     search->has_stopped =
-        search->cuts_head || !is_deleted || search->deleted_keys == DELETED_KEYS_MAX;
+        search->counter_bytes > 0 || !is_deleted || search->deleted_keys == DELETED_KEYS_MAX;
     return !search->has_stopped;
 }
 
@@ -63,26 +61,42 @@ static enum status search_for_journal(struct storage_engine *engine,
     return status;
 }
 
-/* ---- bringing the rows into the engine's cache ---- */
+static uint64_t id_of_search(struct slice split_key, struct slice range_end) {
+    return checksum64_seeded(split_key, checksum64(range_end));
+}
+
+/* ---- the search of the disk pool ---- */
 
 struct prefetch {
     struct range_disk_read read;
     struct range_worker *worker;
     struct buf split_key, range_end;
+    uint64_t ts;
+    size_t counter_bytes;
 };
 
 /* On a thread of the disk pool. */
 static void prefetch_rows(struct range_disk_read *read, uint32_t part) {
     struct prefetch *prefetch = CONTAINER_OF(read, struct prefetch, read);
     struct journal_search search = {.split_key = slice_from_buf(&prefetch->split_key),
-                                    .range_end = slice_from_buf(&prefetch->range_end)};
+                                    .range_end = slice_from_buf(&prefetch->range_end),
+                                    .ts = prefetch->ts};
     enum status status = search_for_journal(prefetch->worker->store->engine, &search);
     if (status != STATUS_OK)
         range_worker_fatal(prefetch->worker, "read for a split", read->range_id, status);
+    prefetch->counter_bytes = search.counter_bytes;
 }
 
-static void prefetch_finished(struct range_disk_read *read, struct range_replica *replica) {
-    /* Nobody waits: the split is asked for again. */
+/* Nobody waits: the split is asked for again. */
+static void prefetch_finished(struct range_disk_read *read, struct range_replica *none) {
+    const struct prefetch *prefetch = CONTAINER_OF(read, struct prefetch, read);
+    struct range_replica *replica = range_worker_find(prefetch->worker, read->range_id);
+    if (!replica) return;
+    replica->splits->journal_verdict = (struct range_split_verdict){
+        .search_id = id_of_search(slice_from_buf(&prefetch->split_key),
+                                  slice_from_buf(&prefetch->range_end)),
+        .until_us = replica->worker->now_us + VERDICT_LIFE_US,
+        .counter_bytes = prefetch->counter_bytes};
 }
 
 static void prefetch_free(struct range_disk_read *read) {
@@ -101,7 +115,8 @@ static void begin_prefetch(struct range_replica *replica, const struct journal_s
         .read = {.type = &type, .parts = 1, .bytes = search->split_key.len + search->range_end.len},
         .worker = replica->worker,
         .split_key = buf_from_slice(search->split_key),
-        .range_end = buf_from_slice(search->range_end)};
+        .range_end = buf_from_slice(search->range_end),
+        .ts = search->ts};
     range_disk_submit_for_client(replica->worker, range_replica_id(replica), &prefetch->read);
 }
 
@@ -117,11 +132,20 @@ enum status range_split_check_journals(struct range_replica *replica, struct sli
                                        struct buf *text) {
     struct journal_search search = {.split_key = key,
                                     .range_end = slice_from_buf(&replica->descriptor.end),
-                                    .ts = replica->applied.last_commit_ts + 1,
-                                    .refusal = text};
+                                    .ts = replica->applied.last_commit_ts + 1};
     if (!may_lie_in_head(key, search.ts)) return STATUS_OK;
-    if (search_for_journal(replica->worker->store->cached, &search) == STATUS_OK)
-        return search.cuts_head ? STATUS_INVALID : STATUS_OK;
-    begin_prefetch(replica, &search);
-    return STATUS_BUSY;
+    if (search_for_journal(replica->worker->store->cached, &search) != STATUS_OK) {
+        const struct range_split_verdict *verdict = &replica->splits->journal_verdict;
+        if (verdict->until_us <= replica->worker->now_us ||
+            verdict->search_id != id_of_search(key, search.range_end)) {
+            begin_prefetch(replica, &search);
+            return STATUS_BUSY;
+        }
+        search.counter_bytes = verdict->counter_bytes;
+    }
+    if (search.counter_bytes == 0) return STATUS_OK;
+    buf_printf(text,
+               "no range can begin between %s and its journal; split at that key, or at an entry",
+               log_key(slice_make(key.data, min_u64(search.counter_bytes, key.len))));
+    return STATUS_INVALID;
 }

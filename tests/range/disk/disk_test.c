@@ -377,3 +377,16 @@ Test(range_disk, a_read_that_fails_in_the_pool_stops_the_process) {
     memory_engine_fail(solo.engine, 0, 0, STATUS_OK);
     run_disk();
 }
+
+/* A key with a zero byte may lie in the head of a journal, which only the rows can tell. */
+Test(range_disk, a_split_needs_no_rows_to_stay_in_the_cache) {
+    solo_start();
+    solo_write(solo_put_many('b', 10, "value"));
+    stall_disk();
+    const struct range_request split = {
+        .kind = RANGE_SPLIT, .range_id = SOLO_LEFT, .split_key = SLICE_LITERAL("b\0")};
+    SOLO_EXPECT(solo_ask(split), RANGE_REPLY_BUSY);
+    run_disk();
+    solo.disk_held = false;
+    SOLO_EXPECT(solo_ask(split), RANGE_REPLY_OK);
+}
