@@ -97,6 +97,11 @@ static void resize_permits(struct admission_window *window, uint64_t queue_us) {
     window->permits = (uint32_t)(least < window->permits_min ? least : max_u64(permits, least));
 }
 
+void admission_window_note_forwarded(struct admission_window *window, uint64_t latency_us) {
+    if (latency_us < ADMISSION_DELAY_US_MAX && window->permits < window->permits_min)
+        window->permits++;
+}
+
 void admission_window_note_group(struct admission_window *window, uint32_t parts,
                                  uint32_t waiting) {
     uint64_t most_us =

@@ -73,6 +73,9 @@ void admission_window_note_group(struct admission_window *window, uint32_t parts
 /* `latency_us` leaves out any wait for a lock, so that of a prewrite which met one is no base. */
 void admission_window_note_prewrite(struct admission_window *window, uint64_t latency_us,
                                     bool met_lock, uint64_t now_us);
+/* Another router has committed a write that had a permit. A quick one adds a permit, up to
+ * `permits_min`, since a router that forwards all its writes hears of no prewrite. */
+void admission_window_note_forwarded(struct admission_window *window, uint64_t latency_us);
 /* A throttled tenant asks for room. Unless one has of late, the share descends from its work. */
 void admission_window_throttle(struct admission_window *window, uint64_t open_work,
                                uint64_t latency_us, const struct admission_sample *sample);

@@ -255,7 +255,7 @@ static enum status on_unawaited(struct router *router, uint64_t node_id,
     router_silence_heard_late(router, node_id, reply->call_id);
     struct router_part *part = router_overdue_answered(router, node_id, reply);
     if (!part) return STATUS_OK;
-    router_silence_heard(part, reply->code);
+    router_silence_heard(part, reply);
     return on_ok(part, reply);
 }
 
@@ -278,7 +278,7 @@ enum status router_on_reply(struct router *router, uint64_t node_id,
         router_nearby_refused(part, reply);
         return STATUS_OK;
     }
-    router_silence_heard(part, reply->code);
+    router_silence_heard(part, reply);
     switch (reply->code) {
     case RANGE_REPLY_OK:
         return on_ok(part, reply);

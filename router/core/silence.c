@@ -114,7 +114,8 @@ static void time_answer(const struct router_part *part) {
     if (is_write) note_write(router, node, took_us);
 }
 
-void router_silence_heard(const struct router_part *part, enum range_reply_code code) {
+void router_silence_heard(const struct router_part *part, const struct range_reply *reply) {
+    const enum range_reply_code code = reply->code;
     const struct router *router = part->call->router;
     struct route *route = router_part_last_route(part);
     if (router_part_bypasses_leader(part)) return;
@@ -123,8 +124,10 @@ void router_silence_heard(const struct router_part *part, enum range_reply_code 
     route->unheard_us = 0;
     const bool serves = code == RANGE_REPLY_OK || code == RANGE_REPLY_BUSY;
     if (serves) route->heard_us = router->now_us;
-    if (part->call->op == ROUTER_WRITE && (serves || code == RANGE_REPLY_LOCKED))
-        route->wrote_us = router->now_us;
+    /* A full queue names a pause. A range that is frozen or awaits recovery names none. */
+    const bool works = code == RANGE_REPLY_OK || code == RANGE_REPLY_LOCKED ||
+                       (code == RANGE_REPLY_BUSY && reply->retry_after_us > 0);
+    if (part->call->op == ROUTER_WRITE && works) route->wrote_us = router->now_us;
 }
 
 void router_silence_heard_forwarded(struct router *router, struct route *route, uint64_t sent_us) {

@@ -47,7 +47,7 @@ uint64_t router_silence_write_us(const struct router *router, uint64_t node_id);
 /* ---- signs ---- */
 /* A request leaves for the node; not a stale read, which anybody answers. */
 void router_silence_sent(struct router *router, struct route *route, uint64_t node_id);
-void router_silence_heard(const struct router_part *part, enum range_reply_code code);
+void router_silence_heard(const struct router_part *part, const struct range_reply *reply);
 /* Another router has committed a write of this one in the range, which it got at `sent_us`. */
 void router_silence_heard_forwarded(struct router *router, struct route *route, uint64_t sent_us);
 /* The part's call is over before it was answered. */

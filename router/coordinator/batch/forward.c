@@ -43,14 +43,19 @@ static uint64_t silent_at_us(const struct coordinator_client *client) {
         (struct router_wait){ROUTER_AWAITS_PROGRESS, client->forward.sent_us, timeout_us});
 }
 
+/* A write that later ones have overtaken is in a batch that waits for another write's range. It
+ * gives back its permits, or it would close the queues of healthy nodes. */
 static void on_alarm(struct router_alarm *alarm) {
     struct coordinator_client *client =
         CONTAINER_OF(alarm, struct coordinator_client, forward.alarm);
     const uint64_t silent_us = silent_at_us(client);
-    if (client->call->router->now_us < silent_us)
-        router_timer_set(client->call->router, &alarm->timer, silent_us);
-    else
+    if (client->call->router->now_us >= silent_us) {
         give_up(client);
+        return;
+    }
+    if (client->coordinator->forwards.decided_sent_us > client->forward.sent_us)
+        router_admit_release(client->call);
+    router_timer_set(client->call->router, &alarm->timer, silent_us);
 }
 
 void router_coordinator_lose_proxy(struct router_coordinator *coordinator, uint64_t node_id) {
@@ -90,6 +95,7 @@ static bool is_fit(const struct coordinator_client *client, const struct txn_com
     return nodes_min > 0 && router->nodes.count >= nodes_min &&
            router_has(router, FEATURE_GATHERED_WRITES) && is_first_attempt(client) &&
            client->member.sequence == 0 && !client->call->holds_claims &&
+           !router_admit_is_probe(client->call) &&
            router_unbatched_cause_of(command, router->cluster_version) == ROUTER_UNBATCHED_NO_CAUSE;
 }
 
@@ -179,6 +185,7 @@ static void receive_outcome(struct coordinator_forwards *forwards, uint64_t node
     if (client->forward.node_id != node_id) return;
     if (reply->kind == RANGE_FORWARD_DECIDED) {
         router->logical_ts = max_u64(router->logical_ts, reply->outcome.commit_ts);
+        forwards->decided_sent_us = max_u64(forwards->decided_sent_us, client->forward.sent_us);
         router_admit_hear_forwarded(client->call, client->forward.sent_us);
         router_call_answer(client->call, &reply->outcome);
     } else if (reply->kind == RANGE_FORWARD_RETURNED) {

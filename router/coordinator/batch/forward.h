@@ -18,6 +18,7 @@ struct coordinator_forwards {
     struct router_offers offers;
     struct list_node queued, sent; /* writes */
     struct idmap by_id;            /* those that are sent */
+    uint64_t decided_sent_us;      /* when the latest one was sent that a proxy has decided */
     struct buf frame;              /* scratch */
 };
 

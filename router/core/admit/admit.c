@@ -140,10 +140,21 @@ uint64_t router_admit_silent_at_us(const struct router_call *call, struct router
 
 void router_admit_hear_forwarded(const struct router_call *call, uint64_t sent_us) {
     for (uint32_t i = 0; i < call->admittance.permit_count; i++) {
-        struct route *route =
-            route_cache_by_id(&call->router->cache, call->admittance.permits[i].range_id);
+        const struct router_permit *its = &call->admittance.permits[i];
+        struct route *route = route_cache_by_id(&call->router->cache, its->range_id);
         if (route) router_silence_heard_forwarded(call->router, route, sent_us);
+        if (its->permit.queue)
+            admission_window_note_forwarded(&its->permit.queue->window,
+                                            call->router->now_us - sent_us);
     }
+}
+
+bool router_admit_is_probe(const struct router_call *call) {
+    for (uint32_t i = 0; i < call->admittance.permit_count; i++) {
+        const struct admission_queue *queue = call->admittance.permits[i].permit.queue;
+        if (queue && CONTAINER_OF(queue, struct router_queue, admission)->node_id == 0) return true;
+    }
+    return false;
 }
 
 /* Of the write's queues that are full, the one in which it would wait longest. NULL: none is. With
@@ -261,6 +272,18 @@ static void let_in(struct router_call *call) {
     router_part_ready(router_call_part(call));
 }
 
+/* When the first of the ranges is silent for which the write still has a permit. */
+static uint64_t owed_silent_at_us(const struct router_call *call, struct router_wait wait) {
+    uint64_t first_us = UINT64_MAX;
+    for (uint32_t i = 0; i < call->admittance.permit_count; i++) {
+        const struct router_permit *its = &call->admittance.permits[i];
+        if (!its->permit.queue) continue;
+        const struct route *route = route_cache_by_id(&call->router->cache, its->range_id);
+        first_us = min_u64(first_us, router_silent_at_us(call->router, route, wait));
+    }
+    return first_us;
+}
+
 /* A write that waits for a silent range gives back all its permits, or it would close the queues of
  * healthy nodes. Further writes of that range wait in its own queue. Returns when to look again. */
 static uint64_t review_permits(struct router_queue *queue) {
@@ -273,8 +296,7 @@ static uint64_t review_permits(struct router_queue *queue) {
         const struct router_wait wait = {ROUTER_AWAITS_PROGRESS, its->permit.taken_us, timeout_us};
         if (router->now_us < wait.since_us + timeout_us) /* the rest are younger still */
             return min_u64(next_us, wait.since_us + timeout_us);
-        const uint64_t silent_us =
-            router_silent_at_us(router, route_cache_by_id(&router->cache, its->range_id), wait);
+        const uint64_t silent_us = owed_silent_at_us(its->call, wait);
         if (router->now_us < silent_us) {
             next_us = min_u64(next_us, silent_us);
             link = link->next;

@@ -33,6 +33,9 @@ bool router_admit_revoke(struct router_call *call);
  * has been decided. */
 uint64_t router_admit_silent_at_us(const struct router_call *call, struct router_wait wait);
 void router_admit_hear_forwarded(const struct router_call *call, uint64_t sent_us);
+/* Whether the write has one of the few permits of a silent range. It must ask that range itself, or
+ * this router would not hear that the range is back. */
+bool router_admit_is_probe(const struct router_call *call);
 
 /* The write's prewrite in this range has been answered. */
 void router_admit_return(struct router_call *call, uint64_t range_id);

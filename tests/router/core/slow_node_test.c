@@ -172,3 +172,15 @@ Test(router_slow_node, queue_of_a_node_does_not_grow_with_its_routers) {
     (void)latency_among(windows, ROUTERS, 50);
     cr_assert_geq(windows[0].permits, ROUTER_WINDOW_MIN_DEFAULT);
 }
+
+Test(router_slow_node, window_of_a_router_that_only_forwards_grows_back) {
+    struct admission_window window;
+    start(0, 0);
+    admission_window_init(&window, ROUTER_WINDOW_MIN_DEFAULT, fake.now_us);
+    window.permits = ADMISSION_PERMITS_LEAST;
+    admission_window_note_forwarded(&window, SECOND);
+    cr_assert_eq(window.permits, ADMISSION_PERMITS_LEAST);
+    for (uint32_t i = 0; i < 1000; i++)
+        admission_window_note_forwarded(&window, 1000);
+    cr_assert_eq(window.permits, ROUTER_WINDOW_MIN_DEFAULT);
+}
