@@ -270,11 +270,14 @@ Test(router_forward, slow_ranges_cause_no_repeat) {
 Test(router_forward, writes_of_a_silent_range_ask_it_themselves) {
     start_forwarding();
     run(ROUTER_OFFER_US / 4);
-    route_cache_find(&fake.router->cache, SLICE_LITERAL("q"))->unheard_us = 1;
+    struct route *route = route_cache_find(&fake.router->cache, SLICE_LITERAL("q"));
+    route->heard_us = 0;
+    route->unheard_us = 1;
     submit(WRITES, false);
     run(FAKE_SECOND);
     expect_answers(ROUTER_OK);
-    cr_assert(GROWTH(forwards) > 0 && GROWTH(forwards) < WRITES, "%d", (int)GROWTH(forwards));
+    const uint64_t forwards = GROWTH(forwards);
+    cr_assert(forwards > 0 && forwards < WRITES, "%lu", forwards);
 }
 
 Test(router_forward, slow_proxy_gets_no_writes) {
