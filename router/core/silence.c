@@ -8,8 +8,8 @@
 #define WRITE_TIMEOUTS_MAX 4U
 
 /* NULL: it was never asked. */
-static const struct router_node *find_node(const struct router *router, uint64_t node_id) {
-    const struct idmap_node *node = idmap_get(&router->nodes, node_id);
+static struct router_node *find_node(const struct router *router, uint64_t node_id) {
+    struct idmap_node *node = idmap_get(&router->nodes, node_id);
     return node ? CONTAINER_OF(node, struct router_node, by_id) : NULL;
 }
 
@@ -107,8 +107,9 @@ static void time_answer(const struct router_part *part) {
     const struct router_call *call = part->call;
     const bool is_write = call->op == ROUTER_WRITE && router_part_transfer_us(part) == 0;
     if (!is_write && (call->op != ROUTER_GET || call->claim)) return;
-    struct router *router = call->router;
-    struct router_node *node = router_node(router, part->node_id);
+    const struct router *router = call->router;
+    struct router_node *node = find_node(router, part->node_id);
+    if (!node) return;
     const uint64_t took_us = router->now_us - min_u64(call->last_sent_us, router->now_us);
     note_lag(router, node, took_us);
     if (is_write) note_write(router, node, took_us);
@@ -132,8 +133,8 @@ void router_silence_heard(const struct router_part *part, const struct range_rep
 
 void router_silence_heard_forwarded(struct router *router, struct route *route, uint64_t sent_us) {
     route->wrote_us = router->now_us;
-    if (route->leader_node != 0)
-        note_lag(router, router_node(router, route->leader_node), router->now_us - sent_us);
+    struct router_node *node = find_node(router, route->leader_node);
+    if (node) note_lag(router, node, router->now_us - sent_us);
 }
 
 void router_silence_sent(struct router *router, struct route *route, uint64_t node_id) {
