@@ -48,7 +48,7 @@
       "multi-range writes that went alone because they are a repeat, read a value of over "      \
       "8 KiB, or meet a journal's refusal")                                                      \
     X(router_alone_trouble_total, COUNTER, "writes",                                             \
-      "multi-range writes that went alone because a range was slow, changing or without a "      \
+      "multi-range writes that went alone because a range was silent, changing or without a "    \
       "leader, or their deadline near")                                                          \
     X(router_transactions_queued_total, COUNTER, "transactions",                                 \
       "attempts of multi-range writes that waited at the router for a busy node")                \

@@ -451,7 +451,7 @@ static enum status load_delays(struct daemon *daemon, struct buf *error) {
     if (status == STATUS_OK)
         log_warn("delays_off", "BENCH_DELAYS_OFF=%s", names);
     else
-        buf_printf(error, " (BENCH_DELAYS_OFF)");
+        buf_printf(error, " (in BENCH_DELAYS_OFF, separated by commas)");
     return status;
 }
 
