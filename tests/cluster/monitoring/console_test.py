@@ -329,7 +329,7 @@ class Console(unittest.TestCase):
         wait_api("nodes", lambda n: all(node["activity"] for node in n["nodes"]))
         code, out, err = top()
         self.assertEqual(code, 0, err)
-        self.assertRegex(out, rf'(?s)writes/s \d.*p99.*NODE.*\dMB.*% [ .\d]+ node1 +{HOT_KEY}.*RANGE.*\["{HOT_KEY}')
+        self.assertRegex(out, rf'(?s)writes/s \d.*p99.*NODE.*\dMB.*% {HOT_KEY}.*RANGE.*\["{HOT_KEY}')
         self.assertNotIn("\033", out)
         self.assertNotIn(" 0B", out, "what is not flushed yet is no data of 0 bytes")
         for name, answer in json.loads(top("--json")[1]).items():
