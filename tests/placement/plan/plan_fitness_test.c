@@ -152,7 +152,7 @@ Test(plan_fitness, nodes_with_different_ailments_stay_a_minority_together) {
         FOR_EACH_KIND(kind)
     set(kind, i, kind == &kinds[i % 3] ? kind->bad : kind->good, 0);
     for (uint32_t second = 0; second < HOUR_S; second++)
-        cr_assert_lt(2 * __builtin_popcount(judge()), NODES);
+        cr_assert_lt(2U * (unsigned)__builtin_popcount(judge()), NODES);
     cr_assert_eq(__builtin_popcount(judge()), NODES / 2);
 }
 
