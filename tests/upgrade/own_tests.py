@@ -43,7 +43,12 @@ NOT_RUN = {"commands/reference_test.py":
            "it compares the release's generated pages with the program, so each addition fails it"}
 # Only for a case that asserts a wrong result, since corrected, or that reaches into a client's
 # private parts. Any other failure is a break of compatibility: mend this tree.
-EXCUSES: list[Excuse] = []
+EXCUSES: list[Excuse] = [
+    Excuse("tests/cluster/clients/bindings_test.py",
+           ("test_node", "test_python", "the partner is the first other known leader",
+            "the spans of hints tell a write across ranges from one within a range"),
+           "they call the private code by which the clients chose a shared router"),
+]
 
 
 def link_entries(source: pathlib.Path, target: pathlib.Path) -> None:
