@@ -48,6 +48,9 @@ EXCUSES: list[Excuse] = [
            ("test_node", "test_python", "the partner is the first other known leader",
             "the spans of hints tell a write across ranges from one within a range"),
            "they call the private code by which the clients chose a shared router"),
+    Excuse("tests/cluster/clients/leaders_test.py",
+           ("test_a_crowd_of_writes_across_ranges_shares_a_node_until_that_is_full",),
+           "it counts the calls that this private code sent to each node"),
 ]
 
 
