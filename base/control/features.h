@@ -106,7 +106,8 @@
     X(INNER_RULES, 10, "rules for some keys of another rule")                              \
     X(NODE_WEIGHTS, 10, "weights of nodes")                                                \
     X(CONDITIONAL_CHANGES, 10, "admin changes that hold only if nothing has changed")      \
-    X(ISOLATION, 10, "isolated prefixes")
+    X(ISOLATION, 10, "isolated prefixes")                                                  \
+    X(SCOPED_TRANSACTIONS, 10, "scopes of transactions")
 
 #define FEATURE_ENUMERATOR(name, version, what) FEATURE_##name,
 enum feature { FEATURES(FEATURE_ENUMERATOR) };

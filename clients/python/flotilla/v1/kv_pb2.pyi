@@ -125,7 +125,7 @@ class BatchGetResponse(_message.Message):
     def __init__(self, results: _Optional[_Iterable[_Union[GetResponse, _Mapping]]] = ..., as_of: _Optional[int] = ...) -> None: ...
 
 class Begin(_message.Message):
-    __slots__ = ["at", "fingerprint", "idempotency_key", "priority", "read_only", "request_id", "same_steps", "snapshot_isolation", "step_timeout_us", "timeout_us"]
+    __slots__ = ["at", "fingerprint", "idempotency_key", "priority", "read_only", "request_id", "same_steps", "scope", "snapshot_isolation", "step_timeout_us", "timeout_us"]
     AT_FIELD_NUMBER: _ClassVar[int]
     FINGERPRINT_FIELD_NUMBER: _ClassVar[int]
     IDEMPOTENCY_KEY_FIELD_NUMBER: _ClassVar[int]
@@ -133,6 +133,7 @@ class Begin(_message.Message):
     READ_ONLY_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     SAME_STEPS_FIELD_NUMBER: _ClassVar[int]
+    SCOPE_FIELD_NUMBER: _ClassVar[int]
     SNAPSHOT_ISOLATION_FIELD_NUMBER: _ClassVar[int]
     STEP_TIMEOUT_US_FIELD_NUMBER: _ClassVar[int]
     TIMEOUT_US_FIELD_NUMBER: _ClassVar[int]
@@ -143,10 +144,11 @@ class Begin(_message.Message):
     read_only: bool
     request_id: bytes
     same_steps: bool
+    scope: bytes
     snapshot_isolation: bool
     step_timeout_us: int
     timeout_us: int
-    def __init__(self, request_id: _Optional[bytes] = ..., timeout_us: _Optional[int] = ..., step_timeout_us: _Optional[int] = ..., snapshot_isolation: bool = ..., read_only: bool = ..., at: _Optional[int] = ..., priority: _Optional[_Union[Priority, str]] = ..., idempotency_key: _Optional[bytes] = ..., fingerprint: _Optional[bytes] = ..., same_steps: bool = ...) -> None: ...
+    def __init__(self, request_id: _Optional[bytes] = ..., timeout_us: _Optional[int] = ..., step_timeout_us: _Optional[int] = ..., snapshot_isolation: bool = ..., read_only: bool = ..., at: _Optional[int] = ..., priority: _Optional[_Union[Priority, str]] = ..., idempotency_key: _Optional[bytes] = ..., fingerprint: _Optional[bytes] = ..., same_steps: bool = ..., scope: _Optional[bytes] = ...) -> None: ...
 
 class Bound(_message.Message):
     __slots__ = ["value", "wide_value"]
@@ -179,10 +181,12 @@ class Claim(_message.Message):
     def __init__(self, action: _Optional[_Union[Claim.Action, str]] = ..., request_id: _Optional[bytes] = ..., age: _Optional[int] = ..., priority: _Optional[int] = ..., holds_others: bool = ...) -> None: ...
 
 class Commit(_message.Message):
-    __slots__ = ["result"]
+    __slots__ = ["result", "unread"]
     RESULT_FIELD_NUMBER: _ClassVar[int]
+    UNREAD_FIELD_NUMBER: _ClassVar[int]
     result: bytes
-    def __init__(self, result: _Optional[bytes] = ...) -> None: ...
+    unread: _containers.RepeatedCompositeFieldContainer[Interval]
+    def __init__(self, result: _Optional[bytes] = ..., unread: _Optional[_Iterable[_Union[Interval, _Mapping]]] = ...) -> None: ...
 
 class DeleteRequest(_message.Message):
     __slots__ = ["key", "may_damage_ledgers", "request_id"]
@@ -539,7 +543,7 @@ class OutcomeRequest(_message.Message):
     def __init__(self, request_id: _Optional[bytes] = ..., anchor: _Optional[bytes] = ...) -> None: ...
 
 class PipeCall(_message.Message):
-    __slots__ = ["batch_get", "confirm_hold", "delete", "get", "id", "put", "reserve_hold", "scan", "timeout_us", "unary", "write"]
+    __slots__ = ["batch_get", "confirm_hold", "delete", "get", "id", "put", "reserve_hold", "scan", "timeout_us", "transact", "unary", "write"]
     BATCH_GET_FIELD_NUMBER: _ClassVar[int]
     CONFIRM_HOLD_FIELD_NUMBER: _ClassVar[int]
     DELETE_FIELD_NUMBER: _ClassVar[int]
@@ -549,6 +553,7 @@ class PipeCall(_message.Message):
     RESERVE_HOLD_FIELD_NUMBER: _ClassVar[int]
     SCAN_FIELD_NUMBER: _ClassVar[int]
     TIMEOUT_US_FIELD_NUMBER: _ClassVar[int]
+    TRANSACT_FIELD_NUMBER: _ClassVar[int]
     UNARY_FIELD_NUMBER: _ClassVar[int]
     WRITE_FIELD_NUMBER: _ClassVar[int]
     batch_get: BatchGetRequest
@@ -560,12 +565,13 @@ class PipeCall(_message.Message):
     reserve_hold: LeaseRequest
     scan: ScanRequest
     timeout_us: int
+    transact: TransactCall
     unary: UnaryCall
     write: WriteRequest
-    def __init__(self, id: _Optional[int] = ..., timeout_us: _Optional[int] = ..., get: _Optional[_Union[GetRequest, _Mapping]] = ..., batch_get: _Optional[_Union[BatchGetRequest, _Mapping]] = ..., scan: _Optional[_Union[ScanRequest, _Mapping]] = ..., put: _Optional[_Union[PutRequest, _Mapping]] = ..., delete: _Optional[_Union[DeleteRequest, _Mapping]] = ..., write: _Optional[_Union[WriteRequest, _Mapping]] = ..., reserve_hold: _Optional[_Union[LeaseRequest, _Mapping]] = ..., confirm_hold: _Optional[_Union[LeaseRequest, _Mapping]] = ..., unary: _Optional[_Union[UnaryCall, _Mapping]] = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., timeout_us: _Optional[int] = ..., get: _Optional[_Union[GetRequest, _Mapping]] = ..., batch_get: _Optional[_Union[BatchGetRequest, _Mapping]] = ..., scan: _Optional[_Union[ScanRequest, _Mapping]] = ..., put: _Optional[_Union[PutRequest, _Mapping]] = ..., delete: _Optional[_Union[DeleteRequest, _Mapping]] = ..., write: _Optional[_Union[WriteRequest, _Mapping]] = ..., reserve_hold: _Optional[_Union[LeaseRequest, _Mapping]] = ..., confirm_hold: _Optional[_Union[LeaseRequest, _Mapping]] = ..., unary: _Optional[_Union[UnaryCall, _Mapping]] = ..., transact: _Optional[_Union[TransactCall, _Mapping]] = ...) -> None: ...
 
 class PipeReply(_message.Message):
-    __slots__ = ["advice_offset", "anchor", "batch_get", "code", "delete", "get", "hint", "hold", "id", "put", "reason", "retry_after_us", "scan", "text", "unary", "write"]
+    __slots__ = ["advice_offset", "anchor", "batch_get", "code", "delete", "get", "hint", "hold", "id", "put", "reason", "retry_after_us", "scan", "text", "transact", "unary", "write"]
     ADVICE_OFFSET_FIELD_NUMBER: _ClassVar[int]
     ANCHOR_FIELD_NUMBER: _ClassVar[int]
     BATCH_GET_FIELD_NUMBER: _ClassVar[int]
@@ -580,6 +586,7 @@ class PipeReply(_message.Message):
     RETRY_AFTER_US_FIELD_NUMBER: _ClassVar[int]
     SCAN_FIELD_NUMBER: _ClassVar[int]
     TEXT_FIELD_NUMBER: _ClassVar[int]
+    TRANSACT_FIELD_NUMBER: _ClassVar[int]
     UNARY_FIELD_NUMBER: _ClassVar[int]
     WRITE_FIELD_NUMBER: _ClassVar[int]
     advice_offset: int
@@ -596,9 +603,10 @@ class PipeReply(_message.Message):
     retry_after_us: int
     scan: ScanResponse
     text: str
+    transact: TransactResponse
     unary: bytes
     write: WriteResponse
-    def __init__(self, id: _Optional[int] = ..., code: _Optional[int] = ..., text: _Optional[str] = ..., retry_after_us: _Optional[int] = ..., get: _Optional[_Union[GetResponse, _Mapping]] = ..., batch_get: _Optional[_Union[BatchGetResponse, _Mapping]] = ..., scan: _Optional[_Union[ScanResponse, _Mapping]] = ..., put: _Optional[_Union[PutResponse, _Mapping]] = ..., delete: _Optional[_Union[DeleteResponse, _Mapping]] = ..., write: _Optional[_Union[WriteResponse, _Mapping]] = ..., hold: _Optional[_Union[LeaseResponse, _Mapping]] = ..., unary: _Optional[bytes] = ..., anchor: _Optional[bytes] = ..., reason: _Optional[_Union[Reason, str]] = ..., advice_offset: _Optional[int] = ..., hint: _Optional[_Union[Hint, _Mapping]] = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., code: _Optional[int] = ..., text: _Optional[str] = ..., retry_after_us: _Optional[int] = ..., get: _Optional[_Union[GetResponse, _Mapping]] = ..., batch_get: _Optional[_Union[BatchGetResponse, _Mapping]] = ..., scan: _Optional[_Union[ScanResponse, _Mapping]] = ..., put: _Optional[_Union[PutResponse, _Mapping]] = ..., delete: _Optional[_Union[DeleteResponse, _Mapping]] = ..., write: _Optional[_Union[WriteResponse, _Mapping]] = ..., hold: _Optional[_Union[LeaseResponse, _Mapping]] = ..., unary: _Optional[bytes] = ..., transact: _Optional[_Union[TransactResponse, _Mapping]] = ..., anchor: _Optional[bytes] = ..., reason: _Optional[_Union[Reason, str]] = ..., advice_offset: _Optional[int] = ..., hint: _Optional[_Union[Hint, _Mapping]] = ...) -> None: ...
 
 class PipeRequest(_message.Message):
     __slots__ = ["calls"]
@@ -671,9 +679,10 @@ class Row(_message.Message):
     def __init__(self, key: _Optional[bytes] = ..., value: _Optional[bytes] = ..., version: _Optional[int] = ...) -> None: ...
 
 class ScanRequest(_message.Message):
-    __slots__ = ["at", "byte_limit", "end", "keys_only", "max_age_ms", "mode", "page_token", "per_range", "reverse", "row_limit", "start"]
+    __slots__ = ["at", "byte_limit", "claim", "end", "keys_only", "max_age_ms", "mode", "page_token", "per_range", "reverse", "row_limit", "start"]
     AT_FIELD_NUMBER: _ClassVar[int]
     BYTE_LIMIT_FIELD_NUMBER: _ClassVar[int]
+    CLAIM_FIELD_NUMBER: _ClassVar[int]
     END_FIELD_NUMBER: _ClassVar[int]
     KEYS_ONLY_FIELD_NUMBER: _ClassVar[int]
     MAX_AGE_MS_FIELD_NUMBER: _ClassVar[int]
@@ -685,6 +694,7 @@ class ScanRequest(_message.Message):
     START_FIELD_NUMBER: _ClassVar[int]
     at: int
     byte_limit: int
+    claim: Claim
     end: bytes
     keys_only: bool
     max_age_ms: int
@@ -694,7 +704,7 @@ class ScanRequest(_message.Message):
     reverse: bool
     row_limit: int
     start: bytes
-    def __init__(self, start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., reverse: bool = ..., keys_only: bool = ..., row_limit: _Optional[int] = ..., byte_limit: _Optional[int] = ..., mode: _Optional[_Union[ReadMode, str]] = ..., at: _Optional[int] = ..., max_age_ms: _Optional[int] = ..., per_range: bool = ..., page_token: _Optional[bytes] = ...) -> None: ...
+    def __init__(self, start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., reverse: bool = ..., keys_only: bool = ..., row_limit: _Optional[int] = ..., byte_limit: _Optional[int] = ..., mode: _Optional[_Union[ReadMode, str]] = ..., at: _Optional[int] = ..., max_age_ms: _Optional[int] = ..., per_range: bool = ..., page_token: _Optional[bytes] = ..., claim: _Optional[_Union[Claim, _Mapping]] = ...) -> None: ...
 
 class ScanResponse(_message.Message):
     __slots__ = ["as_of", "more", "next_page_token", "ranges_left", "resume", "rows"]
@@ -738,16 +748,26 @@ class StatementResponse(_message.Message):
     entries: _containers.RepeatedCompositeFieldContainer[JournalEntry]
     def __init__(self, entries: _Optional[_Iterable[_Union[JournalEntry, _Mapping]]] = ..., cursor: _Optional[str] = ..., closing: _Optional[_Union[BalanceResponse, _Mapping]] = ...) -> None: ...
 
+class TransactCall(_message.Message):
+    __slots__ = ["steps", "transaction"]
+    STEPS_FIELD_NUMBER: _ClassVar[int]
+    TRANSACTION_FIELD_NUMBER: _ClassVar[int]
+    steps: _containers.RepeatedCompositeFieldContainer[TransactRequest]
+    transaction: int
+    def __init__(self, transaction: _Optional[int] = ..., steps: _Optional[_Iterable[_Union[TransactRequest, _Mapping]]] = ...) -> None: ...
+
 class TransactRequest(_message.Message):
-    __slots__ = ["batch_get", "begin", "commit", "for_update", "get", "lease", "roll_back_to", "scan", "write"]
+    __slots__ = ["batch_get", "begin", "commit", "for_update", "get", "lease", "lock", "roll_back_to", "scan", "snapshot", "write"]
     BATCH_GET_FIELD_NUMBER: _ClassVar[int]
     BEGIN_FIELD_NUMBER: _ClassVar[int]
     COMMIT_FIELD_NUMBER: _ClassVar[int]
     FOR_UPDATE_FIELD_NUMBER: _ClassVar[int]
     GET_FIELD_NUMBER: _ClassVar[int]
     LEASE_FIELD_NUMBER: _ClassVar[int]
+    LOCK_FIELD_NUMBER: _ClassVar[int]
     ROLL_BACK_TO_FIELD_NUMBER: _ClassVar[int]
     SCAN_FIELD_NUMBER: _ClassVar[int]
+    SNAPSHOT_FIELD_NUMBER: _ClassVar[int]
     WRITE_FIELD_NUMBER: _ClassVar[int]
     batch_get: BatchGetRequest
     begin: Begin
@@ -755,28 +775,34 @@ class TransactRequest(_message.Message):
     for_update: bool
     get: GetRequest
     lease: int
+    lock: bool
     roll_back_to: int
     scan: ScanRequest
+    snapshot: bool
     write: WriteRequest
-    def __init__(self, begin: _Optional[_Union[Begin, _Mapping]] = ..., get: _Optional[_Union[GetRequest, _Mapping]] = ..., batch_get: _Optional[_Union[BatchGetRequest, _Mapping]] = ..., scan: _Optional[_Union[ScanRequest, _Mapping]] = ..., write: _Optional[_Union[WriteRequest, _Mapping]] = ..., roll_back_to: _Optional[int] = ..., commit: _Optional[_Union[Commit, _Mapping]] = ..., for_update: bool = ..., lease: _Optional[int] = ...) -> None: ...
+    def __init__(self, begin: _Optional[_Union[Begin, _Mapping]] = ..., get: _Optional[_Union[GetRequest, _Mapping]] = ..., batch_get: _Optional[_Union[BatchGetRequest, _Mapping]] = ..., scan: _Optional[_Union[ScanRequest, _Mapping]] = ..., write: _Optional[_Union[WriteRequest, _Mapping]] = ..., roll_back_to: _Optional[int] = ..., commit: _Optional[_Union[Commit, _Mapping]] = ..., for_update: bool = ..., lease: _Optional[int] = ..., snapshot: bool = ..., lock: bool = ...) -> None: ...
 
 class TransactResponse(_message.Message):
-    __slots__ = ["anchor", "heartbeat", "outcome", "read", "request_id", "savepoint", "sends_heartbeats"]
+    __slots__ = ["anchor", "guarded", "heartbeat", "outcome", "read", "request_id", "savepoint", "sends_heartbeats", "snapshot"]
     ANCHOR_FIELD_NUMBER: _ClassVar[int]
+    GUARDED_FIELD_NUMBER: _ClassVar[int]
     HEARTBEAT_FIELD_NUMBER: _ClassVar[int]
     OUTCOME_FIELD_NUMBER: _ClassVar[int]
     READ_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     SAVEPOINT_FIELD_NUMBER: _ClassVar[int]
     SENDS_HEARTBEATS_FIELD_NUMBER: _ClassVar[int]
+    SNAPSHOT_FIELD_NUMBER: _ClassVar[int]
     anchor: bytes
+    guarded: Interval
     heartbeat: bool
     outcome: Outcome
     read: PipeReply
     request_id: bytes
     savepoint: int
     sends_heartbeats: bool
-    def __init__(self, outcome: _Optional[_Union[Outcome, _Mapping]] = ..., request_id: _Optional[bytes] = ..., anchor: _Optional[bytes] = ..., savepoint: _Optional[int] = ..., read: _Optional[_Union[PipeReply, _Mapping]] = ..., sends_heartbeats: bool = ..., heartbeat: bool = ...) -> None: ...
+    snapshot: int
+    def __init__(self, outcome: _Optional[_Union[Outcome, _Mapping]] = ..., request_id: _Optional[bytes] = ..., anchor: _Optional[bytes] = ..., savepoint: _Optional[int] = ..., read: _Optional[_Union[PipeReply, _Mapping]] = ..., sends_heartbeats: bool = ..., heartbeat: bool = ..., guarded: _Optional[_Union[Interval, _Mapping]] = ..., snapshot: _Optional[int] = ...) -> None: ...
 
 class UnaryCall(_message.Message):
     __slots__ = ["method", "request"]
@@ -845,7 +871,7 @@ class WriteRequest(_message.Message):
     def __init__(self, request_id: _Optional[bytes] = ..., guards: _Optional[_Iterable[_Union[Guard, _Mapping]]] = ..., operations: _Optional[_Iterable[_Union[Operation, _Mapping]]] = ..., priority: _Optional[_Union[Priority, str]] = ..., claim_age: _Optional[int] = ..., idempotency_key: _Optional[bytes] = ..., result: _Optional[bytes] = ..., fingerprint: _Optional[bytes] = ..., same_steps: bool = ..., hold_ends: _Optional[_Iterable[_Union[HoldEnd, _Mapping]]] = ..., scope: _Optional[bytes] = ...) -> None: ...
 
 class WriteResponse(_message.Message):
-    __slots__ = ["anchor", "hold_key", "index", "number", "numbers", "other_attempt", "refusal", "released", "replayed", "result", "steps_differed", "text", "version", "wide_number", "wide_numbers"]
+    __slots__ = ["anchor", "hold_key", "index", "number", "numbers", "other_attempt", "refusal", "released", "replayed", "result", "steps_differed", "text", "version", "wide_number", "wide_numbers", "written_key"]
     ANCHOR_FIELD_NUMBER: _ClassVar[int]
     HOLD_KEY_FIELD_NUMBER: _ClassVar[int]
     INDEX_FIELD_NUMBER: _ClassVar[int]
@@ -861,6 +887,7 @@ class WriteResponse(_message.Message):
     VERSION_FIELD_NUMBER: _ClassVar[int]
     WIDE_NUMBERS_FIELD_NUMBER: _ClassVar[int]
     WIDE_NUMBER_FIELD_NUMBER: _ClassVar[int]
+    WRITTEN_KEY_FIELD_NUMBER: _ClassVar[int]
     anchor: bytes
     hold_key: bytes
     index: int
@@ -876,7 +903,8 @@ class WriteResponse(_message.Message):
     version: int
     wide_number: str
     wide_numbers: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, refusal: _Optional[_Union[Refusal, str]] = ..., text: _Optional[str] = ..., replayed: bool = ..., version: _Optional[int] = ..., index: _Optional[int] = ..., number: _Optional[int] = ..., numbers: _Optional[_Iterable[int]] = ..., other_attempt: bool = ..., anchor: _Optional[bytes] = ..., released: bool = ..., result: _Optional[bytes] = ..., steps_differed: bool = ..., wide_number: _Optional[str] = ..., wide_numbers: _Optional[_Iterable[str]] = ..., hold_key: _Optional[bytes] = ...) -> None: ...
+    written_key: bytes
+    def __init__(self, refusal: _Optional[_Union[Refusal, str]] = ..., text: _Optional[str] = ..., replayed: bool = ..., version: _Optional[int] = ..., index: _Optional[int] = ..., number: _Optional[int] = ..., numbers: _Optional[_Iterable[int]] = ..., other_attempt: bool = ..., anchor: _Optional[bytes] = ..., released: bool = ..., result: _Optional[bytes] = ..., steps_differed: bool = ..., wide_number: _Optional[str] = ..., wide_numbers: _Optional[_Iterable[str]] = ..., hold_key: _Optional[bytes] = ..., written_key: _Optional[bytes] = ...) -> None: ...
 
 class ReadMode(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []
