@@ -291,6 +291,8 @@ static void read_outcome(struct arena *arena, const Flotilla__V1__WriteResponse 
                                     .other_attempt = write->other_attempt,
                                     .commit_ts = write->version,
                                     .index = write->index};
+    if (outcome->result == TXN_REFUSED_GUARD)
+        outcome->detail = rpc_slice_from_bytes(write->written_key);
     read_numbers(arena, write, outcome);
     reply->outcome = outcome;
     if (outcome->result == TXN_REFUSED_MISMATCH) reply->text = slice_from_text(write->text);

@@ -503,6 +503,8 @@ static Flotilla__V1__WriteResponse *write_outcome(struct arena *arena,
     response->other_attempt = outcome->other_attempt;
     response->version = outcome->commit_ts;
     response->index = outcome->index;
+    if (outcome->result == TXN_REFUSED_GUARD)
+        response->written_key = rpc_bytes_from_slice(outcome->detail);
     kv_amount_to_proto(arena, outcome->number, &response->number, &response->wide_number);
     write_numbers(arena, outcome, response);
     return response;
