@@ -12,6 +12,7 @@
 #define FLOTILLA_ROUTER_INTERACTIVE_H
 
 #include "router/claims/lock_set.h"
+#include "router/watch.h"
 
 #define ROUTER_TXN_TIMEOUT_US_MAX 300000000u
 #define ROUTER_TXN_CALL_TIMEOUT_US_DEFAULT 5000000u
@@ -28,7 +29,8 @@ struct router_txn_options {
     /* Copied; needs `fresh_id`. Of the transactions and writes under one key, the first that
      * commits or is refused decides (struct router_once). */
     struct slice idempotency_key;
-    struct slice fingerprint; /* copied; it and the next need that key */
+    struct slice fingerprint; /* copied; it and the next two need that key */
+    struct slice scope;       /* copied; the key at which the outcome is kept, without a result */
     bool same_steps;
     uint64_t timeout_us;      /* for all of it; 0: ROUTER_TXN_TIMEOUT_US_MAX */
     uint64_t call_timeout_us; /* for each read and the commit; 0: the default */
@@ -63,8 +65,9 @@ struct router_txn_outcome {
     uint64_t commit_ts; /* COMMITTED; without writes, that of the snapshot (0: no reads) */
     bool replayed; /* COMMITTED, REFUSED: an earlier attempt was; this one has changed nothing */
     enum txn_result refusal; /* REFUSED */
-    struct slice key;        /* CONFLICT, REFUSED: which; of an interval, its start */
-    struct slice text;       /* for people; empty when OPEN or COMMITTED */
+    struct slice
+        key; /* CONFLICT: that was written, else the start of its interval; REFUSED: which */
+    struct slice text; /* for people; empty when OPEN or COMMITTED */
     /* Under an idempotency key, as in router_once_reply: */
     struct slice result;
     bool steps_differed;
@@ -80,7 +83,7 @@ struct router_txn_view {
     struct router_txn_outcome outcome;
     /* Both are empty under an idempotency key, which only a repeat settles. */
     struct slice request_id;
-    struct slice anchor; /* the same from its beginning on */
+    struct slice anchor; /* both are final once a step was sent */
     uint64_t start_ts;   /* 0: nothing was read yet */
     uint64_t deadline_us;
     uint64_t savepoint; /* names the present for router_txn_roll_back_to */
@@ -88,11 +91,18 @@ struct router_txn_view {
     /* The keys that it has locked for update, then those that it waits for; until its next step. */
     const struct slice *lock_keys;
     uint32_t lock_count;
+    /* The last read was a scan, whose page must now be unchanged; until the next read. */
+    bool has_guarded;
+    struct router_interval guarded;
 };
 
 /* The port is copied. With bad options the transaction is INVALID from the start. */
 struct router_txn *router_txn_new(const struct router_port *port,
                                   const struct router_txn_options *options);
+/* Lets a fresh id begin with the key, as far as that is text and 40 bytes allow. The anchor then
+ * lies in the key's range, which spares a transaction of that range its second phase. It does
+ * nothing the second time, or once a step was sent. Later attempts must be given the new id. */
+void router_txn_anchor_at(struct router_txn *txn, struct slice key);
 /* Rolls back, unless a commit was sent. No callback comes any more. NULL is fine. */
 void router_txn_free(struct router_txn *txn);
 struct router_txn_view router_txn_view(const struct router_txn *txn);
@@ -102,6 +112,12 @@ struct router_txn_view router_txn_view(const struct router_txn *txn);
  * writes, too. A read that fails may be repeated while the transaction is OPEN. */
 void router_txn_read(struct router_txn *txn, const struct router_request *request, bool for_update,
                      router_done_fn *done, void *ctx);
+/* Likewise, but what it shows is never checked, so it causes no conflict. */
+void router_txn_read_snapshot(struct router_txn *txn, const struct router_request *request,
+                              router_done_fn *done, void *ctx);
+/* The caller never saw this part of one page's `guarded`, so that page causes no conflict there.
+ * It may be said once for each page, also in its callback. More makes the commit INVALID. */
+void router_txn_unread(struct router_txn *txn, struct router_interval interval);
 /* Locks the keys of a GET, and then reads their newest values for update. It waits until the
  * transaction's deadline at most. A lock that cannot be had ends the transaction. Locks go when it
  * ends or is freed, for which the port must still work. */

@@ -2,7 +2,9 @@
  * single letters; "?a5" guards "a" since version 5, "?a-c5" an interval, and "=a" writes. */
 #include <criterion/criterion.h>
 #include <inttypes.h>
+#include <stdio.h>
 
+#include "base/prng.h"
 #include "router/interactive/interactive.h"
 #include "txn/status_probe.h"
 
@@ -401,6 +403,159 @@ Test(router_interactive_rules, scan_guards_what_its_page_covers) {
         put("z", "");
         commit();
         TRACED(cases[i].wanted);
+    }
+}
+
+static struct router_interval between(const char *start, const char *end) {
+    return (struct router_interval){slice_from_text(start), slice_from_text(end)};
+}
+
+static void read_page(const char *start, const char *end) {
+    const struct router_request request = {
+        .op = ROUTER_SCAN, .start = slice_from_text(start), .end = slice_from_text(end)};
+    router_txn_read(txn, &request, false, on_read, NULL);
+    serve("", "", 5);
+}
+
+Test(router_interactive_rules, pages_that_join_or_overlap_are_one_guard) {
+    read_page("f", "h");
+    read_page("b", "d");
+    read_page("m", "p");
+    read_page("d", "f");
+    read_page("n", "q");
+    put("z", "");
+    commit();
+    TRACED("commit ?b-h5 ?m-q5 =z;");
+}
+
+Test(router_interactive_rules, pages_that_join_take_no_room) {
+    char start[16] = "0", end[16];
+    for (uint32_t i = 1; i <= 3 * TXN_COMMAND_PARTS_MAX; i++) {
+        (void)snprintf(end, sizeof(end), "%08u", i);
+        read_page(start, end);
+        memcpy(start, end, sizeof(start));
+    }
+    cr_assert_lt(router_txn_view(txn).memory_bytes, 16384);
+    put("z", "");
+    commit();
+    TRACED("commit ?0-(8)5 =z;");
+}
+
+Test(router_interactive_rules, pages_that_lie_apart_count_as_keys) {
+    char start[16], end[16];
+    for (uint32_t i = 0; i <= TXN_COMMAND_PARTS_MAX; i++) {
+        cr_assert_eq(state(), ROUTER_TXN_OPEN);
+        (void)snprintf(start, sizeof(start), "%08ua", i);
+        (void)snprintf(end, sizeof(end), "%08ub", i);
+        read_page(start, end);
+    }
+    cr_assert_eq(state(), ROUTER_TXN_TOO_LARGE);
+}
+
+Test(router_interactive_rules, full_page_ends_at_its_last_row) {
+    const struct slice b = SLICE_LITERAL("b"), y = SLICE_LITERAL("y");
+    scan((struct router_request){.start = b, .end = y, .row_limit = 1}, "c", "m");
+    scan((struct router_request){.start = b, .end = y, .row_limit = 1, .reverse = true}, "x", "n");
+    put("z", "");
+    commit();
+    TRACED("c1,..(2)x1,..xcommit ?b-(2)5 ?x-y5 =z;");
+}
+
+Test(router_interactive_rules, unread_rows_stay_guarded_by_another_page) {
+    read_page("b", "");
+    read_page("m", "p");
+    router_txn_unread(txn, between("d", ""));
+    put("z", "");
+    commit();
+    TRACED("commit ?b-d5 ?m-p5 =z;");
+}
+
+Test(router_interactive_rules, no_more_can_be_unread_than_was_read) {
+    read_page("b", "m");
+    router_txn_unread(txn, between("d", "p"));
+    put("z", "");
+    commit();
+    cr_assert(!call.done && told.state == ROUTER_TXN_INVALID);
+}
+
+/* Every key below 16 is guarded exactly if more pages cover it than were taken back. */
+Test(router_interactive_rules, guards_cover_what_random_pages_have_left) {
+    struct prng prng;
+    prng_init(&prng, 111);
+    for (int round = 0; round < 500; round++) {
+        int pages[16] = {0};
+        begin();
+        for (uint64_t left = prng_below(&prng, 6); left > 0; left--) {
+            const int start = (int)prng_below(&prng, 15);
+            const int end = start + 1 + (int)prng_below(&prng, (uint64_t)(15 - start));
+            const int taken = start + (int)prng_below(&prng, (uint64_t)(end - start + 1));
+            const char keys[3][2] = {
+                {(char)('a' + start)}, {(char)('a' + taken)}, {(char)('a' + end)}};
+            read_page(keys[0], keys[2]);
+            router_txn_unread(txn, between(keys[1], keys[2]));
+            for (int key = start; key < taken; key++)
+                pages[key]++;
+        }
+        put("z", "");
+        commit();
+        const struct txn_command *command = call.request.command;
+        for (int key = 0; key < 16; key++) {
+            int guards = 0;
+            for (uint32_t i = 1; i < command->guard_count; i++)
+                guards += command->guards[i].key.data[0] <= 'a' + key &&
+                          'a' + key < command->guards[i].end.data[0];
+            cr_assert_eq(guards, pages[key] > 0, "round %d, key %d", round, key);
+        }
+    }
+}
+
+Test(router_interactive_rules, snapshot_read_has_no_guard_but_keeps_the_snapshot) {
+    router_txn_read_snapshot(txn, get_of("a"), on_read, NULL);
+    serve("a", "", 5);
+    router_txn_read_snapshot(txn, &(struct router_request){.op = ROUTER_SCAN}, on_read, NULL);
+    cr_assert_eq(call.request.at, 5);
+    serve("ab", "", 6);
+    cr_assert(!router_txn_view(txn).has_guarded);
+    get("b", false, 7);
+    put("z", "");
+    commit();
+    TRACED("commit ?b5 =z;");
+}
+
+Test(router_interactive_rules, conflict_names_the_written_key_of_an_interval) {
+    read_page("b", "m");
+    put("z", "");
+    commit();
+    decide((struct txn_outcome){TXN_REFUSED_GUARD, .index = 1, .detail = SLICE_LITERAL("f")});
+    cr_assert(told.state == ROUTER_TXN_CONFLICT && slice_equal(told.key, SLICE_LITERAL("f")));
+}
+
+Test(router_interactive_rules, fresh_id_begins_with_the_text_of_the_first_key) {
+#define FRESH "0123456789abcdef0123456789abcdef"
+#define TAIL "89abcdef0123456789abcdef"
+#define LONG "0123456789012345678901234567890123456789"
+    static const char *const cases[][2] = {{"key/1", "key/1" TAIL},
+                                           {"k\xc3\xa9\xff/1", "k\xc3\xa9" TAIL},
+                                           {LONG "more", LONG TAIL},
+                                           {"\xff", FRESH},
+                                           {"", FRESH}};
+    for (size_t i = 0; i < COUNT(cases); i++) {
+        BEGIN(.request_id = SLICE_LITERAL(FRESH), .fresh_id = true);
+        router_txn_anchor_at(txn, slice_from_text(cases[i][0]));
+        router_txn_anchor_at(txn, SLICE_LITERAL("later"));
+        put("z", "");
+        commit();
+        cr_assert(slice_equal(call.request.command->request_id, slice_from_text(cases[i][1])));
+        cr_assert(slice_equal(call.request.command->guards[0].key, router_txn_view(txn).anchor));
+    }
+}
+
+Test(router_interactive_rules, id_that_was_given_or_sent_stays) {
+    for (int fresh = 0; fresh < 2; fresh++) {
+        BEGIN(.fresh_id = fresh);
+        if (fresh) get("a", false, 5);
+        router_txn_anchor_at(txn, SLICE_LITERAL("key"));
+        cr_assert(slice_equal(router_txn_view(txn).request_id, SLICE_LITERAL("id")));
     }
 }
 

@@ -139,13 +139,16 @@ Test(router_interactive, reads_its_own_writes_in_pages_of_any_size) {
     cr_assert_str_eq(get("h", false), "h=12,");
     for (uint32_t i = 0; i < 12; i++) {
         uint32_t reverse = i % 2, limit = 1 + i / 2;
-        char bounds[2][sizeof(answer.resume)] = {"", ""};
-        struct buf rows = {0};
+        struct router_request request = {.op = ROUTER_SCAN, .reverse = reverse, .row_limit = limit};
+        struct buf rows = {0}, resume = {0};
         do {
-            buf_printf(&rows, "%s", scan(bounds[0], bounds[1], reverse, limit));
+            buf_printf(&rows, "%s", ask(request, false));
             cr_assert_leq(answer.row_count, limit);
-            memcpy(bounds[reverse], answer.resume, sizeof(answer.resume));
+            const struct router_interval page = router_txn_view(txn).guarded;
+            buf_assign(&resume, reverse ? page.start : page.end);
+            *(reverse ? &request.end : &request.start) = slice_from_buf(&resume);
         } while (answer.more);
+        buf_done(&resume);
         cr_assert(slice_equal(slice_from_buf(&rows), slice_from_text(wanted[reverse])), "%u", i);
         buf_done(&rows);
     }

@@ -1,0 +1,104 @@
+/* The state of an interactive transaction, and the steps that all its calls share. Private to this
+ * folder. A transaction is OPEN until router_txn_end gives it its outcome, once.
+ *
+ * 1. All reads are at start_ts, but those under a lock, which are of now. A key is guarded from
+ *    its oldest read on.
+ * 2. Serializable: whatever a read has shown of the stored state is under a guard, absence too,
+ *    unless it was a snapshot read or its caller says that it went unread. The guards hold at the
+ *    commit timestamp, so the same reads would have given the same there.
+ * 3. Snapshot isolation: every key that is written is under a guard; the first committer wins.
+ * 4. All that it keeps is charged against the limits of one write. The guard of a key and one write
+ *    of it count as one key, and so do pages that join. Nothing else is given back.
+ * 5. The anchor depends on the request id alone, or on the scope, so all attempts meet at one
+ *    record (txn/attempt.h). The id is final once anything was sent. */
+#ifndef FLOTILLA_ROUTER_INTERACTIVE_STATE_H
+#define FLOTILLA_ROUTER_INTERACTIVE_STATE_H
+
+#include "router/interactive/interactive.h"
+#include "router/interactive/read_set.h"
+#include "router/interactive/write_buffer.h"
+
+#define ARENA_BLOCK_BYTES 4096U
+#define RUN_AGAIN "run the transaction again under the same request id"
+#define RUN_AGAIN_UNDER_KEY "run the transaction again under the same idempotency key"
+
+enum router_txn_read_kind {
+    ROUTER_TXN_READ_PLAIN,
+    ROUTER_TXN_READ_FOR_UPDATE, /* checked at the commit in any case, but not locked */
+    ROUTER_TXN_READ_SNAPSHOT,   /* never checked */
+    ROUTER_TXN_READ_LOCKED,
+};
+
+struct buffered_hold_ends {
+    struct router_hold_ends list;
+    uint64_t serials[ROUTER_HOLD_ENDS_MAX]; /* among those of the writes */
+};
+
+struct router_txn {
+    struct router_port port;
+    struct router_txn_options options;
+    struct router_txn_outcome outcome;
+    struct arena arena; /* of all that it keeps */
+    uint64_t start_ts, deadline_us;
+    bool pinned; /* something was read without a lock: start_ts moves no more */
+    struct router_lock_set locks;
+    bool has_shortcuts; /* its router has read with a lock, so it knows `claim_age` too */
+    struct router_write_buffer writes;
+    struct buffered_hold_ends *hold_ends; /* NULL until the first */
+    struct router_once once;              /* its key is empty if it has none */
+    bool is_anchored;                     /* its request id is final */
+    struct router_read_set reads;
+    bool has_page; /* the last read was a scan, and has added this interval to `reads`: */
+    struct buf page_start, page_end;
+    bool validates; /* something was read for update */
+    size_t charged_parts, charged_bytes;
+    int64_t last_lease; /* that a write has named, even a dropped one; 0: none */
+    /* ---- the call that is under way ---- */
+    enum { CALL_NONE, CALL_AWAITED, CALL_ABANDONED } call;
+    struct arena call_arena;
+    struct router_request read;
+    enum router_txn_read_kind read_kind;
+    void (*after_locks)(struct router_txn *txn);
+    struct txn_command command;
+    router_done_fn *read_done;
+    router_txn_done_fn *commit_done;
+    void *ctx;
+};
+
+static inline bool router_txn_is_open(const struct router_txn *txn) {
+    return txn->outcome.state == ROUTER_TXN_OPEN;
+}
+
+static inline bool router_txn_has_key(const struct router_txn *txn) {
+    return txn->once.key.len > 0;
+}
+
+static inline bool router_txn_is_server_end(enum reason reason) {
+    return reason == REASON_ENDED || reason == REASON_IDLE;
+}
+
+static inline uint32_t router_txn_hold_end_count(const struct router_txn *txn) {
+    return txn->hold_ends ? txn->hold_ends->list.count : 0;
+}
+
+/* Gives an open transaction its outcome, and releases its locks. The text is copied. */
+void router_txn_end(struct router_txn *txn, enum router_txn_state state, struct slice text);
+void router_txn_end_too_large(struct router_txn *txn);
+
+/* These four may end the transaction, and return whether it is open. Every step begins with one of
+ * the first two. */
+bool router_txn_goes_on(struct router_txn *txn);
+bool router_txn_may_write(struct router_txn *txn);
+/* `paired`: it takes no further place among the keys. */
+bool router_txn_charge(struct router_txn *txn, size_t bytes, bool paired);
+bool router_txn_check_command(struct router_txn *txn, const struct txn_command *command);
+
+/* From start_ts on, unless the key has a guard. */
+void router_txn_guard_key(struct router_txn *txn, struct slice key);
+
+/* The transaction may be gone when this returns. `done` gets it, and begins with the next. */
+void router_txn_submit(struct router_txn *txn, struct router_request request, router_done_fn *done);
+/* False: its owner has freed it meanwhile, and now the rest is gone. */
+bool router_txn_take_answer(struct router_txn *txn);
+
+#endif
