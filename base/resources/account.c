@@ -220,9 +220,9 @@ static bool take_one(_Atomic uint64_t *count, uint64_t count_max) {
     return false;
 }
 
-bool account_take_place(struct account *account, enum account_place place, struct buf *error) {
+bool account_take_further_place(struct account *account, enum account_place place,
+                                struct buf *error) {
     if (!account) return true;
-    ASSERT_CMP(account->place, ==, ACCOUNT_PLACES);
     struct client_share *share = account->share;
     struct user *user = account->user;
     uint64_t places_max = share->places_max[place];
@@ -243,14 +243,26 @@ bool account_take_place(struct account *account, enum account_place place, struc
                    places_max, kinds[place].plural);
         return false;
     }
+    return true;
+}
+
+void account_leave_further_place(struct account *account, enum account_place place) {
+    if (!account) return;
+    atomic_fetch_sub(&account->share->usage.places[place], 1);
+    if (account->user) atomic_fetch_sub(&account->user->usage.places[place], 1);
+}
+
+bool account_take_place(struct account *account, enum account_place place, struct buf *error) {
+    if (!account) return true;
+    ASSERT_CMP(account->place, ==, ACCOUNT_PLACES);
+    if (!account_take_further_place(account, place, error)) return false;
     account->place = place;
     return true;
 }
 
 void account_leave_place(struct account *account) {
     if (!account || account->place == ACCOUNT_PLACES) return;
-    atomic_fetch_sub(&account->share->usage.places[account->place], 1);
-    if (account->user) atomic_fetch_sub(&account->user->usage.places[account->place], 1);
+    account_leave_further_place(account, account->place);
     account->place = ACCOUNT_PLACES;
 }
 

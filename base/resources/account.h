@@ -75,6 +75,10 @@ void account_unref(struct account *account);
  * sentence for the client is appended to `error`. */
 bool account_take_place(struct account *account, enum account_place place, struct buf *error);
 void account_leave_place(struct account *account);
+/* Likewise for something that the account's stream carries, which must leave before it ends. */
+bool account_take_further_place(struct account *account, enum account_place place,
+                                struct buf *error);
+void account_leave_further_place(struct account *account, enum account_place place);
 
 /* Whether the account may take so many bytes more. A full pool is noted (reached.h). */
 bool account_admits(const struct account *account, enum account_pool pool, size_t bytes);

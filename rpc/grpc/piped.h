@@ -12,6 +12,8 @@
 
 /* The server's header: the paths of the methods that the pipe takes, with commas. */
 #define RPC_PIPED_METHODS_KEY "flotilla-methods"
+/* Its header that says that the pipe takes the steps of transactions. */
+#define RPC_PIPED_TRANSACTIONS_KEY "flotilla-transactions"
 
 bool rpc_methods_include(struct slice methods, const char *path);
 

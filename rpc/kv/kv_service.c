@@ -19,6 +19,7 @@
 #include "rpc/kv/ledger/service.h"
 #include "rpc/kv/ledger/statement_service.h"
 #include "rpc/kv/service_internal.h"
+#include "rpc/kv/txn/piped.h"
 #include "rpc/link/other_protocol.h"
 
 /* A pipe's replies leave early when they have grown to this. */
@@ -41,9 +42,10 @@ struct kv_pipe {
     struct kv_hinter *hinter; /* NULL: it gets no hints */
     uint32_t outstanding;     /* requests that the router has, and one for all that are parked */
     struct kv_parked parked;
-    bool half_closed; /* the client sends nothing more */
-    bool stopping;    /* the server drains: nothing more is read */
-    struct buf out;   /* packed PipeResponse fields; dirty when not empty */
+    struct txn_pipe transactions; /* while it has a stream */
+    bool half_closed;             /* the client sends nothing more */
+    bool stopping;                /* the server drains: nothing more is read */
+    struct buf out;               /* packed PipeResponse fields; dirty when not empty */
     struct rpc_timer leave_timer;
     struct list_node in_service;
     struct list_node in_dirty;
@@ -125,7 +127,8 @@ static const struct rpc_timing timings[] = {
     [REQUEST(WRITE)] = {RPC_KIND_WRITE, "Write"},
     [REQUEST(RESERVE_HOLD)] = {RPC_KIND_HOLD, "ReserveHold"},
     [REQUEST(CONFIRM_HOLD)] = {RPC_KIND_HOLD, "ConfirmHold"},
-    [REQUEST(UNARY)] = {RPC_KIND_UNTIMED}, /* the server times it */
+    [REQUEST(UNARY)] = {RPC_KIND_UNTIMED},    /* the server times it */
+    [REQUEST(TRANSACT)] = {RPC_KIND_UNTIMED}, /* its session does */
 };
 
 static struct rpc_timing timing_of(kv_request_case request_case, uint64_t arrived_us) {
@@ -382,9 +385,8 @@ static void pipe_refuse(struct kv_pipe *pipe, uint64_t id, struct rpc_timing tim
 }
 
 /* The hint is made with the answer, when the router has found the leader. */
-static void expect_hint(struct pending *pending, const struct router_request *request) {
-    struct slice key;
-    if (!kv_hint_key(request, &key) || key.len > TXN_KEY_BYTES_MAX) return;
+static void expect_hint(struct pending *pending, struct slice key) {
+    if (!pending->pipe->hinter || key.len > TXN_KEY_BYTES_MAX) return;
     pending->expects_hint = kv_hinter_expects(pending->pipe->hinter, key);
     if (pending->expects_hint) buf_assign(&pending->hint_key, key);
 }
@@ -454,6 +456,34 @@ static void pipe_unary(struct kv_pipe *pipe, const Flotilla__V1__PipeCall *call,
     rpc_server_take_piped(pipe->stream, &piped);
 }
 
+static void on_steps_done(void *ctx, Flotilla__V1__PipeReply *reply) {
+    struct pending *pending = ctx;
+    struct kv_service *service = pending->service;
+    if (reply->code == RPC_OK) {
+        service->has_written |= reply->transact->outcome->version > 0;
+        arena_reset(&service->reply_arena);
+        if (pending->expects_hint && pending->pipe->stream) add_hint(pending, reply);
+    }
+    finish_piped(pending, reply);
+}
+
+static void on_steps_beat(void *ctx, Flotilla__V1__PipeReply *reply) {
+    struct pending *pending = ctx;
+    reply->id = pending->id;
+    pipe_append(pending->pipe, &pending->timing, reply);
+}
+
+/* A transaction stays with its pipe, so only its first key can be worth a hint. */
+static void pipe_steps(struct kv_pipe *pipe, const Flotilla__V1__PipeCall *call,
+                       struct rpc_timing timing) {
+    const Flotilla__V1__TransactCall *steps = call->transact;
+    struct pending *pending = begin_piped(pipe, call->id, timing);
+    if (steps->n_steps > 1 &&
+        steps->steps[0]->step_case == FLOTILLA__V1__TRANSACT_REQUEST__STEP_BEGIN)
+        expect_hint(pending, txn_steps_first_key(steps->steps, steps->n_steps));
+    txn_pipe_take(&pipe->transactions, steps, pending);
+}
+
 static void pipe_request(struct kv_pipe *pipe, const Flotilla__V1__PipeCall *call,
                          uint64_t waited_us, uint64_t now_us) {
     struct kv_service *service = pipe->service;
@@ -466,12 +496,15 @@ static void pipe_request(struct kv_pipe *pipe, const Flotilla__V1__PipeCall *cal
                             begin_piped(pipe, call->id, timing));
     } else if (call->request_case == REQUEST(UNARY)) {
         pipe_unary(pipe, call, timing, timeout_us);
+    } else if (call->request_case == REQUEST(TRANSACT)) {
+        pipe_steps(pipe, call, timing);
     } else if (kv_request_from_proto(&service->request_arena, call, &request, &error) ==
                STATUS_OK) {
         struct pending *pending = begin_piped(pipe, call->id, timing);
         pending->request_case = call->request_case;
         if (is_claim(&request)) pending->timing.kind = kind_of_claim(request.claim);
-        if (pipe->hinter) expect_hint(pending, &request);
+        struct slice key;
+        if (kv_hint_key(&request, &key)) expect_hint(pending, key);
         submit(&pipe->caller, &request, timeout_us, pending, now_us);
     } else {
         pipe_refuse(pipe, call->id, timing, slice_from_buf(&error));
@@ -515,11 +548,19 @@ static void on_pipe_half_close(void *ctx, struct rpc_stream *stream) {
     if (pipe->outstanding == 0) pipe_flush(pipe);
 }
 
-static void stop_reading(struct rpc_timer *timer) {
-    struct kv_pipe *pipe = CONTAINER_OF(timer, struct kv_pipe, leave_timer);
+/* Open transactions may finish, as those with streams of their own do. */
+static void stop_reading(struct txn_pipe *transactions) {
+    struct kv_pipe *pipe = CONTAINER_OF(transactions, struct kv_pipe, transactions);
+    if (!pipe->stream || !transactions->is_stopping || !list_empty(&transactions->open)) return;
     pipe->stopping = true;
     rpc_stream_hold(pipe->stream, true);
     if (pipe->outstanding == 0) pipe_flush(pipe);
+}
+
+static void on_leave_timer(struct rpc_timer *timer) {
+    struct kv_pipe *pipe = CONTAINER_OF(timer, struct kv_pipe, leave_timer);
+    pipe->transactions.is_stopping = true;
+    stop_reading(&pipe->transactions);
 }
 
 /* Calls that are on their way when the pipe ends would have an unknown outcome. So a client that
@@ -528,7 +569,7 @@ static void on_pipe_stopping(void *ctx, struct rpc_stream *stream) {
     struct kv_pipe *pipe = ctx;
     struct rpc_loop *loop = pipe->service->backend.loop;
     if (!pipe->hinter) {
-        stop_reading(&pipe->leave_timer);
+        on_leave_timer(&pipe->leave_timer);
         return;
     }
     rpc_timer_start(loop, &pipe->leave_timer, rpc_loop_now_us(loop) + LEAVING_US);
@@ -542,6 +583,9 @@ static void on_pipe_close(void *ctx, struct rpc_stream *stream, const struct rpc
     pipe->stream = NULL;
     rpc_timer_stop(pipe->service->backend.loop, &pipe->leave_timer);
     kv_intake_drop(&pipe->service->intake, &pipe->parked);
+    pipe->outstanding++; /* so that the last reply does not free it */
+    txn_pipe_done(&pipe->transactions);
+    pipe->outstanding--;
     pipe_release(pipe);
 }
 
@@ -549,6 +593,9 @@ static const struct rpc_stream_events pipe_events = {.on_message = on_pipe_messa
                                                      .on_half_close = on_pipe_half_close,
                                                      .on_stopping = on_pipe_stopping,
                                                      .on_close = on_pipe_close};
+
+static const struct txn_pipe_events transaction_events = {
+    .reply = on_steps_done, .beat = on_steps_beat, .emptied = stop_reading};
 
 static void update_refusal(struct kv_service *service) {
     struct rpc_status *refusal = &service->stream_refusal;
@@ -573,7 +620,9 @@ static void on_pipe_open(void *ctx, struct rpc_stream *stream) {
     pipe->caller = kv_caller_of_stream(&service->backend, stream);
     pipe->account = account_ref(rpc_stream_account(stream));
     pipe->hinter = kv_hinter_new(&pipe->caller, service->nodes);
-    pipe->leave_timer.fire = stop_reading;
+    pipe->leave_timer.fire = on_leave_timer;
+    txn_pipe_init(&pipe->transactions, txn_service_sessions(service->transactions), stream,
+                  &transaction_events);
     list_init(&pipe->in_dirty);
     list_push_back(&service->pipes, &pipe->in_service);
     rpc_stream_accept_pipe(stream, PIPED_METHODS, &pipe_events, pipe);

@@ -131,13 +131,14 @@ void kv_delete_span(const struct kv_backend *backend, struct rpc_call *call, str
 /* ledger/look_up_service.c: likewise for KeyValue.LookUp. */
 void kv_serve_look_up(const struct kv_backend *backend, struct rpc_call *call, struct slice bytes);
 
-/* txn_service.c: Transact and Status of flotilla.v1.KeyValue: a part of kv_service.h, with its
+/* txn/service.c: Transact and Status of flotilla.v1.KeyValue: a part of kv_service.h, with its
  * threads and its order at stop. */
 
 struct txn_service;
 
 struct txn_service *txn_service_new(struct rpc_loop *loop, struct rpc_server *server,
                                     struct router *router);
+struct txn_sessions *txn_service_sessions(struct txn_service *service); /* also for pipes */
 void txn_service_set_ready(struct txn_service *service, bool ready);
 void txn_service_free(struct txn_service *service);
 

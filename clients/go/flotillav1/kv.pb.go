@@ -4030,8 +4030,8 @@ func (*PipeCall) XXX_OneofWrappers() []interface{} {
 	}
 }
 
-// Steps of a transaction, which then needs no stream of its own. A server that takes these lists
-// "/flotilla.v1.KeyValue/Transact" in its header `flotilla-methods`.
+// Steps of a transaction, which then needs no stream of its own. A server that takes these says
+// so in the Pipe's header `flotilla-transactions: 1`.
 //
 // The steps are done in order, until one ends the transaction. Only the last may be a read or the
 // commit, so `begin` and the writes need no round trip. The reply has the answer to the last step

@@ -175,11 +175,15 @@ static void send_headers(struct rpc_stream *stream, const char *piped_methods) {
     rpc_handshake_write(&metadata, &server->config.identity, NULL);
     stream->announced_certificate = certificate_to_announce(stream);
     rpc_handshake_write_renewal(&metadata, stream->announced_certificate, false);
-    ASSERT_CMP(metadata.count, <, RPC_HANDSHAKE_KEYS);
-    if (piped_methods)
+    ASSERT_CMP(metadata.count + 2, <=, RPC_HANDSHAKE_KEYS);
+    if (piped_methods) {
         metadata.items[metadata.count++] =
             (grpc_metadata){.key = grpc_slice_from_static_string(RPC_PIPED_METHODS_KEY),
                             .value = grpc_slice_from_static_string(piped_methods)};
+        metadata.items[metadata.count++] =
+            (grpc_metadata){.key = grpc_slice_from_static_string(RPC_PIPED_TRANSACTIONS_KEY),
+                            .value = grpc_slice_from_static_string("1")};
+    }
     grpc_op open_op = {.op = GRPC_OP_SEND_INITIAL_METADATA};
     open_op.data.send_initial_metadata.count = metadata.count;
     open_op.data.send_initial_metadata.metadata = metadata.items;

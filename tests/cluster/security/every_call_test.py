@@ -142,6 +142,16 @@ def step(part: str, prepare: Callable[[bytes], Fields], *audited: str) -> Call:
     return Call(OWN + "Transact", prepare, make, audited, part=part)
 
 
+def piped_transaction(prepare: Callable[[bytes], Fields], *audited: str) -> Call:
+    def make(user: str, fields: Fields) -> None:
+        steps: list[Fields] = [{"begin": {}}, {"write": fields}, {"commit": {}}]
+        reply, = own(user, "Pipe", calls=[{"transact": {"steps": steps}}]).replies
+        if reply.transact.outcome.state == kv.Outcome.DENIED:
+            raise Denied
+        assert reply.transact.outcome.state == kv.Outcome.COMMITTED, reply
+    return Call(OWN + "Pipe", prepare, make, audited, part="transact")
+
+
 def of_etcd(path: str, request: str, prepare: Callable[[bytes], Fields], *audited: str) -> Call:
     def make(user: str, fields: Fields) -> None:
         answer, = send(user, path, [getattr(etcd, request + "Request")(**fields)])
@@ -226,6 +236,7 @@ CALLS = [
     piped("write", releasing, "add", "delete"),
     piped("reserve_hold", reservation, "add", "put", "delete"),
     piped("confirm_hold", lambda key: {"id": hold(key)}, "put"),
+    piped_transaction(lambda key: write(key, put=b"1"), "put"),
     step("get", by_key),
     step("batch_get", by_keys),
     step("scan", span, "export"),

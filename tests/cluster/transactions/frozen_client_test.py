@@ -95,7 +95,7 @@ class FrozenClient(unittest.TestCase):
             process.send_signal(signal.SIGSTOP)
         self.assertEqual(self.lock(b"hot"), self.kv.Outcome.COMMITTED)
         self.await_waits("kept")
-        # rpc/kv/txn_service.c asserts that its timers add up to the five seconds that are promised.
+        # rpc/kv/txn/session.c asserts that its timers add up to the five seconds that are promised.
         self.assertTrue(is_connected(frozen), "only the end of its connection has freed the lock")
         self.put(b"hot")
 
