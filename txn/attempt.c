@@ -9,7 +9,7 @@ static bool is_conflict(const struct txn_outcome *outcome) {
     return outcome->result == TXN_REFUSED_GUARD || outcome->result == TXN_REFUSED_TOO_OLD;
 }
 
-static bool is_provisional(const struct txn_request_record *record) {
+bool txn_attempt_is_provisional(const struct txn_request_record *record) {
     return record->fingerprint == PROVISIONAL_FINGERPRINT;
 }
 
@@ -24,7 +24,7 @@ void txn_attempt_mark(struct txn_request_record *record) {
 
 bool txn_attempt_supersedes(const struct txn_command *command,
                             const struct txn_request_record *record) {
-    if (!is_provisional(record)) return false;
+    if (!txn_attempt_is_provisional(record)) return false;
     /* Its prewrite has passed the record; a router that recovers it knows no snapshot. */
     if (command->part && command->part->commit_ts > 0) return true;
     if (txn_is_status_probe(command)) return true;
@@ -35,5 +35,5 @@ bool txn_attempt_supersedes(const struct txn_command *command,
 bool txn_attempt_shares(const struct txn_command *command,
                         const struct txn_request_record *record) {
     return txn_command_is_attempt(command) && !record->plain &&
-           (is_provisional(record) || !is_conflict(&record->outcome));
+           (txn_attempt_is_provisional(record) || !is_conflict(&record->outcome));
 }

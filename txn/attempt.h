@@ -19,6 +19,7 @@
 bool txn_marks_record_plain(const struct txn_command *command);
 /* Makes the record that an attempt is about to leave provisional, if it tells of a conflict. */
 void txn_attempt_mark(struct txn_request_record *record);
+bool txn_attempt_is_provisional(const struct txn_request_record *record);
 /* Whether any command is evaluated as if the record were not there. */
 bool txn_attempt_supersedes(const struct txn_command *command,
                             const struct txn_request_record *record);

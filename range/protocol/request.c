@@ -27,7 +27,8 @@
  *
  * Options: bit 0 with_meta, bit 1 count_only, bit 2 reserved. From cluster version 6, bit 7 says
  * that the body is folded (txn/reserved/short_form.h). Released routers never send that. From
- * cluster version 8, bit 6 says that a client's name follows (client_name.h).
+ * cluster version 8, bit 6 says that a client's name follows (client_name.h). From cluster version
+ * 10, bit 5 is `holds_claims`.
  *
  * The length before a call is a fixed u32, because it is filled in after the call was written in
  * place. */
@@ -42,6 +43,7 @@
 #define KIND_HAS_USER 0x80u
 #define OPTION_SHORT_KEYS 0x80U
 #define OPTION_CLIENT 0x40U
+#define OPTION_HOLDS_CLAIMS 0x20U
 #define SCAN_REVERSE 1u
 #define SCAN_KEYS_ONLY 2u
 #define MODE_MAX_AGE 0x80u
@@ -108,7 +110,8 @@ static uint8_t options_of(const struct range_request *request) {
 
 static void encode_head(struct buf *frame, const struct range_request *request) {
     uint8_t options = options_of(request) | (request->short_keys ? OPTION_SHORT_KEYS : 0) |
-                      (request->client.len > 0 ? OPTION_CLIENT : 0);
+                      (request->client.len > 0 ? OPTION_CLIENT : 0) |
+                      (request->holds_claims ? OPTION_HOLDS_CLAIMS : 0);
     encode_varint(frame, request->call_id);
     encode_u8(frame, (uint8_t)(request->kind | (request->user.len > 0 ? KIND_HAS_USER : 0) |
                                (options ? KIND_HAS_OPTIONS : 0)));
@@ -314,11 +317,13 @@ static void decode_request_options(struct decoder *in, struct range_request *req
     request->kind &= ~KIND_HAS_OPTIONS;
     uint8_t allowed = options_allowed(request->kind);
     if (allowed == 0) return; /* an unknown kind */
+    if (request->kind == RANGE_WRITE) allowed |= OPTION_HOLDS_CLAIMS;
     uint8_t options = decode_options(in, allowed | OPTION_SHORT_KEYS | OPTION_CLIENT);
     request->short_keys = options & OPTION_SHORT_KEYS;
     request->with_meta = options & OPTION_META;
     request->count_only = options & OPTION_COUNT_ONLY;
     request->reserved = options & OPTION_RESERVED;
+    request->holds_claims = options & OPTION_HOLDS_CLAIMS;
     if (!(options & OPTION_CLIENT)) return;
     request->client = decode_bytes(in);
     if (request->client.len == 0 || request->client.len > RANGE_CLIENT_NAME_BYTES_MAX)

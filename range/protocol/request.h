@@ -96,6 +96,9 @@ struct range_request {
     bool follower; /* READ_LINEARIZABLE, READ_AT: a replica that does not lead may serve it */
     /* The body is folded, and the router takes folded replies. Since cluster version 6. */
     bool short_keys;
+    /* WRITE: its sender has locked for update what it writes, so it waits for no such lock. Since
+     * cluster version 10. */
+    bool holds_claims;
     uint64_t at;         /* READ_AT: a commit timestamp, or RANGE_AT_NOW */
     uint64_t max_age_ms; /* READ_STALE: a follower that is further behind, as far as it knows,
                             refuses with NOT_LEADER, and the leader reads as it always does; 0: no

@@ -346,7 +346,7 @@ static void admit_write(struct admission *call) {
         range_delay_admit_step(pending, &command, has_claims || has_lock_waits(call->replica));
     range_lock_room_reserve(pending, &command);
     if (call->request.client.len > 0) range_contention_name(pending, call->request.client);
-    if (has_claims)
+    if (has_claims && !call->request.holds_claims)
         range_update_locks_write(pending, &command);
     else if (!command.part || !range_lock_wait_in_line(pending, &command))
         range_propose_enqueue(pending);

@@ -171,6 +171,9 @@ struct router_callback router_shortcuts_attach(struct router_shortcuts *shortcut
     const struct range_claim claim = {.action = RANGE_CLAIM_RELEASE,
                                       .age = request->claim_age,
                                       .request_id = request->command->request_id};
-    if (!range_claim_is_sound(&claim) || !is_small(request)) return client;
+    /* Under a scope, the command's request id is not that of the claim. */
+    const bool is_scoped = txn_command_is_attempt(request->command) &&
+                           !slice_equal(txn_command_anchor(request->command), claim.request_id);
+    if (!range_claim_is_sound(&claim) || !is_small(request) || is_scoped) return client;
     return (struct router_callback){on_written, shortcut_new(shortcuts, request, &claim, client)};
 }

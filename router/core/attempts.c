@@ -121,6 +121,9 @@ static void encode_attempt(struct router_part *part, const struct route *route, 
     }
     if (call->op == ROUTER_SPLIT || call->op == ROUTER_MERGE) request.split_key = call->anchor;
     if (call->op == ROUTER_CHANGE_REPLICAS) request.epoch = call->epoch;
+    /* A leader knows a transaction's locks by its request id, which a scope replaces. */
+    request.holds_claims = call->op == ROUTER_WRITE && call->holds_claims &&
+                           router_has(call->router, FEATURE_SCOPED_TRANSACTIONS);
     if (call->op == ROUTER_SCAN) fill_scan(part, &request);
     if (call->op == ROUTER_WATCH) router_watch_fill(part, &request);
     if (call->op == ROUTER_EXPORT) router_export_fill(call, &request);

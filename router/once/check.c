@@ -5,14 +5,16 @@
 static enum status check_scope(const struct router_once *once, const struct txn_command *command,
                                struct buf *error) {
     if (once->result.len > 0) {
-        buf_printf(error, "a write with a scope stores no result; put it into a key of the write, "
-                          "or leave the scope out");
+        buf_printf(error, "a write or transaction with a scope stores no result; put it into a "
+                          "key, or leave the scope out");
         return STATUS_INVALID;
     }
-    if (txn_command_is_attempt(command)) {
-        buf_printf(error, "a transaction takes no scope; give the idempotency key alone");
-        return STATUS_INVALID;
+    if (once->scope.len > TXN_KEY_BYTES_MAX) {
+        buf_printf(error, "a scope is a key, and has 1 to %u bytes", TXN_KEY_BYTES_MAX);
+        return STATUS_TOO_LARGE;
     }
+    /* A transaction may take a branch that writes other keys, or none. */
+    if (txn_command_is_attempt(command)) return txn_command_check(command, error);
     if (command->op_count == 0) {
         buf_printf(error, "a write with a scope needs an operation on that key; to cancel a "
                           "request, see \"Scopes\" in docs/reference/api.md");

@@ -5,6 +5,8 @@
  * 2. A repeat whose fingerprint is not the record's is refused by the range, and changes nothing.
  *    It then reads the record. If the digests are the same, it tells the first outcome after all.
  * 3. A user's run first looks at the record of the nameless id, by the rules of once.c.
+ * 4. An attempt of a transaction is such a run too. Its conflict leaves a provisional record
+ *    (txn/attempt.h), which tells of no run, and which only another attempt can replace.
  *
  *   [a user's: fence ─ was there ─▶ read nameless] ─▶ write ─ done, refused ──────▶ answer
  *                                        │              └─ id reused ─▶ read own ─▶ replay
@@ -24,6 +26,7 @@
 #include "router/once/once.h"
 #include "router/once/record.h"
 #include "router/reply_text.h"
+#include "txn/attempt.h"
 #include "txn/request_record.h"
 #include "txn/safeguards.h"
 #include "txn/status_probe.h"
@@ -56,8 +59,10 @@ struct run {
     struct account *account;
     enum txn_priority priority;
     bool is_admitted, narrowed;
+    uint64_t claim_age;
 
-    bool is_look_up;
+    bool is_look_up, is_attempt;
+    bool met_conflict;             /* the record that it has read last is provisional */
     struct id own_id, nameless_id; /* the second only if it looks among plaintext runs */
     uint64_t fingerprint;
     struct buf command; /* encoded, and charged to the router, while it looks among those */
@@ -121,10 +126,12 @@ static uint64_t digest_of(const struct router_once *once, const struct txn_comma
 static uint64_t fingerprint_of(const struct router *router, const struct router_request *request) {
     struct arena arena = {0};
     const struct txn_command command = txn_command_without_consent(*request->command, &arena);
-    const struct txn_command steps = {.guard_count = command.guard_count,
-                                      .guards = command.guards,
-                                      .op_count = command.op_count,
-                                      .ops = command.ops};
+    /* What an attempt has read differs from run to run, so only its operations count. */
+    const struct txn_command steps = {
+        .guard_count = txn_command_is_attempt(&command) ? 0 : command.guard_count,
+        .guards = command.guards,
+        .op_count = command.op_count,
+        .ops = command.ops};
     bool plaintext = router->config.plaintext && request->user.len == 0;
     const uint64_t fingerprint = digest_of(request->once, &steps) << DIGEST_SHIFT |
                                  (plaintext ? PLAINTEXT_BIT : 0) |
@@ -199,12 +206,15 @@ static void on_record(struct run *run, const struct router_reply *reply) {
     const struct range_row *row = &reply->rows[0];
     struct txn_request_record record;
     struct arena arena = {0};
-    if (row->version == 0)
+    if (row->version == 0) {
+        run->met_conflict = false;
         run->with_record(run, NULL);
-    else if (txn_request_record_decode(row->value, &arena, &record) == STATUS_OK)
-        run->with_record(run, &record);
-    else
+    } else if (txn_request_record_decode(row->value, &arena, &record) == STATUS_OK) {
+        run->met_conflict = txn_attempt_is_provisional(&record);
+        run->with_record(run, run->met_conflict ? NULL : &record);
+    } else {
         fail_for_now(run, ROUTER_ONCE_UNREADABLE);
+    }
     arena_done(&arena);
 }
 
@@ -221,6 +231,7 @@ static void replay(struct run *run, const struct txn_request_record *record) {
     struct txn_outcome outcome = record->outcome;
     uint64_t difference = record->fingerprint ^ run->fingerprint;
     outcome.replayed = true;
+    outcome.other_attempt = run->is_attempt;
     if (run->is_look_up) {
         outcome.number_count = 0; /* as without a scope */
         answer(run, &outcome, false);
@@ -244,20 +255,50 @@ static void on_looked_up(struct run *run, const struct txn_request_record *recor
 static void on_first_record(struct run *run, const struct txn_request_record *record) {
     if (record)
         replay(run, record);
-    else
+    else if (!run->met_conflict)
         fail_for_now(run, "the key's record has just expired");
+    else if (run->is_attempt) /* that record does not say whose guard has failed */
+        answer(run, &(struct txn_outcome){.result = TXN_REFUSED_GUARD}, false);
+    else
+        answer(run, &(struct txn_outcome){.result = TXN_REFUSED_REQUEST_ID_REUSED}, false);
 }
 
 /* ---- the write ---- */
 
+/* The range replays to an attempt without comparing digests. */
 static void on_written(struct run *run, const struct router_reply *reply) {
-    if (reply->outcome->result == TXN_REFUSED_REQUEST_ID_REUSED)
+    if (reply->outcome->result == TXN_REFUSED_REQUEST_ID_REUSED ||
+        (run->is_attempt && reply->outcome->replayed))
         read_record(run, &run->own_id, on_first_record);
     else
         answer(run, reply->outcome, false);
 }
 
+/* The command's anchor is the scope. */
+static void send_anchored(struct run *run, struct txn_command command) {
+    command.request_id = id_slice(&run->own_id);
+    command.fingerprint = run->fingerprint;
+    command.short_lived = false;
+    submit(run,
+           &(struct router_request){
+               .op = ROUTER_WRITE, .command = &command, .claim_age = run->claim_age},
+           on_written);
+}
+
+static void send_attempt(struct run *run, struct txn_command command) {
+    const size_t bytes = command.guard_count * sizeof(*command.guards);
+    struct txn_guard *guards = memcpy(memory_alloc(bytes), command.guards, bytes);
+    guards[0].key = run->scope;
+    command.guards = guards;
+    send_anchored(run, command);
+    memory_free(guards);
+}
+
 static void send_write(struct run *run, struct txn_command command) {
+    if (run->is_attempt) {
+        send_attempt(run, command);
+        return;
+    }
     struct txn_op few[STACK_OPS_MAX];
     size_t bytes = command.op_count * sizeof(*few);
     struct txn_op *many = command.op_count > STACK_OPS_MAX ? memory_alloc(bytes) : NULL;
@@ -265,10 +306,7 @@ static void send_write(struct run *run, struct txn_command command) {
     ASSERT_CMP(scope_op, <, command.op_count);
     command.ops = memcpy(many ? many : few, command.ops, bytes);
     command.ops[scope_op].is_scope = true;
-    command.request_id = id_slice(&run->own_id);
-    command.fingerprint = run->fingerprint;
-    command.short_lived = false;
-    submit(run, &(struct router_request){.op = ROUTER_WRITE, .command = &command}, on_written);
+    send_anchored(run, command);
     memory_free(many);
 }
 
@@ -346,7 +384,10 @@ static struct run *run_new(struct router *router, const struct router_request *r
                         .own_id = id_of(router_once_owner(request), request->once->key)};
     if (user.len > 0) memcpy(run->bytes, user.data, user.len);
     memcpy(run->bytes + user.len, scope.data, scope.len);
-    if (!run->is_look_up) run->fingerprint = fingerprint_of(router, request);
+    if (run->is_look_up) return run;
+    run->fingerprint = fingerprint_of(router, request);
+    run->is_attempt = txn_command_is_attempt(request->command);
+    if (run->is_attempt) run->claim_age = request->claim_age;
     return run;
 }
 
@@ -373,7 +414,9 @@ static enum router_code admit(const struct router *router, const struct router_r
                               struct buf *error) {
     ASSERT(request->once->kind == 0 && !request->once->explain); /* holds have refused the scope */
     if (!is_sound(request, error)) return ROUTER_INVALID;
-    enum router_code code = router_check_feature(router, FEATURE_SCOPED_KEYS, error);
+    const bool is_attempt = request->op == ROUTER_WRITE && txn_command_is_attempt(request->command);
+    enum router_code code = router_check_feature(
+        router, is_attempt ? FEATURE_SCOPED_TRANSACTIONS : FEATURE_SCOPED_KEYS, error);
     if (code == ROUTER_INVALID) buf_printf(error, "; or leave the scope out");
     if (code == ROUTER_OK && request->op == ROUTER_WRITE)
         code = router_check_plaintext_permit(router, request, error);

@@ -113,6 +113,8 @@ static void ask(struct participant *participant, enum txn_phase phase, struct tx
     if (transaction->batch) coordinator_batch_fill(participant, header);
     command->part = header;
     if (phase == TXN_PREWRITE) request.user = transaction->user;
+    if (phase == TXN_PREWRITE && transaction->client && transaction->client->call->holds_claims)
+        request.claim_age = transaction->age; /* of a step, it only matters that it is not 0 */
     request.deadline_us = deadline_of(participant, phase);
     if (participant->unanswered_us == 0) participant->unanswered_us = router->now_us;
     transaction->open++;

@@ -145,7 +145,7 @@ class Scopes(unittest.TestCase):
             (b"k", b"other", {"guards": [{"key": b"other", "exists": False}]}, "not the key"),
             (b"k", b"bad", {"result": b"r"}, "stores no result"),
             (b"k", b"bad", {"request_id": b"r"}, "not both"),
-            (b"k", b"bad", attempt, "transaction takes no scope"),
+            (b"k", b"s" * 4097, attempt, "a scope is a key"),
             (b"k", b"bad", {"hold_ends": [{"id": 1}]}, "hold takes no scope")]
         for key, scope, fields, text in cases:
             with self.assertRaisesRegex(grpc.RpcError, f"(?s)INVALID_ARGUMENT.*{text}"):
