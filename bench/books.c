@@ -2,7 +2,6 @@
 
 #include "base/memory.h"
 #include "bench/digits.h"
-#include "bench/limits.h"
 #include "bench/transfers.h"
 #include "txn/journal/entry.h"
 
@@ -33,13 +32,8 @@ uint32_t books_prefixes(enum payments_form form, struct slice ret_prefixes[BOOKS
     return payments_have_orders(form) ? 2 : 1;
 }
 
-/* `count` is one of the verdict's. `subject` is a key or an ID. */
 static void find(struct books *books, uint64_t *count, struct slice subject, const char *what) {
-    struct verdict *verdict = &books->verdict;
-    (*count)++;
-    if (verdict->detail_count >= BENCH_DETAILS_MAX) return;
-    verdict->detail_count++;
-    buf_printf(&verdict->details, "%.*s: %s\n", (int)subject.len, (const char *)subject.data, what);
+    verdict_note(&books->verdict, count, subject, what);
 }
 
 static struct slice behind(struct slice text, size_t bytes) {

@@ -9,6 +9,8 @@ bench_sources = files(
   'ledger.c',
   'load.c',
   'opening.c',
+  'orders.c',
+  'orders_audit.c',
   'payments.c',
   'report.c',
   'session.c',

@@ -214,3 +214,11 @@ bool verdict_clean(const struct verdict *verdict) {
     return verdict->lost == 0 && verdict->doubled == 0 && verdict->overbooked == 0 &&
            verdict->malformed == 0;
 }
+
+void verdict_note(struct verdict *verdict, uint64_t *count, struct slice subject,
+                  const char *what) {
+    (*count)++;
+    if (verdict->detail_count >= BENCH_DETAILS_MAX) return;
+    verdict->detail_count++;
+    buf_printf(&verdict->details, "%.*s: %s\n", (int)subject.len, (const char *)subject.data, what);
+}

@@ -64,5 +64,7 @@ bool verify_begin_again(struct verifier *verifier);
 void verify_finish(struct verifier *verifier);
 void verify_done(struct verifier *verifier);
 bool verdict_clean(const struct verdict *verdict);
+/* Counts a finding in `count`, which is one of the verdict's. `subject` is a key or an ID. */
+void verdict_note(struct verdict *verdict, uint64_t *count, struct slice subject, const char *what);
 
 #endif

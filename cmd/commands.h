@@ -42,7 +42,7 @@ extern const struct command command_admin_hot, command_admin_rules_check, comman
 
 /* bench's */
 extern const struct command command_bench_append, command_bench_increment, command_bench_holds;
-extern const struct command command_bench_payments;
+extern const struct command command_bench_payments, command_bench_orders;
 extern const struct command command_bench_hot_pair, command_bench_counterparties,
     command_bench_bank;
 extern const struct command command_bench_hot_issuer, command_bench_put, command_bench_get,

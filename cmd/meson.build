@@ -49,6 +49,7 @@ cmd_sources = files(
   'bench/bench_append.c',
   'bench/bench_hot_issuer.c',
   'bench/bench_holds.c',
+  'bench/bench_orders.c',
   'bench/bench_increment.c',
   'bench/bench_key_value.c',
   'bench/bench_limits.c',

@@ -34,7 +34,7 @@ EXCUSED = {
         names("dev-cluster|demo|setup|new-identity"),
     "It is a benchmark, and no part of any procedure.":
         names("""bench put|get|mixed|scan|hot-issuer|hot-pair|counterparties|bank|append|increment,
-                 bench holds|payments|overload|stages|timestamps|raft|limits"""),
+                 bench holds|payments|orders|overload|stages|timestamps|raft|limits"""),
     "It takes effect only with TLS, which the proxy cannot read.":
         names("""cert create-ca|create-node|create-client|revoke, admin join-token,
                  admin user add|remove|password|grant|revoke|limit,

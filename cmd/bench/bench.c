@@ -11,6 +11,7 @@
 #include "program/signals.h"
 
 #define PROGRESS_INTERVAL_US 1000000u
+#define PATIENCE_US 30000000u /* of the work before and after a load */
 
 static void print_progress(void *ctx, struct bench_load *load) {
     struct load_run *run = ctx;
@@ -133,6 +134,19 @@ struct bench_load *load_run_once(struct load_run *run, const struct bench_load_c
     return load;
 }
 
+void load_run_prepare(struct load_run *run, struct bench_workload workload, uint32_t in_flight,
+                      const char *what, struct buf *error) {
+    const struct bench_load_config config = {.clients = 1,
+                                             .in_flight = in_flight,
+                                             .attempt_timeout_us = PATIENCE_US,
+                                             .settle_us = PATIENCE_US};
+    struct bench_load *load = load_run_once(run, &config, &workload, error);
+    const struct bench_totals *totals = bench_load_totals(load);
+    if (error->len == 0 && totals->done + totals->refused < totals->issued)
+        buf_printf(error, "some %s were not opened in time; see `flotilla admin status`", what);
+    bench_load_free(load);
+}
+
 /* NULL: not asked for, or not to be had, which is told and no reason not to measure. */
 static struct bench_stages *read_stages(const struct load_run *run) {
     struct stages_source source = {
@@ -213,6 +227,41 @@ enum status load_run_report(const struct load_run *run, struct bench_result *res
     if (run->stages)
         bench_stages_add_json(json_add_object(object, "stages"), run->stages, client_of(run));
     return bench_print_json_take(object, run->options->json, error);
+}
+
+void load_run_print_summary(const struct load_run *run, const struct bench_load *load) {
+    const struct bench_report report = {.load = load, .unit = run->unit};
+    struct buf summary = {0};
+    bench_append_summary(&summary, &report);
+    fprintf(stderr, "%s", buf_text(&summary));
+    buf_done(&summary);
+}
+
+enum status load_run_scan(const struct load_run *run, struct slice prefix, bench_row_fn *row,
+                          void *ctx, struct buf *error) {
+    struct buf end = {0};
+    (void)buf_assign_prefix_end(&end, prefix); /* a prefix of text has an end */
+    enum status status = bench_session_scan(run->session, prefix, slice_from_buf(&end), PATIENCE_US,
+                                            row, ctx, error);
+    buf_done(&end);
+    if (status == STATUS_OK) buf_clear(error); /* of a page that was asked for again */
+    return status;
+}
+
+void load_print_verdict(const char *unit, const struct verdict *verdict) {
+    fprintf(stderr,
+            "verified %" PRIu64 " %s: lost %" PRIu64 ", doubled %" PRIu64 ", overbooked %" PRIu64
+            ", malformed %" PRIu64 "\n%.*s",
+            verdict->reservations, unit, verdict->lost, verdict->doubled, verdict->overbooked,
+            verdict->malformed, (int)verdict->details.len, (const char *)verdict->details.data);
+}
+
+bool load_run_conclude(const struct load_run *run, const struct bench_load *load,
+                       const struct verdict *verdict, struct buf *error) {
+    const struct bench_report report = {
+        .load = load, .verdict = run->options->verify ? verdict : NULL, .unit = run->unit};
+    struct bench_result result = bench_result_of(&report);
+    return load_run_report(run, &result, error) == STATUS_OK && verdict_clean(verdict);
 }
 
 static void verify_one(void *ctx, struct slice key, struct slice value) {

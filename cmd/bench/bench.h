@@ -103,6 +103,9 @@ struct bench_load_config load_run_config(const struct load_run *run);
 /* Runs a load to its end; an answer that no retry can mend is written to `error`. */
 struct bench_load *load_run_once(struct load_run *run, const struct bench_load_config *config,
                                  const struct bench_workload *workload, struct buf *error);
+/* Runs a workload that opens `what`, such as "accounts", to its end. `error` tells of a failure. */
+void load_run_prepare(struct load_run *run, struct bench_workload workload, uint32_t in_flight,
+                      const char *what, struct buf *error);
 /* The load that the options describe, after the warm-up if they ask for one. Tells on standard
  * error when measuring begins and ends, so that another program can read the processes' accounts.
  */
@@ -113,6 +116,17 @@ enum status load_run_report(const struct load_run *run, struct bench_result *res
                             struct buf *error) MUST_CHECK;
 /* Prints the final line, and writes it to `path` unless that is empty. Frees the object. */
 enum status bench_print_json_take(cJSON *object, const char *path, struct buf *error) MUST_CHECK;
+
+/* ---- the end of a run whose data is verified, in this order; text goes to standard error ---- */
+
+void load_run_print_summary(const struct load_run *run, const struct bench_load *load);
+/* Feeds every row under the prefix. Errors are those of bench_session_scan. */
+enum status load_run_scan(const struct load_run *run, struct slice prefix, bench_row_fn *row,
+                          void *ctx, struct buf *error) MUST_CHECK;
+void load_print_verdict(const char *unit, const struct verdict *verdict);
+/* Prints the final line. True: that has worked, and the verdict is clean. */
+bool load_run_conclude(const struct load_run *run, const struct bench_load *load,
+                       const struct verdict *verdict, struct buf *error);
 
 /* Reads the whole issuer/ span and holds it against the ledger. */
 enum status bench_verify_ledger(struct bench_session *session, struct verifier *verifier,

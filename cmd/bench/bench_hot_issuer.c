@@ -6,6 +6,7 @@
 #include "bench/issuers.h"
 #include "bench/key_value.h"
 #include "bench/limits.h"
+#include "bench/orders.h"
 #include "bench/transfers.h"
 #include "cmd/bench/bench.h"
 #include "cmd/commands.h"
@@ -326,20 +327,22 @@ static int bench_verify(const struct command_args *args) {
 /* ---- split-keys ---- */
 
 struct split_options {
-    uint64_t ranges, issuers, keys;
+    uint64_t ranges, issuers, keys, shops;
     char *workload;
 };
 
 static const struct config_option split_options[] = {
     {"workload", CONFIG_CHOICE, offsetof(struct split_options, workload), "hot-issuer",
-     "hot-issuer|put|payments|ledger", 0, 0,
-     "hot-issuer, put, payments, or ledger for the forms of payments that call one"},
+     "hot-issuer|put|payments|ledger|orders", 0, 0,
+     "hot-issuer, put, orders, payments, or ledger for the forms of payments that call one"},
     {"ranges", CONFIG_U64, offsetof(struct split_options, ranges), "16", "", 1, 100000,
      "number of ranges to split the key space into"},
     {"issuers", CONFIG_U64, offsetof(struct split_options, issuers), "256", "", 1,
      BENCH_ISSUERS_MAX, "for hot-issuer: the --issuers of the run"},
     {"keys", CONFIG_U64, offsetof(struct split_options, keys), "100000", "", 1, BENCH_KEYS_MAX,
      "for put: the --keys of the run; for payments and ledger: its --accounts"},
+    {"shops", CONFIG_U64, offsetof(struct split_options, shops), "256", "", 1, ORDERS_SHOPS_MAX,
+     "for orders: the --shops of the run"},
 };
 
 static const struct config_table split_table = {
@@ -362,11 +365,14 @@ static int run_split_keys(const struct split_options *options) {
                                             (uint32_t)options->keys, ranges);
     } else if (strcmp(options->workload, "ledger") == 0) {
         status = transfers_append_split_keys(&keys, (uint32_t)options->keys, ranges);
+    } else if (strcmp(options->workload, "orders") == 0) {
+        status = orders_append_split_keys(&keys, (uint32_t)options->shops, ranges);
     } else {
         status = key_value_append_split_keys(&keys, (uint32_t)options->keys, ranges);
     }
     if (status != STATUS_OK)
-        common_complain_text("bench split-keys", "there are fewer issuers or keys than ranges");
+        common_complain_text("bench split-keys",
+                             "there are fewer issuers, keys or shops than ranges");
     else
         printf("%.*s\n", (int)keys.len, (const char *)keys.data);
     buf_done(&keys);

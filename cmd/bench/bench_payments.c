@@ -1,6 +1,4 @@
 /* `flotilla bench payments`. */
-#include <inttypes.h>
-
 #include "bench/books.h"
 #include "bench/limits.h"
 #include "bench/opening.h"
@@ -10,7 +8,6 @@
 
 #define OPENINGS_IN_FLIGHT 8U           /* writes with many accounts */
 #define LEDGER_OPENINGS_IN_FLIGHT 1024U /* calls with one */
-#define PATIENCE_US 30000000U
 
 struct payments_options {
     struct common_options common;
@@ -78,15 +75,7 @@ static unsigned place_of(const char *choice, const char *list) {
 
 static void run_opening(struct load_run *run, struct bench_workload workload, uint32_t in_flight,
                         struct buf *error) {
-    const struct bench_load_config config = {.clients = 1,
-                                             .in_flight = in_flight,
-                                             .attempt_timeout_us = PATIENCE_US,
-                                             .settle_us = PATIENCE_US};
-    struct bench_load *load = load_run_once(run, &config, &workload, error);
-    const struct bench_totals *totals = bench_load_totals(load);
-    if (error->len == 0 && totals->done + totals->refused < totals->issued)
-        buf_printf(error, "some accounts were not opened in time; see `flotilla admin status`");
-    bench_load_free(load);
+    load_run_prepare(run, workload, in_flight, "accounts", error);
 }
 
 static void open_accounts(struct load_run *run, struct transfers *transfers, struct buf *error) {
@@ -105,24 +94,13 @@ static void open_accounts(struct load_run *run, struct transfers *transfers, str
 static enum status read_books(const struct load_run *run, struct books *books, struct buf *error) {
     struct slice prefixes[BOOKS_PREFIXES_MAX];
     uint32_t count = books_prefixes(books->config->form, prefixes);
-    struct buf end = {0};
-    enum status status = STATUS_OK;
     fprintf(stderr, "verifying\n");
-    for (uint32_t i = 0; i < count && status == STATUS_OK; i++) {
-        (void)buf_assign_prefix_end(&end, prefixes[i]); /* each of them has an end */
-        status = bench_session_scan(run->session, prefixes[i], slice_from_buf(&end), PATIENCE_US,
-                                    books_row, books, error);
+    for (uint32_t i = 0; i < count; i++) {
+        enum status status = load_run_scan(run, prefixes[i], books_row, books, error);
+        if (status != STATUS_OK) return status;
     }
-    buf_done(&end);
-    if (status != STATUS_OK) return status;
-    buf_clear(error); /* of a page that was asked for again */
     books_close(books);
-    const struct verdict *verdict = &books->verdict;
-    fprintf(stderr,
-            "verified %" PRIu64 " payments: lost %" PRIu64 ", doubled %" PRIu64
-            ", overbooked %" PRIu64 ", malformed %" PRIu64 "\n%.*s",
-            verdict->reservations, verdict->lost, verdict->doubled, verdict->overbooked,
-            verdict->malformed, (int)verdict->details.len, (const char *)verdict->details.data);
+    load_print_verdict("payments", &books->verdict);
     return STATUS_OK;
 }
 
@@ -130,18 +108,11 @@ static enum status read_books(const struct load_run *run, struct books *books, s
 static bool finish(const struct load_run *run, const struct payments *payments,
                    const struct bench_load *load, struct buf *error) {
     struct books books;
-    struct buf summary = {0};
-    struct bench_report report = {.load = load, .unit = run->unit};
-    bench_append_summary(&summary, &report);
-    fprintf(stderr, "%s", buf_text(&summary));
-    buf_done(&summary);
+    load_run_print_summary(run, load);
     if (error->len > 0) return false;
     books_init(&books, &payments->config, slice_from_buf(&payments->outcomes));
-    report.verdict = run->options->verify ? &books.verdict : NULL;
-    enum status status = report.verdict ? read_books(run, &books, error) : STATUS_OK;
-    struct bench_result result = bench_result_of(&report);
-    if (status == STATUS_OK) status = load_run_report(run, &result, error);
-    bool right = status == STATUS_OK && verdict_clean(&books.verdict);
+    bool right = (!run->options->verify || read_books(run, &books, error) == STATUS_OK) &&
+                 load_run_conclude(run, load, &books.verdict, error);
     books_done(&books);
     return right;
 }

@@ -1,7 +1,7 @@
 if criterion_dep.found()
   test_sources = files('bench_books_test.c', 'bench_issuers_test.c', 'bench_ledger_test.c',
-    'bench_load_test.c', 'bench_raft_test.c', 'bench_roof_test.c', 'bench_stages_test.c',
-    'bench_verify_test.c', 'bench_zipf_test.c')
+    'bench_load_test.c', 'bench_orders_test.c', 'bench_raft_test.c', 'bench_roof_test.c',
+    'bench_stages_test.c', 'bench_verify_test.c', 'bench_zipf_test.c')
   # bench_raft_test.c counts allocations, whoever makes them.
   count_allocations = ['-Wl,--wrap=malloc', '-Wl,--wrap=calloc', '-Wl,--wrap=realloc', '-Wl,--wrap=free']
   test('bench', executable('test_bench', test_sources, dependencies: [criterion_dep, bench_dep],
