@@ -20,6 +20,7 @@ packages_compare="etcd-server etcd-client gnuplot-nox python3"
 packages_postgresql="postgresql"
 packages_etcd_python="python3-etcd3 python3-etcd3gw"
 packages_etcd_go="golang-go golang-etcd-server-dev"
+packages_pgx="golang-github-jackc-pgx-v4-dev"
 packages_patroni="$packages_postgresql patroni python3-etcd python3-psycopg2"
 packages_arm64="g++-aarch64-linux-gnu ccache python3"
 packages_scale="gnuplot-nox python3"
@@ -28,7 +29,8 @@ packages_split="python3 python3-grpcio python3-h2 python3-protobuf protobuf-comp
 packages_package="build-essential debhelper fakeroot git lintian"
 packages_archive="binutils patchelf python3"
 packages_package_test="debootstrap iproute2 systemd-container"
-packages_lint_new="git clang-tidy shellcheck python3-flake8 python3-mypy $packages_etcd_go $packages_go"
+packages_lint_new="git clang-tidy shellcheck python3-flake8 python3-mypy $packages_etcd_go $packages_go
+    $packages_pgx"
 packages_lint="$packages_lint_new clang lld clang-format cppcheck binutils systemd"
 
 # ---- talking -----------------------------------------------------------------------------------
@@ -155,14 +157,18 @@ need_program_of() { # packages, program
     die "the program $2 is missing and cannot be downloaded (in Debian: ${1// / or }); put it on the PATH"
 }
 
+install_from_conda_forge() { # directory, packages...
+    say "Installing ${*:2} from conda-forge into $1"
+    micromamba create -q -y -p "$1" -c conda-forge "${@:2}" </dev/null >&2
+}
+
 # Installs a program that Debian lacks into the cache. Without it, the tests that need it are
 # skipped; in continuous integration that would hide them, so there a failed install is fatal.
 want_from_conda_forge() { # directory in the cache, program, packages...
     local prefix=$cache/$1 why="micromamba is not installed"
     if [[ -x $prefix/bin/$2 ]] || command -v "$2" >/dev/null; then return; fi
     if command -v micromamba >/dev/null; then
-        say "Installing ${*:3} from conda-forge into $prefix"
-        micromamba create -q -y -p "$prefix" -c conda-forge "${@:3}" </dev/null >&2 && return
+        install_from_conda_forge "$prefix" "${@:3}" && return
         why="micromamba could not install ${*:3}"
         [[ -z ${CI:-} ]] || die "$why"
     fi

@@ -21,6 +21,7 @@ signs_of() { # package
     python3-*) echo "module:${1#python3-}" ;;
     golang-etcd-server-dev) echo file:share/gocode/src/go.etcd.io/etcd ;;
     golang-google-grpc-dev) echo file:share/gocode/src/google.golang.org/grpc ;;
+    golang-github-jackc-pgx-v4-dev) echo file:share/gocode/src/github.com/jackc/pgx/v4 ;;
     libgrpc-java) echo file:share/java/grpc-api.jar ;;
     libnetty-java) echo file:share/java/netty-codec-http2.jar ;;
     libperfmark-java) echo file:share/java/perfmark-api.jar ;;

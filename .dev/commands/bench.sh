@@ -56,14 +56,33 @@ packages_of() { # experiment
     journals | ledger) echo "$packages_split gcc libc6-dev $packages_postgresql" ;;
     placement) echo "$packages_placement" ;;
     size | soak) echo "$packages_split gnuplot-nox" ;;
+    transact) echo "$packages_split gcc libc6-dev $packages_go $packages_pgx python3-asyncpg
+        $packages_postgresql" ;;
     watch) echo "$packages_split etcd-server" ;;
     *) echo "$packages_scale" ;;
     esac
 }
 
+# Debian's PostgreSQL is older. It still gives the user that a server needs in place of root. That
+# user cannot enter root's cache, so the programs go into build/.
+prefer_postgresql_18() {
+    local prefix=$root/build/tools/postgresql-18
+    [[ -z ${POSTGRESQL_BIN:-} ]] || return 0
+    if [[ ! -x $prefix/bin/postgres ]]; then
+        if ! command -v micromamba >/dev/null; then
+            say "Using the system's PostgreSQL; for version 18, install micromamba or set POSTGRESQL_BIN"
+            return
+        fi
+        install_from_conda_forge "$prefix" postgresql=18 ||
+            die "micromamba could not install PostgreSQL 18; set POSTGRESQL_BIN to the programs of another"
+    fi
+    export POSTGRESQL_BIN=$prefix/bin
+}
+
 run_experiment() { # name, options...
     need "$(packages_of "$1")"
     [[ $1 != kubernetes-size ]] || want_kubernetes
+    [[ $1 != transact ]] || prefer_postgresql_18
     if [[ $1 == clients ]]; then
         build_node_client
         need_node_etcd3

@@ -186,9 +186,7 @@ class PostgresqlStore(postgresql.PostgresqlWithSlowSyncs):
                 "clients": calls.in_flight}
 
     def rest(self) -> None:
-        cluster.wait_until("both standbys have replayed the log", lambda: self._sql(
-            "select count(*) from pg_stat_replication "
-            "where replay_lsn >= pg_current_wal_flush_lsn()").strip() == "2", TIMEOUT_S, 0.2)
+        self.wait_replayed()
 
     def check(self) -> None:
         query = self.work.check.format(done=self.transfers)

@@ -115,6 +115,11 @@ class Postgresql:
             "select count(*) from pg_stat_replication where sync_state = 'quorum' "
             "and flush_lsn >= pg_current_wal_flush_lsn()").strip() == "2", timeout_s)
 
+    def wait_replayed(self):
+        wait_until("both standbys have replayed the log", lambda: self._sql(
+            "select count(*) from pg_stat_replication "
+            "where replay_lsn >= pg_current_wal_flush_lsn()").strip() == "2", 120, 0.2)
+
     def processes(self):
         return {member.name: member for member in self.members}
 

@@ -7,6 +7,7 @@ import json
 import pathlib
 import sys
 import unittest
+from unittest import mock
 
 BENCH = pathlib.Path(__file__).resolve().parents[2] / "bench"
 sys.dont_write_bytecode = True
@@ -17,8 +18,10 @@ import faults  # noqa: E402
 import ledger_floors  # noqa: E402
 import ledger_tables  # noqa: E402
 import manual  # noqa: E402
+import measure  # noqa: E402
 import payment_floors  # noqa: E402
 import scale  # noqa: E402
+import transact_rows  # noqa: E402
 from floors import Bounds, Figure, at_least, at_most, report  # noqa: E402
 
 
@@ -67,6 +70,32 @@ class LedgerFloors(unittest.TestCase):
     def test_the_manual_has_a_place_for_each_table(self):
         for name in ledger_tables.NAMES:
             self.assertIn(f"<!-- ledger {name} -->", manual.PAGE.read_text())
+
+
+class TransactFloors(unittest.TestCase):
+    def result(self, row, what, **stores):
+        return transact_rows.Result(transact_rows.ROWS[row], {
+            store: [{what: value} for value in values] for store, values in stores.items()})
+
+    def test_a_rate_is_judged_by_the_median_ratio_to_postgresql_alone(self):
+        result = self.result("order", "per_s", flotilla=(500, 2000, 1500),
+                             postgresql=(1000, 1000, 3000), previous=(250, 1000, 750))
+        self.assertEqual(result.cells()[1:], ["1,500/s", "1,000/s", "0.50"])
+        _, line = reported(result.figures())
+        self.assertEqual((line["missed"], line["order-previous"]), (["order"], 2))
+
+    def test_a_lone_caller_misses_its_floor_by_taking_longer(self):
+        for time_ms, code in (1.9, 0), (2.1, 1):
+            result = self.result("one-caller", "p50_ms", flotilla=[time_ms], postgresql=[2])
+            self.assertEqual(reported(result.figures())[0], code)
+
+    def test_a_store_fails_unless_its_rows_count_the_acknowledged_writes(self):
+        store = transact_rows.Store("flotilla", mock.Mock(), mock.Mock())
+        store.written[transact_rows.SMALL] = 10
+        store.programs.run.side_effect = [{"sum": found} for found in (10, 9, 11)]
+        store.check()
+        for _ in range(2):
+            self.assertRaises(measure.Failed, store.check)
 
 
 class Aliases(unittest.TestCase):

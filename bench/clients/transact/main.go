@@ -1,0 +1,158 @@
+// The Go loads of `./dev bench transact`. One closed loop gives both systems the same work.
+//
+//	transact -system flotilla|postgresql -addresses LIST -table NAME -rows N -work NAME [FLAG...]
+//
+// The works are those of works.go, and "fill" and "sum". Each ends with a line of JSON.
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"flag"
+	"log"
+	"math/rand"
+	"os"
+	"runtime/debug"
+	"sort"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+)
+
+var (
+	system    = flag.String("system", "flotilla", "flotilla or postgresql")
+	addresses = flag.String("addresses", "", "with commas")
+	table     = flag.String("table", "", "of PostgreSQL, and the prefix of the keys")
+	rows      = flag.Int("rows", 0, "of the table; for the table of orders, its shops")
+	ranges    = flag.Int("ranges", 1, "that divide those rows evenly")
+	rowBytes  = flag.Int("bytes", 0, "of a value; 0: the table is that of orders")
+	work      = flag.String("work", "", "see above")
+	callers   = flag.Int("callers", 1, "each has one operation at a time")
+	warmUp    = flag.Float64("warm-up", 1, "seconds before the measurement")
+	seconds   = flag.Float64("seconds", 1, "of the measurement")
+)
+
+var ctx = context.Background()
+
+type row struct {
+	key   string
+	value []byte
+}
+
+// A store ends the program on any error, so that no outcome stays unknown.
+type store interface {
+	get(key string)
+	fill(rows []row)
+	scan(visit func(value []byte))
+	transact(function func(transaction) error)
+}
+
+// A transaction sends its writes with its commit.
+type transaction interface {
+	// read takes ascending keys, which must exist.
+	read(keys []string, willUpdate bool) ([][]byte, error)
+	update(row)
+	insert(row)
+}
+
+type caller struct {
+	store
+	random                   *rand.Rand
+	operations, reruns, rows int       // with the warm-up; rows are those that were written
+	latenciesMs              []float64 // without it
+}
+
+func check(err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
+}
+
+func processorUs() float64 {
+	var used syscall.Rusage
+	check(syscall.Getrusage(syscall.RUSAGE_SELF, &used))
+	return float64(used.Utime.Nano()+used.Stime.Nano()) / 1e3
+}
+
+// Flotilla's callers share a client, and PostgreSQL's have a connection each.
+func connect() []*caller {
+	all := make([]*caller, *callers)
+	for i := range all {
+		all[i] = &caller{random: rand.New(rand.NewSource(time.Now().UnixNano() + int64(i)))}
+		switch {
+		case *system == "postgresql":
+			all[i].store = openPostgresql(*addresses)
+		case i == 0:
+			all[i].store = openFlotilla(strings.Split(*addresses, ","))
+		default:
+			all[i].store = all[0].store
+		}
+	}
+	return all
+}
+
+func inParallel(all []*caller, function func(index int, c *caller)) {
+	var running sync.WaitGroup
+	for index, c := range all {
+		running.Add(1)
+		go func(index int, c *caller) {
+			defer running.Done()
+			function(index, c)
+		}(index, c)
+	}
+	running.Wait()
+}
+
+func measure(all []*caller, operate func(*caller)) map[string]any {
+	beforeUs := processorUs()
+	begin := time.Now().Add(time.Duration(*warmUp * float64(time.Second)))
+	end := begin.Add(time.Duration(*seconds * float64(time.Second)))
+	inParallel(all, func(_ int, c *caller) {
+		for sent := time.Now(); sent.Before(end); {
+			operate(c)
+			c.operations++
+			answered := time.Now()
+			if answered.After(begin) && answered.Before(end) {
+				c.latenciesMs = append(c.latenciesMs, answered.Sub(sent).Seconds()*1e3)
+			}
+			sent = answered
+		}
+	})
+	var total caller
+	for _, c := range all {
+		total.operations += c.operations
+		total.reruns += c.reruns
+		total.rows += c.rows
+		total.latenciesMs = append(total.latenciesMs, c.latenciesMs...)
+	}
+	measured := len(total.latenciesMs)
+	if measured == 0 {
+		log.Fatal("no operation was done in time")
+	}
+	sort.Float64s(total.latenciesMs)
+	return map[string]any{
+		"done": total.operations, "conflicts": total.reruns, "written": total.rows,
+		"per_s":            float64(measured) / *seconds,
+		"p50_ms":           total.latenciesMs[measured/2],
+		"p99_ms":           total.latenciesMs[measured*99/100],
+		"generator_cpu_us": (processorUs() - beforeUs) / float64(total.operations),
+	}
+}
+
+func main() {
+	flag.Parse()
+	debug.SetGCPercent(400) // a real program has a larger heap, and so collects less often
+	figures := map[string]any{}
+	switch all := connect(); *work {
+	case "fill":
+		inParallel(all, func(index int, c *caller) { c.fillShare(index) })
+	case "sum":
+		var sum uint64
+		all[0].scan(func(value []byte) { sum += countOf(value) })
+		figures["sum"] = sum
+	default:
+		figures = measure(all, workNamed(*work))
+	}
+	check(json.NewEncoder(os.Stdout).Encode(figures))
+}

@@ -1,0 +1,171 @@
+package main
+
+import (
+	"encoding/binary"
+	"fmt"
+	"log"
+	"math"
+	"math/rand"
+	"sort"
+)
+
+// The shape of an order is that of bench/orders.h.
+const (
+	districts     = 10 // of a shop, as are the next two
+	articles      = 500
+	customers     = 500
+	orderArticles = 10
+	smallRowBytes = 100
+	largeRowBytes = 300
+	lineBytes     = 60
+)
+
+const (
+	zipfExponent = 0.99      // YCSB's
+	scatter      = 1_000_003 // a prime, which spreads the hot rows over all ranges
+	fillBatch    = 200       // rows
+)
+
+// Values are cut from these random bytes, so they do not compress.
+var filler = func() []byte {
+	bytes := make([]byte, 4<<20)
+	_, err := rand.Read(bytes)
+	check(err)
+	return bytes
+}()
+
+// value begins with the number of transactions that have written its row. So these counts add up
+// to the rows that all commits have written, unless a commit was lost, doubled or not isolated.
+func (c *caller) value(count uint64, bytes int) []byte {
+	value := binary.BigEndian.AppendUint64(make([]byte, 0, bytes), count)
+	return append(value, filler[c.random.Intn(len(filler)-bytes):][:bytes-len(value)]...)
+}
+
+func countOf(value []byte) uint64 { return binary.BigEndian.Uint64(value) }
+
+func key(number int) string { return fmt.Sprintf("%s/%08d", *table, number) }
+
+func keyInShop(shop int, kind string, number int) string {
+	return fmt.Sprintf("%s/%08d/%s/%03d", *table, shop, kind, number)
+}
+
+func (c *caller) rowsOfShop(shop int) []row {
+	made := []row{{key(shop), c.value(0, smallRowBytes)}}
+	add := func(kind string, count, bytes int) {
+		for number := 0; number < count; number++ {
+			made = append(made, row{keyInShop(shop, kind, number), c.value(0, bytes)})
+		}
+	}
+	add("customer", customers, largeRowBytes)
+	add("district", districts, smallRowBytes)
+	add("stock", articles, largeRowBytes)
+	return made
+}
+
+// fillShare writes this caller's part of the table.
+func (c *caller) fillShare(index int) {
+	var batch []row
+	end := *rows * (index + 1) / *callers
+	for number := *rows * index / *callers; number < end; number++ {
+		if *rowBytes == 0 {
+			batch = append(batch, c.rowsOfShop(number)...)
+		} else {
+			batch = append(batch, row{key(number), c.value(0, *rowBytes)})
+		}
+		if len(batch) >= fillBatch || number == end-1 {
+			c.fill(batch)
+			batch = nil
+		}
+	}
+}
+
+// change is one transaction. It reads the rows `updated`, then those of `consulted`, and writes.
+func (c *caller) change(updated, consulted []string, inserted []row) {
+	sort.Strings(updated)
+	runs := 0
+	c.transact(func(t transaction) error {
+		runs++
+		values, err := t.read(updated, true)
+		if err == nil && len(consulted) > 0 {
+			_, err = t.read(consulted, false)
+		}
+		if err != nil {
+			return err
+		}
+		for i, old := range values {
+			t.update(row{updated[i], c.value(countOf(old)+1, len(old))})
+		}
+		for _, each := range inserted {
+			t.insert(each)
+		}
+		return nil
+	})
+	c.reruns += runs - 1
+	c.rows += len(updated) + len(inserted)
+}
+
+func oneKey(c *caller) { c.change([]string{key(c.random.Intn(*rows))}, nil, nil) }
+
+func twoRanges(c *caller) {
+	size := *rows / *ranges
+	first := c.random.Intn(*ranges)
+	second := (first + 1 + c.random.Intn(*ranges-1)) % *ranges
+	c.change([]string{key(first*size + c.random.Intn(size)),
+		key(second*size + c.random.Intn(size))}, nil, nil)
+}
+
+// ycsbF reads a row, and in half of the operations also writes it.
+func ycsbF() func(*caller) {
+	weights := make([]float64, *rows) // of all ranks up to each
+	sum := 0.0
+	for rank := range weights {
+		sum += math.Pow(float64(rank+1), -zipfExponent)
+		weights[rank] = sum
+	}
+	return func(c *caller) {
+		rank := sort.SearchFloat64s(weights, c.random.Float64()*sum)
+		chosen := key(rank * scatter % *rows)
+		if c.random.Intn(2) == 0 {
+			c.get(chosen)
+		} else {
+			c.change([]string{chosen}, nil, nil)
+		}
+	}
+}
+
+func order(c *caller) {
+	shop := c.random.Intn(*rows)
+	updated := []string{keyInShop(shop, "district", c.random.Intn(districts))}
+	for chosen := map[string]bool{}; len(chosen) < orderArticles; {
+		supplier := shop
+		if c.random.Intn(100) == 0 {
+			supplier = c.random.Intn(*rows)
+		}
+		if stock := keyInShop(supplier, "stock", c.random.Intn(articles)); !chosen[stock] {
+			chosen[stock] = true
+			updated = append(updated, stock)
+		}
+	}
+	kind := fmt.Sprintf("order/%016x", c.random.Uint64())
+	lines := make([]row, len(updated))
+	for number := range lines {
+		lines[number] = row{keyInShop(shop, kind, number), c.value(1, lineBytes)}
+	}
+	c.change(updated, []string{key(shop), keyInShop(shop, "customer", c.random.Intn(customers))},
+		lines)
+}
+
+func workNamed(name string) func(*caller) {
+	switch name {
+	case "ycsb-f":
+		return ycsbF()
+	case "one-key":
+		return oneKey
+	case "two-ranges":
+		return twoRanges
+	case "order":
+		return order
+	}
+	log.Fatalf("there is no work %q", name)
+	return nil
+}

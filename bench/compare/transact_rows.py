@@ -1,0 +1,175 @@
+"""`./dev bench transact`: its rows, their floors and their tables. README.md has the method."""
+import argparse
+import contextlib
+import dataclasses
+import functools
+import os
+import statistics
+import time
+from collections.abc import Iterator, Sequence
+
+import cluster
+import floors
+import manual
+import measure
+import postgresql
+import slow_syncs
+import workloads
+from experiment import say
+from floors import Bounds, Figure, at_least, at_most
+from transact_stores import (COUNTERS, Figures, FlotillaServers, Load, PostgresqlServers, Programs,
+                             Store, Table)
+
+LARGE, SMALL, SHOPS = Table("large", 48_000, 1000), Table("small", 48_000, 100), Table("shop", 60)
+CALLERS = 32
+COSTS = {"conflicts_each": "Conflicts", **{name: name.capitalize() for name in COUNTERS},
+         "server_cpu_us": "Servers' µs", "generator_cpu_us": "Client's µs"}
+
+
+@dataclasses.dataclass(frozen=True)
+class Row:
+    name: str
+    text: str
+    load: Load
+    bounds: Bounds = Bounds()
+
+    @property
+    def judged(self) -> str:
+        return "p50_ms" if self.load.callers == 1 else "per_s"
+
+
+ROWS = {row.name: row for row in (
+    Row("ycsb-f", "Read a key, and half the time write it (YCSB F)",
+        Load(LARGE, "ycsb-f", CALLERS), at_least(0.75, 2)),
+    Row("one-key", "Read a key and write it", Load(SMALL, "one-key", CALLERS)),
+    Row("order", "An order: 13 reads, 11 updates, 11 inserts", Load(SHOPS, "order", CALLERS),
+        at_least(0.65, 1.5)),
+    Row("two-ranges", "Read two keys and write them, in two ranges",
+        Load(SMALL, "two-ranges", CALLERS), at_least(0.4, 1.5)),
+    Row("python", "The same from Python", Load(SMALL, "two-ranges", CALLERS, in_python=True),
+        at_least(0.45, 1.5)),
+    Row("one-caller", "One caller's median time to read a key and write it",
+        Load(SMALL, "one-key", 1), at_most(1, 0.7)))}
+
+
+@dataclasses.dataclass
+class Result:
+    row: Row
+    rounds: dict[str, list[Figures]]  # by the name of the store
+
+    def median(self, store: str, what: str) -> float:
+        return float(statistics.median(figures[what] for figures in self.rounds[store]))
+
+    def _against(self, store: str, name: str, text: str, bounds: Bounds) -> Figure:
+        ours, theirs = ([figures[self.row.judged] for figures in self.rounds[each]]
+                        for each in ("flotilla", store))
+        return floors.ratio(name, text, ours, theirs, bounds,
+                            "/s" if self.row.judged == "per_s" else " ms")
+
+    def figures(self) -> list[Figure]:
+        """The first is against PostgreSQL."""
+        row = self.row
+        made = [self._against("postgresql", row.name, row.text, row.bounds)]
+        if "previous" in self.rounds:
+            made.append(self._against("previous", f"{row.name}-previous",
+                                      "… against the previous build", Bounds()))
+        return made
+
+    def cells(self) -> list[str]:
+        medians = [self.median(store, self.row.judged) for store in ("flotilla", "postgresql")]
+        shown = [manual.rate(value) if self.row.judged == "per_s" else f"{value:.1f} ms"
+                 for value in medians]
+        return [self.row.text, *shown, floors.shown(self.figures()[0].value)]
+
+    def costs(self) -> Iterator[list[str]]:
+        for store, rounds in self.rounds.items():
+            yield [f"{self.row.name}, {store}",
+                   *(floors.shown(self.median(store, name) if name in rounds[0] else None)
+                     for name in COSTS)]
+
+
+def markdown(results: Sequence[Result]) -> str:
+    return floors.markdown_table(
+        ["Workload", "Flotilla", f"PostgreSQL {postgresql.version()}", "Ratio"],
+        (result.cells() for result in results))
+
+
+@dataclasses.dataclass
+class Run:
+    options: argparse.Namespace
+    began: float = dataclasses.field(default_factory=time.monotonic)
+
+    def _say(self, store: Store, text: str) -> None:
+        say(f"[{time.monotonic() - self.began:5.0f} s] {store.name}: {text}")
+
+    def _attempt(self, store: Store, row: Row, number: int) -> Figures:
+        load = dataclasses.replace(row.load, warm_up_s=self.options.seconds / 4,
+                                   seconds=self.options.seconds)
+        os.sync()
+        began, stolen_s = time.monotonic(), measure.stolen_s()
+        figures = store.turn(load, number)
+        figures["stolen_share"] = (measure.stolen_s() - stolen_s) / (time.monotonic() - began)
+        figures["conflicts_each"] = figures["conflicts"] / figures["done"]
+        if figures["p99_ms"] < slow_syncs.DELAY_MS:
+            raise measure.Failed(f"{store.name} answered faster than a slow sync")
+        self._say(store, f"{row.name}, round {number + 1}: {workloads.describe(figures)}; "
+                  f"{figures['stolen_share']:.0%} stolen")
+        return figures
+
+    def _rounds(self, row: Row, stores: Sequence[Store]) -> Result:
+        result = Result(row, {store.name: [] for store in stores})
+        for number in range(self.options.rounds):
+            for store in stores[::-1 if number % 2 else 1]:
+                result.rounds[store.name].append(measure.least_disturbed(
+                    functools.partial(self._attempt, store, row, number), self.options.attempts))
+        return result
+
+    def _stores(self, data: str, tables: Sequence[Table]) -> Iterator[Store]:
+        path = functools.partial(os.path.join, data)
+        programs = Programs(f"{cluster.ROOT}/clients", path("loads"))
+        yield Store("flotilla", FlotillaServers(path("flotilla"), cluster.BIN, tables), programs)
+        yield Store("postgresql", PostgresqlServers(path("postgresql")), programs)
+        if self.options.previous_clients:
+            programs = Programs(self.options.previous_clients, path("previous-loads"))
+        if self.options.previous:
+            yield Store("previous",
+                        FlotillaServers(path("previous"), self.options.previous, tables), programs)
+
+    @contextlib.contextmanager
+    def _running(self, store: Store, tables: Sequence[Table]) -> Iterator[Store]:
+        """Verifies its data at the end."""
+        with contextlib.closing(store.servers):
+            try:
+                store.servers.start()
+                for table in tables:
+                    store.fill(table)
+                self._say(store, "filled")
+                yield store
+                store.check()
+            except Exception:
+                say(store.servers.tails())
+                raise
+            self._say(store, f"its data is right after {store.written.total():,} writes of rows")
+
+    def measure(self, data: str) -> list[Result]:
+        rows = [ROWS[name] for name in self.options.rows]
+        tables = list(dict.fromkeys(row.load.table for row in rows))
+        with contextlib.ExitStack() as stack:
+            stores = [stack.enter_context(self._running(store, tables))
+                      for store in self._stores(data, tables)]
+            results = [self._rounds(row, stores) for row in rows]
+        return results
+
+
+def report(results: Sequence[Result], json_path: str | None) -> int:
+    """Returns the exit code."""
+    costs = floors.markdown_table(["For each operation", *COSTS.values()],
+                                  (cells for result in results for cells in result.costs()))
+    print(f"{markdown(results)}\n\n{costs}\n")
+    medians = {f"{result.row.name}, {store}": {
+        name: round(result.median(store, name), 3)
+        for name in ("per_s", "p50_ms", "p99_ms", *COSTS) if name in rounds[0]}
+        for result in results for store, rounds in result.rounds.items()}
+    return floors.report([figure for result in results for figure in result.figures()],
+                         fields={"postgresql": postgresql.version(), "medians": medians},
+                         json_path=json_path)
