@@ -616,6 +616,8 @@ static enum status begin_operator(struct placement_driver *driver,
     if (status == STATUS_EXISTS && earlier)
         buf_printf(&driver->text, ": wait, or `flotilla admin operators cancel %" PRIu64 "`",
                    earlier->operator_id);
+    /* By the next round the lead may have moved, and the event could not say from where. */
+    if (status == STATUS_OK) placement_driver_log_operators(driver);
     return status;
 }
 

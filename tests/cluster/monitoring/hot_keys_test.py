@@ -43,6 +43,7 @@ def wait_text(what, words, *arguments):
 
 
 def lead_hot_range(node):
+    wait_until("no operator runs", lambda: c.admin("operators", "list")["total"] == 0)
     c.admin("operators", "add", "lead", "--range", hot_range()["id"], "--to", node)
     wait_until("it leads", lambda: hot_range()["leader_node"] == node)
 
@@ -91,6 +92,7 @@ class HotKeys(unittest.TestCase):
         c.end_load(load)
 
     def test_3_then_tables_and_events_name_nodes(self):
+        lead_hot_range(2)  # the short isolation may have moved it
         before = hot_range()
         lead_hot_range(1)
         replicas = ",".join(f"db{node}" for node in before["nodes"])
@@ -100,7 +102,8 @@ class HotKeys(unittest.TestCase):
 
         def ended():
             events = json.loads(get(c.placement, "/api/v1/events", c.certs("root")).text)["events"]
-            return [e for e in events if e["kind"] == "operator_ended" and e["to_node"] == 1]
+            return [e for e in events if (e["kind"], e["from_node"], e["to_node"])
+                    == ("operator_ended", 2, 1) and "(by-hand)" in e["text"]]
         event = wait_until("the event is there", ended)[0]
         self.assertIn('range {id} ["{start}", "{end}")'.format(**before), event["text"])
         self.assertIn("move the lead from node db2 to node db1", event["text"])
