@@ -15,8 +15,9 @@ struct range_contention {
     struct slice holder, anchor; /* id and anchor of the transaction that has the lock */
     struct caller waiter_client, holder_client; /* zeroed: not known */
     bool for_update;                            /* the lock is a client's lock for update */
-    bool holder_waits;                          /* for another key */
-    uint64_t held_us;                           /* of such a lock */
+    bool in_interval;     /* that is an interval's, which begins at `anchor` */
+    bool holder_waits;    /* for another key */
+    uint64_t held_us;     /* of such a lock */
     uint32_t key_waiters; /* requests that wait for this holder at this key, this one included */
 };
 

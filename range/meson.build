@@ -78,6 +78,7 @@ range_sources = files(
   'peers/transfer.c',
   'peers/unfit.c',
   'protocol/client_name.c',
+  'protocol/fence_label.c',
   'protocol/close_message.c',
   'protocol/descriptor.c',
   'protocol/export_message.c',

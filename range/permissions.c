@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "txn/journal/entry.h"
+#include "txn/locks/fence.h"
 #include "txn/reserved.h"
 #include "txn/safeguards.h"
 #include "txn/status_probe.h"
@@ -30,6 +31,14 @@ bool range_permits_scan(struct range_permission_check *check, struct slice start
            access_allows_span(check->policy, check->user, ACCESS_BACKUP, start, end);
 }
 
+/* As with the lock of a key, its holder may always give it back. */
+bool range_permits_interval_claim(struct range_permission_check *check, struct slice start,
+                                  struct slice end, const struct range_claim *claim) {
+    return claim->action == RANGE_CLAIM_RELEASE ||
+           (range_permits_span(check, ACCESS_WRITE, start, end) &&
+            range_permits_span(check, ACCESS_READ, start, end));
+}
+
 /* A refusal names write. */
 static bool permits_append(struct range_permission_check *check, struct slice key) {
     return range_permits_key(check, ACCESS_WRITE, key) ||
@@ -49,10 +58,14 @@ bool range_permits_get(struct range_permission_check *check, const struct slice 
     return true;
 }
 
-static bool permits_guard(struct range_permission_check *check, const struct txn_guard *guard,
-                          struct slice request_id) {
+static bool permits_guard(struct range_permission_check *check, const struct txn_command *command,
+                          const struct txn_guard *guard) {
+    if (guard->end.len > 0 && txn_command_raises_fence(command) &&
+        !range_permits_span(check, ACCESS_WRITE, guard->key, guard->end))
+        return false;
     if (guard->end.len > 0) return range_permits_span(check, ACCESS_READ, guard->key, guard->end);
-    if (guard->kind == TXN_GUARD_ANCHOR && slice_equal(guard->key, request_id)) return true;
+    if (guard->kind == TXN_GUARD_ANCHOR && slice_equal(guard->key, command->request_id))
+        return true;
     return range_permits_key(check, ACCESS_READ, guard->key);
 }
 
@@ -117,7 +130,7 @@ bool range_permits_command(struct range_permission_check *check,
             return false;
     for (uint32_t i = 0; i < command->guard_count; i++)
         if (!is_exempt(command, command->guards[i].key) &&
-            !permits_guard(check, &command->guards[i], command->request_id))
+            !permits_guard(check, command, &command->guards[i]))
             return false;
     return true;
 }

@@ -31,6 +31,8 @@ bool range_permits_key(struct range_permission_check *check, enum access_permiss
 bool range_permits_span(struct range_permission_check *check, enum access_permission permission,
                         struct slice start, struct slice end);
 bool range_permits_scan(struct range_permission_check *check, struct slice start, struct slice end);
+bool range_permits_interval_claim(struct range_permission_check *check, struct slice start,
+                                  struct slice end, const struct range_claim *claim);
 bool range_permits_some_write(const struct range_permission_check *check);
 /* These two assume that the request id is the user's own (rpc/kv/kv_request_ids.c).
  * `claim` NULL: the keys are read. */

@@ -18,11 +18,9 @@ void router_fence_raise(struct router *router, struct router_fence *fence,
     router_leave(router, outermost);
 }
 
-/* The end of its call rolls the fence back. */
 void router_fence_lower(struct router_fence *fence) {
     struct router *router = fence->call->router;
     bool outermost = router_enter(router, 0); /* The fence's heartbeats keep the time fresh. */
-    fence->settled = NULL;
-    router_call_answer(fence->call, &(struct txn_outcome){.result = TXN_DONE});
+    router_coordinator_lower_fence(fence);
     router_leave(router, outermost);
 }

@@ -28,6 +28,8 @@ static inline bool router_request_has_cuts(const struct router_request *request)
 /* ---- fences (txn/locks/fence.h) ---- */
 
 #define ROUTER_FENCE_LIFE_US 10000000U
+/* The fences that a router keeps for the claims of scans (coordinator/interval_locks.c). */
+#define ROUTER_INTERVAL_LOCKS_MAX 1024U
 
 struct router_call;
 struct router_transaction;
@@ -37,6 +39,9 @@ struct router_fence {
     struct router_call *call;            /* NULL: it is down */
     struct router_transaction *standing; /* NULL: it does not stand yet */
     void (*settled)(void *ctx);
+    /* May be NULL. It comes once the fence is down, for whatever reason, and may free it. `settled`
+     * then comes only if the fence stands. */
+    router_done_fn *fell;
     void *ctx;
 };
 

@@ -123,8 +123,10 @@ bool router_drain(struct router *router, uint64_t now_us) {
     router_coordinator_drain(router->coordinator);
     router_leave(router, outermost);
     LIST_FOR_EACH (link, &router->calls) { /* what watches ask holds nothing */
-        enum router_op op = CONTAINER_OF(link, struct router_call, in_router)->op;
-        if (op != ROUTER_WATCH && op != ROUTER_CLOSE) return false;
+        const struct router_call *call = CONTAINER_OF(link, struct router_call, in_router);
+        if (call->op != ROUTER_WATCH && call->op != ROUTER_CLOSE &&
+            !router_coordinator_keeps_lock(call))
+            return false;
     }
     return router_coordinator_idle(router->coordinator);
 }

@@ -194,7 +194,8 @@ struct router_request {
     uint32_t key_count;  /* GET: any number of keys, over any ranges */
     const struct slice *keys;
     /* GET; not NULL: the keys are locked or released, not read. ACQUIRE is answered for the first
-     * keys alone, those of one range, unless it has `then_read`. */
+     * keys alone, those of one range, unless it has `then_read`.
+     * SCAN: likewise its interval (coordinator/interval_locks.c). */
     const struct range_claim *claim;
     struct slice record_id;  /* GET, without a claim: as in range_request. Of once/ alone. */
     struct slice start, end; /* SCAN, WATCH, over any ranges, in order; empty end: no end */
@@ -294,7 +295,8 @@ void router_tick(struct router *router, uint64_t now_us);
 uint64_t router_next_us(
     const struct router *router); /* when router_tick is due; UINT64_MAX: nothing waits */
 /* For an owner that is about to stop. Begins the clean-up that waits for a later request to travel
- * with; router_flush sends it. True: nothing is under way, so no lock waits for this router. */
+ * with; router_flush sends it. True: nothing is under way, so no lock waits for this router.
+ * The intervals that transactions have locked do not count: their holders end those. */
 bool router_drain(struct router *router, uint64_t now_us);
 
 /* ---- inputs ---- */

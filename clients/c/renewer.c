@@ -9,12 +9,15 @@
 #include "rpc/grpc/client_name.h"
 #include "rpc/security/tls/tls.h"
 
+#define DRAIN_STEP_US 1000U
+
 struct library_renewer {
     const struct library_route_config *config; /* of the library's connection */
     const struct rpc_loop *owner;              /* likewise */
     struct rpc_loop *loop;                     /* NULL: the thread has not begun */
     struct library_route *route;
     struct rpc_timer timer;
+    bool has_released;     /* an interval; the owner's thread alone uses this */
     pthread_mutex_t mutex; /* of the renewals */
     struct list_node renewals;
 };
@@ -49,17 +52,27 @@ static void on_renewed(void *ctx, const struct router_reply *reply) {
     memory_free(asked);
 }
 
-static void renew(struct library_renewer *renewer, struct library_renewal *renewal,
-                  uint64_t now_us) {
+static void send_renewal(struct library_renewer *renewer, struct router_request request) {
     const struct router_port port = library_route_port(renewer->route);
-    struct router_request request = renewal->request;
     struct asked *asked = MEMORY_NEW(struct asked);
-    *asked = (struct asked){renewer, renewal->claim.age, buf_from_slice(renewal->claim.request_id)};
+    *asked = (struct asked){renewer, request.claim->age, buf_from_slice(request.claim->request_id)};
+    request.deadline_us = port.now_us(port.ctx) + RANGE_CLAIM_RENEW_US;
+    port.submit(port.ctx, &request, on_renewed, asked);
+}
+
+static void renew_intervals(struct library_renewer *renewer,
+                            const struct library_renewal *renewal) {
+    for (uint32_t i = 0; i < renewal->intervals.count; i++)
+        send_renewal(renewer,
+                     router_interval_request(&renewal->intervals.items[i], &renewal->claim));
+}
+
+static void renew(struct library_renewer *renewer, struct library_renewal *renewal) {
     const bool is_in_step = atomic_load(&renewal->is_in_step);
     const bool is_idle = !atomic_exchange(&renewal->has_stepped, false) && !is_in_step;
     renewal->claim.holds_others = is_idle; /* see Claim in kv.proto */
-    request.deadline_us = now_us + RANGE_CLAIM_RENEW_US;
-    port.submit(port.ctx, &request, on_renewed, asked);
+    if (renewal->request.key_count > 0) send_renewal(renewer, renewal->request);
+    renew_intervals(renewer, renewal);
 }
 
 static void on_timer(struct rpc_timer *timer) {
@@ -71,7 +84,7 @@ static void on_timer(struct rpc_timer *timer) {
         /* Not for young ones: a renewal that comes behind the release would lock again. */
         if (renewal->seen && now_us < renewal->deadline_us &&
             atomic_load(&renewal->ended) == REASON_NONE)
-            renew(renewer, renewal, now_us);
+            renew(renewer, renewal);
         renewal->seen = true;
     }
     mutex_unlock(&renewer->mutex);
@@ -90,9 +103,17 @@ static void start(struct library_renewer *renewer) {
     rpc_loop_spawn_without_signals(renewer->loop);
 }
 
+/* A program may end right after its commit, and the release of its intervals must still arrive. */
+static void drain(struct library_renewer *renewer) {
+    const uint64_t until_us = rpc_loop_now_us(renewer->loop) + RANGE_CLAIM_RENEW_US;
+    while (!library_route_drain(renewer->route) && rpc_loop_now_us(renewer->loop) < until_us)
+        rpc_loop_pause(renewer->loop, DRAIN_STEP_US);
+}
+
 static void stop(struct library_renewer *renewer) {
     rpc_loop_join(renewer->loop);
     rpc_timer_stop(renewer->loop, &renewer->timer);
+    if (renewer->has_released) drain(renewer);
     library_route_free(renewer->route);
     rpc_loop_free(renewer->loop);
 }
@@ -127,21 +148,52 @@ void library_renewer_begin_step(struct library_renewal *renewal, struct router_t
     if (ended != REASON_NONE) router_txn_note_ended(txn, ended, slice_from_text(renewal->text));
 }
 
+/* What the renewer's thread does while the owner's waits. */
+struct errand {
+    struct library_renewer *renewer;
+    struct library_renewal *renewal;
+};
+
+static void claim_intervals(void *ctx) {
+    const struct errand *errand = ctx;
+    errand->renewal->claim.holds_others = false; /* it has just taken a step */
+    renew_intervals(errand->renewer, errand->renewal);
+}
+
+static void release_intervals(void *ctx) {
+    const struct errand *errand = ctx;
+    const struct router_port port = library_route_port(errand->renewer->route);
+    router_intervals_release(&port, errand->renewal->claim);
+}
+
+static bool holds_any(const struct library_renewal *renewal) {
+    return renewal->request.key_count > 0 || renewal->intervals.count > 0;
+}
+
 void library_renewer_set(struct library_renewer *renewer, struct library_renewal *renewal,
                          struct router_txn *txn) {
-    struct router_request request = txn ? router_txn_renewal(txn) : (struct router_request){0};
+    const struct router_request request =
+        txn ? router_txn_renewal(txn) : (struct router_request){0};
+    const struct router_txn_view view = txn ? router_txn_view(txn) : (struct router_txn_view){0};
+    const bool has_other_intervals = view.intervals.count != renewal->intervals.count;
     atomic_store(&renewal->has_stepped, true);
     atomic_store(&renewal->is_in_step, false);
-    if (request.key_count == renewal->request.key_count) return;
+    if (request.key_count == renewal->request.key_count && !has_other_intervals) return;
     if (!renewer->loop) start(renewer);
     mutex_lock(&renewer->mutex);
-    if (renewal->request.key_count > 0) list_remove(&renewal->link);
+    if (holds_any(renewal)) list_remove(&renewal->link);
     renewal->request = request;
-    if (request.key_count > 0) {
+    renewal->intervals = view.intervals;
+    if (holds_any(renewal)) {
         renewal->claim = *request.claim;
         renewal->request.claim = &renewal->claim;
-        renewal->deadline_us = router_txn_view(txn).deadline_us;
+        renewal->deadline_us = view.deadline_us;
         list_push_back(&renewer->renewals, &renewal->link);
     }
     mutex_unlock(&renewer->mutex);
+    if (!has_other_intervals) return;
+    const bool releases = view.intervals.count == 0;
+    renewer->has_released |= releases;
+    rpc_loop_call_and_wait(renewer->loop, releases ? release_intervals : claim_intervals,
+                           &(struct errand){renewer, renewal});
 }

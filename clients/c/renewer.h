@@ -1,11 +1,16 @@
 /* Keeps locks for update alive while the program is outside of the library: a thread with a
- * connection of its own. So they outlive neither the process nor a long pause of it. Private to
- * the library. Threads: that of the library's connection. */
+ * connection of its own. So they outlive neither the process nor a long pause of it.
+ *
+ * A locked interval is kept by the router that hears of it, and this connection may have another
+ * router than the library's. So it claims each interval at once, and releases it itself.
+ *
+ * Private to the library. Threads: that of the library's connection. */
 #ifndef FLOTILLA_RPC_LIBRARY_RENEWER_H
 #define FLOTILLA_RPC_LIBRARY_RENEWER_H
 
 #include "base/containers/list.h"
 #include "clients/c/route.h"
+#include "router/claims/interval_set.h"
 
 struct library_renewer;
 
@@ -14,6 +19,7 @@ struct library_renewal {
     struct list_node link;
     struct router_request request;
     struct range_claim claim;
+    struct router_interval_set intervals; /* borrowed from the transaction */
     uint64_t deadline_us;
     bool seen; /* by an earlier round */
     /* So that a server can tell whether the transaction is idle: */

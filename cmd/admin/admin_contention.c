@@ -1,7 +1,7 @@
 /* `flotilla admin contention`: who waits for whose lock, on all nodes.
  *
  * JSON: waits: [{node, range, key, kind (read, write, transaction), waiter (null: no transaction),
- *                holder, anchor, waited_ms, waiter_client, holder_client}],
+ *                holder, anchor, in_interval, waited_ms, waiter_client, holder_client}],
  *       blockers (rpc/node/blockers.h) */
 #include <inttypes.h>
 #include <stdio.h>

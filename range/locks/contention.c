@@ -17,7 +17,9 @@
 #include "range/contention.h"
 #include "range/inbox/inbox.h"
 #include "range/protocol/client_name.h"
+#include "range/protocol/fence_label.h"
 #include "range/requests/requests.h"
+#include "storage/mvcc.h"
 
 /* Routers ask again much sooner. After so long the client has given up. */
 #define LAPSE_US 3000000U
@@ -293,6 +295,26 @@ static struct slice shown_client(const struct wait *wait) {
     return wait->note ? slice_from_buf(&wait->note->client) : client_of(wait->pending);
 }
 
+static uint64_t age_us_of(const struct wait *wait) {
+    const uint64_t now_ms = range_locks_oracle_ms(wait->replica->worker);
+    return (now_ms - min_u64(wait->lock.ts >> MVCC_TS_COUNTER_BITS, now_ms)) * 1000;
+}
+
+/* A locked interval is shown as a lock for update of the transaction that has asked for it. */
+static void encode_holder(struct buf *out, const struct wait *wait) {
+    struct range_fence_label label = {.start = wait->lock.anchor,
+                                      .client = wait->holder.client,
+                                      .holder = bytes_of(&wait->lock.id)};
+    const bool is_interval = range_fence_label_of(&wait->lock, &label);
+    encode_bytes(out, label.holder);
+    encode_bytes(out, label.start);
+    encode_bytes(out, label.client);
+    encode_u8(out, is_interval);
+    encode_u8(out, is_interval || wait->holder.is_transaction);
+    encode_u8(out, wait->holder.waits);
+    encode_varint(out, is_interval ? age_us_of(wait) : wait->holder.held_us);
+}
+
 static void encode_wait(struct buf *out, const struct wait *wait) {
     const struct range_pending *pending = wait->pending;
     const struct note *note = wait->note;
@@ -304,12 +326,7 @@ static void encode_wait(struct buf *out, const struct wait *wait) {
     encode_bytes(out, shown_waiter(wait));
     encode_bytes(out, shown_client(wait));
     encode_bytes(out, wait->lock.key);
-    encode_bytes(out, bytes_of(&wait->lock.id));
-    encode_bytes(out, wait->lock.anchor);
-    encode_bytes(out, wait->holder.client);
-    encode_u8(out, wait->holder.is_transaction);
-    encode_u8(out, wait->holder.waits);
-    encode_varint(out, wait->holder.held_us);
+    encode_holder(out, wait);
     encode_varint(out, wait->line->count);
 }
 
@@ -323,6 +340,7 @@ static struct range_contention decode_wait(struct decoder *in) {
     wait.holder = decode_bytes(in);
     wait.anchor = decode_bytes(in);
     wait.holder_client = range_client_name_decode(decode_bytes(in));
+    wait.in_interval = decode_u8(in);
     wait.for_update = decode_u8(in);
     wait.holder_waits = decode_u8(in);
     wait.held_us = decode_varint(in);

@@ -54,6 +54,9 @@ void range_contention_forget_claim(const struct range_replica *replica, struct s
 
 /* ---- orphans.c ---- */
 
+/* The oracle's time, by its last answer and the time since. 0: it has not answered yet. */
+uint64_t range_locks_oracle_ms(const struct range_worker *worker);
+
 /* As range_orphans_sweep, of one range, always from the first transaction, for locks up to that
  * timestamp. */
 void range_orphans_append(struct range_worker *worker, const struct range_descriptor *range,

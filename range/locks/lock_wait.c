@@ -14,6 +14,7 @@
 #include "range/contention.h"
 #include "range/inbox/inbox.h"
 #include "range/metrics.h"
+#include "range/protocol/fence_label.h"
 #include "range/requests/requests.h"
 #include "range/stats/stats.h"
 #include "storage/mvcc.h"
@@ -42,14 +43,22 @@ void range_lock_split(struct range_replica *replica, struct slice key) {
     txn_apply_split(replica->worker->apply.txn, &span, key);
 }
 
-/* Locks up to this timestamp are old, by the oracle's last answer and the time since. */
+/* Locks up to this timestamp are old. */
 static uint64_t orphans_ts(const struct range_worker *worker) {
-    uint64_t now_ms = (worker->oracle.newest_ts >> MVCC_TS_COUNTER_BITS) +
-                      (worker->now_us - worker->oracle.newest_us) / 1000;
+    uint64_t now_ms = range_locks_oracle_ms(worker);
     /* A prewrite and a release take up to two syncs each. */
     uint64_t age_ms = RANGE_ORPHAN_AGE_MS + 4 * range_worker_expected_sync_us(worker) / 1000;
-    if (worker->oracle.newest_ts == 0 || now_ms < age_ms) return 0;
+    if (now_ms < age_ms) return 0;
     return (now_ms - age_ms) << MVCC_TS_COUNTER_BITS;
+}
+
+/* An operator ends a locked interval as a lock for update. */
+static enum stall_cause stall_cause_of(struct slice detail) {
+    struct txn_lock lock;
+    struct range_fence_label label;
+    return txn_lock_decode(detail, &lock) == STATUS_OK && range_fence_label_of(&lock, &label)
+               ? STALL_UPDATE_LOCK
+               : STALL_LOCK;
 }
 
 void range_lock_refuse(struct range_pending *pending, struct slice detail) {
@@ -59,7 +68,7 @@ void range_lock_refuse(struct range_pending *pending, struct slice detail) {
     struct txn_lock met;
     struct buf text = {0};
     if (pending->state != RANGE_PENDING_LOCKED_READ)
-        range_stalls_note_lock(replica, detail, STALL_LOCK);
+        range_stalls_note_lock(replica, detail, stall_cause_of(detail));
     if (!range_may_see_locks(worker, pending->client)) detail = SLICE_EMPTY;
     buf_append(&text, detail);
     if (worker->now_us >= replica->lock_waits->orphans_due_us &&

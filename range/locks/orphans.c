@@ -4,6 +4,7 @@
 
 #include "range/node/node.h"
 #include "range/orphans.h"
+#include "storage/mvcc.h"
 #include "txn/locks/locks.h"
 
 struct span {
@@ -17,6 +18,12 @@ struct pass {
     struct buf spans;           /* struct span: the ranges that are led here and have old locks */
     uint32_t lookups;
 };
+
+uint64_t range_locks_oracle_ms(const struct range_worker *worker) {
+    if (worker->oracle.newest_ts == 0) return 0;
+    return (worker->oracle.newest_ts >> MVCC_TS_COUNTER_BITS) +
+           (worker->now_us - worker->oracle.newest_us) / 1000;
+}
 
 static void name_orphan(void *ctx, const struct txn_lock *lock) {
     struct buf *text = ctx;

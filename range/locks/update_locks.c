@@ -317,7 +317,8 @@ static bool has_claim(const struct txn_wait_queue *queue, const struct txn_comma
 static const struct claim *find_obstacle(const struct range_replica *replica,
                                          const struct txn_command *command) {
     if (txn_is_status_probe(command)) return NULL;
-    /* The holder's commit may be waiting for the fence of this write, which a gateway has sent. */
+    /* The holder's commit may be waiting at the fence of this write. A gateway's is short-lived. */
+    if (txn_command_holds_interval(command)) return NULL;
     if (command->short_lived && txn_command_passes_fences(command)) return NULL;
     for (uint32_t i = 0; i < command->op_count; i++) {
         const struct txn_wait_queue *queue =

@@ -7,7 +7,7 @@ static void on_notified(void *ctx, const struct router_reply *reply) {
 }
 
 void router_txn_notify(const struct router_port *port, struct router_request request) {
-    if (request.key_count == 0) return;
+    if (request.op == ROUTER_GET && request.key_count == 0) return;
     request.deadline_us = port->now_us(port->ctx) + RANGE_CLAIM_RENEW_US;
     port->submit(port->ctx, &request, on_notified, NULL);
 }
@@ -75,6 +75,13 @@ void router_lock_set_take_all(struct router_lock_set *set, const struct router_p
     if (set->held == 0) set->renew_us = port->now_us(port->ctx) + RANGE_CLAIM_RENEW_US;
     set->held = set->count;
     set->in_line_until_us = 0;
+}
+
+void router_lock_set_stop_waiting(struct router_lock_set *set, const struct router_port *port) {
+    if (set->blocked) router_txn_notify(port, router_lock_set_request(set, RANGE_CLAIM_UNBLOCKED));
+    set->blocked = false;
+    router_lock_set_take_all(set, port);
+    router_txn_notify(port, router_lock_set_request(set, RANGE_CLAIM_RENEW));
 }
 
 void router_lock_set_release(struct router_lock_set *set, const struct router_port *port) {

@@ -39,6 +39,8 @@ bool router_lock_set_take(struct router_lock_set *set, const struct router_port 
                           const struct router_reply *reply);
 /* Takes an answer to ACQUIRE that has the values: all keys that were wanted are held. */
 void router_lock_set_take_all(struct router_lock_set *set, const struct router_port *port);
+/* Stops waiting: the keys that were wanted count as held, and stay in their queues. */
+void router_lock_set_stop_waiting(struct router_lock_set *set, const struct router_port *port);
 /* Leaves the set empty, when somebody else has released its keys. */
 void router_lock_set_clear(struct router_lock_set *set);
 /* Submits a claim whose answer does not matter. */

@@ -66,9 +66,10 @@ static void on_fence_down(void *ctx, const struct router_reply *reply) {
     struct router_fence *fence = ctx;
     const struct router_fence was = *fence;
     *fence = (struct router_fence){0};
-    if (was.standing)
-        coordinator_give_up(was.standing);
-    else if (was.settled)
+    if (was.standing) coordinator_give_up(was.standing);
+    if (was.fell)
+        was.fell(was.ctx, reply);
+    else if (was.settled && !was.standing)
         was.settled(was.ctx);
 }
 
@@ -81,4 +82,18 @@ void router_coordinator_submit_fence(struct router_coordinator *coordinator,
     call->age = TXN_FENCE_AGE;
     fence->call = call;
     take_over(coordinator, call)->fence = fence;
+}
+
+void coordinator_fence_keep(struct router_fence *fence, uint64_t life_us) {
+    struct router *router = fence->call->router;
+    router_timer_set(router, &fence->call->deadline, router->now_us + life_us);
+}
+
+/* The end of its call rolls the fence back. The time for which it has stood is no latency. */
+void router_coordinator_lower_fence(struct router_fence *fence) {
+    struct router_call *call = fence->call;
+    if (fence->standing)
+        call->begun_us = call->first_sent_us = call->last_sent_us = call->router->now_us;
+    fence->settled = NULL;
+    router_call_answer(call, &(struct txn_outcome){.result = TXN_DONE});
 }

@@ -40,6 +40,7 @@ struct router_coordinator *router_coordinator_new(struct router *router) {
     coordinator->linger_alarm.fire = coordinator_linger_alarm;
     list_init(&coordinator->lingering);
     list_init(&coordinator->handed_over);
+    list_init(&coordinator->interval_locks);
     coordinator->shortcuts.port = (struct router_port){coordinator, port_submit, port_now_us};
     router_batch_queues_init(&coordinator->batch_queues, router, &coordinator->wait_queues);
     coordinator_forwards_init(&coordinator->forwards, router);
@@ -48,7 +49,7 @@ struct router_coordinator *router_coordinator_new(struct router *router) {
 }
 
 void router_coordinator_free(struct router_coordinator *coordinator) {
-    ASSERT(router_coordinator_idle(coordinator));
+    ASSERT(router_coordinator_idle(coordinator) && list_empty(&coordinator->interval_locks));
     bytesmap_done(&coordinator->transactions);
     idmap_done(&coordinator->heartbeats);
     bytesmap_done(&coordinator->shortcuts.reads);
@@ -64,8 +65,8 @@ void router_coordinator_stop_handing_over(struct router_coordinator *coordinator
 }
 
 bool router_coordinator_idle(const struct router_coordinator *coordinator) {
-    return coordinator->transactions.count == 0 && coordinator->wait_queues.for_keys.count == 0 &&
-           coordinator->batch_queues.waiting == 0;
+    return coordinator->transactions.count == coordinator_standing_interval_locks(coordinator) &&
+           coordinator->wait_queues.for_keys.count == 0 && coordinator->batch_queues.waiting == 0;
 }
 
 /* Then the clean-up that lingers travels with its batch. */
@@ -82,6 +83,11 @@ void router_coordinator_submit(struct router_coordinator *coordinator,
         coordinator_submit_large(coordinator, request, done, ctx);
         return;
     }
+    if (request->op == ROUTER_SCAN && request->claim) {
+        coordinator_submit_interval_claim(coordinator, request,
+                                          (struct router_callback){done, ctx});
+        return;
+    }
     const struct txn_part *header = request->op == ROUTER_WRITE ? request->command->part : NULL;
     if (coordinator->transactions.count > 0 && request->op != ROUTER_WRITE)
         coordinator_linger_suspend(coordinator);
@@ -93,7 +99,10 @@ void router_coordinator_submit(struct router_coordinator *coordinator,
     struct router_call *call = router_call_start(
         coordinator->router, request, header ? coordinator_service(header->phase) : CALL_CLIENT, 0,
         callback.done, callback.ctx);
-    if (!call || request->sequence == 0) return;
+    if (!call) return;
+    if (request->op == ROUTER_WRITE && !header && txn_command_holds_interval(request->command))
+        call->age = TXN_FENCE_AGE;
+    if (request->sequence == 0) return;
     ASSERT(request->op == ROUTER_WRITE && request->has_private_id && !header);
     struct coordinator_member *member = &coordinator_client(coordinator, call)->member;
     member->sequence = request->sequence;

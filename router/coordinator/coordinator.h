@@ -11,7 +11,8 @@ struct router_peer;
 
 struct router_coordinator *router_coordinator_new(struct router *router);
 void router_coordinator_free(struct router_coordinator *coordinator); /* it is idle */
-/* No transaction is under way, and no write waits for its turn. */
+/* No transaction is under way, and no write waits for its turn. A locked interval does not count,
+ * since only its holder ends it. */
 bool router_coordinator_idle(const struct router_coordinator *coordinator);
 /* Between entry points. False: a write breaks an invariant of write_state.h, as `flaw` says. */
 bool router_coordinator_check(const struct router_coordinator *coordinator, struct buf *flaw);
@@ -28,6 +29,9 @@ void router_coordinator_submit(struct router_coordinator *coordinator,
 void router_coordinator_submit_fence(struct router_coordinator *coordinator,
                                      const struct router_request *request,
                                      struct router_fence *fence);
+void router_coordinator_lower_fence(struct router_fence *fence); /* as router_fence_lower */
+/* Whether the call is the fence of a locked interval, and stands. */
+bool router_coordinator_keeps_lock(const struct router_call *call);
 /* As router_coordinator_begin, for a large write or a fence. False: the call is neither. */
 bool router_coordinator_begin_bulk(struct router_coordinator *coordinator,
                                    struct router_call *call);

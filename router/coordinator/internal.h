@@ -41,6 +41,8 @@ struct router_coordinator {
     struct list_node handed_over; /* transactions that linger without locks, and for longer */
     uint64_t hands_over_from_us;  /* no commit hands its keys over before then */
     struct router_shortcuts shortcuts;
+    struct list_node interval_locks;
+    uint32_t interval_lock_count;
     struct idmap heartbeats;        /* struct router_heartbeat, by range */
     uint64_t beats_singly_until_us; /* a range has refused a batch of heartbeats */
     uint64_t leaves_marks_until_us; /* a node has refused an `unmarked` step */
@@ -210,6 +212,14 @@ static inline void coordinator_note_holder(struct router_call *call, const struc
 void coordinator_submit_large(struct router_coordinator *coordinator,
                               const struct router_request *request, router_done_fn *done,
                               void *ctx);
+/* A fence that is not down falls so long from now, in place of its deadline. */
+void coordinator_fence_keep(struct router_fence *fence, uint64_t life_us);
+
+/* ---- interval_locks.c ---- */
+void coordinator_submit_interval_claim(struct router_coordinator *coordinator,
+                                       const struct router_request *scan,
+                                       struct router_callback client);
+size_t coordinator_standing_interval_locks(const struct router_coordinator *coordinator);
 
 /* ---- proxy.c ---- */
 void coordinator_proxy_init(struct coordinator_proxy *proxy);

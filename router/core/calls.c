@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "router/core/operations.h"
+#include "txn/locks/fence.h"
 
 #define CALL_ARENA_BLOCK_BYTES 1024u
 
@@ -313,7 +314,10 @@ void router_call_expire(struct router_call *call, const struct router_part *part
     if (!part) part = router_call_part(call);
     enum router_code code = describe_obstacle(part, &text);
     bool blamed = code != ROUTER_BUSY && blame_other_range(part, &text);
-    if (!blamed && (part->locks_met > 0 || call->holder.anchor_range_id != 0))
+    if (!blamed && txn_id_is_fence(&call->holder.id))
+        buf_printf(&text, "; a key lies in an interval that was locked (`flotilla admin "
+                          "contention` says by whom)");
+    else if (!blamed && (part->locks_met > 0 || call->holder.anchor_range_id != 0))
         buf_printf(&text, "; a key was locked (`flotilla admin contention` says by whom)");
     if (is_uncertain(call)) {
         fail_uncertain(call, &text);

@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "router/interactive/reads.h"
 #include "router/reply_text.h"
+#include "txn/locks/fence.h"
 
 /* ---- the outcome ---- */
 
@@ -130,7 +131,8 @@ static void end_under_key(struct router_txn *txn, const struct router_reply *rep
  * again, so a transaction that is old enough for one releases them once more. */
 static bool is_all_released(const struct router_txn *txn, const struct router_reply *reply) {
     uint64_t begun_us = txn->deadline_us - txn->options.timeout_us;
-    return reply->released && txn->locks.count == txn->writes.by_key.count &&
+    return reply->released && txn->intervals.count == 0 &&
+           txn->locks.count == txn->writes.by_key.count &&
            txn->port.now_us(txn->port.ctx) < begun_us + RANGE_CLAIM_RENEW_US;
 }
 
@@ -171,9 +173,25 @@ static void guard_writes(struct router_txn *txn) {
         router_txn_guard_key(txn, write->op.key);
 }
 
+/* The pass names a key that the user may read. */
+static void guard_locked_intervals(struct router_txn *txn) {
+    struct txn_command *command = &txn->command;
+    for (uint32_t i = 0; i < txn->intervals.count; i++) {
+        const struct router_locked_interval *locked = &txn->intervals.items[i];
+        if (locked->read_ts > 0)
+            router_guard_interval(command, (struct router_interval){locked->start, locked->end},
+                                  locked->since_ts, &txn->arena);
+    }
+    struct slice key = txn->intervals.items->start;
+    if (key.len > TXN_KEY_BYTES_MAX) key.len = TXN_KEY_BYTES_MAX;
+    command->guards[command->guard_count++] =
+        txn_fence_pass(key.len > 0 ? key : SLICE_LITERAL("\0"));
+}
+
 static bool make_command(struct router_txn *txn) {
     if (txn->options.snapshot_isolation) guard_writes(txn);
-    const uint32_t guards_max = 1 + router_read_set_guards_max(&txn->reads);
+    const uint32_t guards_max =
+        2 + router_read_set_guards_max(&txn->reads) + 2 * txn->intervals.count;
     uint32_t op_count = txn->writes.count;
     struct txn_command *command = &txn->command;
     *command =
@@ -192,6 +210,7 @@ static bool make_command(struct router_txn *txn) {
             txn, ROUTER_TXN_INVALID,
             SLICE_LITERAL("each `unread` interval must lie within the `guarded` of a page of its "
                           "own"));
+    if (txn->intervals.count > 0) guard_locked_intervals(txn);
     ASSERT_CMP(command->guard_count, <=, guards_max);
     for (const struct router_buffered *write = txn->writes.last; write; write = write->previous)
         command->ops[--op_count] = write->op;
@@ -213,7 +232,8 @@ static void send_commit(struct router_txn *txn) {
         return;
     }
     /* A leader cannot tell by a scope whose locks these are. */
-    const bool names_locks = txn->has_shortcuts || (txn->once.scope.len > 0 && txn->locks.held > 0);
+    const bool names_locks = txn->has_shortcuts || txn->intervals.count > 0 ||
+                             (txn->once.scope.len > 0 && txn->locks.held > 0);
     const struct router_request request = {
         .op = ROUTER_WRITE,
         .command = &txn->command,
@@ -231,7 +251,7 @@ static void lock_writes(struct router_txn *txn) {
 
 void router_txn_commit(struct router_txn *txn, router_txn_done_fn *done, void *ctx) {
     if (router_txn_goes_on(txn) && !needs_anchor(txn)) end_committed(txn, txn->start_ts);
-    if (txn->locks.held > 0) lock_writes(txn);
+    if (txn->locks.held > 0 && txn->intervals.count == 0) lock_writes(txn);
     txn->commit_done = done;
     txn->ctx = ctx;
     txn->after_locks = send_commit;

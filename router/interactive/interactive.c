@@ -117,6 +117,7 @@ void router_txn_free(struct router_txn *txn) {
         txn->call = CALL_ABANDONED;
     else
         memory_free(txn);
+    router_interval_set_release(&last.intervals, &last.port, last.locks.claim);
     router_lock_set_release(&last.locks, &last.port);
     arena_done(&last.arena);
 }
@@ -135,6 +136,7 @@ struct router_txn_view router_txn_view(const struct router_txn *txn) {
         .has_guarded = txn->has_page,
         .guarded = {slice_from_buf(&txn->page_start), slice_from_buf(&txn->page_end)},
         .lock_keys = txn->locks.keys,
+        .intervals = txn->intervals,
         .lock_count = txn->locks.count};
 }
 

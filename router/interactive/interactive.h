@@ -11,7 +11,7 @@
 #ifndef FLOTILLA_ROUTER_INTERACTIVE_H
 #define FLOTILLA_ROUTER_INTERACTIVE_H
 
-#include "router/claims/lock_set.h"
+#include "router/claims/interval_set.h"
 #include "router/watch.h"
 
 #define ROUTER_TXN_TIMEOUT_US_MAX 300000000u
@@ -91,6 +91,7 @@ struct router_txn_view {
     /* The keys that it has locked for update, then those that it waits for; until its next step. */
     const struct slice *lock_keys;
     uint32_t lock_count;
+    struct router_interval_set intervals; /* that it has locked, or is locking */
     /* The last read was a scan, whose page must now be unchanged; until the next read. */
     bool has_guarded;
     struct router_interval guarded;
@@ -120,13 +121,19 @@ void router_txn_read_snapshot(struct router_txn *txn, const struct router_reques
 void router_txn_unread(struct router_txn *txn, struct router_interval interval);
 /* Locks the keys of a GET, and then reads their newest values for update. It waits until the
  * transaction's deadline at most. A lock that cannot be had ends the transaction. Locks go when it
- * ends or is freed, for which the port must still work. */
+ * ends or is freed, for which the port must still work.
+ *
+ * A SCAN locks its whole interval, unless that lies in one which is locked already. All pages of a
+ * locked interval show the moment of its first, and all of it must be unchanged since then. */
 void router_txn_lock(struct router_txn *txn, const struct router_request *request,
                      router_done_fn *done, void *ctx);
 /* What keeps its locks alive, if the owner gives it to router_txn_notify every
  * RANGE_CLAIM_RENEW_US. No keys: it holds none. The keys stay as they are until it is freed, the
- * claim until the next call. */
+ * claim until the next call. Each of the view's `intervals` needs a request with that claim, too.
+ */
 struct router_request router_txn_renewal(struct router_txn *txn);
+/* Sends RENEW or RELEASE for all its locks, through its own port. It still counts them as held. */
+void router_txn_tell_locks(struct router_txn *txn, enum range_claim_action action);
 /* A server has refused its renewal for REASON_ENDED or REASON_IDLE, which ends it if it is open. */
 void router_txn_note_ended(struct router_txn *txn, enum reason reason, struct slice text);
 /* Buffers a copy. Inserts and bounds are judged at the commit. A write that cannot be taken ends

@@ -86,8 +86,8 @@ static void add_guard(struct txn_command *command, struct slice key, struct slic
 }
 
 /* The bounds of a guard are keys; those of a scan may be missing, or a byte longer. */
-static void add_interval(struct txn_command *command, struct router_interval interval,
-                         uint64_t since_ts, struct arena *arena) {
+void router_guard_interval(struct txn_command *command, struct router_interval interval,
+                           uint64_t since_ts, struct arena *arena) {
     struct slice start = interval.start;
     struct slice end = interval.end;
     if (start.len == 0) start = SLICE_LITERAL("\0");
@@ -127,9 +127,10 @@ static bool add_intervals(const struct router_read_set *set, uint64_t since_ts, 
         pages += sorted[i]->pages;
         if (pages < 0) return false;
         if (pages == 0)
-            add_interval(command, (struct router_interval){start, key}, since_ts, arena);
+            router_guard_interval(command, (struct router_interval){start, key}, since_ts, arena);
     }
-    if (pages > 0) add_interval(command, (struct router_interval){.start = start}, since_ts, arena);
+    if (pages > 0)
+        router_guard_interval(command, (struct router_interval){.start = start}, since_ts, arena);
     return true;
 }
 

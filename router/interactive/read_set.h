@@ -46,6 +46,10 @@ static inline size_t router_read_set_intervals(const struct router_read_set *set
     return (set->bounds.count + 1) / 2;
 }
 
+/* Appends up to two UNCHANGED guards, which borrow from the interval and the arena. */
+void router_guard_interval(struct txn_command *command, struct router_interval interval,
+                           uint64_t since_ts, struct arena *arena);
+
 uint32_t router_read_set_guards_max(const struct router_read_set *set);
 /* Appends UNCHANGED guards: of the keys in the order of their reads, and of disjoint intervals
  * since `since_ts`. They borrow from the set and the arena. False: more was taken back than

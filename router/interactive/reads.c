@@ -3,14 +3,20 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "base/numbers.h"
 
 #define DEADLOCK "its holder is waiting too, which may be a deadlock; "
+/* The holder of a key may be waiting at the fence of a locked interval. So a transaction that has
+ * one reads the key without its lock after so long. Whichever commits second has a conflict. */
+#define FENCED_WAIT_US 1000000U
+
+_Static_assert(ROUTER_LOCKED_INTERVALS_MAX == 16, "a text of this file names the limit");
 
 /* ---- what must be unchanged ---- */
 
 /* Of a key that was locked, the snapshot may have shown an older value. */
 static void backdate_guards(struct router_txn *txn, const struct router_reply *reply) {
-    for (uint32_t i = 0; txn->locks.held > 0 && i < reply->row_count; i++) {
+    for (uint32_t i = 0; router_txn_holds_locks(txn) && i < reply->row_count; i++) {
         struct router_read_key *read = router_read_set_find(&txn->reads, reply->rows[i].key);
         if (!read || router_buffer_hides(&txn->writes, read->by_key.key)) continue;
         if (read->since_ts > txn->start_ts) read->since_ts = txn->start_ts;
@@ -21,6 +27,13 @@ static void backdate_guards(struct router_txn *txn, const struct router_reply *r
 static void guard_locked(struct router_txn *txn, const struct router_reply *reply) {
     uint64_t since_ts = txn->options.snapshot_isolation ? txn->start_ts : reply->as_of;
     txn->validates = true;
+    if (txn->read.op == ROUTER_SCAN) {
+        struct router_locked_interval *locked =
+            router_interval_set_find(&txn->intervals, &txn->read);
+        if (locked->read_ts == 0) locked->since_ts = since_ts;
+        locked->read_ts = reply->as_of;
+        return;
+    }
     for (uint32_t i = 0; i < reply->row_count; i++) {
         const struct router_read_key *before = txn->reads.last_key;
         router_txn_guard_key(txn, reply->rows[i].key);
@@ -91,7 +104,8 @@ static void take_read(struct router_txn *txn, const struct router_reply *stored)
         router_txn_note_ended(txn, stored->reason, stored->text);
     if (stored->code == ROUTER_OK) {
         const bool under_lock = txn->read_kind == ROUTER_TXN_READ_LOCKED;
-        if (txn->start_ts == 0 || (under_lock && !txn->pinned)) txn->start_ts = stored->as_of;
+        if (txn->start_ts == 0 || (under_lock && !txn->pinned))
+            txn->start_ts = max_u64(txn->start_ts, stored->as_of);
         router_buffer_overlay(&txn->writes, &txn->read, &arena, &reply);
         if (reply.code == ROUTER_OK && txn->read.op == ROUTER_SCAN)
             end_at_last_row(&txn->read, &arena, &reply);
@@ -112,7 +126,7 @@ static void on_read(void *ctx, const struct router_reply *stored) {
 }
 
 static void send_read(struct router_txn *txn) {
-    txn->read.claim_age = txn->locks.held > 0 ? txn->locks.claim.age : 0;
+    txn->read.claim_age = router_txn_holds_locks(txn) ? txn->locks.claim.age : 0;
     router_txn_submit(txn, txn->read, on_read);
 }
 
@@ -229,6 +243,14 @@ static struct slice why_late(const struct router_txn *txn, const struct router_r
                                     : SLICE_LITERAL("the transaction's deadline passed");
 }
 
+/* Invariant 6. */
+static void take_behind_fence(struct router_txn *txn, const struct router_reply *reply) {
+    const bool may_wait = router_lock_set_take(&txn->locks, &txn->port, reply);
+    const bool is_late = txn->port.now_us(txn->port.ctx) >= txn->waits_since_us + FENCED_WAIT_US;
+    if (!may_wait || (is_late && txn->locks.in_line_until_us > 0))
+        router_lock_set_stop_waiting(&txn->locks, &txn->port);
+}
+
 static void on_acquired(void *ctx, const struct router_reply *reply) {
     struct router_txn *txn = ctx;
     if (!router_txn_take_answer(txn)) return;
@@ -245,6 +267,8 @@ static void on_acquired(void *ctx, const struct router_reply *reply) {
         end_waiting(txn, ROUTER_TXN_DEADLINE, why_late(txn, reply));
     else if (reply->code != ROUTER_OK)
         end_waiting(txn, router_txn_state_of_failure(reply->code), reply->text);
+    else if (txn->intervals.count > 0)
+        take_behind_fence(txn, reply);
     else if (!router_lock_set_take(&txn->locks, &txn->port, reply))
         end_waiting(txn, ROUTER_TXN_CONFLICT,
                     router_txn_has_key(txn) ? SLICE_LITERAL(DEADLOCK RUN_AGAIN_UNDER_KEY)
@@ -255,7 +279,10 @@ static void on_acquired(void *ctx, const struct router_reply *reply) {
 
 static void read_locked(struct router_txn *txn) {
     if (router_txn_is_open(txn)) {
-        txn->read.at = RANGE_AT_NOW;
+        const struct router_locked_interval *locked =
+            txn->read.op == ROUTER_SCAN ? router_interval_set_find(&txn->intervals, &txn->read)
+                                        : NULL;
+        txn->read.at = locked && locked->read_ts > 0 ? locked->read_ts : RANGE_AT_NOW;
         send_read(txn);
         return;
     }
@@ -263,20 +290,96 @@ static void read_locked(struct router_txn *txn) {
     txn->read_done(txn->ctx, &reply);
 }
 
-void router_txn_lock(struct router_txn *txn, const struct router_request *request,
-                     router_done_fn *done, void *ctx) {
-    ASSERT(request->op == ROUTER_GET);
-    if (router_txn_may_write(txn)) keep_request(txn, request);
-    for (uint32_t i = 0; i < request->key_count; i++)
-        router_txn_want_lock(txn, request->keys[i]);
-    txn->has_page = false;
-    txn->read_kind = ROUTER_TXN_READ_LOCKED;
-    txn->read_done = done;
-    txn->ctx = ctx;
+/* ---- locked intervals ---- */
+
+static void on_fenced(void *ctx, const struct router_reply *reply) {
+    struct router_txn *txn = ctx;
+    if (!router_txn_take_answer(txn)) return;
+    if (router_txn_is_server_end(reply->reason)) {
+        router_txn_note_ended(txn, reply->reason, reply->text);
+    } else if (router_txn_goes_on(txn) && reply->code != ROUTER_OK) {
+        struct buf text = {0};
+        txn->outcome.key = arena_copy(&txn->arena, txn->read.start);
+        txn->outcome.met_standby = reply->reason == REASON_STANDBY;
+        buf_printf(&text, "no lock on the interval from \"%s\": ", log_bytes(txn->outcome.key));
+        buf_append(&text, reply->text);
+        router_txn_end(txn, router_txn_state_of_failure(reply->code), slice_from_buf(&text));
+        buf_done(&text);
+    }
+    read_locked(txn);
+}
+
+/* The interval counts as one key, and so does the pass that its commit needs. NULL: the transaction
+ * has ended. */
+static const struct router_locked_interval *add_interval(struct router_txn *txn) {
+    const struct router_request *scan = &txn->read;
+    if (!router_txn_charge(txn, scan->start.len + scan->end.len, false) ||
+        (txn->intervals.count == 0 && !router_txn_charge(txn, scan->start.len, false)))
+        return NULL;
+    const struct router_locked_interval *added =
+        router_interval_set_add(&txn->intervals, &txn->arena, scan);
+    if (!added)
+        router_txn_end(txn, ROUTER_TXN_TOO_LARGE,
+                       SLICE_LITERAL("a transaction can lock at most 16 intervals; lock a wider "
+                                     "one first, within which further scans take no lock"));
+    return added;
+}
+
+static void lock_interval(struct router_txn *txn) {
+    const bool holds_others = router_txn_holds_locks(txn);
+    const bool is_new =
+        router_txn_is_open(txn) && !router_interval_set_find(&txn->intervals, &txn->read);
+    const struct router_locked_interval *added = is_new ? add_interval(txn) : NULL;
+    if (!added) {
+        read_locked(txn);
+        return;
+    }
+    struct range_claim claim = txn->locks.claim;
+    claim.action = RANGE_CLAIM_ACQUIRE;
+    claim.holds_others = holds_others;
+    claim.then_read = false;
+    router_txn_submit(txn, router_interval_request(added, &claim), on_fenced);
+}
+
+/* ---- either kind ---- */
+
+/* A key within a locked interval needs no lock of its own. */
+static void lock_keys(struct router_txn *txn, const struct router_request *get) {
+    for (uint32_t i = 0; i < get->key_count; i++)
+        if (!router_interval_set_has_key(&txn->intervals, get->keys[i]))
+            router_txn_want_lock(txn, get->keys[i]);
+    txn->waits_since_us = txn->port.now_us(txn->port.ctx);
     txn->after_locks = read_locked;
     router_txn_acquire(txn);
 }
 
+void router_txn_lock(struct router_txn *txn, const struct router_request *request,
+                     router_done_fn *done, void *ctx) {
+    ASSERT(request->op == ROUTER_GET || request->op == ROUTER_SCAN);
+    if (router_txn_may_write(txn)) keep_request(txn, request);
+    txn->has_page = false;
+    txn->read_kind = ROUTER_TXN_READ_LOCKED;
+    txn->read_done = done;
+    txn->ctx = ctx;
+    if (request->op == ROUTER_SCAN)
+        lock_interval(txn);
+    else
+        lock_keys(txn, request);
+}
+
 struct router_request router_txn_renewal(struct router_txn *txn) {
     return router_lock_set_request(&txn->locks, RANGE_CLAIM_RENEW);
+}
+
+void router_txn_tell_locks(struct router_txn *txn, enum range_claim_action action) {
+    ASSERT(action == RANGE_CLAIM_RENEW || action == RANGE_CLAIM_RELEASE);
+    struct router_request keys = router_txn_renewal(txn);
+    struct range_claim claim = *keys.claim;
+    claim.action = action;
+    keys.claim = &claim;
+    router_txn_notify(&txn->port, keys);
+    if (action == RANGE_CLAIM_RELEASE && txn->intervals.count > 0)
+        router_intervals_release(&txn->port, claim);
+    for (uint32_t i = 0; action == RANGE_CLAIM_RENEW && i < txn->intervals.count; i++)
+        router_txn_notify(&txn->port, router_interval_request(&txn->intervals.items[i], &claim));
 }

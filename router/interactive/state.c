@@ -13,6 +13,7 @@ void router_txn_end(struct router_txn *txn, enum router_txn_state state, struct 
     ASSERT(router_txn_is_open(txn));
     txn->outcome.state = state;
     txn->outcome.text = arena_copy(&txn->arena, text);
+    router_interval_set_release(&txn->intervals, &txn->port, txn->locks.claim);
     router_lock_set_release(&txn->locks, &txn->port);
 }
 

@@ -1,8 +1,8 @@
 /* The state of an interactive transaction, and the steps that all its calls share. Private to this
  * folder. A transaction is OPEN until router_txn_end gives it its outcome, once.
  *
- * 1. All reads are at start_ts, but those under a lock, which are of now. A key is guarded from
- *    its oldest read on.
+ * 1. All reads are at start_ts, but those under a lock, which are of now, or of the first read of
+ *    their locked interval. A key is guarded from its oldest read on.
  * 2. Serializable: whatever a read has shown of the stored state is under a guard, absence too,
  *    unless it was a snapshot read or its caller says that it went unread. The guards hold at the
  *    commit timestamp, so the same reads would have given the same there.
@@ -10,7 +10,9 @@
  * 4. All that it keeps is charged against the limits of one write. The guard of a key and one write
  *    of it count as one key, and so do pages that join. Nothing else is given back.
  * 5. The anchor depends on the request id alone, or on the scope, so all attempts meet at one
- *    record (txn/attempt.h). The id is final once anything was sent. */
+ *    record (txn/attempt.h). The id is final once anything was sent.
+ * 6. One that has locked an interval waits for nobody for long, since anybody may be waiting at its
+ *    fence. Its commit passes fences and locks for update (txn/locks/fence.h). */
 #ifndef FLOTILLA_ROUTER_INTERACTIVE_STATE_H
 #define FLOTILLA_ROUTER_INTERACTIVE_STATE_H
 
@@ -42,6 +44,7 @@ struct router_txn {
     uint64_t start_ts, deadline_us;
     bool pinned; /* something was read without a lock: start_ts moves no more */
     struct router_lock_set locks;
+    struct router_interval_set intervals; /* under the claim of `locks` */
     bool has_shortcuts; /* its router has read with a lock, so it knows `claim_age` too */
     struct router_write_buffer writes;
     struct buffered_hold_ends *hold_ends; /* NULL until the first */
@@ -59,6 +62,7 @@ struct router_txn {
     struct router_request read;
     enum router_txn_read_kind read_kind;
     void (*after_locks)(struct router_txn *txn);
+    uint64_t waits_since_us; /* for locks */
     struct txn_command command;
     router_done_fn *read_done;
     router_txn_done_fn *commit_done;
@@ -71,6 +75,10 @@ static inline bool router_txn_is_open(const struct router_txn *txn) {
 
 static inline bool router_txn_has_key(const struct router_txn *txn) {
     return txn->once.key.len > 0;
+}
+
+static inline bool router_txn_holds_locks(const struct router_txn *txn) {
+    return txn->locks.held > 0 || txn->intervals.count > 0;
 }
 
 static inline bool router_txn_is_server_end(enum reason reason) {

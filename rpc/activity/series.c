@@ -9,10 +9,12 @@
 #include <pthread.h>
 
 #include "base/assert.h"
+#include "base/codec.h"
 #include "base/containers/hashmap.h"
 #include "base/memory.h"
 #include "base/mutex.h"
 #include "base/numbers.h"
+#include "router/claims/interval_set.h"
 #include "router/interactive/interactive.h"
 #include "rpc/activity/commits.h"
 #include "rpc/activity/internal.h"
@@ -40,6 +42,8 @@ struct series {
     struct caller client;
     struct rpc_activity_view view; /* without idle_since_us; its keys are in `key_bytes` */
     struct buf key_bytes;
+    struct buf intervals; /* the first that it has locked: start and end, each with its length */
+    uint32_t interval_count;
 };
 
 struct rpc_series_table {
@@ -52,10 +56,22 @@ struct rpc_series_table {
     _Atomic uint32_t request_count; /* of by_request; read without the mutex */
 };
 
+static struct rpc_activity_key decode_interval(struct decoder *in) {
+    struct rpc_activity_key interval = {.start = decode_bytes(in), .is_interval = true};
+    interval.end = decode_bytes(in);
+    return interval;
+}
+
 static void look(const struct rpc_activity *activity, struct rpc_activity_view *view) {
     const struct series *series = CONTAINER_OF(activity, struct series, activity);
-    *view = series->view;
+    view->state = series->view.state;
     view->idle_since_us = series->active_us;
+    struct decoder in = decoder_make(slice_from_buf(&series->intervals));
+    while (decoder_left(&in) > 0)
+        rpc_activity_view_add(view, decode_interval(&in));
+    for (uint32_t i = 0; i < min_u64(series->view.key_count, RPC_ACTIVITY_KEYS_MAX); i++)
+        rpc_activity_view_add(view, series->view.keys[i]);
+    view->key_count = series->interval_count + series->view.key_count;
 }
 
 static const struct rpc_activity_type types[] = {
@@ -87,6 +103,7 @@ static void forget(struct rpc_series_table *table, struct series *series) {
     list_remove(&series->in_stage);
     table->counts[series->stage]--;
     buf_done(&series->key_bytes);
+    buf_done(&series->intervals);
     memory_free(series);
 }
 
@@ -186,9 +203,27 @@ static void keep_keys(struct series *series, const struct rpc_activity_view *vie
     }
 }
 
+/* Each claim names one interval, so they are gathered. */
+static void keep_interval(struct series *series, struct rpc_activity_key interval) {
+    interval.start.len = min_u64(interval.start.len, RPC_ACTIVITY_KEY_BYTES_MAX);
+    interval.end.len = min_u64(interval.end.len, RPC_ACTIVITY_KEY_BYTES_MAX);
+    struct decoder in = decoder_make(slice_from_buf(&series->intervals));
+    while (decoder_left(&in) > 0) {
+        const struct rpc_activity_key kept = decode_interval(&in);
+        if (slice_equal(kept.start, interval.start) && slice_equal(kept.end, interval.end)) return;
+    }
+    if (series->interval_count == ROUTER_LOCKED_INTERVALS_MAX) return;
+    encode_bytes(&series->intervals, interval.start);
+    encode_bytes(&series->intervals, interval.end);
+    series->interval_count++;
+}
+
 static void take_step(struct series *series, const struct rpc_series_call *call, uint64_t now_us) {
     const bool asks_for_more = call->step == RPC_SERIES_ACQUIRE && series->view.key_count > 0;
-    if (call->view.key_count > 0 && !asks_for_more) keep_keys(series, &call->view);
+    if (call->step != RPC_SERIES_PAGE && call->view.keys[0].is_interval)
+        keep_interval(series, call->view.keys[0]);
+    else if (call->view.key_count > 0 && !asks_for_more)
+        keep_keys(series, &call->view);
     if (call->step != RPC_SERIES_RENEW) series->active_us = now_us;
     if (call->step == RPC_SERIES_RENEW || call->step == RPC_SERIES_RENEW_BUSY) return;
     series->calls++;

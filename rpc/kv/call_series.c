@@ -52,14 +52,18 @@ static enum rpc_series_step step_of(const struct range_claim *claim) {
     return is_idle ? RPC_SERIES_RENEW : RPC_SERIES_RENEW_BUSY;
 }
 
-static bool read_claim(const struct kv_caller *caller, const struct router_request *get,
+static bool read_claim(const struct kv_caller *caller, const struct router_request *request,
                        struct rpc_series_call *call) {
-    if (!range_claim_is_sound(get->claim)) return false; /* the router refuses it */
-    call->step = step_of(get->claim);
-    call->id = kv_activity_id_of_attempt(caller, get->claim->request_id, get->claim->age);
-    call->request_id = checksum_of_request(caller, get->claim->request_id);
-    for (uint32_t i = 0; i < get->key_count; i++)
-        rpc_activity_view_add(&call->view, (struct rpc_activity_key){get->keys[i]});
+    const struct range_claim *claim = request->claim;
+    if (!range_claim_is_sound(claim)) return false; /* the router refuses it */
+    call->step = step_of(claim);
+    call->id = kv_activity_id_of_attempt(caller, claim->request_id, claim->age);
+    call->request_id = checksum_of_request(caller, claim->request_id);
+    if (request->op == ROUTER_SCAN)
+        rpc_activity_view_add(&call->view,
+                              (struct rpc_activity_key){request->start, request->end, true});
+    for (uint32_t i = 0; i < request->key_count; i++)
+        rpc_activity_view_add(&call->view, (struct rpc_activity_key){request->keys[i]});
     return true;
 }
 
@@ -82,8 +86,8 @@ static bool read_call(const struct kv_caller *caller, const struct router_reques
                       struct rpc_series_call *call) {
     call->client = account_caller(caller->call ? rpc_call_account(caller->call)
                                                : rpc_stream_account(caller->stream));
+    if (request->claim) return read_claim(caller, request, call);
     if (request->op == ROUTER_SCAN) return read_page(caller, request, call);
-    if (request->op == ROUTER_GET) return read_claim(caller, request, call);
     return read_commit(caller, request, call);
 }
 
@@ -96,7 +100,7 @@ static void on_released(void *ctx, const struct router_reply *reply) {
 /* A renewal names all keys that its transaction holds, so it serves to release them. */
 static void refuse(const struct kv_caller *caller, const struct router_request *request,
                    enum reason reason, struct awaited client) {
-    if (request->op == ROUTER_GET) {
+    if (request->claim) {
         struct range_claim claim = *request->claim;
         struct router_request release = *request;
         claim.action = RANGE_CLAIM_RELEASE;
@@ -105,7 +109,7 @@ static void refuse(const struct kv_caller *caller, const struct router_request *
         kv_access_submit(caller, &release, on_released, NULL);
     }
     const char *text = rpc_activity_end_text(
-        request->op == ROUTER_SCAN ? RPC_ACTIVITY_SCAN : RPC_ACTIVITY_TRANSACTION, reason);
+        client.step == RPC_SERIES_PAGE ? RPC_ACTIVITY_SCAN : RPC_ACTIVITY_TRANSACTION, reason);
     client.done(client.ctx, &(struct router_reply){.code = ROUTER_INVALID,
                                                    .reason = reason,
                                                    .text = slice_from_text(text)});

@@ -101,6 +101,8 @@ static bool permits(struct range_permission_check *check, const struct router_re
     if (request->op == ROUTER_GET)
         return permits_ledger_claim(check, request) ||
                range_permits_get(check, request->keys, request->key_count, request->claim);
+    if (request->op == ROUTER_SCAN && request->claim)
+        return range_permits_interval_claim(check, request->start, request->end, request->claim);
     if (request->op == ROUTER_SCAN) return range_permits_scan(check, request->start, request->end);
     ASSERT_CMP(request->op, ==, ROUTER_WRITE);
     return range_permits_command(check, request->command);
@@ -261,7 +263,7 @@ static enum router_code admit(const struct kv_caller *caller, const struct route
     struct range_permission_check check = check_of(caller);
     if (caller->user.len > 0 && !permits(&check, request)) return deny(caller, &check, error);
     const struct range_auditor auditor = {access_audit_rules(check.policy), record, caller};
-    if (auditor.rules.count == 0 || request->op == ROUTER_GET) return ROUTER_OK;
+    if (auditor.rules.count == 0 || request->op == ROUTER_GET || request->claim) return ROUTER_OK;
     if (request->op == ROUTER_SCAN ? audit_scan(&auditor, &check, request)
                                    : range_audit_command(&auditor, request->command))
         return ROUTER_OK;

@@ -198,6 +198,7 @@ static void write_scan(struct arena *arena, const struct router_request *request
     scan->per_range = request->per_range;
     scan->at = moment(request);
     scan->max_age_ms = request->max_age_ms;
+    if (request->claim) scan->claim = write_claim(arena, request->claim);
     call->request_case = FLOTILLA__V1__PIPE_CALL__REQUEST_SCAN;
     call->scan = scan;
 }

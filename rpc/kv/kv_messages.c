@@ -385,7 +385,8 @@ enum status kv_request_from_proto(struct arena *arena, const Flotilla__V1__PipeC
                 read_claim(arena, call->batch_get->claim, &request, error);
         break;
     case FLOTILLA__V1__PIPE_CALL__REQUEST_SCAN:
-        sound = read_scan(call->scan, &request, error);
+        sound = read_scan(call->scan, &request, error) &&
+                read_claim(arena, call->scan->claim, &request, error);
         break;
     case FLOTILLA__V1__PIPE_CALL__REQUEST_PUT:
         read_single_op(arena, call->put->request_id,

@@ -144,7 +144,7 @@ static enum rpc_call_kind kind_of_claim(const struct range_claim *claim) {
 }
 
 static bool is_claim(const struct router_request *request) {
-    return request->op == ROUTER_GET && request->claim;
+    return request->claim != NULL;
 }
 
 /* Whether a reply with the code OK says that its change was not made. */

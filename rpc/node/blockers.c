@@ -39,6 +39,7 @@ void rpc_blockers_add(struct rpc_blockers *blockers, uint64_t node_id,
                                         .key = arena_copy(&blockers->arena, wait->key),
                                         .client = wait->holder_client,
                                         .for_update = wait->for_update,
+                                        .in_interval = wait->in_interval,
                                         .held_us = wait->held_us,
                                         .longest_wait_us = wait->waited_us,
                                         .waiting = wait->key_waiters}};
@@ -130,6 +131,7 @@ void rpc_blockers_find(struct rpc_blockers *blockers) {
         blocker->longest_wait_us = head->longest_wait_us;
         blocker->node_id = head->node_id;
         blocker->key = head->key;
+        blocker->in_interval = head->in_interval;
     }
     drop_passing(blockers);
     qsort(blockers->items, blockers->count, sizeof(*blockers->items), worst_first);
@@ -185,7 +187,8 @@ void rpc_blockers_print(const struct rpc_blockers *blockers, struct buf *out) {
         const struct rpc_blocker *blocker = &blockers->items[i];
         buf_printf(out, "IN THE WAY: ");
         print_holder(blocker, out);
-        buf_printf(out, "\n  it %s key ", blocker->for_update ? "has held" : "holds");
+        buf_printf(out, "\n  it %s %s ", blocker->for_update ? "has held" : "holds",
+                   blocker->in_interval ? "an interval with the key" : "key");
         printable_append(out, blocker->key);
         if (blocker->for_update) buf_printf(out, " for %.1f s", (double)blocker->held_us / 1e6);
         buf_printf(out, ", and ");
@@ -202,6 +205,7 @@ static void add_blocker(const struct rpc_blocker *blocker, cJSON *object) {
     rpc_caller_add_json(object, "client", &blocker->client);
     json_add_u64(object, "node", blocker->node_id);
     json_add_escaped(object, "key", blocker->key);
+    json_add_bool(object, "in_interval", blocker->in_interval);
     json_add_known(object, "held_ms", blocker->for_update ? blocker->held_us / 1000 : UINT64_MAX);
     json_add_u64(object, "waiting", blocker->waiting);
     json_add_u64(object, "longest_wait_ms", blocker->longest_wait_us / 1000);

@@ -15,7 +15,8 @@ struct rpc_blocker {
     uint64_t node_id; /* of `key` */
     struct slice key; /* the one that is waited for longest */
     struct caller client;
-    bool for_update; /* so it can be ended */
+    bool for_update;  /* so it can be ended */
+    bool in_interval; /* it has locked an interval, in which `key` lies */
     uint64_t held_us, longest_wait_us;
     uint64_t waiting; /* requests behind it, directly or through others */
 };
@@ -42,7 +43,8 @@ void rpc_blockers_done(struct rpc_blockers *blockers);
 const char *rpc_blockers_advise(struct rpc_blockers *blockers, uint64_t node_id);
 /* Appends lines for people. */
 void rpc_blockers_print(const struct rpc_blockers *blockers, struct buf *out);
-/* Adds `blockers`: [{id, client, node, key, held_ms, waiting, longest_wait_ms, end_command}]. */
+/* Adds `blockers`: [{id, client, node, key, in_interval, held_ms, waiting, longest_wait_ms,
+ * end_command}]. */
 void rpc_blockers_add_json(const struct rpc_blockers *blockers, size_t count_max, cJSON *object);
 
 #endif

@@ -16,6 +16,7 @@ Flotilla__V1__LockWait *rpc_lock_wait_to_proto(struct arena *arena,
     wait->waiter_client = rpc_caller_to_proto(arena, &from->waiter_client);
     wait->holder_client = rpc_caller_to_proto(arena, &from->holder_client);
     wait->for_update = from->for_update;
+    wait->in_interval = from->in_interval;
     wait->holder_waits = from->holder_waits;
     wait->held_us = from->held_us;
     wait->key_waiters = from->key_waiters;
@@ -33,6 +34,7 @@ struct range_contention rpc_lock_wait_from_proto(const Flotilla__V1__LockWait *f
                                      .waiter_client = rpc_caller_from_proto(from->waiter_client),
                                      .holder_client = rpc_caller_from_proto(from->holder_client),
                                      .for_update = from->for_update,
+                                     .in_interval = from->in_interval,
                                      .holder_waits = from->holder_waits,
                                      .held_us = from->held_us,
                                      .key_waiters = from->key_waiters};

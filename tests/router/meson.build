@@ -11,6 +11,7 @@ test_sources = files(
   'span_delete_test.c',
   'statement_test.c',
   'coordinator/admission_test.c',
+  'coordinator/interval_locks_test.c',
   'coordinator/write_state_test.c',
   'coordinator/batch/batch_test.c',
   'coordinator/batch/forms_test.c',

@@ -11,6 +11,8 @@
  *    locks that were there before.
  * 3. Some writes pass all fences: a part of high priority, and a command of one range that has a
  *    *pass* among its guards. So the owners of fences do not wait for each other's fences.
+ *    The commit of a transaction that has locked an interval has a pass, and the age 0. It passes
+ *    locks for update too, whose holders may be waiting at its fence.
  * 4. Safety never rests on a fence. The owner's write has its guards, as it would without one. */
 #ifndef FLOTILLA_TXN_LOCKS_FENCE_H
 #define FLOTILLA_TXN_LOCKS_FENCE_H
@@ -48,6 +50,12 @@ static inline bool txn_command_passes_fences(const struct txn_command *command) 
             command->guards[i].version == UINT64_MAX)
             return true;
     return false;
+}
+
+/* Whether it is such a commit, or a part of one. */
+static inline bool txn_command_holds_interval(const struct txn_command *command) {
+    if (command->part) return command->part->age == TXN_FENCE_AGE;
+    return txn_command_is_attempt(command) && txn_command_passes_fences(command);
 }
 
 /* As txn_locks_covering without `cut`, but it overlooks fences. It lies in locks.c. */

@@ -16,7 +16,7 @@
 /* A leader that has no room for waiters answers at once. */
 #define ASK_EVERY_US (RANGE_LOCK_PATIENCE_US / 2)
 
-/* Its name is the holder's id and the key. Only the answer to its request frees it. */
+/* Only the answer to its request frees it. */
 struct lock_queue {
     struct wait_queue queue;
     struct bytesmap_node by_key; /* in `lasting`, if it `is_listed` */
@@ -49,12 +49,16 @@ static bool is_shared(const struct txn_lock *lock) {
     return lock->kind != TXN_LOCK_PUT && lock->kind != TXN_LOCK_DELETE;
 }
 
+static bool passes_fences(const struct router_call *call) {
+    return call->age < txn_age(TXN_PRIORITY_NORMAL, 0);
+}
+
 /* Whether the write cannot be done while the lock is there. An escrow add that is near its bound,
  * or a prewrite that has made way for a waiting write, may get its turn sooner. */
 static bool excludes(const struct txn_lock *lock, const struct router_call *call,
                      const struct txn_command *command) {
     const bool adds = lock->kind == TXN_LOCK_ESCROW || lock->kind == TXN_LOCK_ADDED;
-    if (txn_id_is_fence(&lock->id) && call->age < txn_age(TXN_PRIORITY_NORMAL, 0)) return false;
+    if (txn_id_is_fence(&lock->id) && passes_fences(call)) return false;
     for (uint32_t i = 0; i < command->op_count; i++)
         if (slice_equal(command->ops[i].key, lock->key) && !(adds && command->ops[i].escrow))
             return true;
@@ -69,7 +73,9 @@ static bool excludes(const struct txn_lock *lock, const struct router_call *call
 /* For each write behind a lock that lasts. Invariant 4. */
 static void settle_in(struct coordinator_client *client, const struct txn_lock *lock) {
     const struct txn_command *command = router_write_command(client->call);
-    if (!excludes(lock, client->call, command)) wait_place_doubt(&client->wait.for_lock);
+    const bool is_fenced = txn_id_is_fence(&lock->id) && !passes_fences(client->call);
+    if (!is_fenced && !excludes(lock, client->call, command))
+        wait_place_doubt(&client->wait.for_lock);
     const struct wait_queue *turns = client->wait.for_key.queue;
     if (turns && !slice_equal(turns->by_name.key, lock->key)) coordinator_key_leave(client);
     coordinator_claims_leave(client);
@@ -110,9 +116,11 @@ static void on_answer(void *ctx, const struct router_reply *reply) {
     memory_free(waiting);
 }
 
+/* A fence may stand for minutes before any number of keys. So all writes that wait for it share a
+ * queue, which asks at the first one's key. */
 static struct buf name_of(const struct txn_lock *lock) {
     struct buf name = buf_from_slice(slice_make(lock->id.bytes, sizeof(lock->id.bytes)));
-    buf_append(&name, lock->key);
+    if (!txn_id_is_fence(&lock->id)) buf_append(&name, lock->key);
     return name;
 }
 

@@ -146,9 +146,13 @@ static void look(const struct rpc_activity *activity, struct rpc_activity_view *
     else if (session->state == TXN_SESSION_BUSY)
         view->state = session->awaits_lock ? RPC_ACTIVITY_WAITING : RPC_ACTIVITY_ACTIVE;
     view->idle_since_us = session->answered_us;
+    for (uint32_t i = 0; i < txn.intervals.count; i++) {
+        const struct router_locked_interval *locked = &txn.intervals.items[i];
+        rpc_activity_view_add(view, (struct rpc_activity_key){locked->start, locked->end, true});
+    }
     for (uint32_t i = 0; i < min_u64(txn.lock_count, RPC_ACTIVITY_KEYS_MAX); i++)
-        view->keys[i].start = txn.lock_keys[i];
-    view->key_count = txn.lock_count;
+        rpc_activity_view_add(view, (struct rpc_activity_key){txn.lock_keys[i]});
+    view->key_count = txn.intervals.count + txn.lock_count;
 }
 
 static void end_for(struct txn_session *session, enum reason reason) {
@@ -170,8 +174,9 @@ static const struct rpc_activity_type activity_type = {RPC_ACTIVITY_TRANSACTION,
 static bool is_idle_for_too_long(const struct txn_session *session) {
     struct rpc_loop *loop = session->all->backend.loop;
     const uint64_t timeout_us = rpc_activity_idle_timeout_us(loop);
+    const struct router_txn_view txn = router_txn_view(session->txn);
     return timeout_us > 0 && session->state == TXN_SESSION_IDLE &&
-           router_txn_view(session->txn).lock_count > 0 &&
+           txn.lock_count + txn.intervals.count > 0 &&
            rpc_loop_now_us(loop) >= session->answered_us + timeout_us;
 }
 
@@ -190,13 +195,9 @@ static bool is_silent(struct txn_session *session) {
 
 /* Their time to live would keep the waiters for three more seconds. */
 static void release_locks(struct txn_session *session) {
-    struct router_request request = router_txn_renewal(session->txn);
-    if (session->released || request.key_count == 0) return;
-    struct range_claim claim = *request.claim;
-    claim.action = RANGE_CLAIM_RELEASE;
-    request.claim = &claim;
+    if (session->released) return;
     session->released = true;
-    router_txn_notify(&session->port, request);
+    router_txn_tell_locks(session->txn, RANGE_CLAIM_RELEASE);
 }
 
 static void send_heartbeat(struct txn_session *session) {
@@ -220,7 +221,7 @@ static void on_renewal(struct rpc_timer *timer) {
     } else if (session->commits || !is_silent(session)) {
         session->released = false;
         send_heartbeat(session);
-        router_txn_notify(&session->port, router_txn_renewal(session->txn));
+        router_txn_tell_locks(session->txn, RANGE_CLAIM_RENEW);
     } else if (session->awaits_lock) {
         txn_session_end(
             session, ROUTER_TXN_UNAVAILABLE,
@@ -332,10 +333,14 @@ static void take_write(struct txn_session *session, const Flotilla__V1__Transact
     take_writes(session, command, step->lease, error);
 }
 
+static bool takes_lock(const Flotilla__V1__TransactRequest *step) {
+    return step->step_case == STEP(SCAN) ? step->lock : step->for_update;
+}
+
 static void send_read(struct txn_session *session, const Flotilla__V1__TransactRequest *step,
                       const struct router_request *request) {
     session->read_case = call_of(step).request_case;
-    if (step->for_update && request->op == ROUTER_GET) {
+    if (takes_lock(step)) {
         if (!session->locks) renew_later(session);
         session->locks = true;
         session->awaits_lock = true;
@@ -381,7 +386,8 @@ static const char *check_step(const struct txn_session *session,
         return "only the last step of a call may be a read or the commit";
     if (step->snapshot && (!is_read(step) || step->for_update || step->lock))
         return "only a read can be a snapshot read, and then it takes no lock";
-    if (step->lock) return "this server cannot lock a scan";
+    if (step->lock && (step->step_case != STEP(SCAN) || step->for_update))
+        return "only a scan takes `lock`, without `for_update`; a get is locked by `for_update`";
     return NULL;
 }
 

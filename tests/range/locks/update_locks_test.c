@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "range/limits.h"
 #include "tests/range/harness/cluster.h"
+#include "txn/locks/fence.h"
 
 #define MOMENT_US 8000u
 
@@ -96,6 +97,34 @@ Test(range_update_locks, writes_of_others_pass_between_two_holders) {
     say("a", RANGE_CLAIM_RELEASE);
     cr_assert_eq(code_of(write), RANGE_REPLY_OK);
     cr_assert_eq(answer_of(next), RANGE_CLAIM_HELD);
+}
+
+static enum range_reply_code code_of_command(struct txn_command command) {
+    struct txn_op op = {.kind = TXN_OP_PUT, .key = SLICE_LITERAL("k")};
+    command.op_count = 1;
+    command.ops = &op;
+    struct buf encoded = cluster_command(&command);
+    struct cluster_call *call =
+        send((struct range_request){.kind = RANGE_WRITE, .command = slice_from_buf(&encoded)});
+    buf_done(&encoded);
+    return code_of(call);
+}
+
+/* Their holder may be waiting at its fence. */
+Test(range_update_locks, commit_of_a_locked_interval_passes_them) {
+    const struct slice id = SLICE_LITERAL("h");
+    struct txn_guard guards[] = {{.kind = TXN_GUARD_ANCHOR, .key = id, .version = UINT64_MAX},
+                                 txn_fence_pass(id)};
+    struct txn_command whole = {.request_id = id, .guard_count = 1, .guards = guards};
+    struct txn_part part = {
+        .phase = TXN_PREWRITE, .id = {{1}}, .age = 1, .anchor = id, .key = SLICE_LITERAL("k")};
+    cr_assert_eq(acquire("a"), RANGE_CLAIM_HELD);
+    cr_assert_eq(code_of_command(whole), RANGE_REPLY_LOCKED);
+    cr_assert_eq(code_of_command((struct txn_command){.part = &part}), RANGE_REPLY_LOCKED);
+    whole.guard_count = 2;
+    part.age = TXN_FENCE_AGE;
+    cr_assert_eq(code_of_command(whole), RANGE_REPLY_OK);
+    cr_assert_eq(code_of_command((struct txn_command){.part = &part}), RANGE_REPLY_OK);
 }
 
 Test(range_update_locks, live_as_long_as_they_are_renewed) {
