@@ -25,6 +25,7 @@ range_sources = files(
   'disk/log_read.c',
   'disk/pool.c',
   'disk/syncer.c',
+  'disk/walk.c',
   'eraser/eraser.c',
   'eraser/findings.c',
   'formats/entry.c',

@@ -30,9 +30,16 @@ struct answer {
     struct buf question, tape;
 };
 
+struct player {
+    struct storage_engine base;
+    struct storage_fetched *fetched;
+    struct storage_engine *source;
+};
+
 struct storage_fetched {
-    struct storage_engine recorder, player;
-    struct storage_engine *engine, *source;
+    struct storage_engine recorder;
+    struct player over_engine, over_view;
+    struct storage_engine *engine;
     size_t bytes_max;
     _Atomic size_t bytes;  /* that were ever recorded */
     pthread_mutex_t mutex; /* of `answers`, while it records */
@@ -140,11 +147,12 @@ static enum status record_get(struct storage_engine *base, const struct storage_
 
 static enum status play_get(struct storage_engine *base, const struct storage_snapshot *snapshot,
                             enum storage_family family, struct slice key, struct buf *ret_value) {
-    struct storage_fetched *fetched = CONTAINER_OF(base, struct storage_fetched, player);
+    const struct player *player = CONTAINER_OF(base, struct player, base);
+    struct storage_fetched *fetched = player->fetched;
     struct decoder tape = find_tape(fetched, GET, family, key, SLICE_EMPTY);
     struct step step;
     if (!play_step(&tape, &step))
-        return storage_get(fetched->source, snapshot, family, key, ret_value);
+        return storage_get(player->source, snapshot, family, key, ret_value);
     if (!step.found) return STATUS_NOT_FOUND;
     buf_assign(ret_value, step.value);
     return STATUS_OK;
@@ -179,11 +187,12 @@ static enum status record_get_version(struct storage_engine *base,
 static enum status play_get_version(struct storage_engine *base,
                                     const struct storage_snapshot *snapshot,
                                     struct slice version_key, storage_pair_fn *pair, void *ctx) {
-    struct storage_fetched *fetched = CONTAINER_OF(base, struct storage_fetched, player);
+    const struct player *player = CONTAINER_OF(base, struct player, base);
+    struct storage_fetched *fetched = player->fetched;
     struct decoder tape = find_tape(fetched, GET_VERSION, STORAGE_DATA, version_key, SLICE_EMPTY);
     struct step step;
     if (!play_step(&tape, &step))
-        return storage_get_version(fetched->source, snapshot, version_key, pair, ctx);
+        return storage_get_version(player->source, snapshot, version_key, pair, ctx);
     if (!step.found) return STATUS_NOT_FOUND;
     pair(ctx, step.key, step.value);
     return STATUS_OK;
@@ -342,13 +351,14 @@ static struct storage_iterator *play_iterator(struct storage_engine *base,
                                               const struct storage_snapshot *snapshot,
                                               enum storage_family family, struct slice lower,
                                               struct slice upper) {
-    struct storage_fetched *fetched = CONTAINER_OF(base, struct storage_fetched, player);
+    const struct player *player = CONTAINER_OF(base, struct player, base);
+    struct storage_fetched *fetched = player->fetched;
     struct decoder tape = find_tape(fetched, SEEK, family, lower, upper);
     if (decoder_left(&tape) == 0)
-        return storage_iterator_new(fetched->source, snapshot, family, lower, upper);
+        return storage_iterator_new(player->source, snapshot, family, lower, upper);
     struct cursor *cursor = cursor_new(fetched);
     cursor->tape = tape;
-    cursor->source = fetched->source;
+    cursor->source = player->source;
     cursor->family = family;
     cursor->lower = buf_from_slice(lower);
     cursor->upper = buf_from_slice(upper);
@@ -360,11 +370,8 @@ static struct storage_iterator *play_iterator(struct storage_engine *base,
 struct storage_fetched *storage_fetched_new(struct storage_engine *engine, size_t bytes_max) {
     static const struct storage_ops recorder = {
         .get = record_get, .get_version = record_get_version, .iterator_new = record_iterator};
-    static const struct storage_ops player = {
-        .get = play_get, .get_version = play_get_version, .iterator_new = play_iterator};
     struct storage_fetched *fetched = MEMORY_NEW(struct storage_fetched);
     fetched->recorder.ops = &recorder;
-    fetched->player.ops = &player;
     fetched->engine = engine;
     fetched->bytes_max = bytes_max;
     ASSERT(pthread_mutex_init(&fetched->mutex, NULL) == 0);
@@ -395,7 +402,12 @@ struct storage_engine *storage_fetched_recorder(struct storage_fetched *fetched)
 
 struct storage_engine *storage_fetched_player(struct storage_fetched *fetched,
                                               struct storage_engine *source) {
-    fetched->source = source;
-    fetched->player.short_keys_allowed = atomic_load(&fetched->engine->short_keys_allowed);
-    return &fetched->player;
+    static const struct storage_ops ops = {
+        .get = play_get, .get_version = play_get_version, .iterator_new = play_iterator};
+    struct player *player = source == fetched->engine ? &fetched->over_engine : &fetched->over_view;
+    player->base.ops = &ops;
+    player->base.short_keys_allowed = atomic_load(&fetched->engine->short_keys_allowed);
+    player->fetched = fetched;
+    player->source = source;
+    return &player->base;
 }

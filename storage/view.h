@@ -26,7 +26,8 @@ size_t storage_fetched_bytes(const struct storage_fetched *fetched);
 /* A view that reads the engine, and keeps the answers. Several threads may use it at once. */
 struct storage_engine *storage_fetched_recorder(struct storage_fetched *fetched);
 /* A view that gives those answers again, and asks `source` for all others. For one thread, after
- * the recording; the next call changes the source. */
+ * the recording. There are two such views: one over the engine itself, and one over the last other
+ * source. */
 struct storage_engine *storage_fetched_player(struct storage_fetched *fetched,
                                               struct storage_engine *source);
 

@@ -155,7 +155,10 @@ struct txn_outcome {
     txn_amount number;     /* BOUND: present value */
     uint32_t number_count; /* DONE: results of the operations that have one, in order */
     txn_amount *numbers;
-    struct slice detail; /* of LOCKED, and of answers to CHECK and RELEASE (transaction.h) */
+    /* Of LOCKED, and of answers to CHECK and RELEASE (transaction.h). Refused by a guard on an
+     * interval, from cluster version 10: its first key that was written, unless that is reserved.
+     * No request record keeps that key. */
+    struct slice detail;
 };
 
 /* Limits (txn/limits.h), kinds, intervals, bounds: everything that can be checked without state, so

@@ -6,7 +6,8 @@
  *      under the same id, a refusal that leaves the record alone. (Attempts differ: attempt.h.)
  *   3. A key that a transaction over several ranges has locked: nothing is evaluated, nor recorded;
  *      whoever asked tries again.
- *   4. Guards, in order; the first that does not hold refuses.
+ *   4. Guards, in order; the first that does not hold refuses. Only here may a command have to wait
+ *      for a walk (version_guards.h), so a copy or a locked command never begins one.
  *   5. Operations, in order, staged in the overlay; the first that cannot be done refuses. Guards
  *      and operations spend steps (limits.h); the one that wants more than are left refuses.
  *   6. Only now the effects go to the batch, all at commit_ts, with the request record.
@@ -30,7 +31,7 @@ struct txn_apply *txn_apply_new(struct storage_engine *engine, struct txn_locks 
     return apply;
 }
 
-void txn_apply_set_audit(struct txn_apply *apply, txn_audit_fn *audit, void *ctx) {
+void txn_apply_set_audit(struct txn_apply *apply, const struct txn_audit *audit, void *ctx) {
     apply->overlay.audit = audit;
     apply->overlay.audit_ctx = ctx;
 }

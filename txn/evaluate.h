@@ -19,16 +19,22 @@ struct txn_cached;
 struct txn_dead_spans;
 struct txn_locks;
 struct txn_span;
+struct txn_walk;
 
 /* `locks` are those of all ranges that it applies (locks.h); NULL: none are made. The cache
  * (newest_cache.h) is borrowed, and is the same for all who apply to this engine. */
 struct txn_apply *txn_apply_new(struct storage_engine *engine, struct txn_locks *locks,
                                 struct txn_cache *cache);
 void txn_apply_free(struct txn_apply *apply);
-/* For the simulator: hears of each cached row that a command of timestamp `ts` is given. */
-typedef void txn_audit_fn(void *ctx, const struct txn_span *span, uint64_t ts, struct slice key,
-                          const struct txn_cached *cached);
-void txn_apply_set_audit(struct txn_apply *apply, txn_audit_fn *audit, void *ctx);
+/* For the simulator: hears of each read that memory has saved. */
+struct txn_audit {
+    /* A command of timestamp `ts` is given a cached row. */
+    void (*cached)(void *ctx, const struct txn_span *span, uint64_t ts, struct slice key,
+                   const struct txn_cached *cached);
+    /* An UNCHANGED guard is taken to hold. */
+    void (*unchanged)(void *ctx, const struct txn_guard *guard);
+};
+void txn_apply_set_audit(struct txn_apply *apply, const struct txn_audit *audit, void *ctx);
 /* Instead of TXN_COMMAND_STEPS_MAX, for tests: smaller, and the same on all replicas for ever. */
 void txn_apply_set_steps_max(struct txn_apply *apply, uint64_t steps_max);
 /* Steps that commands took since the round began. This replica's own figure: another one with other
@@ -69,17 +75,13 @@ struct txn_observer {
     void (*recorded)(void *ctx, struct slice key, struct slice id, uint64_t ts);
     /* The key has gained or lost a lock for reading, which a record may follow. */
     void (*read_lock_changed)(void *ctx, struct slice key);
+    /* Whether what it has heard proves that the guard's interval has no version above the guard's.
+     * Adds the writes that it has looked at to `recalled`. */
+    bool (*recalls_no_write)(void *ctx, const struct txn_guard *guard, uint64_t *recalled);
 };
 
 /* The spans that it knows to be deleted, for reads between its rounds (dead_spans.h). */
 struct txn_dead_spans *txn_apply_dead_spans(struct txn_apply *apply);
-
-/* On an interval guard (interval.h). It is a function of the state before its command. */
-struct txn_verdict {
-    uint64_t commit_ts; /* of that command */
-    uint64_t steps;
-    bool holds;
-};
 
 /* The range that the command is applied in. Keys outside of its span refuse it (WRONG_RANGE).
  *
@@ -91,7 +93,10 @@ struct txn_span {
     uint64_t history_ts;     /* a read before it may have seen writes that this history lacks */
     struct txn_expiry expiry;
     uint32_t generation; /* of its entries in the cache (newest_cache.h) */
-    bool unlocked;       /* the caller knows that it has no locks: none is looked for */
+    /* Every version above it was written by a command, in this process (last_writes.h). 0: no such
+     * timestamp is known. */
+    uint64_t horizon_ts;
+    bool unlocked; /* the caller knows that it has no locks: none is looked for */
     /* The entry is from before cluster version 8. As on the nodes of release 0.4.0, its commands
      * also meet a neighbour's locks where a bound lies in the head of a journal, if the table has
      * them. Replicas may then differ, so a leader of this release proposes no such command. */
@@ -101,9 +106,15 @@ struct txn_span {
     /* The entry is from before cluster version 9. A journal's entry then names the deletion of its
      * counter as `previous`, so a journal that begins anew begins with a gap. */
     bool journals_follow_deletions;
+    /* The entry is from before cluster version 10. Guards on versions then cost steps for the keys
+     * and values that they cover (limits.h), and their refusal names no key. */
+    bool charges_guards;
     const struct txn_observer *observer; /* NULL: none */
     void *observer_ctx;
-    const struct txn_verdict *verdicts; /* TXN_FREE_INTERVALS, by other threads; may be NULL */
+    /* Where a walk that is not over waits for other threads (intervals/walk.h), and the view that
+     * it reads within a round. NULL: the evaluation walks to the end, however long that takes. */
+    struct txn_walk **walk;
+    struct storage_engine *cached;
 };
 
 static inline bool txn_span_contains(const struct txn_span *span, struct slice key) {
@@ -125,9 +136,11 @@ bool txn_apply_split_cuts_journal(struct txn_apply *apply, const struct txn_span
 void txn_apply_split(struct txn_apply *apply, const struct txn_span *span, struct slice key);
 
 /* Evaluates one command, adds its effects and its request record to the batch. `encoded` is what
- * was decoded into `command` (for the fingerprint). Numbers of the outcome live in `arena`. Any
- * status but OK means that this replica cannot go on (engine failure): the caller stops the
- * process. */
+ * was decoded into `command` (for the fingerprint). Numbers of the outcome live in `arena`.
+ *
+ * BUSY: nothing has happened, and `span->walk` has a walk. The command is to be evaluated again,
+ * before any other of its range. Any other status but OK means that this replica cannot go on
+ * (engine failure): the caller stops the process. */
 enum status txn_evaluate(struct txn_apply *apply, const struct txn_span *span, struct slice encoded,
                          const struct txn_command *command, struct arena *arena,
                          struct txn_outcome *ret_outcome) MUST_CHECK;

@@ -4,12 +4,12 @@
 #include "storage/forget.h"
 #include "txn/attempt.h"
 #include "txn/compare.h"
-#include "txn/intervals/interval.h"
 #include "txn/journal/journal.h"
 #include "txn/locks/escrow.h"
 #include "txn/locks/fence.h"
 #include "txn/locks/span_locks.h"
 #include "txn/status_probe.h"
+#include "txn/version_guards.h"
 
 static void refuse(struct txn_evaluation *eval, enum txn_result result, uint32_t index) {
     eval->outcome->result = result;
@@ -51,107 +51,77 @@ static bool look_at(struct txn_evaluation *eval, struct txn_overlay_key *key, ui
     return len < TXN_STEP_BYTES || spend(eval, len / TXN_STEP_BYTES, index);
 }
 
-/* In the order of the keys, so that replicas whose rounds differ stop at the same one. */
-static enum status walk_interval(struct txn_evaluation *eval, const struct txn_guard *guard,
-                                 bool deleted_are_free, struct txn_verdict *ret_verdict) {
-    struct txn_overlay *overlay = &eval->apply->overlay;
-    uint64_t steps_max =
-        eval->command->unbounded ? UINT64_MAX : eval->apply->steps_max - eval->steps;
-    struct txn_interval_walk walk =
-        txn_interval_walk_make(guard->version, steps_max, deleted_are_free);
-    struct slice start = guard->key;
-    enum status status = STATUS_OK;
-    uint32_t sorted = 0;
-    if (deleted_are_free) start = txn_dead_spans_skip(&overlay->dead, start, guard->version);
-    if (slice_compare(start, guard->end) < 0)
-        status =
-            txn_overlay_each_newest(overlay, start, guard->end, txn_interval_pass, &walk, &sorted);
-    if (status == STATUS_OK) txn_dead_spans_note(&overlay->dead, start, &walk.run);
-    eval->apply->round_steps += sorted + walk.free_keys;
-    *ret_verdict = walk.verdict;
-    buf_done(&walk.run.last);
-    return status;
-}
-
-/* Out of the way of those that are common. */
-static __attribute__((noinline)) enum status guard_interval(struct txn_evaluation *eval,
-                                                            uint32_t index, bool *ret_holds) {
-    const struct txn_guard *guard = &eval->command->guards[index];
-    uint32_t ordinal = eval->intervals++;
-    /* A key may have come and gone without a trace. */
-    if (guard->version < eval->span->safe_point || guard->version < eval->span->history_ts) {
-        refuse(eval, TXN_REFUSED_TOO_OLD, index);
-        return STATUS_OK;
+/* Of a guard on one key, which is known. */
+static enum txn_result guard_result(const struct txn_evaluation *eval,
+                                    const struct txn_guard *guard,
+                                    const struct txn_overlay_key *key) {
+    struct slice value;
+    const bool exists = txn_overlay_value(key, &value);
+    bool holds = false;
+    switch (guard->kind) {
+    case TXN_GUARD_ANCHOR:
+        return TXN_DONE;
+    case TXN_GUARD_VERSION:
+    case TXN_GUARD_UNCHANGED:
+        return txn_version_guard_result(eval->span, guard, &key->newest);
+    case TXN_GUARD_EXISTS:
+        holds = exists;
+        break;
+    case TXN_GUARD_ABSENT:
+        holds = !exists;
+        break;
+    case TXN_GUARD_EQUALS:
+        holds = exists && slice_equal(value, guard->value);
+        break;
+    case TXN_GUARD_COMPARE:
+        holds = txn_compare_holds(guard, exists ? &key->newest : NULL);
+        break;
+    default: /* The decoder lets no other kind through; guessing would fork history. */
+        ASSERT(!"unknown guard kind");
     }
-    if (!spend(eval, TXN_INTERVAL_STEPS, index)) return STATUS_OK;
-    const struct txn_verdict *known = txn_interval_verdict(eval->span, eval->command, ordinal);
-    struct txn_verdict verdict = known ? *known : (struct txn_verdict){0};
-    enum status status = STATUS_OK;
-    if (!known)
-        status = walk_interval(eval, guard, txn_interval_is_free(eval->command, ordinal), &verdict);
-    if (status == STATUS_OK && spend(eval, verdict.steps, index)) *ret_holds = verdict.holds;
-    return status;
+    return holds ? TXN_DONE : TXN_REFUSED_GUARD;
 }
 
-/* Whether the reader may have seen a write that the key no longer shows: a deletion that was
- * forgotten, or one of an earlier history. It has not if it names the newest version itself. */
-static bool may_hide_a_write(const struct txn_span *span, uint64_t newest_ts, uint64_t read_ts) {
-    return (newest_ts == 0 && read_ts < span->safe_point) ||
-           (newest_ts < read_ts && read_ts < span->history_ts);
-}
-
-/* Leaves *ret_holds alone when it refuses. */
-static enum status guard_holds(struct txn_evaluation *eval, uint32_t index, bool *ret_holds) {
+static enum status guard_by_value(struct txn_evaluation *eval, uint32_t index) {
     const struct txn_guard *guard = &eval->command->guards[index];
-    if (guard->end.len > 0) return guard_interval(eval, index, ret_holds);
+    if (guard->kind == TXN_GUARD_ANCHOR && !eval->span->charges_guards) return STATUS_OK;
     struct txn_overlay_key *key = txn_overlay_key(&eval->apply->overlay, guard->key);
     enum status status;
     if (!look_at(eval, key, index, &status)) return status;
     if (guard->kind != TXN_GUARD_ANCHOR) txn_overlay_cache(&eval->apply->overlay, key);
-    struct slice value;
-    bool exists = txn_overlay_value(key, &value);
-    switch (guard->kind) {
-    case TXN_GUARD_ANCHOR:
-        *ret_holds = true;
-        return STATUS_OK;
-    case TXN_GUARD_EXISTS:
-        *ret_holds = exists;
-        return STATUS_OK;
-    case TXN_GUARD_ABSENT:
-        *ret_holds = !exists;
-        return STATUS_OK;
-    case TXN_GUARD_EQUALS:
-        *ret_holds = exists && slice_equal(value, guard->value);
-        return STATUS_OK;
-    case TXN_GUARD_VERSION:
-        *ret_holds = (exists ? key->newest.commit_ts : 0) == guard->version;
-        return STATUS_OK;
-    case TXN_GUARD_COMPARE:
-        *ret_holds = txn_compare_holds(guard, exists ? &key->newest : NULL);
-        if (!*ret_holds) eval->outcome->commit_ts = eval->command->commit_ts;
-        return STATUS_OK;
-    case TXN_GUARD_UNCHANGED:
-        if (may_hide_a_write(eval->span, key->newest.commit_ts, guard->version))
-            refuse(eval, TXN_REFUSED_TOO_OLD, index);
-        else
-            *ret_holds = key->newest.commit_ts <= guard->version;
-        return STATUS_OK;
-    }
-    /* The decoder lets no other kind through; guessing would fork history. */
-    ASSERT(!"unknown guard kind");
-    return STATUS_CORRUPTION;
+    const enum txn_result result = guard_result(eval, guard, key);
+    if (result == TXN_DONE) return STATUS_OK;
+    refuse(eval, result, index);
+    if (guard->kind == TXN_GUARD_COMPARE) eval->outcome->commit_ts = eval->command->commit_ts;
+    return STATUS_OK;
+}
+
+static void guard_by_verdict(struct txn_evaluation *eval, uint32_t index,
+                             const struct txn_guards_judged *judged) {
+    const struct txn_verdict *verdict = &judged->verdict;
+    const enum txn_result result = verdict->index == index ? verdict->result : TXN_DONE;
+    if (eval->span->charges_guards && result != TXN_REFUSED_TOO_OLD &&
+        !spend(eval, TXN_INTERVAL_STEPS + (judged->steps ? judged->steps[index] : 0), index))
+        return;
+    if (result == TXN_DONE) return;
+    refuse(eval, result, index);
+    eval->outcome->detail = verdict->key;
 }
 
 static enum status evaluate_guards(struct txn_evaluation *eval) {
     const struct txn_command *command = eval->command;
-    for (uint32_t i = 0; i < command->guard_count; i++) {
-        bool holds = false;
-        enum status status = guard_holds(eval, i, &holds);
-        if (status != STATUS_OK || eval->outcome->result != TXN_DONE) return status;
-        if (!holds) {
-            refuse(eval, TXN_REFUSED_GUARD, i);
-            return STATUS_OK;
-        }
+    struct txn_guards_judged judged = {0};
+    bool is_judged = false;
+    for (uint32_t i = 0; i < command->guard_count && eval->outcome->result == TXN_DONE; i++) {
+        enum status status = STATUS_OK;
+        const bool is_on_versions = txn_is_version_guard(eval->span, &command->guards[i]);
+        if (!is_on_versions)
+            status = guard_by_value(eval, i);
+        else if (!is_judged)
+            status = txn_judge_version_guards(eval, &judged);
+        if (status != STATUS_OK) return status;
+        is_judged |= is_on_versions;
+        if (is_on_versions) guard_by_verdict(eval, i, &judged);
     }
     return STATUS_OK;
 }

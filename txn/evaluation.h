@@ -42,7 +42,6 @@ struct txn_evaluation {
     struct arena *arena; /* of the outcome's numbers and detail, and of records */
     struct txn_outcome *outcome;
     uint64_t fingerprint;      /* of a command with a request id */
-    uint32_t intervals;        /* guards that were judged so far */
     uint32_t ops_behind_heads; /* so many are known to take no name of an entry (journal/) */
     uint64_t steps;            /* spent so far */
     struct slice unreleased;   /* the first lock that the budget has left; empty: none */
@@ -72,10 +71,13 @@ static inline uint64_t txn_request_hash(struct slice request_id) {
 }
 
 static inline struct txn_request_record txn_evaluation_record(const struct txn_evaluation *eval) {
-    return (struct txn_request_record){.commit_ts = eval->noted_ts > 0 ? eval->noted_ts
-                                                                       : eval->command->commit_ts,
-                                       .fingerprint = eval->fingerprint,
-                                       .outcome = *eval->outcome};
+    struct txn_request_record record = {.commit_ts = eval->noted_ts > 0 ? eval->noted_ts
+                                                                        : eval->command->commit_ts,
+                                        .fingerprint = eval->fingerprint,
+                                        .outcome = *eval->outcome};
+    /* The written key would outlive its own erasure there. */
+    if (record.outcome.result == TXN_REFUSED_GUARD) record.outcome.detail = SLICE_EMPTY;
+    return record;
 }
 
 /* Answers from a live record of the request id. *ret_found stays false when there is none. */

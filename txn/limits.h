@@ -13,17 +13,17 @@
 #define TXN_COMMAND_PARTS_MAX 10000u                            /* guards plus operations */
 #define TXN_ATTEMPT_PARTS_MAX (2u * TXN_COMMAND_PARTS_MAX + 1u) /* txn_command_parts_max */
 #define TXN_COMMAND_BYTES_MAX (10u * 1024u * 1024u)
-/* Work of one command, in steps: every guard and operation is one, an interval is
- * TXN_INTERVAL_STEPS more, each key that lies in it and is looked at one, and each TXN_STEP_BYTES
- * of a value that any of them looks at one more. All replicas do it while everybody else of their
- * worker waits, so it is bounded; being counted in what the command finds, not in time, the bound
- * refuses the same commands everywhere. It is part of what a command means: another figure is
- * another version of the format (command.c). */
+/* Work of one command, in steps: every guard and operation is one, and each TXN_STEP_BYTES of a
+ * value that any of them looks at one more. UNCHANGED, VERSION and ANCHOR look at no value. All
+ * replicas do this work while everybody else of their worker waits, so it is bounded; being counted
+ * in what the command finds, not in time, the bound refuses the same commands everywhere. It is
+ * part of what a command means: another figure is another version of the format (command.c). */
 #define TXN_COMMAND_STEPS_MAX 20000u
-#define TXN_INTERVAL_STEPS 16u
 #define TXN_STEP_BYTES 1024u
-/* From cluster version 5, deleted keys cost no step in so many intervals of a command, the first
- * ones. That bounds how often one command walks over its range. */
+/* Before cluster version 10, those three guards pay for values too. An interval costs so many steps
+ * more, and each key that is looked at in it one. From version 5, deleted keys cost none in the
+ * first TXN_FREE_INTERVALS intervals of a command. */
+#define TXN_INTERVAL_STEPS 16u
 #define TXN_FREE_INTERVALS 8u
 /* FINISH and RELEASE stop once they have taken this share of those steps: one for each lock, for
  * each TXN_STEP_BYTES of its value, and for each add that it held back. */

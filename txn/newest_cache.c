@@ -20,6 +20,9 @@
 #define SHARD_HASH_BITS 32U
 #define PREFETCHED_ENTRY_BYTES 80U
 #define PREFETCHED_CACHE_BYTES_MIN (4U << 20) /* a smaller one stays in the CPU's caches */
+#define LAST_WRITES_SHARE 128U
+#define LAST_WRITES_BYTES_MIN 32U
+#define LAST_WRITES_BYTES_MAX (1U << 20) /* every write touches it */
 
 struct __attribute__((packed)) entry {
     uint64_t commit_ts;
@@ -52,6 +55,7 @@ struct txn_cache {
     uint32_t shard_bytes_max;
     size_t shard_count;
     struct shard *shards;
+    struct txn_last_writes last_writes;
 };
 
 _Static_assert(sizeof(struct entry) + TXN_CACHE_KEY_BYTES_MAX + TXN_CACHE_VALUE_BYTES_MAX <=
@@ -76,6 +80,10 @@ struct txn_cache *txn_cache_new(size_t bytes_max) {
     if (bytes_max == 0) bytes_max = TXN_CACHE_BYTES_DEFAULT;
     ASSERT_CMP(bytes_max, >=, TXN_CACHE_BYTES_MIN);
     struct txn_cache *cache = MEMORY_NEW(struct txn_cache);
+    const size_t last_writes_bytes = min_u64(
+        max_u64(bytes_max / LAST_WRITES_SHARE, LAST_WRITES_BYTES_MIN), LAST_WRITES_BYTES_MAX);
+    txn_last_writes_init(&cache->last_writes, last_writes_bytes);
+    bytes_max = max_u64(bytes_max - last_writes_bytes, TXN_CACHE_BYTES_MIN);
     cache->shard_bytes_max = (uint32_t)min_u64(bytes_max, SHARD_BYTES_MAX);
     cache->shard_bytes_max -= cache->shard_bytes_max % sizeof(struct slot);
     cache->shard_count = max_u64(1, bytes_max / (SHARD_BYTES_MAX + sizeof(struct shard)));
@@ -92,11 +100,16 @@ void txn_cache_free(struct txn_cache *cache) {
         memory_free(cache->shards[i].block);
     }
     memory_free(cache->shards);
+    txn_last_writes_done(&cache->last_writes);
     memory_free(cache);
 }
 
 size_t txn_cache_bytes(const struct txn_cache *cache) {
     return atomic_load(&cache->bytes);
+}
+
+struct txn_last_writes *txn_cache_last_writes(struct txn_cache *cache) {
+    return &cache->last_writes;
 }
 
 uint32_t txn_cache_new_generation(struct txn_cache *cache) {

@@ -12,6 +12,7 @@
 #define FLOTILLA_TXN_NEWEST_CACHE_H
 
 #include "storage/mvcc.h"
+#include "txn/last_writes.h"
 
 #define TXN_CACHE_BYTES_MIN 512U
 #define TXN_CACHE_BYTES_DEFAULT (512U << 10)
@@ -38,10 +39,12 @@ struct txn_cached {
  * key without versions is MVCC_DELETE at timestamp 0. */
 bool txn_cached_from(const struct mvcc_version *version, struct txn_cached *ret_cached);
 
-/* It takes memory as it fills, up to `bytes_max`; 0: the default. */
+/* It takes memory as it fills, up to `bytes_max`; 0: the default. A small share of that is the
+ * table of last writes. */
 struct txn_cache *txn_cache_new(size_t bytes_max);
 void txn_cache_free(struct txn_cache *cache);
 size_t txn_cache_bytes(const struct txn_cache *cache);
+struct txn_last_writes *txn_cache_last_writes(struct txn_cache *cache);
 /* Never 0, and never the same twice. */
 uint32_t txn_cache_new_generation(struct txn_cache *cache);
 

@@ -127,8 +127,8 @@ static void set_newest(struct txn_overlay *overlay, struct txn_overlay_key *key,
 static void take(struct txn_overlay *overlay, struct txn_overlay_key *key,
                  const struct txn_cached *cached) {
     if (overlay->audit)
-        overlay->audit(overlay->audit_ctx, overlay->span, overlay->command_ts, key->node.key,
-                       cached);
+        overlay->audit->cached(overlay->audit_ctx, overlay->span, overlay->command_ts,
+                               key->node.key, cached);
     key->replaces = cached->commit_ts > 0;
     set_newest(overlay, key, cached->commit_ts, key->replaces ? MVCC_PUT : MVCC_DELETE,
                slice_make(cached->value, cached->value_len));
@@ -265,6 +265,8 @@ static void commit_key(struct txn_overlay *overlay, struct txn_overlay_key *key,
     }
     set_newest(overlay, key, commit_ts, key->staged_kind, key->staged_value);
     key->newest.meta = key->staged_meta;
+    txn_last_writes_note(txn_cache_last_writes(overlay->cache),
+                         (struct txn_last_write){key->node.hash, commit_ts});
     forget_heads(overlay, key->node.key);
     if (overlay->dead.count > 0) txn_dead_spans_written(&overlay->dead, key->node.key);
     if (overlay->observer)

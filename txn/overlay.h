@@ -67,7 +67,7 @@ struct txn_overlay {
     uint64_t command_ts;                           /* of the command at hand */
     const struct txn_observer *observer;           /* of the command at hand; NULL: none */
     void *observer_ctx;
-    txn_audit_fn *audit; /* NULL: none */
+    const struct txn_audit *audit; /* NULL: none */
     void *audit_ctx;
 };
 

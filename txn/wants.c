@@ -5,12 +5,15 @@
 #include "txn/journal/journal.h"
 #include "txn/locks/fence.h"
 #include "txn/participant/phases.h"
+#include "txn/version_guards.h"
 
-/* The work of preparing, in steps: a key that is looked up, a key of an interval, and each
- * TXN_STEP_BYTES of a value. A command that takes more than the most is left to other threads. */
+/* The work of preparing, in steps: a key that is looked up, and each TXN_STEP_BYTES of a value. A
+ * command that takes more than the most is left to other threads. */
 #define LOOKUP_STEPS 16U
-#define INTERVAL_KEY_STEPS MVCC_SEEK_STEPS
 #define PREPARE_STEPS_MAX 16384U
+/* So many intervals of a command are read ahead, each for so many steps. */
+#define INTERVALS_WANTED_MAX 16U
+#define INTERVAL_WANT_STEPS_MAX 256U
 
 /* ---- which ---- */
 
@@ -44,21 +47,21 @@ static bool want_member_records(const struct txn_wants *wants) {
     return true;
 }
 
-/* As guard_interval. */
 static bool want_interval(const struct txn_wants *wants, const struct txn_guard *guard,
                           uint32_t ordinal) {
-    const struct txn_evaluation *eval = wants->eval;
-    struct txn_want wanted = {.kind = TXN_WANT_INTERVAL,
-                              .key = guard->key,
-                              .end = guard->end,
-                              .version = guard->version,
-                              .ordinal = ordinal};
-    if (txn_interval_verdict(eval->span, eval->command, wanted.ordinal)) return true;
-    if (txn_interval_is_free(eval->command, wanted.ordinal)) {
-        wanted.judged_for = eval->command->commit_ts;
-        wanted.key = txn_dead_spans_skip(&eval->apply->overlay.dead, guard->key, guard->version);
-    }
+    if (ordinal >= INTERVALS_WANTED_MAX) return true;
+    const struct txn_want wanted = {.kind = TXN_WANT_INTERVAL,
+                                    .key = txn_interval_start(wants->eval, guard, ordinal),
+                                    .end = guard->end,
+                                    .version = guard->version};
     return slice_compare(wanted.key, wanted.end) >= 0 || wants->each(wants->ctx, &wanted);
+}
+
+static bool want_guarded_key(const struct txn_wants *wants, const struct txn_guard *guard) {
+    const bool needs_no_row =
+        !wants->eval->span->charges_guards &&
+        (guard->kind == TXN_GUARD_ANCHOR || txn_is_known_unchanged(wants->eval, guard));
+    return needs_no_row || want(wants, TXN_WANT_NEWEST, guard->key);
 }
 
 /* As txn_journal_judge. A range that ends in the head is not searched. */
@@ -85,7 +88,7 @@ static void want_keys(const struct txn_wants *wants) {
     for (uint32_t i = 0, intervals = 0; i < command->guard_count; i++) {
         const struct txn_guard *guard = &command->guards[i];
         if (guard->end.len > 0 ? !want_interval(wants, guard, intervals++)
-                               : !want(wants, TXN_WANT_NEWEST, guard->key))
+                               : !want_guarded_key(wants, guard))
             return;
     }
     for (uint32_t i = 0; i < command->op_count; i++) {
@@ -116,29 +119,27 @@ void txn_each_want(struct txn_apply *apply, const struct txn_span *span,
 
 /* ---- reading ---- */
 
-struct walk {
-    uint64_t version;
-    uint64_t key_steps, steps, steps_max;
+struct beginning {
+    uint64_t version, steps;
 };
 
 static bool pass_key(void *ctx, struct slice user_key, const struct mvcc_version *newest) {
-    struct walk *walk = ctx;
-    walk->steps += walk->key_steps + newest->value.len / TXN_STEP_BYTES;
-    return newest->commit_ts <= walk->version && walk->steps <= walk->steps_max;
+    struct beginning *beginning = ctx;
+    beginning->steps += 1 + newest->value.len / TXN_STEP_BYTES;
+    return newest->commit_ts <= beginning->version && beginning->steps <= INTERVAL_WANT_STEPS_MAX;
 }
 
 enum status txn_want_read(struct storage_engine *engine, const struct txn_want *want) {
     struct mvcc_reader reader = {.engine = engine};
     if (want->kind == TXN_WANT_HEAD)
         return txn_journal_read_head(&reader, want->key, want->end, want->version);
-    struct walk walk = {
-        .version = want->version, .key_steps = 1, .steps_max = TXN_COMMAND_STEPS_MAX};
+    struct beginning beginning = {.version = want->version};
     struct mvcc_version version;
     struct buf value = {0};
     size_t row_bytes;
     enum status status;
     if (want->kind == TXN_WANT_INTERVAL)
-        status = mvcc_each_newest(&reader, want->key, want->end, pass_key, &walk);
+        status = mvcc_each_newest(&reader, want->key, want->end, pass_key, &beginning);
     else if (want->kind == TXN_WANT_NEWEST || want->kind == TXN_WANT_NOTE)
         status = mvcc_get(&reader, want->key, MVCC_TS_MAX, &value, &version);
     else
@@ -149,13 +150,6 @@ enum status txn_want_read(struct storage_engine *engine, const struct txn_want *
         status = mvcc_oldest_note(&reader, want->key, &value, &row_bytes);
     buf_done(&value);
     return status == STATUS_NOT_FOUND ? STATUS_OK : status;
-}
-
-enum status txn_want_judge(struct storage_engine *engine, struct txn_want *want) {
-    struct mvcc_reader reader = {.engine = engine};
-    want->walk = txn_interval_walk_make(want->version, TXN_COMMAND_STEPS_MAX, true);
-    want->walk.verdict.commit_ts = want->judged_for;
-    return mvcc_each_newest(&reader, want->key, want->end, txn_interval_pass, &want->walk);
 }
 
 /* ---- preparing ---- */
@@ -225,17 +219,6 @@ static enum status prepare_note(struct preparation *preparation, const struct tx
     return status == STATUS_NOT_FOUND ? STATUS_OK : status;
 }
 
-static enum status prepare_interval(struct preparation *preparation, const struct txn_want *want) {
-    struct walk walk = {.version = want->version,
-                        .key_steps = INTERVAL_KEY_STEPS,
-                        .steps = preparation->steps + LOOKUP_STEPS,
-                        .steps_max = PREPARE_STEPS_MAX};
-    enum status status =
-        mvcc_each_newest(&preparation->overlay->reader, want->key, want->end, pass_key, &walk);
-    preparation->steps = walk.steps;
-    return status;
-}
-
 static void prepare_head(struct preparation *preparation, const struct txn_want *want) {
     struct txn_overlay_key *counter = txn_overlay_key(preparation->overlay, want->key);
     if (!counter->head_is_clear) defer(preparation->arena, &preparation->heads, counter);
@@ -284,11 +267,9 @@ static bool prepare_want(void *ctx, const struct txn_want *want) {
         prepare_key(preparation, want);
     else if (want->kind == TXN_WANT_NOTE)
         preparation->status = prepare_note(preparation, want);
-    else if (want->kind == TXN_WANT_INTERVAL)
-        preparation->status = prepare_interval(preparation, want);
     else if (want->kind == TXN_WANT_HEAD)
         prepare_head(preparation, want);
-    else
+    else if (want->kind != TXN_WANT_INTERVAL) /* its walk never waits for the disk */
         preparation->status = prepare_row(preparation, want);
     if (preparation->status == STATUS_OK && is_too_much(preparation))
         preparation->status = STATUS_BUSY;

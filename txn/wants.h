@@ -2,16 +2,17 @@
  * made by threads that may wait for the disk.
  *
  * Wants decide nothing. One too many is a wasted read; one that is missing makes the evaluation
- * wait for the disk. */
+ * wait for the disk. Of intervals, only the beginnings are wanted: their walk waits by itself
+ * (intervals/walk.h). */
 #ifndef FLOTILLA_TXN_WANTS_H
 #define FLOTILLA_TXN_WANTS_H
 
-#include "txn/intervals/interval.h"
+#include "txn/evaluate.h"
 
 enum txn_want_kind {
     TXN_WANT_NEWEST,   /* the newest version of `key` */
     TXN_WANT_NOTE,     /* and the note of its oldest one */
-    TXN_WANT_INTERVAL, /* the newest versions of [key, end), up to the first above `version` */
+    TXN_WANT_INTERVAL, /* the first newest versions of [key, end), up to one above `version` */
     TXN_WANT_HEAD,     /* the same of the head of `key` at `version`; from `end` on, if given */
     TXN_WANT_RECORD,   /* the row `key` of `meta`: a request's record */
     TXN_WANT_PART,     /* the same: the record of a part of a transaction */
@@ -22,11 +23,6 @@ struct txn_want {
     enum txn_want_kind kind;
     struct slice key, end;
     uint64_t version;
-    /* An interval whose deleted keys are free may be too long to be read twice. The thread that
-     * reads it judges it instead (txn_want_judge). */
-    uint64_t judged_for; /* the timestamp of its command; 0: it is no such interval */
-    uint32_t ordinal;
-    struct txn_interval_walk walk;
     struct txn_pin *pin; /* pins.h; may be NULL */
 };
 
@@ -40,8 +36,6 @@ void txn_each_want(struct txn_apply *apply, const struct txn_span *span,
                    void *ctx);
 /* Makes the same reads as the evaluation would, and drops the answers. Any thread. */
 enum status txn_want_read(struct storage_engine *engine, const struct txn_want *want) MUST_CHECK;
-/* Likewise, but it fills in `walk`. The engine holds the state before the want's command. */
-enum status txn_want_judge(struct storage_engine *engine, struct txn_want *want) MUST_CHECK;
 
 /* In a round, before txn_evaluate: reads the command's wants from `view` (storage/view.h), and
  * keeps what the round can keep. BUSY: the view lacks one, or they are too many for one turn. */

@@ -107,6 +107,7 @@
     X(NODE_WEIGHTS, 10, "weights of nodes")                                                \
     X(CONDITIONAL_CHANGES, 10, "admin changes that hold only if nothing has changed")      \
     X(ISOLATION, 10, "isolated prefixes")                                                  \
+    X(FREE_GUARDS, 10, "guards on versions that cost no work")                             \
     X(SCOPED_TRANSACTIONS, 10, "scopes of transactions")
 
 #define FEATURE_ENUMERATOR(name, version, what) FEATURE_##name,

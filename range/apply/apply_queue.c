@@ -6,6 +6,7 @@
 #include "base/numbers.h"
 #include "range/formats/entry.h"
 #include "storage/view.h"
+#include "txn/intervals/walk.h"
 #include "txn/pins.h"
 
 #define KEEP_UP_US 1000000U
@@ -196,6 +197,8 @@ void range_apply_detach(struct range_replica *replica) {
     replica->apply.fetched = NULL;
     txn_pins_free(replica->apply.pins);
     replica->apply.pins = NULL;
+    txn_walk_free(replica->apply.walk);
+    replica->apply.walk = NULL;
 }
 
 bool range_apply_waits(const struct range_replica *replica) {

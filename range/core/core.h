@@ -245,9 +245,10 @@ struct range_replica {
         bool broadcast_commit; /* the followers are to hear of the round at once */
         struct storage_fetched *fetched; /* rows for its next round (disk/fetch.c); or NULL */
         struct txn_pins *pins;           /* that come with them; or NULL */
-        struct txn_verdict verdicts[TXN_FREE_INTERVALS]; /* from there too; they stay true */
-        uint32_t generation;  /* in the counter cache; 0: its next command takes a new one */
-        uint64_t table_index; /* of the last import whose table has read back (import/table.c) */
+        struct txn_walk *walk; /* of its next command, unless the pool has it (disk/walk.c) */
+        uint64_t horizon_ts;   /* of its generation (txn/last_writes.h) */
+        uint32_t generation;   /* in the counter cache; 0: its next command takes a new one */
+        uint64_t table_index;  /* of the last import whose table has read back (import/table.c) */
         uint32_t table_mismatches; /* how often a table has read back wrong since then */
     } apply;
 

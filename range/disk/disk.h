@@ -54,6 +54,11 @@ size_t range_fetch_add(struct range_fetch *fetch, const struct txn_want *want);
 /* The replica is held, and all that it has applied is in the engine. The pool takes the fetch. */
 void range_fetch_submit(struct range_replica *replica, struct range_fetch *fetch);
 
+/* ---- walk.c ---- */
+
+/* Likewise. The pool takes `replica->apply.walk`, which the replica gets back when it is over. */
+void range_walk_submit(struct range_replica *replica);
+
 /* ---- log_read.c ---- */
 
 /* raft_storage.at_hand of a replica's host. */

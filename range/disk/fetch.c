@@ -33,12 +33,8 @@ static void run(struct range_disk_read *base, uint32_t part) {
     struct storage_engine *recorder = storage_fetched_recorder(fetch->rows);
     size_t end = min_u64(fetch->count, (part + 1) * fetch->part_wants);
     for (size_t i = part * fetch->part_wants; i < end; i++) {
-        struct txn_want *want = &fetch->wants[i];
-        enum status status = STATUS_OK;
-        if (want->judged_for > 0)
-            status = txn_want_judge(worker->store->engine, want);
-        else if (storage_fetched_bytes(fetch->rows) < RANGE_FETCH_BYTES_MAX)
-            status = fetch->read(worker->store, recorder, want);
+        if (storage_fetched_bytes(fetch->rows) >= RANGE_FETCH_BYTES_MAX) break;
+        enum status status = fetch->read(worker->store, recorder, &fetch->wants[i]);
         if (status != STATUS_OK)
             range_worker_fatal(worker, "read for a log entry", base->range_id, status);
     }
@@ -52,21 +48,12 @@ static void done(struct range_disk_read *base, struct range_replica *replica) {
     txn_pins_free(replica->apply.pins);
     replica->apply.pins = fetch_of(base)->pins;
     fetch_of(base)->pins = NULL;
-    for (size_t i = 0; i < fetch_of(base)->count; i++) {
-        const struct txn_want *want = &fetch_of(base)->wants[i];
-        if (want->judged_for == 0) continue;
-        replica->apply.verdicts[want->ordinal] = want->walk.verdict;
-        txn_dead_spans_note(txn_apply_dead_spans(replica->worker->apply.txn), want->key,
-                            &want->walk.run);
-    }
 }
 
 static void fetch_free(struct range_disk_read *base) {
     struct range_fetch *fetch = fetch_of(base);
     storage_fetched_free(fetch->rows);
     txn_pins_free(fetch->pins);
-    for (size_t i = 0; i < fetch->count; i++)
-        buf_done(&fetch->wants[i].walk.run.last);
     arena_done(&fetch->arena);
     memory_free(fetch->wants);
     memory_free(fetch);

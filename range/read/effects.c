@@ -1,6 +1,7 @@
 /* The versions that were written of late: keys and commit timestamps, of all ranges of a worker, in
- * one ring that forgets the oldest. A watch hears from here what is new, and the load of a range is
- * judged by it. Values are read where they lie, at their timestamps.
+ * one ring that forgets the oldest. A watch hears from here what is new, a guard that nothing in
+ * its interval is, and the load of a range is judged by it. Values are read where they lie, at
+ * their timestamps.
  *
  * Effects are noted in the order of writing, which is not that of time: a transaction's versions
  * are written when its locks are released, and an add when the escrows below it have ended. So each
@@ -136,12 +137,22 @@ static void on_head(void *ctx, struct slice counter, uint64_t ts) {
     range_watch_wake_head(ctx, counter, ts);
 }
 
+static bool recalls_no_write(void *ctx, const struct txn_guard *guard, uint64_t *recalled) {
+    const struct range_replica *replica = ctx;
+    struct range_effects_search search = {
+        .start = guard->key, .end = guard->end, .after = guard->version, .until = MVCC_TS_MAX};
+    const bool is_complete = range_effects_find(replica, &replica->worker->arena, &search);
+    *recalled += search.passed;
+    return is_complete; /* it had room for none */
+}
+
 void range_effects_observe(struct range_replica *replica, struct txn_span *span) {
     static const struct txn_observer observer = {.wrote = on_version,
                                                  .lock_changed = on_lock,
                                                  .head_changed = on_head,
                                                  .recorded = on_request_record,
-                                                 .read_lock_changed = on_read_lock};
+                                                 .read_lock_changed = on_read_lock,
+                                                 .recalls_no_write = recalls_no_write};
     struct range_replica_effects *own = replica->effects;
     if (!own->observed) own->highest_ts = replica->apply.state.last_commit_ts;
     own->observed = true;

@@ -140,6 +140,7 @@ void range_create_right_half(struct range_replica *parent, const struct range_de
     creation.replica->last_deletion_ts = parent->last_deletion_ts;
     creation.replica->figures.approximate_bytes = parent->figures.approximate_bytes;
     creation.replica->apply.generation = parent->apply.generation;
+    creation.replica->apply.horizon_ts = parent->apply.horizon_ts;
     range_replica_put_birth(creation.replica, batch, &creation.hard_state);
     /* What the round writes is not synced; the next turn's batch is, and is behind it. */
     range_replica_put_record(creation.replica, worker->log_batch);

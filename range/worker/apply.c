@@ -12,7 +12,8 @@
  * log: after a restart, or a snapshot of such a moment, that one tells where to go on.
  *
  * A round does not wait for the disk. A command whose rows are not cached ends its replica's part
- * of the round in the same way, before any of it has happened (look_ahead.c).
+ * of the round in the same way, before any of it has happened (look_ahead.c). So does one whose
+ * guards cover more keys than a round may read.
  *
  * Clients are answered from the round, mostly before its write, so that they and their routers work
  * meanwhile. The outcome is durable, because a quorum has the entry on disk, and visible to reads,
@@ -23,6 +24,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/numbers.h"
 #include "range/formats/entry.h"
 #include "range/metrics.h"
 #include "txn/evaluate.h"
@@ -89,22 +91,24 @@ static struct range_pending *waiting_for(struct range_replica *replica, struct r
     return first->position == position ? first : NULL;
 }
 
-static uint32_t generation_of(struct range_replica *replica) {
-    if (replica->apply.generation == 0)
-        replica->apply.generation = txn_cache_new_generation(replica->worker->store->counter_cache);
-    return replica->apply.generation;
+/* No version that the replica holds is above its last command, however it came here. */
+static void begin_generation(struct range_replica *replica) {
+    replica->apply.generation = txn_cache_new_generation(replica->worker->store->counter_cache);
+    replica->apply.horizon_ts = max_u64(replica->apply.state.last_commit_ts, 1);
 }
 
 /* One look at the worker's locks serves all commands of an entry. */
 static struct txn_span span_of(struct range_replica *replica) {
     struct txn_locks *locks = replica->worker->locks;
+    if (replica->apply.generation == 0) begin_generation(replica);
     struct txn_span span = {.start = slice_from_buf(&replica->descriptor.start),
                             .end = slice_from_buf(&replica->descriptor.end),
                             .safe_point = replica->range_state.safe_point,
                             .history_ts = replica->range_state.history_ts,
                             .expiry = replica->range_state.expiry,
-                            .generation = generation_of(replica),
-                            .verdicts = replica->apply.verdicts};
+                            .generation = replica->apply.generation,
+                            .horizon_ts = replica->apply.horizon_ts,
+                            .walk = &replica->apply.walk};
     span.unlocked = txn_locks_count(locks) == 0 ||
                     !txn_locks_any_since(locks, span.start, span.end, UINT64_MAX);
     range_effects_observe(replica, &span);
@@ -121,37 +125,44 @@ static void note_write(struct range_replica *replica, const struct txn_command *
                               command->ops[range_activity_pick(activity, command->op_count)].key);
 }
 
+/* BUSY: the command has to wait for the disk pool, and nothing has happened. */
+static enum status evaluate(struct range_replica *replica, struct txn_span *span,
+                            struct slice encoded, const struct txn_command *command,
+                            struct txn_outcome *ret) {
+    struct range_worker *worker = replica->worker;
+    const uint64_t last_ts = replica->apply.state.last_commit_ts;
+    enum status status = range_look_ahead_prepare(replica, span, command);
+    if (status != STATUS_OK) return status;
+    replica->apply.state.last_commit_ts = command->commit_ts; /* the observer looks at it */
+    if (command->part) span->unlocked = false;
+    status = txn_evaluate(worker->apply.txn, span, encoded, command, &worker->arena, ret);
+    if (status == STATUS_BUSY) replica->apply.state.last_commit_ts = last_ts;
+    return status;
+}
+
 /* `span` NULL: it has changed since the entry was proposed. False: the command has to wait for the
- * disk, and nothing has happened. */
+ * disk pool, and nothing has happened. */
 static bool apply_command(struct range_replica *replica, const struct raft_entry *entry,
                           struct slice encoded, struct txn_span *span, struct txn_outcome *ret) {
-    struct range_worker *worker = replica->worker;
     struct txn_command command;
-    enum status status = txn_command_decode(encoded, &worker->arena, &command);
+    enum status status = txn_command_decode(encoded, &replica->worker->arena, &command);
     if (status != STATUS_OK) fail_to_decode(replica, entry, "a command", status);
-    if (span) status = range_look_ahead_prepare(replica, span, &command);
-    if (status == STATUS_BUSY) return false;
-    if (status != STATUS_OK)
-        range_apply_fail(replica, entry, "the storage engine: %s", status_text(status));
-    note_write(replica, &command);
-    range_work_write(replica, &command, encoded.len);
-    if (replica->leads) range_cohesion_note(replica, &command, encoded.len);
-    range_partners_note(replica, &command);
     /* propose.c says why. A repetition here would give one key two versions of one timestamp. */
     if (command.commit_ts <= replica->apply.state.last_commit_ts)
         range_apply_fail(replica, entry,
                          "a command has timestamp %" PRIu64 ", and one of %" PRIu64
                          " was applied before it",
                          command.commit_ts, replica->apply.state.last_commit_ts);
-    replica->apply.state.last_commit_ts = command.commit_ts;
-    if (!span) {
-        *ret = (struct txn_outcome){.result = TXN_REFUSED_WRONG_RANGE};
-        return true;
-    }
-    if (command.part) span->unlocked = false;
-    status = txn_evaluate(worker->apply.txn, span, encoded, &command, &worker->arena, ret);
+    *ret = (struct txn_outcome){.result = TXN_REFUSED_WRONG_RANGE};
+    if (span) status = evaluate(replica, span, encoded, &command, ret);
+    if (status == STATUS_BUSY) return false;
     if (status != STATUS_OK)
         range_apply_fail(replica, entry, "the storage engine: %s", status_text(status));
+    replica->apply.state.last_commit_ts = command.commit_ts;
+    note_write(replica, &command);
+    range_work_write(replica, &command, encoded.len);
+    if (replica->leads) range_cohesion_note(replica, &command, encoded.len);
+    range_partners_note(replica, &command);
     return true;
 }
 
@@ -209,6 +220,7 @@ static bool apply_commands(struct range_replica *replica, const struct raft_entr
     span.small_members = !range_entry_has(payload_slice(entry->payload), FEATURE_LARGE_MEMBERS);
     span.journals_follow_deletions =
         !range_entry_has(payload_slice(entry->payload), FEATURE_PAUSED_LEDGERS);
+    span.charges_guards = !range_entry_has(payload_slice(entry->payload), FEATURE_FREE_GUARDS);
     uint32_t first = pass_applied(replica, &commands), i = first;
     size_t bytes_before = worker->applying->round_bytes;
     uint64_t deletions_before = txn_apply_deletions(worker->apply.txn);
@@ -365,7 +377,10 @@ static void finish_change(struct range_replica *replica) {
 static void fetch_rows(struct range_replica *replica) {
     struct txn_span span = span_of(replica);
     replica->applying->lacks_rows = false;
-    range_look_ahead_fetch(replica, &span);
+    if (replica->apply.fetched) /* for this very command, so it waits for its walk */
+        range_walk_submit(replica);
+    else
+        range_look_ahead_fetch(replica, &span);
 }
 
 /* The batch is in the engine: what it holds is the replica's state now. */

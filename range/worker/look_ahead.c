@@ -1,5 +1,6 @@
 /* Commands whose rows are not cached. The replica is held at the first of them, and the disk pool
- * reads for that command and for those that follow it, all at once (disk/fetch.c). */
+ * reads for that command and for those that follow it, all at once (disk/fetch.c). If the walk of
+ * that command's guards needs more, the pool then finishes the walk (disk/walk.c). */
 #include "range/worker/worker.h"
 
 #include "base/assert.h"
@@ -14,7 +15,7 @@
 
 struct look_ahead {
     struct range_replica *replica;
-    const struct txn_span *span;
+    struct txn_span span; /* of the entry at hand */
     struct range_fetch *fetch;
     struct txn_pins *pins; /* the fetch's */
     uint32_t applied;      /* commands of the next entry that are passed over */
@@ -29,7 +30,7 @@ static bool has_advanced(const struct range_replica *replica) {
 
 /* The command that the rows were fetched for is evaluated in any case, so that applying makes
  * progress. */
-enum status range_look_ahead_prepare(struct range_replica *replica, const struct txn_span *span,
+enum status range_look_ahead_prepare(struct range_replica *replica, struct txn_span *span,
                                      const struct txn_command *command) {
     struct range_worker *worker = replica->worker;
     struct storage_fetched *fetched = replica->apply.fetched;
@@ -37,10 +38,9 @@ enum status range_look_ahead_prepare(struct range_replica *replica, const struct
     struct storage_engine *engine = worker->store->engine;
     enum status status = STATUS_OK;
     replica->applying->prepared_commands++;
+    span->cached = fetched ? storage_fetched_player(fetched, cached) : cached;
     if (!fetched || has_advanced(replica))
-        status = txn_apply_prepare(worker->apply.txn,
-                                   fetched ? storage_fetched_player(fetched, cached) : cached, span,
-                                   command, &worker->arena);
+        status = txn_apply_prepare(worker->apply.txn, span->cached, span, command, &worker->arena);
     else if (replica->apply.pins)
         txn_pins_hand_over(replica->apply.pins, worker->apply.txn, span, command);
     txn_apply_read_from(worker->apply.txn,
@@ -60,8 +60,7 @@ void range_look_ahead_end_round(struct range_replica *replica) {
 static bool add_want(void *ctx, const struct txn_want *want) {
     struct look_ahead *ahead = ctx;
     struct txn_want copy = *want;
-    if (!txn_pins_plan(ahead->pins, ahead->span, &copy, ahead->bytes == 0)) return true;
-    if (ahead->bytes > 0) copy.judged_for = 0; /* commands before its own may change the interval */
+    if (!txn_pins_plan(ahead->pins, &ahead->span, &copy, ahead->bytes == 0)) return true;
     ahead->wants = range_fetch_add(ahead->fetch, &copy);
     return true;
 }
@@ -79,13 +78,15 @@ static bool look_at_entry(struct look_ahead *ahead, const struct raft_entry *ent
         kind != RANGE_ENTRY_COMMANDS || range_entry_decode(body, &commands) != STATUS_OK ||
         commands.span_version != ahead->replica->descriptor.epoch.span_version)
         return false;
+    ahead->span.charges_guards =
+        !range_entry_has(payload_slice(entry->payload), FEATURE_FREE_GUARDS);
     for (uint32_t i = 0; i < commands.count; i++) {
         struct slice encoded = range_entry_next(&commands);
         struct txn_command command;
         if (i < ahead->applied) continue;
         arena_reset(&worker->arena);
         if (txn_command_decode(encoded, &worker->arena, &command) != STATUS_OK) return false;
-        txn_each_want(worker->apply.txn, ahead->span, &command, &worker->arena, add_want, ahead);
+        txn_each_want(worker->apply.txn, &ahead->span, &command, &worker->arena, add_want, ahead);
         ahead->bytes += encoded.len;
         own->ahead_commands++;
         if (ahead->wants >= AHEAD_WANTS_MAX >> own->ahead_halvings ||
@@ -122,7 +123,7 @@ static void adapt(struct range_replica_applying *own) {
 void range_look_ahead_fetch(struct range_replica *replica, const struct txn_span *span) {
     const struct range_worker_applying *applying = replica->worker->applying;
     struct look_ahead ahead = {.replica = replica,
-                               .span = span,
+                               .span = *span,
                                .fetch = range_fetch_new(replica->worker->store, read_want),
                                .applied = replica->applying->entry_commands};
     ASSERT(replica->apply.held && !replica->apply.fetched);

@@ -113,8 +113,9 @@ uint64_t range_worker_interim_tick_us(const struct range_worker *worker);
 
 /* ---- look_ahead.c ---- */
 
-/* Before each command that is evaluated. BUSY: it has to wait for range_look_ahead_fetch. */
-enum status range_look_ahead_prepare(struct range_replica *replica, const struct txn_span *span,
+/* Before each command that is evaluated. It sets the views that the evaluation reads. BUSY: the
+ * command has to wait for range_look_ahead_fetch. */
+enum status range_look_ahead_prepare(struct range_replica *replica, struct txn_span *span,
                                      const struct txn_command *command) MUST_CHECK;
 /* The round is written, and replica->applied is yet to follow. */
 void range_look_ahead_end_round(struct range_replica *replica);

@@ -244,6 +244,7 @@ static void on_refusal_recorded(struct run *run, const struct router_reply *repl
         return;
     }
     run->outcome.result = TXN_REFUSED_EXISTS;
+    run->outcome.detail = SLICE_EMPTY;
     read_row(run, on_row);
 }
 
@@ -283,6 +284,8 @@ static void on_written(struct run *run, const struct router_reply *reply) {
         .result = outcome.result, .index = callers_index(run, &outcome), .number = outcome.number};
     bool row_exists = outcome.result == TXN_REFUSED_EXISTS && outcome.index == 0;
     if (run->explain && !outcome.other_attempt) run->explain(run->ctx, &run->outcome);
+    if (run->outcome.result == TXN_REFUSED_GUARD) /* the key that was written */
+        run->outcome.detail = arena_copy(&run->arena, outcome.detail);
     bool conflict = (run->own.attempt || run->guesses) && is_of_guard(run->outcome.result);
     if (row_exists || conflict || outcome.result == TXN_REFUSED_REQUEST_ID_REUSED)
         read_row(run, on_row);

@@ -78,6 +78,7 @@ test_sources = files(
   'stats/stalls_test.c',
   'worker/admission_test.c',
   'worker/applying_test.c',
+  'worker/guards_test.c',
   'worker/migration_test.c',
   'worker/reserve_test.c',
   'worker/room_test.c',

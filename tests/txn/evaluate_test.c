@@ -529,12 +529,12 @@ static struct txn_outcome run_unchanged(struct range_under_test *range, uint64_t
     return range_run(range, &build);
 }
 
-/* All replicas walk over the interval while everything else of their worker waits: so there is a
- * bound, it refuses for good, and at the same key wherever the rounds end. What an older version
- * has put into a log has the meaning that it had. */
-Test(txn_evaluate, refuses_an_interval_of_too_many_keys) {
+/* What an older version has put into a log has the meaning that it had. Before cluster version 10
+ * an interval has a bound, which refuses for good, and at the same key wherever the rounds end. */
+Test(txn_evaluate, refuses_an_interval_of_too_many_keys_in_an_older_entry) {
     struct range_under_test range;
     range_init(&range);
+    range.span.charges_guards = true;
     const uint32_t fits = TXN_COMMAND_STEPS_MAX - TXN_INTERVAL_STEPS - 2; /* the guard, a put */
     put_many(&range, fits - 100, "v");
     range_end_round(&range);
@@ -556,6 +556,7 @@ Test(txn_evaluate, refuses_an_interval_of_too_many_keys) {
 Test(txn_evaluate, an_interval_guard_stops_at_the_first_newer_version) {
     struct range_under_test range;
     range_init(&range);
+    range.span.charges_guards = true;
     put_many(&range, 1000, "v");
     uint64_t version = range.next_ts - 1;
     put_many(&range, 1, "newer");
@@ -563,8 +564,8 @@ Test(txn_evaluate, an_interval_guard_stops_at_the_first_newer_version) {
     cr_assert_eq(run_unchanged(&range, version, "", false).result, TXN_REFUSED_GUARD);
     range_end_round(&range);
     cr_assert_eq(run_unchanged(&range, version, "", false).result, TXN_REFUSED_GUARD);
-    cr_assert_eq(run_unchanged(&range, version + 1, "", false).result, TXN_REFUSED_WORK);
     cr_assert_leq(txn_apply_round_steps(range.apply), 3 * (TXN_INTERVAL_STEPS + 3));
+    cr_assert_eq(run_unchanged(&range, version + 1, "", false).result, TXN_REFUSED_WORK);
     range_done(&range);
 }
 
@@ -573,6 +574,7 @@ Test(txn_evaluate, an_interval_guard_stops_at_the_first_newer_version) {
 Test(txn_evaluate, an_interval_is_walked_in_the_order_of_its_keys) {
     struct range_under_test range;
     range_init(&range);
+    range.span.charges_guards = true;
     (void)run_put(&range, "k1", "v");
     (void)run_put(&range, "k3", "v");
     uint64_t version = range.next_ts;

@@ -1,5 +1,7 @@
 #include "tests/txn/harness.h"
 
+#include "txn/intervals/walk.h"
+
 #include <stdio.h>
 
 struct slice text(const char *literal) {
@@ -89,22 +91,47 @@ void range_done(struct range_under_test *range) {
     arena_done(&range->arena);
 }
 
+void range_act_as_replica(struct range_under_test *range) {
+    range->span.walk = &range->walk;
+    range->span.cached = range->engine;
+    range->span.horizon_ts = range->next_ts;
+}
+
+static enum status evaluate(struct range_under_test *range, struct slice encoded,
+                            const struct txn_command *command, struct txn_outcome *ret_outcome) {
+    if (!range->in_round) txn_apply_begin(range->apply, range->batch);
+    range->in_round = true;
+    return txn_evaluate(range->apply, &range->span, encoded, command, &range->arena, ret_outcome);
+}
+
+static void finish_walk(struct range_under_test *range) {
+    range_end_round(range);
+    for (; !txn_walk_is_over(range->walk); range->walk_shares++)
+        cr_assert_eq(txn_walk_on(range->walk, range->engine), STATUS_OK);
+}
+
 struct txn_outcome range_run(struct range_under_test *range, const struct build *build) {
-    struct buf encoded = {0};
-    struct txn_command source = build->command, decoded;
+    struct txn_command source = build->command;
     source.guards = (struct txn_guard *)build->guards;
     source.ops = (struct txn_op *)build->ops;
+    return range_run_command(range, source);
+}
+
+struct txn_outcome range_run_command(struct range_under_test *range, struct txn_command source) {
+    struct buf encoded = {0};
+    struct txn_command decoded;
     source.commit_ts = range->next_ts++;
     txn_command_encode(&encoded, &source);
     if (!source.unbounded) txn_command_stamp(encoded.data, encoded.len, source.commit_ts);
     cr_assert_eq(txn_command_decode(slice_from_buf(&encoded), &range->arena, &decoded), STATUS_OK);
 
-    if (!range->in_round) txn_apply_begin(range->apply, range->batch);
-    range->in_round = true;
     struct txn_outcome outcome;
-    cr_assert_eq(txn_evaluate(range->apply, &range->span, slice_from_buf(&encoded), &decoded,
-                              &range->arena, &outcome),
-                 STATUS_OK);
+    enum status status = evaluate(range, slice_from_buf(&encoded), &decoded, &outcome);
+    if (status == STATUS_BUSY) {
+        finish_walk(range);
+        status = evaluate(range, slice_from_buf(&encoded), &decoded, &outcome);
+    }
+    cr_assert_eq(status, STATUS_OK);
     /* Nothing may refer to the command any more: a log entry is freed after its evaluation. */
     memset(encoded.data, 0xa5, encoded.len);
     buf_done(&encoded);

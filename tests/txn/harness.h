@@ -41,12 +41,18 @@ struct range_under_test {
     struct arena arena; /* outcomes' numbers; never reset */
     uint64_t next_ts;
     bool in_round;
+    struct txn_walk *walk;
+    uint32_t walk_shares; /* that were done between rounds */
 };
 
 void range_init(struct range_under_test *range);
 void range_done(struct range_under_test *range);
+/* From now on it keeps last writes, and ends a round for a long walk, as a replica does. */
+void range_act_as_replica(struct range_under_test *range);
 /* Encodes, stamps, decodes and evaluates, as a replica does. Opens a round when none is open. */
 struct txn_outcome range_run(struct range_under_test *range, const struct build *build);
+/* The same for a command of any size. */
+struct txn_outcome range_run_command(struct range_under_test *range, struct txn_command source);
 /* Writes the round's effects to the engine. */
 void range_end_round(struct range_under_test *range);
 /* Empties all caches, as after a snapshot. */

@@ -28,6 +28,7 @@ struct model_record {
 struct model {
     struct model_key keys[KEYS];
     uint32_t steps_max; /* of one command */
+    bool charges_guards;
     uint64_t safe_point;
     struct model_record records[KEYS][2][IDS]; /* by anchor, whether it was inserted, and id */
 };
@@ -45,13 +46,16 @@ static bool model_spend(uint32_t *steps_left, uint32_t steps) {
 
 /* Stops at the first key that was written later; keys that never had a version are not there. */
 static enum txn_result model_interval(const struct model *model, const struct txn_guard *guard,
-                                      uint32_t *steps_left) {
+                                      uint32_t *steps_left, struct slice *ret_written) {
+    const bool charges = model->charges_guards;
     if (guard->version < model->safe_point) return TXN_REFUSED_TOO_OLD;
-    if (!model_spend(steps_left, TXN_INTERVAL_STEPS)) return TXN_REFUSED_WORK;
+    if (charges && !model_spend(steps_left, TXN_INTERVAL_STEPS)) return TXN_REFUSED_WORK;
     for (int i = key_index(guard->key); i < key_index(guard->end); i++) {
         if (model->keys[i].newest_ts == 0) continue;
-        if (!model_spend(steps_left, 1)) return TXN_REFUSED_WORK;
-        if (model->keys[i].newest_ts > guard->version) return TXN_REFUSED_GUARD;
+        if (charges && !model_spend(steps_left, 1)) return TXN_REFUSED_WORK;
+        if (model->keys[i].newest_ts <= guard->version) continue;
+        if (!charges) *ret_written = text(key_names[i]);
+        return TXN_REFUSED_GUARD;
     }
     return TXN_DONE;
 }
@@ -84,17 +88,17 @@ static bool model_too_old(const struct model *model, const struct txn_guard *gua
 }
 
 static enum txn_result model_guards(const struct model *model, const struct build *build,
-                                    uint32_t *steps_left, uint32_t *ret_index) {
+                                    uint32_t *steps_left, struct txn_outcome *ret_refusal) {
     for (uint32_t i = 0; i < build->command.guard_count; i++) {
         const struct txn_guard *guard = &build->guards[i];
         enum txn_result result = TXN_DONE;
         if (guard->end.len > 0)
-            result = model_interval(model, guard, steps_left);
+            result = model_interval(model, guard, steps_left, &ret_refusal->detail);
         else if (model_too_old(model, guard))
             result = TXN_REFUSED_TOO_OLD;
         else if (!model_guard(model, guard))
             result = TXN_REFUSED_GUARD;
-        *ret_index = i;
+        ret_refusal->index = i;
         if (result != TXN_DONE) return result;
     }
     return TXN_DONE;
@@ -141,11 +145,12 @@ static struct txn_outcome model_decide(struct model *model, const struct build *
     const struct txn_command *command = &build->command;
     struct model next = *model;
     bool touched[KEYS] = {false};
-    uint32_t steps_left = model->steps_max, refused_at = 0;
+    uint32_t steps_left = model->steps_max;
+    struct txn_outcome refusal = {0};
     if (!model_spend(&steps_left, command->guard_count + command->op_count))
         return (struct txn_outcome){.result = TXN_REFUSED_WORK};
-    enum txn_result guards = model_guards(model, build, &steps_left, &refused_at);
-    if (guards != TXN_DONE) return (struct txn_outcome){.result = guards, .index = refused_at};
+    refusal.result = model_guards(model, build, &steps_left, &refusal);
+    if (refusal.result != TXN_DONE) return refusal;
     for (uint32_t i = 0; i < command->op_count; i++) {
         int64_t number = 0;
         int index = key_index(build->ops[i].key);
@@ -189,6 +194,7 @@ static struct txn_outcome model_run(struct model *model, const struct build *bui
         return (struct txn_outcome){.result = TXN_REFUSED_REQUEST_ID_REUSED};
     struct txn_outcome outcome = record->outcome;
     outcome.replayed = true;
+    outcome.detail = SLICE_EMPTY;
     return outcome;
 }
 
@@ -251,7 +257,7 @@ static void expect_same(const struct txn_outcome *got, const struct txn_outcome 
                         uint64_t seed, int step) {
     cr_assert(got->result == expected->result && got->index == expected->index &&
                   got->commit_ts == expected->commit_ts && got->number == expected->number &&
-                  got->replayed == expected->replayed,
+                  got->replayed == expected->replayed && slice_equal(got->detail, expected->detail),
               "seed %lu step %d: %s at %u instead of %s at %u", seed, step,
               txn_result_text(got->result), got->index, txn_result_text(expected->result),
               expected->index);
@@ -270,7 +276,7 @@ static void expect_state(struct range_under_test *range, const struct model *mod
 static struct build sent[STEPS]; /* with an id: to be sent again */
 
 /* Outcomes and state are those of the plain model, wherever the rounds end, and two replicas with
- * different rounds hold the same bytes. */
+ * different rounds and memories hold the same bytes. */
 Test(txn_model, outcomes_and_state_do_not_depend_on_rounds) {
     for (uint64_t seed = 1; seed <= 60; seed++) {
         struct range_under_test one, two;
@@ -280,6 +286,8 @@ Test(txn_model, outcomes_and_state_do_not_depend_on_rounds) {
         prng_init(&prng, seed);
         range_init(&one);
         range_init(&two);
+        model.charges_guards = one.span.charges_guards = two.span.charges_guards = seed % 3 == 0;
+        range_act_as_replica(&one);
         if (seed % 2 == 0) { /* so few that they run out in the middle of an interval */
             model.steps_max = (uint32_t)prng_between(&prng, 2, 2 * TXN_INTERVAL_STEPS + 6);
             txn_apply_set_steps_max(one.apply, model.steps_max);
@@ -368,6 +376,7 @@ Test(txn_model, outcomes_do_not_depend_on_what_was_forgotten) {
         prng_init(&prng, seed);
         range_init(&one);
         range_init(&two);
+        range_act_as_replica(&one);
         memory_engine_seed(two.engine, seed);
         for (int step = 0; step < STEPS; step++) {
             struct build build;

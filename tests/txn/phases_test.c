@@ -707,6 +707,7 @@ Test(txn_phases, empty_value_replaces_the_one_that_the_round_knew) {
 
 /* Else replicas whose rounds differ would refuse different commands. */
 Test(txn_phases, key_of_an_interval_counts_once_wherever_its_versions_are) {
+    range.span.charges_guards = true;
     txn_apply_set_steps_max(range.apply, 2 + TXN_INTERVAL_STEPS + 1);
     build_begin(&build, "");
     build_unchanged(&build, "a", "z", UINT64_MAX);
@@ -724,7 +725,7 @@ Test(txn_phases, locked_comes_before_too_old_and_too_much_work) {
         enum txn_result refusal = too_old ? TXN_REFUSED_TOO_OLD : TXN_REFUSED_WORK;
         start_over();
         range.span.safe_point = prewrite(1, "k", "k").commit_ts - 1;
-        if (!too_old) txn_apply_set_steps_max(range.apply, TXN_INTERVAL_STEPS - 1);
+        if (!too_old) txn_apply_set_steps_max(range.apply, 1);
         for (int locked = 1; locked >= 0; locked--) {
             begin(2, TXN_PREWRITE, "d");
             if (!as_prewrite) build_begin(&build, "request");

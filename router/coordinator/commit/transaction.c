@@ -204,8 +204,11 @@ static void ask_to_finish(struct router_transaction *transaction, bool early) {
         command.guard_count = 1;
     }
     struct buf outcome = {0};
-    if (transaction->outcome && !transaction->guessed_wrong)
-        txn_outcome_encode(&outcome, transaction->outcome);
+    if (transaction->outcome && !transaction->guessed_wrong) {
+        struct txn_outcome recorded = *transaction->outcome;
+        recorded.detail = SLICE_EMPTY; /* no record keeps the key that was written */
+        txn_outcome_encode(&outcome, &recorded);
+    }
     header.outcome = slice_from_buf(&outcome);
     ask(transaction->participants, TXN_FINISH, &header, &command);
     buf_done(&outcome);
@@ -468,7 +471,9 @@ static void keep_outcome(struct router_transaction *transaction,
         arena_alloc(&transaction->arena, sizeof(*kept));
     *kept = *outcome;
     transaction->guessed_wrong = false;
-    kept->detail = SLICE_EMPTY;
+    kept->detail = outcome->result == TXN_REFUSED_GUARD /* the key that was written */
+                       ? arena_copy(&transaction->arena, outcome->detail)
+                       : SLICE_EMPTY;
     kept->numbers = copy_numbers(transaction, outcome);
 }
 

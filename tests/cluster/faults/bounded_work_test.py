@@ -16,7 +16,7 @@ import cluster
 from cluster import Cluster
 
 ROWS, PER_WRITE = 100000, 5000
-LIVE_ROWS = 25000  # more than a write may look at
+LIVE_ROWS = 25000  # more than a write has steps
 SCANNERS = 8
 OTHERS = (b"k/other", b"s/other", b"z/other")  # in ranges of their own
 
@@ -96,19 +96,17 @@ class BoundedWork(unittest.TestCase):
             self.assertEqual(rows, [b"q/live"])
             self.assertGreater(pages, 1)
 
-    def test_a_write_guarded_by_too_large_an_interval_is_refused(self):
-        def guarded(start, end, request_id):
+    def test_a_write_is_guarded_by_an_interval_of_any_size(self):
+        def guarded(start, end, version):
             return stub.Write(kv.WriteRequest(
-                request_id=request_id,
-                guards=[kv.Guard(key=start, unchanged=kv.Unchanged(end=end, version=(1 << 64) - 1))],
+                guards=[kv.Guard(key=start, unchanged=kv.Unchanged(end=end, version=version))],
                 operations=[kv.Operation(key=start[:2] + b"live", put=b"seen")]), timeout=20)
-        for _ in range(2):
-            refused = guarded(b"r/", b"r0", b"too-much")
-            self.assertEqual(refused.refusal, kv.REFUSAL_WORK)
-            self.assertIn("20,000", refused.text)
-        self.assertTrue(refused.replayed)
-        self.assertEqual(guarded(b"r/%09d" % 0, b"r/%09d" % 15000, b"enough").refusal, kv.REFUSAL_NONE)
-        self.assertEqual(guarded(b"q/", b"q0", b"deleted-are-free").refusal, kv.REFUSAL_NONE)
+        before = stub.Put(kv.PutRequest(key=OTHERS[0], value=b"v"), timeout=20).version
+        self.assertEqual(guarded(b"r/", b"r0", before).refusal, kv.REFUSAL_NONE)
+        self.assertEqual(guarded(b"q/", b"q0", before).refusal, kv.REFUSAL_NONE)
+        for prefix in (b"r", b"q"):
+            refused = guarded(prefix + b"/", prefix + b"0", before)
+            self.assertEqual((refused.refusal, refused.written_key), (kv.REFUSAL_GUARD, prefix + b"/live"))
 
 
 def fill():

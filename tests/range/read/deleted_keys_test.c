@@ -1,6 +1,6 @@
 /* A queue with more consumed jobs than a command has steps: guards and scans get past them, and do
  * not walk over them again. */
-#include "range/disk/disk.h"
+#include "range/read/read.h"
 #include "tests/range/harness/solo.h"
 
 #define PER_WRITE (TXN_COMMAND_STEPS_MAX / 4 + 1)
@@ -36,11 +36,10 @@ static void expect_result(const struct range_reply *reply, enum txn_result resul
 }
 
 static void expect_from_pool(const struct range_reply *reply, enum txn_result result) {
-    struct range_disk_part part;
     SOLO_EXPECT(reply, SOLO_WAITS);
-    while (range_disk_take_part(solo.store->disk, &part))
-        range_disk_run_part(solo.store->disk, part);
+    solo.disk_held = false;
     solo_settle();
+    solo.disk_held = true;
     expect_result(reply, result);
 }
 
@@ -53,6 +52,8 @@ static void expect_first(const struct range_reply *page, const char *value) {
 Test(range_deleted_keys, the_pool_judges_a_guard_over_them_once) {
     solo_start();
     uint64_t deleted_ts = consume_jobs(), job_ts = solo_write(solo_put("az", "job"));
+    solo_write(solo_put("b", "later"));
+    range_effects_forget(solo_replica(SOLO_LEFT));
     solo.disk_held = true;
     expect_from_pool(ask_unchanged(job_ts), TXN_DONE);
     expect_result(ask_unchanged(job_ts), TXN_DONE);

@@ -312,12 +312,10 @@ Test(range_applying, a_lock_holds_for_the_next_command_of_its_own_entry) {
 }
 
 Test(range_applying, commands_are_refused_at_the_configured_steps) {
-    struct txn_guard guard = {
-        .kind = TXN_GUARD_UNCHANGED, .key = SLICE_LITERAL("a"), .end = SLICE_LITERAL("b")};
-    solo.config.command_steps_max = 2 * TXN_INTERVAL_STEPS;
+    struct txn_guard guard = {.kind = TXN_GUARD_EXISTS, .key = SLICE_LITERAL("a")};
+    solo.config.command_steps_max = 4;
     solo_start();
-    for (uint32_t i = 0; i < 50; i++)
-        guard.version = solo_write(solo_put(solo_key('a', i), "1"));
+    solo_write(solo_put("a", solo_text('x', (size_t)4 * TXN_STEP_BYTES)));
     cr_assert_eq(solo_ask(solo_command((struct txn_command){.guard_count = 1, .guards = &guard}))
                      ->outcome.result,
                  TXN_REFUSED_WORK);

@@ -1,5 +1,6 @@
 /* Whatever a round takes from the cache of newest versions, from its pins or from the read of an
- * account is what the engine holds at that moment. */
+ * account is what the engine holds at that moment. So is a guard's verdict that memory has given.
+ */
 #include <inttypes.h>
 
 #include "tests/memory_engine/memory_engine.h"
@@ -8,6 +9,7 @@
 #include "txn/newest_cache.h"
 
 #define RULE "a cache hit is what the engine holds"
+#define UNCHANGED_RULE "what memory calls unchanged has no newer version"
 
 /* Of the first row in [start, end). 0: there is none. */
 static uint64_t peek(const struct sim_node *node, struct slice start, struct slice end,
@@ -64,8 +66,8 @@ static bool head_is_clear(const struct sim_node *node, struct slice counter, uin
     return is_clear;
 }
 
-static void audit(void *ctx, const struct txn_span *span, uint64_t ts, struct slice key,
-                  const struct txn_cached *cached) {
+static void audit_cached(void *ctx, const struct txn_span *span, uint64_t ts, struct slice key,
+                         const struct txn_cached *cached) {
     const struct sim_node *node = ctx;
     if (!is_newest(node, key, cached))
         sim_broken(node->host.sim, RULE, "node %u has a stale version %" PRIu64, node->host.number,
@@ -76,7 +78,27 @@ static void audit(void *ctx, const struct txn_span *span, uint64_t ts, struct sl
                    node->host.number);
 }
 
+static void audit_unchanged(void *ctx, const struct txn_guard *guard) {
+    const struct sim_node *node = ctx;
+    struct buf from = buf_from_slice(guard->key);
+    struct buf end = buf_from_slice(guard->end.len > 0 ? guard->end : guard->key);
+    struct buf row = {0};
+    uint64_t commit_ts;
+    if (guard->end.len == 0) buf_append_byte(&end, 0);
+    while ((commit_ts = peek(node, slice_from_buf(&from), slice_from_buf(&end), &from, &row)) > 0) {
+        if (commit_ts > guard->version)
+            sim_broken(node->host.sim, UNCHANGED_RULE,
+                       "node %u overlooks version %" PRIu64 " for a guard of %" PRIu64,
+                       node->host.number, commit_ts, guard->version);
+        buf_append_byte(&from, 0);
+    }
+    buf_done(&from);
+    buf_done(&end);
+    buf_done(&row);
+}
+
 void sim_rules_watch_cache(struct sim_node *node) {
+    static const struct txn_audit audit = {.cached = audit_cached, .unchanged = audit_unchanged};
     for (uint32_t i = 0; i < range_store_worker_count(node->store); i++)
-        txn_apply_set_audit(range_store_worker(node->store, i)->apply.txn, audit, node);
+        txn_apply_set_audit(range_store_worker(node->store, i)->apply.txn, &audit, node);
 }

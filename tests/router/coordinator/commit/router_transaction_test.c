@@ -287,6 +287,44 @@ Test(router_transaction, names_what_was_too_much_work) {
     fake_done(&fake);
 }
 
+static void keep_written_key(void *ctx, const struct router_reply *reply) {
+    cr_assert(reply->code == ROUTER_OK && reply->outcome->result == TXN_REFUSED_GUARD);
+    buf_assign(ctx, reply->outcome->detail);
+}
+
+/* The interval lies in two ranges, and the anchor in the other one. */
+Test(router_transaction, names_the_key_that_was_written) {
+    struct fake fake;
+    struct answer before;
+    fake_start_warm(&fake, 1);
+    router_set_cluster_version(fake.router, CLUSTER_VERSION_NEWEST);
+    fake_put(&fake, "h", "1", NULL, &before);
+    run(&fake);
+    put(&fake, "j", "2");
+    put(&fake, "i", "3");
+    struct txn_guard guard = {.kind = TXN_GUARD_UNCHANGED,
+                              .key = slice_from_text("a"),
+                              .end = slice_from_text("k"),
+                              .version = before.outcome.commit_ts};
+    struct txn_op op = {.kind = TXN_OP_PUT, .key = slice_from_text("a")};
+    const struct router_once once = {.key = slice_from_text("sum")};
+    for (int is_keyed = 0; is_keyed < 2; is_keyed++) {
+        const struct txn_command command = {.request_id = slice_from_text(is_keyed ? "" : "id"),
+                                            .guard_count = 1,
+                                            .guards = &guard,
+                                            .op_count = 1,
+                                            .ops = &op};
+        const struct router_request request = {
+            .op = ROUTER_WRITE, .command = &command, .once = is_keyed ? &once : NULL};
+        struct buf key = {0};
+        router_submit(fake.router, &request, fake.now_us, keep_written_key, &key);
+        run(&fake);
+        cr_assert(slice_equal(slice_from_buf(&key), slice_from_text("i")), "keyed: %d", is_keyed);
+        buf_done(&key);
+    }
+    fake_done(&fake);
+}
+
 /* One request meets one of 10,000 locks. */
 Test(router_transaction, settles_all_orphans_that_are_named) {
     struct transfer *begun = memory_zalloc(5000 * sizeof(*begun));

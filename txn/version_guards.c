@@ -1,0 +1,177 @@
+#include "txn/version_guards.h"
+
+#include "base/assert.h"
+#include "txn/last_writes.h"
+#include "txn/reserved.h"
+
+/* The observer is asked about further intervals until it has looked at so many writes. */
+#define RECALLED_WRITES_MAX 65536U
+#define RECALLED_WRITES_PER_STEP 64U
+
+struct planning {
+    struct txn_evaluation *eval;
+    struct txn_walk_plan plan;
+    struct txn_walked_guard *guards; /* the plan's; NULL: it has none yet */
+    uint32_t intervals;              /* so far */
+    uint64_t recalled_writes;
+};
+
+/* A key may have come and gone since then without a trace. */
+static bool is_before_history(const struct txn_span *span, uint64_t version) {
+    return version < span->safe_point || version < span->history_ts;
+}
+
+static bool deleted_are_free(const struct txn_evaluation *eval, uint32_t ordinal) {
+    return !eval->span->charges_guards ||
+           (eval->command->marks_plain && ordinal < TXN_FREE_INTERVALS);
+}
+
+bool txn_is_known_unchanged(const struct txn_evaluation *eval, const struct txn_guard *guard) {
+    const struct txn_span *span = eval->span;
+    if (guard->kind != TXN_GUARD_UNCHANGED || span->horizon_ts == 0 ||
+        guard->version < span->horizon_ts || is_before_history(span, guard->version))
+        return false;
+    const struct txn_last_writes *writes = txn_cache_last_writes(eval->apply->overlay.cache);
+    return txn_last_writes_ts(writes, bytesmap_hash(guard->key)) <= guard->version;
+}
+
+struct slice txn_interval_start(const struct txn_evaluation *eval, const struct txn_guard *guard,
+                                uint32_t ordinal) {
+    if (!deleted_are_free(eval, ordinal)) return guard->key;
+    return txn_dead_spans_skip(&eval->apply->overlay.dead, guard->key, guard->version);
+}
+
+/* ---- from memory ---- */
+
+static void audit(const struct txn_evaluation *eval, const struct txn_guard *guard) {
+    const struct txn_overlay *overlay = &eval->apply->overlay;
+    if (overlay->audit) overlay->audit->unchanged(overlay->audit_ctx, guard);
+}
+
+static void leave_to_walk(struct planning *planning, struct txn_walked_guard walked) {
+    const struct txn_evaluation *eval = planning->eval;
+    if (!planning->guards)
+        planning->plan.guards = planning->guards =
+            ARENA_NEW_ARRAY(eval->arena, struct txn_walked_guard, eval->command->guard_count);
+    planning->guards[planning->plan.count++] = walked;
+}
+
+static enum txn_result plan_key(struct planning *planning, uint32_t index) {
+    const struct txn_evaluation *eval = planning->eval;
+    const struct txn_guard *guard = &eval->command->guards[index];
+    struct txn_overlay *overlay = &eval->apply->overlay;
+    ASSERT(txn_overlay_reaches(overlay, guard->key));
+    if (txn_is_known_unchanged(eval, guard)) {
+        audit(eval, guard);
+        return TXN_DONE;
+    }
+    struct txn_overlay_key *key = txn_overlay_key(overlay, guard->key);
+    if (!txn_overlay_load_cached(overlay, key)) {
+        leave_to_walk(planning, (struct txn_walked_guard){.index = index, .guard = *guard});
+        return TXN_DONE;
+    }
+    txn_overlay_cache(overlay, key);
+    return txn_version_guard_result(eval->span, guard, &key->newest);
+}
+
+static bool recalls_no_write(struct planning *planning, const struct txn_guard *guard) {
+    const struct txn_span *span = planning->eval->span;
+    return !span->charges_guards && span->observer &&
+           planning->recalled_writes < RECALLED_WRITES_MAX &&
+           span->observer->recalls_no_write(span->observer_ctx, guard, &planning->recalled_writes);
+}
+
+static enum txn_result plan_interval(struct planning *planning, uint32_t index) {
+    const struct txn_evaluation *eval = planning->eval;
+    const uint32_t ordinal = planning->intervals++;
+    struct txn_walked_guard walked = {.index = index,
+                                      .guard = eval->command->guards[index],
+                                      .deleted_are_free = deleted_are_free(eval, ordinal)};
+    ASSERT(txn_overlay_reaches_all(&eval->apply->overlay, walked.guard.key, walked.guard.end));
+    if (is_before_history(eval->span, walked.guard.version)) return TXN_REFUSED_TOO_OLD;
+    if (recalls_no_write(planning, &walked.guard)) {
+        audit(eval, &walked.guard);
+        return TXN_DONE;
+    }
+    walked.guard.key = txn_interval_start(eval, &walked.guard, ordinal);
+    if (slice_compare(walked.guard.key, walked.guard.end) < 0) leave_to_walk(planning, walked);
+    return TXN_DONE;
+}
+
+/* It ends at the first guard that is known to refuse. */
+static struct txn_walk_plan make_plan(struct txn_evaluation *eval) {
+    const struct txn_command *command = eval->command;
+    struct planning planning = {
+        .eval = eval,
+        .plan = {.span = eval->span,
+                 .commit_ts = command->commit_ts,
+                 .steps_max = command->unbounded ? UINT64_MAX : eval->apply->steps_max,
+                 .otherwise.result = TXN_DONE}};
+    struct txn_verdict *known = &planning.plan.otherwise;
+    for (uint32_t i = 0; i < command->guard_count && known->result == TXN_DONE; i++) {
+        if (!txn_is_version_guard(eval->span, &command->guards[i])) continue;
+        known->index = i;
+        known->result =
+            command->guards[i].end.len > 0 ? plan_interval(&planning, i) : plan_key(&planning, i);
+    }
+    eval->apply->round_steps += planning.recalled_writes / RECALLED_WRITES_PER_STEP;
+    return planning.plan;
+}
+
+/* ---- by a walk ---- */
+
+/* NULL: the command has begun none. */
+static struct txn_walk *take_walk(const struct txn_evaluation *eval) {
+    if (!eval->span->walk) return NULL;
+    struct txn_walk *walk = *eval->span->walk;
+    *eval->span->walk = NULL;
+    if (walk && txn_walk_commit_ts(walk) == eval->command->commit_ts) return walk;
+    txn_walk_free(walk); /* its command has met a neighbour's lock since (`unconfined`) */
+    return NULL;
+}
+
+static enum status go_on(const struct txn_evaluation *eval, struct txn_walk *walk) {
+    struct txn_apply *apply = eval->apply;
+    const bool may_wait = eval->span->walk != NULL;
+    struct storage_engine *view = may_wait ? eval->span->cached : apply->overlay.reader.engine;
+    enum status status = STATUS_OK;
+    while (status == STATUS_OK && !txn_walk_is_over(walk)) {
+        status = txn_walk_in_round(walk, &apply->overlay, view, &apply->round_steps);
+        if (status == STATUS_OK && may_wait && !txn_walk_is_over(walk)) status = STATUS_BUSY;
+    }
+    return status;
+}
+
+static struct txn_guards_judged conclude(const struct txn_evaluation *eval,
+                                         const struct txn_walk *walk) {
+    struct txn_guards_judged judged = {.verdict = txn_walk_verdict(walk)};
+    const bool names_key = !eval->span->charges_guards && !txn_key_is_reserved(judged.verdict.key);
+    judged.verdict.key = names_key ? arena_copy(eval->arena, judged.verdict.key) : SLICE_EMPTY;
+    if (eval->span->charges_guards) {
+        judged.steps = ARENA_NEW_ARRAY(eval->arena, uint64_t, eval->command->guard_count);
+        memset(judged.steps, 0, eval->command->guard_count * sizeof(*judged.steps));
+        txn_walk_tell_steps(walk, judged.steps);
+    }
+    txn_walk_note_dead(walk, &eval->apply->overlay.dead);
+    return judged;
+}
+
+enum status txn_judge_version_guards(struct txn_evaluation *eval,
+                                     struct txn_guards_judged *ret_judged) {
+    struct txn_walk *walk = take_walk(eval);
+    if (!walk) {
+        const struct txn_walk_plan plan = make_plan(eval);
+        if (plan.count == 0) {
+            *ret_judged = (struct txn_guards_judged){.verdict = plan.otherwise};
+            return STATUS_OK;
+        }
+        walk = txn_walk_new(&plan);
+    }
+    enum status status = go_on(eval, walk);
+    if (status == STATUS_OK) *ret_judged = conclude(eval, walk);
+    if (status == STATUS_BUSY && eval->span->walk)
+        *eval->span->walk = walk;
+    else
+        txn_walk_free(walk);
+    return status;
+}
