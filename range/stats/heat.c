@@ -5,7 +5,10 @@
  * check. A split there would leave an idle range behind, every ten seconds.
  *
  * The last five seconds also show what a split would cost: they count the writes that have keys on
- * both sides of the middle of the first five. */
+ * both sides of the middle of the first five.
+ *
+ * The anchors of transactions are no samples. But they begin with a key of their transaction, so a
+ * cut at a longer key may part a busy key from them. Such a cut is not made. */
 #include "range/stats/internal.h"
 
 #include <stdlib.h>
@@ -19,6 +22,8 @@
 #define SAMPLES_MAX 256u
 /* The smaller part has so much of the load at least: else the cut is not worth a range. */
 #define PART_MIN_PERCENT 20u
+/* A group with so much of the load stays with its anchors. */
+#define ANCHORED_MIN_PERCENT 10U
 
 /* What a hot range was asked for: groups of keys. */
 struct samples {
@@ -33,11 +38,13 @@ struct range_heat_log {
     struct buf middle;             /* of `earlier`, once that is complete; else empty */
     uint64_t steps;                /* of all requests since then */
     uint64_t parted_steps;         /* of the writes among them that a cut there would part */
+    bool has_anchors;              /* of transactions */
 };
 
 /* Both are sorted, and neither is empty. */
 struct evidence {
     const struct samples *candidates, *load;
+    bool has_anchors;
 };
 
 void range_heat_forget(struct range_replica *replica) {
@@ -74,7 +81,7 @@ void range_heat_read(struct range_replica *replica, struct slice key) {
 }
 
 /* The cluster's own rows do not count. They lie behind all keys, so idempotency keys and leases
- * would tie independent keys to each other. */
+ * would tie independent keys to each other. Nor does an anchor, which is no key of its own. */
 bool range_cut_parts(struct slice cut, const struct txn_command *command) {
     bool has_left = false;
     bool has_right = false;
@@ -82,7 +89,8 @@ bool range_cut_parts(struct slice cut, const struct txn_command *command) {
     for (uint32_t i = 0; i < command->op_count + command->guard_count; i++) {
         struct slice key = i < command->op_count ? command->ops[i].key
                                                  : command->guards[i - command->op_count].key;
-        if (txn_key_is_reserved(key)) continue;
+        const bool is_anchor = i == command->op_count && txn_command_is_attempt(command);
+        if (is_anchor || txn_key_is_reserved(key)) continue;
         if (slice_compare(key, cut) < 0)
             has_left = true;
         else
@@ -95,6 +103,7 @@ bool range_cut_parts(struct slice cut, const struct txn_command *command) {
 void range_heat_write(struct range_replica *replica, const struct txn_command *command,
                       uint64_t steps) {
     struct range_heat_log *hot = replica->heat->hot;
+    hot->has_anchors |= txn_command_is_attempt(command);
     if (hot->middle.len > 0 && range_cut_parts(slice_from_buf(&hot->middle), command))
         hot->parted_steps += steps;
 }
@@ -108,7 +117,8 @@ static struct evidence sort_samples(struct range_heat_log *hot) {
     qsort(hot->earlier.groups, hot->earlier.count, sizeof(struct buf), compare);
     qsort(hot->later.groups, hot->later.count, sizeof(struct buf), compare);
     return (struct evidence){.candidates = hot->earlier.count > 0 ? &hot->earlier : &hot->later,
-                             .load = hot->later.count > 0 ? &hot->later : &hot->earlier};
+                             .load = hot->later.count > 0 ? &hot->later : &hot->earlier,
+                             .has_anchors = hot->has_anchors};
 }
 
 static uint32_t count_before(const struct samples *samples, const struct buf *group) {
@@ -136,13 +146,27 @@ static uint32_t smaller_part(const struct samples *load, const struct buf *group
     return left < right ? left : right;
 }
 
+/* Whether a busy group is a prefix of the cut. Such a group has a run of the sorted samples, so it
+ * has one of those that are looked at. */
+static bool parts_anchors(struct evidence evidence, const struct buf *cut) {
+    const struct samples *load = evidence.load;
+    const uint32_t run = load->count * ANCHORED_MIN_PERCENT / 100 + 1;
+    for (uint32_t i = 0; evidence.has_anchors && i < load->count; i += run) {
+        const struct buf *group = &load->groups[i];
+        if (group->len < cut->len && slice_has_prefix(slice_from_buf(cut), slice_from_buf(group)) &&
+            count_equal(load, group) >= run)
+            return true;
+    }
+    return false;
+}
+
 /* The candidate nearest to the middle of the load. NULL: none is near enough. */
 static const struct buf *find_cut(struct evidence evidence) {
     const struct buf *best = NULL;
     uint32_t best_part = 0;
     for (uint32_t i = 0; i < evidence.candidates->count; i++) {
         uint32_t part = smaller_part(evidence.load, &evidence.candidates->groups[i]);
-        if (part <= best_part) continue;
+        if (part <= best_part || parts_anchors(evidence, &evidence.candidates->groups[i])) continue;
         best = &evidence.candidates->groups[i];
         best_part = part;
     }
@@ -160,7 +184,9 @@ static const struct buf *find_border(struct evidence evidence) {
     const struct buf *group = median(evidence.load);
     uint32_t equal = count_equal(candidates, group), next = count_before(candidates, group) + equal;
     if (equal == 0) return NULL;
-    if (smaller_part(evidence.load, group) > 0) return group;
+    if (smaller_part(evidence.load, group) > 0 && !parts_anchors(evidence, group)) return group;
+    while (next < candidates->count && parts_anchors(evidence, &candidates->groups[next]))
+        next++;
     bool divides =
         next < candidates->count && smaller_part(evidence.load, &candidates->groups[next]) > 0;
     return divides ? &candidates->groups[next] : NULL;

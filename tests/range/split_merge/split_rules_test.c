@@ -326,6 +326,45 @@ Test(range_split_rules, scans_that_go_on_behind_a_key_do_not_cut_there) {
     cr_assert(slice_equal(slice_from_buf(&replica->descriptor.end), SLICE_LITERAL("b")));
 }
 
+/* Its anchor lies behind the key "a1", and before "b". */
+static struct txn_command transaction_on_a(void) {
+    static struct txn_guard guards[2];
+    static struct txn_op put;
+    guards[0] = (struct txn_guard){.kind = TXN_GUARD_ANCHOR, .key = SLICE_LITERAL("a9f3c")};
+    guards[1] = (struct txn_guard){.kind = TXN_GUARD_UNCHANGED, .key = SLICE_LITERAL("a")};
+    put = (struct txn_op){.kind = TXN_OP_PUT, .key = SLICE_LITERAL("a")};
+    return (struct txn_command){.guard_count = 2, .guards = guards, .op_count = 1, .ops = &put};
+}
+
+static void expect_cut_behind_anchors(uint32_t reads_of_a) {
+    const struct txn_command transaction = transaction_on_a();
+    struct range_replica *replica = loaded("");
+    look(replica, 100, HOT_LOOKS);
+    range_work_write(replica, &transaction, 0);
+    for (uint32_t i = 0; i < 100000; i++) {
+        const char *other = i % 2 ? "a1" : "b";
+        range_heat_read(replica, slice_from_text(i % 100 < reads_of_a ? "a" : other));
+    }
+    look(replica, 100, 1);
+    cr_assert(slice_equal(slice_from_buf(&replica->descriptor.end), SLICE_LITERAL("b")));
+}
+
+/* All its transactions would take two phases. */
+Test(range_split_rules, a_busy_key_stays_with_its_anchors) {
+    expect_cut_behind_anchors(46);
+}
+
+Test(range_split_rules, a_key_that_is_cut_off_keeps_its_anchors) {
+    expect_cut_behind_anchors(90);
+}
+
+Test(range_split_rules, only_real_keys_count_towards_the_cost_of_a_split) {
+    struct txn_command transaction = transaction_on_a();
+    cr_assert_not(range_cut_parts(SLICE_LITERAL("a1"), &transaction));
+    transaction.guards[1].key = SLICE_LITERAL("a2");
+    cr_assert(range_cut_parts(SLICE_LITERAL("a1"), &transaction));
+}
+
 /* Rows "k000" and so on, which no look has sampled. */
 static struct range_replica *with_rows(uint32_t count) {
     struct range_replica *replica = loaded("");
