@@ -7,6 +7,7 @@ from collections.abc import Callable, Coroutine, Iterable
 from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar
 
 from . import _turns as turns
+from ._attempt import Attempt
 from ._background import background, run
 from ._client import AsyncClient
 from ._leases import AsyncLease, AsyncLock, never
@@ -17,7 +18,7 @@ from ._ledger_values import (Account, AccountEntry, Balances, NewTransfer, Recor
 from ._reads import AsyncScan
 from ._runs import Runs, check_function, finished, runs_of
 from ._threads import call_in
-from ._transaction import AsyncTransaction, Attempt, BufferedWrites
+from ._transaction import AsyncTransaction, BufferedWrites
 from ._values import Committed, Data, Event, Moment, Row, T
 from ._watch import AsyncWatch
 from ._writes import Step
@@ -86,9 +87,10 @@ class Scan:
         return self
 
     def __next__(self) -> Row:
-        if not self._twin._rows and not run(self._twin._fill()):
-            raise StopIteration
-        return self._twin._rows.popleft()
+        while not (row := self._twin._take()):
+            if not run(self._twin._fill()):
+                raise StopIteration
+        return row
 
 
 class Watch:
@@ -374,13 +376,13 @@ class Client:
 
     def transact(self, function: Callable[[Transaction], T], *, request_id: Data | None = None,
                  idempotency_key: Data | None = None, fingerprint: Data | None = None,
-                 same_steps: bool = False, read_only: bool = False, at: Moment = 0,
-                 timeout: float | None = None) -> Committed[T]:
+                 same_steps: bool = False, scope: Data | None = None, read_only: bool = False,
+                 at: Moment = 0, timeout: float | None = None) -> Committed[T]:
         """As AsyncClient.transact. The function runs on the calling thread."""
         check_function(function)
         session = self._twin._session
         runs: Runs[T] = runs_of(session, request_id, idempotency_key, fingerprint, same_steps,
-                                timeout, read_only, at)
+                                scope, timeout, read_only, at)
         outer, attempt = turns.current.get(), runs.begin()
 
         def end() -> None:

@@ -258,7 +258,7 @@ class AsyncClient:
     async def look_up(self, idempotency_key: Data, *, scope: Data | None = None,
                       owner: str | None = None, timeout: float | None = None) -> KeyOutcome | None:
         """The outcome of the key's first run. It does not use the key up, so after None a run that
-        is under way may still be done. Give the `scope` that the write had.
+        is under way may still be done. Give the `scope` that the call had.
 
         Each user has keys of its own. With the permission `admin`, `owner` names another user."""
         return await errands.look_up(self._session, idempotency_key, timeout, scope, owner)
@@ -266,7 +266,7 @@ class AsyncClient:
     async def transact(self, function: Callable[[AsyncTransaction], Awaitable[T]], *,
                        request_id: Data | None = None, idempotency_key: Data | None = None,
                        fingerprint: Data | None = None, same_steps: bool = False,
-                       read_only: bool = False, at: Moment = 0,
+                       scope: Data | None = None, read_only: bool = False, at: Moment = 0,
                        timeout: float | None = None) -> Committed[T]:
         """Runs the function in a strictly serializable transaction, and commits once.
 
@@ -274,10 +274,14 @@ class AsyncClient:
         exception rolls back and is passed on, unless an earlier call with `request_id` or
         `idempotency_key` has committed. Under a key, it returns str, bytes or None, which is stored
         as the result. Settling a lost commit can take another `timeout`. `fingerprint` and
-        `same_steps` are as in `write`. With `at`, it only reads, as of that version or time."""
+        `same_steps` are as in `write`. With `at`, it only reads, as of that version or time.
+
+        Give one of the keys that it writes as the `scope` of its idempotency key. The outcome is
+        then kept there, which is faster, and the function must return None. Under another scope,
+        or none, the idempotency key is new."""
         check_function(function)
         runs: Runs[T] = runs_of(self._session, request_id, idempotency_key, fingerprint, same_steps,
-                                timeout, read_only, at)
+                                scope, timeout, read_only, at)
         outer = turns.current.get()
         try:
             turns.current.set(runs.turn)

@@ -78,7 +78,12 @@ class Unavailable(NotDone):
 
 
 class Conflict(NotDone):
-    """Other clients kept changing what a transaction read, or kept a lock, until time ran out."""
+    """Other clients kept changing what a transaction read, or kept a lock, until time ran out.
+
+    Of a transaction, `key` is the one that was written, or whose lock it did not get. Before
+    cluster version 10, a scan's conflict names the start of its page."""
+
+    key: bytes | None = None
 
 
 class Denied(NotDone):

@@ -1,6 +1,7 @@
 """Sends concurrent unary calls through the pipe, if its server lists their method.
 
-The pipe is asked for when two calls meet, so a lone caller neither opens one nor waits for one."""
+The pipe is asked for when two calls meet, so a lone caller neither opens one nor waits for one.
+A transaction always asks for it."""
 
 import math
 import time
@@ -29,7 +30,7 @@ class Joiner:
             return await link.call(method, request, timeout_s)
         self._calls += 1
         try:
-            pipe = self._pipe_for(link)
+            pipe = self.pipe_for(link, may_open=self._calls > 1)
             if pipe and not pipe.methods and self._calls > 1:
                 timeout_s = await self._await_headers(pipe, timeout_s)
             if not pipe or pipe.broken or method not in pipe.methods:
@@ -38,13 +39,14 @@ class Joiner:
         finally:
             self._calls -= 1
 
-    def _pipe_for(self, link: Link) -> Pipe | None:
+    def pipe_for(self, link: Link, may_open: bool = True) -> Pipe | None:
+        """It may be broken, or still lack its headers."""
         if not link.is_open():
             return None
         if self._pipe and self._pipe.link is link:
             if not self._pipe.broken or time.monotonic() < self._asked_at + REOPEN_S:
                 return self._pipe
-        if self._calls == 1:
+        if not may_open:
             return None
         self._pipe, self._asked_at = self._pipe_of(link), time.monotonic()
         return self._pipe

@@ -12,7 +12,7 @@ from ._link import Failure
 from ._pipe import Pipe
 from ._route import Route
 from ._server import Server
-from ._spans import Spans, key_of
+from ._spans import Spans
 from .v1 import kv_pb2 as kv
 
 ROUTES_MAX = 128  # beyond, an advertised address is taken up only in place of a closed one
@@ -31,9 +31,11 @@ class Leaders:
         self._open: dict[int, Route] = {}  # by node
         self._closed = False
 
-    def route_for(self, call: kv.PipeCall, home_address: str) -> Route | None:
-        """None: the call goes home."""
-        key = key_of(call) if self._spans else None
+    def knows_any(self) -> bool:
+        return bool(self._spans)
+
+    def route_for(self, key: bytes | None, home_address: str) -> Route | None:
+        """None: the call goes home, as does one without a key."""
         node = 0 if key is None else self._spans.find(key)
         if not node or self._closed:
             return None

@@ -60,8 +60,9 @@ class AsyncScan:
             raise Invalid(f"a limit cannot be {limit}; leave it out to get all rows")
         if after is not None and (key := to_bytes(after)) and not skip_past(request, key):
             limit = 0
-        self._version = 0
-        self._request, self._left, self._ask = request, limit, ask
+        self._version, self._has_more = 0, True
+        self._request, self._ask = request, ask
+        self._left = limit  # rows that it may still ask for
         self._rows: collections.deque[Row] = collections.deque()
 
     @property
@@ -75,19 +76,21 @@ class AsyncScan:
         return self
 
     async def __anext__(self) -> Row:
-        if not await self._fill():
-            raise StopAsyncIteration
-        return self._rows.popleft()
+        while not (row := self._take()):
+            if not await self._fill():
+                raise StopAsyncIteration
+        return row
+
+    def _take(self) -> Row | None:
+        return self._rows.popleft() if self._rows else None
 
     async def _fill(self) -> bool:
-        while not self._rows and self._left != 0:
+        while not self._rows and self._has_more and self._left != 0:
             self._request.row_limit = min(self._left or PAGE_ROWS, PAGE_ROWS)
             page = (await self._ask(self._request)).scan
             self._rows += (Row(row.key, row.value, row.version) for row in page.rows)
             self._request.page_token = page.next_page_token
-            self._version = page.as_of
-            if not page.more:
-                self._left = 0
-            elif self._left:
+            self._version, self._has_more = page.as_of, page.more
+            if self._left:
                 self._left -= len(page.rows)
         return bool(self._rows)

@@ -131,6 +131,13 @@ class Route:
         finally:
             del self._callers[caller]
 
+    def pass_over(self, pipe: Pipe, is_silent: bool) -> None:
+        """A transaction has failed on the pipe. Those that fail with it add no back-off."""
+        if pipe is self.pipe and self.takes_calls():
+            self._silent_after = pipe.messages if is_silent else -1
+            self.back_off()
+            self._on_silent(pipe.node)
+
     def _give_up(self) -> None:
         assert self.pipe
         self._silent_after = self.pipe.messages if self._watchdog.calls else -1

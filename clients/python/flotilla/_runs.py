@@ -1,6 +1,7 @@
 """Decides what follows each run of a transaction's function. Under a request id:
 
-1. All runs have one request id, so at most one commits.
+1. All runs have one request id, so at most one commits. The library's own is made for the first
+   step of all, and begins with the key of that step.
 2. The function does not run again while a commit is in doubt. It could read what that one wrote.
 3. Under the caller's request id, an earlier call may have committed. So an error of the function
    is passed on only when the id's record says that none has."""
@@ -8,14 +9,14 @@
 import inspect
 from typing import Generic, Protocol
 
+from ._attempt import Attempt
 from ._errands import look_up
 from ._errors import (Conflict, Denied, Error, Invalid, NotDone, Refused, Unavailable, Unknown,
-                      unknown)
+                      quoted, unknown)
 from ._session import Session
-from ._transaction import Attempt
 from ._turns import Turn
 from ._values import (Committed, Data, Moment, T, to_bytes, to_fingerprint, to_flag,
-                      to_idempotency_key, to_moment, to_request_id)
+                      to_idempotency_key, to_moment, to_request_id, to_scope)
 from ._writes import if_absent, if_exists, refused, write_request
 from .v1 import kv_pb2 as kv
 
@@ -35,8 +36,7 @@ def finished(value: T) -> T:
 
 def question(attempt: Attempt, request_id: bytes, any_key: bytes) -> kv.WriteRequest:
     """Asks for an earlier outcome: an attempt whose guards contradict each other."""
-    written = (each.key for each in attempt.operations if isinstance(each, kv.Operation))
-    key = attempt.read_key or next(written, any_key)
+    key = attempt.read_key or attempt.buffer.first_key() or any_key
     guards = kv.Guard(key=request_id, anchor=2**64 - 1), if_exists(key), if_absent(key)
     return write_request(guards, request_id)
 
@@ -47,6 +47,27 @@ def close_failed(attempt: Attempt) -> Conflict | Unavailable | None:
     failed = attempt.error
     attempt.close()
     return failed if isinstance(failed, (Conflict, Unavailable)) else None
+
+
+class Conflicts:
+    """Of one call. If it fails after several, its error names the ways out."""
+
+    def __init__(self) -> None:
+        self._count = 0
+        self._key: bytes | None = None
+
+    def note(self, error: Error) -> None:
+        if isinstance(error, Conflict):
+            self._count, self._key = self._count + 1, error.key or self._key
+
+    def explained(self, error: Error) -> Error:
+        if self._count >= 2 and isinstance(error, (Conflict, Unavailable)):
+            where = f", last at the key {quoted(self._key)}" if self._key else ""
+            error.args = (
+                f"{error}. The transaction met {self._count} conflicts{where}. Keep writers out "
+                "with scan(..., lock=True), or with for_update=True for single keys; or read with "
+                "snapshot=True what may change before the commit",)
+        return error
 
 
 class Runs(Protocol[T]):
@@ -62,17 +83,18 @@ class Runs(Protocol[T]):
 
 
 def runs_of(session: Session, request_id: Data | None, idempotency_key: Data | None,
-            fingerprint: Data | None, same_steps: bool, timeout: float | None, read_only: bool,
-            at: Moment) -> Runs[T]:
+            fingerprint: Data | None, same_steps: bool, scope: Data | None, timeout: float | None,
+            read_only: bool, at: Moment) -> Runs[T]:
     version, fingerprint = to_moment(at), to_fingerprint(fingerprint, same_steps, idempotency_key)
-    read_only = to_flag(read_only) or version > 0
+    read_only, scope = to_flag(read_only) or version > 0, to_scope(scope, idempotency_key)
     if idempotency_key is None:
-        begin = kv.Begin(request_id=to_request_id(request_id), read_only=read_only, at=version)
+        given = b"" if request_id is None else to_request_id(request_id)
+        begin = kv.Begin(request_id=given, read_only=read_only, at=version)
         return RunsUnderId(session, begin, timeout, request_id is not None and not read_only)
     if read_only:
         raise Invalid("a read-only transaction takes no idempotency_key")
     begin = kv.Begin(idempotency_key=to_idempotency_key(idempotency_key, request_id),
-                     fingerprint=fingerprint, same_steps=to_flag(same_steps))
+                     fingerprint=fingerprint, same_steps=to_flag(same_steps), scope=scope)
     return RunsUnderKey(session, begin, timeout)
 
 
@@ -83,6 +105,8 @@ class RunsUnderId(Generic[T]):
         self._begin, self._may_repeat = begin, may_repeat
         self._attempts = session.reading(timeout)
         self.turn = Turn(session, timeout)
+        self._conflicts = Conflicts()
+        self._was_in_doubt = False
 
     def begin(self) -> Attempt:
         return Attempt(self._session, self._begin, self._attempts, self.turn)
@@ -91,6 +115,7 @@ class RunsUnderId(Generic[T]):
         try:
             return await self._commit(attempt, value)
         except Unknown:
+            self._was_in_doubt = True
             if not attempt.read_key:
                 with self.turn.busy():
                     return await self._commit_again(attempt, value)
@@ -119,7 +144,7 @@ class RunsUnderId(Generic[T]):
 
     async def _commit(self, attempt: Attempt, value: T) -> Committed[T]:
         try:
-            outcome = await attempt.commit()
+            outcome = await attempt.commit(may_skip=not (self._may_repeat or self._was_in_doubt))
         finally:
             attempt.close()
         return self._committed(value, outcome.version, outcome.replayed)
@@ -129,7 +154,7 @@ class RunsUnderId(Generic[T]):
         attempts = self._session.reading(self._timeout)
         while True:
             attempt = Attempt(self._session, self._begin, attempts, self.turn)
-            attempt.operations, attempt.leases = lost.operations, lost.leases
+            attempt.buffer.take_over(lost.buffer)
             try:
                 return await self._commit(attempt, value)
             except Unknown:
@@ -158,8 +183,9 @@ class RunsUnderId(Generic[T]):
         return reply.write.version if reply.write.refusal == kv.REFUSAL_NONE else 0
 
     async def _pause_or_raise(self, error: Error) -> None:
+        self._conflicts.note(error)
         if not await self.turn.pause(self._attempts):
-            raise error from None
+            raise self._conflicts.explained(error) from None
 
     def _unknown(self, why: Exception) -> Unknown:
         return unknown(why, self._begin.request_id, anchor=self._begin.request_id)
@@ -177,6 +203,7 @@ class RunsUnderKey(Generic[T]):
         self._begin = begin
         self._attempts = session.reading(timeout)
         self.turn = Turn(session, timeout)
+        self._conflicts = Conflicts()
         self._in_doubt = False
 
     def begin(self) -> Attempt:
@@ -188,6 +215,9 @@ class RunsUnderKey(Generic[T]):
             return await self.raised(attempt, TypeError(
                 "under an idempotency key the function returns str, bytes or None, not "
                 + type(value).__name__))
+        if result and self._begin.scope:
+            return await self.raised(attempt, Invalid(
+                "a scope stores no result, so the function must return None; or leave `scope` out"))
         try:
             outcome = await attempt.commit(to_bytes(result))
         except Refused as error:
@@ -227,8 +257,9 @@ class RunsUnderKey(Generic[T]):
             raise self._unknown(error) from None
 
     async def _ask(self, attempt: Attempt) -> kv.WriteResponse | None:
-        write = question(attempt, to_request_id(None), self._key)
+        write = question(attempt, to_request_id(None), self._begin.scope or self._key)
         write.idempotency_key, write.fingerprint = self._key, self._begin.fingerprint
+        write.scope = self._begin.scope
         reply = await self._session.piped(kv.PipeCall(write=write),
                                           self._session.reading(self._timeout))
         is_conflict = reply.write.refusal == kv.REFUSAL_GUARD and not reply.write.replayed
@@ -236,7 +267,8 @@ class RunsUnderKey(Generic[T]):
 
     async def _look_up(self) -> kv.WriteResponse | None:
         """A run that gave up has no steps that could be the same."""
-        if not (first := await look_up(self._session, self._key, self._timeout)):
+        first = await look_up(self._session, self._key, self._timeout, self._begin.scope or None)
+        if not first:
             return None
         return kv.WriteResponse(refusal=kv.REFUSAL_MISMATCH, text=(
             f"an earlier run under the idempotency key was {'done' if first.done else 'refused'}, "
@@ -245,17 +277,20 @@ class RunsUnderKey(Generic[T]):
     def _mismatch(self, refusal: Refused) -> Error:
         if not (self._in_doubt and self._begin.same_steps):
             return refusal
-        return Unknown("the outcome is unknown: the run that has used the idempotency key may be "
-                       "this call's own, whose answer was lost; ask look_up", None, self._key)
+        error = Unknown("the outcome is unknown: the run that has used the idempotency key may be "
+                        "this call's own, whose answer was lost; ask look_up", None, self._key)
+        error.scope = self._begin.scope or None
+        return error
 
     async def _pause_or_raise(self, error: Unknown | NotDone) -> None:
         if isinstance(error, Unknown) and not self._in_doubt:
             self._in_doubt, self._attempts = True, self._session.reading(self._timeout)
+        self._conflicts.note(error)
         may_pass = isinstance(error, (Unknown, Conflict, Unavailable))
         if may_pass and await self.turn.pause(self._attempts):
             return
         is_told = isinstance(error, Unknown) or not self._in_doubt
-        raise (error if is_told else self._unknown(error)) from None
+        raise (self._conflicts.explained(error) if is_told else self._unknown(error)) from None
 
     def _unknown(self, why: Exception) -> Unknown:
-        return unknown(why, None, self._key)
+        return unknown(why, None, self._key, scope=self._begin.scope)

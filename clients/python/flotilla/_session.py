@@ -17,7 +17,7 @@ from ._line import Line
 from ._link import KEY_VALUE, Code, Failure, Link
 from ._route import Route
 from ._server import Server
-from ._spans import anchor_of
+from ._spans import anchor_of, key_of
 from ._standby import Switches
 from ._threads import call_in, cancel
 from ._values import T, to_seconds
@@ -171,6 +171,7 @@ class Session:
         SESSIONS.add(self)
         weakref.finalize(self, end_all, self._locals).atexit = False
         self._cluster_version = 0  # a write that needs it was taken, so all nodes know its fields
+        self.has_begun_under_key = False  # a server has taken a transaction's idempotency key
         self.pace = Pace()
         self.closed = False
 
@@ -218,9 +219,9 @@ class Session:
         return local.servers[0]
 
     async def link(self, attempts: Attempts) -> Link:
-        return await self._link_to(await self.home(attempts), attempts.share_s())
+        return await self.link_to(await self.home(attempts), attempts.share_s())
 
-    def _link_to(self, server: Server, timeout_s: float) -> Awaitable[Link]:
+    def link_to(self, server: Server, timeout_s: float) -> Awaitable[Link]:
         if self.closed:
             raise Failure(Code.INVALID_ARGUMENT, "the client is closed")
         if switches := self.here().switches:
@@ -293,7 +294,7 @@ class Session:
     async def _try_at(self, server: Server, attempts: Attempts,
                       attempt: Callable[[Server, Link], Awaitable[T]]) -> T:
         try:
-            link = await self._link_to(server, attempts.connect_s())
+            link = await self.link_to(server, attempts.connect_s())
             return await attempts.answer_of(attempt(server, link))
         except Failure as error:
             failure = self.judge(error, server.address, attempts)
@@ -305,7 +306,8 @@ class Session:
             ask_home: Callable[[], Coroutine[Any, Any, kv.PipeReply]]) -> kv.PipeReply:
         """After a failure the call goes home, at once. A busy leader is asked again, since the home
         would only forward the call to it."""
-        while route := local.leaders.route_for(call, local.servers[0].address):
+        key = key_of(call) if local.leaders.knows_any() else None
+        while route := local.leaders.route_for(key, local.servers[0].address):
             hedge = Hedge(ask_home)
             try:
                 attempt = self._try_route(local, route, call, attempts, hedge.begin)

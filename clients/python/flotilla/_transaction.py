@@ -1,211 +1,48 @@
-"""One attempt of a transaction, which is one stream."""
+"""What a transaction's function can do."""
 
-import asyncio
-import itertools
-import math
-import time
 from collections.abc import Coroutine, Iterable
 from typing import Any
 
 from . import _writes as writes
-from ._errors import (Conflict, Denied, Ended, Error, Invalid, NotDone, Refused, Standby,
-                      Unavailable, quoted, unknown)
-from ._link import KEY_VALUE, Failure, Stream, check_size
-from ._pipe import GRACE_S, check_reply
+from ._attempt import Attempt, ScanPosition
+from ._errors import Invalid, Refused, quoted
 from ._reads import AsyncScan, get_all
-from ._session import Attempts, Session
-from ._turns import Turn
-from ._values import Data, Row, to_flag, to_int64, to_span
+from ._values import Data, Row, to_flag, to_span
 from .v1 import kv_pb2 as kv
 
-HEADERS = (("flotilla-heartbeats", "2"),)
-OVERDUE_S = 3  # so long after a step is overdue, a silent server counts as frozen
-UPLOAD_BYTES_PER_S = 250_000  # of a slow link; a server is silent until it has the whole step
-TIMEOUT_S_MAX = 300
-KEY_BYTES_MAX = 4096
-NOT_DONE: dict[int, type[NotDone]] = {
-    kv.Outcome.CONFLICT: Conflict, kv.Outcome.UNAVAILABLE: Unavailable,
-    kv.Outcome.ABORTED: Unavailable, kv.Outcome.DEADLINE: Unavailable,
-    kv.Outcome.TOO_LARGE: Invalid, kv.Outcome.INVALID: Invalid, kv.Outcome.DENIED: Denied}
 
+class TransactionScan(AsyncScan):
+    """It tells its attempt how far the program has come, and skips the rows that the transaction
+    has deleted since their page was read."""
 
-class Attempt:
-    """Its first error ends it, and every later step raises the same. So a function that catches
-    one cannot commit half of its work."""
+    def __init__(self, attempt: Attempt, step: kv.TransactRequest, after: Data | None,
+                 limit: int | None) -> None:
+        position = ScanPosition(step.scan.reverse)
 
-    def __init__(self, session: Session, begin: kv.Begin, attempts: Attempts, turn: Turn) -> None:
-        self.error: Error | None = None
-        self.operations: list[kv.Operation | kv.HoldEnd] = []
-        self.leases: list[int] = []  # of each operation, or 0
-        self.unchecked = 0  # guards that the function has required
-        self.read_key = b""  # one that it has read
-        self._session, self._begin, self._attempts = session, begin, attempts
-        self._savepoints: list[tuple[int, int]] = []  # the server's, each behind so many operations
-        self._kept = 0  # so many of the operations that were sent have not been dropped since
-        self._reads = 0  # that are under way
-        self._committing = False
-        self._locks = False  # so a step may wait until the deadline
-        self._gets_heartbeats = False  # during such a wait; servers before 0.4.0 send none
-        self._stream: Stream | None = None
-        self._turn, self._stepping = turn, asyncio.Lock()
+        async def ask(page: kv.ScanRequest) -> kv.PipeReply:  # it is a part of the step
+            answer = await attempt.read(step, page.start)
+            position.guarded = None
+            if answer.HasField("guarded"):
+                position.guarded = answer.guarded.start, answer.guarded.end
+                attempt.scans.add(position)
+            return answer.read
 
-    def write(self, operation: kv.Operation | kv.HoldEnd, lease: int | None = None) -> None:
-        self._check_open()
-        if lease is not None and not to_int64(lease):
-            raise Invalid("no lease has the id 0; leave `lease` out to write without one")
-        self.operations.append(operation)
-        self.leases.append(lease or 0)
+        super().__init__(step.scan, after, limit, ask)
+        self._buffer, self._position = attempt.buffer, position
 
-    def drop_writes(self, kept: int) -> None:
-        del self.operations[kept:], self.leases[kept:]
-        self._kept = min(self._kept, kept)
+    def _take(self) -> Row | None:
+        while (row := super()._take()) and self._buffer.deletes(row.key):
+            if self._left is not None:
+                self._left += 1
+        if row:
+            self._position.taken = row.key
+        return row
 
-    async def holds_now(self, guard: kv.Guard) -> bool:
-        """Asks outside the transaction."""
-        write = kv.WriteRequest(guards=[guard])
-        try:
-            with self._turn.busy():
-                reply = await self._session.piped(kv.PipeCall(write=write), self._attempts)
-        except Error as error:
-            self.error = error
-            raise
-        if reply.write.refusal not in (kv.REFUSAL_NONE, kv.REFUSAL_GUARD):
-            raise writes.refused(reply.write, guard.key)
-        return reply.write.refusal == kv.REFUSAL_NONE
-
-    async def read(self, step: kv.TransactRequest, key: bytes) -> kv.PipeReply:
-        self._check_open()
-        self._reads += 1
-        answer = await self._step(step)
-        self._reads -= 1
-        self.read_key = key[:KEY_BYTES_MAX] or b"\0"
-        return answer.read
-
-    async def commit(self, result: bytes = b"") -> kv.Outcome:
-        self._check_open()
-        if self._reads:
-            raise Invalid("the function returned during a read; await every read")
-        if self.unchecked:
-            raise Invalid("the function returned before a guard was checked; await every require")
-        self._committing = True
-        return (await self._step(kv.TransactRequest(commit=kv.Commit(result=result)))).outcome
-
-    def close(self) -> None:
-        """Rolls back what is not committed."""
-        self.error = self.error or Invalid("the transaction has ended; use it only in its function")
-        if self._stream:
-            self._stream.close()
-
-    def _check_open(self) -> None:
-        if self.error:
-            raise self.error
-        if self._committing:
-            raise Invalid("the transaction's function has returned already")
-
-    async def _step(self, step: kv.TransactRequest) -> kv.TransactResponse:
-        async with self._stepping:
-            try:
-                if self.error:
-                    raise self.error
-                await self._turn.enter(self._attempts)
-                with self._turn.busy():
-                    if not self._stream:
-                        await self._send_begin()
-                    await self._send_writes()
-                    return await self._exchange(step)
-            except BaseException as error:
-                self.error = error if isinstance(error, Error) else Invalid("a read was cancelled")
-                self.close()
-                raise
-
-    async def _send_begin(self) -> None:
-        self._begin.timeout_us = int(min(self._attempts.left_s(), TIMEOUT_S_MAX) * 1e6)
-        self._begin.step_timeout_us = self._begin.timeout_us
-        begun = await self._exchange(kv.TransactRequest(begin=self._begin))
-        self._savepoints.append((0, begun.savepoint))
-
-    async def _send_writes(self) -> None:
-        """Other tasks of the function may write or drop writes meanwhile."""
-        while not self._savepoints[-1][0] == self._kept == len(self.operations):
-            if self._savepoints[-1][0] > self._kept:
-                self._savepoints = [each for each in self._savepoints if each[0] <= self._kept]
-                self._kept, savepoint = self._savepoints[-1]
-                await self._exchange(kv.TransactRequest(roll_back_to=savepoint))
-                continue
-            first, lease = self._kept, self.leases[self._kept]
-            _, alike = next(itertools.groupby(self.leases[first:]))
-            self._kept = sent = first + len(list(alike))
-            batch = self.operations[first:sent]
-            write = kv.WriteRequest(
-                operations=[each for each in batch if isinstance(each, kv.Operation)],
-                hold_ends=[each for each in batch if isinstance(each, kv.HoldEnd)])
-            try:
-                answer = await self._exchange(kv.TransactRequest(write=write, lease=lease))
-            except Invalid as error:
-                if not lease or isinstance(error, Ended):
-                    raise
-                raise Invalid(f"{error}. A lease inside a transaction needs servers after release "
-                              "0.2.0; with older ones, use write(lease=...)") from None
-            self._savepoints.append((sent, answer.savepoint))
-
-    async def _exchange(self, step: kv.TransactRequest) -> kv.TransactResponse:
-        if self.error:
-            raise self.error
-        address = self._stream.link.address if self._stream else self._session.address()
-        self._locks |= step.for_update
-        try:
-            if not self._stream:
-                link = await self._session.link(self._attempts)
-                if self.error:
-                    raise self.error
-                self._stream = Stream(link, KEY_VALUE + "Transact", headers=HEADERS)
-            self._stream.send(check_size(step.SerializeToString()))
-            answer = await self._receive(self._stream, step)
-            if answer.outcome.state in (kv.Outcome.OPEN, kv.Outcome.COMMITTED):
-                check_reply(answer.read)
-                return answer
-        except Failure as error:
-            failure = self._session.judge(error, address, self._attempts)
-            self._attempts.note(failure)
-            if not failure.is_final and not self.error:
-                self._session.blame(failure, address)
-            if step.HasField("commit") and not self._begin.read_only:
-                raise self._unknown(failure) from None
-            raise failure.not_done() from None
-        if answer.outcome.state in (kv.Outcome.UNAVAILABLE, kv.Outcome.UNKNOWN):
-            self._attempts.lengthen()
-            self._session.pass_over(address)
-        raise self._error_of(answer.outcome)
-
-    async def _receive(self, stream: Stream, step: kv.TransactRequest) -> kv.TransactResponse:
-        deadline = time.monotonic() + self._attempts.left_s() + GRACE_S
-        silence_s = self._attempts.share_s() + (GRACE_S if step.HasField("begin") else OVERDUE_S)
-        silence_s += step.ByteSize() / UPLOAD_BYTES_PER_S
-        if self._locks and not self._gets_heartbeats:
-            silence_s = math.inf
-        while True:
-            message = await stream.receive(min(silence_s, deadline - time.monotonic()))
-            answer: kv.TransactResponse = kv.TransactResponse.FromString(message)
-            if not answer.heartbeat:
-                self._gets_heartbeats = answer.sends_heartbeats
-                return answer
-
-    def _error_of(self, outcome: kv.Outcome) -> Error:
-        if outcome.lease_ended:
-            return Refused("the lease has ended, or never existed", "ended")
-        if outcome.state == kv.Outcome.REFUSED:
-            return writes.refused(outcome, outcome.key)
-        if outcome.ended:
-            return Ended(outcome.text, outcome.ended == kv.REASON_IDLE)
-        if outcome.standby:
-            return Standby(outcome.text)
-        if outcome.state in NOT_DONE:
-            return NOT_DONE[outcome.state](outcome.text)
-        return self._unknown(outcome.text)
-
-    def _unknown(self, why: object) -> Error:
-        return unknown(why, self._begin.request_id, self._begin.idempotency_key,
-                       self._begin.request_id)
+    async def _fill(self) -> bool:
+        has_rows = await super()._fill()
+        if not has_rows and self._left != 0:  # the program learns that no other row exists
+            self._position.guarded = None
+        return has_rows
 
 
 class Savepoint:
@@ -217,12 +54,12 @@ class Savepoint:
         self._kept: list[int] = []
 
     def __enter__(self) -> None:
-        self._kept.append(len(self._attempt.operations))
+        self._kept.append(len(self._attempt.buffer.writes))
 
     def __exit__(self, kind: object, *_: object) -> None:
         kept = self._kept.pop()
         if kind:
-            self._attempt.drop_writes(kept)
+            self._attempt.buffer.drop_after(kept)
 
     async def __aenter__(self) -> None:
         self.__enter__()
@@ -279,14 +116,25 @@ class BufferedWrites:
 class AsyncTransaction(BufferedWrites):
     """Reads see one snapshot, and the transaction's own writes. Writes wait for the commit."""
 
-    async def get(self, key: Data, *, for_update: bool = False) -> Row | None:
-        """With `for_update`, it waits for the key's lock and holds that to the end."""
-        return (await self.get_many([key], for_update=for_update))[0]
+    async def get(self, key: Data, *, for_update: bool = False,
+                  snapshot: bool = False) -> Row | None:
+        """With `for_update`, it waits for the key's lock and holds that to the end. With
+        `snapshot`, it causes no conflict, whatever is written to the key."""
+        return (await self.get_many([key], for_update=for_update, snapshot=snapshot))[0]
 
-    async def get_many(self, keys: Iterable[Data], *, for_update: bool = False) -> list[Row | None]:
+    async def get_many(self, keys: Iterable[Data], *, for_update: bool = False,
+                       snapshot: bool = False) -> list[Row | None]:
         """The row of each key, or None."""
-        return await get_all(keys, lambda rest, _: self._attempt.read(kv.TransactRequest(
-            batch_get=kv.BatchGetRequest(keys=rest), for_update=to_flag(for_update)), rest[0]))
+        for_update, snapshot = to_flag(for_update), to_flag(snapshot)
+        if for_update and snapshot:
+            raise Invalid("give either for_update or snapshot")
+
+        async def ask(rest: list[bytes], _: int) -> kv.PipeReply:
+            step = kv.TransactRequest(batch_get=kv.BatchGetRequest(keys=rest),
+                                      for_update=for_update, snapshot=snapshot)
+            return (await self._attempt.read(step, rest[0])).read
+
+        return await get_all(keys, ask)
 
     def require(self, guard: writes.Step) -> Coroutine[Any, Any, None]:
         """Raises Refused unless the guard holds, such as that of a lock. It reads the guard's key,
@@ -324,10 +172,17 @@ class AsyncTransaction(BufferedWrites):
 
     def scan(self, prefix: Data | None = None, *, start: Data | None = None,
              end: Data | None = None, after: Data | None = None, limit: int | None = None,
-             reverse: bool = False) -> AsyncScan:
+             reverse: bool = False, snapshot: bool = False, lock: bool = False) -> AsyncScan:
         """The rows with a prefix, or from `start` up to but not including `end`. It goes on `after`
-        a key, in its direction."""
+        a key, in its direction. If you stop early, it conflicts only up to the last row taken.
+
+        With `snapshot`, it causes no conflict. With `lock`, it keeps writers out of its whole
+        interval until the transaction ends, and shows the newest values. That needs the permission
+        to write the interval."""
         first, last = to_span(prefix, start, end)
-        request = kv.ScanRequest(start=first, end=last, reverse=to_flag(reverse))
-        return AsyncScan(request, after, limit,
-                         lambda page: self._attempt.read(kv.TransactRequest(scan=page), first))
+        step = kv.TransactRequest(
+            scan=kv.ScanRequest(start=first, end=last, reverse=to_flag(reverse)),
+            snapshot=to_flag(snapshot), lock=to_flag(lock))
+        if step.snapshot and step.lock:
+            raise Invalid("give either lock or snapshot")
+        return TransactionScan(self._attempt, step, after, limit)

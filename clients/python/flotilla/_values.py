@@ -19,6 +19,7 @@ Moment = int | datetime.datetime
 EPOCH = datetime.datetime.fromtimestamp(0, datetime.UTC)
 MILLISECOND = datetime.timedelta(milliseconds=1)
 COUNTER_BITS = 18  # of a version, below its milliseconds
+ID_PREFIX_BYTES_MAX = 40
 YES = "1", "t", "true", "y", "yes", "on", "enable", "enabled"
 
 
@@ -259,6 +260,8 @@ def time_of(version: int) -> datetime.datetime:
 
 def to_flag(flag: object) -> bool:
     """Its truth, unless that may not be what was meant, as with "false" or a missing await."""
+    if isinstance(flag, bool):
+        return flag
     text = flag.decode("latin-1") if isinstance(flag, bytes) else flag
     is_unclear = isinstance(text, str) and text and text.strip().lower() not in YES
     if is_unclear or callable(flag) or inspect.iscoroutine(flag):
@@ -296,6 +299,17 @@ def to_request_id(given: Data | None) -> bytes:
     return request_id
 
 
+def request_id_at(key: bytes) -> bytes:
+    """A new id for a transaction. As a key, it lies next to this one, so that the commit can stay
+    in one range. It is valid UTF-8, since programs store ids as text."""
+    prefix = key[:ID_PREFIX_BYTES_MAX]
+    try:
+        prefix.decode()
+    except UnicodeDecodeError as error:
+        prefix = prefix[:error.start]
+    return prefix + os.urandom(12).hex().encode()
+
+
 def to_idempotency_key(given: Data, request_id: Data | None) -> bytes:
     if request_id is not None:
         raise Invalid("give either a request_id or an idempotency_key")
@@ -313,7 +327,7 @@ def to_scope(given: Data | None, idempotency_key: Data | None) -> bytes:
         raise Invalid("a scope needs an idempotency_key")
     scope = to_bytes(given)
     if not scope:
-        raise Invalid("the scope is empty; give the key of one of the write's operations")
+        raise Invalid("the scope is empty; give one of the keys that are written")
     return scope
 
 

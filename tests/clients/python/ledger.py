@@ -9,8 +9,8 @@ import unittest.mock
 
 import flotilla
 from flotilla import add, insert, put, tuples
+from flotilla._attempt import Attempt
 from flotilla._pipe import Pipe
-from flotilla._transaction import Attempt
 from payments import Case
 
 WIDE = 10**30 + 1

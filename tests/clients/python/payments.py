@@ -10,7 +10,7 @@ import uuid
 
 import flotilla
 from flotilla import add, insert, put
-from flotilla._transaction import Attempt
+from flotilla._attempt import Attempt
 
 
 class Case(unittest.TestCase):
