@@ -67,7 +67,7 @@ bool library_ask_earlier_runs(struct flotilla *db, const struct library_earlier_
                                         .timeout_us = runs->timeout_us,
                                         .done = on_answer,
                                         .ctx = &question};
-    const struct router_once key = {.key = runs->once.key};
+    const struct router_once key = {.key = runs->once.key, .scope = runs->once.scope};
     const struct router_request look_up = {.op = ROUTER_GET, .once = &key};
     if (runs->once.same_steps)
         library_read(db->client, &look_up, runs->timeout_us, on_answer, &question);

@@ -158,7 +158,7 @@ enum flotilla_hold_state {
  * passed to that. A zero byte follows each of its texts and keys. */
 struct flotilla_report {
     const char *text;          /* what went wrong, for people; "" when nothing did */
-    struct flotilla_bytes key; /* CONFLICT, REFUSED */
+    struct flotilla_bytes key; /* CONFLICT: the one that was written. REFUSED: which */
     enum flotilla_refusal refusal;
     /* Of a write or a commit. Of a read: as of when, if it is stale or at a timestamp. Of a watch:
      * where the next one goes on. */
@@ -285,7 +285,7 @@ enum flotilla_outcome { FLOTILLA_OUTCOME_NONE, FLOTILLA_OUTCOME_DONE, FLOTILLA_O
  * the result, or the refusal. After NONE, a run that is under way may still be done. */
 enum flotilla_code flotilla_look_up(struct flotilla *db, struct flotilla_bytes idempotency_key,
                                     uint32_t timeout_ms, enum flotilla_outcome *ret_outcome);
-/* The same for a write that had this scope; empty: it had none. */
+/* The same for a call that had this scope; empty: it had none. */
 enum flotilla_code flotilla_look_up_in_scope(struct flotilla *db,
                                              struct flotilla_bytes idempotency_key,
                                              struct flotilla_bytes scope, uint32_t timeout_ms,
@@ -1036,8 +1036,9 @@ enum flotilla_code flotilla_watch(struct flotilla *db, const struct flotilla_int
 
 struct flotilla_txn_options {
     size_t size;
-    /* Up to 64 bytes; default: a random one. Of the attempts under one id, one commits at most. As
-     * a key it is the anchor: an id that begins like the keys that are written saves a range. */
+    /* Up to 64 bytes. Of the attempts under one id, one commits at most. As a key it is the anchor:
+     * an id that begins with one of the transaction's keys saves a range. The default is random,
+     * behind up to 40 bytes of the first key, as far as that is UTF-8 without a zero byte. */
     struct flotilla_bytes request_id;
     uint32_t timeout_ms;      /* of all; default and at most: 5 minutes */
     uint32_t step_timeout_ms; /* of each request to the cluster; default: 5 s */
@@ -1050,6 +1051,10 @@ struct flotilla_txn_options {
     struct flotilla_bytes fingerprint; /* this and the next as for a write */
     uint64_t same_steps;
     uint64_t may_damage_ledgers; /* as for a write */
+    /* With an idempotency key: one of the keys that it writes. The outcome is kept there, which is
+     * faster. Under another scope, or none, the idempotency key is new. Not with a result. It needs
+     * cluster version 10. */
+    struct flotilla_bytes scope;
 };
 
 /* Runs `body` in a transaction and commits, unless it returns an error. Does so again, after a
@@ -1068,7 +1073,9 @@ enum flotilla_code flotilla_run(struct flotilla *db, const struct flotilla_txn_o
                                 enum flotilla_code (*body)(struct flotilla_txn *txn, void *ctx),
                                 void *ctx);
 
-/* Never NULL: bad options show at the first use. flotilla_last names request id and anchor. */
+/* Never NULL: bad options show at the first use. flotilla_last names request id and anchor, which
+ * stay the same from then on. So call it after the first read or write: before that, the default id
+ * cannot begin with the first key, and the commit takes longer. */
 struct flotilla_txn *flotilla_begin(struct flotilla *db,
                                     const struct flotilla_txn_options *options);
 /* When the answer is lost it asks again, for four step time-outs; then it is UNKNOWN. */
@@ -1084,6 +1091,11 @@ enum flotilla_code flotilla_txn_get(struct flotilla_txn *txn, struct flotilla_ro
  * starts a thread that renews them. */
 enum flotilla_code flotilla_txn_get_for_update(struct flotilla_txn *txn, struct flotilla_row *rows,
                                                size_t count);
+/* As flotilla_txn_get, but it causes no conflict, whatever is written to the keys. */
+enum flotilla_code flotilla_txn_get_snapshot(struct flotilla_txn *txn, struct flotilla_row *rows,
+                                             size_t count);
+/* If `each` or the row limit ends it early, it conflicts only up to the last row that `each` got.
+ */
 enum flotilla_code flotilla_txn_scan(struct flotilla_txn *txn,
                                      const struct flotilla_interval *interval,
                                      flotilla_row_fn *each, void *ctx);
@@ -1093,6 +1105,20 @@ enum flotilla_code flotilla_txn_scan_after(struct flotilla_txn *txn,
                                            const struct flotilla_interval *interval,
                                            struct flotilla_bytes after, flotilla_row_fn *each,
                                            void *ctx);
+
+struct flotilla_txn_scan_options {
+    size_t size;
+    struct flotilla_bytes after; /* it goes on behind this key, in its own direction */
+    uint64_t snapshot;           /* if true, it causes no conflict */
+    /* If true, it keeps writers out of its whole interval until the transaction ends, and gets the
+     * newest values. It needs the permission to write the interval. Not with `snapshot`. */
+    uint64_t lock;
+};
+
+enum flotilla_code flotilla_txn_scan_with(struct flotilla_txn *txn,
+                                          const struct flotilla_interval *interval,
+                                          const struct flotilla_txn_scan_options *options,
+                                          flotilla_row_fn *each, void *ctx);
 
 /* Writes are buffered. One that fails ends the transaction, so the commit tells of it, too. Inserts
  * and bounds are judged at the commit. */

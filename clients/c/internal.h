@@ -15,6 +15,9 @@ struct library_reports {
     struct flotilla_report last;
     struct arena arenas[2];
     unsigned used; /* index of the last one's arena */
+    /* Of the transaction whose request id the last one names, or NULL. It is set when the program
+     * looks, since that may store the id. */
+    bool *id_is_fixed;
 };
 
 struct flotilla {

@@ -47,6 +47,7 @@ enum flotilla_refusal library_refusal(enum txn_result result) {
 }
 
 const struct flotilla_report *flotilla_last(const struct flotilla *db) {
+    if (db->reports.id_is_fixed) *db->reports.id_is_fixed = true;
     return &db->reports.last;
 }
 
@@ -81,6 +82,7 @@ static enum flotilla_code report(struct flotilla *db, enum flotilla_code code,
         code = FLOTILLA_INTERRUPTED;
         view.outcome.text = SLICE_LITERAL(INTERRUPTED_TEXT);
     }
+    reports->id_is_fixed = NULL;
     reports->used ^= 1;
     struct arena *arena = library_report_arena(db);
     arena_reset(arena);

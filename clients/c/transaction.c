@@ -1,4 +1,6 @@
 /* Transactions: router/interactive/interactive.h, whose steps are waited for. */
+#include <inttypes.h>
+
 #include "base/memory.h"
 #include "clients/c/earlier_runs.h"
 #include "clients/c/internal.h"
@@ -9,6 +11,10 @@
 #define PAUSE_US_MIN 2000u
 #define PAUSE_DOUBLINGS_MAX 7u
 #define SETTLE_STEPS 4u
+#define WAYS_OUT                                                                              \
+    "Keep writers out with the option `lock` of flotilla_txn_scan_with, or with "             \
+    "flotilla_txn_get_for_update for single keys; or read what may change before the commit " \
+    "with its option `snapshot`, or with flotilla_txn_get_snapshot"
 
 struct flotilla_txn {
     struct flotilla *db;
@@ -16,8 +22,9 @@ struct flotilla_txn {
     const char *problem; /* of its options, or of a write's arguments; NULL: none */
     struct library_renewal renewal;
     uint64_t step_timeout_us;
-    bool may_repeat; /* it has a given id or key, so an earlier run may have committed */
-    struct buf idempotency_key, fingerprint;
+    bool may_repeat;  /* it has a given id or key, so an earlier run may have committed */
+    bool id_is_fixed; /* it was sent, or the program may have seen it */
+    struct buf idempotency_key, fingerprint, scope;
     bool same_steps, may_damage_ledgers;
     struct buf read_key; /* the first key that it has read; empty: none */
     struct arena values; /* of the last get */
@@ -58,7 +65,18 @@ static enum flotilla_code report_step(struct flotilla_txn *txn, const struct rou
         view.outcome.state = router_txn_state_of_failure(read->code);
         view.outcome.text = read->text;
     }
-    return library_report(txn->db, &view);
+    enum flotilla_code code = library_report(txn->db, &view);
+    txn->db->reports.id_is_fixed = &txn->id_is_fixed;
+    return code;
+}
+
+/* Before each step that has a key. Programs print ids, so the id takes no zero byte. */
+static void anchor_at(struct flotilla_txn *txn, struct slice key) {
+    if (txn->id_is_fixed) return;
+    const uint8_t *zero = key.len > 0 ? memchr(key.data, 0, key.len) : NULL;
+    if (zero) key.len = (size_t)(zero - key.data);
+    txn->id_is_fixed = true;
+    router_txn_anchor_at(txn->txn, key);
 }
 
 /* ---- beginning and ending ---- */
@@ -73,6 +91,7 @@ static struct flotilla_txn *begin(struct flotilla *db, const struct flotilla_txn
     bool fresh_id = options->request_id.len == 0;
     buf_assign(&txn->idempotency_key, library_slice(options->idempotency_key));
     buf_assign(&txn->fingerprint, library_slice(options->fingerprint));
+    buf_assign(&txn->scope, library_slice(options->scope));
     txn->same_steps = options->same_steps != 0;
     txn->may_damage_ledgers = options->may_damage_ledgers != 0;
     txn->may_repeat =
@@ -83,6 +102,7 @@ static struct flotilla_txn *begin(struct flotilla *db, const struct flotilla_txn
         .fresh_id = fresh_id,
         .idempotency_key = slice_from_buf(&txn->idempotency_key),
         .fingerprint = slice_from_buf(&txn->fingerprint),
+        .scope = slice_from_buf(&txn->scope),
         .same_steps = txn->same_steps,
         .timeout_us = options->timeout_ms * UINT64_C(1000),
         .call_timeout_us = txn->step_timeout_us,
@@ -108,6 +128,7 @@ struct flotilla_txn *flotilla_begin(struct flotilla *db,
 
 void flotilla_txn_free(struct flotilla_txn *txn) {
     if (!txn) return;
+    if (txn->db->reports.id_is_fixed == &txn->id_is_fixed) txn->db->reports.id_is_fixed = NULL;
     library_renewer_set(txn->db->renewer, &txn->renewal, NULL);
     router_txn_free(txn->txn);
     txn->txn = NULL;
@@ -115,6 +136,7 @@ void flotilla_txn_free(struct flotilla_txn *txn) {
     arena_done(&txn->values);
     buf_done(&txn->idempotency_key);
     buf_done(&txn->fingerprint);
+    buf_done(&txn->scope);
     buf_done(&txn->read_key);
     memory_free(txn);
 }
@@ -156,6 +178,7 @@ static bool ask_earlier_runs(struct flotilla_txn *txn, struct slice readable_key
         .request_id = id,
         .once = {.key = key,
                  .fingerprint = slice_from_buf(&txn->fingerprint),
+                 .scope = slice_from_buf(&txn->scope),
                  .same_steps = txn->same_steps},
         .readable_key = readable_key,
         .timeout_us = SETTLE_STEPS * txn->step_timeout_us};
@@ -176,6 +199,7 @@ enum flotilla_code flotilla_commit(struct flotilla_txn *txn) {
     struct flotilla *db = txn->db;
     uint64_t until_us = 0;
     if (txn->problem) return report_step(txn, NULL);
+    txn->id_is_fixed = true;
     for (uint32_t attempts = 0;; attempts++) {
         library_renewer_begin_step(&txn->renewal, txn->txn);
         router_txn_commit(txn->txn, on_outcome, &ending);
@@ -210,44 +234,78 @@ static enum flotilla_code after_failed_body(struct flotilla_txn *txn, enum floti
     return ask_earlier_runs(txn, slice_from_buf(&txn->read_key)) ? txn->db->reports.code : code;
 }
 
-enum flotilla_code flotilla_run(struct flotilla *db, const struct flotilla_txn_options *options,
-                                enum flotilla_code (*body)(struct flotilla_txn *txn, void *ctx),
-                                void *ctx) {
-    struct flotilla_txn_options own = {0};
-    const char *problem = library_copy_sized(&own, sizeof(own), options);
-    if (problem) return library_report_invalid(db, problem);
-    const struct library_request_id fresh = library_request_id_new();
-    char given[TXN_REQUEST_ID_BYTES_MAX];
-    if (own.request_id.len > 0 && own.request_id.len <= sizeof(given)) /* it may be a report's */
-        own.request_id.data = memcpy(given, own.request_id.data, own.request_id.len);
-    char key[ROUTER_ONCE_KEY_BYTES_MAX];
-    if (own.idempotency_key.len > 0 && own.idempotency_key.len <= sizeof(key)) /* likewise */
-        own.idempotency_key.data = memcpy(key, own.idempotency_key.data, own.idempotency_key.len);
-    char fingerprint[ROUTER_ONCE_FINGERPRINT_BYTES_MAX];
-    if (own.fingerprint.len > 0 && own.fingerprint.len <= sizeof(fingerprint)) /* likewise */
-        own.fingerprint.data = memcpy(fingerprint, own.fingerprint.data, own.fingerprint.len);
-    if (own.timeout_ms == 0) own.timeout_ms = ROUTER_TXN_TIMEOUT_US_MAX / 1000;
+/* One call of flotilla_run. */
+struct runs {
+    struct flotilla_txn_options options; /* copies, since the program's may be those of a report */
+    struct arena arena;
+    const char *fresh; /* the request id unless one is given; the first run may anchor it */
+    uint32_t conflicts;
+};
+
+static void keep_bytes(struct arena *arena, struct flotilla_bytes *bytes) {
+    *bytes = library_bytes(arena_copy(arena, library_slice(*bytes)));
+}
+
+static void name_ways_out(struct flotilla *db, uint32_t conflicts) {
+    struct buf text = {0};
+    buf_printf(&text, "%s. The transaction met %" PRIu32 " conflicts. " WAYS_OUT,
+               db->reports.last.text, conflicts);
+    db->reports.last.text = arena_copy_text(library_report_arena(db), slice_from_buf(&text));
+    buf_done(&text);
+}
+
+static enum flotilla_code
+run_until_settled(struct flotilla *db, struct runs *runs,
+                  enum flotilla_code (*body)(struct flotilla_txn *txn, void *ctx), void *ctx) {
     uint64_t begun_us = now_us(db); /* all attempts are about as old, so none starves */
-    uint64_t deadline_us = begun_us + own.timeout_ms * UINT64_C(1000);
+    uint64_t deadline_us = begun_us + runs->options.timeout_ms * UINT64_C(1000);
     for (uint32_t attempts = 1;; attempts++) {
-        struct flotilla_txn *txn = begin(db, &own, fresh.text, begun_us + attempts);
+        struct flotilla_txn *txn = begin(db, &runs->options, runs->fresh, begun_us + attempts);
+        /* Under an idempotency key, nobody sees the id, and each run has its own anchor. */
+        txn->id_is_fixed = attempts > 1 && txn->idempotency_key.len == 0;
         (void)report_step(txn, NULL); /* the first use tells it again */
         enum flotilla_code code = body(txn, ctx);
         code = code == FLOTILLA_OK ? flotilla_commit(txn) : after_failed_body(txn, code);
+        const struct slice id = router_txn_view(txn->txn).request_id;
+        if (attempts == 1 && id.len > 0) runs->fresh = arena_copy_text(&runs->arena, id);
         flotilla_txn_free(txn);
         db->reports.last.attempts = attempts;
+        if (code == FLOTILLA_CONFLICT) runs->conflicts++;
         if (!may_succeed_later(code)) return code;
         if (!back_off(db, attempts, deadline_us)) return library_report_given_up(db, code);
         uint64_t at_us = now_us(db);
         if (at_us + 1000 > deadline_us) return code;
-        own.timeout_ms = (uint32_t)((deadline_us - at_us) / 1000);
+        runs->options.timeout_ms = (uint32_t)((deadline_us - at_us) / 1000);
     }
+}
+
+enum flotilla_code flotilla_run(struct flotilla *db, const struct flotilla_txn_options *options,
+                                enum flotilla_code (*body)(struct flotilla_txn *txn, void *ctx),
+                                void *ctx) {
+    const struct library_request_id fresh = library_request_id_new();
+    struct runs runs = {.fresh = fresh.text};
+    struct flotilla_txn_options *own = &runs.options;
+    const char *problem = library_copy_sized(own, sizeof(*own), options);
+    if (problem) return library_report_invalid(db, problem);
+    keep_bytes(&runs.arena, &own->request_id);
+    keep_bytes(&runs.arena, &own->idempotency_key);
+    keep_bytes(&runs.arena, &own->fingerprint);
+    keep_bytes(&runs.arena, &own->scope);
+    if (own->timeout_ms == 0) own->timeout_ms = ROUTER_TXN_TIMEOUT_US_MAX / 1000;
+    enum flotilla_code code = run_until_settled(db, &runs, body, ctx);
+    if (runs.conflicts >= 2 && (may_succeed_later(code) || code == FLOTILLA_DEADLINE))
+        name_ways_out(db, runs.conflicts);
+    arena_done(&runs.arena);
+    return code;
 }
 
 /* ---- reads ---- */
 
+enum read_kind { READ_GUARDED, READ_SNAPSHOT, READ_LOCKED };
+
 struct reading {
     struct flotilla_txn *txn;
+    enum read_kind kind;
     /* What remains. Its keys are copies: the program's may be those of the last report, and each
      * reply makes a new one. */
     struct router_request request;
@@ -271,18 +329,45 @@ static void take_values(struct reading *reading, const struct router_reply *repl
     reading->rows_left = reading->request.key_count;
 }
 
+/* The program has seen nothing of the last page behind this row. */
+static void stop_at(struct reading *reading, struct slice key) {
+    const struct router_txn_view view = router_txn_view(reading->txn->txn);
+    struct router_interval unread = view.guarded;
+    if (!view.has_guarded) return;
+    buf_assign(&reading->resume, key);
+    if (reading->request.reverse) {
+        unread.end = slice_from_buf(&reading->resume);
+    } else {
+        buf_append_byte(&reading->resume, 0);
+        unread.start = slice_from_buf(&reading->resume);
+    }
+    if (unread.end.len == 0 || slice_compare(unread.start, unread.end) < 0)
+        router_txn_unread(reading->txn->txn, unread);
+}
+
+static bool take_row(void *ctx, const struct flotilla_row *row) {
+    struct reading *reading = ctx;
+    reading->rows_left = reading->each(reading->ctx, row) ? reading->rows_left - 1 : 0;
+    if (reading->rows_left == 0) stop_at(reading, library_slice(row->key));
+    return reading->rows_left > 0;
+}
+
 static void take_page(struct reading *reading, const struct router_reply *reply) {
     struct router_request *request = &reading->request;
-    bool more = library_deliver_rows(reply, reading->each, reading->ctx) && reply->more;
-    reading->rows_left = more ? reading->rows_left - reply->row_count : 0;
-    if (!more) return;
+    if (!library_deliver_rows(reply, take_row, reading) || !reply->more) {
+        reading->rows_left = 0;
+        return;
+    }
     buf_assign(&reading->resume, reply->resume);
     *(request->reverse ? &request->end : &request->start) = slice_from_buf(&reading->resume);
 }
 
+static struct slice first_key(const struct router_request *request) {
+    return request->op == ROUTER_GET ? request->keys[0] : request->start;
+}
+
 static void keep_read_key(struct reading *reading) {
-    const struct router_request *request = &reading->request;
-    struct slice key = request->op == ROUTER_GET ? request->keys[0] : request->start;
+    struct slice key = first_key(&reading->request);
     if (key.len == 0) key = SLICE_LITERAL("\0"); /* the first of all keys */
     if (key.len > TXN_KEY_BYTES_MAX) key.len = TXN_KEY_BYTES_MAX;
     buf_assign(&reading->txn->read_key, key);
@@ -299,14 +384,17 @@ static void on_read(void *ctx, const struct router_reply *reply) {
         take_page(reading, reply);
 }
 
-static enum flotilla_code read_all(struct reading *reading, bool for_update) {
+static enum flotilla_code read_all(struct reading *reading) {
     struct flotilla *db = reading->txn->db;
+    anchor_at(reading->txn, first_key(&reading->request));
     library_renewer_begin_step(&reading->txn->renewal, reading->txn->txn);
     do {
         reading->request.row_limit =
             reading->rows_left < RANGE_SCAN_ROWS_MAX ? (uint32_t)reading->rows_left : 0;
-        if (for_update)
+        if (reading->kind == READ_LOCKED)
             router_txn_lock(reading->txn->txn, &reading->request, on_read, reading);
+        else if (reading->kind == READ_SNAPSHOT)
+            router_txn_read_snapshot(reading->txn->txn, &reading->request, on_read, reading);
         else
             router_txn_read(reading->txn->txn, &reading->request, false, on_read, reading);
     } while (await(db, &reading->answered) == FLOTILLA_OK && reading->rows_left > 0);
@@ -315,16 +403,16 @@ static enum flotilla_code read_all(struct reading *reading, bool for_update) {
 }
 
 static enum flotilla_code get(struct flotilla_txn *txn, struct flotilla_row *rows, size_t count,
-                              bool for_update) {
+                              enum read_kind kind) {
     if (count == 0 || count > RANGE_GET_KEYS_MAX)
         return library_report_invalid(txn->db, "a get takes 1 to 10000 keys");
-    struct reading reading = {.txn = txn, .rows = rows};
+    struct reading reading = {.txn = txn, .kind = kind, .rows = rows};
     struct slice *keys = ARENA_NEW_ARRAY(&reading.arena, struct slice, count);
     for (size_t i = 0; i < count; i++)
         keys[i] = arena_copy(&reading.arena, library_slice(rows[i].key));
     reading.request =
         (struct router_request){.op = ROUTER_GET, .keys = keys, .key_count = (uint32_t)count};
-    enum flotilla_code code = read_all(&reading, for_update);
+    enum flotilla_code code = read_all(&reading);
     arena_done(&txn->values); /* only now: a key may be a value of the last get */
     txn->values = reading.arena;
     return code;
@@ -332,24 +420,42 @@ static enum flotilla_code get(struct flotilla_txn *txn, struct flotilla_row *row
 
 enum flotilla_code flotilla_txn_get(struct flotilla_txn *txn, struct flotilla_row *rows,
                                     size_t count) {
-    return get(txn, rows, count, false);
+    return get(txn, rows, count, READ_GUARDED);
 }
 
 enum flotilla_code flotilla_txn_get_for_update(struct flotilla_txn *txn, struct flotilla_row *rows,
                                                size_t count) {
-    return get(txn, rows, count, true);
+    return get(txn, rows, count, READ_LOCKED);
+}
+
+enum flotilla_code flotilla_txn_get_snapshot(struct flotilla_txn *txn, struct flotilla_row *rows,
+                                             size_t count) {
+    return get(txn, rows, count, READ_SNAPSHOT);
 }
 
 enum flotilla_code flotilla_txn_scan(struct flotilla_txn *txn,
                                      const struct flotilla_interval *interval,
                                      flotilla_row_fn *each, void *ctx) {
-    return flotilla_txn_scan_after(txn, interval, flotilla_text(""), each, ctx);
+    return flotilla_txn_scan_with(txn, interval, NULL, each, ctx);
 }
 
 enum flotilla_code flotilla_txn_scan_after(struct flotilla_txn *txn,
                                            const struct flotilla_interval *interval,
                                            struct flotilla_bytes after, flotilla_row_fn *each,
                                            void *ctx) {
+    const struct flotilla_txn_scan_options options = {.size = sizeof(options), .after = after};
+    return flotilla_txn_scan_with(txn, interval, &options, each, ctx);
+}
+
+enum flotilla_code flotilla_txn_scan_with(struct flotilla_txn *txn,
+                                          const struct flotilla_interval *interval,
+                                          const struct flotilla_txn_scan_options *options,
+                                          flotilla_row_fn *each, void *ctx) {
+    struct flotilla_txn_scan_options own = {0};
+    const char *problem = library_copy_sized(&own, sizeof(own), options);
+    if (own.snapshot && own.lock)
+        problem = "the options `snapshot` and `lock` cannot be used together";
+    if (problem) return library_report_invalid(txn->db, problem);
     struct buf end = {0};
     const struct router_interval keys = library_interval(interval, &end);
     struct reading reading = {.txn = txn,
@@ -357,10 +463,12 @@ enum flotilla_code flotilla_txn_scan_after(struct flotilla_txn *txn,
                               .rows_left = interval->row_limit ? interval->row_limit : UINT64_MAX,
                               .each = each,
                               .ctx = ctx};
+    if (own.snapshot) reading.kind = READ_SNAPSHOT;
+    if (own.lock) reading.kind = READ_LOCKED;
     reading.request.start = arena_copy(&reading.arena, keys.start);
     reading.request.end = arena_copy(&reading.arena, keys.end);
-    bool has_keys = library_scan_after(&reading.request, library_slice(after), &reading.resume);
-    enum flotilla_code code = has_keys ? read_all(&reading, false) : report_step(txn, NULL);
+    bool has_keys = library_scan_after(&reading.request, library_slice(own.after), &reading.resume);
+    enum flotilla_code code = has_keys ? read_all(&reading) : report_step(txn, NULL);
     buf_done(&reading.resume);
     arena_done(&reading.arena);
     buf_done(&end);
@@ -371,6 +479,7 @@ enum flotilla_code flotilla_txn_scan_after(struct flotilla_txn *txn,
 
 static enum flotilla_code write_op(struct flotilla_txn *txn, struct txn_op op) {
     if (txn->may_damage_ledgers) txn_op_consent(&op);
+    anchor_at(txn, op.key);
     router_txn_write(txn->txn, &op);
     tend_locks(txn);
     return report_step(txn, NULL);

@@ -2,6 +2,7 @@
  *
  * Until the commit a signal ends the process, which rolls back. During the commit signals are
  * blocked: its outcome is told, or how to learn it. */
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -63,11 +64,12 @@ static const struct config_option txn_option_table[] = {
                      "the lowest level to log"),
 };
 
-#define STATEMENTS                                                                         \
-    "get KEY..., lock KEY... (get for update), scan [START [END]], scan --prefix PREFIX, " \
-    "put KEY VALUE, insert KEY VALUE, delete KEY, add " WRITE_PARTS_ADD ", "               \
-    "max KEY N, min KEY N, confirm ID [AMOUNT] and release ID (of a hold), savepoint, "    \
-    "undo (roll back to the last savepoint and release it), result TEXT (stored under "    \
+#define STATEMENTS                                                                            \
+    "get KEY..., lock KEY... (get for update), scan [START [END]], scan --prefix PREFIX, "    \
+    "lock-scan (a scan that keeps writers out), snapshot-get and snapshot-scan (which cause " \
+    "no conflict), put KEY VALUE, insert KEY VALUE, delete KEY, add " WRITE_PARTS_ADD ", "    \
+    "max KEY N, min KEY N, confirm ID [AMOUNT] and release ID (of a hold), savepoint, "       \
+    "undo (roll back to the last savepoint and release it), result TEXT (stored under "       \
     "--idempotency-key), commit, rollback"
 
 static const struct config_table txn_table = {
@@ -166,13 +168,31 @@ static bool print_row(void *ctx, const struct flotilla_row *row) {
     return true;
 }
 
-static int get(struct shell *shell, struct write_parts *parts, bool for_update) {
+static bool is(const char *word, const char *name) {
+    return strcmp(word, name) == 0;
+}
+
+/* The request id begins with the first key, and is printed as one word, to be pasted. So if the key
+ * is no such word, a look at the report keeps the random id. */
+static void keep_id_plain(const struct shell *shell, struct slice key) {
+    for (size_t i = 0; i < key.len; i++) {
+        if (isalnum(key.data[i]) || (i > 0 && key.data[i] && strchr("/_.:-", key.data[i])))
+            continue;
+        (void)flotilla_last(shell->db); /* only the look counts */
+        return;
+    }
+}
+
+static int get(struct shell *shell, const char *word, struct write_parts *parts) {
     uint32_t count = parts->command.op_count;
     struct flotilla_row *rows = ARENA_NEW_ARRAY(&parts->arena, struct flotilla_row, count + 1);
     for (uint32_t i = 0; i < count; i++)
         rows[i].key = bytes_of(parts->command.ops[i].key);
-    enum flotilla_code code = for_update ? flotilla_txn_get_for_update(shell->txn, rows, count)
-                                         : flotilla_txn_get(shell->txn, rows, count);
+    if (count > 0) keep_id_plain(shell, parts->command.ops[0].key);
+    enum flotilla_code code =
+        is(word, "lock")  ? flotilla_txn_get_for_update(shell->txn, rows, count)
+        : is(word, "get") ? flotilla_txn_get(shell->txn, rows, count)
+                          : flotilla_txn_get_snapshot(shell->txn, rows, count);
     for (uint32_t i = 0; code == FLOTILLA_OK && i < count; i++)
         print_row(shell, &rows[i]);
     return check(shell, code);
@@ -195,7 +215,7 @@ static const char *leading_flag(const char *text) {
     return NULL;
 }
 
-static int scan(struct shell *shell, char *text, struct write_parts *parts) {
+static int scan(struct shell *shell, const char *word, char *text, struct write_parts *parts) {
     static const char usage[] = "usage: scan [START [END]], or scan --prefix PREFIX; it has no "
                                 "other flags, and a key that looks like one needs quotes";
     text += strspn(text, " \t");
@@ -211,7 +231,11 @@ static int scan(struct shell *shell, char *text, struct write_parts *parts) {
     if (interval.prefix ? keys->op_count != 1 : keys->op_count > 2) return refuse(shell, usage);
     if (keys->op_count > 0) interval.start = bytes_of(keys->ops[0].key);
     if (keys->op_count > 1) interval.end = bytes_of(keys->ops[1].key);
-    return check(shell, flotilla_txn_scan(shell->txn, &interval, print_row, shell));
+    if (keys->op_count > 0) keep_id_plain(shell, keys->ops[0].key);
+    const struct flotilla_txn_scan_options options = {.size = sizeof(options),
+                                                      .snapshot = is(word, "snapshot-scan"),
+                                                      .lock = is(word, "lock-scan")};
+    return check(shell, flotilla_txn_scan_with(shell->txn, &interval, &options, print_row, shell));
 }
 
 static const char *text_of(struct write_parts *parts, txn_amount amount) {
@@ -257,10 +281,6 @@ static enum flotilla_code write_op(struct flotilla_txn *txn, struct write_parts 
         return flotilla_txn_min(txn, key, op->number);
     }
     return FLOTILLA_INVALID;
-}
-
-static bool is(const char *word, const char *name) {
-    return strcmp(word, name) == 0;
 }
 
 static int refuse_word(struct shell *shell, const char *word) {
@@ -313,19 +333,20 @@ static int run_statement(struct shell *shell, char *line, size_t len) {
     struct write_parts parts = {0};
     bool hex = shell->options->hex;
     int code = CMD_USAGE;
-    if (is(word, "scan")) {
-        code = scan(shell, rest, &parts);
+    if (is(word, "scan") || is(word, "lock-scan") || is(word, "snapshot-scan")) {
+        code = scan(shell, word, rest, &parts);
     } else if (is(word, "result")) {
         code = check(shell, flotilla_txn_set_result(shell->txn, flotilla_text(rest)));
-    } else if (is(word, "get") || is(word, "lock")) {
+    } else if (is(word, "get") || is(word, "lock") || is(word, "snapshot-get")) {
         if (write_parts_parse_keys(&item, hex, &parts, &shell->error) == STATUS_OK)
-            code = get(shell, &parts, is(word, "lock"));
+            code = get(shell, word, &parts);
     } else if (!write_parts_kind(slice_from_text(word)) && !write_parts_ends_hold(word)) {
         code = control(shell, word, rest);
     } else if (write_parts_parse_statement(&item, hex, &parts, &shell->error) == STATUS_OK) {
         if (parts.input) *parts.input = SLICE_LITERAL("-"); /* standard input is taken */
         if (txn_ops_lacking_consent(parts.command.ops, parts.command.op_count))
             shell->writes_ledger = true;
+        if (parts.command.op_count > 0) keep_id_plain(shell, parts.command.ops[0].key);
         code = check(shell, write_op(shell->txn, &parts));
     }
     write_parts_done(&parts);

@@ -1,27 +1,5 @@
 /* Idempotency keys of flotilla.h, against the cluster of calls.c. */
-#include <criterion/criterion.h>
-#include <flotilla.h>
-#include <stdlib.h>
-
-#define T flotilla_text
-#define EXPECT(call, code) cr_assert_eq(call, code, "%s", flotilla_last(db)->text)
-#define OK(call) EXPECT(call, FLOTILLA_OK)
-
-static struct flotilla *db;
-
-static void set_up(void) {
-    const struct flotilla_config config = {.size = sizeof(config),
-                                           .addresses = getenv("LIBRARY_ROUTER"),
-                                           .placement = getenv("LIBRARY_PLACEMENT"),
-                                           .certs_dir = getenv("FLOTILLA_CERTS_DIR")};
-    char error[FLOTILLA_ERROR_BYTES];
-    db = flotilla_connect(&config, error);
-    cr_assert(db, "%s", error);
-}
-
-static void tear_down(void) {
-    flotilla_close(db);
-}
+#include "tests/clients/c/connection.h"
 
 TestSuite(idempotency, .init = set_up, .fini = tear_down);
 

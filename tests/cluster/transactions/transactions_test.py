@@ -202,6 +202,19 @@ class Programs(unittest.TestCase):
         self.assertEqual(finish(shell(), "put y 5\0 and more\ncommit\n")[0], 2)
         self.assertEqual(get(b"y"), b"4")
 
+    def test_shell_begins_its_id_with_a_first_key_that_is_a_plain_word(self):
+        for statement, start in (("put word/1 x", "word/1[0-9a-f]{24}"),
+                                 ("lock-scan word/ word0", "word/[0-9a-f]{24}"),
+                                 ('put "two words" x', "[0-9a-f]{32}")):
+            self.assertRegex(finish(shell(), f"{statement}\ncommit\n")[1], f"request id {start}\n$")
+
+    def test_shell_has_snapshot_reads(self):
+        process = shell()
+        print("snapshot-scan glance glancf\nsnapshot-get glance", file=process.stdin, flush=True)
+        self.assertEqual(process.stdout.readline(), "glance\n")
+        put(b"glance", b"changed")
+        self.assertEqual(finish(process, "put glanced 1\ncommit\n")[0], 0)
+
     def test_default_retention_outlasts_the_longest_transaction(self):
         def default(command, option):
             text = finish(launch(cluster.BIN, command, "--help"))[1]
