@@ -57,6 +57,15 @@ func (c *Client) changing(ctx context.Context) *attempts {
 
 // writing begins a write. It makes up a request id, unless the options give an id or a key.
 func (c *Client) writing(ctx context.Context, steps []Step, options ...Option) *attempts {
+	a := c.writingUnnamed(ctx, steps, options)
+	if a.ownsID {
+		a.write.RequestId = newRequestID()
+	}
+	return a
+}
+
+// writingUnnamed is like writing, but leaves it to the caller to make up the request id.
+func (c *Client) writingUnnamed(ctx context.Context, steps []Step, options []Option) *attempts {
 	a := c.changing(ctx)
 	w := withSteps(a.write, steps...)
 	for _, option := range options {
@@ -66,10 +75,7 @@ func (c *Client) writing(ctx context.Context, steps []Step, options ...Option) *
 		a.require(given == nil || len(given) > 0, // a forgotten key must not pass for no key
 			"an idempotency key, a fingerprint, a scope or a request id cannot be empty")
 	}
-	if w.RequestId == nil && w.IdempotencyKey == nil {
-		w.RequestId = newRequestID()
-		a.ownsID = true
-	}
+	a.ownsID = w.RequestId == nil && w.IdempotencyKey == nil
 	return a
 }
 

@@ -71,9 +71,7 @@ func New(config Config) (*Client, error) {
 	c := &Client{config: config}
 	c.ctx, c.stop = context.WithCancel(context.Background())
 	c.cluster.Store(c.newCluster(config.Addresses, true))
-	c.ask = func(ctx context.Context, call *kv.PipeCall) (*kv.PipeReply, error) {
-		return c.reading(ctx).piped(call)
-	}
+	c.Reader = Reader{client: c}
 	if len(config.Standby) > 0 {
 		asking, hasAsked := context.WithTimeout(c.ctx, firstRound)
 		go c.newSwitches().follow(hasAsked)

@@ -30,7 +30,14 @@ var (
 	errGaveUp = errors.New("the function gave up")
 )
 
+// repeatVariable makes this program the other process of a test.
+const repeatVariable = "TEST_REPEATS_REQUEST_ID"
+
 func TestMain(m *testing.M) {
+	if id := os.Getenv(repeatVariable); id != "" {
+		repeatElsewhere(id)
+		return
+	}
 	starting, cancel := context.WithTimeout(ctx, patience)
 	cluster = must(flotillatest.Start(starting, flotillatest.Options{}))
 	cancel()
@@ -212,7 +219,12 @@ func TestBadCallsChangeNothing(t *testing.T) {
 		errorOf(db.LookUpInScope(ctx, "bad", "")),
 		errorOf(db.Put(ctx, "bad", nil, key, flotilla.Scope(""))),
 		errorOf(db.Put(ctx, "bad", nil, flotilla.Scope("bad"))),
-		errorOf(db.Transact(ctx, put, key, flotilla.Scope("bad"))),
+		errorOf(db.Transact(ctx, put, flotilla.Scope("bad"))),
+		errorOf(db.Transact(ctx, put, key, flotilla.Scope("bad"), flotilla.Result([]byte("r")))),
+		errorOf(db.Transact(ctx, func(txn *flotilla.Txn) error {
+			txn.SetResult([]byte("in a scope"))
+			return put(txn)
+		}, key, flotilla.Scope("bad"))),
 		errorOf(db.Hold(ctx, flotilla.Reservation{Steps: add, TTL: time.Hour}, key,
 			flotilla.Scope("bad"))),
 		errorOf(db.Statement(ctx, "bad", flotilla.StatementQuery{Limit: 1001})),

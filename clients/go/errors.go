@@ -95,6 +95,16 @@ func ReasonOf(err error) Reason {
 	return ""
 }
 
+// A ConflictError means that others kept changing what a transaction read, or kept a key that it
+// wanted, until its time was up. It matches ErrConflict.
+type ConflictError struct {
+	Key   string // that was written or kept, if that is known
+	cause *failure
+}
+
+func (e *ConflictError) Error() string { return e.cause.Error() }
+func (e *ConflictError) Unwrap() error { return e.cause }
+
 // An UnknownError means that the write may have been applied, or may still be. Repeat the call with
 // its IdempotencyKey and Scope if it had them, and otherwise with its RequestID. Or ask
 // Client.Outcome. A ledger's call is settled only by a repeat, with the same id.

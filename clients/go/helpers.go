@@ -4,9 +4,10 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/binary"
-	"fmt"
+	"encoding/hex"
 	"math/big"
 	"time"
+	"unicode/utf8"
 )
 
 // decode reads a number that an answer has in two forms. The wide one counts, unless it is empty.
@@ -62,15 +63,37 @@ func isClosed(channel <-chan struct{}) bool {
 	}
 }
 
-func randomInt63() int64 {
-	var data [8]byte
-	if _, err := rand.Read(data[:]); err != nil {
-		panic(err) // a request id that repeats would lose a write
+// restart lets a timer run anew, whether or not it has fired.
+func restart(timer *time.Timer, d time.Duration) {
+	timer.Stop()
+	select {
+	case <-timer.C:
+	default:
 	}
-	return int64(binary.BigEndian.Uint64(data[:]) >> 1)
+	timer.Reset(d)
 }
 
-func newRequestID() []byte { return fmt.Appendf(nil, "%016x%016x", randomInt63(), randomInt63()) }
+func randomBytes(count int) []byte {
+	data := make([]byte, count)
+	if _, err := rand.Read(data); err != nil {
+		panic(err) // a request id that repeats would lose a write
+	}
+	return data
+}
+
+func randomInt63() int64 { return int64(binary.BigEndian.Uint64(randomBytes(8)) >> 1) }
+
+func newRequestID() []byte { return []byte(hex.EncodeToString(randomBytes(16))) }
+
+// requestIDNear returns a new id that sorts beside the key, so that both are likely to lie in one
+// range. It is valid UTF-8, since programs store ids as text, and has at most 64 bytes.
+func requestIDNear(key []byte) []byte {
+	prefix := key[:lesser(len(key), 40)]
+	for !utf8.Valid(prefix) {
+		prefix = prefix[:len(prefix)-1]
+	}
+	return []byte(string(prefix) + hex.EncodeToString(randomBytes(12)))
+}
 
 func clone(data []byte) []byte { return append([]byte{}, data...) }
 

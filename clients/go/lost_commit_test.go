@@ -1,82 +1,34 @@
+// A commit or its answer is lost, on the pipe and on a stream.
+
 package flotilla_test
 
 import (
 	"context"
+	"encoding/hex"
 	"errors"
 	"fmt"
-	"sync/atomic"
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
 	"testing"
 
 	"example.org/flotilla"
-	kv "example.org/flotilla/flotillav1"
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 )
 
-var errLost = status.Error(codes.Unavailable, "lost")
-
-// relay stands before the real cluster, and loses the first commit or its answer.
-type relay struct {
-	kv.UnimplementedKeyValueServer
-	behind   kv.KeyValueClient
-	delivers bool   // that commit
-	settled  func() // if set, it replaces each answer of a pipe
-	hasLost  atomic.Bool
-}
-
-func (r *relay) Transact(in kv.KeyValue_TransactServer) error {
-	out, err := r.behind.Transact(in.Context())
-	for err == nil {
-		step, err := in.Recv()
-		loses := step.GetCommit() != nil && !r.hasLost.Swap(true)
-		if err != nil || loses && !r.delivers || out.Send(step) != nil {
-			break
-		}
-		if answer, err := out.Recv(); err != nil || loses || in.Send(answer) != nil {
-			break
-		}
-	}
-	return errLost
-}
-
-func (r *relay) Pipe(in kv.KeyValue_PipeServer) error {
-	out, err := r.behind.Pipe(in.Context())
-	for err == nil {
-		if calls, err := in.Recv(); err != nil || out.Send(calls) != nil {
-			break
-		}
-		if replies, err := out.Recv(); r.settled != nil {
-			r.settled()
-		} else if err != nil || in.Send(replies) != nil {
-			break
-		}
-	}
-	return errLost
-}
-
-func (r *relay) client(t *testing.T) *flotilla.Client {
-	conn := must(grpc.Dial(cluster.Config.Addresses[0], grpc.WithInsecure()))
-	server := grpc.NewServer()
-	t.Cleanup(func() { server.Stop(); conn.Close() })
-	r.behind = kv.NewKeyValueClient(conn)
-	kv.RegisterKeyValueServer(server, r)
-	return plainClient(t, server)
-}
-
 func TestTheLastRunIsTheOneThatCommits(t *testing.T) {
-	type loss struct{ reads, delivers bool }
-	for _, each := range []loss{{false, false}, {true, false}, {false, true}, {true, true}} {
-		key, runs := fmt.Sprint("lost", each), 0
-		client := (&relay{delivers: each.delivers}).client(t)
+	for bits := 0; bits < 8; bits++ {
+		key, runs, reads := fmt.Sprint("lost", bits), 0, bits&1 != 0
+		client := (&relay{loses: true, delivers: bits&2 != 0, isOlder: bits&4 != 0}).client(t)
 		done := must(client.Transact(ctx, func(txn *flotilla.Txn) (err error) {
-			if runs++; each.reads {
-				_, err = txn.Get(ctx, key)
-			}
+			runs++
 			txn.Write(flotilla.Add(key, runs))
 			_ = txn.Savepoint(func() error {
 				txn.Write(flotilla.Add(key, 1000))
-				return txn.Savepoint(func() error { return errGaveUp }) // which sends that add
+				if reads {
+					_, err = txn.Get(ctx, key) // which sends that add
+				}
+				return errGaveUp
 			})
 			return err
 		}))
@@ -84,18 +36,74 @@ func TestTheLastRunIsTheOneThatCommits(t *testing.T) {
 	}
 }
 
-func TestAnUnknownTransactionCanBeRepeatedUnderItsRequestID(t *testing.T) {
-	count := func(txn *flotilla.Txn) error {
-		txn.Write(flotilla.Add("repeated", 1))
-		return errorOf(txn.Get(ctx, "repeated-other"))
-	}
+// unknownAfter returns the error of a call that is cancelled when its commit is lost.
+func unknownAfter(t *testing.T, r *relay, function func(*flotilla.Txn) error,
+	options ...flotilla.Option) (unknown *flotilla.UnknownError) {
 	limited, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	_, err := (&relay{settled: cancel}).client(t).Transact(limited, count)
-	var unknown *flotilla.UnknownError
+	r.loses, r.onLoss = true, cancel
+	_, err := r.client(t).Transact(limited, function, options...)
 	if !errors.As(err, &unknown) || !errors.Is(err, context.Canceled) {
 		t.Fatal(err)
 	}
+	return unknown
+}
+
+// countAfter reads the key, and adds 1 to the counter.
+func countAfter(key, counter string) func(*flotilla.Txn) error {
+	return func(txn *flotilla.Txn) error {
+		txn.Write(flotilla.Add(counter, 1))
+		return errorOf(txn.Get(ctx, key))
+	}
+}
+
+func TestAnUnknownTransactionCanBeRepeatedUnderItsRequestID(t *testing.T) {
+	count := countAfter("repeated-other", "repeated")
+	unknown := unknownAfter(t, &relay{}, count)
 	must(db.Transact(ctx, count, flotilla.RequestID(unknown.RequestID)))
 	equal(t, valueOf("repeated"), "1")
+}
+
+// repeatElsewhere is the program of another process, which has only a request id. Its repeat has
+// another first key.
+func repeatElsewhere(hexID string) {
+	id := string(must(hex.DecodeString(hexID)))
+	own := must(flotilla.New(flotilla.Config{Timeout: patience}))
+	done := must(own.Transact(ctx, countAfter("zzz", "elsewhere"), flotilla.RequestID(id)))
+	fmt.Print(done.Replayed, done.Version > 0 && must(own.Outcome(ctx, id, id)) == done.Version)
+}
+
+func TestAnotherProcessSettlesATransactionByItsIDAlone(t *testing.T) {
+	long := strings.Repeat("k", 39)
+	prefixes := map[string]string{"shop/17": "shop/17", "a\x00b": "a\x00b", "bin\xfe\x01": "bin",
+		"\x80": "", long + "kk": long + "k", long + "é" + strings.Repeat("k", 4000): long}
+	for key, prefix := range prefixes {
+		id := unknownAfter(t, &relay{delivers: true}, countAfter(key, "elsewhere")).RequestID
+		if !regexp.MustCompile("^" + prefix + "[0-9a-f]{24}$").MatchString(id) {
+			t.Errorf("the id after the key %q is %q", key, id)
+		}
+		other := exec.Command(os.Args[0])
+		other.Env = append(os.Environ(), repeatVariable+"="+hex.EncodeToString([]byte(id)),
+			"GORACE=atexit_sleep_ms=0")
+		equal(t, string(must(other.CombinedOutput())), "true true")
+	}
+	equal(t, valueOf("elsewhere"), len(prefixes))
+}
+
+func TestAnUnknownTransactionIsSettledInItsScope(t *testing.T) {
+	key, scope := flotilla.IdempotencyKey("in-scope"), flotilla.Scope("in-scope/count")
+	count := countAfter("in-scope/other", "in-scope/count")
+	giveUp := func(*flotilla.Txn) error { return errGaveUp }
+	equal(t, errorOf(db.Transact(ctx, giveUp, key, scope)), errGaveUp)
+
+	unknown := unknownAfter(t, &relay{delivers: true}, count, key, scope)
+	equal(t, []string{unknown.IdempotencyKey, unknown.Scope}, "[in-scope in-scope/count]")
+	for _, repeat := range []func(*flotilla.Txn) error{count, giveUp} {
+		again := must(db.Transact(ctx, repeat, key, scope))
+		first := must(db.LookUpInScope(ctx, "in-scope", "in-scope/count"))
+		equal(t, []any{again.Replayed, again.Version}, []any{true, first.Version})
+	}
+	equal(t, flotilla.ReasonOf(errorOf(db.Transact(ctx, giveUp, key, scope, flotilla.SameSteps()))),
+		flotilla.ReasonMismatch)
+	equal(t, []any{valueOf("in-scope/count"), must(db.LookUp(ctx, "in-scope")) == nil}, "[1 true]")
 }

@@ -28,12 +28,15 @@ type pipe struct {
 	link      *link
 	ids       atomic.Uint64
 	calls     chan *kv.PipeCall         // unbuffered, so a caller knows what may be sent
-	waiting   sync.Map                  // by the id of a call, the channel for its reply
 	owedSince atomic.Pointer[time.Time] // nil: the server owes no message
 	answered  chan struct{}             // closed once the headers have come, or never will
 	methods   []string                  // the unary ones that its server takes; set before that
+	transacts bool                      // its server takes the steps of transactions; likewise
 	broken    chan struct{}
 	cause     *failure // set before broken is closed
+
+	mu      sync.Mutex
+	waiting map[uint64]chan *kv.PipeReply // by the id of a call
 }
 
 // openPipe returns the link's pipe, or a new one if that has broken.
@@ -42,6 +45,7 @@ func (l *link) openPipe() *pipe {
 	defer l.pipeMu.Unlock()
 	if l.pipe == nil || isClosed(l.pipe.broken) {
 		l.pipe = &pipe{link: l, calls: make(chan *kv.PipeCall),
+			waiting:  map[uint64]chan *kv.PipeReply{},
 			answered: make(chan struct{}), broken: make(chan struct{})}
 		go l.pipe.run()
 	}
@@ -49,7 +53,8 @@ func (l *link) openPipe() *pipe {
 }
 
 // call makes one attempt, and waits for its reply. The caller must not change the request
-// afterwards, since the pipe may read it even after the attempt has failed.
+// afterwards, since the pipe may read it even after the attempt has failed. Each heartbeat of a
+// transaction's call begins the timeout anew.
 func (p *pipe) call(ctx context.Context, request *kv.PipeCall,
 	timeout time.Duration) (*kv.PipeReply, *failure) {
 	request = &kv.PipeCall{
@@ -60,9 +65,8 @@ func (p *pipe) call(ctx context.Context, request *kv.PipeCall,
 	if f := unsendable(ctx, request); f != nil {
 		return nil, f
 	}
-	replies := make(chan *kv.PipeReply, 1)
-	p.waiting.Store(request.Id, replies)
-	defer p.waiting.Delete(request.Id)
+	replies := make(chan *kv.PipeReply, 2) // a heartbeat and the reply
+	p.expect(request.Id, replies)
 	if request.GetUnary() == nil { // the server answers a unary call ahead of its deadline
 		timeout = withGrace(timeout)
 	}
@@ -78,7 +82,10 @@ func (p *pipe) call(ctx context.Context, request *kv.PipeCall,
 			isSent = true
 			calls = nil // this case is never chosen again
 		case reply := <-replies:
-			return reply, failureIn(reply)
+			if !reply.GetTransact().GetHeartbeat() {
+				return reply, failureIn(reply)
+			}
+			restart(timer, timeout)
 		case <-p.broken:
 			f = p.cause
 		case <-timer.C:
@@ -88,15 +95,63 @@ func (p *pipe) call(ctx context.Context, request *kv.PipeCall,
 			p.retireIfSilent()
 		}
 	}
+	p.expect(request.Id, nil)
 	own := *f // all calls of the pipe share p.cause
 	// A server without this method has read no call. Any other end says nothing about them.
 	own.inDoubt = isSent && f.code != codes.Unimplemented
 	return nil, &own
 }
 
+// post sends a call whose reply nobody needs, and does not wait until the pipe has room for it.
+func (p *pipe) post(request *kv.PipeCall) {
+	request.Id = p.ids.Add(1)
+	select {
+	case p.calls <- request:
+	default:
+		go func() {
+			select {
+			case p.calls <- request:
+			case <-p.broken:
+			}
+		}()
+	}
+}
+
+// expect says where the replies to a call go. With nil, they are dropped.
+func (p *pipe) expect(id uint64, replies chan *kv.PipeReply) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if replies == nil {
+		delete(p.waiting, id)
+	} else {
+		p.waiting[id] = replies
+	}
+}
+
+// deliver hands out replies. It never blocks, since a heartbeat leaves room for the reply.
+func (p *pipe) deliver(replies []*kv.PipeReply) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, reply := range replies {
+		caller, isAwaited := p.waiting[reply.Id]
+		if !isAwaited {
+			continue
+		}
+		if !reply.GetTransact().GetHeartbeat() {
+			delete(p.waiting, reply.Id)
+			caller <- reply
+		} else if len(caller) == 0 {
+			caller <- reply
+		}
+	}
+}
+
+// isOpen tells whether the server's headers have come, and the pipe has not broken.
+func (p *pipe) isOpen() bool { return isClosed(p.answered) && !isClosed(p.broken) }
+
 // takes tells whether the pipe is open, and its server has listed this unary method.
 func (p *pipe) takes(method string) bool {
-	if !isClosed(p.answered) || isClosed(p.broken) {
+	if !p.isOpen() {
 		return false
 	}
 	for _, listed := range p.methods {
@@ -153,6 +208,7 @@ func (p *pipe) run() {
 	defer s.close()
 	go p.send(s)
 	p.methods = s.header("flotilla-methods")
+	p.transacts = s.header("flotilla-transactions")[0] == "1"
 	close(p.answered)
 	for {
 		var message kv.PipeResponse
@@ -164,11 +220,7 @@ func (p *pipe) run() {
 			return
 		}
 		p.owedSince.Store(nil)
-		for _, reply := range message.Replies {
-			if replies, ok := p.waiting.LoadAndDelete(reply.Id); ok {
-				replies.(chan *kv.PipeReply) <- reply
-			}
-		}
+		p.deliver(message.Replies)
 		if message.Leaving {
 			p.link.retire()
 		}

@@ -68,13 +68,24 @@ func Prefix(prefix string) Span {
 
 // A Reader has the reads of a Client, of a Txn, or of the past; see Client.At.
 type Reader struct {
-	ask  func(context.Context, *kv.PipeCall) (*kv.PipeReply, error)
-	at   uint64
-	mode Mode
+	client *Client
+	txn    *Txn     // in place of the client
+	kind   readKind // in that transaction
+	at     uint64
+	mode   Mode
+}
+
+// ask makes a get or a scan. Only the scan of a transaction has a shownPage.
+func (r Reader) ask(ctx context.Context, call *kv.PipeCall) (*kv.PipeReply, *shownPage, error) {
+	if r.txn != nil {
+		return r.txn.read(ctx, call, r.kind)
+	}
+	reply, err := r.client.reading(ctx).piped(call)
+	return reply, nil, err
 }
 
 // At reads as of a version; 0 is now. The millisecond of a VersionAt must be over.
-func (c *Client) At(version Version) Reader { return Reader{ask: c.ask, at: uint64(version)} }
+func (c *Client) At(version Version) Reader { return Reader{client: c, at: uint64(version)} }
 
 // A Mode trades the freshness of a read for its cost (docs/reference/api.md, "Reads").
 type Mode = kv.ReadMode
@@ -112,7 +123,8 @@ func (r Reader) GetMany(ctx context.Context, keys []string) ([]*Row, error) {
 		for _, key := range keys[done:] {
 			request.Keys = append(request.Keys, []byte(key))
 		}
-		reply, err := r.ask(ctx, &kv.PipeCall{Request: &kv.PipeCall_BatchGet{BatchGet: request}})
+		call := &kv.PipeCall{Request: &kv.PipeCall_BatchGet{BatchGet: request}}
+		reply, _, err := r.ask(ctx, call)
 		if err != nil {
 			return nil, err
 		}
@@ -143,6 +155,9 @@ type ScanOptions struct {
 
 // Scan returns the rows of a span in order, as of one moment. It reads them in pages as they are
 // needed. The options may be nil.
+//
+// In a transaction, a scan that is left early conflicts only up to the last row that Next gave. It
+// leaves out the rows that the transaction deletes meanwhile.
 func (r Reader) Scan(ctx context.Context, span Span, options *ScanOptions) *Rows {
 	var o ScanOptions
 	if options != nil {
@@ -154,7 +169,7 @@ func (r Reader) Scan(ctx context.Context, span Span, options *ScanOptions) *Rows
 			return &Rows{}
 		}
 	}
-	askForPage := func(rows int, token []byte) (*kv.PipeReply, error) {
+	askForPage := func(rows int, token []byte) (*kv.PipeReply, *shownPage, error) {
 		request := &kv.ScanRequest{
 			Start:     []byte(span.Start),
 			End:       []byte(span.End),
@@ -187,31 +202,39 @@ func (s Span) behind(key string, reverse bool) Span {
 
 // Rows iterates over a scan, as sql.Rows does over a query. It is for one goroutine.
 type Rows struct {
-	ask  func(rows int, token []byte) (*kv.PipeReply, error)
-	left int              // rows that may still be asked for
-	page *kv.ScanResponse // the last that has come
-	rest []*kv.Row        // of that page
-	row  *kv.Row
-	err  error
+	ask   func(rows int, token []byte) (*kv.PipeReply, *shownPage, error)
+	left  int              // rows that may still be shown
+	page  *kv.ScanResponse // the last that has come
+	rest  []*kv.Row        // of that page
+	shown *shownPage       // that page, in a transaction
+	row   *kv.Row
+	err   error
 }
 
 // Next moves to the next row. It returns false at the end, or after an error; see Err.
 func (r *Rows) Next() bool {
-	for len(r.rest) == 0 {
-		wasLastPage := r.page != nil && !r.page.More
-		if wasLastPage || r.left <= 0 || r.err != nil {
-			return false
+	for r.left > 0 && r.err == nil {
+		for len(r.rest) > 0 {
+			row := r.rest[0]
+			r.rest = r.rest[1:]
+			if r.shown.show(row) {
+				r.row = row
+				r.left--
+				return true
+			}
+		}
+		r.shown.pass()
+		if r.page != nil && !r.page.More {
+			break
 		}
 		r.readPage()
 	}
-	r.row = r.rest[0]
-	r.rest = r.rest[1:]
-	return true
+	return false
 }
 
 // readPage asks for the next page. After an error, r.page stays, so that Version still answers.
 func (r *Rows) readPage() {
-	reply, err := r.ask(lesser(r.left, pageRows), r.page.GetNextPageToken())
+	reply, shown, err := r.ask(lesser(r.left, pageRows), r.page.GetNextPageToken())
 	if err != nil {
 		r.err = err
 		return
@@ -219,7 +242,7 @@ func (r *Rows) readPage() {
 	if page := reply.GetScan(); page != nil {
 		r.page = page
 		r.rest = page.Rows
-		r.left -= len(page.Rows)
+		r.shown = shown
 	}
 }
 

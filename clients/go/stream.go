@@ -48,6 +48,7 @@ type failure struct {
 	cause   error         // a context's error, or nil
 	pause   time.Duration // that the server asks for
 	inDoubt bool          // the attempt may have written all the same
+	key     []byte        // of a transaction's conflict
 	ofProxy bool          // a proxy has caused it, or may have
 }
 

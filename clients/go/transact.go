@@ -2,7 +2,9 @@
 // call are the attempts of one write, and they keep these invariants:
 //
 //  1. All runs have the same request id or idempotency key, and only one runs at a time. The
-//     cluster keeps a record under that name, so at most one of them commits.
+//     cluster keeps a record under that name, so at most one of them commits. The client's own
+//     id is made before the first step is sent. It begins with that run's first key, so that the
+//     record lies among the transaction's keys.
 //  2. Only a commit can be in doubt. A run that fails at any other step has written nothing.
 //  3. Under a request id, the function does not run again while a commit is in doubt. So if the
 //     client has made the id up, the function's last run is the one that commits.
@@ -28,7 +30,15 @@ import (
 
 const txnTimeMax = 300 * time.Second
 
-var txnOver = &failure{kind: ErrInvalid, text: "a Txn can only be used inside its function"}
+const conflictAdvice = "; to get past repeated conflicts, keep writers out with " +
+	"txn.Locked().Scan (or txn.ForUpdate() for single keys), or read through txn.Snapshot(), " +
+	"which causes none"
+
+var (
+	txnOver       = &failure{kind: ErrInvalid, text: "a Txn can only be used inside its function"}
+	resultInScope = &failure{kind: ErrInvalid,
+		text: "a transaction with a Scope stores no result; leave out one of the two"}
+)
 
 // Transact runs the function in a strictly serializable transaction, and commits once.
 //
@@ -37,11 +47,14 @@ var txnOver = &failure{kind: ErrInvalid, text: "a Txn can only be used inside it
 // docs/reference/clients.md. If the result is Replayed, ignore what the function has computed.
 func (c *Client) Transact(ctx context.Context, function func(*Txn) error,
 	options ...Option) (Written, error) {
-	r := &runs{attempts: c.writing(ctx, nil, options...), function: function}
-	r.require(r.write.Scope == nil, "a transaction takes no Scope; give the IdempotencyKey alone")
+	r := &runs{attempts: c.writingUnnamed(ctx, nil, options), function: function}
+	if r.write.Scope != nil {
+		r.require(r.write.IdempotencyKey != nil, "a Scope needs an IdempotencyKey")
+		r.require(len(r.write.Result) == 0, resultInScope.text)
+	}
 	r.anchor = r.write.RequestId
 	if err := r.retry(r.run); err != nil {
-		return Written{}, err
+		return Written{}, r.explain(err)
 	}
 	answer, err := r.outcome()
 	if err != nil {
@@ -75,12 +88,14 @@ type runs struct {
 	last     *Txn              // the newest run
 	answer   *kv.WriteResponse // a commit or a refusal
 	// gaveUp is the function's error or errLeaseEnded. The cluster keeps no record of either.
-	gaveUp error
+	gaveUp      error
+	conflicts   int
+	conflictKey []byte // of the last one that named a key
 }
 
 // run makes one attempt. It returns nil once it has set r.answer or r.gaveUp to the call's result.
 func (r *runs) run(l *link) *failure {
-	if r.inDoubt && r.write.RequestId != nil && r.last.hasRead { // invariant 3a
+	if r.inDoubt && r.write.RequestId != nil && r.last.hasRead() { // invariant 3a
 		record, err := r.askForRecord()
 		if record != nil {
 			r.answer = record
@@ -93,27 +108,60 @@ func (r *runs) run(l *link) *failure {
 		r.inDoubt = false
 	}
 
-	s, f := l.open(r.ctx, keyValue+"Transact", bothWays, "flotilla-heartbeats", "2")
-	if f != nil {
-		return f
+	f := r.runFunction(l)
+	if f != nil && f.kind == ErrConflict {
+		r.conflicts++
+		if len(f.key) > 0 {
+			r.conflictKey = f.key
+		}
 	}
-	t := &Txn{attempts: r.attempts, stream: s, result: r.write.GetResult()}
-	t.Reader = t.reader(false)
+	return f
+}
+
+// runFunction calls the function, and then commits or rolls back.
+func (r *runs) runFunction(l *link) *failure {
+	t := &Txn{runs: r, link: l, result: r.write.GetResult()}
+	t.Reader = t.reader(guardedRead)
 	r.last = t
 	defer t.end(txnOver)
-	if _, f := t.send(r.ctx, r.begin()); f != nil {
-		return f
-	}
 
 	r.gaveUp = r.function(t)
 	if r.gaveUp == nil {
 		return r.commit(t)
 	}
 	// The function's error ends the call, unless a step has failed in a way that a retry may mend.
-	if first := t.end(txnOver); !first.final() {
+	if first := t.end(txnOver); !first.final() || first.code == codes.Unimplemented {
 		return first
 	}
 	return nil
+}
+
+// explain completes the error with which the retries have ended.
+func (r *runs) explain(err error) error {
+	advice := ""
+	if r.conflicts >= 2 {
+		advice = conflictAdvice
+	}
+	if e, ok := err.(*UnknownError); ok {
+		e.text += advice
+	}
+	f, ok := err.(*failure)
+	if !ok || f.final() {
+		return err
+	}
+	f.text += advice // giveUp has made this one for the call
+	if f.kind == ErrConflict {
+		return &ConflictError{Key: string(r.conflictKey), cause: f}
+	}
+	return f
+}
+
+// fixRequestID makes up the call's request id, unless it has one or needs none (invariant 1).
+func (r *runs) fixRequestID(firstKey []byte) {
+	if r.ownsID && r.write.RequestId == nil {
+		r.write.RequestId = requestIDNear(firstKey)
+		r.anchor = r.write.RequestId
+	}
 }
 
 // begin returns the first step of a run.
@@ -122,6 +170,7 @@ func (r *runs) begin() *kv.TransactRequest {
 	begin := &kv.Begin{
 		RequestId:      r.write.GetRequestId(),
 		IdempotencyKey: r.write.GetIdempotencyKey(),
+		Scope:          r.write.GetScope(),
 		Fingerprint:    r.write.GetFingerprint(),
 		SameSteps:      r.write.GetSameSteps(),
 		ReadOnly:       r.write == nil,
@@ -131,17 +180,16 @@ func (r *runs) begin() *kv.TransactRequest {
 	return &kv.TransactRequest{Step: &kv.TransactRequest_Begin{Begin: begin}}
 }
 
-// commit sends the last step of a run, and keeps its outcome in r.answer or r.gaveUp.
+// commit ends a run whose function has succeeded, and keeps its outcome in r.answer or r.gaveUp.
 func (r *runs) commit(t *Txn) *failure {
-	commit := &kv.TransactRequest_Commit{Commit: &kv.Commit{Result: t.result}}
-	answer, f := t.send(r.ctx, &kv.TransactRequest{Step: commit})
+	needsRecord := r.write != nil && (!r.ownsID || r.inDoubt)
+	outcome, f := t.commit(needsRecord)
 	if f != nil {
-		if f.inDoubt && r.write.GetRequestId() != nil && !t.hasRead { // invariant 3b
+		if f.inDoubt && r.write.GetRequestId() != nil && !t.hasRead() { // invariant 3b
 			r.function = t.repeatWrites
 		}
 		return f
 	}
-	outcome := answer.Outcome
 	if outcome.LeaseEnded {
 		r.gaveUp = errLeaseEnded
 		return nil
@@ -187,7 +235,7 @@ func (r *runs) earlierOutcome() (*kv.WriteResponse, error) {
 	// A user who may not ask still gets the run's error if the run has read nothing, since no
 	// earlier commit can have misled the function then.
 	mayNotAsk := errors.Is(err, ErrDenied) || errors.Is(err, ErrInvalid)
-	if mayNotAsk && !r.last.hasRead && !r.inDoubt {
+	if mayNotAsk && !r.last.hasRead() && !r.inDoubt {
 		return nil, r.gaveUp
 	}
 	return nil, unknown(err, r.write, r.anchor)
@@ -195,14 +243,22 @@ func (r *runs) earlierOutcome() (*kv.WriteResponse, error) {
 
 // refusal returns the error for an answer that refuses the transaction.
 func (r *runs) refusal(answer *kv.WriteResponse) error {
-	if r.inDoubt && r.write.SameSteps && answer.Refusal == kv.Refusal_REFUSAL_MISMATCH {
+	if answer.Refusal != kv.Refusal_REFUSAL_MISMATCH {
+		return refusalOf(nil, answer, r.last.answer.GetOutcome().GetKey())
+	}
+	if r.inDoubt && r.write.SameSteps {
+		lookUp := "LookUp"
+		if r.write.Scope != nil {
+			lookUp = "LookUpInScope"
+		}
 		return &UnknownError{
 			IdempotencyKey: string(r.write.IdempotencyKey),
+			Scope:          string(r.write.Scope),
 			text: "the run that used the idempotency key may be this call's own, " +
-				"whose answer was lost; ask LookUp",
+				"whose answer was lost; ask " + lookUp,
 		}
 	}
-	return refusalOf(nil, answer, r.last.answer.GetOutcome().GetKey())
+	return refusalOf(r.write, answer, nil)
 }
 
 // askForRecord returns the outcome of an earlier run under the call's request id or idempotency
@@ -233,12 +289,16 @@ func (r *runs) probe() *kv.WriteRequest {
 	write := &kv.WriteRequest{
 		RequestId:      r.write.RequestId,
 		IdempotencyKey: r.write.IdempotencyKey,
+		Scope:          r.write.Scope,
 		Fingerprint:    r.write.Fingerprint,
 	}
-	// The user must be allowed to read the key of the guards, so one of the last run is preferred.
-	readable := r.last.key
-	if readable == "" {
-		readable = string(write.RequestId) + string(write.IdempotencyKey)
+	// The user must be allowed to read the key of the guards, so this takes the likeliest one.
+	readable := ""
+	for _, key := range [][]byte{write.Scope, r.last.readKey, r.last.draft.firstKey,
+		write.RequestId, write.IdempotencyKey} {
+		if readable == "" {
+			readable = string(key)
+		}
 	}
 	if write.IdempotencyKey != nil {
 		write.RequestId = newRequestID()
@@ -251,7 +311,8 @@ func (r *runs) probe() *kv.WriteRequest {
 // lookUpMismatch does the work of askForRecord under SameSteps. A run that gave up has no steps
 // that could be the same, so any record of the idempotency key is a mismatch.
 func (r *runs) lookUpMismatch() (*kv.WriteResponse, error) {
-	first, err := r.client.LookUp(r.ctx, string(r.write.IdempotencyKey))
+	first, err := r.client.lookUp(r.ctx,
+		&kv.LookUpRequest{IdempotencyKey: r.write.IdempotencyKey, Scope: r.write.Scope})
 	isUsed := first != nil || ReasonOf(err) != ""
 	if !isUsed {
 		return nil, err
@@ -284,7 +345,7 @@ func failureOf(outcome *kv.Outcome) *failure {
 		return &failure{kind: kind, text: text}
 	}
 	if kind, ok := notDoneKinds[state]; ok {
-		return &failure{kind: kind, text: text}
+		return &failure{kind: kind, text: text, key: outcome.Key}
 	}
 	return &failure{code: codes.Unknown, text: text, inDoubt: state != kv.Outcome_UNAVAILABLE}
 }

@@ -1,4 +1,4 @@
-// One run of a transaction, which is one stream. The server keeps its reads, writes and savepoints.
+// One run of a transaction. It reaches the server with its first read or its commit.
 
 package flotilla
 
@@ -17,22 +17,42 @@ import (
 // an error cannot commit half of its work.
 type Txn struct {
 	Reader
-	attempts *attempts
-	stream   *stream
+	runs *runs
+	link *link
 
-	mu      sync.Mutex            // guards the rest, and is held during each step
-	failure *failure              // the first one, which has ended the run
-	answer  *kv.TransactResponse  // to the last step
-	writes  []*kv.TransactRequest // writes and rollbacks that are not sent yet
-	sent    []*kv.TransactRequest // those that are, for repeatWrites
-	key     string                // of the last read, or else of the first write; see runs.probe
-	hasRead bool                  // a read has succeeded
+	mu      sync.Mutex           // guards the rest, and is held during each step
+	carrier carrier              // nil until the first step
+	failure *failure             // the first one, which has ended the run
+	answer  *kv.TransactResponse // to the last step
+	draft   draft
+	written []*kv.TransactRequest // the writes that went with the commit, for repeatWrites
+	pages   []*shownPage          // that are guarded
+	readKey []byte                // of the last read that has succeeded; see runs.probe
 	locks   bool                  // the run has asked for a lock
 	result  []byte                // what the commit stores under the idempotency key
 }
 
+// A readKind says what a read of a transaction does about writers.
+type readKind int
+
+const (
+	guardedRead readKind = iota
+	snapshotRead
+	forUpdateRead
+	lockedRead
+)
+
 // ForUpdate returns a Reader whose Get and GetMany wait for the locks of their keys, and keep them.
-func (t *Txn) ForUpdate() Reader { return t.reader(true) }
+// Its Scan takes no lock; see Locked.
+func (t *Txn) ForUpdate() Reader { return t.reader(forUpdateRead) }
+
+// Locked is like ForUpdate, but its Scan also keeps writers out of the whole span until the
+// transaction ends, and shows the newest values. That needs the permission to write the span.
+func (t *Txn) Locked() Reader { return t.reader(lockedRead) }
+
+// Snapshot returns a Reader whose reads cause no conflict. The transaction commits even if what
+// they have shown has changed by then.
+func (t *Txn) Snapshot() Reader { return t.reader(snapshotRead) }
 
 // Write buffers operations and ends of holds. Inserts and bounds are judged at the commit. For a
 // guard, use Require.
@@ -50,7 +70,8 @@ func (t *Txn) WriteWithLease(id LeaseID, steps ...Step) {
 // Put buffers a write that sets one key.
 func (t *Txn) Put(key string, value []byte) { t.Write(Put(key, value)) }
 
-// SetResult sets what the commit stores under the transaction's IdempotencyKey.
+// SetResult sets what the commit stores under the transaction's IdempotencyKey. With a Scope, a
+// result fails the transaction.
 func (t *Txn) SetResult(result []byte) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -60,14 +81,13 @@ func (t *Txn) SetResult(result []byte) {
 // Savepoint runs a function. If that fails, Savepoint drops the writes that were made meanwhile,
 // and returns the error. What was read still counts at the commit. Savepoints nest.
 func (t *Txn) Savepoint(function func() error) error {
-	before, _ := t.send(t.attempts.ctx) // after a failure, the run cannot commit anyway
+	t.mu.Lock()
+	s := t.draft.beginSavepoint()
+	t.mu.Unlock()
 	err := function()
-	if err != nil {
-		step := &kv.TransactRequest_RollBackTo{RollBackTo: before.GetSavepoint()}
-		t.mu.Lock()
-		defer t.mu.Unlock()
-		t.writes = []*kv.TransactRequest{{Step: step}} // in place of those that are not sent
-	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.draft.endSavepoint(s, err == nil)
 	return err
 }
 
@@ -123,7 +143,7 @@ func (t *Txn) requireNow(ctx context.Context, guard Guard, span Span) error {
 	var answer *kv.WriteResponse
 	if err == nil {
 		check := withSteps(&kv.WriteRequest{}, guard)
-		answer, err = t.attempts.client.reading(ctx).pipedWrite(check)
+		answer, err = t.runs.client.reading(ctx).pipedWrite(check)
 	}
 	if err != nil {
 		if f, ok := err.(*failure); ok {
@@ -135,155 +155,197 @@ func (t *Txn) requireNow(ctx context.Context, guard Guard, span Span) error {
 }
 
 // reader returns a Reader whose reads are steps of this run.
-func (t *Txn) reader(forUpdate bool) Reader {
-	ask := func(ctx context.Context, call *kv.PipeCall) (*kv.PipeReply, error) {
-		step, firstKey := readStep(call)
-		step.ForUpdate = forUpdate
-		answer, f := t.send(ctx, step)
-		if f != nil {
-			return nil, f
-		}
-		t.noteRead(firstKey)
-		return answer.Read, nil
+func (t *Txn) reader(kind readKind) Reader { return Reader{txn: t, kind: kind} }
+
+// read makes a get or a scan a step of this run. After a scan, it also returns the page.
+func (t *Txn) read(ctx context.Context, call *kv.PipeCall,
+	kind readKind) (*kv.PipeReply, *shownPage, error) {
+	step, firstKey := readStep(call, kind)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if f := t.send(ctx, step, firstKey); f != nil {
+		return nil, nil, f
 	}
-	return Reader{ask: ask}
+	// The start of a scan may be empty or too long for a key, so this keeps a valid key near it.
+	t.readKey = firstKey[:lesser(len(firstKey), keyBytesMax)]
+	if len(t.readKey) == 0 {
+		t.readKey = []byte{0}
+	}
+	if step.GetScan() == nil {
+		return t.answer.Read, nil, nil
+	}
+	page := &shownPage{txn: t, guarded: t.answer.Guarded, reverse: step.GetScan().Reverse}
+	if page.guarded != nil {
+		t.pages = append(t.pages, page)
+	}
+	return t.answer.Read, page, nil
 }
 
 // readStep turns a get or a scan into a step. The server knows the transaction's snapshot, so this
 // clears the fields by which a Reader asks for one.
-func readStep(call *kv.PipeCall) (step *kv.TransactRequest, firstKey []byte) {
+func readStep(call *kv.PipeCall, kind readKind) (step *kv.TransactRequest, firstKey []byte) {
+	step = &kv.TransactRequest{Snapshot: kind == snapshotRead, ForUpdate: kind == forUpdateRead}
 	if get := call.GetBatchGet(); get != nil {
 		get.At = 0
-		return &kv.TransactRequest{Step: &kv.TransactRequest_BatchGet{BatchGet: get}}, get.Keys[0]
+		step.Step = &kv.TransactRequest_BatchGet{BatchGet: get}
+		step.ForUpdate = step.ForUpdate || kind == lockedRead
+		return step, get.Keys[0]
 	}
 	scan := call.GetScan()
 	scan.Mode = 0
-	return &kv.TransactRequest{Step: &kv.TransactRequest_Scan{Scan: scan}}, scan.Start
+	step.Step = &kv.TransactRequest_Scan{Scan: scan}
+	step.Lock = kind == lockedRead
+	return step, scan.Start
 }
 
-// noteRead records that the run has read from this key on. The start of a scan may be empty or too
-// long for a key, so it keeps a valid key near it.
-func (t *Txn) noteRead(key []byte) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.hasRead = true
-	t.key = string(key[:lesser(len(key), keyBytesMax)])
-	if t.key == "" {
-		t.key = "\x00"
-	}
-}
+func (t *Txn) hasRead() bool { return t.readKey != nil }
 
 // buffer keeps steps for the next read or the commit. A lease of 0 stands for none.
 func (t *Txn) buffer(lease LeaseID, steps []Step) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, step := range steps {
-		step.addTo(t.openWrite(lease))
-		if operation, ok := step.(Operation); ok && t.key == "" {
-			t.key = string(operation.Key)
-		}
+		t.draft.add(lease, step)
 	}
 }
 
-// openWrite returns the buffered write that takes the next step. It begins a new one after a
-// rollback, and when the lease changes. The caller holds t.mu.
-func (t *Txn) openWrite(lease LeaseID) *kv.WriteRequest {
-	if len(t.writes) > 0 {
-		last := t.writes[len(t.writes)-1]
-		if last.GetWrite() != nil && last.Lease == int64(lease) {
-			return last.GetWrite()
-		}
-	}
-	write := &kv.WriteRequest{}
-	t.writes = append(t.writes, &kv.TransactRequest{
-		Lease: int64(lease),
-		Step:  &kv.TransactRequest_Write{Write: write},
-	})
-	return write
-}
-
-// repeatWrites is a transaction's function that gives a new run the writes of this one.
+// repeatWrites is a transaction's function that gives a new run the writes of this one. It is for
+// a run without reads, all of whose writes have gone with its commit.
 func (t *Txn) repeatWrites(again *Txn) error {
-	again.writes = t.sent
+	again.draft.unsent = append(again.draft.unsent, t.written...)
+	again.draft.firstKey = t.draft.firstKey
 	return nil
 }
 
-// end closes the stream, which rolls back what is not committed. It returns the run's first
-// failure, which is f if there was none before.
+// commit returns the run's outcome, which is a commit or a refusal. Unless the cluster has to keep
+// a record, a run that has only read needs no commit: it has taken effect at its snapshot.
+func (t *Txn) commit(needsRecord bool) (*kv.Outcome, *failure) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	ctx := t.runs.ctx
+	if t.failure != nil {
+		return nil, t.failure
+	}
+	if len(t.result) > 0 && t.runs.write.GetScope() != nil {
+		return nil, resultInScope
+	}
+	onlyRead := !t.draft.hasWritten() && !t.locks && len(t.result) == 0
+	if snapshot := t.answer.GetSnapshot(); snapshot > 0 && onlyRead && !needsRecord {
+		return &kv.Outcome{State: kv.Outcome_COMMITTED, Version: snapshot}, t.runs.obstacle()
+	}
+	t.written = t.draft.unsent
+	commit := &kv.Commit{Result: t.result, Unread: unreadOf(t.pages)}
+	step := &kv.TransactRequest{Step: &kv.TransactRequest_Commit{Commit: commit}}
+	f := t.send(ctx, step, t.draft.firstKey)
+	return t.answer.GetOutcome(), f
+}
+
+// end rolls back what is not committed. It returns the run's first failure, which is f if there was
+// none before.
 func (t *Txn) end(f *failure) *failure {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.stream.close()
+	return t.fail(f)
+}
+
+// fail is end for a caller that holds t.mu.
+func (t *Txn) fail(f *failure) *failure {
+	if t.carrier != nil {
+		t.carrier.close()
+	}
 	if t.failure == nil {
 		t.failure = f
 	}
 	return t.failure
 }
 
-// send sends the buffered writes and then the steps, and returns the last answer. Once the run has
-// failed, it sends nothing more.
-func (t *Txn) send(ctx context.Context,
-	steps ...*kv.TransactRequest) (*kv.TransactResponse, *failure) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.sent = append(t.sent, t.writes...)
-	steps = append(t.writes, steps...)
-	t.writes = nil
-	for _, step := range steps {
-		if t.failure != nil {
-			break
-		}
-		t.failure = t.exchange(ctx, step)
-		// If a read's own context has ended while the call's has not, no retry follows.
-		if t.failure != nil && ctx.Err() != nil && t.attempts.ctx.Err() == nil {
-			t.failure = &failure{kind: ErrNotDone, text: "a read was given up", cause: ctx.Err()}
-		}
+// send sends the buffered writes and then a read or the commit, whose answer it leaves in t.answer.
+// If this is the call's first step, its own request id begins with the key. Once the run has
+// failed, it sends nothing more. The caller holds t.mu.
+func (t *Txn) send(ctx context.Context, last *kv.TransactRequest, key []byte) *failure {
+	if t.failure != nil {
+		return t.failure
 	}
-	return t.answer, t.failure
+	t.runs.fixRequestID(key)
+	writes, savepoints := t.draft.take()
+	f := checkParts(writes, last)
+	sent := 0
+	for _, s := range savepoints { // only an answer tells the name of a savepoint
+		if f == nil && s.position > sent {
+			f = t.sendSteps(ctx, writes[sent:s.position])
+			sent = s.position
+		}
+		s.name, s.isNamed = t.answer.GetSavepoint(), true
+	}
+	if f == nil {
+		f = t.sendSteps(ctx, append(writes[sent:], last))
+	}
+	if f == nil {
+		return nil
+	}
+	// If a read's own context has ended while the call's has not, no retry follows.
+	if ctx.Err() != nil && t.runs.ctx.Err() == nil {
+		f = &failure{kind: ErrNotDone, text: "a read was given up", cause: ctx.Err()}
+	}
+	return t.fail(f)
 }
 
-// exchange sends one step, and leaves its answer in t.answer. The caller holds t.mu.
-func (t *Txn) exchange(ctx context.Context, step *kv.TransactRequest) *failure {
-	if f := unsendable(ctx, step); f != nil {
-		return f
+// checkParts refuses what no server takes, since far more of it would end the pipe of all calls.
+func checkParts(writes []*kv.TransactRequest, last *kv.TransactRequest) *failure {
+	parts := 0
+	for _, step := range writes {
+		write := step.GetWrite()
+		parts += len(write.GetOperations()) + len(write.GetGuards()) + len(write.GetHoldEnds())
 	}
-	if step.ForUpdate {
-		t.locks = true
+	if parts > partsMax || len(last.GetBatchGet().GetKeys()) > partsMax {
+		return &failure{kind: ErrInvalid,
+			text: "the transaction has over 10,000 keys or steps; split it"}
 	}
-	timeout := withGrace(t.silenceMax())
-	t.answer = &kv.TransactResponse{}
-	f := t.stream.exchange(ctx, step, t.answer, timeout)
-	for f == nil && t.answer.Heartbeat {
-		f = t.stream.exchange(ctx, nil, t.answer, timeout)
+	return nil
+}
+
+// sendSteps sends at least one step, behind `begin` if they are the first. The caller holds t.mu.
+func (t *Txn) sendSteps(ctx context.Context, steps []*kv.TransactRequest) (f *failure) {
+	if t.carrier == nil {
+		t.carrier, f = t.link.openCarrier(t.runs.ctx)
+		steps = append([]*kv.TransactRequest{t.runs.begin()}, steps...)
 	}
-	if step.GetCommit() != nil {
-		return failureOfCommit(t.answer, f)
+	last := steps[len(steps)-1]
+	t.locks = t.locks || last.ForUpdate || last.Lock
+	for f == nil && len(steps) > 0 {
+		var sent int
+		sent, t.answer, f = t.carrier.exchange(ctx, steps, t.silenceMax())
+		steps = steps[sent:]
+		if len(steps) == 0 && last.GetCommit() != nil {
+			return failureOfCommit(t.answer, f)
+		}
+		f = failureOfStep(t.answer, f)
 	}
-	return failureOfStep(t.answer, f)
+	return f
 }
 
 // silenceMax returns how long to wait for the server's next message. A step may take all of the
 // call's time, as long as its server sends heartbeats.
 func (t *Txn) silenceMax() time.Duration {
-	left := greater(t.attempts.left(), time.Second)
+	left := greater(t.runs.left(), time.Second)
 	switch {
-	case !t.locks:
-		return lesser(left, greater(t.attempts.patience(), time.Second))
+	case !t.locks || t.answer == nil:
+		return lesser(left, greater(t.runs.patience(), time.Second))
 	case t.answer.SendsHeartbeats:
-		return lesser(left, greater(t.attempts.patience(), attemptTime))
+		return lesser(left, greater(t.runs.patience(), attemptTime))
 	default: // servers before 0.4.0 are silent during a wait for a lock
 		return left
 	}
 }
 
-// failureOfCommit judges the answer to a commit, or the stream's failure in its place. It returns
+// failureOfCommit judges the answer to a commit, or the carrier's failure in its place. It returns
 // nil if the commit is decided, even by a refusal.
-func failureOfCommit(answer *kv.TransactResponse, ofStream *failure) *failure {
-	if ofStream != nil {
-		// Whatever its code, the commit may have arrived, and another attempt must find out.
-		ofStream.inDoubt = true
-		ofStream.kind = nil
-		return ofStream
+func failureOfCommit(answer *kv.TransactResponse, ofCarrier *failure) *failure {
+	if ofCarrier != nil {
+		if ofCarrier.inDoubt {
+			ofCarrier.kind = nil // whatever its code, another attempt must find out
+		}
+		return ofCarrier
 	}
 	outcome := answer.Outcome
 	state := outcome.GetState()
@@ -294,11 +356,11 @@ func failureOfCommit(answer *kv.TransactResponse, ofStream *failure) *failure {
 }
 
 // failureOfStep is like failureOfCommit for any other step. It returns nil if the run can go on.
-func failureOfStep(answer *kv.TransactResponse, ofStream *failure) *failure {
+func failureOfStep(answer *kv.TransactResponse, ofCarrier *failure) *failure {
 	var f *failure
 	switch {
-	case ofStream != nil:
-		f = ofStream
+	case ofCarrier != nil:
+		f = ofCarrier
 	case answer.Outcome.GetState() == kv.Outcome_OPEN:
 		f = failureIn(answer.Read)
 	default:

@@ -27,7 +27,8 @@ func Fingerprint(request string) Option {
 
 // Scope keeps the outcome under an IdempotencyKey at the key of one of the write's operations, such
 // as the payer's account, which is faster. Under another scope, or none, the idempotency key is
-// new. It excludes a Result, transactions and holds.
+// new. It excludes a Result and holds. For a transaction, it is any key that the user may read,
+// and best one that the transaction writes.
 func Scope(key string) Option { return func(w *kv.WriteRequest) { w.Scope = []byte(key) } }
 
 // SameSteps stands in place of a Fingerprint: a repeat with other steps is a mismatch.
@@ -137,7 +138,7 @@ func (c *Client) LookUp(ctx context.Context, idempotencyKey string) (*Written, e
 	return c.lookUp(ctx, &kv.LookUpRequest{IdempotencyKey: []byte(idempotencyKey)})
 }
 
-// LookUpInScope is LookUp for a write that had this Scope.
+// LookUpInScope is LookUp for a write or a transaction that had this Scope.
 func (c *Client) LookUpInScope(ctx context.Context,
 	idempotencyKey, scope string) (*Written, error) {
 	if scope == "" {

@@ -1,0 +1,113 @@
+// How the steps of a run reach their server: on the pipe if the server takes them there, and else
+// on a stream of their own.
+
+package flotilla
+
+import (
+	"context"
+	"time"
+
+	kv "example.org/flotilla/flotillav1"
+	"google.golang.org/grpc/codes"
+)
+
+// A carrier serves one run, and one goroutine at a time.
+type carrier interface {
+	// exchange sends the first of the steps, as many as one message takes. It returns their number,
+	// also after a failure, and the answer to the last that was done. It fails once the server has
+	// been silent for so long. A failure is in doubt if the server may have got the steps.
+	exchange(ctx context.Context, steps []*kv.TransactRequest,
+		silenceMax time.Duration) (int, *kv.TransactResponse, *failure)
+	// close rolls back what is not committed, and does not wait. It may be called again.
+	close()
+}
+
+// openCarrier sends no step. It does not wait for the headers of a new pipe, which a proxy may hold
+// back: until they have come, runs take streams.
+func (l *link) openCarrier(ctx context.Context) (carrier, *failure) {
+	if p, _ := l.pipeToJoin(false); p.isOpen() && p.transacts {
+		return &pipeCarrier{pipe: p, transaction: p.ids.Add(1)}, nil
+	}
+	s, f := l.open(ctx, keyValue+"Transact", bothWays, "flotilla-heartbeats", "2")
+	if f != nil {
+		return nil, f
+	}
+	return streamCarrier{s}, nil
+}
+
+type pipeCarrier struct {
+	pipe        *pipe
+	transaction uint64
+	mayBeOpen   bool // at the server
+}
+
+func (c *pipeCarrier) exchange(ctx context.Context, steps []*kv.TransactRequest,
+	silenceMax time.Duration) (int, *kv.TransactResponse, *failure) {
+	reply, f := c.pipe.call(ctx, c.callOf(steps), silenceMax)
+	answer := reply.GetTransact()
+	if f == nil && answer == nil {
+		f = c.pipe.link.failed(codes.Internal, "the reply is empty")
+	}
+	if f != nil {
+		c.mayBeOpen = c.mayBeOpen || f.inDoubt || reply != nil
+		if reply == nil && f.code != codes.DeadlineExceeded && isClosed(c.pipe.broken) {
+			f.code, f.kind = codes.Unavailable, nil // the code that ends a pipe is no answer
+		}
+		return len(steps), nil, f
+	}
+	c.mayBeOpen = answer.Outcome.GetState() == kv.Outcome_OPEN
+	answer.SendsHeartbeats = true // a pipe has them without asking
+	return len(steps), answer, nil
+}
+
+func (c *pipeCarrier) close() {
+	if c.mayBeOpen {
+		c.mayBeOpen = false
+		c.pipe.post(c.callOf(nil))
+	}
+}
+
+func (c *pipeCarrier) callOf(steps []*kv.TransactRequest) *kv.PipeCall {
+	call := &kv.TransactCall{Transaction: c.transaction, Steps: steps}
+	return &kv.PipeCall{Request: &kv.PipeCall_Transact{Transact: call}}
+}
+
+type streamCarrier struct{ stream *stream }
+
+func (c streamCarrier) exchange(ctx context.Context, steps []*kv.TransactRequest,
+	silenceMax time.Duration) (int, *kv.TransactResponse, *failure) {
+	step := steps[0]
+	if f := unsendable(ctx, step); f != nil {
+		return 1, nil, f
+	}
+	answer := &kv.TransactResponse{}
+	f := c.stream.exchange(ctx, step, answer, withGrace(silenceMax))
+	for f == nil && answer.Heartbeat {
+		f = c.stream.exchange(ctx, nil, answer, withGrace(silenceMax))
+	}
+	if f != nil {
+		f.inDoubt = true // whatever its code, the step may have arrived
+		return 1, nil, f
+	}
+	outcome := answer.Outcome
+	isInvalid := outcome.GetState() == kv.Outcome_INVALID && !outcome.Standby && outcome.Ended == 0
+	if feature := recentFeatureOf(step); feature != "" && isInvalid {
+		outcome.Text += "; note that " + feature + " needs servers of release 0.7.0 or later"
+	}
+	return 1, answer, nil
+}
+
+func (c streamCarrier) close() { c.stream.close() }
+
+// recentFeatureOf names what an older server would refuse in the step, if there is such a thing.
+func recentFeatureOf(step *kv.TransactRequest) string {
+	switch {
+	case step.Snapshot:
+		return "a snapshot read"
+	case step.Lock:
+		return "a locked scan"
+	case len(step.GetBegin().GetScope()) > 0:
+		return "a transaction's Scope"
+	}
+	return ""
+}
