@@ -75,9 +75,10 @@ struct txn_observer {
     void (*recorded)(void *ctx, struct slice key, struct slice id, uint64_t ts);
     /* The key has gained or lost a lock for reading, which a record may follow. */
     void (*read_lock_changed)(void *ctx, struct slice key);
-    /* Whether what it has heard proves that the guard's interval has no version above the guard's.
-     * Adds the writes that it has looked at to `recalled`. */
-    bool (*recalls_no_write)(void *ctx, const struct txn_guard *guard, uint64_t *recalled);
+    /* The first key of the guard's interval that may have a version above the guard's, by what it
+     * has heard; the interval's end if there is none. The key is the guard's, or lives as long as
+     * the command's outcome. Adds the writes that it has looked at to `recalled`. */
+    struct slice (*first_written)(void *ctx, const struct txn_guard *guard, uint64_t *recalled);
 };
 
 /* The spans that it knows to be deleted, for reads between its rounds (dead_spans.h). */

@@ -74,11 +74,15 @@ static enum txn_result plan_key(struct planning *planning, uint32_t index) {
     return txn_version_guard_result(eval->span, guard, &key->newest);
 }
 
-static bool recalls_no_write(struct planning *planning, const struct txn_guard *guard) {
+/* Takes from the front of the interval what the observer knows to be unchanged. */
+static void pass_unwritten(struct planning *planning, struct txn_guard *guard) {
     const struct txn_span *span = planning->eval->span;
-    return !span->charges_guards && span->observer &&
-           planning->recalled_writes < RECALLED_WRITES_MAX &&
-           span->observer->recalls_no_write(span->observer_ctx, guard, &planning->recalled_writes);
+    if (span->charges_guards || !span->observer || planning->recalled_writes >= RECALLED_WRITES_MAX)
+        return;
+    struct txn_guard passed = *guard;
+    guard->key = passed.end =
+        span->observer->first_written(span->observer_ctx, guard, &planning->recalled_writes);
+    if (slice_compare(passed.key, passed.end) < 0) audit(planning->eval, &passed);
 }
 
 static enum txn_result plan_interval(struct planning *planning, uint32_t index) {
@@ -89,10 +93,7 @@ static enum txn_result plan_interval(struct planning *planning, uint32_t index) 
                                       .deleted_are_free = deleted_are_free(eval, ordinal)};
     ASSERT(txn_overlay_reaches_all(&eval->apply->overlay, walked.guard.key, walked.guard.end));
     if (is_before_history(eval->span, walked.guard.version)) return TXN_REFUSED_TOO_OLD;
-    if (recalls_no_write(planning, &walked.guard)) {
-        audit(eval, &walked.guard);
-        return TXN_DONE;
-    }
+    pass_unwritten(planning, &walked.guard);
     walked.guard.key = txn_interval_start(eval, &walked.guard, ordinal);
     if (slice_compare(walked.guard.key, walked.guard.end) < 0) leave_to_walk(planning, walked);
     return TXN_DONE;

@@ -1,7 +1,7 @@
 /* The versions that were written of late: keys and commit timestamps, of all ranges of a worker, in
- * one ring that forgets the oldest. A watch hears from here what is new, a guard that nothing in
- * its interval is, and the load of a range is judged by it. Values are read where they lie, at
- * their timestamps.
+ * one ring that forgets the oldest. A watch hears from here what is new, a guard where its interval
+ * was written, and the load of a range is judged by it. Values are read where they lie, at their
+ * timestamps.
  *
  * Effects are noted in the order of writing, which is not that of time: a transaction's versions
  * are written when its locks are released, and an add when the escrows below it have ended. So each
@@ -137,14 +137,7 @@ static void on_head(void *ctx, struct slice counter, uint64_t ts) {
     range_watch_wake_head(ctx, counter, ts);
 }
 
-static bool recalls_no_write(void *ctx, const struct txn_guard *guard, uint64_t *recalled) {
-    const struct range_replica *replica = ctx;
-    struct range_effects_search search = {
-        .start = guard->key, .end = guard->end, .after = guard->version, .until = MVCC_TS_MAX};
-    const bool is_complete = range_effects_find(replica, &replica->worker->arena, &search);
-    *recalled += search.passed;
-    return is_complete; /* it had room for none */
-}
+static struct slice first_written(void *ctx, const struct txn_guard *guard, uint64_t *recalled);
 
 void range_effects_observe(struct range_replica *replica, struct txn_span *span) {
     static const struct txn_observer observer = {.wrote = on_version,
@@ -152,7 +145,7 @@ void range_effects_observe(struct range_replica *replica, struct txn_span *span)
                                                  .head_changed = on_head,
                                                  .recorded = on_request_record,
                                                  .read_lock_changed = on_read_lock,
-                                                 .recalls_no_write = recalls_no_write};
+                                                 .first_written = first_written};
     struct range_replica_effects *own = replica->effects;
     if (!own->observed) own->highest_ts = replica->apply.state.last_commit_ts;
     own->observed = true;
@@ -252,6 +245,28 @@ bool range_effects_find(const struct range_replica *replica, struct arena *arena
     if (search->count > 1 && !search->unsorted)
         qsort(search->found, search->count, sizeof(*search->found), compare);
     return true;
+}
+
+/* Each key that is found becomes the end of the search. */
+static struct slice first_written(void *ctx, const struct txn_guard *guard, uint64_t *recalled) {
+    const struct range_replica *replica = ctx;
+    const struct range_effects_search search = {
+        .end = guard->end, .after = guard->version, .until = MVCC_TS_MAX};
+    struct bounds bounds = {txn_key_shorten(guard->key), txn_key_shorten(guard->end)};
+    bool is_found = false;
+    if (guard->version < replica->effects->lost_ts) return guard->key;
+    for (struct walk walk = walk_begin(replica); walk.highest_ts > guard->version; (*recalled)++) {
+        struct range_effect effect;
+        if (!walk_back(&walk, &effect)) return guard->key;
+        if (!is_sought(&search, &bounds, &effect)) continue;
+        bounds.end = effect.key;
+        is_found = true;
+    }
+    if (!is_found) return guard->end;
+    struct buf whole = {0};
+    const struct slice key = arena_copy(&replica->worker->arena, txn_key_whole(bounds.end, &whole));
+    buf_done(&whole);
+    return key;
 }
 
 static int compare_suspects(const void *a, const void *b) {

@@ -91,14 +91,23 @@ Test(range_guards, a_range_that_remembers_its_writes_does_not_walk) {
     expect_result(solo_ask(guarded(fill(), NULL)), TXN_DONE);
 }
 
-Test(range_guards, a_conflict_names_the_first_written_key) {
+static void expect_first_written_key(bool forgets) {
     const uint64_t filled_ts = fill();
     solo_write(solo_put(solo_key('a', ROWS - 2), NULL));
     solo_write(solo_put(solo_key('a', ROWS - 1), "new"));
-    solo.disk_held = false;
+    if (forgets) range_effects_forget(solo_replica(SOLO_LEFT));
+    solo.disk_held = !forgets;
     const struct range_reply *reply = solo_ask(guarded(filled_ts, NULL));
     expect_result(reply, TXN_REFUSED_GUARD);
     cr_assert(slice_equal(reply->outcome.detail, slice_from_text(solo_key('a', ROWS - 2))));
+}
+
+Test(range_guards, a_conflict_names_the_first_written_key) {
+    expect_first_written_key(true);
+}
+
+Test(range_guards, a_conflict_that_the_range_remembers_needs_no_long_walk) {
+    expect_first_written_key(false);
 }
 
 Test(range_guards, a_restart_within_the_walk_begins_it_anew) {
