@@ -195,6 +195,7 @@ static bool has_room(const struct shard *shard, size_t bytes, size_t eighths) {
  * The index is void afterwards. */
 static void compact(struct shard *shard, size_t wanted_bytes) {
     const size_t end = shard->used_bytes;
+    ASSERT(shard->block || end == 0);
     for (size_t from = 0, to = 0; from < end;) {
         struct entry *entry = (void *)(shard->block + from);
         const size_t bytes = entry_bytes(entry);
@@ -251,6 +252,7 @@ static struct entry *append(struct txn_cache *cache, struct shard *shard, struct
     const size_t room = max_u64(value_len, VALUE_ROOM_MIN);
     const size_t bytes = sizeof(struct entry) + name.rest.len + room;
     if (!has_room(shard, bytes, 0)) make_room(cache, shard, bytes);
+    ASSERT(shard->block);
     *find(shard, key) = (struct slot){(uint16_t)key.hash, (uint16_t)(shard->used_bytes + 1)};
     struct entry *entry = (void *)(shard->block + shard->used_bytes);
     *entry = (struct entry){.tag = (uint16_t)key.hash,
