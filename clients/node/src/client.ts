@@ -311,12 +311,13 @@ export class Client {
    * It runs again after a conflict or a failure, so it should have no other effects. Its error
    * rolls back and is passed on, unless an earlier call with `requestId` or `idempotencyKey` has
    * committed. Under a key, it returns a string, bytes or nothing, which is stored as the result.
+   * With a `scope`, it returns nothing.
    */
   async transact<T>(
     body: (txn: Transaction) => T | Promise<T>, options: TransactOptions = {},
   ): Promise<Committed<T>> {
     if (typeof body !== "function") throw new TypeError("the first argument must be a function");
-    checkOptions(options, ...ONCE_OPTIONS, "readOnly", "at", ...CALL_OPTIONS);
+    checkOptions(options, ...ONCE_OPTIONS, "scope", "readOnly", "at", ...CALL_OPTIONS);
     const { session } = this;
     const [key, attempts] = [options.idempotencyKey, session.reading(options)];
     const done = session.places.run(attempts, (place) => key === undefined

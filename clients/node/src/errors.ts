@@ -70,6 +70,8 @@ export class Unavailable extends NotDone {
 
 /** Other clients kept changing what a transaction read, or kept a lock, until time ran out. */
 export class Conflict extends NotDone {
+  /** Of a transaction: the key that was written or kept, if that is known. */
+  declare key?: Buffer;
   declare private readonly conflict: never;
 }
 

@@ -32,7 +32,7 @@ export type { TrialBalance } from "./ledger/totals";
 export type { KeyOutcome, Outcome } from "./outcome";
 export type { Scan, ScanOptions } from "./reads";
 export type { Committed, TransactOptions } from "./runs";
-export type { Transaction } from "./transaction";
+export type { Transaction, TransactionReadOptions, TransactionScanOptions } from "./transaction";
 export * as tuples from "./tuples";
 export type {
   CallOptions, Data, Event, Hold, HoldStatus, Moment, OpenHold, Row, Span, Written,

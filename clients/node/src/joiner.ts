@@ -1,6 +1,7 @@
-// Sends concurrent unary calls through the pipe, if its server lists their method.
+// Sends concurrent unary calls and transactions through the pipe, if its server takes them there.
 //
 // The pipe is asked for when two calls meet, so a lone caller neither opens one nor waits for one.
+// A transaction always asks for it, and never waits: until the headers have come, it has a stream.
 import { asFailure, Code, encode, Failure, within, type Link, type Owner } from "./link";
 import type { Pipe } from "./pipe";
 import type { Method } from "./wire";
@@ -8,7 +9,8 @@ import type { Method } from "./wire";
 const REQUEST_BYTES_MAX = 16 << 10; // a larger one gains little, and would delay those behind it
 const HEADERS_MS = 250; // calls wait for a new pipe until it is this old; a proxy may hold headers
 const REOPEN_MS = 1000; // a server that refuses or ends pipes is not asked more often
-const IDLE_MS = 1000; // an open pipe keeps Node running, which unary calls must not do
+/** An open pipe keeps Node running, which unary calls and transactions must not do. */
+export const IDLE_MS = 1000;
 
 /** Of one server. */
 export class Joiner {
@@ -30,7 +32,7 @@ export class Joiner {
     if (message.length > REQUEST_BYTES_MAX) return alone();
     this.calls++;
     try {
-      const pipe = this.pipeFor(link);
+      const pipe = this.pipeFor(link, this.calls > 1);
       if (pipe && !pipe.methods && this.calls > 1) {
         timeoutMs = await this.awaitHeaders(pipe, timeoutMs);
         if (owner.over) throw new Failure(Code.CANCELLED, "the call is over");
@@ -39,16 +41,26 @@ export class Joiner {
       const answer = await pipe.callUnary(method.path, message, timeoutMs, owner);
       return method.responseDeserialize(answer);
     } finally {
-      if (--this.calls === 0 && this.pipe) this.releaseWhenIdle();
+      this.leave();
     }
   }
 
-  private pipeFor(link: Link): Pipe | undefined {
+  /** For a transaction, which counts as a call until `leave`, even if this throws. */
+  enter(link: Link): Pipe | undefined {
+    this.calls++;
+    return this.pipeFor(link, true);
+  }
+
+  leave(): void {
+    if (--this.calls === 0 && this.pipe) this.releaseWhenIdle();
+  }
+
+  private pipeFor(link: Link, mayOpen: boolean): Pipe | undefined {
     const { pipe } = this;
     if (pipe?.link === link && (!pipe.broken || performance.now() < this.askedAt + REOPEN_MS)) {
       return pipe;
     }
-    const opened = this.calls > 1 ? this.pipeOf(link) : undefined;
+    const opened = mayOpen ? this.pipeOf(link) : undefined;
     if (opened) [this.pipe, this.askedAt] = [opened, performance.now()];
     return opened;
   }
@@ -65,7 +77,7 @@ export class Joiner {
 
   private releaseWhenIdle(): void {
     this.idleTimer ??= setTimeout(() => {
-      if (this.calls === 0) this.pipe?.endIfOnlyUnary();
+      if (this.calls === 0) this.pipe?.endIfOnlyJoined();
     }, IDLE_MS).unref();
     this.idleTimer.refresh();
   }

@@ -5,11 +5,11 @@
 import { Aborted, Denied, Invalid, NotDone, Refused, Unknown, unknown } from "./errors";
 import { lookUp } from "./outcome";
 import type { Place } from "./places";
-import { isPassing, question, type Committed, type TransactOptions } from "./runs";
+import { Conflicts, isPassing, question, type Committed, type TransactOptions } from "./runs";
 import type { Attempts, Session } from "./session";
 import { Attempt, type Begin, type Transaction } from "./transaction";
 import {
-  isBytes, toBytes, toIdempotencyKey, toRequestId, type CallOptions, type Data,
+  isBytes, toBytes, toIdempotencyKey, toRequestId, toScope, type CallOptions, type Data,
 } from "./values";
 import { promised, type WriteResponse } from "./wire";
 import { refused, toRepeat } from "./writes";
@@ -19,7 +19,11 @@ const NOT_COMPARABLE = "an earlier run has used the idempotency key, and this on
 const PERHAPS_OURS = "the outcome is unknown: the run that has used the idempotency key may be "
   + "this call's own, whose answer was lost; ask lookUp()";
 
-function toResult(value: unknown): Buffer {
+function toResult(value: unknown, scope?: Buffer): Buffer {
+  if (scope && value !== undefined) {
+    throw new Invalid("a transaction with a scope stores no result; let the function return "
+      + "nothing, or leave the scope out");
+  }
   if (typeof value === "string" || isBytes(value)) return toBytes(value);
   if (value === undefined) return Buffer.alloc(0);
   throw new TypeError("under an idempotency key the function returns a string, bytes or nothing, "
@@ -29,6 +33,7 @@ function toResult(value: unknown): Buffer {
 export class KeyedRuns<T> {
   private readonly begin: Begin & { idempotencyKey: Buffer };
   private readonly options: CallOptions;
+  private readonly conflicts = new Conflicts();
   private inDoubt = false;
 
   constructor(
@@ -39,7 +44,9 @@ export class KeyedRuns<T> {
       throw new Invalid("a read-only transaction takes no idempotencyKey");
     }
     const idempotencyKey = toIdempotencyKey(key, options.requestId);
-    this.begin = { idempotencyKey, ...toRepeat(options), readOnly: false };
+    this.begin = {
+      idempotencyKey, ...toScope(options.scope, key), ...toRepeat(options), readOnly: false,
+    };
     this.options = { timeoutMs: options.timeoutMs, signal: options.signal };
   }
 
@@ -47,7 +54,7 @@ export class KeyedRuns<T> {
     for (;;) {
       const attempt = new Attempt(this.session, this.begin, this.attempts, this.place);
       const end = await attempt.run(body)
-        .then((value) => ({ value, result: toResult(value) }))
+        .then((value) => ({ value, result: toResult(value, this.begin.scope) }))
         .then(
           ({ value, result }) => this.returned(attempt, value, result),
           (error: unknown) => this.threw(attempt, error),
@@ -62,12 +69,14 @@ export class KeyedRuns<T> {
   private rethrow(error: unknown): never {
     const isMismatch = error instanceof Refused && error.reason === "mismatch";
     if (!isMismatch || !this.inDoubt || !this.begin.sameSteps) throw error;
-    throw new Unknown(PERHAPS_OURS, undefined, this.begin.idempotencyKey);
+    throw new Unknown(PERHAPS_OURS, undefined, this.begin.idempotencyKey, undefined,
+      this.begin.scope);
   }
 
   private async returned(attempt: Attempt, value: T, own: Buffer): Promise<Committed<T> | Error> {
     try {
-      const { version, replayed, result, stepsDiffered } = await attempt.commit(own);
+      const outcome = await attempt.commit({ needsRecord: true, result: own });
+      const { version, replayed, result, stepsDiffered } = outcome;
       const done = { version: BigInt(version), result, stepsDiffered };
       return replayed ? { replayed, value: undefined, ...done } : { replayed, value, ...done };
     } catch (error) {
@@ -95,12 +104,12 @@ export class KeyedRuns<T> {
   }
 
   private async firstOutcome(attempt: Attempt): Promise<WriteResponse | undefined> {
-    const { idempotencyKey, fingerprint, sameSteps } = this.begin;
+    const { idempotencyKey, fingerprint, sameSteps, scope } = this.begin;
     const attempts = this.session.reading(this.options);
     try {
-      if (sameSteps) return await lookUp(this.session, idempotencyKey, attempts);
-      const asked = question(attempt, toRequestId(undefined), idempotencyKey);
-      const write = { ...asked, idempotencyKey, fingerprint };
+      if (sameSteps) return await lookUp(this.session, idempotencyKey, attempts, { scope });
+      const asked = question(attempt, toRequestId(undefined), idempotencyKey, scope);
+      const write = { ...asked, idempotencyKey, fingerprint, scope };
       const answer = promised((await this.session.piped({ write }, attempts)).write);
       return answer.refusal === "REFUSAL_GUARD" && !answer.replayed ? undefined : answer;
     } catch (error) {
@@ -117,8 +126,10 @@ export class KeyedRuns<T> {
       this.inDoubt = true;
       this.attempts = this.session.reading(this.options);
     }
+    this.conflicts.note(error);
     if ((isLost || isPassing(error)) && await this.attempts.pause()) return;
     if (!this.inDoubt) this.attempts.checkSignal();
-    throw isLost || !this.inDoubt ? error : unknown(error.message, this.begin);
+    const last = isPassing(error) ? this.conflicts.explain(error) : error;
+    throw isLost || !this.inDoubt ? last : unknown(last.message, this.begin);
   }
 }

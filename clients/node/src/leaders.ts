@@ -4,6 +4,7 @@
 // opened on demand, to the given addresses and to those that hints advertise. A server names its
 // node and cluster when it takes a pipe, so the spelling of an address does not matter.
 import { Invalid } from "./errors";
+import { IDLE_MS } from "./joiner";
 import { asFailure, within } from "./link";
 import { NOBODY, type Pipe } from "./pipe";
 import type { Server } from "./server";
@@ -20,6 +21,9 @@ export class Leaders {
   private cluster = NOBODY;
   private home?: Pipe; // that answered last
   private closed = false;
+  private isOnlyForTransactions = true; // so its pipes must not keep Node running
+  private transactions = 0; // that are open
+  private idleTimer?: NodeJS.Timeout;
   private readonly ways = new Map<string, Way>(); // by address
   private readonly open = new Map<string, Way>(); // by node
 
@@ -29,8 +33,26 @@ export class Leaders {
 
   /** Without one, the call goes home. */
   wayFor(call: PipeCall, homeAddress: string): Way | undefined {
-    const key = this.spans.size > 0 && !this.closed ? keyOf(call) : undefined;
-    const node = key && this.spans.find(key);
+    this.isOnlyForTransactions = false;
+    return this.wayTo(this.spans.size > 0 ? keyOf(call) : undefined, homeAddress);
+  }
+
+  /** As `wayFor`, for a transaction with this first key. It is open until `leave`. */
+  enter(key: Buffer, homeAddress: string): Way | undefined {
+    this.transactions++;
+    return this.wayTo(this.spans.size > 0 ? key : undefined, homeAddress);
+  }
+
+  leave(): void {
+    if (--this.transactions > 0 || !this.isOnlyForTransactions || this.cluster === NOBODY) return;
+    this.idleTimer ??= setTimeout(() => {
+      if (this.transactions === 0 && this.isOnlyForTransactions) this.disconnect();
+    }, IDLE_MS).unref();
+    this.idleTimer.refresh();
+  }
+
+  private wayTo(key: Buffer | undefined, homeAddress: string): Way | undefined {
+    const node = key && !this.closed ? this.spans.find(key) : undefined;
     if (!node) return undefined;
     const { home } = this;
     if (home?.node === node && home.link.address === homeAddress && !home.broken) return undefined;
@@ -60,6 +82,10 @@ export class Leaders {
 
   close(): void {
     this.closed = true;
+    this.disconnect();
+  }
+
+  private disconnect(): void {
     for (const way of this.ways.values()) way.server.disconnect();
   }
 

@@ -1,5 +1,6 @@
 // Reads that may take several requests, for clients and transactions alike.
 import { Invalid } from "./errors";
+import type { ShownPage } from "./unread";
 import { Row, toBytes, toSpan, type Data, type Span } from "./values";
 import { promised, type GetResponse, type PipeReply, type ScanRequest } from "./wire";
 
@@ -49,17 +50,22 @@ export async function getAll(
   return rows;
 }
 
+/** Only a page of a transaction has `shown`. */
+type Page = Pick<PipeReply, "scan"> & { shown?: ShownPage };
+
 /** The rows of a scan, in order. After an error, iterating again goes on where it stopped. */
 export class Scan implements AsyncIterable<Row> {
   private asOf = 0n;
   private rows: Row[] = []; // the next one is last
-  private left: number;
+  private shown?: ShownPage; // of those rows
+  private more = true; // pages
+  private left: number; // rows that may still be shown
   private readonly after: Buffer;
 
   /** @internal */
   constructor(
     private readonly request: ScanRequest,
-    private readonly ask: (request: ScanRequest) => Promise<PipeReply>,
+    private readonly ask: (request: ScanRequest) => Promise<Page>,
     { limit: left = Infinity, after = "" }: ScanOptions,
   ) {
     [this.left, this.after] = [left, toBytes(after)];
@@ -75,11 +81,16 @@ export class Scan implements AsyncIterable<Row> {
   }
 
   async *[Symbol.asyncIterator](): AsyncIterator<Row> {
-    for (;;) {
+    while (this.left > 0) {
       const row = this.rows.pop();
-      if (row) yield row;
-      else if (this.left > 0) await this.readPage();
-      else return;
+      if (!row) {
+        this.shown?.pass();
+        if (!this.more) return;
+        await this.readPage();
+      } else if (!this.shown || this.shown.show(row.key)) {
+        this.left--;
+        yield row;
+      }
     }
   }
 
@@ -92,11 +103,12 @@ export class Scan implements AsyncIterable<Row> {
 
   private async readPage(): Promise<void> {
     this.request.rowLimit = Math.min(this.left, PAGE_ROWS);
-    const page = promised((await this.ask(this.request)).scan);
+    const { scan, shown } = await this.ask(this.request);
+    const page = promised(scan);
     const rows = page.rows.filter((row) => !row.key.equals(this.after));
     this.rows = rows.map((row) => new Row(row.key, row.value, BigInt(row.version))).reverse();
     this.request.pageToken = page.nextPageToken;
-    this.left = page.more ? this.left - rows.length : 0;
+    [this.shown, this.more] = [shown, page.more];
     this.asOf = BigInt(page.asOf);
   }
 }

@@ -1,6 +1,7 @@
 // Runs a transaction's function under a request id, until one run is committed.
 //
-// 1. All runs have one request id, so at most one commits.
+// 1. All runs have one request id, so at most one commits. The client's own id is made before the
+//    first step is sent. It begins with that run's first key, to keep the record among its keys.
 // 2. The function does not run again while a commit is in doubt. It could read what that one wrote.
 // 3. Under the caller's request id, an earlier call may have committed. So an error of the function
 //    is passed on only when the id's record says that none has.
@@ -10,7 +11,8 @@ import type { Place } from "./places";
 import type { Attempts, Session } from "./session";
 import { Attempt, lost, type Begin, type Transaction } from "./transaction";
 import {
-  toMoment, toRequestId, type Abortable, type CallOptions, type Data, type Moment, type Recorded,
+  toMoment, toRequestId, toScope, type Abortable, type CallOptions, type Data, type Moment,
+  type Recorded,
 } from "./values";
 import { promised } from "./wire";
 import {
@@ -18,10 +20,19 @@ import {
 } from "./writes";
 
 const NEWEST_SNAPSHOT = (2n ** 64n - 1n).toString();
+const CONFLICT_ADVICE = "; to get past repeated conflicts, keep writers out with "
+  + "txn.scan(span, { lock: true }) (or { forUpdate: true } for single keys), or read with "
+  + "{ snapshot: true }, which causes none";
 
 export interface TransactOptions extends Abortable, RepeatOptions {
   /** Such as an order number, if you may repeat the call yourself. Give a `fingerprint` too. */
   idempotencyKey?: Data;
+  /**
+   * With `idempotencyKey`: a key that the user may read, best one that the transaction writes. The
+   * outcome is kept there, which is faster, but without a result. Under another scope, or none, the
+   * idempotency key is new.
+   */
+  scope?: Data;
   /** Cheaper than a key, but a repeat does not learn what the first run returned. */
   requestId?: Data;
   /** It writes nothing, never conflicts, and may read any amount. */
@@ -47,15 +58,38 @@ export function isPassing(error: unknown): error is Passing {
   return error instanceof Conflict || error instanceof Unavailable;
 }
 
+/** The conflicts of one call. */
+export class Conflicts {
+  private count = 0;
+  private key?: Buffer; // of the last one that named a key
+
+  note(error: Error): void {
+    if (!(error instanceof Conflict)) return;
+    this.count++;
+    this.key = error.key ?? this.key;
+  }
+
+  /** The error of a call whose time is up. A new one has the advice in its stack too. */
+  explain(last: Passing): Passing {
+    if (this.count < 2) return last;
+    const text = last.message + CONFLICT_ADVICE;
+    if (last instanceof Unavailable) return new Unavailable(text);
+    return Object.assign(new Conflict(text), this.key && { key: this.key });
+  }
+}
+
 /** Asks for an earlier outcome: an attempt whose guards contradict each other. */
-export function question(attempt: Attempt, requestId: Buffer, anyKey: Buffer): WriteRequest {
-  const key = attempt.readKey ?? attempt.draft.keys().at(0) ?? anyKey;
+export function question(
+  attempt: Attempt, requestId: Buffer, anyKey: Buffer, scope?: Buffer,
+): WriteRequest {
+  const key = scope ?? attempt.readKey ?? attempt.draft.firstKey() ?? anyKey;
   const anchor = { guard: { key: requestId, anchor: NEWEST_SNAPSHOT } };
   return writeRequest([anchor, ifExists(key), ifAbsent(key)], { requestId });
 }
 
 export class Runs<T> {
-  private readonly begin: Begin & { requestId: Buffer };
+  private readonly begin: Begin;
+  private readonly conflicts = new Conflicts();
   private readonly mayRepeat: boolean;
   private readonly options: CallOptions;
 
@@ -65,7 +99,8 @@ export class Runs<T> {
   ) {
     const { requestId, at } = options;
     const readOnly = at !== undefined || (options.readOnly ?? false);
-    this.begin = { requestId: toRequestId(requestId), ...toRepeat(options), readOnly };
+    this.begin = { ...toScope(options.scope), ...toRepeat(options), readOnly };
+    if (requestId !== undefined) this.begin.requestId = toRequestId(requestId);
     if (at !== undefined) this.begin.at = toMoment(at);
     this.mayRepeat = requestId !== undefined && !readOnly;
     this.options = { timeoutMs: options.timeoutMs, signal: options.signal };
@@ -79,9 +114,10 @@ export class Runs<T> {
         (error: unknown) => this.threw(attempt, error),
       );
       if (!isPassing(result)) return result;
+      this.conflicts.note(result);
       if (await attempts.pause()) continue;
       attempts.checkSignal();
-      throw result;
+      throw this.conflicts.explain(result);
     }
   }
 
@@ -115,7 +151,7 @@ export class Runs<T> {
 
   private async commit(attempt: Attempt, value: T): Promise<Committed<T>> {
     try {
-      const outcome = await attempt.commit();
+      const outcome = await attempt.commit({ needsRecord: this.mayRepeat });
       return this.committed(value, BigInt(outcome.version), outcome.replayed);
     } finally {
       attempt.close();
@@ -141,7 +177,7 @@ export class Runs<T> {
    * leaves the id free.
    */
   private async earlierCommit(attempt: Attempt): Promise<bigint> {
-    const { requestId } = this.begin;
+    const requestId = promised(this.begin.requestId); // it was given, or a commit was sent
     const write = question(attempt, requestId, requestId);
     try {
       const reply = await this.session.piped({ write }, this.session.reading(this.options));

@@ -4,6 +4,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { aborted, onAbort } from "./abort";
+import { PipeCarrier, StreamCarrier, type Carrier } from "./carriers";
 import { Unavailable, unknown, type Once } from "./errors";
 import type { Leaders } from "./leaders";
 import { Line } from "./line";
@@ -158,6 +159,8 @@ export class Attempts {
 type Try<T> = (link: Link, race: Owner, server: Server) => Promise<T>;
 
 export class Session {
+  /** Until then, a transaction with an idempotency key keeps off the pipe, as such a write does. */
+  hasBegunUnderKey = false;
   private closed = false;
   private provenVersion = 0; // the cluster has taken a write that needs it, so all nodes have it
   private readonly line = new Line(CALLS_MAX);
@@ -211,6 +214,36 @@ export class Session {
     if (firstRound) return firstRound.then(() => this.link(attempts));
     this.switches?.check();
     return this.servers[0].link(timeoutMs);
+  }
+
+  /**
+   * For one run of a transaction: a pipe to the leader of its first key if one is open, and else
+   * the pipe or a stream of `link`, which is the session's own.
+   */
+  carrier(link: Link, firstKey: Buffer, isUnderKey: boolean): Carrier {
+    const mayPipe = !isUnderKey || this.hasBegunUnderKey;
+    const { leaders } = this;
+    const way = leaders.enter(firstKey, link.address);
+    if (mayPipe && way?.pipe?.takesTransactions()) {
+      const onReply = ({ hint }: PipeReply): void => {
+        if (hint) leaders.learn(hint);
+      };
+      return new PipeCarrier(way.pipe, { way, onReply, onClose: () => leaders.leave() });
+    }
+    const joiner = this.servers.find((server) => server.address === link.address)?.joiner;
+    const onClose = (): void => {
+      joiner?.leave();
+      leaders.leave();
+    };
+    try {
+      const pipe = joiner?.enter(link);
+      if (!mayPipe || !pipe?.takesTransactions()) return new StreamCarrier(link, onClose);
+      const onReply = (reply: PipeReply): void => leaders.heardAtHome(pipe, reply);
+      return new PipeCarrier(pipe, { onReply, onClose });
+    } catch (error) {
+      onClose();
+      throw error;
+    }
   }
 
   /** Undefined: it is known which cluster to use. */

@@ -1,22 +1,24 @@
-// One attempt of a transaction, which is one stream.
+// One attempt of a transaction, which reaches its server with the first read or the commit.
 /* eslint-disable prefer-rest-params -- a rest parameter would show in the declared types */
 import { aborted, onAbort } from "./abort";
-import { Draft, sendEntries, type Entry } from "./drafts";
+import { asksForLock, type Carrier } from "./carriers";
+import { addStep, Draft, type Entry } from "./drafts";
 import {
   Conflict, Denied, Ended, Invalid, Refused, Standby, Unavailable, unknown, type NotDone, type Once,
   type Unknown,
 } from "./errors";
 import { toHoldEnd, type HoldEnd } from "./holds";
-import { asFailure, encode, within, type Stream } from "./link";
-import { failureOf, GRACE_MS } from "./pipe";
+import { asFailure, type Failure } from "./link";
+import { failureOf, GRACE_MS, type Silence } from "./pipe";
 import type { Place } from "./places";
 import { getAll, Scan, toKeys, toScanSpan, type ScanOptions } from "./reads";
 import { checkGuard } from "./required";
 import type { Attempts, Session } from "./session";
-import { checkCount, checkOptions, toLeaseId, type Data, type Row, type Span } from "./values";
+import { ShownPage, unreadOf } from "./unread";
 import {
-  KEY_VALUE, promised, type Outcome, type PipeReply, type TransactRequest, type TransactResponse,
-} from "./wire";
+  checkCount, checkOptions, requestIdNear, toLeaseId, type Data, type Row, type Span,
+} from "./values";
+import { promised, type Outcome, type TransactRequest, type TransactResponse } from "./wire";
 import {
   add, insert, isGuard, max, min, put, refused, remove, type AddOptions, type OperationStep,
   type Repeat, type Step,
@@ -26,14 +28,47 @@ const TIMEOUT_MS_MAX = 300_000;
 const OVERDUE_MS = 2500; // so long after a step is overdue, a silent server counts as frozen
 const UPLOAD_BYTES_PER_MS = 250; // of a slow link; a server is silent until it has the whole step
 const KEY_BYTES_MAX = 4096;
+const EMPTY = Buffer.alloc(0);
+const ENDED = "the transaction has ended; use it only in its function";
 const NOT_DONE: Partial<Record<Outcome["state"], typeof NotDone>> = {
   CONFLICT: Conflict, UNAVAILABLE: Unavailable, ABORTED: Unavailable, DEADLINE: Unavailable,
   TOO_LARGE: Invalid, INVALID: Invalid, DENIED: Denied,
 };
 
+/** All attempts of a call share it. The first to send a step may give it a request id. */
 export interface Begin extends Once, Repeat {
   readOnly: boolean;
   at?: string;
+}
+
+type Commit = Pick<Outcome, "version" | "replayed" | "result" | "stepsDiffered">;
+
+/** At most one of these. */
+export interface TransactionReadOptions {
+  /** It waits for the locks of its keys, holds them to the end, and shows the newest values. */
+  forUpdate?: boolean;
+  /** It causes no conflict: the transaction commits even if what it showed has changed. */
+  snapshot?: boolean;
+}
+
+/** At most one of `snapshot` and `lock`. */
+export interface TransactionScanOptions extends ScanOptions {
+  /** It causes no conflict: the transaction commits even if what it showed has changed. */
+  snapshot?: boolean;
+  /**
+   * It keeps writers out of the whole span until the transaction ends, and shows the newest values.
+   * That needs the permission to write the span.
+   */
+  lock?: boolean;
+}
+
+/** An older server refuses a field that it does not know, so one that is not needed is left out. */
+function toReadKind(
+  options: TransactionReadOptions & TransactionScanOptions, locking: "forUpdate" | "lock",
+): TransactRequest {
+  if (!options.snapshot) return options[locking] ? { [locking]: true } : {};
+  if (options[locking]) throw new Invalid(`give either snapshot or ${locking}, not both`);
+  return { snapshot: true };
 }
 
 /** A transaction's anchor is its request id. */
@@ -57,7 +92,9 @@ export class Attempt {
   private last?: TransactResponse; // answer
   private unmet?: Error; // of a guard
   private readonly stopListening?: () => void;
-  private stream?: Stream<TransactResponse>;
+  private carrier?: Carrier;
+  private isClosed = false;
+  private readonly pages: ShownPage[] = []; // that are guarded
   private turn: Promise<unknown> = Promise.resolve();
 
   constructor(
@@ -80,7 +117,7 @@ export class Attempt {
     checkOptions(options, "lease");
     const lease = options.lease === undefined ? undefined : toLeaseId(options.lease);
     this.checkOpen();
-    this.draft.entries.push({ operation, lease });
+    this.draft.write(operation, lease);
   }
 
   endHold(end: HoldEnd): void {
@@ -123,32 +160,51 @@ export class Attempt {
     return value;
   }
 
-  async read(step: TransactRequest, key: Buffer): Promise<PipeReply> {
+  async read(step: TransactRequest, key: Buffer): Promise<TransactResponse> {
     this.checkOpen();
     this.reads++;
-    const answer = await this.enqueue(step);
+    const answer = await this.enqueue(step, key);
     this.reads--;
     this.readKey = key.length > 0 ? key.subarray(0, KEY_BYTES_MAX) : Buffer.of(0);
-    return promised(answer.read);
+    return answer;
   }
 
-  async commit(result?: Buffer): Promise<Outcome> {
+  /** For the answer to a scan. */
+  show({ guarded }: TransactResponse, reverse: boolean): ShownPage {
+    const page = new ShownPage(this.draft, guarded, reverse);
+    if (guarded) this.pages.push(page);
+    return page;
+  }
+
+  /**
+   * Unless the cluster has to keep a record, an attempt that has only read needs no commit: it has
+   * taken effect at its snapshot.
+   */
+  async commit(
+    { needsRecord, result }: { needsRecord: boolean; result?: Buffer },
+  ): Promise<Commit> {
     this.checkOpen();
     if (this.reads > 0) throw new Invalid("the function returned during a read; await every read");
     if (this.draft.inSavepoint) throw new Invalid("the function returned in a savepoint; await it");
     this.committing = true;
-    return promised((await this.enqueue({ commit: { result } })).outcome);
+    const version = this.last?.snapshot ?? "0";
+    if (version !== "0" && !needsRecord && !this.locks && !this.draft.hasWritten()) {
+      return { version, replayed: false, result: EMPTY, stepsDiffered: false };
+    }
+    const commit = { result, unread: unreadOf(this.pages) };
+    return promised((await this.enqueue({ commit }, this.draft.firstKey() ?? EMPTY)).outcome);
   }
 
   /** Rolls back what is not committed. */
   close(): void {
-    this.error ??= new Invalid("the transaction has ended; use it only in its function");
-    this.stream?.close();
+    if (this.isClosed) return;
+    this.isClosed = true;
+    this.carrier?.close();
     this.stopListening?.();
   }
 
   private fail(error: Error): Error {
-    this.error ??= error;
+    this.error ??= this.isClosed ? new Invalid(ENDED) : error;
     this.close();
     return this.error;
   }
@@ -159,14 +215,20 @@ export class Attempt {
     this.fail(this.commitSent ? Object.assign(lost(message, this.begin), { cause }) : error);
   }
 
+  /** The error of a closed attempt is made only here, since its stack is costly. */
+  private checkNotEnded(): void {
+    if (this.isClosed) throw this.error ??= new Invalid(ENDED);
+  }
+
   private checkOpen(): void {
-    if (this.error) throw this.error;
+    this.checkNotEnded();
     if (this.committing) throw new Invalid("the transaction's function has returned already");
   }
 
-  private enqueue(step: TransactRequest): Promise<TransactResponse> {
+  /** `key` is the first of the step, or else of the writes. */
+  private enqueue(step: TransactRequest, key: Buffer): Promise<TransactResponse> {
     const entries = this.draft.takeUnsent();
-    const take = (): Promise<TransactResponse> => this.take(step, entries);
+    const take = (): Promise<TransactResponse> => this.take(step, entries, key);
     const answer = this.turn.then(() => this.place.runStep(take)).catch((error: Error) => {
       throw this.fail(error);
     });
@@ -174,75 +236,111 @@ export class Attempt {
     return answer;
   }
 
-  private async take(step: TransactRequest, entries: Entry[]): Promise<TransactResponse> {
-    if (!this.stream) {
-      const timeoutUs = Math.min(this.attempts.leftMs(), TIMEOUT_MS_MAX) * 1000;
-      await this.exchange({ begin: { ...this.begin, timeoutUs, stepTimeoutUs: timeoutUs } });
+  private async take(
+    step: TransactRequest, entries: Entry[], key: Buffer,
+  ): Promise<TransactResponse> {
+    this.checkNotEnded();
+    const carrier = this.carrier ?? await this.connect(key);
+    let steps: TransactRequest[] = [];
+    for (const entry of entries) {
+      if ("begins" in entry) { // only an answer tells the name of a savepoint
+        if (steps.length > 0) await this.send(carrier, steps);
+        entry.begins.name = this.last?.savepoint ?? "0";
+        steps = [];
+      } else {
+        addStep(steps, entry);
+      }
     }
-    await sendEntries(entries, promised(this.last), (each) => this.exchange(each));
-    return this.exchange(step);
+    steps.push(step);
+    this.locks ||= asksForLock(step);
+    return this.send(carrier, steps);
   }
 
-  private async exchange(step: TransactRequest): Promise<TransactResponse> {
-    if (this.error) throw this.error;
-    const { session, attempts } = this;
-    const address = this.stream?.link.address ?? session.address();
+  private async connect(firstKey: Buffer): Promise<Carrier> {
+    const { session, attempts, begin } = this;
+    if (!begin.idempotencyKey) begin.requestId ??= requestIdNear(firstKey);
+    const address = session.address();
+    try {
+      const link = await attempts.abortable(Promise.resolve(session.link(attempts)));
+      this.checkNotEnded();
+      return this.carrier = session.carrier(link, firstKey, Boolean(begin.idempotencyKey));
+    } catch (error) {
+      throw this.blame(asFailure(error), address).notDone();
+    }
+  }
+
+  /** The first steps go behind `begin`. It gives the answer to the last. */
+  private async send(carrier: Carrier, steps: TransactRequest[]): Promise<TransactResponse> {
+    if (!this.last) {
+      const timeoutUs = Math.min(this.attempts.leftMs(), TIMEOUT_MS_MAX) * 1000;
+      steps.unshift({ begin: { ...this.begin, timeoutUs, stepTimeoutUs: timeoutUs } });
+    }
+    for (;;) {
+      const answer = await this.exchange(carrier, steps.splice(0, carrier.stepsMax));
+      if (this.begin.idempotencyKey) this.session.hasBegunUnderKey = true;
+      if (steps.length === 0) return answer;
+    }
+  }
+
+  private async exchange(carrier: Carrier, steps: TransactRequest[]): Promise<TransactResponse> {
+    this.checkNotEnded();
+    const { link } = carrier;
+    const step = steps[steps.length - 1];
     let outcome: Outcome;
     try {
-      if (!this.stream) {
-        const link = await attempts.abortable(Promise.resolve(session.link(attempts)));
-        if (this.error) throw this.error;
-        this.stream = link.open(KEY_VALUE.Transact, { "flotilla-heartbeats": "2" });
-      }
-      const message = encode(KEY_VALUE.Transact, step);
-      this.stream.send(message);
       this.commitSent = Boolean(step.commit) && !this.begin.readOnly;
-      this.locks ||= Boolean(step.forUpdate);
-      const overdueMs = step.begin ? 0 : OVERDUE_MS + message.length / UPLOAD_BYTES_PER_MS;
-      const answer = this.last = await this.receive(this.stream, overdueMs);
+      const answer = this.last = await carrier.exchange(steps, this.silence());
       outcome = promised(answer.outcome);
       if (outcome.state === "OPEN" && answer.read?.code) throw failureOf(answer.read);
       if (outcome.state === "OPEN" || outcome.state === "COMMITTED") return answer;
     } catch (error) {
-      const failure = session.judge(asFailure(error), address, attempts);
-      attempts.note(failure);
-      const link = failure.isBusy() ? undefined : this.stream?.link;
-      if (!failure.isFinal && !this.error) session.passOver(address, link);
-      if (step.commit && !this.begin.readOnly) throw lost(failure.message, this.begin);
+      const failure = this.blame(asFailure(error), link.address);
+      if (this.commitSent && asFailure(error).inDoubt) throw lost(failure.message, this.begin);
       throw failure.notDone();
     }
     if (outcome.state === "UNAVAILABLE" || outcome.state === "UNKNOWN") {
-      attempts.lengthen();
-      session.passOver(address, this.stream.link);
+      this.attempts.lengthen();
+      this.session.passOver(link.address, link);
     }
     if (outcome.ended === "REASON_ENDED" || outcome.ended === "REASON_IDLE") {
       throw new Ended(outcome.text, outcome.ended === "REASON_IDLE");
     }
-    if (outcome.state === "INVALID" && step.lease) {
+    if (outcome.state === "INVALID" && step.lease && carrier.stepsMax === 1) {
       throw new Invalid(`${outcome.text}; a server of release 0.2.0 takes no lease in a `
         + "transaction, so upgrade it, or use write() with { lease }");
     }
     throw this.errorOf(outcome);
   }
 
-  /** Servers before 0.4.0 are silent while a step waits for a lock. */
-  private async receive(
-    stream: Stream<TransactResponse>, overdueMs: number,
-  ): Promise<TransactResponse> {
+  /** Passes over the server unless the failure is final. Gives it as it counts for the call. */
+  private blame(cause: Failure, address: string): Failure {
+    const failure = this.session.judge(cause, address, this.attempts);
+    this.attempts.note(failure);
+    const link = failure.isBusy() ? undefined : this.carrier?.link;
+    if (!failure.isFinal && !this.isClosed) this.session.passOver(address, link);
+    return failure;
+  }
+
+  /**
+   * For the next exchange. A server that has said nothing yet is left soonest. Servers before 0.4.0
+   * are silent while a step waits for a lock.
+   */
+  private silence(): Silence {
+    const { last } = this;
     const deadline = performance.now() + this.attempts.leftMs();
-    const mayBeSilent = this.locks && !this.last?.sendsHeartbeats;
-    const dueMs = mayBeSilent ? Infinity : this.attempts.shareMs() + overdueMs;
-    for (;;) {
-      const timeoutMs = Math.min(dueMs, deadline - performance.now()) + GRACE_MS;
-      const answer = await within(Math.max(timeoutMs, 0), stream.receive(), stream.link.address);
-      if (!answer.heartbeat) return answer;
-    }
+    const mayBeSilent = this.locks && last !== undefined && !last.sendsHeartbeats;
+    const shareMs = mayBeSilent ? Infinity : this.attempts.shareMs();
+    return (bytes, isHeard) => {
+      const dueMs = shareMs + (last || isHeard ? OVERDUE_MS : 0) + bytes / UPLOAD_BYTES_PER_MS;
+      return Math.max(Math.min(dueMs, deadline - performance.now()), -GRACE_MS);
+    };
   }
 
   private errorOf(outcome: Outcome): Error {
     const { state, text, key } = outcome;
     if (state === "REFUSED") return refused(outcome, key);
     if (outcome.leaseEnded) return new Refused("the lease has ended, or never existed", "ended");
+    if (state === "CONFLICT" && key.length > 0) return Object.assign(new Conflict(text), { key });
     const kind = outcome.standby ? Standby : NOT_DONE[state];
     return kind ? new kind(text) : lost(text, this.begin);
   }
@@ -259,28 +357,37 @@ export class Transaction {
   /** @internal */
   constructor(private readonly attempt: Attempt) {}
 
-  /** With `forUpdate`, it waits for the key's lock and holds that to the end. */
-  get(key: Data, options: { forUpdate?: boolean } = {}): Promise<Row | undefined> {
+  /** The key's row, or undefined. */
+  get(key: Data, options: TransactionReadOptions = {}): Promise<Row | undefined> {
     checkCount("txn.get", arguments, 2);
     return reportedAnyway(this.getMany([key], options).then(([row]) => row));
   }
 
   /** The row of each key, or undefined. */
   getMany(
-    keys: readonly Data[], options: { forUpdate?: boolean } = {},
+    keys: readonly Data[], options: TransactionReadOptions = {},
   ): Promise<(Row | undefined)[]> {
     checkCount("txn.getMany", arguments, 2);
-    checkOptions(options, "forUpdate");
-    return reportedAnyway(getAll(toKeys(keys), (rest) =>
-      this.attempt.read({ batchGet: { keys: rest }, forUpdate: options.forUpdate }, rest[0])));
+    checkOptions(options, "forUpdate", "snapshot");
+    const kind = toReadKind(options, "forUpdate");
+    return reportedAnyway(getAll(toKeys(keys), async (rest) =>
+      promised((await this.attempt.read({ batchGet: { keys: rest }, ...kind }, rest[0])).read)));
   }
 
-  /** The rows of a prefix or an interval. */
-  scan(span: Span, options: ScanOptions = {}): Scan {
+  /**
+   * The rows of a prefix or an interval, without those that the transaction deletes meanwhile. A
+   * scan that is left early conflicts only up to the last row that was taken.
+   */
+  scan(span: Span, options: TransactionScanOptions = {}): Scan {
     checkCount("txn.scan", arguments, 2);
-    checkOptions(options, "limit", "reverse", "after");
+    checkOptions(options, "limit", "reverse", "after", "snapshot", "lock");
+    const kind = toReadKind(options, "lock");
     const request = { ...toScanSpan(span, options), reverse: options.reverse };
-    return new Scan(request, (scan) => this.attempt.read({ scan }, request.start), options);
+    return new Scan(request, async (scan) => {
+      const answer = await this.attempt.read({ scan, ...kind }, request.start);
+      const shown = this.attempt.show(answer, Boolean(request.reverse));
+      return { scan: promised(answer.read).scan, shown };
+    }, options);
   }
 
   /**

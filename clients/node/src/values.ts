@@ -1,4 +1,5 @@
 // What calls take and return.
+import { isUtf8 } from "node:buffer";
 import { randomUUID } from "node:crypto";
 import { types } from "node:util";
 
@@ -28,8 +29,9 @@ export interface CallOptions extends Abortable {
 const FLAGS = new Set([
   "dryRun", "escrow", "everything", "forced", "forUpdate", "giveBackIfExists",
   "giveBackIgnoresBounds", "importing", "journal", "keepAlive", "keepOpen", "keysOnly",
-  "mayDamageLedgers", "mayExceed", "mustExist", "newestFirst", "ordered", "previousValues",
-  "readOnly", "release", "reverse", "sameSteps", "spread", "wide", "withPending", "withTransfers",
+  "lock", "mayDamageLedgers", "mayExceed", "mustExist", "newestFirst", "ordered", "previousValues",
+  "readOnly", "release", "reverse", "sameSteps", "snapshot", "spread", "wide", "withPending",
+  "withTransfers",
 ]);
 const FLAG_VALUES = new Set<unknown>([true, false, 0, 1, undefined, null]);
 const YES = /^(1|t|true|y|yes|on|enabled?)$/i;
@@ -230,6 +232,18 @@ export function toRequestId(given: Data | undefined): Buffer {
     throw new Invalid(`a request id has 1 to 64 bytes, not ${id.length}`);
   }
   return id;
+}
+
+/**
+ * A new id that sorts beside the key, so that both are likely to lie in one range. It is valid
+ * UTF-8, since programs store ids as text, and has at most 64 bytes.
+ */
+export function requestIdNear(key: Buffer): Buffer {
+  let prefix = key.subarray(0, 40);
+  while (!isUtf8(prefix)) prefix = prefix.subarray(0, -1);
+  const uuid = randomUUID(); // it is drawn from a cache; its version and variant are not random
+  const digits = uuid.slice(0, 8) + uuid.slice(9, 13) + uuid.slice(24);
+  return Buffer.concat([prefix, Buffer.from(digits)]);
 }
 
 /** An older server refuses a field that it does not know, so one that is not needed is left out. */

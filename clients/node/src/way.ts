@@ -73,19 +73,26 @@ export class Way {
   }
 
   /** Only while it takes calls. */
-  async call(
+  call(
     call: PipeCall, timeoutMs: number, caller: Caller = { shareMs: timeoutMs },
   ): Promise<PipeReply> {
-    if (!this.pipe) throw new Error("the way is not open");
-    const { shareMs, race } = caller;
+    const { pipe } = this;
+    if (!pipe) throw new Error("the way is not open");
+    return this.carry(call, caller, (onSize) => pipe.call(call, timeoutMs, onSize, caller.race));
+  }
+
+  /** Watches for silence while `send` makes the call on the way's pipe. */
+  async carry(
+    call: PipeCall, caller: Caller, send: (onSize: (bytes: number) => void) => Promise<PipeReply>,
+  ): Promise<PipeReply> {
+    const { shareMs } = caller;
     this.callers.add(caller);
     if (this.silentAt === 0) {
       this.silentAt = performance.now() + Math.min(SILENCE_MS, Math.max(shareMs, SILENCE_MIN_MS));
       this.watch();
     }
     try {
-      const onSize = (bytes: number): void => this.allow(call, bytes, shareMs);
-      const reply = await this.pipe.call(call, timeoutMs, onSize, race);
+      const reply = await send((bytes) => this.allow(call, bytes, shareMs));
       this.served();
       return reply;
     } catch (error) {

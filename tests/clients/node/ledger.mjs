@@ -123,7 +123,6 @@ withKeys("a key with a scope is found only there", async ({ db, key, payee, numb
   assert.equal(await db.lookUp(key), undefined);
   await assert.rejects(db.put(key, "", { scope: key }), Invalid);
   await assert.rejects(db.put(key, "", { ...once, scope: "" }), Invalid);
-  await assert.rejects(db.transact((txn) => txn.add(key, 1), once), TypeError);
   await assert.rejects(db.hold([add(key, 1)], { ttlMs, ...once }), TypeError);
   assert.deepEqual(await numbers(), [-5n, 5n]);
 });
