@@ -396,7 +396,8 @@ class Client:
             return committed
         finally:
             try:
-                call_in(background().loop, end)
+                if not runs.turn.ended:
+                    call_in(background().loop, end)
             except BaseException:  # an interrupt must not leave keys locked
                 call_in(background().loop, end)
                 raise
@@ -409,4 +410,12 @@ def run_once(runs: Runs[T], attempt: Attempt,
         value = finished(function(Transaction(attempt)))
     except Exception as error:
         return run(runs.raised(attempt, error))
-    return run(runs.returned(attempt, value))
+    return run(commit(runs, attempt, value))
+
+
+async def commit(runs: Runs[T], attempt: Attempt, value: T) -> Committed[T] | None:
+    """Ending the call here saves waking the background thread once more."""
+    if committed := await runs.returned(attempt, value):
+        attempt.close()
+        runs.turn.end()
+    return committed

@@ -70,7 +70,9 @@ class OnPipe:
         self._is_open = False  # at the server, as far as is known
 
     async def exchange(self, steps: list[kv.TransactRequest]) -> kv.TransactResponse:
-        call = kv.PipeCall(transact=kv.TransactCall(transaction=self._number, steps=steps))
+        call = kv.PipeCall()  # a constructor would copy the steps once for each level
+        call.transact.transaction = self._number
+        call.transact.steps.extend(steps)
         share_s = self._attempts.share_s()
         silence_s = first_s = share_s + OVERDUE_S
         if not self._is_open:
