@@ -117,9 +117,9 @@ const (
 	// `index` says which operation, `number` what the key holds.
 	Refusal_REFUSAL_BOUND             Refusal = 5
 	Refusal_REFUSAL_REQUEST_ID_REUSED Refusal = 6
-	// The write would look at too much: each guard and operation counts 1, an interval of `unchanged`
-	// 16 more, each key found in it 1, and each full KiB of a value looked at 1 more. The limit is
-	// 20,000. Deleted keys are mostly free (docs/reference/limits.md).
+	// The write would look at too much: each guard and operation counts 1, and each full KiB of a
+	// value looked at 1 more. The limit is 20,000. The guards `unchanged` and `version` look at no
+	// value; before cluster version 10 they do, and each key in an interval counts too.
 	// `index` says where it was passed: guards first, operations behind them.
 	Refusal_REFUSAL_WORK Refusal = 8
 	// `index` says which guard asks whether something is `unchanged` since a version from before the
@@ -826,7 +826,9 @@ type ScanRequest struct {
 	PageToken []byte `protobuf:"bytes,11,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	// For client libraries that run transactions themselves; all others use `lock` of Transact. The
 	// scan then reads nothing: the claim keeps writers out of the interval. ACQUIRE is answered once
-	// it does. Only ACQUIRE, RENEW and RELEASE are allowed. Servers before 0.7.0 refuse this field.
+	// it does. Only ACQUIRE, RENEW and RELEASE are allowed. RELEASE ends all intervals of the claim,
+	// but only at this server, so send it wherever the others went. Servers before 0.7.0 refuse this
+	// field.
 	Claim                *Claim   `protobuf:"bytes,12,opt,name=claim,proto3" json:"claim,omitempty"`
 	XXX_NoUnkeyedLiteral struct{} `json:"-"`
 	XXX_unrecognized     []byte   `json:"-"`
