@@ -186,7 +186,7 @@ def patience():
         finally:
             db.put("idle", "end")
         assert calls["Watch"] == len(watchers) and calls["Pipe"] == pipes, calls
-        assert calls["Transact"] == len(waiters) - 1, calls  # C opens none
+        assert calls["Transact"] == 0, calls  # transactions use the pipes
         for waiter in *waiters, blocked:
             assert waiter.read().startswith("ok")
 
