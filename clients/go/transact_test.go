@@ -137,7 +137,7 @@ func conflicting(t *testing.T, read func(*flotilla.Txn, flotilla.Span) error) (k
 		})
 		var conflict *flotilla.ConflictError
 		if errors.As(err, &conflict) {
-			equal(t, conflict.Key <= written, true)
+			equal(t, conflict.Key, written)
 			keys += key
 		}
 	}
@@ -187,6 +187,30 @@ func TestRepeatedConflictsNameTheWaysOut(t *testing.T) {
 			equal(t, strings.Contains(err.Error(), way), count == 2)
 		}
 	}
+}
+
+// The writer never rests, so without the lock the scan would not commit.
+func TestALockedScanGetsPastAWriter(t *testing.T) {
+	writing, stop := context.WithCancel(ctx)
+	stopped := make(chan struct{})
+	go func() {
+		defer close(stopped)
+		for writing.Err() == nil {
+			must(db.Write(ctx, steps{flotilla.Add("locked/count", 1)}))
+		}
+	}()
+	must(db.Transact(ctx, func(txn *flotilla.Txn) error {
+		rows := txn.Locked().Scan(ctx, flotilla.Prefix("locked/"), nil)
+		for rows.Next() {
+		}
+		for i := 0; i < 50; i++ { // the writer has as many turns
+			putAll("locked-out", "")
+		}
+		txn.Put("locked-sum", nil)
+		return rows.Err()
+	}))
+	stop()
+	<-stopped
 }
 
 func TestAScanShowsLaterDeletions(t *testing.T) {

@@ -243,8 +243,8 @@ const ended = (state, more) => ({ transact: { outcome: { state, ...more } } });
 const putOne = (txn) => txn.put("k", "");
 
 /**
- * A node that takes transactions on its pipes. `answer` gets the number of the pipe, and a function
- * that sends a reply. It answers other calls at once, and its streams say that it is busy.
+ * A node that takes transactions on its pipes. `answer` gets the number of the pipe, a function
+ * that sends a reply, the pipe, and the steps. Other calls succeed at once, and streams are busy.
  */
 function node(t, id, answer) {
   let pipes = 0;
@@ -257,7 +257,7 @@ function node(t, id, answer) {
       pipe.sendMetadata(headers);
       pipe.on("data", ({ calls }) => calls.forEach(({ id, transact }) => {
         const send = (reply) => pipe.write({ replies: [{ id, ...reply }] });
-        if (transact?.steps.length) answer(number, send);
+        if (transact?.steps.length) answer(number, send, pipe, transact.steps);
         else send({ write: {} });
       }));
     },
@@ -285,6 +285,24 @@ describe("stand-ins", { concurrency: true, timeout: 120_000 }, () => {
     }));
     await db.put("k", "");
     assert.ok((await db.transact(putOne)).version > 1n);
+  });
+
+  test("a transaction ends on the pipe of a server that is leaving", async (t) => {
+    const db = clientOf(t, await node(t, 1, (_, send, pipe, steps) => {
+      if (steps.at(-1).commit) return send(ended("COMMITTED"));
+      pipe.write({ leaving: true });
+      send({ transact: { outcome: {}, read: { batchGet: { results: [{}] } } } });
+    }));
+    for (let runs = 0; runs !== 1;) { // a stall of the machine may cost a run
+      runs = 0;
+      await db.put("k", "");
+      await db.transact(async (txn) => {
+        runs++;
+        await txn.get("k");
+        await db.put("k", ""); // which takes a new connection
+        putOne(txn);
+      });
+    }
   });
 
   // A stall of the machine may end a run all the same, so one of several must last.
