@@ -56,6 +56,7 @@ range_sources = files(
   'lanes/window.c',
   'locks/announced.c',
   'locks/contention.c',
+  'locks/fenced_writes.c',
   'locks/lock_room.c',
   'locks/lock_wait.c',
   'locks/orphans.c',

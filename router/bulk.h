@@ -43,6 +43,7 @@ struct router_fence {
      * then comes only if the fence stands. */
     router_done_fn *fell;
     void *ctx;
+    uint64_t yields_until_us; /* until then, writes that wait at other fences go first */
 };
 
 /* Raises a fence around the intervals of these UNCHANGED guards, which are copied. No permission is

@@ -21,9 +21,11 @@ struct range_waiters {
 struct range_replica_lock_waits {
     struct range_waiters behind_locks, behind_claims;
     struct txn_wait_table claims;
-    struct list_node expiring; /* the same claims, in the order in which they expire */
-    uint64_t orphans_due_us;   /* from when on orphans may be named again */
-    struct txn_id finishing;   /* its FINISH has come, and no group has followed it yet */
+    struct list_node expiring;  /* the same claims, in the order in which they expire */
+    uint64_t orphans_due_us;    /* from when on orphans may be named again */
+    struct txn_id finishing;    /* its FINISH has come, and no group has followed it yet */
+    struct buf unfenced_key;    /* the last one at which sleeping writes have waited for a fence */
+    uint64_t unfenced_until_us; /* until then they are expected back */
 };
 
 /* Announced commits that a worker remembers, and the keys of a get that may read their locks. */
@@ -52,6 +54,14 @@ void range_contention_note(const struct range_pending *pending);
 void range_contention_forget_claim(const struct range_replica *replica, struct slice key,
                                    const struct txn_id *id);
 
+/* ---- fenced_writes.c ---- */
+
+/* As range_lock_wait_bars, for the prewrite of a fence. */
+bool range_fenced_writes_bar(const struct range_replica *replica, const struct txn_command *fence,
+                             struct slice *ret_detail);
+/* Writes that sleep at their router are being told that the fence before this key is gone. */
+void range_fenced_writes_expect(struct range_replica *replica, struct slice key);
+
 /* ---- orphans.c ---- */
 
 /* The oracle's time, by its last answer and the time since. 0: it has not answered yet. */
@@ -69,6 +79,8 @@ void range_reservation_make(struct range_pending *pending);
 /* As range_lock_wait_bars; the detail is in the worker's arena. */
 bool range_reservation_bars(const struct range_replica *replica, const struct txn_command *prewrite,
                             struct slice *ret_detail);
+/* The detail for a prewrite that must make way at the key, in the worker's arena. */
+struct slice range_reservation_refusal(const struct range_replica *replica, struct slice key);
 
 /* ---- tables.c ---- */
 

@@ -188,7 +188,9 @@ static bool find_lock_of(const struct range_replica *replica, struct slice key, 
     return txn_locks_covering(locks, start, key, false, arena, ret_lock) && is_of(ret_lock, id);
 }
 
-static void end_await(struct range_pending *pending) {
+static void end_await(struct range_pending *pending, struct slice key, struct slice id) {
+    if (slice_has_prefix(id, SLICE_LITERAL(TXN_FENCE_ID_PREFIX)))
+        range_fenced_writes_expect(pending->replica, key);
     struct range_row row = {.version = RANGE_CLAIM_HELD};
     const struct range_reply reply = {
         .call_id = pending->call_id, .kind = RANGE_GET, .row_count = 1, .rows = &row};
@@ -202,7 +204,7 @@ void range_lock_wait_await(struct range_pending *pending, const struct range_req
     pending->index = request->claim->age;
     pending->sleepers = request->claim->sleepers;
     if (!find_lock_of(pending->replica, request->keys[0], request->claim->request_id, &lock)) {
-        end_await(pending);
+        end_await(pending, request->keys[0], request->claim->request_id);
         return;
     }
     struct buf detail = {0};
@@ -230,6 +232,8 @@ bool range_lock_wait_bars(struct range_replica *replica, const struct txn_comman
     const struct txn_part *part = command->part;
     uint32_t barriers = 0;
     if (part->phase != TXN_PREWRITE) return false;
+    if (txn_command_raises_fence(command))
+        return range_fenced_writes_bar(replica, command, ret_detail);
     LIST_FOR_EACH (link, &replica->lock_waits->behind_locks.requests) {
         const struct range_pending *pending = range_pending_of(link);
         if (pending->state != RANGE_PENDING_LOCKED_COMMAND) continue;
@@ -406,7 +410,7 @@ void range_lock_wait_look(struct range_replica *replica) {
         struct txn_lock lock = range_pending_awaited(pending), holder;
         if (pending->state == RANGE_PENDING_AWAIT) {
             const struct slice id = slice_make(lock.id.bytes, sizeof(lock.id.bytes));
-            if (!find_lock_of(replica, lock.key, id, &holder)) end_await(pending);
+            if (!find_lock_of(replica, lock.key, id, &holder)) end_await(pending, lock.key, id);
             continue;
         }
         if (find_holder(pending, &lock, &holder)) {
@@ -460,6 +464,7 @@ void range_lock_wait_refuse_all(struct range_replica *replica, enum range_reply_
     range_update_locks_drop(replica, code);
     range_pending_refuse_all(&replica->lock_waits->behind_locks.requests, code);
     list_remove(&replica->lock_waits->behind_locks.in_worker);
+    buf_done(&replica->lock_waits->unfenced_key);
 }
 
 /* ---- with the life and the role of the replica ---- */

@@ -83,17 +83,22 @@ static struct slice find_excluded(const struct range_reservation *reservation,
 
 /* The refusal names a lock for update without a holder. Routers of all releases give way to that,
  * and recover nobody. */
+struct slice range_reservation_refusal(const struct range_replica *replica, struct slice key) {
+    const struct txn_lock lock = {.key = key, .kind = TXN_LOCK_READ, .anchor = key, .part = key};
+    struct buf detail = {0};
+    txn_lock_encode(&detail, &lock);
+    const struct slice kept = arena_copy(&replica->worker->arena, slice_from_buf(&detail));
+    buf_done(&detail);
+    metric_add(&metric_range_refused_locked_total, 1);
+    return kept;
+}
+
 bool range_reservation_bars(const struct range_replica *replica, const struct txn_command *prewrite,
                             struct slice *ret_detail) {
     const struct range_reservation *reservation = range_pending_reservation(replica);
     if (!reservation || prewrite->part->age <= reservation->age) return false;
     const struct slice key = find_excluded(reservation, prewrite);
     if (key.len == 0) return false;
-    const struct txn_lock lock = {.key = key, .kind = TXN_LOCK_READ, .anchor = key, .part = key};
-    struct buf detail = {0};
-    txn_lock_encode(&detail, &lock);
-    *ret_detail = arena_copy(&replica->worker->arena, slice_from_buf(&detail));
-    buf_done(&detail);
-    metric_add(&metric_range_refused_locked_total, 1);
+    *ret_detail = range_reservation_refusal(replica, key);
     return true;
 }

@@ -84,6 +84,15 @@ void router_coordinator_submit_fence(struct router_coordinator *coordinator,
     take_over(coordinator, call)->fence = fence;
 }
 
+void coordinator_fence_mark(const struct router_fence *fence, struct router_transaction *attempt) {
+    if (attempt->coordinator->router->now_us >= fence->yields_until_us) return;
+    for (uint32_t i = 0; i < attempt->participant_count; i++) {
+        const struct txn_command *part = &attempt->participants[i].command;
+        for (uint32_t at = 0; at < part->guard_count; at++)
+            part->guards[at].version = TXN_FENCE_YIELDING_VERSION;
+    }
+}
+
 void coordinator_fence_keep(struct router_fence *fence, uint64_t life_us) {
     struct router *router = fence->call->router;
     router_timer_set(router, &fence->call->deadline, router->now_us + life_us);

@@ -157,6 +157,7 @@ static void begin_transaction(struct coordinator_client *client) {
         router_part_await_map(part);
         return;
     }
+    if (client->fence) coordinator_fence_mark(client->fence, transaction);
     metric_add(&metric_router_transactions_total, 1);
     if (!client->member.was_counted) router_unbatched_count(client->member.cause);
     client->member.was_counted = true;

@@ -212,6 +212,8 @@ static inline void coordinator_note_holder(struct router_call *call, const struc
 void coordinator_submit_large(struct router_coordinator *coordinator,
                               const struct router_request *request, router_done_fn *done,
                               void *ctx);
+/* For each attempt, once it is cut. */
+void coordinator_fence_mark(const struct router_fence *fence, struct router_transaction *attempt);
 /* A fence that is not down falls so long from now, in place of its deadline. */
 void coordinator_fence_keep(struct router_fence *fence, uint64_t life_us);
 

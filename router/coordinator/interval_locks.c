@@ -7,6 +7,7 @@
  *
  * So a holder may turn to another router, and its fences fall soon after it has gone. */
 #include "base/log.h"
+#include "base/numbers.h"
 #include "range/protocol/claim_id.h"
 #include "range/protocol/client_name.h"
 #include "range/protocol/fence_label.h"
@@ -16,6 +17,8 @@
 #include "txn/reserved.h"
 
 #define ARENA_BLOCK_BYTES 512U
+/* A new holder lets the writes go first that wait for earlier ones, for so long at most. */
+#define YIELD_US 1000000U
 
 /* It lives until its fence is down. */
 struct interval_lock {
@@ -112,11 +115,21 @@ static struct interval_lock *lock_new(struct router_coordinator *coordinator,
     return lock;
 }
 
+/* Those writes may be waiting for a transaction that holds locks already. 0: it does not yield. */
+static uint64_t yields_until_us(const struct router *router, const struct router_request *scan) {
+    if (scan->claim->action != RANGE_CLAIM_ACQUIRE || scan->claim->holds_others) return 0;
+    const uint64_t left_us = scan->deadline_us == 0
+                                 ? router->config.default_timeout_us
+                                 : scan->deadline_us - min_u64(scan->deadline_us, router->now_us);
+    return router->now_us + min_u64(left_us / 2, YIELD_US);
+}
+
 static void raise_fence(struct router_coordinator *coordinator, const struct router_request *scan,
                         struct router_callback acquirer) {
     struct interval_lock *lock = lock_new(coordinator, scan);
     struct buf anchor = {0};
     lock->acquirer = acquirer;
+    lock->fence.yields_until_us = yields_until_us(coordinator->router, scan);
     make_anchor(lock, scan, &anchor);
     struct txn_guard guards[] = {{.kind = TXN_GUARD_UNCHANGED, .key = slice_from_buf(&anchor)},
                                  lock->interval};

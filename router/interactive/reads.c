@@ -7,8 +7,10 @@
 
 #define DEADLOCK "its holder is waiting too, which may be a deadlock; "
 /* The holder of a key may be waiting at the fence of a locked interval. So a transaction that has
- * one reads the key without its lock after so long. Whichever commits second has a conflict. */
-#define FENCED_WAIT_US 1000000U
+ * one goes to the head of the key's queue, and reads the key without its lock after so long.
+ * Whichever commits second has a conflict. */
+#define FENCED_WAIT_US 200000U
+#define FENCED_PRIORITY 2 /* above that of TXN_PRIORITY_HIGH */
 
 _Static_assert(ROUTER_LOCKED_INTERVALS_MAX == 16, "a text of this file names the limit");
 
@@ -199,6 +201,8 @@ static void read_locked(struct router_txn *txn);
  * other locks are not waiting to hear that the transaction is no longer blocked. */
 static struct router_request acquisition(struct router_txn *txn) {
     struct router_request request = router_lock_set_request(&txn->locks, RANGE_CLAIM_ACQUIRE);
+    txn->locks.claim.holds_others = router_txn_holds_locks(txn);
+    if (txn->intervals.count > 0) txn->locks.claim.priority = FENCED_PRIORITY;
     txn->locks.claim.then_read = txn->after_locks == read_locked && !txn->locks.blocked &&
                                  request.key_count == txn->read.key_count;
     return request;

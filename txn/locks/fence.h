@@ -13,7 +13,9 @@
  *    *pass* among its guards. So the owners of fences do not wait for each other's fences.
  *    The commit of a transaction that has locked an interval has a pass, and the age 0. It passes
  *    locks for update too, whose holders may be waiting at its fence.
- * 4. Safety never rests on a fence. The owner's write has its guards, as it would without one. */
+ * 4. Safety never rests on a fence. The owner's write has its guards, as it would without one.
+ * 5. A fence whose guards have the version 1 *yields*: a leader may refuse it for the sake of
+ * writes that wait at other fences (range/locks/fenced_writes.c). */
 #ifndef FLOTILLA_TXN_LOCKS_FENCE_H
 #define FLOTILLA_TXN_LOCKS_FENCE_H
 
@@ -21,6 +23,7 @@
 #include "txn/locks/priority.h"
 
 #define TXN_FENCE_AGE 0U
+#define TXN_FENCE_YIELDING_VERSION 1U
 #define TXN_FENCE_ID_PREFIX "FENCE\xf1\x07\x11"
 #define TXN_FENCE_ID_PREFIX_BYTES (sizeof(TXN_FENCE_ID_PREFIX) - 1)
 
@@ -36,6 +39,10 @@ static inline bool txn_id_is_fence(const struct txn_id *id) {
 static inline bool txn_command_raises_fence(const struct txn_command *command) {
     return command->part && command->part->phase == TXN_PREWRITE && command->op_count == 0 &&
            txn_id_is_fence(&command->part->id);
+}
+
+static inline bool txn_fence_yields(const struct txn_command *fence) {
+    return fence->guard_count > 0 && fence->guards->version == TXN_FENCE_YIELDING_VERSION;
 }
 
 /* A guard that always holds. Any key of the range that the user may read will do. */

@@ -106,12 +106,7 @@ static void on_acquired(void *ctx, const struct router_reply *reply) {
         acquire(claims);
     } else {
         wait_queue_close(&claims->queue);
-        while (claims->queue.blocked_count > 0) {
-            struct coordinator_client *client = wait_place_of(claims->queue.blocked.next)->client;
-            wait_queue_wake_first(&claims->queue);
-            router_call_part(client->call)->pauses = 0; /* it has its claims */
-            coordinator_wait_hurry(client);
-        }
+        wait_queue_hurry_all(&claims->queue);
     }
 }
 

@@ -13,6 +13,7 @@
 /* Long enough for a dead holder to be recovered. */
 #define GRACE_US (UINT64_C(2000) * TXN_LOCK_TTL_MS)
 #define GRACE_DOUBLINGS_MAX 8U
+#define FENCES_MET_MAX 8U
 /* A leader that has no room for waiters answers at once. */
 #define ASK_EVERY_US (RANGE_LOCK_PATIENCE_US / 2)
 
@@ -112,6 +113,9 @@ static void on_answer(void *ctx, const struct router_reply *reply) {
     }
     if (waiting->is_listed)
         ASSERT(bytesmap_remove(&coordinator->wait_queues.lasting, waiting->lock.key));
+    /* The leader keeps the next fence out for a moment only (range/locks/fenced_writes.c). */
+    if (reply->code == ROUTER_OK && txn_id_is_fence(&waiting->lock.id))
+        wait_queue_hurry_all(&waiting->queue);
     wait_queue_done(&waiting->queue);
     memory_free(waiting);
 }
@@ -154,7 +158,20 @@ static bool has_queues(const struct coordinator_client *client) {
     return feature_is_on(FEATURE_LONG_WAITS, client->call->router->cluster_version);
 }
 
+/* A write of several ranges needs all of them free at once, and fences might take them in turns for
+ * ever. So in the end it gets a high priority, which passes them. It takes no batch along. */
+static void count_fence(struct coordinator_client *client, const struct txn_lock *fence) {
+    struct coordinator_wait *wait = &client->wait;
+    if (txn_id_equal(&wait->last_fence, &fence->id)) return;
+    wait->last_fence = fence->id;
+    if (++wait->fences_met != FENCES_MET_MAX) return;
+    client->call->age = txn_age(TXN_PRIORITY_HIGH, client->call->age);
+    client->member.unbatched = true;
+    client->member.cause = ROUTER_UNBATCHED_CONTENTION;
+}
+
 void coordinator_lock_join(struct coordinator_client *client, const struct txn_lock *lock) {
+    if (txn_id_is_fence(&lock->id)) count_fence(client, lock);
     if (!has_queues(client) || client->wait.for_lock.queue) return;
     struct lock_queue *known = find_queue(client->coordinator, lock);
     struct lock_queue *waiting = known ? known : queue_new(client->coordinator, lock);

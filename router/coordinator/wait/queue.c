@@ -127,6 +127,15 @@ void wait_queue_wake_first(struct wait_queue *queue) {
     coordinator_wait_look_again(place->client);
 }
 
+void wait_queue_hurry_all(struct wait_queue *queue) {
+    while (queue->blocked_count > 0) {
+        struct coordinator_client *client = wait_place_of(queue->blocked.next)->client;
+        wait_queue_wake_first(queue);
+        router_call_part(client->call)->pauses = 0;
+        coordinator_wait_hurry(client);
+    }
+}
+
 void wait_queue_done(struct wait_queue *queue) {
     while (queue->blocked_count > 0)
         wait_queue_wake_first(queue);

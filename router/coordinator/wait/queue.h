@@ -32,6 +32,8 @@ void wait_queue_init(struct wait_queue *queue, struct router_coordinator *coordi
 void wait_queue_close(struct wait_queue *queue);
 void wait_queue_done(struct wait_queue *queue); /* its writes wake, and are in it no more */
 void wait_queue_wake_first(struct wait_queue *queue);
+/* Wakes all, and ends their back-off: it is their turn. */
+void wait_queue_hurry_all(struct wait_queue *queue);
 /* Tells operators who waits. The claim borrows from the arena. */
 void wait_queue_describe(const struct wait_queue *queue, struct arena *arena,
                          struct range_claim *claim);

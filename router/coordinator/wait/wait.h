@@ -53,6 +53,8 @@ struct coordinator_wait {
     /* ---- locks.c ---- */
     uint32_t places_given_up; /* at leaders */
     struct wait_stay stay;    /* as a write of one range */
+    struct txn_id last_fence;
+    uint32_t fences_met;
 };
 
 /* Of a router; zeroed at first, except for `recover`. */

@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "range/contention.h"
+#include "range/limits.h"
 #include "range/orphans.h"
 #include "tests/range/harness/cluster.h"
 #include "txn/group/group.h"
@@ -329,4 +330,64 @@ Test(range_lock_wait, write_with_a_pass_does_not_go_on_to_wait_for_a_fence) {
     done_at(passing);
     cr_assert(cluster_await(cluster, plain, SECOND));
     cr_assert_eq(plain->reply.code, RANGE_REPLY_LOCKED);
+}
+
+/* ---- fences that follow each other ---- */
+
+static struct txn_part fence_part(uint8_t number, enum txn_phase phase) {
+    struct txn_part part = part_of(0, phase);
+    txn_id_make_fence(&part.id);
+    part.id.bytes[sizeof(part.id.bytes) - 1] = number;
+    return part;
+}
+
+/* Up to "p". */
+static enum range_reply_code raise_fence(uint8_t number, const char *start, bool yields) {
+    struct txn_part part = fence_part(number, TXN_PREWRITE);
+    struct txn_guard guard = {.kind = TXN_GUARD_UNCHANGED,
+                              .key = slice_from_text(start),
+                              .end = SLICE_LITERAL("p"),
+                              .version = yields ? TXN_FENCE_YIELDING_VERSION : 0};
+    part.key = guard.key;
+    const struct cluster_call *call = send_take(
+        1,
+        cluster_command(&(struct txn_command){.guard_count = 1, .guards = &guard, .part = &part}));
+    cr_assert(call->done);
+    return call->reply.code;
+}
+
+static void lower_fence(uint8_t number) {
+    struct txn_part part = fence_part(number, TXN_RELEASE);
+    done_at(send_take(1, cluster_command(&(struct txn_command){.part = &part})));
+}
+
+Test(range_lock_wait, fence_yields_to_a_write_that_waits_within_it) {
+    start(0);
+    cr_assert_eq(raise_fence(1, "k", true), RANGE_REPLY_OK);
+    struct cluster_call *write = send_take(1, cluster_put(SLICE_LITERAL("k"), SLICE_LITERAL("7")));
+    cr_assert_eq(raise_fence(2, "k", true), RANGE_REPLY_LOCKED);
+    cr_assert_eq(raise_fence(3, "l", true), RANGE_REPLY_OK);
+    cr_assert_eq(raise_fence(4, "k", false), RANGE_REPLY_OK);
+    lower_fence(1);
+    lower_fence(4);
+    cr_assert(cluster_await(cluster, write, MOMENT));
+    done_at(write);
+    cr_assert_eq(raise_fence(2, "k", true), RANGE_REPLY_OK);
+}
+
+Test(range_lock_wait, fence_yields_for_a_moment_to_writes_that_were_woken) {
+    start(0);
+    struct txn_part fence = fence_part(1, TXN_PREWRITE);
+    const struct range_claim claim = {.action = RANGE_CLAIM_AWAIT,
+                                      .for_write = true,
+                                      .request_id = slice_make(&fence.id, sizeof(fence.id)),
+                                      .sleepers = 1};
+    cr_assert_eq(raise_fence(1, "k", true), RANGE_REPLY_OK);
+    struct cluster_call *awaiting = send((struct range_request){
+        .kind = RANGE_GET, .keys = &fence.key, .key_count = 1, .claim = &claim});
+    lower_fence(1);
+    cr_assert(cluster_await(cluster, awaiting, MOMENT));
+    cr_assert_eq(raise_fence(2, "k", true), RANGE_REPLY_LOCKED);
+    cluster_run_us(cluster, RANGE_LOCK_PATIENCE_US);
+    cr_assert_eq(raise_fence(2, "k", true), RANGE_REPLY_OK);
 }

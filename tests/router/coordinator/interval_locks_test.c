@@ -2,6 +2,7 @@
 #include "router/bulk.h"
 #include "router/interactive/interactive.h"
 #include "tests/range/harness/router_fake.h"
+#include "txn/locks/fence.h"
 
 #define MOMENT_US (FAKE_SECOND / 10)
 
@@ -206,6 +207,44 @@ Test(router_interval_locks, of_two_holders_the_second_to_commit_has_a_conflict) 
     put(other, "q");
     cr_assert_eq(commit(other), ROUTER_TXN_COMMITTED);
     cr_assert_eq(commit(holder), ROUTER_TXN_CONFLICT);
+}
+
+static void note_yielding(void *ctx, const struct txn_command *command,
+                          const struct txn_outcome *outcome) {
+    if (txn_command_raises_fence(command)) *(bool *)ctx = txn_fence_yields(command);
+}
+
+/* The writes that it would yield to may be waiting for its first. */
+Test(router_interval_locks, only_the_first_lock_of_a_transaction_yields) {
+    bool yields = false;
+    fake.on_evaluated = note_yielding;
+    fake.evaluated_ctx = &yields;
+    (void)lock_scan(holder, "a", "b");
+    cr_assert(yields);
+    (void)lock_scan(holder, "h", "i");
+    cr_assert_not(yields);
+    fake.on_evaluated = NULL;
+}
+
+Test(router_interval_locks, write_of_two_ranges_passes_fences_that_keep_following_each_other) {
+    struct txn_op ops[] = {{.kind = TXN_OP_PUT, .key = SLICE_LITERAL("a")},
+                           {.kind = TXN_OP_PUT, .key = SLICE_LITERAL("q")}};
+    const struct txn_command command = {.op_count = 2, .ops = ops};
+    struct answer written;
+    uint64_t age = 1;
+    cr_assert_eq(claim(RANGE_CLAIM_ACQUIRE, age, "a"), ROUTER_OK);
+    fake_submit(&fake,
+                &(struct router_request){.op = ROUTER_WRITE,
+                                         .command = &command,
+                                         .deadline_us = fake.now_us + 100 * (uint64_t)FAKE_SECOND},
+                &written);
+    for (; written.times == 0 && age < 20; age++) {
+        fake_run(&fake, fake.now_us + FAKE_SECOND);
+        cr_assert_eq(claim(RANGE_CLAIM_ACQUIRE, age + 1, "a"), ROUTER_OK);
+        cr_assert_eq(claim(RANGE_CLAIM_RELEASE, age, ""), ROUTER_OK);
+    }
+    cr_assert(written.times == 1 && written.code == ROUTER_OK);
+    cr_assert_geq(age, 8);
 }
 
 /* The key's holder may be waiting at the fence. */
