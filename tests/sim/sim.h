@@ -68,6 +68,10 @@ struct sim_options {
     X(returned_writes, "writes that a gatherer returned")             \
     X(early_steps, "commits announced to a range early")              \
     X(reads_from_locks, "reads served from their locks")              \
+    X(programs_fenced, "intervals that they have locked")             \
+    X(programs_left_early, "pages that they have left early")         \
+    X(programs_scoped, "their commits under a scope")                 \
+    X(programs_unanswered, "lost answers to their commits")           \
     X(programs_resent, "copies of their requests")                    \
     X(programs_asked, "answers about their status")                   \
     X(laggards, "ranges held back on one node")                       \

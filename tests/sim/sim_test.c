@@ -59,11 +59,12 @@ Test(sim, leaves_no_memory_behind) {
 
 /* In this process, where the leak sanitizer looks on. A scenario that runs nothing passes, too. */
 Test(sim, runs_programs_and_repeats_them) {
-    struct sim_options options = {.seed = 13, .scenario = "contention", .hurt_us = 2000000};
+    struct sim_options options = {.seed = 47, .scenario = "contention", .hurt_us = 2000000};
     struct sim_result result;
     log_set_level(LOG_NONE);
     sim_run(&options, &result);
     cr_assert(result.life.programs_committed > 20 && result.life.programs_refused > 0);
+    cr_assert(result.life.programs_fenced > 0 && result.life.programs_unanswered > 0);
     options.scenario = "crashpoints";
     sim_run(&options, &result);
     cr_assert_gt(result.life.crash_points, 8);

@@ -845,6 +845,7 @@ void sim_rules_await_status(struct sim *sim); /* lets time pass; nothing may be 
 /* orphans.c: from now on nodes hand the locks that nobody meets to routers; again: no effect */
 void sim_orphans_start(struct sim *sim);
 /* rules_locks.c */
+bool sim_rules_intervals_locked(const struct sim *sim); /* some router keeps a fence for a scan */
 bool sim_rules_routers_rest(struct sim *sim); /* they have no transaction, and no queue for a key */
 /* The invariants of router/coordinator/write_state.h. */
 void sim_rules_writes(struct sim *sim, const struct sim_host *host, const struct router *router);

@@ -9,6 +9,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "router/core/core.h"
 #include "storage/mvcc.h"
 #include "tests/sim/rules/rules.h"
 #include "txn/number.h"
@@ -27,6 +28,11 @@ struct call {
     router_done_fn *done;
     void *ctx;
     bool gives_way; /* to higher priorities: it is a write of several ranges */
+    bool commits;   /* an interactive transaction, for the first time */
+    bool keeps_interval;
+    bool waits_behind_fence; /* for a key, while it holds an interval */
+    uint32_t router;
+    uint64_t begun_us, standoff_us; /* the latter as of then */
 };
 
 /* Behind what other clients scan. */
@@ -81,12 +87,30 @@ static void note_traffic(const struct sim_program *program) {
 }
 
 /* Nothing is promised to a transaction while a higher priority has traffic (docs/transactions.md).
- * Its time runs from the end of that. */
+ * Its time runs from the end of that. Nor does the time count in which the holder of an interval
+ * has waited in vain for a key, whose holder was probably waiting for it. */
 static bool is_in_time(const struct call *call) {
     const struct sim *sim = call->program->sim;
     uint64_t outranked_us = sim->programs->outranked_us[call->program->priority];
-    return sim->now_us <= call->due_us ||
+    return sim->now_us <= call->due_us + (sim->programs->standoff_us - call->standoff_us) ||
            (call->gives_way && sim->now_us <= outranked_us + sim->programs->patience_us);
+}
+
+/* Now and then the answer to a commit is lost on its way from the router. */
+static void pass_answer(const struct call *call, const struct router_reply *reply) {
+    struct sim_program *program = call->program;
+    struct sim *sim = program->sim;
+    if (call->commits && reply->code == ROUTER_OK) {
+        const struct slice written = reply->outcome->detail;
+        const bool names_key = reply->outcome->result == TXN_REFUSED_GUARD && written.len > 0;
+        program->written_key = names_key ? keys_before(written) + 1 : 0;
+        if (program->varies && sim_chance(sim, 100)) {
+            sim->life.programs_unanswered++;
+            call->done(call->ctx, &(struct router_reply){.code = ROUTER_UNKNOWN});
+            return;
+        }
+    }
+    call->done(call->ctx, reply);
 }
 
 static void on_call(void *ctx, const struct router_reply *reply) {
@@ -101,10 +125,19 @@ static void on_call(void *ctx, const struct router_reply *reply) {
     if (reply->code != ROUTER_OK)
         sim_note(sim, "#%u hears %d: %.*s", call.program->txn.number, (int)reply->code,
                  (int)reply->text.len, reply->text.len ? (const char *)reply->text.data : "");
+    if (call.waits_behind_fence && reply->code == ROUTER_OK && reply->as_of == 0 &&
+        reply->rows[0].version == RANGE_CLAIM_WAITING)
+        sim->programs->standoff_us += sim->now_us - call.begun_us;
     bool decided = reply->code == ROUTER_OK || reply->code == ROUTER_INVALID;
     require(call.program, call.due_us == 0 || (decided && is_in_time(&call)),
             "without faults a request is decided soon");
-    call.done(call.ctx, reply);
+    if (call.keeps_interval && reply->code == ROUTER_OK)
+        sim->programs->claimed_us[call.router] = sim->routers[call.router].router->now_us;
+    pass_answer(&call, reply);
+}
+
+static bool claims_interval(const struct router_request *request, enum range_claim_action action) {
+    return request->op == ROUTER_SCAN && request->claim && request->claim->action == action;
 }
 
 static void submit_to(struct sim_program *program, uint32_t index, struct router_request request,
@@ -116,10 +149,22 @@ static void submit_to(struct sim_program *program, uint32_t index, struct router
     *call = (struct call){program, patience_us ? sim->now_us + patience_us : 0, done, ctx};
     call->gives_way =
         patience_us > 0 && request.op == ROUTER_WRITE && !lies_in_one_range(sim, request.command);
+    call->commits =
+        request.op == ROUTER_WRITE && program->interactive && ctx == program->interactive;
+    call->keeps_interval = claims_interval(&request, RANGE_CLAIM_ACQUIRE) ||
+                           claims_interval(&request, RANGE_CLAIM_RENEW);
+    call->waits_behind_fence = request.op == ROUTER_GET && request.claim &&
+                               request.claim->action == RANGE_CLAIM_ACQUIRE &&
+                               router_txn_view(program->interactive).intervals.count > 0;
+    call->router = index;
+    call->begun_us = sim->now_us;
+    call->standoff_us = sim->programs->standoff_us;
     note_traffic(program);
     sim->programs->calls++;
     program->calls++;
-    if (!router->host.up || router->host.paused) {
+    const bool is_lost = claims_interval(&request, RANGE_CLAIM_RELEASE) && !sim->config.faultless &&
+                         sim_chance(sim, 100);
+    if (!router->host.up || router->host.paused || is_lost) {
         on_call(call, &(struct router_reply){.code = ROUTER_UNAVAILABLE});
         return;
     }
@@ -145,7 +190,9 @@ static void submit(void *ctx, const struct router_request *request, router_done_
         txn_command_encode(&program->command, request->command);
         program->may_commit++;
     }
-    submit_to(program, program->router, *request, done, done_ctx);
+    const bool is_interval_claim = request->op == ROUTER_SCAN && request->claim;
+    submit_to(program, is_interval_claim ? program->fence_router : program->router, *request, done,
+              done_ctx);
 }
 
 static uint64_t now_us(void *ctx) {
@@ -303,6 +350,8 @@ static void rerun(const struct sim_program *program, uint32_t router) {
     struct sim_program *next = sim_program_start(program->sim, program->text, router);
     sim_program_allow_reruns(next);
     next->first = program->first;
+    next->scope = program->scope;
+    next->varies = program->varies;
     next->begun_ts = program->begun_ts;
     memcpy(next->request_id, program->request_id, sizeof(next->request_id));
 }
@@ -326,7 +375,8 @@ void sim_program_resend(struct sim_program *program, uint32_t router) {
 }
 
 void sim_program_ask_status(struct sim_program *program, uint32_t router) {
-    if (program->command.len == 0 || program->txn.mode == SERIAL_ANONYMOUS || is_retired(program))
+    if (program->command.len == 0 || program->txn.mode == SERIAL_ANONYMOUS ||
+        program->scope.len > 0 || is_retired(program))
         return;
     const struct router_port port = port_of(program);
     program->router = router;
@@ -362,8 +412,39 @@ static void keep_rows(struct sim_program *program, struct serial_step *step,
     require(program, step->interval || left == 0, "a read shows all keys that were asked for");
 }
 
+/* The program takes only the first rows of the page, and says so. */
+static void leave_early(struct sim_program *program, struct serial_step *step,
+                        const struct router_reply *reply) {
+    struct sim *sim = program->sim;
+    const struct router_txn_view view = router_txn_view(program->interactive);
+    if (!view.has_guarded || reply->row_count == 0 || !sim_chance(sim, 400)) return;
+    const struct slice last = reply->rows[prng_below(&sim->prng, reply->row_count)].key;
+    struct buf behind = buf_from_slice(last);
+    struct router_interval unread = view.guarded;
+    buf_append_byte(&behind, 0);
+    if (program->reverse)
+        unread.end = last;
+    else
+        unread.start = slice_from_buf(&behind);
+    step->shown &= program->reverse ? ~keys_before(last) : keys_before(unread.start);
+    router_txn_unread(program->interactive, unread);
+    sim->life.programs_left_early++;
+    buf_done(&behind);
+}
+
+static void note_fence(struct sim_program *program) {
+    struct sim *sim = program->sim;
+    sim->life.programs_fenced++;
+    if (program->varies && !sim->config.faultless && sim_chance(sim, 30))
+        program->holds_until_us = sim->now_us + sim_around(sim, RANGE_CLAIM_TTL_US);
+}
+
+static bool takes_lock(const struct serial_step *step) {
+    return step->verb == SERIAL_CLAIM || step->verb == SERIAL_FENCE;
+}
+
 static bool got_no_lock(const struct sim_program *program) {
-    if (program->txn.steps[program->next_step].verb != SERIAL_CLAIM) return false;
+    if (!takes_lock(&program->txn.steps[program->next_step])) return false;
     enum router_txn_state state = router_txn_view(program->interactive).outcome.state;
     return state == ROUTER_TXN_CONFLICT || state == ROUTER_TXN_UNAVAILABLE;
 }
@@ -382,7 +463,10 @@ static void on_read(void *ctx, const struct router_reply *reply) {
         program->interactive = NULL;
         return;
     }
-    keep_rows(program, &txn->steps[program->next_step++], reply);
+    struct serial_step *step = &txn->steps[program->next_step++];
+    keep_rows(program, step, reply);
+    if (program->interactive && program->varies) leave_early(program, step, reply);
+    if (step->verb == SERIAL_FENCE) note_fence(program);
     if (txn->read_ts == 0) txn->read_ts = reply->as_of;
     raise_to(&sim->programs->newest_ts, txn->read_ts);
     if (program->interactive)
@@ -409,8 +493,10 @@ static void send_read(struct sim_program *program, const struct serial_step *ste
     /* One key is read at one instant, wherever that is. */
     request.follower = !program->interactive && program->txn.mode != SERIAL_STALE &&
                        request.op == ROUTER_GET && request.key_count == 1 && sim_chance(sim, 500);
-    if (step->verb == SERIAL_CLAIM)
+    if (takes_lock(step))
         router_txn_lock(program->interactive, &request, on_read, program);
+    else if (step->verb == SERIAL_PEEK)
+        router_txn_read_snapshot(program->interactive, &request, on_read, program);
     else if (program->interactive)
         router_txn_read(program->interactive, &request, step->verb == SERIAL_LOCK, on_read,
                         program);
@@ -496,9 +582,27 @@ static uint32_t steps_with(const struct serial_txn *txn, struct slice key) {
     return steps;
 }
 
+/* Without the key that was written, a conflict names the start of a guard. Pages that join have
+ * one. */
+static uint32_t steps_in_conflict(const struct sim_program *program, struct slice key) {
+    const struct serial_txn *txn = &program->txn;
+    uint32_t steps = steps_with(txn, key);
+    uint32_t joined = keys_before(key) + 1;
+    for (uint32_t round = 0; program->written_key == 0 && round < txn->step_count; round++) {
+        for (uint32_t i = 0; i < txn->step_count; i++) {
+            const struct serial_step *step = &txn->steps[i];
+            const uint32_t touched = (steps >> i & 1) ? joined : joined << 1;
+            if (!step->interval || !(step->shown & touched)) continue;
+            steps |= 1U << i;
+            joined |= step->shown;
+        }
+    }
+    return steps;
+}
+
 static bool needs_commit(const struct serial_txn *txn) {
     for (uint32_t i = 0; i < txn->step_count; i++)
-        if (txn->steps[i].verb != SERIAL_GET && txn->steps[i].shown) return true;
+        if (txn->steps[i].verb > SERIAL_PEEK && txn->steps[i].shown) return true;
     return serial_written(txn) != 0;
 }
 
@@ -538,8 +642,9 @@ static void on_commit(void *ctx, const struct router_txn_outcome *outcome) {
         settle(program, SERIAL_ABORTED, 0);
     } else if (outcome->state == ROUTER_TXN_CONFLICT) {
         bool of_another = program->first && outcome->key.len == 0;
+        txn->written_key = program->written_key;
         if (!of_another && !may_be_forgotten(program->sim, txn->read_ts))
-            blame(program, TXN_REFUSED_GUARD, steps_with(txn, outcome->key));
+            blame(program, TXN_REFUSED_GUARD, steps_in_conflict(program, outcome->key));
         settle(program, SERIAL_ABORTED, 0);
     } else {
         on_refused(program, outcome);
@@ -548,18 +653,52 @@ static void on_commit(void *ctx, const struct router_txn_outcome *outcome) {
     program->interactive = NULL;
 }
 
+/* A window of request ids that is short and fixed has no room for standoffs (is_in_time). */
+static bool may_fence(const struct sim_program *program) {
+    const struct sim_config *config = &program->sim->config;
+    if (config->faultless && config->request_window_ms < TXN_REQUEST_WINDOW_MS) return false;
+    const struct sim_router *router = &program->sim->routers[program->fence_router];
+    return router->host.up && router_has(router->router, FEATURE_FENCES);
+}
+
+/* As the libraries do, it lets an id of its own begin with its first key. */
+static void begin_interactive(struct sim_program *program) {
+    const struct router_port port = port_of(program);
+    struct router_txn_options options = {.request_id = slice_from_text(program->request_id),
+                                         .priority = program->priority,
+                                         .fresh_id = !program->first,
+                                         .snapshot_isolation =
+                                             program->txn.mode == SERIAL_SNAPSHOT};
+    if (program->scope.len > 0) {
+        options.idempotency_key = options.request_id;
+        options.request_id = slice_from_text(program->witness);
+        options.scope = program->scope;
+        options.fresh_id = true;
+    }
+    program->interactive = router_txn_new(&port, &options);
+    program->fence_router = program->router;
+    if (!program->varies || program->first || sim_chance(program->sim, 300)) return;
+    router_txn_anchor_at(program->interactive, sim_program_key(program->txn.steps->first));
+    const struct slice id = router_txn_view(program->interactive).request_id;
+    (void)snprintf(program->request_id, sizeof(program->request_id), "%.*s", (int)id.len,
+                   (const char *)id.data);
+}
+
+/* It may turn to the other router meanwhile, as after a lost connection. */
+static void hold_locks(struct sim_program *program) {
+    if (sim_chance(program->sim, 200))
+        program->fence_router = program->router = (program->router + 1) % SIM_ROUTERS;
+    router_txn_tell_locks(program->interactive, RANGE_CLAIM_RENEW);
+    go_on_after(program, RANGE_CLAIM_RENEW_US);
+}
+
 /* Up to its next read, or its commit. */
 static void interact(struct sim_program *program, struct arena *arena) {
-    const struct router_port port = port_of(program);
-    const struct router_txn_options options = {.request_id = slice_from_text(program->request_id),
-                                               .priority = program->priority,
-                                               .fresh_id = !program->first,
-                                               .snapshot_isolation =
-                                                   program->txn.mode == SERIAL_SNAPSHOT};
-    if (!program->interactive) program->interactive = router_txn_new(&port, &options);
+    if (!program->interactive) begin_interactive(program);
     struct router_txn *txn = program->interactive;
     for (; program->next_step < program->txn.step_count; program->next_step++) {
-        const struct serial_step *step = &program->txn.steps[program->next_step];
+        struct serial_step *step = &program->txn.steps[program->next_step];
+        if (step->verb == SERIAL_FENCE && !may_fence(program)) step->verb = SERIAL_LOCK;
         if (step->verb <= SERIAL_LOCK) {
             send_read(program, step);
             return;
@@ -573,6 +712,7 @@ static void interact(struct sim_program *program, struct arena *arena) {
     const struct txn_op witness = count_witness(program);
     if (program->first) router_txn_write(txn, &witness);
     program->anchor = buf_from_slice(router_txn_view(txn).anchor);
+    program->sim->life.programs_scoped += program->scope.len > 0;
     router_txn_commit(txn, on_commit, program);
 }
 
@@ -591,6 +731,8 @@ static void act(struct sim *sim, struct sim_timer *timer) {
         send_write(program, &arena);
     else if (program->txn.mode <= SERIAL_STALE)
         send_read(program, program->txn.steps);
+    else if (sim->now_us < program->holds_until_us)
+        hold_locks(program);
     else
         interact(program, &arena);
     arena_done(&arena);
@@ -611,6 +753,16 @@ static void name_witness(struct sim_program *program) {
 void sim_program_allow_reruns(struct sim_program *program) {
     program->first = program;
     name_witness(program);
+}
+
+void sim_program_allow_scoped_reruns(struct sim_program *program) {
+    sim_program_allow_reruns(program);
+    for (uint32_t i = 0; i < SIM_ROUTERS; i++) {
+        const struct sim_router *router = &program->sim->routers[i];
+        if (router->host.up && !router_has(router->router, FEATURE_SCOPED_TRANSACTIONS)) return;
+    }
+    if (program->sim->config.finalized_us == 0)
+        program->scope = sim_program_key((uint32_t)prng_below(&program->sim->prng, SERIAL_KEYS));
 }
 
 struct sim_program *sim_program_start(struct sim *sim, const char *text, uint32_t router) {

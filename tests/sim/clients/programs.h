@@ -15,10 +15,14 @@ struct sim_program {
     struct sim *sim;
     struct sim_timer timer;
     struct list_node in_all;
-    uint32_t router; /* from 0 */
+    uint32_t router;       /* from 0 */
+    uint32_t fence_router; /* it keeps its intervals, wherever it asks for a status meanwhile */
     enum txn_priority priority;
     bool passive; /* it leaves an unknown outcome to whoever started it */
-    char request_id[24];
+    char request_id[TXN_REQUEST_ID_BYTES_MAX + 1];
+    /* Not empty: the request id is its idempotency key, whose outcome is kept at this key. */
+    struct slice scope;
+    bool varies; /* it may leave pages early, hold intervals for long, and let its id be anchored */
     /* A key that it alone counts up, where no request id can tell its outcome; else empty. */
     char witness[24];
     struct sim_program *first; /* of the attempts under its request id; NULL: it is never rerun */
@@ -30,13 +34,15 @@ struct sim_program {
     struct router_txn *interactive; /* NULL: it is none, or over */
     uint32_t next_step;
     uint64_t savepoint;
-    bool reverse;        /* the scan that is under way */
-    struct buf command;  /* encoded; empty: no write was sent */
-    struct buf anchor;   /* as its client knows it */
-    uint32_t may_commit; /* copies of the write that were not told "nothing was changed" */
-    uint32_t calls;      /* that routers have not answered */
-    uint64_t active_us;  /* when the last one was */
-    uint64_t begun_ts;   /* no record of its request id is older */
+    uint64_t holds_until_us; /* it thinks, and only renews its locks */
+    uint32_t written_key;    /* as in serial_txn, of the last refusal */
+    bool reverse;            /* the scan that is under way */
+    struct buf command;      /* encoded; empty: no write was sent */
+    struct buf anchor;       /* as its client knows it */
+    uint32_t may_commit;     /* copies of the write that were not told "nothing was changed" */
+    uint32_t calls;          /* that routers have not answered */
+    uint64_t active_us;      /* when the last one was */
+    uint64_t begun_ts;       /* no record of its request id is older */
     bool status_asked;
     bool running;
 };
@@ -51,8 +57,11 @@ struct sim_programs {
      * 0: faults may come between. */
     uint64_t patience_us;
     uint64_t outranked_us[3]; /* by priority: when a higher one last asked or was answered */
+    uint64_t standoff_us; /* for which holders of intervals have waited in vain for keys, in all */
     uint32_t hasty_per_mille; /* of requests: their deadline is near, and they may fail */
     uint64_t retired_ts;      /* programs that began before it use their request ids no more */
+    uint64_t
+        claimed_us[SIM_ROUTERS]; /* by its clock: when each last granted or renewed an interval */
     /* ---- what clients have been told ---- */
     uint64_t newest_ts, key_ts[SERIAL_KEYS];
     struct serial_row rows[SERIAL_KEYS];
@@ -65,6 +74,9 @@ struct slice sim_program_key(uint32_t key); /* up to SERIAL_KEYS, which is behin
 struct sim_program *sim_program_start(struct sim *sim, const char *text, uint32_t router);
 /* For an interactive one that has not begun: resending it will run it anew, under the same id. */
 void sim_program_allow_reruns(struct sim_program *program);
+/* Likewise, but under an idempotency key with a scope, if all routers are sure to know those.
+ */
+void sim_program_allow_scoped_reruns(struct sim_program *program);
 /* Its write once more, or the question for its status, whatever else is under way. Nothing happens
  * unless a write with a request id was sent. */
 void sim_program_resend(struct sim_program *program, uint32_t router);

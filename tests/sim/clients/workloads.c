@@ -49,6 +49,12 @@ static const struct workload {
     {"hand-over",
      {"serializable claim:xy put:x put:y", "serializable claim:xy delete:x add:y put:z",
       "snapshot claim:xy put:y", "serializable get:xyz"}},
+    {"locked scans",
+     {"serializable fence:x-y put:z put:x", "serializable claim:x fence:x-y claim:z add:y",
+      "serializable claim:x put:x put:y", "write put:x add:y"}},
+    {"snapshot reads",
+     {"serializable peek:a-l get:x put:y", "serializable peek:x fence:y-z put:x",
+      "snapshot fence:x-y peek:z put:x", "write put:x put:y"}},
     {"random", {NULL}},
     {"random", {NULL}},
 };
@@ -76,8 +82,9 @@ static void draw_program(struct sim *sim, struct buf *text) {
                                          "unchanged:?-?"};
     static const char *const ops[] = {"put:?", "delete:?", "insert:?",
                                       "add:?", "escrow:?", "escrow:?"};
-    static const char *const others[] = {"get:?",    "get:xy", "get:?-?", "lock:?",
-                                         "lock:?-?", "save",   "undo"};
+    static const char *const others[] = {"get:?",  "get:xy",   "get:?-?", "lock:?", "lock:?-?",
+                                         "peek:?", "peek:?-?", "save",    "undo"};
+    static const char *const locks[] = {"claim:?", "claim:xy", "fence:?-?"};
     bool interactive = sim_chance(sim, 400), rare = sim_chance(sim, 250);
     uint64_t steps = prng_between(&sim->prng, 2, interactive ? 8 : 5);
     uint64_t guard_count = prng_below(&sim->prng, 4);
@@ -86,8 +93,8 @@ static void draw_program(struct sim *sim, struct buf *text) {
     else
         buf_printf(text, "%s", rare ? "anonymous" : "write");
     for (uint64_t i = 0; i < steps; i++) {
-        if (interactive && !rare && sim_chance(sim, 100))
-            draw_words(sim, text, (const char *[]){"claim:?", "claim:xy"}, 2);
+        if (interactive && !rare && sim_chance(sim, 150))
+            draw_words(sim, text, locks, COUNT(locks));
         else if (interactive && sim_chance(sim, 500))
             draw_words(sim, text, others, COUNT(others));
         else if (!interactive && i < guard_count)
@@ -109,8 +116,13 @@ static void start_program(struct sim *sim, const struct generator *generator) {
     if (!text) draw_program(sim, &drawn);
     struct sim_program *program =
         sim_program_start(sim, text ? text : (const char *)drawn.data, router);
-    if (program->txn.mode >= SERIAL_SERIALIZABLE && sim_chance(sim, 400))
-        sim_program_allow_reruns(program);
+    program->varies = true;
+    if (program->txn.mode >= SERIAL_SERIALIZABLE && sim_chance(sim, 500)) {
+        if (sim_chance(sim, 400))
+            sim_program_allow_scoped_reruns(program);
+        else
+            sim_program_allow_reruns(program);
+    }
     if (generator->priorities) program->priority = (enum txn_priority)prng_below(&sim->prng, 3);
     buf_done(&drawn);
 }
@@ -167,6 +179,8 @@ static void act(struct sim *sim, struct sim_timer *timer) {
     if (sim->config.faultless && sim_programs_idle(sim) && sim_rules_routers_rest(sim) &&
         has_locked_leader(sim))
         sim_broken(sim, "coordinators that live leave no lock", "between two bursts");
+    if (sim->config.faultless && sim_programs_idle(sim) && sim_rules_intervals_locked(sim))
+        sim_broken(sim, "no fence outlives its holder for long", "between two bursts");
     if (sim->config.tight_window) sim_programs_retire(sim);
     uint64_t pause_us = 1000;
     if (programs->running < generator->running_max &&

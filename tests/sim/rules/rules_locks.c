@@ -1,13 +1,23 @@
 /* What transactions hold in routers and nodes, and must give back. */
 #include "base/log.h"
 #include "range/locks/internal.h"
-#include "router/coordinator/coordinator.h"
+#include "router/coordinator/internal.h"
 #include "storage/mvcc.h"
+#include "tests/sim/clients/programs.h"
 #include "tests/sim/rules/rules.h"
 #include "txn/locks/locks.h"
 #include "txn/locks/part_rows.h"
 
+bool sim_rules_intervals_locked(const struct sim *sim) {
+    for (uint32_t i = 0; i < SIM_ROUTERS; i++) {
+        const struct router *router = sim->routers[i].router;
+        if (router && router->coordinator->interval_lock_count > 0) return true;
+    }
+    return false;
+}
+
 bool sim_rules_routers_rest(struct sim *sim) {
+    if (sim_rules_intervals_locked(sim)) return false;
     for (uint32_t i = 0; i < SIM_ROUTERS; i++) {
         const struct router *router = sim->routers[i].router;
         if (router && !router_coordinator_idle(router->coordinator)) return false;
@@ -21,6 +31,12 @@ void sim_rules_writes(struct sim *sim, const struct sim_host *host, const struct
         sim_broken(sim, "a write has one state, and something to wake it", "router %u: %.*s",
                    host->number, (int)flaw.len, (const char *)flaw.data);
     buf_done(&flaw);
+    if (router->entered) return; /* within a callback: timers that are due may still have to fire */
+    for (uint32_t i = 0; i < SIM_ROUTERS; i++)
+        if (router == sim->routers[i].router &&
+            coordinator_standing_interval_locks(router->coordinator) > 0 &&
+            router->now_us > sim->programs->claimed_us[i] + RANGE_CLAIM_TTL_US)
+            sim_broken(sim, "no fence outlives its holder for long", "router %u", host->number);
 }
 
 static struct storage_iterator *rows_of(const struct sim_node *node, enum storage_family family) {

@@ -8,9 +8,9 @@
 
 static const char *const modes[] = {"write",        "anonymous", "read", "stale",
                                     "serializable", "snapshot",  NULL};
-static const char *const verbs[] = {"get",    "claim",  "lock",    "save",      "undo", "exists",
-                                    "absent", "equals", "version", "unchanged", "put",  "delete",
-                                    "insert", "add",    "escrow",  NULL};
+static const char *const verbs[] = {"get",  "peek",   "fence",  "claim",  "lock",    "save",
+                                    "undo", "exists", "absent", "equals", "version", "unchanged",
+                                    "put",  "delete", "insert", "add",    "escrow",  NULL};
 
 /* All keys, from `ts` until the next commit. */
 struct state {
@@ -174,8 +174,13 @@ static struct run run_alone(const struct serial_txn *txn, const struct state *be
 
 /* ---- commits ---- */
 
+static bool reads_newest(const struct serial_step *step) {
+    return step->verb == SERIAL_CLAIM || step->verb == SERIAL_FENCE;
+}
+
 static bool is_validated(const struct serial_txn *txn, const struct serial_step *step) {
-    return txn->mode != SERIAL_SNAPSHOT || step->verb == SERIAL_LOCK || step->verb == SERIAL_CLAIM;
+    if (step->verb == SERIAL_PEEK) return false;
+    return txn->mode != SERIAL_SNAPSHOT || step->verb == SERIAL_LOCK || reads_newest(step);
 }
 
 static const char *commit(struct timeline *timeline, const struct serial_txn *txn) {
@@ -218,8 +223,10 @@ static bool is_in_conflict(const struct serial_txn *txn, const struct state *sta
         const struct serial_step *step = &txn->steps[i];
         if (!(txn->blamed >> i & 1)) continue;
         if (is_validated(txn, step)) keys |= step->shown;
+        if (step->verb == SERIAL_FENCE) keys |= step->keys;
         if (txn->mode == SERIAL_SNAPSHOT) keys |= step->keys & serial_written(txn);
     }
+    if (txn->written_key != 0) keys &= txn->written_key;
     return txn->read_ts > 0 && changed_since(state, keys, txn->read_ts);
 }
 
@@ -245,7 +252,7 @@ static bool has_one_snapshot(const struct timeline *timeline, const struct seria
         uint64_t ts = step->read_ts > 0 ? step->read_ts : txn->read_ts;
         if (!step->shown) continue;
         if (run_alone(txn, state_at(timeline, ts)).misread >> i & 1) return false;
-        if (step->verb == SERIAL_CLAIM) continue;
+        if (reads_newest(step)) continue;
         if (snapshot_ts > 0 && ts != snapshot_ts) return false;
         snapshot_ts = ts;
     }

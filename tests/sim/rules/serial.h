@@ -25,6 +25,8 @@ enum serial_mode {
 
 enum serial_verb {
     SERIAL_GET,
+    SERIAL_PEEK,  /* a snapshot read, which the commit does not check */
+    SERIAL_FENCE, /* a scan that locks its interval, of the newest values */
     SERIAL_CLAIM, /* a read under a lock for update, of the newest values */
     SERIAL_LOCK,  /* a read for update that is only guarded */
     SERIAL_SAVE,
@@ -77,6 +79,7 @@ struct serial_txn {
     uint64_t commit_ts;      /* 0: it wrote and validated nothing */
     enum txn_result refusal; /* ABORTED; TXN_DONE: no reason was told */
     uint32_t blamed;         /* steps, a bit each, of which one must be the reason */
+    uint32_t written_key;    /* the bit of the key that a conflict has named as written; 0: none */
     int64_t present;         /* told with a bound that refused an add without escrow */
 };
 

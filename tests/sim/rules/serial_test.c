@@ -93,6 +93,27 @@ Test(serial, finds_phantoms) {
     expect("guards");
 }
 
+Test(serial, checks_a_locked_scan_and_no_snapshot_read) {
+    ran("write insert:b", 0, 10);
+    ran("serializable peek:a-c put:d", 5, 20);
+    ran("snapshot fence:a-c put:e", 5, 30);
+    expect("reads and results");
+    refused(ran("serializable peek:a-c put:e", 5, 0), TXN_REFUSED_GUARD);
+    expect("a true reason");
+    ran("serializable peek:a-c", 15, 0);
+    expect("a snapshot shows");
+}
+
+Test(serial, finds_a_conflict_that_names_another_key) {
+    ran("write insert:b", 0, 10);
+    for (char key = 'b'; key <= 'c'; key++) {
+        struct serial_txn *txn = ran("serializable get:a-c put:d", 5, 0);
+        refused(txn, TXN_REFUSED_GUARD);
+        txn->written_key = 1U << (key - 'a');
+    }
+    expect("a true reason");
+}
+
 Test(serial, finds_reads_that_go_back_and_causal_reverse) {
     ran("write put:a", 0, 10);
     ran("read get:a", 0, 0)->floor_ts = 10;
