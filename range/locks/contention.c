@@ -279,7 +279,10 @@ static uint32_t count_requests(const struct wait *wait) {
     if (sleepers_of(wait) > 0) return sleepers_of(wait);
     bool is_absent_write =
         note && !note->reads && !note->claims && note->until_us > wait->replica->worker->now_us;
-    return is_absent_write && wait->line->has_sleepers ? 0 : 1;
+    /* All writes behind a locked interval sleep in one queue, which may ask at another key. */
+    struct range_fence_label label;
+    const bool sleeps = wait->line->has_sleepers || range_fence_label_of(&wait->lock, &label);
+    return is_absent_write && sleeps ? 0 : 1;
 }
 
 /* The claim of sleeping writes counts as a transaction only if others may wait for it. */

@@ -129,8 +129,9 @@ class Refusals(Sites):
         two = self.kv.WriteRequest(operations=[{"key": key, "put": b""} for key in ACCOUNTS])
         keyed = self.kv.WriteRequest(operations=one.operations, idempotency_key=b"once")
         lease = self.kv.LeaseRequest(ttl_ms=5000)
+        locked = self.kv.ScanRequest(claim={"action": "ACQUIRE", "request_id": b"job"})
         for call, request in [(stub.Write, one), (stub.Write, two), (stub.Write, keyed),
-                              (stub.GrantLease, lease)]:
+                              (stub.GrantLease, lease), (stub.Scan, locked)]:
             with self.assertRaises(grpc.RpcError) as caught:
                 call(request, PATIENCE_S)
             self.assertIn(("flotilla-reason", "STANDBY"), caught.exception.trailing_metadata())
