@@ -653,10 +653,8 @@ static void on_commit(void *ctx, const struct router_txn_outcome *outcome) {
     program->interactive = NULL;
 }
 
-/* A window of request ids that is short and fixed has no room for standoffs (is_in_time). */
 static bool may_fence(const struct sim_program *program) {
-    const struct sim_config *config = &program->sim->config;
-    if (config->faultless && config->request_window_ms < TXN_REQUEST_WINDOW_MS) return false;
+    if (sim_programs_must_be_prompt(program->sim)) return false;
     const struct sim_router *router = &program->sim->routers[program->fence_router];
     return router->host.up && router_has(router->router, FEATURE_FENCES);
 }

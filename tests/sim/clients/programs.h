@@ -82,6 +82,11 @@ void sim_program_allow_scoped_reruns(struct sim_program *program);
 void sim_program_resend(struct sim_program *program, uint32_t router);
 void sim_program_ask_status(struct sim_program *program, uint32_t router);
 bool sim_programs_idle(struct sim *sim);
+/* The window of request ids is short and fixed. A request that a higher priority or a locked
+ * interval holds up would outlast it, and be done again. */
+static inline bool sim_programs_must_be_prompt(const struct sim *sim) {
+    return sim->config.faultless && sim->config.request_window_ms < TXN_REQUEST_WINDOW_MS;
+}
 /* For sim_config.tight_window: raises `retired_ts` as far as programs are over. */
 void sim_programs_retire(struct sim *sim);
 /* The shortest window of request ids that is safe at this moment, whatever the oracle's clock does.

@@ -210,10 +210,11 @@ void sim_workloads_start(struct sim *sim) {
         programs->hot &= ~(1u << prng_below(&sim->prng, SERIAL_KEYS));
     programs->hasty_per_mille = sim->config.faultless ? 150 : 1000;
     programs->patience_us = sim->config.faultless ? PATIENCE_US : 0;
-    generator->priorities = sim_chance(sim, 300);
+    generator->priorities = sim_chance(sim, 300) && !sim_programs_must_be_prompt(sim);
     if (!sim->config.faultless && sim_chance(sim, 500)) sim_orphans_start(sim);
     if (sim->config.lock_bytes_max > 0) sim_orphans_start(sim); /* their locks fill the table */
-    sim_note(sim, "workload: %s", generator->workload->name);
+    sim_note(sim, "workload: %s%s", generator->workload->name,
+             generator->priorities ? ", with priorities" : "");
     sim_timer_start(sim, &generator->timer, sim->now_us);
 }
 
