@@ -57,7 +57,7 @@ EXCUSES: list[Excuse] = [
     Excuse("tests/cluster/clients/go_client_test.py",
            ("test_its_tests_and_examples_pass_without_a_race", "TestBadCallsChangeNothing"),
            "it expects the same"),
-    Excuse("tests/cluster/ledger/node_ledger_test.py",
+    Excuse("tests/cluster/clients/node_ledger_test.py",
            ("test_calls", "a key with a scope is found only there"), "it expects the same"),
 ]
 
