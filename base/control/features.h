@@ -107,6 +107,8 @@
     X(NODE_WEIGHTS, 10, "weights of nodes")                                                \
     X(CONDITIONAL_CHANGES, 10, "admin changes that hold only if nothing has changed")      \
     X(ISOLATION, 10, "isolated prefixes")                                                  \
+    X(GROUPED_ATTEMPTS, 10, "transactions in groups")                                      \
+    X(LOCKED_SCANS, 10, "locked scans")                                                    \
     X(FREE_GUARDS, 10, "guards on versions that cost no work")                             \
     X(SCOPED_TRANSACTIONS, 10, "scopes of transactions")
 

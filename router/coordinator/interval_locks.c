@@ -205,7 +205,7 @@ static enum router_code check(const struct router *router, const struct router_r
     }
     if (action == RANGE_CLAIM_RELEASE) return ROUTER_OK;
     if (router->cluster_version != CLUSTER_VERSION_UNKNOWN &&
-        router_check_feature(router, FEATURE_FENCES, error) != ROUTER_OK)
+        router_check_feature(router, FEATURE_LOCKED_SCANS, error) != ROUTER_OK)
         return ROUTER_INVALID;
     return check_bounds(scan, error);
 }

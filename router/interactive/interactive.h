@@ -132,7 +132,8 @@ void router_txn_lock(struct router_txn *txn, const struct router_request *reques
  * claim until the next call. Each of the view's `intervals` needs a request with that claim, too.
  */
 struct router_request router_txn_renewal(struct router_txn *txn);
-/* Sends RENEW or RELEASE for all its locks, through its own port. It still counts them as held. */
+/* Sends RENEW or RELEASE for all its locks, through its own port. It still counts them as held.
+ * The callback of a call that is under way may come meanwhile, and must not free it then. */
 void router_txn_tell_locks(struct router_txn *txn, enum range_claim_action action);
 /* A server has refused its renewal for REASON_ENDED or REASON_IDLE, which ends it if it is open. */
 void router_txn_note_ended(struct router_txn *txn, enum reason reason, struct slice text);

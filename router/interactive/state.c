@@ -44,7 +44,7 @@ bool router_txn_may_write(struct router_txn *txn) {
         router_txn_end(
             txn, ROUTER_TXN_INVALID,
             SLICE_LITERAL("a transaction that was begun read-only, or at a timestamp, cannot write "
-                          "or read for update"));
+                          "or lock, nor read for update"));
     return router_txn_is_open(txn);
 }
 
@@ -76,7 +76,8 @@ void router_txn_end_too_large(struct router_txn *txn) {
             SLICE_LITERAL(
                 "a transaction is limited to 10000 keys, and to 10 MiB with their values; each "
                 "further write of a key counts again, a scan counts as one key, and a lease adds 4 "
-                "KiB to a write. Split it up, use snapshot reads, or begin it read-only"));
+                "KiB to a write. Split it up; if reads are the excess, make them snapshot "
+                "reads"));
 }
 
 bool router_txn_charge(struct router_txn *txn, size_t bytes, bool paired) {

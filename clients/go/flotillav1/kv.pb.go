@@ -4791,7 +4791,7 @@ type TransactRequest struct {
 	Snapshot bool `protobuf:"varint,10,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
 	// Of a scan: it first keeps writers out of its whole interval, until the transaction ends, and then
 	// shows the newest values. Later pages of that interval have this field too, and take no further
-	// lock. It needs permission to write the interval.
+	// lock. It needs permission to write the interval, and cluster version 10.
 	Lock                 bool     `protobuf:"varint,11,opt,name=lock,proto3" json:"lock,omitempty"`
 	XXX_NoUnkeyedLiteral struct{} `json:"-"`
 	XXX_unrecognized     []byte   `json:"-"`

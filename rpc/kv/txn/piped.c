@@ -94,6 +94,7 @@ static void on_ended(struct txn_session *session) {
     if (list_empty(&pipe->open)) pipe->events->emptied(pipe);
 }
 
+/* Also behind other replies, since each call has its own timer at the client. */
 static void on_beat(struct txn_session *session, Flotilla__V1__TransactResponse *heartbeat) {
     const struct piped_txn *txn = CONTAINER_OF(session, struct piped_txn, session);
     send_response(txn->pipe->events->beat, txn->call, heartbeat);

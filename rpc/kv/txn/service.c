@@ -45,6 +45,7 @@ static void on_ended(struct txn_session *session) {
 }
 
 static void send_heartbeat(struct txn_session *session, Flotilla__V1__TransactResponse *heartbeat) {
+    if (rpc_stream_queued_bytes(session->stream) > 0) return;
     enum status status = rpc_stream_send_message(session->stream, &heartbeat->base);
     ASSERT(status == STATUS_OK || status == STATUS_UNAVAILABLE); /* it may be closing */
 }

@@ -72,6 +72,11 @@ static void let_go(struct txn_session *session) {
     recharge(session, 0);
 }
 
+static void finish(struct txn_session *session) {
+    let_go(session);
+    session->carrier->ended(session);
+}
+
 static Flotilla__V1__Interval *interval_to_proto(struct arena *arena, struct router_interval keys) {
     Flotilla__V1__Interval *message = KV_NEW(arena, Flotilla__V1__Interval, flotilla__v1__interval);
     message->start = rpc_bytes_from_slice(keys.start);
@@ -110,9 +115,8 @@ static void answer(struct txn_session *session, const struct router_txn_outcome 
     if (is_open) {
         recharge(session, 0);
         rpc_timer_start(session->all->backend.loop, &session->deadline, view.deadline_us);
-    } else {
-        let_go(session);
-        session->carrier->ended(session);
+    } else if (!session->is_telling) {
+        finish(session);
     }
 }
 
@@ -193,18 +197,25 @@ static bool is_silent(struct txn_session *session) {
                SILENCE_US;
 }
 
+/* That takes several requests, so the transaction must outlast an answer that ends it meanwhile. */
+static void tell_locks(struct txn_session *session, enum range_claim_action action) {
+    session->is_telling = true;
+    router_txn_tell_locks(session->txn, action);
+    session->is_telling = false;
+    if (session->state == TXN_SESSION_OVER) finish(session);
+}
+
 /* Their time to live would keep the waiters for three more seconds. */
 static void release_locks(struct txn_session *session) {
     if (session->released) return;
     session->released = true;
-    router_txn_tell_locks(session->txn, RANGE_CLAIM_RELEASE);
+    tell_locks(session, RANGE_CLAIM_RELEASE);
 }
 
 static void send_heartbeat(struct txn_session *session) {
     Flotilla__V1__TransactResponse message = FLOTILLA__V1__TRANSACT_RESPONSE__INIT;
     message.heartbeat = true;
-    if (session->state == TXN_SESSION_BUSY && session->heartbeats != RPC_HEARTBEATS_NONE &&
-        rpc_stream_queued_bytes(session->stream) == 0)
+    if (session->state == TXN_SESSION_BUSY && session->heartbeats != RPC_HEARTBEATS_NONE)
         session->carrier->beat(session, &message);
 }
 
@@ -221,7 +232,7 @@ static void on_renewal(struct rpc_timer *timer) {
     } else if (session->commits || !is_silent(session)) {
         session->released = false;
         send_heartbeat(session);
-        router_txn_tell_locks(session->txn, RANGE_CLAIM_RENEW);
+        tell_locks(session, RANGE_CLAIM_RENEW);
     } else if (session->awaits_lock) {
         txn_session_end(
             session, ROUTER_TXN_UNAVAILABLE,

@@ -55,11 +55,12 @@ struct txn_session {
     struct rpc_timer deadline; /* IDLE */
     struct rpc_timer renewal;  /* runs from its first lock on, or with heartbeats from its begin */
     bool locks;
-    bool awaits_lock;             /* BUSY with a read for update */
-    bool commits;                 /* BUSY with the commit */
-    bool released;                /* its locks, because the client is silent */
-    uint64_t heard_us;            /* the client's last message */
-    uint64_t answered_us;         /* its last step */
+    bool awaits_lock;     /* BUSY with a read for update */
+    bool is_telling;      /* the router of its locks, which may answer the call that it has */
+    bool commits;         /* BUSY with the commit */
+    bool released;        /* its locks, because the client is silent */
+    uint64_t heard_us;    /* the client's last message */
+    uint64_t answered_us; /* its last step */
     struct rpc_activity activity; /* IDLE, BUSY */
     struct rpc_silence silence;
     struct rpc_timing timing; /* of the steps that await their answer; else UNTIMED */

@@ -53,7 +53,7 @@ static bool can_write(const char *key) {
 
 static void set_up(void) {
     fake_start_warm(&fake, 1);
-    router_set_cluster_version(fake.router, feature_version(FEATURE_LONG_WAITS));
+    router_set_cluster_version(fake.router, feature_version(FEATURE_LOCKED_SCANS));
     cr_assert(can_write("a") && can_write("h") && can_write("q"));
     answer.fake = &fake;
     holder = begin("holder");
@@ -291,7 +291,7 @@ Test(router_interval_locks, bad_claims_are_refused) {
     cr_assert_eq(claim(RANGE_CLAIM_BLOCKED, 1, "a"), ROUTER_INVALID);
     cr_assert_eq(claim(RANGE_CLAIM_ACQUIRE, 1, "h"), ROUTER_INVALID);
     fake_new_router(&fake);
-    router_set_cluster_version(fake.router, feature_version(FEATURE_FENCES) - 1);
+    router_set_cluster_version(fake.router, feature_version(FEATURE_LOCKED_SCANS) - 1);
     cr_assert_eq(claim(RANGE_CLAIM_ACQUIRE, 1, "a"), ROUTER_INVALID);
 }
 

@@ -656,7 +656,7 @@ static void on_commit(void *ctx, const struct router_txn_outcome *outcome) {
 static bool may_fence(const struct sim_program *program) {
     if (sim_programs_must_be_prompt(program->sim)) return false;
     const struct sim_router *router = &program->sim->routers[program->fence_router];
-    return router->host.up && router_has(router->router, FEATURE_FENCES);
+    return router->host.up && router_has(router->router, FEATURE_LOCKED_SCANS);
 }
 
 /* As the libraries do, it lets an id of its own begin with its first key. */
