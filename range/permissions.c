@@ -1,6 +1,7 @@
 #include "range/permissions.h"
 
 #include "base/log.h"
+#include "txn/group/group.h"
 #include "txn/journal/entry.h"
 #include "txn/locks/fence.h"
 #include "txn/reserved.h"
@@ -58,14 +59,19 @@ bool range_permits_get(struct range_permission_check *check, const struct slice 
     return true;
 }
 
+static bool is_request_id(const struct txn_command *command, struct slice key) {
+    if (command->part && command->part->members > 0)
+        return txn_shares_have_request(command->part, key);
+    return slice_equal(key, command->request_id);
+}
+
 static bool permits_guard(struct range_permission_check *check, const struct txn_command *command,
                           const struct txn_guard *guard) {
     if (guard->end.len > 0 && txn_command_raises_fence(command) &&
         !range_permits_span(check, ACCESS_WRITE, guard->key, guard->end))
         return false;
     if (guard->end.len > 0) return range_permits_span(check, ACCESS_READ, guard->key, guard->end);
-    if (guard->kind == TXN_GUARD_ANCHOR && slice_equal(guard->key, command->request_id))
-        return true;
+    if (guard->kind == TXN_GUARD_ANCHOR && is_request_id(command, guard->key)) return true;
     return range_permits_key(check, ACCESS_READ, guard->key);
 }
 

@@ -39,7 +39,8 @@
       "multi-range writes that went alone because they change a key twice, put with a lease, "   \
       "or add a huge amount")                                                                    \
     X(router_alone_transaction_total, COUNTER, "writes",                                         \
-      "multi-range writes that went alone because they commit an interactive transaction")       \
+      "multi-range writes that went alone because they commit a transaction that is large, has " \
+      "scanned or locked, or overwrites a hot key")                                              \
     X(router_alone_priority_total, COUNTER, "writes",                                            \
       "multi-range writes that went alone because writes of other priorities want their key")    \
     X(router_alone_contention_total, COUNTER, "writes",                                          \

@@ -740,6 +740,8 @@ static bool serves_holds(const struct txn_command *command) {
 enum feature txn_command_feature(const struct txn_command *command) {
     const struct txn_part *part = command->part;
     enum feature of_ops = txn_ops_feature(command->ops, command->op_count);
+    if (part && part->members > 0 && txn_guards_are_of_attempts(command))
+        return FEATURE_GROUPED_ATTEMPTS;
     if (txn_command_consents(command)) return FEATURE_SAFEGUARDS;
     if (part && part->members > 0 && txn_shares_have_large_members(part))
         return FEATURE_LARGE_MEMBERS;

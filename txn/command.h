@@ -238,7 +238,8 @@ static inline bool txn_part_is_of_group(const struct txn_part *part) {
 }
 
 static inline bool txn_command_is_attempt(const struct txn_command *command) {
-    return command->guard_count > 0 && command->guards[0].kind == TXN_GUARD_ANCHOR;
+    return command->guard_count > 0 && command->guards[0].kind == TXN_GUARD_ANCHOR &&
+           !(command->part && command->part->members > 0); /* that has its members' guards */
 }
 
 /* Of guards and operations together. An attempt may guard each key that it writes: it has the limit

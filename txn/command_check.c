@@ -47,9 +47,11 @@ static enum status check_value(const struct part *part, struct slice value, bool
     return STATUS_TOO_LARGE;
 }
 
-static enum status check_guard(const struct txn_guard *guard, uint32_t index, bool reserved,
+static enum status check_guard(const struct txn_command *command, uint32_t index,
                                struct buf *error) {
-    struct part part = {.what = "guard", .index = index, .key = guard->key, .reserved = reserved};
+    const struct txn_guard *guard = &command->guards[index];
+    struct part part = {
+        .what = "guard", .index = index, .key = guard->key, .reserved = command->reserved};
     enum status status = check_key(&part, "key", guard->key, error);
     if (status != STATUS_OK) return status;
     switch (guard->kind) {
@@ -58,7 +60,7 @@ static enum status check_guard(const struct txn_guard *guard, uint32_t index, bo
     case TXN_GUARD_VERSION:
         return STATUS_OK;
     case TXN_GUARD_ANCHOR:
-        if (index == 0) return STATUS_OK;
+        if (index == 0 || (command->part && command->part->members > 0)) return STATUS_OK;
         name_part(error, &part);
         buf_printf(error, "only the first guard may name the anchor");
         return STATUS_INVALID;
@@ -281,7 +283,7 @@ enum status txn_command_check(const struct txn_command *command, struct buf *err
     if (status == STATUS_OK) status = check_scope(command, error);
     if (status == STATUS_OK && command->part) status = check_part(command, error);
     for (uint32_t i = 0; status == STATUS_OK && i < command->guard_count; i++)
-        status = check_guard(&command->guards[i], i, command->reserved, error);
+        status = check_guard(command, i, error);
     for (uint32_t i = 0; status == STATUS_OK && i < command->op_count; i++)
         status = check_op(&command->ops[i], i, command->reserved, error);
     if (status != STATUS_OK) return status;

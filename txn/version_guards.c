@@ -48,6 +48,29 @@ static void audit(const struct txn_evaluation *eval, const struct txn_guard *gua
     if (overlay->audit) overlay->audit->unchanged(overlay->audit_ctx, guard);
 }
 
+enum status txn_judge_unchanged_key(struct txn_evaluation *eval, const struct txn_guard *guard,
+                                    enum txn_result *ret_result) {
+    struct txn_overlay *overlay = &eval->apply->overlay;
+    struct txn_overlay_key *key = txn_overlay_key(overlay, guard->key);
+    struct mvcc_version newest = {.kind = MVCC_DELETE};
+    if (txn_is_known_unchanged(eval, guard)) {
+        audit(eval, guard);
+        *ret_result = TXN_DONE;
+        return STATUS_OK;
+    }
+    if (txn_overlay_load_cached(overlay, key)) {
+        newest = key->newest;
+    } else {
+        enum status status =
+            mvcc_get(&overlay->reader, guard->key, MVCC_TS_MAX, &overlay->scratch, &newest);
+        if (status != STATUS_OK && status != STATUS_NOT_FOUND) return status;
+        overlay->round_seeks++;
+        eval->apply->round_steps += newest.value.len / TXN_STEP_BYTES;
+    }
+    *ret_result = txn_version_guard_result(eval->span, guard, &newest);
+    return STATUS_OK;
+}
+
 static void leave_to_walk(struct planning *planning, struct txn_walked_guard walked) {
     const struct txn_evaluation *eval = planning->eval;
     if (!planning->guards)

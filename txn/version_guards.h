@@ -25,6 +25,10 @@ bool txn_is_known_unchanged(const struct txn_evaluation *eval, const struct txn_
 struct slice txn_interval_start(const struct txn_evaluation *eval, const struct txn_guard *guard,
                                 uint32_t ordinal);
 
+/* One UNCHANGED guard on a key, at once. It keeps no value, and its work counts for the round. */
+enum status txn_judge_unchanged_key(struct txn_evaluation *eval, const struct txn_guard *guard,
+                                    enum txn_result *ret_result) MUST_CHECK;
+
 struct txn_guards_judged {
     struct txn_verdict verdict;
     uint64_t *steps; /* that the keys of each guard cost, by its index; NULL: none */

@@ -32,18 +32,12 @@ static bool want_request_record(const struct txn_wants *wants, const struct txn_
 
 /* As txn_group_judge. */
 static bool want_member_records(const struct txn_wants *wants) {
-    const struct txn_command *command = wants->eval->command;
-    const struct txn_span *span = wants->eval->span;
-    struct decoder shares = decoder_make(command->part->shares);
-    struct txn_share share;
-    for (uint32_t op = 0; txn_share_next(&shares, command->part->members, &share);
-         op += txn_share_op_count(&share)) {
-        const struct txn_command member = txn_share_command(command, &share, op);
-        if (member.op_count > 0 && txn_is_idempotent(&member) &&
-            txn_span_contains(span, txn_command_anchor(&member)) &&
-            !want_request_record(wants, &member))
+    struct txn_share_walk walk = txn_share_walk_make(wants->eval->command);
+    while (txn_share_walk_next(&walk))
+        if (txn_share_is_anchored(&walk.command) &&
+            txn_span_contains(wants->eval->span, txn_command_anchor(&walk.command)) &&
+            !want_request_record(wants, &walk.command))
             return false;
-    }
     return true;
 }
 

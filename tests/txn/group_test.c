@@ -483,10 +483,79 @@ Test(txn_group, guards_mean_what_they_mean_alone) {
 Test(txn_group, guard_that_no_lock_would_keep_true_sends_its_member_alone) {
     hold(&group, "entry", "x", 1)->guards[0].key = SLICE_LITERAL("y\0j1");
     hold(&group, "escrow", "z", 1)->guards[0].key = text("a");
-    hold(&group, "interval", "w", 1)->guards[0].kind = TXN_GUARD_UNCHANGED;
+    hold(&group, "interval", "w", 1)->guards[0] =
+        (struct txn_guard){.kind = TXN_GUARD_UNCHANGED, .key = text("w"), .end = text("x")};
     decide(&group);
     for (uint32_t i = 0; i < 3; i++)
         cr_assert_eq(group.outcomes[i].result, TXN_ENDED);
+}
+
+/* It has read "b" and "n" at that moment, and overwrites them. Its id is its anchor. */
+static void build_attempt(struct build *build, const char *id, uint64_t snapshot,
+                          const char *value) {
+    build_begin(build, id);
+    build_guard(build, TXN_GUARD_ANCHOR, id);
+    build->guards[0].version = snapshot;
+    build_unchanged(build, "b", "", snapshot);
+    build_unchanged(build, "n", "", snapshot);
+    build_put(build, "b", value);
+    build_put(build, "n", value);
+}
+
+static struct build *attempt(struct group *of, const char *id, uint64_t snapshot) {
+    struct build *member = &of->members[of->count++];
+    build_attempt(member, id, snapshot, "1");
+    return member;
+}
+
+static struct txn_outcome attempt_alone(const char *id, uint64_t snapshot) {
+    struct build build;
+    build_attempt(&build, id, snapshot, "2");
+    return alone(&build);
+}
+
+Test(txn_group, attempt_that_commits_is_the_outcome_of_all_attempts) {
+    const uint64_t snapshot = put_alone("b", "0");
+    attempt(&group, "id", snapshot);
+    attempt(&group, "rival", snapshot);
+    decide(&group);
+    cr_assert(group.outcomes[0].result == TXN_DONE && group.outcomes[1].result == TXN_LOCKED);
+    release(&group);
+    const struct txn_outcome again = attempt_alone("id", range.next_ts);
+    cr_assert(again.result == TXN_DONE && again.other_attempt);
+    cr_assert_eq(again.commit_ts, group.outcomes[0].commit_ts);
+    cr_assert_str_eq(range_value(&range, "n"), "1");
+    cr_assert_null(range_value(&range, "id"));
+    cr_assert_eq(attempt_alone("rival", snapshot).result, TXN_REFUSED_GUARD);
+}
+
+Test(txn_group, conflict_of_an_attempt_keeps_out_only_older_ones) {
+    const uint64_t snapshot = put_alone("b", "0");
+    const uint64_t written = put_alone("n", "0");
+    attempt(&group, "id", snapshot);
+    decide(&group);
+    cr_assert(group.outcomes[0].result == TXN_REFUSED_GUARD && group.outcomes[0].index == 2);
+    release(&group);
+    cr_assert(attempt_alone("id", written).replayed);
+    const uint64_t later = group.commit_ts;
+    group = (struct group){.id = 2};
+    attempt(&group, "id", later);
+    decide(&group);
+    release(&group);
+    cr_assert_str_eq(range_value(&range, "b"), "1");
+    cr_assert_eq(attempt_alone("id", range.next_ts).commit_ts, group.outcomes[0].commit_ts);
+}
+
+Test(txn_group, open_attempt_keeps_out_another_with_other_keys) {
+    struct group second = {.id = 2};
+    attempt(&group, "id", put_alone("b", "0"));
+    decide(&group);
+    struct build *other = attempt(&second, "id", range.next_ts);
+    other->guards[1].key = other->ops[0].key = text("c");
+    other->guards[2].key = other->ops[1].key = text("o");
+    cr_assert_eq(alone(other).result, TXN_LOCKED);
+    decide(&second);
+    cr_assert_eq(second.outcomes[0].result, TXN_LOCKED);
 }
 
 /* Release 0.2.0 reads only 0 and 1 in the second byte. */

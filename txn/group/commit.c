@@ -1,5 +1,6 @@
 /* A lock of a committed group becomes a version for each member that is DONE, and the record of its
- * request unless that is left out. No record can be there: the lock has kept other attempts out. */
+ * request unless that is left out. No record can be there, but a provisional one that the member
+ * supersedes: the lock has kept other attempts out. */
 #include "base/assert.h"
 #include "txn/group/members.h"
 #include "txn/journal/journal.h"
@@ -10,6 +11,7 @@
 struct request {
     struct txn_member_request named;
     struct txn_op op;
+    struct txn_guard anchor; /* of an attempt */
     struct txn_command command;
     struct txn_outcome outcome;
     struct txn_evaluation eval;
@@ -55,6 +57,11 @@ static void prepare_request(struct request *request, const struct txn_evaluation
                                             .commit_ts = eval->command->commit_ts,
                                             .op_count = 1,
                                             .ops = &request->op};
+    if (named->is_attempt) {
+        request->anchor = (struct txn_guard){.kind = TXN_GUARD_ANCHOR, .key = key};
+        request->command.guards = &request->anchor;
+        request->command.guard_count = 1;
+    }
     request->outcome = *outcome_of(eval, named->member);
     request->eval = (struct txn_evaluation){.apply = eval->apply,
                                             .command = &request->command,
@@ -70,7 +77,7 @@ static void record_request(struct request *request, uint64_t group_ts) {
     if (request->outcome.result != TXN_DONE) request->command.commit_ts = group_ts;
     buf_clear(key);
     txn_request_record_key(key, &request->command);
-    txn_evaluation_remember(&request->eval, !request->named.inserts);
+    txn_evaluation_remember(&request->eval, !request->named.inserts && !request->named.is_attempt);
 }
 
 static enum status write_versions(struct txn_evaluation *eval, const struct txn_lock *lock,

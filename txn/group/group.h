@@ -26,6 +26,10 @@
  * members of its own part. It leaves the locks of other parts alone. Older routers cannot read the
  * record of a large group, and wait for the nodes.
  *
+ * From cluster version 10 on, a member may be an attempt (txn/attempt.h) that has read single keys.
+ * Its request lies in the share that has its ANCHOR guard. Its conflict is a refusal by a guard,
+ * whose record is provisional.
+ *
  * A refusal by a guard has 2 as `follows`. Routers of release 0.2.0 would rank it among the
  * operations' refusals and reach another decision. They cannot read this, and wait for the nodes.
  *
@@ -107,6 +111,8 @@ static inline bool txn_member_is_left_out(const struct txn_outcome *outcome) {
 
 /* Of a write, or a share of one. `small`: by the rules before cluster version 8. */
 enum txn_member_fit txn_member_fit_of(const struct txn_command *command, bool small);
+/* Whether it has a guard that only a member which is an attempt brings into a group. */
+bool txn_guards_are_of_attempts(const struct txn_command *command);
 /* The operation on the guard's key; op_count: there is none. */
 uint32_t txn_group_guarded_op(const struct txn_command *command, const struct txn_guard *guard);
 
@@ -119,6 +125,8 @@ void txn_share_encode(struct buf *out, const struct txn_share *share, uint32_t m
 bool txn_share_next(struct decoder *in, uint32_t members, struct txn_share *ret_share);
 /* Whether the shares of a prewrite are in order, and have all of its operations and guards. */
 bool txn_shares_are_sound(const struct txn_command *command);
+/* Whether one of them has this request id. */
+bool txn_shares_have_request(const struct txn_part *part, struct slice request_id);
 /* Whether one of them has a position that needs FEATURE_LARGE_MEMBERS. */
 bool txn_shares_have_large_members(const struct txn_part *part);
 

@@ -9,6 +9,7 @@
 #include "txn/group/members.h"
 #include "txn/journal/journal.h"
 #include "txn/locks/escrow.h"
+#include "txn/version_guards.h"
 
 struct member {
     struct txn_evaluation *eval; /* of the prewrite */
@@ -27,6 +28,7 @@ static bool is_going(const struct member *member) {
 /* ---- what leaves a member out ---- */
 
 static struct group_key *anchor_of(const struct member *member) {
+    if (txn_command_is_attempt(&member->command)) return member->guarded[0];
     return member->keys[txn_command_anchor_op(&member->command)];
 }
 
@@ -74,7 +76,10 @@ static enum status look_at_keys(struct member *member) {
     }
     for (uint32_t i = 0; i < member->command.guard_count && is_going(member); i++) {
         const struct group_key *key = member->guarded[i];
-        if (key->blocks_guards || key->last_write) member->verdict.outcome.result = TXN_LOCKED;
+        const enum txn_guard_kind kind = member->command.guards[i].kind;
+        if (kind == TXN_GUARD_ANCHOR ? key->blocked : key->blocks_guards || key->last_write)
+            member->verdict.outcome.result = TXN_LOCKED;
+        if (kind == TXN_GUARD_ANCHOR || kind == TXN_GUARD_UNCHANGED) continue; /* no value counts */
         enum status status = load(member, key->stored);
         if (status != STATUS_OK) return status;
         txn_overlay_cache(&member->eval->apply->overlay, key->stored);
@@ -96,9 +101,8 @@ static enum status look_at_journals(struct member *member) {
 
 /* ---- guards ---- */
 
-static bool guard_holds(const struct txn_guard *guard, const struct group_key *key) {
+static bool value_fits(const struct txn_guard *guard, const struct group_key *key) {
     struct slice value;
-    ASSERT(!key->blocks_guards && !key->last_write);
     bool exists = txn_overlay_value(key->stored, &value);
     if (guard->kind == TXN_GUARD_EQUALS) return exists && slice_equal(value, guard->value);
     if (guard->kind == TXN_GUARD_VERSION)
@@ -106,18 +110,37 @@ static bool guard_holds(const struct txn_guard *guard, const struct group_key *k
     return exists == (guard->kind == TXN_GUARD_EXISTS);
 }
 
-/* A wrong guess must leave no record, so such a member goes alone. */
-static void judge_guards(struct member *member) {
+static enum status judge_guard(const struct member *member, uint32_t index,
+                               enum txn_result *ret_result) {
+    const struct txn_guard *guard = &member->command.guards[index];
+    const struct group_key *key = member->guarded[index];
+    *ret_result = TXN_DONE;
+    if (guard->kind == TXN_GUARD_ANCHOR) return STATUS_OK;
+    ASSERT(!key->blocks_guards && !key->last_write);
+    if (guard->kind == TXN_GUARD_UNCHANGED)
+        return txn_judge_unchanged_key(member->eval, guard, ret_result);
+    if (!value_fits(guard, key)) *ret_result = TXN_REFUSED_GUARD;
+    return STATUS_OK;
+}
+
+/* A wrong guess must leave no record, so such a member goes alone. So does one that is too old. */
+static enum status judge_guards(struct member *member) {
+    struct txn_outcome *outcome = &member->verdict.outcome;
     for (uint32_t position = 0, i = 0; i < member->command.guard_count; position++) {
         if (!(member->share.guard_positions >> position & 1)) continue;
-        if (!guard_holds(&member->command.guards[i], member->guarded[i])) {
-            bool presumed = member->command.guards[i].presumed;
-            member->verdict.outcome.result = presumed ? TXN_ENDED : TXN_REFUSED_GUARD;
-            member->verdict.outcome.index = presumed ? 0 : position;
-            return;
+        enum txn_result result;
+        enum status status = judge_guard(member, i, &result);
+        if (status != STATUS_OK) return status;
+        if (result != TXN_DONE) {
+            const bool goes_alone =
+                member->command.guards[i].presumed || result != TXN_REFUSED_GUARD;
+            outcome->result = goes_alone ? TXN_ENDED : TXN_REFUSED_GUARD;
+            outcome->index = goes_alone ? 0 : position;
+            break;
         }
         i++;
     }
+    return STATUS_OK;
 }
 
 /* ---- operations ---- */
@@ -179,13 +202,15 @@ static void keep_request(const struct member *member) {
     ASSERT(!has_request(anchor, member->share.request_id)); /* a request takes effect once */
     struct group_request *kept = arena_alloc(member->eval->arena, sizeof(*kept));
     bool inserts = txn_command_inserts(&member->command);
-    *kept = (struct group_request){.request = {.id = member->share.request_id,
-                                               .member = member->share.member,
-                                               .inserts = inserts,
-                                               .born = inserts && !anchor->first_write &&
-                                                       anchor->stored->newest.commit_ts == 0,
-                                               .fingerprint = member->share.fingerprint},
-                                   .next = anchor->requests};
+    *kept =
+        (struct group_request){.request = {.id = member->share.request_id,
+                                           .member = member->share.member,
+                                           .is_attempt = txn_command_is_attempt(&member->command),
+                                           .inserts = inserts,
+                                           .born = inserts && !anchor->first_write &&
+                                                   anchor->stored->newest.commit_ts == 0,
+                                           .fingerprint = member->share.fingerprint},
+                               .next = anchor->requests};
     anchor->requests = kept;
 }
 
@@ -211,7 +236,7 @@ static bool is_withdrawn(const struct member *member) {
 
 static enum status judge_member(struct member *member) {
     struct txn_evaluation *eval = member->eval;
-    bool idempotent = txn_is_idempotent(&member->command) && member->command.op_count > 0;
+    bool idempotent = txn_share_is_anchored(&member->command);
     eval->steps += member->command.guard_count + member->command.op_count;
     if (is_withdrawn(member)) {
         member->verdict.outcome.result = TXN_LOCKED;
@@ -226,30 +251,27 @@ static enum status judge_member(struct member *member) {
     if (status == STATUS_OK) status = look_at_journals(member);
     if (status == STATUS_OK && is_going(member) && idempotent) status = look_for_attempts(member);
     if (status != STATUS_OK || !is_going(member)) return status;
-    judge_guards(member);
+    status = judge_guards(member);
+    if (status != STATUS_OK) return status;
     if (is_going(member)) judge_ops(member);
     if (idempotent && !txn_member_is_left_out(&member->verdict.outcome)) keep_request(member);
     for (uint32_t i = 0; is_going(member) && i < member->command.op_count; i++)
         keep_write(member, i);
     for (uint32_t i = 0; is_going(member) && i < member->command.guard_count; i++)
-        member->guarded[i]->guarded = true;
+        member->guarded[i]->guarded |= member->command.guards[i].kind != TXN_GUARD_ANCHOR;
     return STATUS_OK;
 }
 
 enum status txn_group_judge(struct txn_evaluation *eval, const struct txn_group_keys *keys) {
-    struct decoder shares = decoder_make(eval->command->part->shares);
+    struct txn_share_walk walk = txn_share_walk_make(eval->command);
     struct buf *verdicts = &eval->apply->members;
     struct member member = {.eval = eval};
-    uint32_t members = eval->command->part->members, guard = 0;
     buf_clear(verdicts);
-    for (uint32_t op = 0; txn_share_next(&shares, members, &member.share);
-         op += member.command.op_count) {
-        member.command = txn_share_command(eval->command, &member.share, op);
-        member.command.guard_count = txn_share_guard_count(&member.share);
-        if (member.command.guard_count > 0) member.command.guards = eval->command->guards + guard;
-        member.guarded = keys->of_guard + guard;
-        guard += member.command.guard_count;
-        member.keys = keys->of_op + op;
+    while (txn_share_walk_next(&walk)) {
+        member.share = walk.share;
+        member.command = walk.command;
+        member.guarded = keys->of_guard + walk.first_guard;
+        member.keys = keys->of_op + walk.first_op;
         member.verdict = (struct txn_member_verdict){.member = member.share.member,
                                                      .outcome.numbers = member.numbers};
         enum status status = judge_member(&member);

@@ -35,6 +35,11 @@ static void find_guarded_keys(struct txn_evaluation *probe, struct txn_group_key
     for (uint32_t i = 0; i < probe->command->guard_count; i++) {
         const struct txn_guard of_key = {.key = probe->command->guards[i].key};
         struct group_key *key = all->of_guard[i] = key_of(probe, all, of_key.key);
+        if (probe->command->guards[i].kind == TXN_GUARD_ANCHOR) {
+            /* Its request takes a lock as an add does, unless the key is overwritten. */
+            key->blocked |= txn_evaluation_meet_for_write(probe, of_key.key, !key->exclusive);
+            continue;
+        }
         if (!key->has_guards && (!key->exclusive || key->blocked))
             key->blocks_guards = txn_evaluation_meet_for_guard(probe, &of_key);
         key->has_guards = true;

@@ -37,15 +37,38 @@ struct txn_group_keys {
     struct group_key **of_op, **of_guard;
 };
 
-/* A share as a command, without its guards. Its operations begin at `first_op` of the prewrite. */
-static inline struct txn_command txn_share_command(const struct txn_command *prewrite,
-                                                   const struct txn_share *share,
-                                                   uint32_t first_op) {
-    uint32_t count = txn_share_op_count(share);
-    return (struct txn_command){.request_id = share->request_id,
-                                .commit_ts = prewrite->commit_ts,
-                                .op_count = count,
-                                .ops = count > 0 ? prewrite->ops + first_op : NULL};
+/* Walks over the shares of a prewrite, each as a command. */
+struct txn_share_walk {
+    const struct txn_command *prewrite;
+    struct decoder shares;
+    struct txn_share share;
+    struct txn_command command;
+    uint32_t first_op, first_guard; /* of the share, in the prewrite */
+};
+
+static inline struct txn_share_walk txn_share_walk_make(const struct txn_command *prewrite) {
+    return (struct txn_share_walk){.prewrite = prewrite,
+                                   .shares = decoder_make(prewrite->part->shares)};
+}
+
+static inline bool txn_share_walk_next(struct txn_share_walk *walk) {
+    const struct txn_command *prewrite = walk->prewrite;
+    struct txn_command *command = &walk->command;
+    walk->first_op += command->op_count;
+    walk->first_guard += command->guard_count;
+    if (!txn_share_next(&walk->shares, prewrite->part->members, &walk->share)) return false;
+    *command = (struct txn_command){.request_id = walk->share.request_id,
+                                    .commit_ts = prewrite->commit_ts,
+                                    .guard_count = txn_share_guard_count(&walk->share),
+                                    .op_count = txn_share_op_count(&walk->share)};
+    if (command->guard_count > 0) command->guards = prewrite->guards + walk->first_guard;
+    if (command->op_count > 0) command->ops = prewrite->ops + walk->first_op;
+    return true;
+}
+
+/* Whether the share's range keeps the record of its request. */
+static inline bool txn_share_is_anchored(const struct txn_command *share) {
+    return txn_is_idempotent(share) && (share->op_count > 0 || txn_command_is_attempt(share));
 }
 
 /* ---- keys.c ---- */

@@ -20,12 +20,24 @@ uint32_t txn_group_guarded_op(const struct txn_command *command, const struct tx
     return at;
 }
 
+bool txn_guards_are_of_attempts(const struct txn_command *command) {
+    for (uint32_t i = 0; i < command->guard_count; i++)
+        if (command->guards[i].kind == TXN_GUARD_ANCHOR ||
+            command->guards[i].kind == TXN_GUARD_UNCHANGED)
+            return true;
+    return false;
+}
+
 /* A guard on a key that the member writes needs no lock of its own, unless that write is an add,
  * which may be an escrow. Any other key gets a lock for reading. That would not keep out an entry
  * which another member of the same group leaves there. */
 static bool admits_guard(const struct txn_command *command, const struct txn_guard *guard,
                          bool small) {
-    if (guard->kind > TXN_GUARD_VERSION || (guard->presumed && small)) return false;
+    if (guard->kind == TXN_GUARD_ANCHOR) return !small && guard == command->guards;
+    if (guard->kind == TXN_GUARD_UNCHANGED ? small || guard->end.len > 0
+                                           : guard->kind > TXN_GUARD_VERSION)
+        return false;
+    if (guard->presumed && small) return false;
     uint32_t at = txn_group_guarded_op(command, guard);
     if (at < command->op_count) return !txn_op_traits(command->ops[at].kind)->adds;
     return !small &&
@@ -147,6 +159,14 @@ bool txn_shares_are_sound(const struct txn_command *command) {
     return !in.failed && next_member > 0 && next_member <= command->part->members &&
            ops == command->op_count && guards == command->guard_count &&
            command->request_id.len == 0;
+}
+
+bool txn_shares_have_request(const struct txn_part *part, struct slice request_id) {
+    struct decoder in = decoder_make(part->shares);
+    struct txn_share share;
+    while (txn_share_next(&in, part->members, &share))
+        if (slice_equal(share.request_id, request_id)) return true;
+    return false;
 }
 
 bool txn_shares_have_large_members(const struct txn_part *part) {

@@ -1,12 +1,14 @@
 #include "txn/locks/member_writes.h"
 
 #define KIND_FLAG_JOURNAL 0x80U
+#define REQUEST_OF_ATTEMPT 3U
 
 void txn_member_request_encode(struct buf *out, const struct txn_member_request *request) {
     encode_bytes(out, request->id);
     if (request->id.len == 0) return;
     encode_varint(out, request->member);
-    encode_u8(out, (uint8_t)(request->inserts + request->born));
+    encode_u8(out, request->is_attempt ? REQUEST_OF_ATTEMPT
+                                       : (uint8_t)(request->inserts + request->born));
     encode_u64(out, request->fingerprint);
 }
 
@@ -25,10 +27,11 @@ struct decoder txn_member_writes_open(const struct txn_lock *lock,
     if (ret_request->id.len == 0) return in;
     ret_request->member = txn_member_decode(&in);
     uint8_t kind = decode_u8(&in);
-    ret_request->inserts = kind > 0;
-    ret_request->born = kind > 1;
+    ret_request->is_attempt = kind == REQUEST_OF_ATTEMPT;
+    ret_request->inserts = kind == 1 || kind == 2;
+    ret_request->born = kind == 2;
     ret_request->fingerprint = decode_u64(&in);
-    if (kind > 2) in.failed = true;
+    if (kind > REQUEST_OF_ATTEMPT) in.failed = true;
     return in;
 }
 

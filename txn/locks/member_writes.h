@@ -3,7 +3,8 @@
  * released, wherever a split takes it. Private to txn/.
  *
  *   members  request ‖ write*
- *   request  id (bytes) ‖ with an id: member varint ‖ inserts + born u8 ‖ fingerprint u64
+ *   request  id (bytes) ‖ with an id: member varint ‖ kind u8 ‖ fingerprint u64
+ *            kind: inserts + born; from cluster version 10 also 3, for an attempt
  *   write    member varint ‖ kind u8 ‖ PUT: value (bytes); ADD: delta (zigzag); DELETE: nothing
  *
  * With bit 7 in its kind, a write leaves a journal entry, and goes on: PUT: delta ‖ note (bytes);
@@ -16,6 +17,7 @@
 struct txn_member_request {
     struct slice id; /* empty: there is none */
     uint16_t member;
+    bool is_attempt; /* then it does not count as inserting */
     bool inserts;
     bool born; /* it inserts the key, which never had a version */
     uint64_t fingerprint;

@@ -124,6 +124,14 @@ bool coordinator_batch_withdraw(struct participant *participant, struct slice ke
     return any;
 }
 
+/* The lock may be the attempt's own, which a leader can tell only when that goes alone. */
+static void meet_claim(struct coordinator_client *client, const struct txn_lock *lock) {
+    if (txn_command_is_attempt(router_write_command(client->call)))
+        ban(&client->member, ROUTER_UNBATCHED_TRANSACTION);
+    else
+        coordinator_claims_note(client, lock);
+}
+
 void coordinator_batch_note_claim(const struct participant *participant,
                                   const struct txn_lock *lock) {
     const struct txn_op *op = participant->command.ops;
@@ -131,7 +139,7 @@ void coordinator_batch_note_claim(const struct participant *participant,
         const struct txn_share *share = &participant->shares[i];
         struct coordinator_client *client = participant->transaction->batch->clients[share->member];
         for (uint32_t left = txn_share_op_count(share); left > 0; left--, op++)
-            if (client && slice_equal(op->key, lock->key)) coordinator_claims_note(client, lock);
+            if (client && slice_equal(op->key, lock->key)) meet_claim(client, lock);
     }
 }
 

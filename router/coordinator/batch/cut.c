@@ -189,7 +189,8 @@ static void deal_shares(const struct cut *cut, uint16_t index) {
     const struct member *member = &cut->members[index];
     const struct txn_command *command = &member->command;
     struct participant *participants = cut->transaction->participants;
-    uint32_t anchor = txn_command_anchor_op(command);
+    const uint32_t anchor =
+        txn_command_is_attempt(command) ? command->op_count : txn_command_anchor_op(command);
     for (uint32_t i = 0; i < command->op_count; i++) {
         const struct txn_op *op = &command->ops[i];
         struct participant *participant = &participants[member->range_of[i]];
@@ -198,15 +199,16 @@ static void deal_shares(const struct cut *cut, uint16_t index) {
         participant->command.ops[participant->command.op_count++] = *op;
         if (cut->expects_locks && router_batch_queue_takes_turns(command, op))
             participant->patience = TXN_WAITS;
-        if (i != anchor || member->client->call->has_private_id) continue;
-        share->request_id = command->request_id;
-        share->fingerprint = txn_command_fingerprint(member->client->call->command);
     }
     for (uint32_t i = 0; i < command->guard_count; i++) {
         struct participant *participant = &participants[member->range_of[command->op_count + i]];
         share_of(participant, index)->guard_positions |= (uint16_t)(1U << i);
         participant->command.guards[participant->command.guard_count++] = command->guards[i];
     }
+    if (member->client->call->has_private_id) return;
+    struct txn_share *share = share_of(&participants[member->range_of[anchor]], index);
+    share->request_id = command->request_id;
+    share->fingerprint = txn_command_fingerprint(member->client->call->command);
 }
 
 /* Of two ranges that are equally busy, that of holds frees its rows first, for confirmations. */

@@ -197,6 +197,16 @@ static struct slice choose_key(struct router_batch_queues *queues, const struct 
     return is_clearly_hotter(most_heat, first_heat) ? hottest : first;
 }
 
+/* Of the attempts that have read one key and overwrite it, a batch would settle only one. */
+static bool attempt_contends(struct router_batch_queues *queues,
+                             const struct txn_command *command) {
+    bool contends = false;
+    for (const struct txn_op *op = command->ops; op < command->ops + command->op_count; op++)
+        if (router_batch_queue_takes_turns(command, op))
+            contends |= !is_cold(queues, op->key, router_key_heat_note(&queues->heat, op->key));
+    return contends;
+}
+
 static struct router_batch_queue *queue_for(struct router_batch_queues *queues,
                                             const struct router_call *call, uint64_t sequence,
                                             struct slice key) {
@@ -277,8 +287,11 @@ enum router_unbatched_cause router_batch_queue_enter(struct router_batch_queues 
         router_unbatched_cause_of(command, queues->router->cluster_version);
     if (cause != ROUTER_UNBATCHED_NO_CAUSE) return cause;
     if (queues->router->now_us < queues->closed_until_us) return ROUTER_UNBATCHED_TROUBLE;
+    const bool is_attempt = txn_command_is_attempt(command);
+    if (is_attempt && (call->holds_claims || attempt_contends(queues, command)))
+        return ROUTER_UNBATCHED_TRANSACTION;
     struct router_batch_queue *queue =
-        queue_for(queues, call, 0, choose_key(queues, call, command));
+        queue_for(queues, call, 0, is_attempt ? SLICE_EMPTY : choose_key(queues, call, command));
     if (is_mixed(queue, call)) return ROUTER_UNBATCHED_PRIORITY;
     place->queue = queue;
     place->queue->writes++;
@@ -339,7 +352,7 @@ struct router_batch_queue *router_batch_queues_find_flushing(struct router_batch
         call->deadline.node.key < router->now_us + DELAY_HOT_KEY_JOIN_US)
         return NULL;
     const struct txn_command *command = router_write_command(call);
-    if (!admits(queues, command)) return NULL;
+    if (txn_command_is_attempt(command) || !admits(queues, command)) return NULL;
     struct router_batch_queue *queue = find_queue(queues, call, choose_key(queues, call, command));
     if (!queue) return NULL;
     if (queue->key.len > 0) return keeps_key_locked(queue, call) ? queue : NULL;

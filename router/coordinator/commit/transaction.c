@@ -199,7 +199,8 @@ static void ask_to_finish(struct router_transaction *transaction, bool early) {
     const struct txn_command *anchored = &transaction->participants->command;
     command.reserved = anchored->reserved;
     command.short_lived = anchored->short_lived;
-    if (txn_command_is_attempt(anchored)) { /* its conflict is not for good */
+    if (!transaction->batch &&
+        txn_command_is_attempt(anchored)) { /* its conflict is not for good */
         command.guards = anchored->guards;
         command.guard_count = 1;
     }
