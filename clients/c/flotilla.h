@@ -1059,7 +1059,8 @@ struct flotilla_txn_options {
 
 /* Runs `body` in a transaction and commits, unless it returns an error. Does so again, after a
  * random pause, while another attempt may succeed and timeout_ms has not passed: never after
- * UNKNOWN. All attempts have one request id, and one commits at most.
+ * UNKNOWN. All attempts have one request id, and one commits at most. If conflicts use up the time,
+ * the code is CONFLICT, with the last one's key, although the last attempt met the deadline.
  *
  * After UNKNOWN, call it again with that request id. The body may then read what the earlier run
  * wrote, and give up. So when a body that has read something returns an error of its own under an

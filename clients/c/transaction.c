@@ -15,6 +15,8 @@
     "Keep writers out with the option `lock` of flotilla_txn_scan_with, or with "             \
     "flotilla_txn_get_for_update for single keys; or read what may change before the commit " \
     "with its option `snapshot`, or with flotilla_txn_get_snapshot"
+/* A router's advice to those who repeat a transaction themselves. */
+#define RUN_AGAIN_ADVICE "; run the transaction again under the same request id"
 
 struct flotilla_txn {
     struct flotilla *db;
@@ -240,18 +242,55 @@ struct runs {
     struct arena arena;
     const char *fresh; /* the request id unless one is given; the first run may anchor it */
     uint32_t conflicts;
+    struct buf conflict_text; /* of the last one */
+    struct buf conflict_key;  /* of the last one that named a key */
+    uint32_t other_failures;  /* since a run had a conflict, or met its deadline */
 };
 
 static void keep_bytes(struct arena *arena, struct flotilla_bytes *bytes) {
     *bytes = library_bytes(arena_copy(arena, library_slice(*bytes)));
 }
 
-static void name_ways_out(struct flotilla *db, uint32_t conflicts) {
-    struct buf text = {0};
-    buf_printf(&text, "%s. The transaction met %" PRIu32 " conflicts. " WAYS_OUT,
-               db->reports.last.text, conflicts);
-    db->reports.last.text = arena_copy_text(library_report_arena(db), slice_from_buf(&text));
+/* Of a run that has ended with the last report. */
+static void note_failure(struct runs *runs, const struct library_reports *reports) {
+    if (reports->code == FLOTILLA_UNAVAILABLE) runs->other_failures++;
+    if (reports->code == FLOTILLA_CONFLICT || reports->code == FLOTILLA_DEADLINE)
+        runs->other_failures = 0;
+    if (reports->code != FLOTILLA_CONFLICT) return;
+    const char *text = reports->last.text;
+    const char *advice = strstr(text, RUN_AGAIN_ADVICE);
+    runs->conflicts++;
+    buf_assign(&runs->conflict_text,
+               slice_make(text, advice ? (size_t)(advice - text) : strlen(text)));
+    if (reports->last.key.len > 0)
+        buf_assign(&runs->conflict_key, library_slice(reports->last.key));
+}
+
+/* Completes the report of a call whose time is up. If conflicts have used that up, the report is
+ * the last of them, although the last run was cut short. Only repeated failures of another kind
+ * show that the cluster is at fault. */
+static enum flotilla_code explain(struct flotilla *db, const struct runs *runs) {
+    struct library_reports *reports = &db->reports;
+    struct arena *arena = library_report_arena(db);
+    const bool is_conflict = runs->conflicts > 0 && runs->other_failures <= 1;
+    struct buf last = {0}, text = {0};
+    buf_printf(&last, "%s%s", reports->last.text,
+               reports->code == FLOTILLA_DEADLINE ? "; the option `timeout_ms` covers all runs"
+                                                  : "");
+    buf_append(&text, slice_from_buf(is_conflict ? &runs->conflict_text : &last));
+    if (runs->conflicts > 0)
+        buf_printf(&text, ". The transaction met %" PRIu32 " conflict%s. " WAYS_OUT,
+                   runs->conflicts, runs->conflicts == 1 ? "" : "s");
+    if (is_conflict) {
+        if (reports->code != FLOTILLA_CONFLICT)
+            buf_printf(&text, ". The last run failed: %s", buf_text(&last));
+        reports->code = FLOTILLA_CONFLICT;
+        reports->last.key = library_copy_terminated(arena, slice_from_buf(&runs->conflict_key));
+    }
+    reports->last.text = arena_copy_text(arena, slice_from_buf(&text));
     buf_done(&text);
+    buf_done(&last);
+    return reports->code;
 }
 
 static enum flotilla_code
@@ -270,7 +309,7 @@ run_until_settled(struct flotilla *db, struct runs *runs,
         if (attempts == 1 && id.len > 0) runs->fresh = arena_copy_text(&runs->arena, id);
         flotilla_txn_free(txn);
         db->reports.last.attempts = attempts;
-        if (code == FLOTILLA_CONFLICT) runs->conflicts++;
+        if (code == db->reports.code) note_failure(runs, &db->reports);
         if (!may_succeed_later(code)) return code;
         if (!back_off(db, attempts, deadline_us)) return library_report_given_up(db, code);
         uint64_t at_us = now_us(db);
@@ -293,8 +332,11 @@ enum flotilla_code flotilla_run(struct flotilla *db, const struct flotilla_txn_o
     keep_bytes(&runs.arena, &own->scope);
     if (own->timeout_ms == 0) own->timeout_ms = ROUTER_TXN_TIMEOUT_US_MAX / 1000;
     enum flotilla_code code = run_until_settled(db, &runs, body, ctx);
-    if (runs.conflicts >= 2 && (may_succeed_later(code) || code == FLOTILLA_DEADLINE))
-        name_ways_out(db, runs.conflicts);
+    /* A code that is not the report's is the body's own. */
+    if (code == db->reports.code && (may_succeed_later(code) || code == FLOTILLA_DEADLINE))
+        code = explain(db, &runs);
+    buf_done(&runs.conflict_text);
+    buf_done(&runs.conflict_key);
     arena_done(&runs.arena);
     return code;
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math/big"
+	"strconv"
 	"strings"
 
 	kv "example.org/flotilla/flotillav1"
@@ -134,6 +135,9 @@ func unknown(why error, write *kv.WriteRequest, anchor []byte) error {
 		e.RequestID = string(write.RequestId)
 		e.Anchor = string(anchor)
 		e.text += fmt.Sprintf(" with the request id %q", e.RequestID)
+		if strconv.Quote(e.RequestID) != `"`+e.RequestID+`"` { // a shell would not undo the escapes
+			e.text += fmt.Sprintf(" (for flotilla txn: --request-id-hex %x)", e.RequestID)
+		}
 	}
 	return e.because(why)
 }

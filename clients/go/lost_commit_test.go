@@ -90,6 +90,11 @@ func TestAnotherProcessSettlesATransactionByItsIDAlone(t *testing.T) {
 	equal(t, valueOf("elsewhere"), len(prefixes))
 }
 
+func TestAnIDWithEscapesIsAlsoSpeltForTheShell(t *testing.T) {
+	unknown := unknownAfter(t, &relay{}, countAfter("spelt", "spelt"), flotilla.RequestID("\x02\x00"))
+	equal(t, strings.Contains(unknown.Error(), "--request-id-hex 0200)"), true)
+}
+
 func TestAnUnknownTransactionIsSettledInItsScope(t *testing.T) {
 	key, scope := flotilla.IdempotencyKey("in-scope"), flotilla.Scope("in-scope/count")
 	count := countAfter("in-scope/other", "in-scope/count")

@@ -2,7 +2,9 @@ package flotilla_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -32,24 +34,43 @@ func answering(t *testing.T, answer func(context.Context) (any, error)) *grpc.Se
 	return server
 }
 
-func TestADeadlineHidesNoConflict(t *testing.T) {
+// errorAfter returns the error of a transaction whose runs end in these states. Its context ends
+// during the next run.
+func errorAfter(t *testing.T, states []kv.Outcome_State) error {
 	limited, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	var runs atomic.Int32
 	server := answering(t, func(call context.Context) (any, error) {
-		outcome := &kv.Outcome{State: kv.Outcome_DEADLINE}
-		if method, _ := grpc.Method(call); method == "/flotilla.v1.KeyValue/Transact" {
-			switch runs.Add(1) {
-			case 1:
-				outcome.State = kv.Outcome_CONFLICT
-			case 3:
-				cancel()
-			}
+		outcome := &kv.Outcome{Key: []byte("hot"), Text: "late; begin can set one"}
+		if method, _ := grpc.Method(call); method != "/flotilla.v1.KeyValue/Transact" {
+			return &kv.TransactResponse{}, nil
 		}
+		run := int(runs.Add(1)) - 1
+		if run >= len(states) {
+			cancel()
+			run = len(states) - 1
+		}
+		outcome.State = states[run]
 		return &kv.TransactResponse{Outcome: outcome}, nil
 	})
 	_, err := plainClient(t, server).Transact(limited, func(*flotilla.Txn) error { return nil })
-	fails(t, err, flotilla.ErrConflict)
+	return err
+}
+
+func TestADeadlineHidesNoConflictButAnOutageDoes(t *testing.T) {
+	const conflict, late, down = kv.Outcome_CONFLICT, kv.Outcome_DEADLINE, kv.Outcome_UNAVAILABLE
+	for _, states := range [][]kv.Outcome_State{{conflict, late}, {conflict, down, late}} {
+		var failed *flotilla.ConflictError
+		equal(t, errors.As(errorAfter(t, states), &failed), true)
+		equal(t, failed.Key, "hot")
+		fails(t, failed, flotilla.ErrConflict)
+	}
+	fails(t, errorAfter(t, []kv.Outcome_State{conflict, down, down}), flotilla.ErrUnavailable)
+}
+
+func TestADeadlineNamesTheOption(t *testing.T) {
+	err := errorAfter(t, []kv.Outcome_State{kv.Outcome_DEADLINE})
+	equal(t, strings.Contains(err.Error(), "late; the context's deadline"), true)
 }
 
 func TestAnExpiredTokenIsReplacedAtTheServerThatRejectsIt(t *testing.T) {

@@ -49,6 +49,7 @@ type failure struct {
 	pause   time.Duration // that the server asks for
 	inDoubt bool          // the attempt may have written all the same
 	key     []byte        // of a transaction's conflict
+	isLate  bool          // a transaction's run has met its deadline
 	ofProxy bool          // a proxy has caused it, or may have
 }
 

@@ -22,6 +22,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"regexp"
 	"time"
 
 	kv "example.org/flotilla/flotillav1"
@@ -30,9 +31,16 @@ import (
 
 const txnTimeMax = 300 * time.Second
 
-const conflictAdvice = "; to get past repeated conflicts, keep writers out with " +
+const conflictAdvice = "; to get past the conflicts, keep writers out with " +
 	"txn.Locked().Scan (or txn.ForUpdate() for single keys), or read through txn.Snapshot(), " +
 	"which causes none"
+
+const deadlineAdvice = "; the context's deadline, or else Config.Timeout, sets the time for all " +
+	"runs, and one run can last up to 5 minutes"
+
+// stubAdvice is a server's advice to plain stubs, which begin and repeat transactions themselves.
+var stubAdvice = regexp.MustCompile(
+	"; (run the transaction again under the same request id|begin can set).*")
 
 var (
 	txnOver       = &failure{kind: ErrInvalid, text: "a Txn can only be used inside its function"}
@@ -89,8 +97,10 @@ type runs struct {
 	answer   *kv.WriteResponse // a commit or a refusal
 	// gaveUp is the function's error or errLeaseEnded. The cluster keeps no record of either.
 	gaveUp      error
-	conflicts   int
-	conflictKey []byte // of the last one that named a key
+	failed      *failure // of the newest run
+	conflict    *failure // the last one
+	contendedAt int      // the count of pauses when a run last had a conflict, or met its deadline
+	conflictKey []byte   // of the last one that named a key
 }
 
 // run makes one attempt. It returns nil once it has set r.answer or r.gaveUp to the call's result.
@@ -108,14 +118,23 @@ func (r *runs) run(l *link) *failure {
 		r.inDoubt = false
 	}
 
-	f := r.runFunction(l)
-	if f != nil && f.kind == ErrConflict {
-		r.conflicts++
+	r.failed = r.runFunction(l)
+	if r.failed != nil {
+		r.noteContention(r.failed)
+	}
+	return r.failed
+}
+
+func (r *runs) noteContention(f *failure) {
+	if f.kind == ErrConflict || f.isLate {
+		r.contendedAt = r.pauses
+	}
+	if f.kind == ErrConflict {
+		r.conflict = f
 		if len(f.key) > 0 {
 			r.conflictKey = f.key
 		}
 	}
-	return f
 }
 
 // runFunction calls the function, and then commits or rolls back.
@@ -136,24 +155,31 @@ func (r *runs) runFunction(l *link) *failure {
 	return nil
 }
 
-// explain completes the error with which the retries have ended.
+// explain completes the error with which the retries have ended. If conflicts have used up the
+// call's time, that is the last of them, although the last run was cut short. Only repeated
+// failures of another kind show that the cluster is at fault.
 func (r *runs) explain(err error) error {
-	advice := ""
-	if r.conflicts >= 2 {
-		advice = conflictAdvice
+	if r.conflict == nil {
+		return err
 	}
 	if e, ok := err.(*UnknownError); ok {
-		e.text += advice
+		e.text += conflictAdvice
 	}
-	f, ok := err.(*failure)
+	f, ok := err.(*failure) // giveUp has made this one for the call
 	if !ok || f.final() {
 		return err
 	}
-	f.text += advice // giveUp has made this one for the call
-	if f.kind == ErrConflict {
-		return &ConflictError{Key: string(r.conflictKey), cause: f}
+	otherFailures := r.pauses - r.contendedAt - 1 // each failure counts a pause
+	if f.kind != ErrConflict && otherFailures > 1 {
+		f.text += conflictAdvice
+		return f
 	}
-	return f
+	f.kind = ErrConflict
+	f.text = r.conflict.text + conflictAdvice
+	if r.failed != r.conflict {
+		f.text += ". The last run failed: " + r.failed.text
+	}
+	return &ConflictError{Key: string(r.conflictKey), cause: f}
 }
 
 // fixRequestID makes up the call's request id, unless it has one or needs none (invariant 1).
@@ -328,7 +354,6 @@ func (r *runs) lookUpMismatch() (*kv.WriteResponse, error) {
 var notDoneKinds = map[kv.Outcome_State]error{
 	kv.Outcome_CONFLICT:  ErrConflict,
 	kv.Outcome_ABORTED:   ErrUnavailable,
-	kv.Outcome_DEADLINE:  ErrUnavailable,
 	kv.Outcome_TOO_LARGE: ErrInvalid,
 	kv.Outcome_INVALID:   ErrInvalid,
 	kv.Outcome_DENIED:    ErrDenied,
@@ -337,12 +362,15 @@ var notDoneKinds = map[kv.Outcome_State]error{
 // failureOf returns the failure for an outcome that is neither a commit nor a refusal. The outcome
 // may be nil. A state that this client does not know leaves the attempt in doubt.
 func failureOf(outcome *kv.Outcome) *failure {
-	state, text := outcome.GetState(), outcome.GetText()
+	state, text := outcome.GetState(), stubAdvice.ReplaceAllString(outcome.GetText(), "")
 	if outcome.GetStandby() {
 		return &failure{kind: ErrStandby, text: text}
 	}
 	if kind := kindsByReason[outcome.GetEnded()]; kind != nil {
 		return &failure{kind: kind, text: text}
+	}
+	if state == kv.Outcome_DEADLINE {
+		return &failure{kind: ErrUnavailable, text: text + deadlineAdvice, isLate: true}
 	}
 	if kind, ok := notDoneKinds[state]; ok {
 		return &failure{kind: kind, text: text, key: outcome.Key}

@@ -174,7 +174,7 @@ func TestASnapshotReadCausesNoConflict(t *testing.T) {
 	}), "d")
 }
 
-func TestRepeatedConflictsNameTheWaysOut(t *testing.T) {
+func TestConflictsNameTheWaysOut(t *testing.T) {
 	for count := int32(1); count <= 2; count++ {
 		err := afterConflicts(t, count, func(txn *flotilla.Txn, prefix string) error {
 			_, err := txn.Get(ctx, prefix+"b")
@@ -184,8 +184,9 @@ func TestRepeatedConflictsNameTheWaysOut(t *testing.T) {
 		})
 		fails(t, err, flotilla.ErrConflict, context.Canceled)
 		for _, way := range []string{"txn.Locked()", "txn.ForUpdate()", "txn.Snapshot()"} {
-			equal(t, strings.Contains(err.Error(), way), count == 2)
+			equal(t, strings.Contains(err.Error(), way), true)
 		}
+		equal(t, strings.Contains(err.Error(), "request id"), false)
 	}
 }
 

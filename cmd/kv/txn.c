@@ -5,6 +5,7 @@
 #include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <strings.h>
 #include <unistd.h>
 
 #include "base/config/config_text.h"
@@ -26,7 +27,8 @@
 
 struct txn_options {
     struct common_options common;
-    char *router, *priority, *request_id, *idempotency_key, *fingerprint, *status, *at;
+    char *router, *priority, *request_id, *request_id_hex, *status, *at;
+    char *idempotency_key, *scope, *fingerprint;
     uint64_t timeout_ms, deadline_ms;
     bool hex, snapshot_isolation, read_only, same_steps, may_damage_ledgers;
 };
@@ -42,8 +44,13 @@ static const struct config_option txn_option_table[] = {
            "run read-only at this version, time (2026-12-26 14:05) or age (-5m)"),
     OPTION("request-id", CONFIG_TEXT, request_id, "", "", 0, 0,
            "at most one run with this id commits; generated if empty"),
+    OPTION("request-id-hex", CONFIG_TEXT, request_id_hex, "", "", 0, 0,
+           "in place of --request-id, which --hex does not decode: the id in hexadecimal"),
     OPTION("idempotency-key", CONFIG_TEXT, idempotency_key, "", "", 0, 0,
            "in place of --request-id: a repeat gets the first outcome and its result"),
+    OPTION("scope", CONFIG_TEXT, scope, "", "", 0, 0,
+           "with --idempotency-key: a key, best one that is written, where the outcome is kept; "
+           "faster, but with no result, and under another scope the idempotency key is new"),
     OPTION("fingerprint", CONFIG_TEXT, fingerprint, "", "", 0, 0, KV_FINGERPRINT_HELP),
     OPTION("same-steps", CONFIG_BOOL, same_steps, "false", "", 0, 0, KV_SAME_STEPS_HELP),
     OPTION("status", CONFIG_TEXT, status, "", "", 0, 0,
@@ -82,7 +89,8 @@ static const struct config_table txn_table = {
         "committed (a conflict, a refusal or no commit), 2 usage error, 3 not committed in time, 4 "
         "outcome unknown (the message says how to find out), 5 permission denied.",
     .examples = "  printf 'get limit\\nadd used 5\\ncommit\\n' | flotilla txn\n"
-                "  flotilla txn --request-id order-4711 --status order-4711\n",
+                "  flotilla txn --request-id order-4711 --status order-4711\n"
+                "  flotilla txn --hex --request-id-hex 027500ff --status 027500ff\n",
     TABLE_OPTIONS(txn_option_table),
 };
 
@@ -90,6 +98,7 @@ struct shell {
     const struct txn_options *options;
     struct flotilla *db;
     struct flotilla_txn *txn;
+    struct buf request_id, scope, anchor; /* the bytes of their flags; empty: none */
     uint64_t savepoints[SAVEPOINTS_MAX];
     uint32_t savepoint_count;
     bool writes_ledger; /* a statement has named a key of one */
@@ -101,20 +110,33 @@ static struct flotilla_bytes bytes_of(struct slice slice) {
     return (struct flotilla_bytes){slice.data, slice.len};
 }
 
+/* As a flag that can be pasted into a shell. */
+static void append_id_flag(struct buf *text, struct slice id) {
+    bool is_plain = true;
+    for (size_t i = 0; i < id.len; i++)
+        if (!isprint(id.data[i]) || strchr("'\\", id.data[i])) is_plain = false;
+    buf_printf(text, "--request-id%s '", is_plain ? "" : "-hex");
+    kv_append_word(text, id, !is_plain);
+    buf_append_byte(text, '\'');
+}
+
 static int say_unknown(const struct shell *shell) {
     const struct flotilla_report *report = flotilla_last(shell->db);
     if (shell->options->idempotency_key[0]) {
         common_complain_text("txn",
                              "unknown whether it is committed: %s. Run it again with "
-                             "--idempotency-key '%s' to find out",
-                             report->text, shell->options->idempotency_key);
+                             "--idempotency-key '%s'%s to find out",
+                             report->text, shell->options->idempotency_key,
+                             shell->scope.len > 0 ? " and the same --scope" : "");
         return CMD_UNKNOWN;
     }
     struct buf text = {0};
     buf_printf(&text,
                "unknown whether it is committed: %s. Run it again under its request id, or resolve "
-               "it with flotilla txn --request-id '%s' --hex --status ",
-               report->text, (const char *)report->request_id.data);
+               "it with flotilla txn ",
+               report->text);
+    append_id_flag(&text, slice_make(report->request_id.data, report->request_id.len));
+    buf_printf(&text, " --hex --status ");
     kv_append_word(&text, slice_make(report->anchor.data, report->anchor.len), true);
     common_complain("txn", &text);
     buf_done(&text);
@@ -124,9 +146,9 @@ static int say_unknown(const struct shell *shell) {
 static int check(const struct shell *shell, enum flotilla_code code) {
     if (code == FLOTILLA_OK) return GO_ON;
     if (code == FLOTILLA_UNKNOWN) return say_unknown(shell);
-    common_complain_text("txn", "%s%s%s", shell->where,
-                         shell->txn ? "this attempt is not committed: " : "",
-                         flotilla_last(shell->db)->text);
+    common_complain_text(
+        "txn", "%s%s%s%s", shell->where, shell->txn ? "this attempt is not committed: " : "",
+        flotilla_last(shell->db)->text, code == FLOTILLA_DEADLINE ? " (--deadline-ms)" : "");
     if (code == FLOTILLA_DENIED) return CMD_DENIED;
     if (flotilla_last(shell->db)->ended) return CMD_FAILED;
     if (code == FLOTILLA_INVALID || code == FLOTILLA_TOO_LARGE) return CMD_USAGE;
@@ -151,7 +173,10 @@ static int say_outcome(const struct shell *shell, enum flotilla_code code) {
     buf_printf(&line, "committed%s: version %" PRIu64 ", %s ",
                kv_decided_by(report->replayed, &told), report->version,
                key[0] ? "idempotency key" : "request id");
-    output_append_id(&line, key[0] ? key : (const char *)report->request_id.data);
+    if (shell->options->request_id_hex[0])
+        buf_printf(&line, "%s (hexadecimal)", shell->options->request_id_hex);
+    else
+        output_append_id(&line, key[0] ? key : (const char *)report->request_id.data);
     print_line_take(&line);
     return CMD_OK;
 }
@@ -403,7 +428,7 @@ static int run_transaction(struct shell *shell) {
     if (probed != CMD_OK) return probed;
     const struct flotilla_txn_options options = {
         .size = sizeof(options),
-        .request_id = flotilla_text(given->request_id),
+        .request_id = bytes_of(slice_from_buf(&shell->request_id)),
         .timeout_ms = (uint32_t)given->deadline_ms,
         .step_timeout_ms = (uint32_t)given->timeout_ms,
         .snapshot_isolation = given->snapshot_isolation,
@@ -412,6 +437,7 @@ static int run_transaction(struct shell *shell) {
         .at = at,
         .idempotency_key = flotilla_text(given->idempotency_key),
         .fingerprint = flotilla_text(given->fingerprint),
+        .scope = bytes_of(slice_from_buf(&shell->scope)),
         .same_steps = given->same_steps,
         .may_damage_ledgers = given->may_damage_ledgers};
     struct line_reader reader = {.fd = STDIN_FILENO, .line_bytes_max = LINE_BYTES_MAX};
@@ -427,28 +453,94 @@ static int run_transaction(struct shell *shell) {
     return CMD_FAILED;
 }
 
+/* ---- the status of a request ---- */
+
+/* As libraries and this program print a byte: \x00, \u0000 or \u{0}. */
+static bool has_escape(const char *text) {
+    for (const char *at = strchr(text, '\\'); at; at = strchr(at + 1, '\\'))
+        if ((at[1] == 'x' || at[1] == 'u') && (isxdigit((uint8_t)at[2]) || at[2] == '{'))
+            return true;
+    return false;
+}
+
+/* "Not committed" is true of any id that was never used, so it would pass for the answer about the
+ * id that was meant. Returns why the flags may name another request than that, or NULL. */
+static const char *likely_slip(const struct txn_options *options) {
+    if (options->hex && strcasecmp(options->request_id, options->status) == 0)
+        return "--hex decodes --status, but not --request-id; give the id with --request-id-hex";
+    if (!options->hex && strcasecmp(options->request_id_hex, options->status) == 0)
+        return "--status is decoded only with --hex; add that flag";
+    if (has_escape(options->request_id))
+        return "escapes in --request-id are not decoded; give the id with --request-id-hex";
+    if (!options->hex && has_escape(options->status))
+        return "escapes in --status are not decoded; give it in hexadecimal, with --hex";
+    return NULL;
+}
+
 static int run_status(struct shell *shell) {
     const struct txn_options *options = shell->options;
-    struct slice text = slice_from_text(options->status);
-    struct buf anchor = {0};
-    if (options->idempotency_key[0])
+    if (options->idempotency_key[0] || options->scope[0])
         return refuse(shell, "--status knows no idempotency keys; run the transaction again");
-    if (!options->hex) {
-        buf_append(&anchor, text);
-    } else if (!kv_parse_hex(text, &anchor)) {
-        buf_done(&anchor);
-        return refuse(shell, "the key of --status is not hexadecimal, which --hex requires");
-    }
     if (kv_probe_router("txn", options->router) != CMD_OK) {
-        buf_done(&anchor);
         common_complain_text("txn", "the outcome is still unknown: check --router, and ask again");
         return CMD_UNKNOWN; /* CMD_UNAVAILABLE would say "not committed" */
     }
     enum flotilla_code code =
-        flotilla_status(shell->db, flotilla_text(options->request_id),
-                        bytes_of(slice_from_buf(&anchor)), (uint32_t)options->timeout_ms);
-    buf_done(&anchor);
-    return say_outcome(shell, code);
+        flotilla_status(shell->db, bytes_of(slice_from_buf(&shell->request_id)),
+                        bytes_of(slice_from_buf(&shell->anchor)), (uint32_t)options->timeout_ms);
+    const char *slip = likely_slip(options);
+    if (!slip || (code != FLOTILLA_ABORTED && code != FLOTILLA_REFUSED))
+        return say_outcome(shell, code);
+    buf_printf(&shell->error,
+               "your request may be committed, since these flags seem to name another: %s. If you "
+               "did mean them as they are, ask with --hex --request-id-hex ",
+               slip);
+    kv_append_word(&shell->error, slice_from_buf(&shell->request_id), true);
+    buf_printf(&shell->error, " --status ");
+    kv_append_word(&shell->error, slice_from_buf(&shell->anchor), true);
+    return CMD_USAGE;
+}
+
+/* ---- the command ---- */
+
+/* False: the shell's error says what is wrong. */
+static bool decode(struct shell *shell, const char *what, const char *text, bool hex,
+                   struct buf *ret_bytes) {
+    if (!hex) {
+        buf_append(ret_bytes, slice_from_text(text));
+        return true;
+    }
+    if (kv_parse_hex(slice_from_text(text), ret_bytes)) return true;
+    buf_printf(&shell->error, "%s is not hexadecimal (pairs of 0-9 and a-f)", what);
+    return false;
+}
+
+static int run(struct shell *shell, const struct command_args *args) {
+    const struct txn_options *given = shell->options;
+    const bool id_is_hex = given->request_id_hex[0] != 0;
+    if (common_is_given_empty(args, "--request-id-hex"))
+        return refuse(shell, "--request-id-hex is empty; give it a value, or leave it out");
+    if (id_is_hex && given->request_id[0])
+        return refuse(shell, "give either --request-id or --request-id-hex");
+    if (!decode(shell, "--request-id-hex", id_is_hex ? given->request_id_hex : given->request_id,
+                id_is_hex, &shell->request_id) ||
+        !decode(shell, "with --hex, the key of --scope", given->scope, given->hex, &shell->scope) ||
+        !decode(shell, "with --hex, the key of --status", given->status, given->hex,
+                &shell->anchor))
+        return CMD_USAGE;
+    return given->status[0] ? run_status(shell) : run_transaction(shell);
+}
+
+/* Under a given id or key, a run that was not served says nothing about earlier ones. */
+static int allow_for_earlier_runs(const struct txn_options *options, int code) {
+    if (!options->request_id_hex[0] || (code != CMD_UNAVAILABLE && code != CMD_DENIED))
+        return common_allow_for_earlier_runs(&txn_table, options, code);
+    common_complain_text(
+        "txn",
+        "unknown whether an earlier run is committed. Remove the cause, and run "
+        "it again with --request-id-hex %s to find out; it is never committed twice",
+        options->request_id_hex);
+    return CMD_UNKNOWN;
 }
 
 static int cmd_txn(const struct command_args *args) {
@@ -459,13 +551,14 @@ static int cmd_txn(const struct command_args *args) {
     struct shell shell = {.options = &options};
     shell.db = security_connect(options.router, &shell.error);
     signals_unblock();
-    int code = !shell.db           ? CMD_UNAVAILABLE
-               : options.status[0] ? run_status(&shell)
-                                   : run_transaction(&shell);
+    int code = shell.db ? run(&shell, args) : CMD_UNAVAILABLE;
     if (shell.error.len > 0)
         common_complain_text("txn", "%s%.*s", shell.where, (int)shell.error.len,
                              (const char *)shell.error.data);
-    code = common_allow_for_earlier_runs(&txn_table, &options, code);
+    code = allow_for_earlier_runs(&options, code);
+    buf_done(&shell.request_id);
+    buf_done(&shell.scope);
+    buf_done(&shell.anchor);
     buf_done(&shell.error);
     flotilla_close(shell.db);
     config_free_values(&txn_table, &options);

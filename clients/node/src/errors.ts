@@ -1,4 +1,6 @@
 // The three ways in which a call can fail: Refused, NotDone and Unknown.
+import { isUtf8 } from "node:buffer";
+
 import { fieldsToJson } from "./json";
 
 /** Any failure. It includes Unknown, so it does not mean that nothing was written. */
@@ -132,6 +134,17 @@ export function quoted(bytes: Buffer): string {
     .replace(/[\p{Cc}\p{Cf}]/gu, (control) => `\\u{${control.codePointAt(0)?.toString(16)}}`);
 }
 
+/** As an expression that gives these very bytes. */
+function literal(bytes: Buffer): string {
+  return isUtf8(bytes) ? quoted(bytes) : `Buffer.from("${bytes.toString("hex")}", "hex")`;
+}
+
+/** A shell would not undo the escapes of `literal`, and so would ask about another id. */
+function forTheShell(requestId: Buffer): string {
+  const isPlain = literal(requestId) === `"${requestId.toString()}"`;
+  return isPlain ? "" : ` (for flotilla txn: --request-id-hex ${requestId.toString("hex")})`;
+}
+
 /** What makes a write count once. */
 export interface Once {
   requestId?: Buffer;
@@ -144,9 +157,9 @@ export interface Once {
 export function unknown(
   why: string, { requestId, idempotencyKey, scope, same }: Once = {}, anchor?: Buffer,
 ): Unknown {
-  let how = requestId ? ` with requestId ${quoted(requestId)}` : "";
-  if (idempotencyKey) how = ` with idempotencyKey ${quoted(idempotencyKey)}`;
-  if (scope) how += ` and scope ${quoted(scope)}`;
+  let how = requestId ? ` with requestId ${literal(requestId)}${forTheShell(requestId)}` : "";
+  if (idempotencyKey) how = ` with idempotencyKey ${literal(idempotencyKey)}`;
+  if (scope) how += ` and scope ${literal(scope)}`;
   if (same) how = ` with ${same}`;
   const text = `the outcome is unknown; repeat the call${how}: ${why}`;
   return new Unknown(text, requestId, idempotencyKey, requestId && anchor, scope);

@@ -61,7 +61,7 @@ export class KeyedRuns<T> {
         )
         .catch((error: unknown) => this.rethrow(error));
       if (!(end instanceof Error)) return end;
-      await this.pauseOrThrow(end);
+      await this.pauseOrThrow(attempt, end);
     }
   }
 
@@ -120,13 +120,13 @@ export class KeyedRuns<T> {
     }
   }
 
-  private async pauseOrThrow(error: Error): Promise<void> {
+  private async pauseOrThrow(attempt: Attempt, error: Error): Promise<void> {
     const isLost = error instanceof Unknown;
     if (isLost && !this.inDoubt) {
       this.inDoubt = true;
       this.attempts = this.session.reading(this.options);
     }
-    this.conflicts.note(error);
+    this.conflicts.note(attempt, error);
     if ((isLost || isPassing(error)) && await this.attempts.pause()) return;
     if (!this.inDoubt) this.attempts.checkSignal();
     const last = isPassing(error) ? this.conflicts.explain(error) : error;

@@ -20,7 +20,7 @@ import {
 } from "./writes";
 
 const NEWEST_SNAPSHOT = (2n ** 64n - 1n).toString();
-const CONFLICT_ADVICE = "; to get past repeated conflicts, keep writers out with "
+const CONFLICT_ADVICE = "; to get past the conflicts, keep writers out with "
   + "txn.scan(span, { lock: true }) (or { forUpdate: true } for single keys), or read with "
   + "{ snapshot: true }, which causes none";
 
@@ -58,23 +58,30 @@ export function isPassing(error: unknown): error is Passing {
   return error instanceof Conflict || error instanceof Unavailable;
 }
 
-/** The conflicts of one call. */
+/**
+ * The conflicts of one call. If they have used up its time, its error is the last of them, although
+ * its last run was cut short. Only repeated failures of another kind show that the cluster is at
+ * fault.
+ */
 export class Conflicts {
-  private count = 0;
+  private text?: string; // of the last one
   private key?: Buffer; // of the last one that named a key
+  private otherFailures = 0; // since a run had a conflict, or met its deadline
 
-  note(error: Error): void {
+  note(attempt: Attempt, error: Error): void {
+    this.otherFailures = error instanceof Conflict || attempt.isLate ? 0 : this.otherFailures + 1;
     if (!(error instanceof Conflict)) return;
-    this.count++;
+    this.text = error.message;
     this.key = error.key ?? this.key;
   }
 
   /** The error of a call whose time is up. A new one has the advice in its stack too. */
   explain(last: Passing): Passing {
-    if (this.count < 2) return last;
-    const text = last.message + CONFLICT_ADVICE;
-    if (last instanceof Unavailable) return new Unavailable(text);
-    return Object.assign(new Conflict(text), this.key && { key: this.key });
+    if (this.text === undefined) return last;
+    if (this.otherFailures > 1) return new Unavailable(last.message + CONFLICT_ADVICE);
+    const ending = last instanceof Conflict ? "" : `. The last run failed: ${last.message}`;
+    const conflict = new Conflict(this.text + CONFLICT_ADVICE + ending);
+    return Object.assign(conflict, this.key && { key: this.key });
   }
 }
 
@@ -114,7 +121,7 @@ export class Runs<T> {
         (error: unknown) => this.threw(attempt, error),
       );
       if (!isPassing(result)) return result;
-      this.conflicts.note(result);
+      this.conflicts.note(attempt, result);
       if (await attempts.pause()) continue;
       attempts.checkSignal();
       throw this.conflicts.explain(result);

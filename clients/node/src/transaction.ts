@@ -34,6 +34,10 @@ const NOT_DONE: Partial<Record<Outcome["state"], typeof NotDone>> = {
   CONFLICT: Conflict, UNAVAILABLE: Unavailable, ABORTED: Unavailable, DEADLINE: Unavailable,
   TOO_LARGE: Invalid, INVALID: Invalid, DENIED: Denied,
 };
+// A server's advice to plain stubs, which begin and repeat transactions themselves.
+const STUB_ADVICE = /; (run the transaction again under the same request id|begin can set).*/;
+const DEADLINE_ADVICE = "; timeoutMs sets the time for all runs, and one run can last up to 5 "
+  + "minutes";
 
 /** All attempts of a call share it. The first to send a step may give it a request id. */
 export interface Begin extends Once, Repeat {
@@ -82,6 +86,7 @@ export function lost(why: string, begin: Begin): Unknown {
  */
 export class Attempt {
   error?: Error;
+  isLate = false; // its error is that of its deadline
   draft = new Draft();
   /** One that it has read. */
   readKey?: Buffer;
@@ -337,12 +342,14 @@ export class Attempt {
   }
 
   private errorOf(outcome: Outcome): Error {
-    const { state, text, key } = outcome;
+    const { state, key } = outcome;
+    this.isLate = state === "DEADLINE";
+    const text = outcome.text.replace(STUB_ADVICE, "") + (this.isLate ? DEADLINE_ADVICE : "");
     if (state === "REFUSED") return refused(outcome, key);
     if (outcome.leaseEnded) return new Refused("the lease has ended, or never existed", "ended");
     if (state === "CONFLICT" && key.length > 0) return Object.assign(new Conflict(text), { key });
     const kind = outcome.standby ? Standby : NOT_DONE[state];
-    return kind ? new kind(text) : lost(text, this.begin);
+    return kind ? new kind(text) : lost(outcome.text, this.begin);
   }
 }
 

@@ -4,6 +4,7 @@ Its `begin` travels with its first read, and its writes with the next read or th
 
 import asyncio
 import dataclasses
+import re
 
 from . import _writes as writes
 from ._carriers import Carrier, open_carrier, pass_over_home
@@ -21,8 +22,10 @@ TIMEOUT_S_MAX = 300
 KEY_BYTES_MAX = 4096
 NOT_DONE: dict[int, type[NotDone]] = {
     kv.Outcome.UNAVAILABLE: Unavailable, kv.Outcome.ABORTED: Unavailable,
-    kv.Outcome.DEADLINE: Unavailable, kv.Outcome.TOO_LARGE: Invalid, kv.Outcome.INVALID: Invalid,
-    kv.Outcome.DENIED: Denied}
+    kv.Outcome.TOO_LARGE: Invalid, kv.Outcome.INVALID: Invalid, kv.Outcome.DENIED: Denied}
+# A server's advice to plain stubs, which begin and repeat transactions themselves.
+STUB_ADVICE = re.compile("; (run the transaction again under the same request id|begin can set).*")
+DEADLINE_ADVICE = "; timeout= sets the time for all runs, and one run can last up to 5 minutes"
 
 
 @dataclasses.dataclass(slots=True, eq=False)
@@ -52,6 +55,7 @@ class Attempt:
         """All attempts of a call share `begin`. The first step of all gives it a request id, unless
         it has one or an idempotency key."""
         self.error: Error | None = None
+        self.is_late = False  # its error is that of its deadline
         self.buffer = WriteBuffer()
         self.scans: set[ScanPosition] = set()
         self.unchecked = 0  # guards that the function has required
@@ -192,12 +196,16 @@ class Attempt:
             return Ended(outcome.text, outcome.ended == kv.REASON_IDLE)
         if outcome.standby:
             return Standby(outcome.text)
+        text = STUB_ADVICE.sub("", outcome.text)
+        if outcome.state == kv.Outcome.DEADLINE:
+            self.is_late = True
+            return Unavailable(text + DEADLINE_ADVICE)
         if outcome.state == kv.Outcome.CONFLICT:
-            conflict = Conflict(outcome.text)
+            conflict = Conflict(text)
             conflict.key = outcome.key or None
             return conflict
         if outcome.state in NOT_DONE:
-            return NOT_DONE[outcome.state](outcome.text)
+            return NOT_DONE[outcome.state](text)
         return self._unknown(outcome.text)
 
     def _unknown(self, why: object) -> Error:

@@ -132,9 +132,15 @@ def quoted(data: bytes) -> str:
         return repr(data)
 
 
+def for_the_shell(request_id: bytes) -> str:
+    """A shell would not undo the escapes of `quoted`, and so would ask about another id."""
+    is_plain = quoted(request_id)[1:-1].encode() == request_id
+    return "" if is_plain else f" (for flotilla txn: --request-id-hex {request_id.hex()})"
+
+
 def unknown(why: object, request_id: bytes | None, idempotency_key: bytes = b"",
             anchor: bytes | None = None, scope: bytes = b"") -> Unknown:
-    how = f" with request_id={quoted(request_id)}" if request_id else ""
+    how = f" with request_id={quoted(request_id)}{for_the_shell(request_id)}" if request_id else ""
     if idempotency_key:
         how = f" with idempotency_key={quoted(idempotency_key)}"
     if scope:

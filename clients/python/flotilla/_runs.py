@@ -50,24 +50,36 @@ def close_failed(attempt: Attempt) -> Conflict | Unavailable | None:
 
 
 class Conflicts:
-    """Of one call. If it fails after several, its error names the ways out."""
+    """Of one call. If they have used up its time, its error is the last of them, although its last
+    run was cut short. Only repeated failures of another kind show that the cluster is at fault."""
 
     def __init__(self) -> None:
         self._count = 0
-        self._key: bytes | None = None
+        self._text = ""  # of the last one
+        self._key: bytes | None = None  # of the last one that named a key
+        self._other_failures = 0  # since a run had a conflict, or met its deadline
 
-    def note(self, error: Error) -> None:
+    def note(self, attempt: Attempt, error: Error) -> None:
         if isinstance(error, Conflict):
-            self._count, self._key = self._count + 1, error.key or self._key
+            self._count += 1
+            self._text, self._key = str(error), error.key or self._key
+        is_other = not isinstance(error, Conflict) and not attempt.is_late
+        self._other_failures = self._other_failures + 1 if is_other else 0
 
-    def explained(self, error: Error) -> Error:
-        if self._count >= 2 and isinstance(error, (Conflict, Unavailable)):
-            where = f", last at the key {quoted(self._key)}" if self._key else ""
-            error.args = (
-                f"{error}. The transaction met {self._count} conflicts{where}. Keep writers out "
-                "with scan(..., lock=True), or with for_update=True for single keys; or read with "
-                "snapshot=True what may change before the commit",)
-        return error
+    def explained(self, last: Error) -> Error:
+        if not self._count or not isinstance(last, (Conflict, Unavailable)):
+            return last
+        met = "1 conflict" if self._count == 1 else f"{self._count} conflicts"
+        where = f", last at the key {quoted(self._key)}" if self._key else ""
+        advice = (f". The transaction met {met}{where}. Keep writers out with scan(..., "
+                  "lock=True), or with for_update=True for single keys; or read with "
+                  "snapshot=True what may change before the commit")
+        if self._other_failures > 1:
+            return Unavailable(f"{last}{advice}")
+        ending = "" if isinstance(last, Conflict) else f". The last run failed: {last}"
+        conflict = Conflict(self._text + advice + ending)
+        conflict.key = self._key
+        return conflict
 
 
 class Runs(Protocol[T]):
@@ -121,9 +133,9 @@ class RunsUnderId(Generic[T]):
                     return await self._commit_again(attempt, value)
             if version := await self._earlier_commit(attempt):
                 return self._committed(value, version, replayed=True)
-            await self._pause_or_raise(Unavailable("the commit did not arrive in time"))
+            await self._pause_or_raise(attempt, Unavailable("the commit did not arrive in time"))
         except (Conflict, Unavailable) as error:
-            await self._pause_or_raise(error)
+            await self._pause_or_raise(attempt, error)
         except Refused as error:
             if error.reason != "ended":
                 raise
@@ -132,7 +144,7 @@ class RunsUnderId(Generic[T]):
 
     async def raised(self, attempt: Attempt, error: Exception) -> Committed[T] | None:
         if failed := close_failed(attempt):
-            await self._pause_or_raise(failed)
+            await self._pause_or_raise(attempt, failed)
             return None
         if self._may_repeat and (version := await self._earlier_commit(attempt)):
             return Committed(None, version, replayed=True)
@@ -182,8 +194,8 @@ class RunsUnderId(Generic[T]):
             raise self._unknown(error) from None
         return reply.write.version if reply.write.refusal == kv.REFUSAL_NONE else 0
 
-    async def _pause_or_raise(self, error: Error) -> None:
-        self._conflicts.note(error)
+    async def _pause_or_raise(self, attempt: Attempt, error: Error) -> None:
+        self._conflicts.note(attempt, error)
         if not await self.turn.pause(self._attempts):
             raise self._conflicts.explained(error) from None
 
@@ -228,14 +240,14 @@ class RunsUnderKey(Generic[T]):
             return await self.raised(attempt, error)  # that is not on the key's record
         except (Unknown, NotDone) as error:
             attempt.close()
-            await self._pause_or_raise(error)
+            await self._pause_or_raise(attempt, error)
             return None
         return Committed(None if outcome.replayed else value, outcome.version, outcome.replayed,
                          result=outcome.result, steps_differed=outcome.steps_differed)
 
     async def raised(self, attempt: Attempt, error: Exception) -> Committed[T] | None:
         if failed := close_failed(attempt):
-            await self._pause_or_raise(failed)
+            await self._pause_or_raise(attempt, failed)
             return None
         first = await self._first_outcome(attempt)
         if not first:
@@ -282,10 +294,10 @@ class RunsUnderKey(Generic[T]):
         error.scope = self._begin.scope or None
         return error
 
-    async def _pause_or_raise(self, error: Unknown | NotDone) -> None:
+    async def _pause_or_raise(self, attempt: Attempt, error: Unknown | NotDone) -> None:
         if isinstance(error, Unknown) and not self._in_doubt:
             self._in_doubt, self._attempts = True, self._session.reading(self._timeout)
-        self._conflicts.note(error)
+        self._conflicts.note(attempt, error)
         may_pass = isinstance(error, (Unknown, Conflict, Unavailable))
         if may_pass and await self.turn.pause(self._attempts):
             return

@@ -167,14 +167,31 @@ Test(transactions, a_locked_scan_keeps_writers_out_until_its_end) {
     OK(flotilla_put(db, T("fenced/2"), T(""), NULL));
 }
 
-/* Runs conflict until the count is 2. The next one has no time left. */
+/* The first run has a conflict. The next one goes on until its deadline. */
 static enum flotilla_code starve(struct flotilla_txn *txn, void *runs) {
-    return ++*(int *)runs <= 2 ? FLOTILLA_CONFLICT : FLOTILLA_DEADLINE;
+    struct flotilla_row row = {.key = T("starved")};
+    enum flotilla_code code = flotilla_txn_get(txn, &row, 1);
+    if (code != FLOTILLA_OK) return code;
+    if (++*(int *)runs == 1) {
+        OK(flotilla_put(db, row.key, T(""), NULL));
+        return flotilla_txn_put(txn, T("starved too"), T(""));
+    }
+    while (code == FLOTILLA_OK)
+        code = flotilla_txn_get(txn, &row, 1);
+    return code;
 }
 
-Test(transactions, after_two_conflicts_the_report_names_the_ways_out) {
-    for (int first = 0; first < 2; first++) {
-        EXPECT(flotilla_run(db, NULL, starve, &(int){first}), FLOTILLA_DEADLINE);
-        cr_assert_eq(strstr(flotilla_last(db)->text, "flotilla_txn_scan_with") != NULL, first == 0);
+/* The time doubles until the second run has begun in it. */
+Test(transactions, a_deadline_hides_no_conflict) {
+    struct flotilla_txn_options options = {.size = sizeof(options), .timeout_ms = 100};
+    enum flotilla_code code = FLOTILLA_OK;
+    for (int runs = 0; runs < 2 || code != FLOTILLA_CONFLICT; options.timeout_ms *= 2) {
+        cr_assert_lt(options.timeout_ms, 30000, "%s", flotilla_last(db)->text);
+        runs = 0;
+        code = flotilla_run(db, &options, starve, &runs);
     }
+    const struct flotilla_report *report = flotilla_last(db);
+    cr_assert_str_eq(report->key.data, "starved");
+    cr_assert(strstr(report->text, "flotilla_txn_scan_with"), "%s", report->text);
+    cr_assert_null(strstr(report->text, "request id"), "%s", report->text);
 }

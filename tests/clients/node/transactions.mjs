@@ -7,7 +7,7 @@ import { describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 
-import { add, Conflict, put, Unknown } from "../../../clients/node/dist/index.js";
+import { add, Conflict, put, Unavailable, Unknown } from "../../../clients/node/dist/index.js";
 import { clientOf, grpc, Relay, serve } from "./relay.mjs";
 
 const CLIENT = new URL("../../../clients/node/dist/index.js", import.meta.url);
@@ -36,6 +36,12 @@ async function unknownAfter(t, body, options = {}) {
   assert.ok(error instanceof Unknown, error);
   return error;
 }
+
+test("an unknown outcome spells its id for a program and for the shell", async (t) => {
+  const requestId = Buffer.from("0200ff", "hex");
+  const { message } = await unknownAfter(t, (txn) => txn.put("spelt", ""), { requestId });
+  assert.match(message, /Buffer.from\("0200ff", "hex"\) .*--request-id-hex 0200ff\)/);
+});
 
 test("round trips are the reads and the commit", async (t) => {
   for (const [isOlder, trips] of [
@@ -322,18 +328,32 @@ describe("stand-ins", { concurrency: true, timeout: 120_000 }, () => {
     }
   });
 
-  // The time of a call cannot be cut short, so it doubles until it has room for two conflicts.
-  test("repeated conflicts name the key and the ways out", async (t) => {
+  // The time of a call cannot be cut short, so it doubles until it has room for the runs.
+  test("a deadline hides no conflict, but an outage does", async (t) => {
+    let states, answered;
     const db = clientOf(t, await node(t, 1, (_, send) => {
-      send(ended("CONFLICT", { key: Buffer.from("hot") }));
+      const state = states[Math.min(answered++, states.length - 1)];
+      const text = `no; ${state === "DEADLINE"
+        ? "begin can set one" : "run the transaction again under the same request id"}`;
+      send(ended(state, { key: Buffer.from("hot"), text }));
     }));
-    await db.put("k", "");
-    let error;
-    for (let timeoutMs = 200; !(error instanceof Conflict && /lock/.test(error)); timeoutMs *= 2) {
-      error = await db.transact(putOne, { timeoutMs }).catch((each) => each);
+    async function errorAfter(script, isExpected) {
+      for (let timeoutMs = 200; timeoutMs < 30_000; timeoutMs *= 2) {
+        await db.put("k", "");
+        [states, answered] = [script, 0];
+        const error = await db.transact(putOne, { timeoutMs }).catch((each) => each);
+        if (answered >= script.length && isExpected(error)) return error;
+      }
+      return assert.fail(`no such error after ${script}`);
     }
-    assert.equal(String(error.key), "hot");
-    assert.match(error.stack, /lock: true.*forUpdate: true.*snapshot: true/);
+    for (const script of [["CONFLICT"], ["CONFLICT", "DEADLINE"]]) {
+      const error = await errorAfter(script, (each) => each instanceof Conflict);
+      assert.equal(String(error.key), "hot");
+      assert.match(error.stack, /lock: true.*forUpdate: true.*snapshot: true/);
+      assert.doesNotMatch(error.message, /request id|begin/);
+    }
+    await errorAfter(["CONFLICT", "ABORTED", "ABORTED"], (each) => each instanceof Unavailable);
+    await errorAfter(["DEADLINE"], (each) => each.message.startsWith("no; timeoutMs"));
   });
 
   test("an older server's refusal names the release", async (t) => {

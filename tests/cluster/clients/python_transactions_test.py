@@ -23,9 +23,10 @@ from leading import STEADY, lead
 CLIENT = f"{cluster.ROOT}/clients/python"
 sys.path.insert(0, CLIENT)
 import flotilla  # noqa: E402
-from flotilla import _carriers, _link, _reads, _session  # noqa: E402
+from flotilla import _carriers, _errors, _link, _reads, _session  # noqa: E402
 from flotilla._link import Code, Failure  # noqa: E402
 from flotilla._pipe import Pipe  # noqa: E402
+from flotilla.v1 import kv_pb2 as kv  # noqa: E402
 
 PATIENCE_S = 120
 Function = Callable[[Any], Any]
@@ -416,7 +417,7 @@ class Conflicts(Scene):
         self.assertEqual(done.value, 3)
         self.assertGreater(self.db.get(self.key + "c").version, done.version)
 
-    def test_a_conflict_names_its_key_and_after_two_the_ways_out(self) -> None:
+    def test_a_conflict_names_its_key_and_the_ways_out(self) -> None:
         def starves(txn: Any) -> None:
             list(txn.scan(self.key))
             self.fill("c")
@@ -429,7 +430,43 @@ class Conflicts(Scene):
             conflict = pickle.loads(pickle.dumps(caught.exception))
             self.assertEqual(conflict.key, f"{self.key}c".encode())
             for way in "lock=True", "for_update=True", "snapshot=True":
-                self.assertEqual(way in str(conflict), runs == 2, conflict)
+                self.assertIn(way, str(conflict))
+            self.assertNotIn("request id", str(conflict))
+
+    def error_after(self, *states: str, **once: Any) -> Any:
+        """Of a call whose runs end in these states, and which then has no time left."""
+        answers = [kv.TransactResponse(outcome=kv.Outcome(
+            state=state, key=b"hot", text="late; begin can set one")) for state in states]
+        pauses = [True] * (len(states) - 1) + [False]
+        with mock.patch.object(_session.Attempts, "pause", side_effect=pauses), \
+                mock.patch.object(_carriers.OnPipe, "exchange", side_effect=answers), \
+                mock.patch.object(_carriers.OnPipe, "pass_over"), \
+                self.assertRaises(flotilla.Error) as caught:
+            self.db.transact(lambda txn: txn.put(self.key, ""), **once)
+        return caught.exception
+
+    def test_a_last_run_that_is_cut_short_hides_no_conflict_but_an_outage_or_a_doubt_does(
+            self) -> None:
+        for once in {}, {"idempotency_key": self.key}:
+            for later in ["DEADLINE"], ["UNAVAILABLE"], ["UNAVAILABLE", "DEADLINE", "DEADLINE"]:
+                error = self.error_after("CONFLICT", *later, **once)
+                self.assertIsInstance(error, flotilla.Conflict)
+                self.assertEqual((error.key, "lock=True" in str(error)), (b"hot", True))
+            self.assertIsInstance(
+                self.error_after("CONFLICT", "UNAVAILABLE", "UNAVAILABLE", **once),
+                flotilla.Unavailable)
+        self.assertIsInstance(
+            self.error_after("CONFLICT", "UNKNOWN", "DEADLINE", idempotency_key=self.key),
+            flotilla.Unknown)
+
+    def test_a_deadline_names_the_option(self) -> None:
+        error = self.error_after("DEADLINE")
+        self.assertIsInstance(error, flotilla.Unavailable)
+        self.assertRegex(str(error), "^late; timeout=")
+
+    def test_an_id_with_escapes_is_also_spelt_for_the_shell(self) -> None:
+        self.assertIn("--request-id-hex 027500)", str(_errors.unknown("lost", b"\2u\0")))
+        self.assertNotIn("hex", str(_errors.unknown("lost", "zoë/1".encode())))
 
 
 class LongScans(Scene):

@@ -202,6 +202,40 @@ class Programs(unittest.TestCase):
         self.assertEqual(finish(shell(), "put y 5\0 and more\ncommit\n")[0], 2)
         self.assertEqual(get(b"y"), b"4")
 
+    def test_shell_settles_any_id_and_never_answers_for_a_misspelt_one(self):
+        def status(request_id, anchor, *flags):
+            return finish(shell(*flags, request_id, "--status", anchor))
+
+        for name in b"R9", b"\2u\0\xff":
+            digits, escaped = name.hex(), "".join(f"\\x{byte:02x}" for byte in name)
+            committed = finish(shell("--request-id-hex", digits), "put x 1\ncommit\n")
+            self.assertRegex(committed[1], f"^committed: .* request id {digits} ")
+            self.assertEqual(status(digits, digits, "--hex", "--request-id-hex"), committed)
+            for slip in ((digits, digits, "--hex", "--request-id"),
+                         (digits, digits, "--request-id-hex"),
+                         (digits, escaped, "--request-id-hex"),
+                         (escaped, digits, "--hex", "--request-id")):
+                code, out = status(*slip)
+                self.assertEqual(code, 2, out)
+                self.assertEqual(finish(shell(*out.split("ask with")[1].split()))[0], 1)
+        self.assertEqual(status("R9", "5239", "--hex", "--request-id")[0], 0)
+        for flags in ["R9"], [""], ["5239", "--request-id", "R9"]:
+            self.assertEqual(finish(shell("--request-id-hex", *flags), "commit\n")[0], 2)
+        nobody = launch(cluster.BIN, "txn", "--router", f"127.0.0.1:{cluster.free_port()}",
+                        "--request-id-hex", "5239")
+        self.assertEqual(finish(nobody)[0], 4)
+
+    def test_shell_keeps_the_outcome_at_a_scope(self):
+        def add(*flags):
+            return finish(shell("--idempotency-key", "scoped", *flags), "add 7363 1\ncommit\n")
+
+        self.assertIn("committed: ", add("--scope", "sc")[1])
+        self.assertIn("committed by an earlier", add("--hex", "--scope", "7363")[1])
+        self.assertIn("committed: ", add("--scope", "another")[1])
+        self.assertEqual((get(b"7363"), get(b"sc")), (b"2", b""))
+        self.assertEqual(add("--hex", "--scope", "sc")[0], 2)
+        self.assertEqual(finish(shell("--scope", "sc"), "put sc 1\ncommit\n")[0], 2)
+
     def test_shell_begins_its_id_with_a_first_key_that_is_a_plain_word(self):
         for statement, start in (("put word/1 x", "word/1[0-9a-f]{24}"),
                                  ("lock-scan word/ word0", "word/[0-9a-f]{24}"),
