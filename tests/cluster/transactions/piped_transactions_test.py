@@ -120,7 +120,7 @@ class Calls(WithPipe):
 
     def test_the_next_call_hears_of_an_end_between_two(self) -> None:
         self.pipe.ask(1, begin(), get(b"idle", for_update=True))
-        listed, = (each for each in c.admin("activity")["activities"] if "idle" in str(each["keys"]))
+        listed, = (one for one in c.admin("activity")["activities"] if "idle" in str(one["keys"]))
         c.admin("activity", "end", listed["id"])
         self.assertEqual(self.pipe.ask(1, add(b"idle"), COMMIT).outcome.ended, kv.REASON_ENDED)
         self.assertEqual(value(b"idle"), b"")
