@@ -69,6 +69,7 @@ router_sources = files(
   'core/replies.c',
   'core/room.c',
   'core/scan.c',
+  'core/scan_ahead.c',
   'core/search.c',
   'core/silence.c',
   'core/split.c',

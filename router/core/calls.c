@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "router/core/operations.h"
+#include "router/core/scan_ahead.h"
 #include "txn/locks/fence.h"
 
 #define CALL_ARENA_BLOCK_BYTES 1024u
@@ -88,6 +89,7 @@ void router_call_finish(struct router_call *call, const struct router_reply *rep
     struct router *router = call->router;
     router_stages_done(call, reply->code);
     router_admit_end(call, reply);
+    router_ahead_end(call);
     LIST_FOR_EACH_SAFE (link, &call->parts) {
         router_part_free(CONTAINER_OF(link, struct router_part, in_call));
     }

@@ -1,5 +1,6 @@
 /* A ready part finds its range, and leaves for that range's leader or waits for one. */
 #include "router/core/operations.h"
+#include "router/core/scan_ahead.h"
 
 static struct route *find_route(const struct router_part *part) {
     const struct router_call *call = part->call;
@@ -27,6 +28,7 @@ void router_part_dispatch(struct router_part *part, struct route *route) {
     if (!router_room_to_ask(part)) return;
     if (part->call->op == ROUTER_GET) router_get_fit(part, route);
     if (part->call->op == ROUTER_SCAN) router_scan_fit(part, route);
+    if (part->call->op == ROUTER_SCAN && router_ahead_serves(part)) return;
     if (part->call->op == ROUTER_SPLIT && !router_split_fit(part, route)) return;
     if (part->call->op == ROUTER_MERGE && !router_merge_fit(part, route)) return;
     if (part->call->op == ROUTER_WATCH || part->call->op == ROUTER_EXPORT ||

@@ -19,6 +19,9 @@ void router_get_release(struct router_call *call);
 enum status router_get_reply(struct router_part *part, const struct range_reply *reply) MUST_CHECK;
 
 bool router_scan_begin(struct router_call *call, const struct router_request *request);
+/* Cuts a span to what lies in the range. The new bounds borrow from the route. */
+void router_scan_cut(const struct route *route, bool narrowed, struct slice *start,
+                     struct slice *end);
 void router_scan_fit(struct router_part *part, const struct route *route);
 /* Answers with what was read so far. False: that is nothing. */
 bool router_scan_answer_early(struct router_call *call);

@@ -2,7 +2,7 @@
  * read is always [call.start, call.end), so a piece that has to be asked again, of whichever range
  * by then, needs no special care. At a timestamp, which is the default,
  * all of them are one consistent cut, and so are the pages that follow at the same
- * timestamp.
+ * timestamp. Where ranges have few rows, the next ones are asked ahead (scan_ahead.h).
  *
  * A node ends a piece early when it has looked at much, live or not (range/limits.h). If there was
  * any row in it, the page ends there: so the rows that a page has of one range are of one instant.
@@ -11,7 +11,7 @@
 #include "base/log.h"
 #include "base/numbers.h"
 #include "router/core/operations.h"
-#include "router/core/routes.h"
+#include "router/core/scan_ahead.h"
 #include "txn/reserved.h"
 
 #define READ_AHEAD_PAUSE_US 1000000U
@@ -55,14 +55,22 @@ bool router_scan_begin(struct router_call *call, const struct router_request *re
     return true;
 }
 
+void router_scan_cut(const struct route *route, bool narrowed, struct slice *start,
+                     struct slice *end) {
+    const struct slice route_start = slice_from_buf(&route->descriptor.start);
+    const struct slice route_end = route_end_for(route, narrowed);
+    if (slice_compare(*start, route_start) < 0) *start = route_start;
+    if (route_end.len > 0 && (end->len == 0 || slice_compare(*end, route_end) > 0))
+        *end = route_end;
+}
+
 void router_scan_fit(struct router_part *part, const struct route *route) {
     struct router_call *call = part->call;
-    struct slice start = slice_from_buf(&route->descriptor.start);
-    struct slice end = route_end_for(route, call->narrowed);
-    bool starts_here = slice_compare(call->start, start) >= 0;
-    bool ends_here = end.len == 0 || (call->end.len > 0 && slice_compare(call->end, end) <= 0);
-    call->piece_start = starts_here ? call->start : arena_copy(&call->arena, start);
-    call->piece_end = ends_here ? call->end : arena_copy(&call->arena, end);
+    struct slice start = call->start, end = call->end;
+    router_scan_cut(route, call->narrowed, &start, &end);
+    call->piece_start =
+        slice_equal(start, call->start) ? call->start : arena_copy(&call->arena, start);
+    call->piece_end = slice_equal(end, call->end) ? call->end : arena_copy(&call->arena, end);
 }
 
 /* Behind the rows, inside the piece, and not where the piece began: else it would never end. */
@@ -162,8 +170,13 @@ static void answer(struct router_call *call, const struct range_row *rows, uint3
                                 .rows = rows,
                                 .count = call->count,
                                 .more = more,
+                                .cluster_version = call->router->cluster_version,
                                 .as_of = call->as_of};
     if (more) done.resume = call->reverse ? call->end : call->start;
+    if (call->ahead.is_question) {
+        router_call_finish(call, &done);
+        return;
+    }
     if (more) done.ranges_left = ranges_left(call);
     const struct router_io *io = &call->router->io;
     const struct router_scan_page page = {.version = call->at,
@@ -195,7 +208,8 @@ enum status router_scan_reply(struct router_part *part, const struct range_reply
     call->row_bytes += bytes;
     call->count += reply->count;
     bool full = call->row_count + reply->row_count >= call->row_limit ||
-                call->row_bytes >= call->byte_limit || (reply->more && reply->row_count > 0);
+                call->row_bytes >= call->byte_limit ||
+                (reply->more && (reply->row_count > 0 || call->ahead.is_question));
     bool remains = advance(call, reply);
     if ((full || !remains) && call->row_count == 0) {
         answer(call, reply->rows, reply->row_count, remains);
@@ -207,6 +221,7 @@ enum status router_scan_reply(struct router_part *part, const struct range_reply
         return STATUS_OK;
     }
     router_call_charge(call);
+    router_ahead_note(call, reply, bytes);
     router_part_ready(part);
     return STATUS_OK;
 }

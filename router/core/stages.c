@@ -78,7 +78,7 @@ static void trace(const struct router_call *call, enum router_code code) {
                                       [ROUTER_IMPORT] = "import"};
     struct router *router = call->router;
     uint64_t total_us = router->now_us - call->begun_us;
-    if (call->op == ROUTER_WATCH || call->op == ROUTER_CLOSE) return; /* nobody's request */
+    if (router_op_is_of_watch(call->op) || call->ahead.is_question) return; /* nobody's request */
     if (router->config.slow_us == 0 || total_us < router->config.slow_us || !may_trace(router))
         return;
     bool sent = call->first_sent_us != 0;

@@ -11,7 +11,8 @@
  *   SENT      node.sent         the node has it; `timer` is the patience with it
  *   PAUSED    router.paused     backing off; `timer` is its end
  *   ADMITTING none              in an admission queue, which makes it ready (admit/)
- *   HELD      none              a layer above has taken it over, and pauses it or ends the call
+ *   HELD      none              a layer above has taken it over, and pauses it or ends the call;
+ *                               or its scan waits for a piece that it has asked ahead
  *
  * Invariants:
  * 1. A call has its deadline in the timer heap; it is answered exactly once, then gone with all its
@@ -205,6 +206,17 @@ struct router_room {
     size_t needed_bytes;     /* by rows that were dropped; reserved before they are asked again */
 };
 
+/* What a scan has asked ahead (scan_ahead.h). */
+struct router_ahead {
+    struct list_node pieces; /* in the scan's order; valid while there are any */
+    uint32_t count;
+    size_t bytes;          /* that they may take */
+    uint32_t short_pieces; /* so many in a row were read to their end by one request */
+    uint32_t last_rows;    /* of the last reply, */
+    size_t last_bytes;     /* and their size */
+    bool is_question;      /* this call is itself asked ahead, for another scan */
+};
+
 struct router_permit {
     struct router_call *call;
     uint64_t range_id;
@@ -286,6 +298,7 @@ struct router_call {
     uint64_t count; /* count_only: so far */
     bool with_meta; /* GET, too */
     uint32_t row_limit, byte_limit;
+    struct router_ahead ahead;
     /* ---- WRITE; SPLIT: the key ---- */
     struct slice command, anchor;
     const struct txn_command *decoded; /* router_write_command keeps it; NULL: not yet */

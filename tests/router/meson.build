@@ -36,6 +36,7 @@ test_sources = files(
   'core/router_rows_test.c',
   'core/router_search_test.c',
   'core/router_stages_test.c',
+  'core/scan_ahead_test.c',
   'core/slow_node_test.c',
   'admission/queue_test.c',
   'interactive/interactive_rules_test.c',
