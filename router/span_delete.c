@@ -61,13 +61,18 @@ static void take_page(struct router_span_delete *deletion, const struct router_r
         .request_id = arena_copy(arena, slice_make(deletion->id, sizeof(deletion->id))),
         .guards = ARENA_NEW_ARRAY(arena, struct txn_guard, page->row_count + 1),
         .ops = ARENA_NEW_ARRAY(arena, struct txn_op, page->row_count + 1)};
+    const bool is_blind =
+        feature_is_on(FEATURE_BLIND_DELETES, page->cluster_version) && !deletion->outlived_history;
     for (uint32_t i = 0; i < page->row_count; i++) {
         const struct range_row *row = &page->rows[i];
         if (row->version > deletion->as_of) continue;
         struct slice key = arena_copy(arena, row->key);
         portion->guards[portion->guard_count++] =
-            (struct txn_guard){.kind = TXN_GUARD_VERSION, .key = key, .version = row->version};
-        portion->ops[portion->op_count++] = (struct txn_op){.kind = TXN_OP_DELETE, .key = key};
+            (struct txn_guard){.kind = is_blind ? TXN_GUARD_UNCHANGED : TXN_GUARD_VERSION,
+                               .key = key,
+                               .version = is_blind ? page->as_of : row->version};
+        portion->ops[portion->op_count++] =
+            (struct txn_op){.kind = TXN_OP_DELETE, .has_value = is_blind, .key = key};
     }
     if (deletion->may_damage_ledgers) txn_command_consent(portion);
     if (portion->op_count == 0) pass_portion(deletion);
@@ -89,6 +94,10 @@ static bool take_outcome(struct router_span_delete *deletion, enum txn_result re
     /* Large values make a portion too much work. */
     if (result == TXN_REFUSED_WORK && keys > 1) {
         deletion->portion_keys = keys / 2;
+        return true;
+    }
+    if (result == TXN_REFUSED_TOO_OLD && !deletion->outlived_history) {
+        deletion->outlived_history = true;
         return true;
     }
     return result == TXN_REFUSED_GUARD;

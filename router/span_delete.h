@@ -1,12 +1,15 @@
 /* Deleting the keys of a span, a portion at a time: a scan finds them, and one write removes them.
  * This only says which request comes next. Its owner sends that, to a router or through a client.
  *
- * 1. Only keys whose version is at most `as_of` are deleted, each under a guard on that version. So
- *    a deletion may be repeated or resumed at any later time, and never removes a later write.
+ * 1. Only keys whose version is at most `as_of` are deleted, each under a guard that it is still as
+ *    the scan saw it. So a deletion may be repeated or resumed at any later time, and never removes
+ *    a later write.
  * 2. All such keys before `start` are gone.
  * 3. A portion that a guard refuses is scanned again. The key that has changed is then too new, so
  *    writers cannot hold a deletion up for ever.
- * 4. Without consent, a span with a ledger's rows is checked first (span_check.h). */
+ * 4. Without consent, a span with a ledger's rows is checked first (span_check.h).
+ * 5. From cluster version 10, the guards name the scan's timestamp and the deletions say
+ *    `has_value`, so replicas read no row for them. Before, the guards name the keys' versions. */
 #ifndef FLOTILLA_ROUTER_SPAN_DELETE_H
 #define FLOTILLA_ROUTER_SPAN_DELETE_H
 
@@ -34,6 +37,7 @@ struct router_span_delete {
     uint64_t id[3]; /* the nonce, and the number of the write */
     uint32_t portion_keys;
     bool may_damage_ledgers;
+    bool outlived_history;      /* a scan was too old for its write: the guards name versions */
     struct arena arena;         /* of the portion */
     struct txn_command portion; /* no operations: a scan comes next */
     struct slice behind;        /* where the portion ends; empty: at the end of the span */

@@ -21,7 +21,7 @@
  *   operation  kind u8 ‖ key (varint length, bytes) ‖ by kind:
  *     PUT, INSERT      value (varint length, bytes)
  *     tracked PUT      lease zigzag ‖ value. Its kind is 6
- *     DELETE           nothing
+ *     DELETE           nothing. With `has_value` its kind is 12, since cluster version 10
  *     ADD              delta, minimum, maximum: zigzag varints. With `escrow` its kind is 5.
  *                      With `needs_key` it is 7, and with both 8
  *     ADD of a ledger  options u8 (ops/ops.h) ‖ delta, minimum, maximum (number.h) ‖ with a
@@ -103,6 +103,7 @@
 #define OP_ADD_TO_KEY 7U
 #define OP_ADD_ESCROW_TO_KEY 8U
 #define OP_ADD_OF_LEDGER 11U
+#define OP_DELETE_OF_VALUE 12U
 #define OP_FLAG_SCOPE 0x80U
 #define OP_FLAG_BOOKKEEPING 0x40U
 #define OP_FLAG_CONSENT 0x20U
@@ -159,6 +160,7 @@ static void encode_guard(struct buf *out, const struct txn_guard *guard, bool sh
 static uint8_t encoded_kind(const struct txn_op *op) {
     const struct txn_op_traits *traits = txn_op_traits(op->kind);
     if (op->tracked && traits->tracks) return OP_PUT_TRACKED;
+    if (op->has_value && op->kind == TXN_OP_DELETE) return OP_DELETE_OF_VALUE;
     if (txn_op_is_of_ledger(op) && traits->adds) return OP_ADD_OF_LEDGER;
     if (op->needs_key && traits->adds) return op->escrow ? OP_ADD_ESCROW_TO_KEY : OP_ADD_TO_KEY;
     return (uint8_t)(op->escrow && traits->adds ? OP_ADD_ESCROW : op->kind);
@@ -337,7 +339,11 @@ static void decode_op(struct decoder *in, struct key_reader *keys, struct txn_op
                           .is_bookkeeping = first & OP_FLAG_BOOKKEEPING,
                           .may_damage_ledgers = first & OP_FLAG_CONSENT};
     op->key = decode_key(in, keys);
-    if (kind > TXN_OP_ADD) decode_variant(in, kind, op);
+    op->has_value = kind == OP_DELETE_OF_VALUE;
+    if (op->has_value)
+        op->kind = TXN_OP_DELETE;
+    else if (kind > TXN_OP_ADD)
+        decode_variant(in, kind, op);
     txn_operand_decode(in, op);
 }
 
@@ -742,6 +748,7 @@ enum feature txn_command_feature(const struct txn_command *command) {
     enum feature of_ops = txn_ops_feature(command->ops, command->op_count);
     if (part && part->members > 0 && txn_guards_are_of_attempts(command))
         return FEATURE_GROUPED_ATTEMPTS;
+    if (of_ops == FEATURE_BLIND_DELETES) return of_ops;
     if (txn_command_consents(command)) return FEATURE_SAFEGUARDS;
     if (part && part->members > 0 && txn_shares_have_large_members(part))
         return FEATURE_LARGE_MEMBERS;

@@ -151,7 +151,7 @@ static void stage_value(struct txn_evaluation *eval, uint32_t index, struct txn_
     outcome->numbers[outcome->number_count++] = value->number;
 }
 
-/* All but a blind put look at what is there. */
+/* All but a blind put or deletion look at what is there. */
 static inline __attribute__((always_inline)) enum status evaluate_op(struct txn_evaluation *eval,
                                                                      uint32_t index) {
     const struct txn_op *op = &eval->command->ops[index];
@@ -159,6 +159,10 @@ static inline __attribute__((always_inline)) enum status evaluate_op(struct txn_
     struct txn_overlay_key *key = txn_overlay_key(overlay, op->key);
     if (txn_op_is_blind_put(op)) {
         txn_overlay_stage(overlay, key, MVCC_PUT, op->value);
+        return STATUS_OK;
+    }
+    if (txn_deletes_blind(eval->command, op)) {
+        txn_overlay_stage_blind_delete(overlay, key);
         return STATUS_OK;
     }
     enum status status;

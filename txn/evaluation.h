@@ -56,6 +56,11 @@ static inline bool txn_is_idempotent(const struct txn_command *command) {
     return command->request_id.len > 0;
 }
 
+/* A part of a transaction reads the key all the same. */
+static inline bool txn_deletes_blind(const struct txn_command *command, const struct txn_op *op) {
+    return op->kind == TXN_OP_DELETE && op->has_value && !command->part;
+}
+
 /* The result of an operation on that value, as the command's format has it. */
 static inline enum txn_result txn_evaluation_result(const struct txn_evaluation *eval,
                                                     enum txn_result result,

@@ -208,6 +208,7 @@ bool txn_overlay_value(const struct txn_overlay_key *key, struct slice *ret_valu
 void txn_overlay_stage(struct txn_overlay *overlay, struct txn_overlay_key *key,
                        enum mvcc_kind kind, struct slice value) {
     key->staged_kind = kind;
+    key->staged_blind = false;
     key->staged_value = value;
     key->staged_note = SLICE_EMPTY;
     key->staged_meta = (struct mvcc_meta){0};
@@ -216,6 +217,11 @@ void txn_overlay_stage(struct txn_overlay *overlay, struct txn_overlay_key *key,
     key->next_staged = NULL;
     *overlay->staged_last_link = key;
     overlay->staged_last_link = &key->next_staged;
+}
+
+void txn_overlay_stage_blind_delete(struct txn_overlay *overlay, struct txn_overlay_key *key) {
+    txn_overlay_stage(overlay, key, MVCC_DELETE, SLICE_EMPTY);
+    key->staged_blind = true;
 }
 
 void txn_overlay_stage_tracked(struct txn_overlay *overlay, struct txn_overlay_key *key,
@@ -257,7 +263,7 @@ static void commit_key(struct txn_overlay *overlay, struct txn_overlay_key *key,
             mvcc_put_tracked(batch, key->node.key, commit_ts, &key->staged_meta, key->staged_value);
         else
             mvcc_put(batch, key->node.key, commit_ts, key->staged_value);
-    } else if (key->known && key->newest.kind == MVCC_DELETE) {
+    } else if (!key->staged_blind && key->known && key->newest.kind == MVCC_DELETE) {
         return; /* Deleting what is not there leaves no trace. */
     } else {
         mvcc_delete(batch, key->node.key, commit_ts);

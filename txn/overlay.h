@@ -28,6 +28,7 @@ struct txn_overlay_key {
     bool replaces;              /* had a value, or is a sum: likely to change again */
     bool written;               /* in this round; then in the overlay's written chain */
     bool staged;                /* the command at hand wants to write it */
+    bool staged_blind;          /* that write is a deletion, whatever the key has */
     bool head_is_clear;         /* its journal has no live key in its head */
     bool is_cached;             /* the cache was seen to have what the round has read */
     uint32_t generation;        /* of the span that has named it last */
@@ -129,6 +130,9 @@ bool txn_overlay_value(const struct txn_overlay_key *key, struct slice *ret_valu
 /* The value is borrowed until commit or drop. */
 void txn_overlay_stage(struct txn_overlay *overlay, struct txn_overlay_key *key,
                        enum mvcc_kind kind, struct slice value);
+/* A deletion that leaves a row even if the key is absent, so that it does not matter whether the
+ * key is known. */
+void txn_overlay_stage_blind_delete(struct txn_overlay *overlay, struct txn_overlay_key *key);
 /* A tracked put. The key must be known. */
 void txn_overlay_stage_tracked(struct txn_overlay *overlay, struct txn_overlay_key *key,
                                struct slice value, int64_t lease);

@@ -87,7 +87,8 @@ static void want_keys(const struct txn_wants *wants) {
     }
     for (uint32_t i = 0; i < command->op_count; i++) {
         const struct txn_op *op = &command->ops[i];
-        if (!txn_op_is_blind_put(op) && !want(wants, TXN_WANT_NEWEST, op->key)) return;
+        const bool is_blind = txn_op_is_blind_put(op) || txn_deletes_blind(command, op);
+        if (!is_blind && !want(wants, TXN_WANT_NEWEST, op->key)) return;
         if (op->journal && !want_head(wants, op->key)) return;
     }
 }

@@ -109,6 +109,7 @@
     X(ISOLATION, 10, "isolated prefixes")                                                  \
     X(GROUPED_ATTEMPTS, 10, "transactions in groups")                                      \
     X(LOCKED_SCANS, 10, "locked scans")                                                    \
+    X(BLIND_DELETES, 10, "deletions that read no row")                                     \
     X(FREE_GUARDS, 10, "guards on versions that cost no work")                             \
     X(SCOPED_TRANSACTIONS, 10, "scopes of transactions")
 

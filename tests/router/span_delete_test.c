@@ -11,7 +11,8 @@
 static char names[KEYS][NAME_BYTES + 1];
 static uint64_t versions[KEYS]; /* 0: deleted */
 static uint64_t now;
-static uint32_t work_max;
+static uint32_t work_max, cluster_version, blind_deletes;
+static bool forgets_history;
 static bool has_ledger; /* behind the keys */
 static struct router_span_delete deletion;
 
@@ -49,7 +50,7 @@ static void begin(struct slice start, struct slice end, uint64_t as_of) {
 
 static enum router_code answer_scan(const struct router_request *request) {
     static struct range_row rows[KEYS];
-    struct router_reply reply = {.rows = rows, .as_of = ++now};
+    struct router_reply reply = {.rows = rows, .as_of = ++now, .cluster_version = cluster_version};
     if (txn_key_lies_in_ledger(request->start)) {
         rows[0] = (struct range_row){.key = SLICE_LITERAL("@ledger:shop/d:ada"), .version = 1};
         reply.row_count = 1;
@@ -65,13 +66,23 @@ static enum router_code answer_scan(const struct router_request *request) {
     return router_span_delete_take(&deletion, &reply).code;
 }
 
+static enum txn_result judge(const struct txn_guard *guard) {
+    const uint64_t version = versions[number_of(guard->key)];
+    if (guard->kind == TXN_GUARD_VERSION)
+        return version == guard->version ? TXN_DONE : TXN_REFUSED_GUARD;
+    cr_assert_eq(guard->kind, TXN_GUARD_UNCHANGED);
+    if (forgets_history) return TXN_REFUSED_TOO_OLD;
+    return version <= guard->version ? TXN_DONE : TXN_REFUSED_GUARD;
+}
+
 static enum router_code answer_write(const struct txn_command *command) {
     struct txn_outcome outcome = {.result = command->op_count > work_max ? TXN_REFUSED_WORK : 0};
-    for (uint32_t i = 0; i < command->guard_count; i++)
-        if (versions[number_of(command->guards[i].key)] != command->guards[i].version)
-            outcome.result = TXN_REFUSED_GUARD;
-    for (uint32_t i = 0; outcome.result == TXN_DONE && i < command->op_count; i++)
+    for (uint32_t i = 0; i < command->guard_count && outcome.result == TXN_DONE; i++)
+        outcome.result = judge(&command->guards[i]);
+    for (uint32_t i = 0; outcome.result == TXN_DONE && i < command->op_count; i++) {
         versions[number_of(command->ops[i].key)] = 0;
+        blind_deletes += command->ops[i].has_value;
+    }
     return router_span_delete_take(&deletion, &(struct router_reply){.outcome = &outcome}).code;
 }
 
@@ -108,6 +119,29 @@ Test(span_delete, keeps_what_is_written_between_its_scan_and_its_write) {
     finish();
     cr_assert_eq(deletion.deleted, KEYS - 2);
     cr_assert(keys_left() == 2 && versions[7] > 0 && versions[2000] > 0);
+}
+
+Test(span_delete, deletes_blind_only_where_the_cluster_can_and_outruns_a_hot_key) {
+    for (uint32_t is_new = 0; is_new < 2; is_new++) {
+        set_up();
+        cluster_version = feature_version(FEATURE_BLIND_DELETES) - 1 + is_new;
+        begin(key_of(0), SLICE_EMPTY, 0);
+        for (uint32_t steps = 0; steps < 8; steps++) {
+            cr_assert_eq(step(), ROUTER_OK);
+            versions[7] = ++now;
+        }
+        cr_assert(deletion.finished && keys_left() == 1);
+        cr_assert_eq(deletion.deleted, KEYS - 1);
+        cr_assert_eq(blind_deletes, is_new ? KEYS - 1 : 0);
+    }
+}
+
+Test(span_delete, guards_by_versions_once_a_scan_was_too_old) {
+    cluster_version = feature_version(FEATURE_BLIND_DELETES);
+    forgets_history = true;
+    begin(key_of(0), SLICE_EMPTY, 0);
+    finish();
+    cr_assert(keys_left() == 0 && blind_deletes == 0);
 }
 
 Test(span_delete, is_resumed_without_taking_later_writes) {

@@ -134,6 +134,36 @@ Test(txn_version_guards, an_unchanged_key_and_an_anchor_are_not_read) {
     cr_assert_eq(run(KEYS).result, TXN_DONE);
 }
 
+Test(txn_version_guards, a_guarded_deletion_of_a_value_reads_nothing) {
+    struct txn_op op = {.kind = TXN_OP_DELETE, .has_value = true, .key = text(names[3])};
+    guards[0] = point(TXN_GUARD_UNCHANGED, 3, range.next_ts - 1);
+    const struct txn_command command = {
+        .guard_count = 1, .guards = guards, .op_count = 1, .ops = &op};
+    cr_assert_eq(range_run_command(&range, command).result, TXN_DONE);
+    cr_assert_eq(txn_apply_round_seeks(range.apply), 0);
+    range_end_round(&range);
+    cr_assert_null(range_value(&range, names[3]));
+    op.may_damage_ledgers = true;
+    cr_assert_eq(txn_command_feature(&command), FEATURE_BLIND_DELETES);
+}
+
+/* Replicas that end their rounds elsewhere must write the same rows, even if the sender is wrong.
+ */
+Test(txn_version_guards, such_a_deletion_leaves_a_row_whatever_is_known_of_its_key) {
+    for (uint32_t key = 0; key < 2; key++) {
+        struct txn_op op = {.kind = TXN_OP_DELETE, .has_value = true, .key = text(names[key])};
+        const struct txn_command command = {.op_count = 1, .ops = &op};
+        write_key(key, NULL);
+        if (key == 1) {
+            range_end_round(&range);
+            range_drop_caches(&range);
+        }
+        const uint64_t before = txn_apply_deletions(range.apply);
+        cr_assert_eq(range_run_command(&range, command).result, TXN_DONE);
+        cr_assert_eq(txn_apply_deletions(range.apply), before + 1);
+    }
+}
+
 Test(txn_version_guards, memory_answers_nothing_below_the_horizon_or_the_history) {
     const uint64_t snapshot = range.next_ts++;
     struct storage_batch *batch = storage_batch_new(range.engine);

@@ -9,7 +9,7 @@
 #include "base/control/features.h"
 #include "txn/number.h"
 
-/* Stored. A command's bytes use 5 to 8, and 11, for variants (command.c). */
+/* Stored. A command's bytes use 5 to 8, 11 and 12 for variants (command.c). */
 enum txn_op_kind {
     TXN_OP_PUT = 1,
     TXN_OP_DELETE,  /* of an absent key: fine, changes nothing */
@@ -43,6 +43,9 @@ struct txn_op {
     bool is_bookkeeping;
     /* It passes the setting `safeguards` (txn/safeguards.h). Since cluster version 9. */
     bool may_damage_ledgers;
+    /* DELETE: the sender's guards make sure that the key has a value. A command of one range then
+     * writes the deletion without a read. No client can set this. Since cluster version 10. */
+    bool has_value;
     struct slice key;
     struct slice value; /* PUT, INSERT; of an ADD, the note of its entry */
     union {
@@ -107,6 +110,7 @@ static inline bool txn_op_is_of_ledger(const struct txn_op *op) {
 static inline enum feature txn_ops_feature(const struct txn_op *ops, uint32_t count) {
     enum feature newest = FEATURE_PLAIN_WRITES;
     for (uint32_t i = 0; i < count; i++) {
+        if (ops[i].has_value) return FEATURE_BLIND_DELETES;
         if (ops[i].is_scope) return FEATURE_SCOPED_KEYS;
         if (ops[i].is_bookkeeping) return FEATURE_ACCOUNTS;
         enum feature feature =
