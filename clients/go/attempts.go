@@ -28,6 +28,8 @@ type attempts struct {
 	waitEnd  time.Time     // until then, the server is asked to wait before it answers
 	pauses   int           // so far; each doubles the range of the next
 
+	leaderOf *string // the key whose leader should get the next attempt; nil: it goes home
+
 	write   *kv.WriteRequest // nil if the call changes nothing
 	ownsID  bool             // the client has made up its request id
 	anchor  []byte           // where the outcome of the write can be asked for
@@ -257,6 +259,9 @@ func (a *attempts) piped(call *kv.PipeCall) (*kv.PipeReply, error) {
 		reply, f := l.openPipe().call(ctx, call, beforeTheEnd(limit))
 		if f == nil && reply.Response == nil {
 			return nil, l.failed(codes.Internal, "the reply is empty")
+		}
+		if f != nil && reply == nil && l.route != nil && isClosed(l.openPipe().broken) {
+			return nil, l.failed(codes.Unavailable, "the pipe has ended") // the home may do better
 		}
 		return reply, f
 	}

@@ -8,7 +8,14 @@ import (
 	"time"
 
 	kv "example.org/flotilla/flotillav1"
+	"github.com/golang/protobuf/proto"
 	"google.golang.org/grpc/codes"
+)
+
+const (
+	// With its grace, this is three heartbeats. A run that has not begun at a leader loses nothing.
+	leaderSilence = time.Second
+	uploadTime    = 4 * time.Microsecond // of a byte on a slow link; the server is silent meanwhile
 )
 
 // A carrier serves one run, and one goroutine at a time.
@@ -33,6 +40,51 @@ func (l *link) openCarrier(ctx context.Context) (carrier, *failure) {
 		return nil, f
 	}
 	return streamCarrier{s}, nil
+}
+
+// carrierToLeader returns a carrier on the route to the key's leader, or nil if there is none.
+func (cl *cluster) carrierToLeader(key []byte) *routeCarrier {
+	l := cl.leaders.enter(string(key))
+	if l == nil {
+		return nil
+	}
+	p := l.openPipe()
+	if !p.transacts {
+		l.users.Done()
+		return nil
+	}
+	return &routeCarrier{pipeCarrier: pipeCarrier{pipe: p, transaction: p.ids.Add(1)}}
+}
+
+// A routeCarrier is a user of its link until it is closed.
+type routeCarrier struct {
+	pipeCarrier
+	isClosed bool
+}
+
+func (c *routeCarrier) exchange(ctx context.Context, steps []*kv.TransactRequest,
+	silenceMax time.Duration) (int, *kv.TransactResponse, *failure) {
+	if !c.mayBeOpen {
+		upload := time.Duration(proto.Size(c.callOf(steps))) * uploadTime
+		silenceMax = lesser(silenceMax, leaderSilence+upload)
+	}
+	return c.pipeCarrier.exchange(ctx, steps, silenceMax)
+}
+
+func (c *routeCarrier) close() {
+	c.pipeCarrier.close()
+	if !c.isClosed {
+		c.isClosed = true
+		c.pipe.link.users.Done()
+	}
+}
+
+// blame judges the route by the failure of its run, and returns one that spares the home.
+func (c *routeCarrier) blame(ctx context.Context, f *failure) *failure {
+	c.pipe.link.blame(ctx, f)
+	own := *f
+	own.ofRoute = true
+	return &own
 }
 
 type pipeCarrier struct {

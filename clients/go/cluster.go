@@ -1,4 +1,5 @@
-// Connecting. All calls share one link. When that is retired, the next goes to the next address.
+// Connecting. All calls share one link, but for those that leaders.go has a route for. When that
+// link is retired, the next goes to the next address.
 
 package flotilla
 
@@ -37,6 +38,7 @@ type cluster struct {
 	ctx       context.Context // its end closes all links
 	stop      context.CancelFunc
 	token     atomic.Value // a string, of the last login; all servers accept it
+	leaders   *leaders
 
 	mu       sync.Mutex
 	link     *link             // nil after it was retired
@@ -49,6 +51,7 @@ type cluster struct {
 type link struct {
 	cluster  *cluster
 	address  string
+	route    *route          // nil: it is the cluster's own link
 	previous time.Time       // when the link before it at its address was opened
 	ctx      context.Context // its end closes the connection
 	close    context.CancelFunc
@@ -73,6 +76,7 @@ func (c *Client) newCluster(addresses []string, logsIn bool) *cluster {
 		openedAt:  map[int]time.Time{},
 	}
 	cl.ctx, cl.stop = context.WithCancel(c.ctx)
+	cl.leaders = newLeaders(cl)
 	if c.config.Spread {
 		cl.turn = int(randomInt63() % int64(len(addresses)))
 	}
@@ -90,20 +94,29 @@ func (cl *cluster) enter() *link {
 	cl.mu.Lock()
 	defer cl.mu.Unlock()
 	if cl.link == nil {
-		l := &link{
-			cluster:  cl,
-			address:  cl.addresses[cl.turn],
-			previous: cl.openedAt[cl.turn],
-			ready:    make(chan struct{}),
-		}
-		l.ctx, l.close = context.WithCancel(cl.ctx)
-		l.users.Add(1) // for l.run, while it connects
+		l := cl.newLink(cl.addresses[cl.turn])
+		l.previous = cl.openedAt[cl.turn]
 		cl.link = l
 		cl.openedAt[cl.turn] = time.Now()
 		go l.run()
 	}
 	cl.link.users.Add(1)
 	return cl.link
+}
+
+// newLink returns a link that the caller must run.
+func (cl *cluster) newLink(address string) *link {
+	l := &link{cluster: cl, address: address, ready: make(chan struct{})}
+	l.ctx, l.close = context.WithCancel(cl.ctx)
+	l.users.Add(1) // for l.run, while it connects
+	return l
+}
+
+// current returns the cluster's own link, which may be nil, and the address for that.
+func (cl *cluster) current() (*link, string) {
+	cl.mu.Lock()
+	defer cl.mu.Unlock()
+	return cl.link, cl.addresses[cl.turn]
 }
 
 // use runs an attempt once the link has answered, so a write to a server that is down is never in
@@ -136,12 +149,14 @@ func (l *link) use(ctx context.Context, timeout time.Duration,
 // blame retires the link if the failure speaks against its server. Even with a single address, a
 // balancer may lead the next connection elsewhere.
 func (l *link) blame(ctx context.Context, f *failure) {
+	if f.ofRoute { // another server has had the transaction
+		return
+	}
 	if f.code == codes.Unimplemented && len(l.cluster.addresses) > 1 {
 		l.retire() // another server may have the method
 		return
 	}
-	isBusy := f.pause != 0 || f.code == codes.ResourceExhausted
-	isServersFault := f.kind == nil && !isBusy && ctx.Err() == nil
+	isServersFault := f.kind == nil && !f.isBusy() && ctx.Err() == nil
 	if isServersFault && time.Since(l.previous) >= sparedTime {
 		l.retire()
 	}
@@ -158,6 +173,10 @@ func (l *link) blameDelay(ctx context.Context) {
 // retire sends later attempts to the next address. Those under way keep this link until they end.
 func (l *link) retire() {
 	cl := l.cluster
+	if l.route != nil {
+		cl.leaders.retire(l)
+		return
+	}
 	cl.mu.Lock()
 	defer cl.mu.Unlock()
 	if cl.link != l {
@@ -165,6 +184,10 @@ func (l *link) retire() {
 	}
 	cl.link = nil
 	cl.turn = (cl.turn + 1) % len(cl.addresses)
+	l.closeWhenUnused()
+}
+
+func (l *link) closeWhenUnused() {
 	go func() {
 		l.users.Wait()
 		l.close()
@@ -265,7 +288,7 @@ func (l *link) greet() *failure {
 	began := time.Now()
 	f := l.call(l.ctx, method, &empty.Empty{}, &empty.Empty{}, connectTime)
 	if f == nil || f.code == codes.Unimplemented { // a server without the method has answered too
-		if cl.logsIn {
+		if cl.logsIn && l.route == nil {
 			cl.pace.noteGreeting(time.Since(began))
 		}
 		return nil

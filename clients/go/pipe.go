@@ -25,25 +25,28 @@ const (
 )
 
 type pipe struct {
-	link      *link
-	ids       atomic.Uint64
-	calls     chan *kv.PipeCall         // unbuffered, so a caller knows what may be sent
-	owedSince atomic.Pointer[time.Time] // nil: the server owes no message
-	answered  chan struct{}             // closed once the headers have come, or never will
-	methods   []string                  // the unary ones that its server takes; set before that
-	transacts bool                      // its server takes the steps of transactions; likewise
-	broken    chan struct{}
-	cause     *failure // set before broken is closed
+	link            *link
+	ids             atomic.Uint64
+	calls           chan *kv.PipeCall         // unbuffered, so a caller knows what may be sent
+	owedSince       atomic.Pointer[time.Time] // nil: the server owes no message
+	servedAt        atomic.Pointer[time.Time] // when its server last showed that it serves; of a route
+	answered        chan struct{}             // closed once the headers have come, or never will
+	methods         []string                  // the unary ones that its server takes; set before that
+	transacts       bool                      // its server takes the steps of transactions; likewise
+	clusterID, node uint64                    // of its server, or 0; likewise
+	broken          chan struct{}
+	cause           *failure // set before broken is closed
 
 	mu      sync.Mutex
 	waiting map[uint64]chan *kv.PipeReply // by the id of a call
 }
 
-// openPipe returns the link's pipe, or a new one if that has broken.
+// openPipe returns the link's pipe, or a new one if that has broken. A route keeps its first,
+// since the next might reach another server.
 func (l *link) openPipe() *pipe {
 	l.pipeMu.Lock()
 	defer l.pipeMu.Unlock()
-	if l.pipe == nil || isClosed(l.pipe.broken) {
+	if l.pipe == nil || isClosed(l.pipe.broken) && l.route == nil {
 		l.pipe = &pipe{link: l, calls: make(chan *kv.PipeCall),
 			waiting:  map[uint64]chan *kv.PipeReply{},
 			answered: make(chan struct{}), broken: make(chan struct{})}
@@ -189,7 +192,11 @@ func (p *pipe) callUnary(ctx context.Context, method string, request, answer pro
 // cancel early never time out, so they would otherwise stay with a frozen server.
 func (p *pipe) retireIfSilent() {
 	since := p.owedSince.Load()
-	if since != nil && time.Since(*since) > withGrace(attemptTime) {
+	patience := withGrace(attemptTime)
+	if p.link.route != nil {
+		patience = silenceTime
+	}
+	if since != nil && time.Since(*since) > patience {
 		p.link.retire()
 	}
 }
@@ -197,9 +204,12 @@ func (p *pipe) retireIfSilent() {
 // run is the pipe's goroutine. It opens the stream, and hands out replies until that breaks.
 func (p *pipe) run() {
 	defer close(p.broken)
-	// Hints are ignored, but only a pipe that asks for them hears that its server is leaving.
+	hints := "all"
+	if len(p.link.cluster.addresses) == 1 && p.link.route == nil {
+		hints = "advertised" // no other could be followed
+	}
 	s, f := p.link.open(p.link.ctx, keyValue+"Pipe", bothWays,
-		"flotilla-hints", "advertised", "flotilla-program", strconv.Itoa(os.Getpid()))
+		"flotilla-hints", hints, "flotilla-program", strconv.Itoa(os.Getpid()))
 	if f != nil {
 		p.cause = f
 		close(p.answered)
@@ -209,6 +219,8 @@ func (p *pipe) run() {
 	go p.send(s)
 	p.methods = s.header("flotilla-methods")
 	p.transacts = s.header("flotilla-transactions")[0] == "1"
+	p.clusterID, p.node = s.number("flotilla-cluster"), s.number("flotilla-node")
+	p.link.cluster.leaders.opened(p)
 	close(p.answered)
 	for {
 		var message kv.PipeResponse
@@ -220,10 +232,27 @@ func (p *pipe) run() {
 			return
 		}
 		p.owedSince.Store(nil)
+		p.noteRouting(&message)
 		p.deliver(message.Replies)
 		if message.Leaving {
 			p.link.retire()
 		}
+	}
+}
+
+// noteRouting takes the hints of a message, and notes whether it shows a server that serves.
+func (p *pipe) noteRouting(message *kv.PipeResponse) {
+	serves := message.Serving
+	for _, reply := range message.Replies {
+		code := codes.Code(reply.Code)
+		serves = serves || code != codes.Unavailable && code != codes.DeadlineExceeded
+		if reply.Hint != nil {
+			p.link.cluster.leaders.learn(p, reply.Hint)
+		}
+	}
+	if serves && p.link.route != nil {
+		now := time.Now()
+		p.servedAt.Store(&now)
 	}
 }
 

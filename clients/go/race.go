@@ -31,6 +31,9 @@ func (p *pace) noteGreeting(took time.Duration) {
 	p.usual.Store(greater(p.usual.Load(), int64(took)))
 }
 
+// lateTime is how late a timer may fire before it shows that the program has stood still.
+const lateTime = 100 * time.Millisecond
+
 // An exchange is one attempt, which may take the given time. Several may run at once.
 type exchange[Answer any] func(context.Context, *link, time.Duration) (Answer, *failure)
 
@@ -38,6 +41,7 @@ type exchange[Answer any] func(context.Context, *link, time.Duration) (Answer, *
 type runner[Answer any] struct {
 	cluster *cluster
 	link    *link
+	began   time.Time
 	answer  Answer
 	failure *failure
 }
@@ -52,6 +56,7 @@ type racing[Answer any] struct {
 	hadLink  bool                 // an attempt did not have to wait for its connection
 	newest   *runner[Answer]      // nil once it has ended
 	next     *time.Timer          // of the next attempt; nil: none follows
+	checkAt  time.Time            // when that timer is due, if the newest is on a route
 }
 
 // race makes attempts until one succeeds, one fails for good, or the time is up. All of them have
@@ -115,7 +120,12 @@ func (r *racing[Answer]) run() *runner[Answer] {
 		case <-givenUp:
 			return nil
 		case <-due:
-			if r.newest != nil { // it is overdue
+			if r.newest != nil && r.newest.link.route != nil {
+				if r.staysWithLeader() {
+					continue
+				}
+				r.leaderOf = nil
+			} else if r.newest != nil { // it is overdue
 				r.newest.link.blameDelay(r.ctx)
 				r.lengthen()
 			}
@@ -133,7 +143,11 @@ func (r *racing[Answer]) run() *runner[Answer] {
 			if each == r.newest {
 				r.newest = nil
 				r.cancelNext()
-				if pause, hasTime := r.nextPause(f.pause); hasTime {
+				// A busy leader is asked again, since the home would only forward the call to it.
+				if each.link.route != nil && !f.isBusy() && r.left() >= attemptTimeMin {
+					r.leaderOf = nil
+					r.begin()
+				} else if pause, hasTime := r.nextPause(f.pause); hasTime {
 					r.next = time.NewTimer(pause)
 				}
 			}
@@ -152,7 +166,13 @@ func (r *racing[Answer]) begin() {
 	}
 	cluster := r.client.cluster.Load()
 	share, limit := r.share(), r.limit()
-	each := &runner[Answer]{cluster: cluster, link: cluster.enter()}
+	each := &runner[Answer]{cluster: cluster, began: time.Now()}
+	if r.leaderOf != nil {
+		each.link = cluster.leaders.enter(*r.leaderOf)
+	}
+	if each.link == nil {
+		each.link = cluster.enter()
+	}
 	r.newest = each
 	r.running++
 	if isClosed(each.link.ready) {
@@ -163,7 +183,9 @@ func (r *racing[Answer]) begin() {
 	if wait > 0 { // the time in line must not be spent on connecting
 		toConnect = share
 	}
-	if overdue := wait + share; overdue+attemptTimeMin <= limit {
+	if silence := r.silenceMax(); each.link.route != nil && silence+attemptTimeMin <= limit {
+		r.checkLeaderIn(silence)
+	} else if overdue := wait + share; overdue+attemptTimeMin <= limit {
 		r.next = time.NewTimer(overdue)
 	}
 	go func() {
@@ -178,6 +200,37 @@ func (r *racing[Answer]) begin() {
 		})
 		r.ended <- each
 	}()
+}
+
+// silenceMax returns how long a leader may serve nobody before the call also goes home.
+func (r *racing[Answer]) silenceMax() time.Duration { return lesser(silenceTime, r.patience()) }
+
+func (r *racing[Answer]) checkLeaderIn(d time.Duration) {
+	r.checkAt, r.next = time.Now().Add(d), time.NewTimer(d)
+}
+
+// staysWithLeader judges the newest attempt, which is on a route. If that is neither silent nor
+// overdue, it plans the next check. It retires a silent route.
+func (r *racing[Answer]) staysWithLeader() bool {
+	if time.Since(r.checkAt) > lateTime { // replies may be waiting to be read
+		r.checkLeaderIn(lateTime)
+		return true
+	}
+	heard := r.newest.began
+	if served := r.newest.link.openPipe().servedAt.Load(); served != nil && served.After(heard) {
+		heard = *served
+	}
+	untilSilent := r.silenceMax() - time.Since(heard)
+	untilOverdue := r.patience() - time.Since(r.newest.began)
+	if untilSilent <= 0 {
+		r.newest.link.retire()
+		return false
+	}
+	if untilOverdue <= 0 {
+		return false
+	}
+	r.checkLeaderIn(lesser(untilSilent, untilOverdue))
+	return true
 }
 
 // cancelNext drops the plan for the next attempt, if there is one.

@@ -11,7 +11,8 @@ import (
 )
 
 const pageRows = 1000
-const counterBits = 18 // of a version, below its milliseconds
+const laterPageRows = 4000 // outside transactions; for pages so large, a node reads ahead
+const counterBits = 18     // of a version, below its milliseconds
 
 // A Version orders writes. It is a timestamp, so it also names a moment to read at.
 type Version uint64
@@ -75,12 +76,18 @@ type Reader struct {
 	mode   Mode
 }
 
-// ask makes a get or a scan. Only the scan of a transaction has a shownPage.
-func (r Reader) ask(ctx context.Context, call *kv.PipeCall) (*kv.PipeReply, *shownPage, error) {
+// ask makes a get or a scan. Only the scan of a transaction has a shownPage. Any other
+// read goes to the leader of the key, unless that is nil.
+func (r Reader) ask(ctx context.Context, call *kv.PipeCall,
+	leaderOf *string) (*kv.PipeReply, *shownPage, error) {
 	if r.txn != nil {
 		return r.txn.read(ctx, call, r.kind)
 	}
-	reply, err := r.client.reading(ctx).piped(call)
+	a := r.client.reading(ctx)
+	if r.mode != Stale && r.mode != Follower {
+		a.leaderOf = leaderOf
+	}
+	reply, err := a.piped(call)
 	return reply, nil, err
 }
 
@@ -124,7 +131,7 @@ func (r Reader) GetMany(ctx context.Context, keys []string) ([]*Row, error) {
 			request.Keys = append(request.Keys, []byte(key))
 		}
 		call := &kv.PipeCall{Request: &kv.PipeCall_BatchGet{BatchGet: request}}
-		reply, _, err := r.ask(ctx, call)
+		reply, _, err := r.ask(ctx, call, &keys[done])
 		if err != nil {
 			return nil, err
 		}
@@ -169,6 +176,7 @@ func (r Reader) Scan(ctx context.Context, span Span, options *ScanOptions) *Rows
 			return &Rows{}
 		}
 	}
+	reached := span.Start // the next page begins here, or later
 	askForPage := func(rows int, token []byte) (*kv.PipeReply, *shownPage, error) {
 		request := &kv.ScanRequest{
 			Start:     []byte(span.Start),
@@ -180,7 +188,15 @@ func (r Reader) Scan(ctx context.Context, span Span, options *ScanOptions) *Rows
 			RowLimit:  uint32(rows),
 			PageToken: token,
 		}
-		return r.ask(ctx, &kv.PipeCall{Request: &kv.PipeCall_Scan{Scan: request}})
+		call := &kv.PipeCall{Request: &kv.PipeCall_Scan{Scan: request}}
+		if o.Reverse {
+			return r.ask(ctx, call, nil)
+		}
+		reply, shown, err := r.ask(ctx, call, &reached)
+		if page := reply.GetScan().GetRows(); len(page) > 0 {
+			reached = string(page[len(page)-1].Key) + "\x00"
+		}
+		return reply, shown, err
 	}
 	if o.Limit == 0 {
 		return &Rows{ask: askForPage, left: math.MaxInt}
@@ -234,7 +250,11 @@ func (r *Rows) Next() bool {
 
 // readPage asks for the next page. After an error, r.page stays, so that Version still answers.
 func (r *Rows) readPage() {
-	reply, shown, err := r.ask(lesser(r.left, pageRows), r.page.GetNextPageToken())
+	rows := pageRows
+	if r.page != nil && r.shown == nil {
+		rows = laterPageRows
+	}
+	reply, shown, err := r.ask(lesser(r.left, rows), r.page.GetNextPageToken())
 	if err != nil {
 		r.err = err
 		return

@@ -51,6 +51,7 @@ type failure struct {
 	key     []byte        // of a transaction's conflict
 	isLate  bool          // a transaction's run has met its deadline
 	ofProxy bool          // a proxy has caused it, or may have
+	ofRoute bool          // it has ended a transaction's run on a route
 }
 
 func (f *failure) Error() string        { return "flotilla: " + f.class().Error() + ": " + f.text }
@@ -67,6 +68,9 @@ func (f *failure) class() error {
 
 // final tells whether another attempt would be in vain.
 func (f *failure) final() bool { return !f.Is(ErrUnavailable) && !f.Is(ErrConflict) }
+
+// isBusy tells whether the server is well, but has no room for the call.
+func (f *failure) isBusy() bool { return f.pause != 0 || f.code == codes.ResourceExhausted }
 
 var closed = &failure{kind: ErrInvalid, text: "the client is closed"}
 
@@ -190,6 +194,15 @@ func (s *stream) exchange(ctx context.Context, request, answer proto.Message,
 func (s *stream) header(key string) []string {
 	headers, _ := s.grpc.Header() // an error ends the stream, so the next receive reports it
 	return strings.Split(strings.Join(headers.Get(key), ","), ",")
+}
+
+// number is like header for one that is a number. It returns 0 if there is none.
+func (s *stream) number(key string) uint64 {
+	number, err := strconv.ParseUint(s.header(key)[0], 10, 64)
+	if err != nil {
+		return 0
+	}
+	return number
 }
 
 // send sends one message. An error ends the stream, so the next receive reports it.

@@ -120,6 +120,9 @@ func (r *runs) run(l *link) *failure {
 
 	r.failed = r.runFunction(l)
 	if r.failed != nil {
+		if route, ok := r.last.carrier.(*routeCarrier); ok {
+			r.failed = route.blame(r.ctx, r.failed)
+		}
 		r.noteContention(r.failed)
 	}
 	return r.failed

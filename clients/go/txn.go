@@ -20,16 +20,17 @@ type Txn struct {
 	runs *runs
 	link *link
 
-	mu      sync.Mutex           // guards the rest, and is held during each step
-	carrier carrier              // nil until the first step
-	failure *failure             // the first one, which has ended the run
-	answer  *kv.TransactResponse // to the last step
-	draft   draft
-	written []*kv.TransactRequest // the writes that went with the commit, for repeatWrites
-	pages   []*shownPage          // that are guarded
-	readKey []byte                // of the last read that has succeeded; see runs.probe
-	locks   bool                  // the run has asked for a lock
-	result  []byte                // what the commit stores under the idempotency key
+	mu       sync.Mutex           // guards the rest, and is held during each step
+	carrier  carrier              // nil until the first step
+	firstKey []byte               // of that step; its leader gets the run
+	failure  *failure             // the first one, which has ended the run
+	answer   *kv.TransactResponse // to the last step
+	draft    draft
+	written  []*kv.TransactRequest // the writes that went with the commit, for repeatWrites
+	pages    []*shownPage          // that are guarded
+	readKey  []byte                // of the last read that has succeeded; see runs.probe
+	locks    bool                  // the run has asked for a lock
+	result   []byte                // what the commit stores under the idempotency key
 }
 
 // A readKind says what a read of a transaction does about writers.
@@ -267,6 +268,9 @@ func (t *Txn) send(ctx context.Context, last *kv.TransactRequest, key []byte) *f
 		return t.failure
 	}
 	t.runs.fixRequestID(key)
+	if t.carrier == nil {
+		t.firstKey = key
+	}
 	writes, savepoints := t.draft.take()
 	f := checkParts(writes, last)
 	sent := 0
@@ -307,7 +311,7 @@ func checkParts(writes []*kv.TransactRequest, last *kv.TransactRequest) *failure
 // sendSteps sends at least one step, behind `begin` if they are the first. The caller holds t.mu.
 func (t *Txn) sendSteps(ctx context.Context, steps []*kv.TransactRequest) (f *failure) {
 	if t.carrier == nil {
-		t.carrier, f = t.link.openCarrier(t.runs.ctx)
+		t.carrier, f = t.openCarrier()
 		steps = append([]*kv.TransactRequest{t.runs.begin()}, steps...)
 	}
 	last := steps[len(steps)-1]
@@ -322,6 +326,13 @@ func (t *Txn) sendSteps(ctx context.Context, steps []*kv.TransactRequest) (f *fa
 		f = failureOfStep(t.answer, f)
 	}
 	return f
+}
+
+func (t *Txn) openCarrier() (carrier, *failure) {
+	if c := t.link.cluster.carrierToLeader(t.firstKey); c != nil {
+		return c, nil
+	}
+	return t.link.openCarrier(t.runs.ctx)
 }
 
 // silenceMax returns how long to wait for the server's next message. A step may take all of the

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""libflotilla, clients/python and clients/node send to the leader, and get by without."""
+"""The client libraries send to the leader, and get by without."""
 
 # Takes about 25 s.
 
@@ -19,7 +19,7 @@ from leading import STEADY, lead
 from metrics import Growth
 from proxy import EVERYBODY, Proxy
 
-ROUTING = "c", "python", "node"  # the Go client leaves routing to the servers
+ROUTING = "c", "python", "node"  # the Go client leaves its plain writes to the servers
 # The node with this index leads the keys that begin with this letter.
 HOME, UNADVERTISED, ADVERTISED = 0, 1, 2
 LETTERS = "ahq"
@@ -54,6 +54,16 @@ def go_through(driver, dropper, index):
                 return False
         return dropper.passed["request"] - before >= CALLS
     wait_until(f"{driver.language} sends to the leader", passes)
+
+
+def read_through(driver, dropper, index):
+    """Until so many reads in a row pass it."""
+    def passes():
+        before = dropper.passed["request"]
+        for _ in range(CALLS):
+            driver.expect(f"get {fresh(index)}")
+        return dropper.passed["request"] - before >= CALLS
+    wait_until(f"{driver.language} reads at the leader", passes)
 
 
 class Plain(unittest.TestCase):
@@ -103,6 +113,16 @@ class Plain(unittest.TestCase):
         self.addCleanup(lead, self.c, LETTERS[UNADVERTISED], UNADVERTISED)
         for driver in drivers:
             go_through(driver, new, UNADVERTISED)
+
+    def test_the_reads_of_go_follow_a_leader_and_leave_a_silent_one(self):
+        old = self.dropper(UNADVERTISED)
+        driver = self.enterContext(Driver("go", f"{self.home},{old.address}", FAR_DEADLINE_MS))
+        read_through(driver, old, UNADVERTISED)
+        old.swallows = True
+        driver.expect(f"get {fresh(UNADVERTISED)}")
+        lead(self.c, LETTERS[UNADVERTISED], ADVERTISED)
+        self.addCleanup(lead, self.c, LETTERS[UNADVERTISED], UNADVERTISED)
+        read_through(driver, self.front, UNADVERTISED)
 
     def test_a_write_whose_pipe_dies_is_done_once_and_the_pipe_comes_back(self):
         def loses_an_answer(driver, dropper):
@@ -257,6 +277,13 @@ class WithLogin(unittest.TestCase):
                 wait_until(f"{language} sends to the leader", lambda: driver.expect(
                     f"put {fresh(1)} 1") and answers.so_far() > 1)
                 driver.expect("put i 1", "denied")
+
+    def test_go_reads_at_the_leader_as_the_same_user(self):
+        with self.driver("go") as driver:
+            answers = Growth("rpc_client_messages_sent_total", self.named)
+            wait_until("go reads at the leader", lambda: driver.expect(
+                f"get {fresh(1)}") == "" and answers.so_far() > 1)
+            driver.expect("get i", "denied")
 
     def test_a_certificate_without_the_advertised_host_is_refused(self):
         """libflotilla goes by a certificate's kind of process, and never by its hosts."""
