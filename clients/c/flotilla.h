@@ -297,6 +297,23 @@ enum flotilla_code flotilla_look_up_of(struct flotilla *db, const char *owner,
                                        struct flotilla_bytes scope, uint32_t timeout_ms,
                                        enum flotilla_outcome *ret_outcome);
 
+struct flotilla_pair {
+    struct flotilla_bytes key, value;
+};
+
+struct flotilla_bulk_options {
+    size_t size;
+    uint32_t timeout_ms; /* of each batch; default: 10 s */
+};
+
+/* Sets many keys, NOT atomically: it sorts up to 64 MiB of rows at a time, and writes several
+ * batches at once. A repeated key gets its last value. `ret_written`, which may be NULL, counts the
+ * rows at the start that are written. After any failure, later rows may be written too: call it
+ * again with the rows from there on. If a row is malformed or too large, that is the first. */
+enum flotilla_code flotilla_put_bulk(struct flotilla *db, const struct flotilla_pair *rows,
+                                     size_t count, const struct flotilla_bulk_options *options,
+                                     size_t *ret_written);
+
 struct flotilla_span_options {
     size_t size;
     uint32_t timeout_ms; /* of each portion; default: 10 s */

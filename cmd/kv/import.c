@@ -1,12 +1,13 @@
 /* `flotilla import`: rows (rows/row_reader.h) become writes, a batch at a time.
  *
- * 1. Batches are written in order, the next when one is done. Unsorted ones reach all nodes that
- *    way. A stretch of a file whose keys ascend would reach one range at a time, but repeats no
- * key. So it is cut into stripes, and a batch of each is written at once. Wherever the import ends,
- *    all lines before some line are imported.
+ * 1. Batches are written in order, the next when one is done, with two exceptions for files. A
+ *    stretch whose keys ascend would reach one range at a time, but repeats no key. So it is cut
+ *    into stripes, and a batch of each is written at once. Unsorted batches are gathered into a
+ *    piece (clients/c/piece.h), which is sorted and then written likewise. Wherever the import
+ *    ends, all lines before some line are imported.
  * 2. Where a batch ends depends on its lines alone, and its request id is the import's with the
  *    number of its first line. So an import that goes on there with the same id sends the same
- *    write again, which is done once.
+ *    write again, which is done once. The same holds for a piece and its batches.
  * 3. Nothing of an export with a header is written before all of it is checked. */
 #include <inttypes.h>
 #include <stdio.h>
@@ -17,6 +18,7 @@
 #include "base/config/config_text.h"
 #include "base/memory.h"
 #include "base/numbers.h"
+#include "clients/c/piece.h"
 #include "clients/c/retry.h"
 #include "cmd/cli/progress.h"
 #include "cmd/commands.h"
@@ -27,15 +29,7 @@
 #include "cmd/rows/export_check.h"
 #include "cmd/rows/key_repeats.h"
 
-/* A batch is full with either. Others' writes to the range wait while one is applied. */
-#define BATCH_ROWS 1000u
-#define BATCH_BYTES (1024u * 1024u)
-#define ROW_OVERHEAD_BYTES 64u
-_Static_assert(2 * BATCH_ROWS <= TXN_COMMAND_PARTS_MAX, "a batch is one write");
-_Static_assert(BATCH_BYTES + TXN_KEY_BYTES_MAX + TXN_VALUE_BYTES_MAX +
-                       BATCH_ROWS * ROW_OVERHEAD_BYTES <=
-                   TXN_COMMAND_BYTES_MAX,
-               "the largest row fits into a batch that is almost full");
+_Static_assert(2 * LIBRARY_BATCH_ROWS <= TXN_COMMAND_PARTS_MAX, "a batch is one write");
 #define STRETCH_BATCHES_MAX 65536U
 #define KEYS_REMEMBERED (1u << 22)
 #define IMPORT_ID_BYTES_MAX (TXN_REQUEST_ID_BYTES_MAX - (sizeof("-18446744073709551615") - 1))
@@ -103,9 +97,9 @@ static const struct config_option import_option_table[] = {
     {"from-line", CONFIG_U64, offsetof(struct import_options, from_line), "1", "", 0, 0,
      "start at this line, to resume after a failure"},
     {"stripes", CONFIG_U64, offsetof(struct import_options, stripes), "8", "", 1,
-     LIBRARY_WRITES_MAX, "write at up to this many places of a sorted file at once"},
+     LIBRARY_WRITES_MAX, "write at up to this many places of a file at once"},
     {"stripe-bytes", CONFIG_U64, offsetof(struct import_options, stripe_bytes), "134217728",
-     "bytes", 1, UINT64_C(1) << 40, "the distance between those places; best the size of a range"},
+     "bytes", 1, UINT64_C(1) << 40, "their distance in a sorted file; best the size of a range"},
     {"format", CONFIG_CHOICE, offsetof(struct import_options, format), "auto", "auto|jsonl|csv|tsv",
      0, 0, "jsonl, csv or tsv; auto detects it from the first line and the file name"},
     {"encoding", CONFIG_TEXT, offsetof(struct import_options, encoding), "", "", 0, 0,
@@ -161,14 +155,15 @@ static const struct config_table import_table = {
 struct batch {
     struct import *import;
     uint64_t first_line, last_line;
+    bool is_of_piece; /* then the lines are the piece's, and it has only some of them */
     char request_id[TXN_REQUEST_ID_BYTES_MAX + 1];
     struct txn_command command;
     uint32_t count;
     size_t bytes;
     struct arena arena; /* of the keys and values */
-    struct txn_op ops[BATCH_ROWS];
-    struct import_origin origins[BATCH_ROWS];
-    struct txn_guard guards[BATCH_ROWS];
+    struct txn_op ops[LIBRARY_BATCH_ROWS];
+    struct import_origin origins[LIBRARY_BATCH_ROWS];
+    struct txn_guard guards[LIBRARY_BATCH_ROWS];
 };
 
 struct import {
@@ -213,12 +208,13 @@ static void batch_add(struct import *import, struct batch *batch) {
 }
 
 static bool batch_is_full(const struct batch *batch) {
-    return batch->count == BATCH_ROWS || batch->bytes >= BATCH_BYTES;
+    return batch->count == LIBRARY_BATCH_ROWS || batch->bytes >= LIBRARY_BATCH_BYTES;
 }
 
 static void batch_clear(struct batch *batch) {
     arena_reset(&batch->arena);
     batch->bytes = batch->count = 0;
+    batch->is_of_piece = false;
 }
 
 static void batch_answered(void *ctx, const struct router_reply *reply) {
@@ -236,11 +232,13 @@ static void batch_answered(void *ctx, const struct router_reply *reply) {
         return;
     }
     if (import->batch_exit_code == CMD_UNKNOWN) return; /* that batch needs the id again */
+    const int earlier_exit_code = import->batch_exit_code;
     bool unknown = reply->code == ROUTER_UNKNOWN || follows_an_attempt(import);
     import->refused = decided;
     import->batch_exit_code = decided   ? CMD_FAILED
                               : unknown ? CMD_UNKNOWN
                                         : kv_exit_code(reply->code);
+    if (batch->is_of_piece && import->batch_exit_code == earlier_exit_code) return; /* said */
     struct slice why =
         decided ? slice_from_text(txn_result_text(reply->outcome->result)) : reply->text;
     if (decided && reply->outcome->result == TXN_REFUSED_GUARD)
@@ -249,9 +247,10 @@ static void batch_answered(void *ctx, const struct router_reply *reply) {
     const char *outcome =
         unknown ? "unknown whether an earlier run imported them; this one did not" : "not done";
     if (reply->code == ROUTER_UNKNOWN) outcome = "unknown whether done";
-    common_complain_text("import", "%s, lines %" PRIu64 " to %" PRIu64 ": %s: %.*s", import->name,
-                         batch->first_line, batch->last_line, decided ? "refused" : outcome,
-                         (int)why.len, (const char *)why.data);
+    common_complain_text("import", "%s, %slines %" PRIu64 " to %" PRIu64 ": %s: %.*s", import->name,
+                         batch->is_of_piece ? "some of the " : "", batch->first_line,
+                         batch->last_line, decided ? "refused" : outcome, (int)why.len,
+                         (const char *)why.data);
 }
 
 /* The exit code. After a failure `next_line` is the first batch's first. */
@@ -260,8 +259,8 @@ static int write_batches(struct import *import, uint32_t count) {
     uint32_t write_count = 0;
     for (uint32_t i = 0; i < count && import->batch_exit_code == CMD_OK; i++) {
         struct batch *batch = &import->batches[i];
-        snprintf(batch->request_id, sizeof(batch->request_id), "%s-%" PRIu64, import->id,
-                 batch->first_line);
+        snprintf(batch->request_id, sizeof(batch->request_id), "%s%c%" PRIu64, import->id,
+                 batch->is_of_piece ? '+' : '-', batch->origins[0].line);
         batch->import = import;
         batch->command = (struct txn_command){.request_id = slice_from_text(batch->request_id),
                                               .op_count = batch->count,
@@ -324,6 +323,13 @@ static enum status take_batch(struct import *import, struct batch *batch, struct
     while (status == STATUS_OK && !batch_is_full(batch))
         status = take_line(import, batch, error);
     return status;
+}
+
+/* 0 unless the input is a regular file. */
+static uint64_t file_bytes(const struct import *import) {
+    struct stat file;
+    if (fstat(import->reader.lines.fd, &file) != 0 || !S_ISREG(file.st_mode)) return 0;
+    return (uint64_t)file.st_size;
 }
 
 /* ---- sorted stretches ---- */
@@ -393,15 +399,102 @@ static enum status write_stretch(struct import *import, const struct stretch *st
 /* Between two batches. */
 static enum status import_stretch(struct import *import, struct buf *error) {
     const struct import_options *options = import->options;
-    struct stat file;
     if (options->stripes == 1 || import->reader.lines.converter ||
-        fstat(import->reader.lines.fd, &file) != 0 || !S_ISREG(file.st_mode) ||
-        (uint64_t)file.st_size < import->reader.lines.taken_bytes + 2 * options->stripe_bytes)
+        file_bytes(import) < import->reader.lines.taken_bytes + 2 * options->stripe_bytes)
         return STATUS_OK;
     struct stretch stretch = {0};
     find_stretch(import, &stretch);
     enum status status = write_stretch(import, &stretch, error);
     memory_free(stretch.places);
+    return status;
+}
+
+/* ---- unsorted pieces ---- */
+
+/* The rows of journals and ledgers are judged in the order of their lines. */
+static bool may_be_sorted(const struct batch *batch) {
+    for (uint32_t i = 0; i < batch->count; i++)
+        if (!import_history_ignores(&batch->ops[i])) return false;
+    return true;
+}
+
+/* The rows of a pipe are not held back, since its writer may be waiting to see them. */
+static bool begins_piece(const struct import *import, const struct batch *batch) {
+    struct buf last_key = {0};
+    const bool is_sorted = ascends(batch, &last_key);
+    buf_done(&last_key);
+    return !is_sorted && !import->check.passed && file_bytes(import) > 0 && may_be_sorted(batch);
+}
+
+struct piece {
+    struct library_piece rows; /* numbered by their lines */
+    uint64_t first_line, last_line;
+    uint64_t start_bytes, end_bytes; /* in the input */
+};
+
+static void move_to_piece(struct import *import, struct batch *batch, struct piece *piece) {
+    for (uint32_t i = 0; i < batch->count; i++)
+        library_piece_add(&piece->rows,
+                          &(struct library_piece_row){batch->ops[i].key, batch->ops[i].value,
+                                                      batch->origins[i].line});
+    piece->last_line = batch->last_line;
+    piece->end_bytes = import->reader.lines.taken_bytes;
+    batch_clear(batch);
+}
+
+static void fill_from_piece(struct batch *batch, const struct piece *piece, size_t index) {
+    const struct library_piece_batch *cut = &piece->rows.batches[index];
+    batch->is_of_piece = true;
+    batch->first_line = piece->first_line;
+    batch->last_line = piece->last_line;
+    batch->count = cut->count;
+    for (uint32_t i = 0; i < cut->count; i++) {
+        const struct library_piece_row *row = &cut->rows[i];
+        batch->ops[i] = (struct txn_op){.kind = TXN_OP_PUT, .key = row->key, .value = row->value};
+        batch->origins[i] = (struct import_origin){.line = row->number};
+    }
+}
+
+static void write_piece(struct import *import, struct piece *piece) {
+    library_piece_cut(&piece->rows);
+    const size_t rounds = library_piece_rounds(&piece->rows, import->options->stripes);
+    for (size_t round = 0; round < rounds; round++) {
+        uint32_t count = 0;
+        for (size_t i = round; i < piece->rows.batch_count; i += rounds)
+            fill_from_piece(&import->batches[count++], piece, i);
+        if (write_batches(import, count) != CMD_OK) return;
+        import->progress.bytes =
+            piece->start_bytes + (piece->end_bytes - piece->start_bytes) * (round + 1) / rounds;
+        progress_show(&import->progress);
+    }
+    import->progress.rows += piece->rows.superseded;
+}
+
+/* Begins with the first batch, which is full. Returns as take_line, and leaves the rows that it has
+ * read behind the piece in the first batch. A batch that fails sets `batch_exit_code`. */
+static enum status import_piece(struct import *import, struct buf *error) {
+    struct batch *first = &import->batches[0];
+    struct batch *next = MEMORY_NEW(struct batch);
+    struct piece piece = {.first_line = first->first_line, .start_bytes = import->progress.bytes};
+    enum status status = STATUS_OK;
+    move_to_piece(import, first, &piece);
+    while (!library_piece_is_full(&piece.rows) &&
+           (status = take_line(import, next, error)) == STATUS_OK) {
+        import->next_line = import->reader.next_line;
+        if (!batch_is_full(next)) continue;
+        if (!may_be_sorted(next)) break;
+        move_to_piece(import, next, &piece);
+    }
+    if (status == STATUS_SHUTDOWN) {
+        import->next_line = piece.first_line;
+    } else {
+        write_piece(import, &piece);
+    }
+    if (status == STATUS_SHUTDOWN || import->batch_exit_code != CMD_OK) batch_clear(next);
+    arena_done(&first->arena);
+    *first = *next;
+    memory_free(next);
+    library_piece_done(&piece.rows);
     return status;
 }
 
@@ -430,6 +523,8 @@ static int import_lines(struct import *import) {
            (status = take_line(import, batch, &error)) == STATUS_OK) {
         import->next_line = import->reader.next_line;
         import->progress.bytes = import->reader.lines.taken_bytes;
+        if (batch_is_full(batch) && begins_piece(import, batch))
+            status = import_piece(import, &error);
         if (batch_is_full(batch) && write_batches(import, 1) == CMD_OK)
             status = import_stretch(import, &error);
         if (import->batch_exit_code == CMD_OK) progress_show(&import->progress);
@@ -449,7 +544,7 @@ static void say_how_to_go_on(const struct import *import, int exit_code) {
     if (import->progress.rows == 0 && !unknown && import_history_has_written(&import->history))
         common_complain_text("import",
                              "its ledgers stay closed until it has finished; run it again");
-    else if (line <= 1 && !unknown && !follows_an_attempt(import))
+    else if (line <= 1 && import->progress.rows == 0 && !unknown && !follows_an_attempt(import))
         common_complain_text("import", "nothing is imported");
     else if (exit_code == CMD_FAILED && !unknown && !import->refused && import->progress.rows == 0)
         common_complain_text("import", "nothing is imported by this run");
@@ -492,12 +587,10 @@ static void say_what_is_left_out(const struct import *import) {
 }
 
 static int import_from(struct import *import, int fd) {
-    struct stat file;
     row_reader_init(&import->reader, fd, &import->reading);
     import->next_line = 1;
     progress_init(&import->progress, "imported");
-    if (fstat(fd, &file) == 0 && S_ISREG(file.st_mode))
-        import->progress.total_bytes = (uint64_t)file.st_size;
+    import->progress.total_bytes = file_bytes(import);
     import->keys.remembered_max = KEYS_REMEMBERED;
     import->history =
         (struct import_history){import->session, import->name, import->options->from_line,

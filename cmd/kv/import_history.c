@@ -271,6 +271,12 @@ static int admit_row(struct import_history *history, const struct ledger_copy_ro
     return exit_code == CMD_OK ? await_moment(history, ledger_copy_moment(row)) : exit_code;
 }
 
+bool import_history_ignores(const struct txn_op *put) {
+    const struct ledger_copy_row row = {put->key, put->value};
+    struct slice name;
+    return !ledger_of_key(put->key, &name) && ledger_copy_kind_of(&row) == LEDGER_COPY_OTHER;
+}
+
 int import_history_prepare(struct import_history *history, struct txn_command *write,
                            const struct import_origin *origins, struct arena *arena) {
     int exit_code = history->has_begun ? CMD_OK : begin(history);

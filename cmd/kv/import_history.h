@@ -31,6 +31,8 @@ struct import_origin {
 
 /* Takes each row of an export while that is checked. */
 void import_history_note(void *ctx, const struct row_reader *reader);
+/* Whether the put is no row of a journal or ledger, so that its line and version do not matter. */
+bool import_history_ignores(const struct txn_op *put);
 /* Before each write. The first call copies the ledgers, and all take their rows out of the write.
  * It changes the values of the other puts, and may add a guard for each. It takes out an archive's
  * entries that do not fit their ledger. It waits if the rows are ahead of the cluster's clock. */

@@ -3,6 +3,7 @@ import { randomInt } from "node:crypto";
 import { basename } from "node:path";
 
 import { withReason } from "./abort";
+import { putBulk, type Pairs } from "./bulk";
 import { deleteSpan, type DeleteSpanOptions } from "./deletion";
 import { Invalid, type Unknown } from "./errors";
 import { putExpiring } from "./expiring";
@@ -275,6 +276,16 @@ export class Client {
   async deleteSpan(span: Span, options: DeleteSpanOptions = {}): Promise<number> {
     checkOptions(options, "everything", "mayDamageLedgers", ...CALL_OPTIONS);
     return deleteSpan(this.session, span, options).catch(withReason(options.signal));
+  }
+
+  /**
+   * Sets many keys, and returns the number of rows. It is NOT atomic: it sorts a bounded piece at a
+   * time, and writes several batches at once. A repeated key gets its last value. `timeoutMs`
+   * applies to each batch. Throws Incomplete, which says how many rows are written.
+   */
+  async putBulk(rows: Pairs, options: CallOptions = {}): Promise<number> {
+    checkOptions(options, ...CALL_OPTIONS);
+    return putBulk((steps) => this.write(steps, options), rows);
   }
 
   /**

@@ -60,6 +60,16 @@ export class Unknown extends FlotillaError {
   }
 }
 
+/**
+ * A bulk put has stopped, for the reason in `cause`. Its first `written` rows are written, and
+ * later ones may be. Put the rest again.
+ */
+export class Incomplete extends Unknown {
+  constructor(text: string, readonly written: number) {
+    super(text);
+  }
+}
+
 /** This call changed nothing. An earlier call with the same request id or key may have. */
 export class NotDone extends FlotillaError {
   declare private readonly notDone: never; // or TypeScript would take every error for one of these
@@ -123,7 +133,7 @@ export class Aborted extends NotDone {
 // Spelt out, since a bundler may rename the classes.
 for (const [value, kind] of Object.entries({
   FlotillaError, Refused, Unknown, NotDone, Unavailable, Conflict, Denied, Invalid, Compacted,
-  Aborted, Ended,
+  Aborted, Ended, Incomplete,
 })) {
   Object.defineProperty(kind.prototype, "name", { value, writable: true, configurable: true });
 }

@@ -1,4 +1,5 @@
 /// <reference types="node" preserve="true" />
+export type { Pair, Pairs } from "./bulk";
 export { Client } from "./client";
 export type {
   ClientOptions, ConfirmOptions, HoldOptions, LockOptions, PutOptions, ReadMode, ReadOptions,
@@ -6,8 +7,8 @@ export type {
 } from "./client";
 export type { DeleteSpanOptions } from "./deletion";
 export {
-  Aborted, Compacted, Conflict, Denied, Ended, FlotillaError, HistoryBroken, Invalid, NotDone,
-  Refused, Standby, Unavailable, Unknown,
+  Aborted, Compacted, Conflict, Denied, Ended, FlotillaError, HistoryBroken, Incomplete, Invalid,
+  NotDone, Refused, Standby, Unavailable, Unknown,
 } from "./errors";
 export type { HoldState, Reason } from "./errors";
 export type { Amounts, HoldEnd, HoldsOptions, OpenHolds } from "./holds";

@@ -9,6 +9,7 @@ from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar
 from . import _turns as turns
 from ._attempt import Attempt
 from ._background import background, run
+from ._bulk import Pairs, pairs_of
 from ._client import AsyncClient
 from ._leases import AsyncLease, AsyncLock, never
 from ._ledger import AsyncLedger
@@ -373,6 +374,14 @@ class Client:
             await lease._twin.__aexit__()
 
         return run(grant(), revoke)
+
+    def put_bulk(self, rows: Pairs, *, timeout: float | None = None) -> int:
+        """As AsyncClient.put_bulk, so it is NOT atomic. It reads the rows on the calling thread."""
+        bulk, pairs = self._twin._bulk_put(timeout), pairs_of(rows)
+        while not bulk.has_ended:
+            bulk.gather(pairs)
+            run(bulk.write_piece())
+        return bulk.written
 
     def transact(self, function: Callable[[Transaction], T], *, request_id: Data | None = None,
                  idempotency_key: Data | None = None, fingerprint: Data | None = None,

@@ -1,14 +1,16 @@
 """The calls of a client."""
 
 import dataclasses
+import functools
 import os
 import pathlib
 import random
 import re
 import sys
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import AsyncIterable, Awaitable, Callable, Iterable
 from typing import Any
 
+from . import _bulk as bulk
 from . import _errands as errands
 from . import _holds as holds
 from . import _journals as journals
@@ -235,6 +237,17 @@ class AsyncClient:
         given = given_keywords(same_steps, idempotency_key=idempotency_key, fingerprint=fingerprint,
                                scope=scope)
         return await self.write(step, request_id=request_id, timeout=timeout, **given)
+
+    async def put_bulk(self, rows: bulk.Pairs | AsyncIterable[bulk.Pair], *,
+                       timeout: float | None = None) -> int:
+        """Sets many keys from pairs of key and value, or from a mapping, and returns the number of
+        rows. It is NOT atomic: it sorts a bounded piece at a time, and writes several batches at
+        once. A repeated key gets its last value. `timeout` applies to each batch. Raises
+        Incomplete, which says how many rows are written."""
+        return await bulk.put_all(self._bulk_put(timeout), rows)
+
+    def _bulk_put(self, timeout: float | None) -> bulk.BulkPut:
+        return bulk.BulkPut(functools.partial(self.write, timeout=timeout))
 
     async def delete_span(self, prefix: Data | None = None, *, start: Data | None = None,
                           end: Data | None = None, everything: bool = False,

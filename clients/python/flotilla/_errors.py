@@ -69,6 +69,15 @@ class Unknown(Error):
         self.scope: bytes | None = None
 
 
+class Incomplete(Unknown):
+    """A bulk put has stopped, for the reason in `__cause__`. Its first `written` rows are written,
+    and later ones may be. Put the rest again."""
+
+    def __init__(self, text: str, written: int = 0) -> None:
+        super().__init__(text)
+        self.written = written
+
+
 class NotDone(Error):
     """This call changed nothing. An earlier call with the same request id or key may have."""
 

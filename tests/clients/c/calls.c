@@ -115,6 +115,29 @@ Test(calls, deleting_the_empty_tuples_keys_needs_consent) {
     flotilla_tuple_free(empty);
 }
 
+Test(calls, a_bulk_put_keeps_last_values_and_says_what_is_written) {
+    enum { ROWS = 3000, KEYS = 2500 };
+    static char texts[ROWS][2][24];
+    static struct flotilla_pair rows[ROWS + 1]; /* the last has no key */
+    size_t written;
+    for (int i = 0; i < ROWS; i++) {
+        snprintf(texts[i][0], sizeof(texts[i][0]), "bulk/%d", i % KEYS);
+        snprintf(texts[i][1], sizeof(texts[i][1]), "%d", i);
+        rows[i] = (struct flotilla_pair){T(texts[i][0]), T(texts[i][1])};
+    }
+    EXPECT(flotilla_put_bulk(db, rows, ROWS + 1, NULL, &written), FLOTILLA_INVALID);
+    cr_assert_eq(written, ROWS);
+    for (int i = ROWS - KEYS; i < ROWS; i += 49)
+        cr_assert_str_eq(get(texts[i][0], NULL), texts[i][1]);
+    OK(flotilla_put_bulk(db, rows, 2, NULL, &written));
+    cr_assert_eq(written, 2);
+    cr_assert_str_eq(get("bulk/1", NULL), "1");
+    rows[1].key = T("@ledger:raw/bulk");
+    EXPECT(flotilla_put_bulk(db, rows, 2, NULL, &written), FLOTILLA_INVALID);
+    cr_assert_eq(written, 0);
+    OK(flotilla_put_bulk(db, NULL, 0, NULL, NULL));
+}
+
 Test(calls, a_span_is_deleted_but_for_later_writes) {
     const struct flotilla_interval span = {.start = T("span/"), .prefix = true};
     struct flotilla_span_options options = {.size = sizeof(options)};

@@ -30,6 +30,24 @@ withClient("raw changes of a ledger need consent", async (db) => {
   assert.ok(!await db.get(key));
 });
 
+withClient("a bulk put keeps the last value, also across pieces", async (db, key) => {
+  const rows = range(100_010).map((i) => [key + i % 2500, String(i)]);
+  assert.equal(await db.putBulk(rows), rows.length);
+  const stored = await db.scan(key).toArray();
+  assert.deepEqual(new Map(stored.map((row) => [String(row.key), row.text])), new Map(rows));
+});
+
+withClient("a bulk put says what is written", async (db, key) => {
+  for (const [bad, written, cause] of [
+    [["@ledger:raw/bulk", ""], 0, Invalid], [["", ""], 1, Invalid], ["kv", 1, TypeError],
+  ]) {
+    const error = await db.putBulk([[key, "1"], bad, [key, "2"]]).catch((thrown) => thrown);
+    assert.deepEqual([error.name, error.written], ["Incomplete", written]);
+    assert.ok(error.cause instanceof cause);
+    assert.equal((await db.get(key))?.text, written ? "1" : undefined);
+  }
+});
+
 withClient("a refusal names its reason and key", async (db, key) => {
   const other = put(`${key}other`, "");
   const { version } = await db.put(key, "7");

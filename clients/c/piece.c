@@ -1,0 +1,73 @@
+#include "clients/c/piece.h"
+
+#include <stdlib.h>
+
+#include "base/assert.h"
+#include "base/memory.h"
+
+#define PIECE_BYTES (64u * 1024u * 1024u)
+#define ROW_OVERHEAD_BYTES 64u
+_Static_assert(LIBRARY_BATCH_BYTES + TXN_KEY_BYTES_MAX + TXN_VALUE_BYTES_MAX +
+                       LIBRARY_BATCH_ROWS * ROW_OVERHEAD_BYTES <=
+                   TXN_COMMAND_BYTES_MAX,
+               "the largest row fits into a batch that is almost full");
+
+void library_piece_add(struct library_piece *piece, const struct library_piece_row *row) {
+    ASSERT_CMP(piece->batch_count, ==, 0);
+    MEMORY_RESERVE(piece->rows, piece->cap, piece->count + 1);
+    piece->rows[piece->count++] =
+        (struct library_piece_row){.key = arena_copy(&piece->arena, row->key),
+                                   .value = arena_copy(&piece->arena, row->value),
+                                   .number = row->number};
+    piece->bytes += row->key.len + row->value.len + ROW_OVERHEAD_BYTES;
+}
+
+bool library_piece_is_full(const struct library_piece *piece) {
+    return piece->bytes >= PIECE_BYTES;
+}
+
+/* By key, and the latest row of a key first. */
+static int compare_rows(const void *left, const void *right) {
+    const struct library_piece_row *a = left, *b = right;
+    const int order = slice_compare(a->key, b->key);
+    return order != 0 ? order : (a->number < b->number) - (a->number > b->number);
+}
+
+static void drop_superseded(struct library_piece *piece) {
+    size_t kept = 1;
+    for (size_t i = 1; i < piece->count; i++)
+        if (!slice_equal(piece->rows[i].key, piece->rows[kept - 1].key))
+            piece->rows[kept++] = piece->rows[i];
+    piece->superseded = piece->count - kept;
+    piece->count = kept;
+}
+
+void library_piece_cut(struct library_piece *piece) {
+    ASSERT_CMP(piece->batch_count, ==, 0);
+    if (piece->count == 0) return;
+    qsort(piece->rows, piece->count, sizeof(*piece->rows), compare_rows);
+    drop_superseded(piece);
+    for (size_t next = 0; next < piece->count;) {
+        struct library_piece_batch batch = {.rows = &piece->rows[next]};
+        size_t bytes = 0;
+        while (next < piece->count && batch.count < LIBRARY_BATCH_ROWS &&
+               bytes < LIBRARY_BATCH_BYTES) {
+            bytes += piece->rows[next].key.len + piece->rows[next].value.len;
+            batch.count++;
+            next++;
+        }
+        MEMORY_RESERVE(piece->batches, piece->batch_cap, piece->batch_count + 1);
+        piece->batches[piece->batch_count++] = batch;
+    }
+}
+
+size_t library_piece_rounds(const struct library_piece *piece, size_t width) {
+    return (piece->batch_count + width - 1) / width;
+}
+
+void library_piece_done(struct library_piece *piece) {
+    memory_free(piece->rows);
+    memory_free(piece->batches);
+    arena_done(&piece->arena);
+    *piece = (struct library_piece){0};
+}

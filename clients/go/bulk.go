@@ -1,0 +1,144 @@
+package flotilla
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sort"
+	"sync"
+	"sync/atomic"
+)
+
+const (
+	bulkPieceRows     = 400_000
+	bulkPieceBytes    = 64 << 20
+	bulkBatchRows     = 1000
+	bulkBatchBytes    = 1 << 20
+	bulkWritesAtOnce  = 8
+	bulkKeyBytesMax   = 4096
+	bulkValueBytesMax = 1 << 20
+)
+
+// An IncompleteError means that PutBulk has stopped. It matches ErrUnknown, whatever its cause.
+type IncompleteError struct {
+	Written int   // the rows at the start that are written; later ones may be too
+	Cause   error // of a batch, or of the row behind those
+}
+
+func (e *IncompleteError) Error() string {
+	return fmt.Sprintf("flotilla: the first %d rows are written, and perhaps later ones; "+
+		"put the rest again: %v", e.Written, e.Cause)
+}
+
+// Is matches ErrUnknown, and the context's error if that is the cause.
+func (e *IncompleteError) Is(target error) bool {
+	isOfContext := target == context.Canceled || target == context.DeadlineExceeded
+	return target == ErrUnknown || isOfContext && errors.Is(e.Cause, target)
+}
+
+// PutBulk sets many keys, and returns the number of rows. It is NOT atomic: it sorts a bounded
+// piece of the rows at a time, and writes several batches at once. A repeated key gets its last
+// value. The rows are an iter.Seq2, such as maps.All(values), and each value is copied.
+//
+// Every error is an IncompleteError, and comes with the number of rows at the start that are
+// written. If a row is malformed or too large, it is the first behind those.
+func (c *Client) PutBulk(ctx context.Context,
+	rows func(yield func(key string, value []byte) bool)) (written int, _ error) {
+	var piece bulkPiece
+	var badRow, failed error
+	flush := func() {
+		if failed = c.writeBatches(ctx, piece.batches()); failed == nil {
+			written += piece.rows
+		}
+		piece = bulkPiece{}
+	}
+	rows(func(key string, value []byte) bool {
+		if badRow == nil && failed == nil {
+			badRow = piece.add(key, value)
+		}
+		if piece.rows == bulkPieceRows || piece.bytes >= bulkPieceBytes {
+			flush()
+		}
+		return badRow == nil && failed == nil
+	})
+	if failed == nil {
+		flush()
+	}
+	if failed != nil {
+		return written, &IncompleteError{written, failed}
+	}
+	if badRow != nil {
+		return written, &IncompleteError{written, badRow}
+	}
+	return written, nil
+}
+
+// A bulkPiece is written before the next begins, and no key is in two of its batches. So the last
+// value wins, in whatever order the batches arrive.
+type bulkPiece struct {
+	values      map[string][]byte
+	rows, bytes int // with those that are superseded
+}
+
+func (p *bulkPiece) add(key string, value []byte) error {
+	if len(key) == 0 || len(key) > bulkKeyBytesMax {
+		return invalid("a key has 1 to %d bytes, not %d", bulkKeyBytesMax, len(key))
+	}
+	if len(value) > bulkValueBytesMax {
+		return invalid("a value has at most %d bytes, not %d", bulkValueBytesMax, len(value))
+	}
+	if p.values == nil {
+		p.values = map[string][]byte{}
+	}
+	p.values[key] = clone(value)
+	p.rows++
+	p.bytes += len(key) + len(value)
+	return nil
+}
+
+// batches cuts the piece in key order. Neighbours mostly lie in one range, and so need no locks.
+func (p *bulkPiece) batches() (batches [][]Step) {
+	keys := make([]string, 0, len(p.values))
+	for key := range p.values {
+		keys = append(keys, key)
+	}
+	sort.Strings(keys)
+	last, bytes := -1, 0
+	for _, key := range keys {
+		if last < 0 || len(batches[last]) == bulkBatchRows || bytes >= bulkBatchBytes {
+			batches = append(batches, nil)
+			last, bytes = last+1, 0
+		}
+		batches[last] = append(batches[last], Put(key, p.values[key]))
+		bytes += len(key) + len(p.values[key])
+		delete(p.values, key)
+	}
+	return batches
+}
+
+// writeBatches writes stripes that lie far apart, and so reach different ranges. Of several
+// failures it returns an unknown outcome, which matters most.
+func (c *Client) writeBatches(ctx context.Context, batches [][]Step) (failed error) {
+	var failures [bulkWritesAtOnce]error
+	var hasFailed atomic.Bool
+	var running sync.WaitGroup
+	for i := range failures {
+		stripe := batches[i*len(batches)/len(failures) : (i+1)*len(batches)/len(failures)]
+		running.Add(1)
+		go func(failure *error) {
+			defer running.Done()
+			for ; len(stripe) > 0 && !hasFailed.Load(); stripe = stripe[1:] {
+				if _, *failure = c.Write(ctx, stripe[0]); *failure != nil {
+					hasFailed.Store(true)
+				}
+			}
+		}(&failures[i])
+	}
+	running.Wait()
+	for _, failure := range failures {
+		if failed == nil || errors.Is(failure, ErrUnknown) {
+			failed = failure
+		}
+	}
+	return failed
+}

@@ -1,0 +1,143 @@
+#!/usr/bin/python3
+"""Loading shuffled rows, by `flotilla import` and by Python's bulk put."""
+
+import asyncio
+import os
+import pathlib
+import random
+import re
+import sys
+import unittest
+import unittest.mock
+from collections.abc import AsyncIterator
+
+import cluster
+from cluster import Cluster, run
+
+sys.path.insert(0, os.path.join(cluster.ROOT, "clients/python"))
+import flotilla  # noqa: E402
+
+Rows = list[tuple[str, str]]
+LEDGER_KEY = "@ledger:raw/key"  # the safeguards refuse its batch
+
+
+def shuffled(prefix: str, count: int, repeats: int = 0) -> Rows:
+    """A row's value is its number."""
+    numbers = [*range(count), *range(repeats)]
+    random.Random(count).shuffle(numbers)
+    return [(f"{prefix}{number:05}", str(place)) for place, number in enumerate(numbers)]
+
+
+class Loading(unittest.TestCase):
+    c: Cluster
+    db: flotilla.Client
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.c = cls.enterClassContext(Cluster(nodes=1, split_keys="file/01500,python/01500"))
+        cls.c.admin("settings", "set", "safeguards", "on")
+        cls.db = cls.enterClassContext(flotilla.Client(cls.c.router_address, timeout=60))
+
+    def stored(self, prefix: str) -> dict[str, str]:
+        return {row.key.decode(): row.text for row in self.db.scan(prefix)}
+
+    def assert_batches_are_neighbours(self, prefix: str) -> None:
+        versions = [row.version for row in self.db.scan(prefix)]
+        changes = sum(a != b for a, b in zip(versions, versions[1:], strict=False))
+        self.assertLess(changes, len(versions) // 1000 + 1)
+        self.assertGreater(len(set(versions)), 1)
+
+    def load(self, rows: Rows, *options: str) -> tuple[int, str]:
+        """Row i is on line i + 2."""
+        path = pathlib.Path(self.c.directory, "rows.csv")
+        path.write_text("key,value\n" + "".join(f"{key},{value}\n" for key, value in rows))
+        code, _, err = run(["import", path, "--router", self.c.router_address,
+                            "--timeout-ms", 60000, *options])
+        return code, err
+
+    def test_an_import_sorts_a_file_and_keeps_last_values(self) -> None:
+        rows = shuffled("file/", 9500, repeats=500)
+        code, err = self.load(rows)
+        self.assertEqual(code, 0, err)
+        self.assertRegex(err, "500 of 10000 rows had the key(.*\n)*imported 9500 rows")
+        self.assertEqual(self.stored("file/"), dict(rows))
+        self.assert_batches_are_neighbours("file/")
+
+    def test_an_import_with_the_same_id_is_done_once(self) -> None:
+        rows = shuffled("once/", 3300)
+        self.assertEqual(self.load(rows, "--request-id", "once")[0], 0)
+        self.db.put(rows[0][0], "newer")
+        self.assertEqual(self.load(rows, "--request-id", "once")[0], 0)
+        self.assertEqual(self.stored("once/"), {**dict(rows), rows[0][0]: "newer"})
+
+    def test_an_import_stops_at_a_wrong_line_behind_a_piece(self) -> None:
+        for count in 2000, 2300:
+            rows = shuffled(f"wrong{count}/", count, repeats=1000)
+            code, err = self.load([*rows, ("", "no key"), *shuffled(f"wrong{count}/z", 2)])
+            self.assertEqual(code, 1, err)
+            self.assertRegex(err, f"line {len(rows) + 2}: .*\n.*--from-line {len(rows) + 2}\n$")
+            self.assertEqual(self.stored(f"wrong{count}/"), dict(rows))
+
+    def test_a_piece_that_fails_is_resumed_from_its_first_line(self) -> None:
+        rows = sorted(shuffled("resume/a", 1000)) + shuffled("resume/b", 3000)
+        # The batch of the piece's least key has this id.
+        least_line = 2 + rows.index(min(rows[1000:]))
+        self.db.put("resume/b00000", "other", request_id=f"resume+{least_line}")
+        code, err = self.load(rows, "--request-id", "resume")
+        self.assertEqual(code, 1, err)
+        advice = re.search(r"some of the lines 1002 to 4001: refused.*\n.*with (.*)\n$", err)
+        self.assertEqual(advice and advice[1], "--from-line 1002", err)
+        self.assertEqual(self.load(rows, "--from-line", "1002")[0], 0)
+        self.assertEqual(self.stored("resume/"), dict(rows))
+
+    def test_a_ledgers_row_ends_a_piece_and_is_refused(self) -> None:
+        rows = shuffled("guarded/", 3500)
+        code, err = self.load([*rows[:2500], (LEDGER_KEY, "1"), *rows[2500:]])
+        self.assertNotEqual(code, 0, err)
+        self.assertRegex(err, r"lines 2002 to 3001: (.*\n)*.*--from-line 2002\n$")
+        self.assertEqual(self.stored("guarded/"), dict(rows[:2000]))
+
+    def test_a_bulk_put_sorts_and_keeps_last_values(self) -> None:
+        rows = shuffled("python/", 9500, repeats=500)
+        self.assertEqual(self.db.put_bulk(rows), 10000)
+        self.assertEqual(self.stored("python/"), dict(rows))
+        self.assert_batches_are_neighbours("python/")
+        self.assertEqual((self.db.put_bulk([]), self.db.put_bulk({"ab": "c"})), (0, 1))
+        self.assertEqual(self.stored("ab"), {"ab": "c"})
+
+    def test_a_bulk_put_takes_rows_from_the_clients_own_calls(self) -> None:
+        self.db.put("copy/a", "1")
+        self.db.put_bulk((b"copied/" + row.key, row.value) for row in self.db.scan("copy/"))
+        self.assertEqual(self.stored("copied/"), {"copied/copy/a": "1"})
+
+    def test_a_bulk_put_says_what_is_written(self) -> None:
+        self.enterContext(unittest.mock.patch("flotilla._bulk.PIECE_ROWS", 10))
+        for i, (bad, cause, written) in enumerate([
+                (("", ""), flotilla.Invalid, 25), (("k", bytes(2 << 20)), flotilla.Invalid, 25),
+                ("kv", TypeError, 25), ((LEDGER_KEY, ""), flotilla.Invalid, 20)]):
+            rows = shuffled(f"stops{i}/", 15, repeats=10)
+            with self.assertRaises(flotilla.Incomplete) as caught:
+                self.db.put_bulk([*rows, bad, (f"stops{i}/later", "")])
+            self.assertIsInstance(caught.exception.__cause__, cause)
+            self.assertEqual(caught.exception.written, written)
+            self.assertEqual(self.stored(f"stops{i}/"), dict(rows[:written]))
+
+    def test_asyncio_takes_both_kinds_of_iterable(self) -> None:
+        self.enterContext(unittest.mock.patch("flotilla._bulk.PIECE_ROWS", 10))
+        first, second = shuffled("async/a", 15, repeats=10), shuffled("async/b", 25)
+
+        async def source() -> AsyncIterator[tuple[str, str]]:
+            for row in first:
+                yield row
+
+        async def load() -> tuple[int, int]:
+            async with flotilla.AsyncClient(self.c.router_address, timeout=60) as db:
+                return await db.put_bulk(source()), await db.put_bulk(second)
+
+        self.assertEqual(asyncio.run(load()), (25, 25))
+        self.assertEqual(self.stored("async/"), dict(first + second))
+
+
+if __name__ == "__main__":
+    cluster.need_binary()
+    unittest.main(verbosity=2)
