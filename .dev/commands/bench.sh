@@ -56,7 +56,7 @@ packages_of() { # experiment
     journals | ledger) echo "$packages_split gcc libc6-dev $packages_postgresql" ;;
     placement) echo "$packages_placement" ;;
     size | soak) echo "$packages_split gnuplot-nox" ;;
-    transact) echo "$packages_split gcc libc6-dev $packages_go $packages_pgx python3-asyncpg
+    transact | store) echo "$packages_split gcc libc6-dev $packages_go $packages_pgx python3-asyncpg
         $packages_postgresql" ;;
     watch) echo "$packages_split etcd-server" ;;
     *) echo "$packages_scale" ;;
@@ -82,7 +82,7 @@ prefer_postgresql_18() {
 run_experiment() { # name, options...
     need "$(packages_of "$1")"
     [[ $1 != kubernetes-size ]] || want_kubernetes
-    [[ $1 != transact ]] || prefer_postgresql_18
+    [[ $1 != transact && $1 != store ]] || prefer_postgresql_18
     if [[ $1 == clients ]]; then
         build_node_client
         need_node_etcd3

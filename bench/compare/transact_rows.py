@@ -1,4 +1,5 @@
-"""`./dev bench transact`: its rows, their floors and their tables. README.md has the method."""
+"""The rows of `./dev bench transact`, and how any rows are measured, judged and shown. README.md
+has the method."""
 import argparse
 import contextlib
 import dataclasses
@@ -32,10 +33,7 @@ class Row:
     text: str
     load: Load
     bounds: Bounds = Bounds()
-
-    @property
-    def judged(self) -> str:
-        return "p50_ms" if self.load.callers == 1 else "per_s"
+    judged: str = "per_s"  # or "p50_ms"
 
 
 ROWS = {row.name: row for row in (
@@ -49,7 +47,7 @@ ROWS = {row.name: row for row in (
     Row("python", "The same from Python", Load(SMALL, "two-ranges", CALLERS, in_python=True),
         at_least(0.45, 1.5)),
     Row("one-caller", "One caller's median time to read a key and write it",
-        Load(SMALL, "one-key", 1), at_most(1, 0.7)))}
+        Load(SMALL, "one-key", 1), at_most(1, 0.7), "p50_ms"))}
 
 
 @dataclasses.dataclass
@@ -110,9 +108,11 @@ class Run:
         figures = store.turn(load, number)
         figures["stolen_share"] = (measure.stolen_s() - stolen_s) / (time.monotonic() - began)
         figures["conflicts_each"] = figures["conflicts"] / figures["done"]
-        if figures["p99_ms"] < slow_syncs.DELAY_MS:
+        if figures["written"] and figures["p99_ms"] < slow_syncs.DELAY_MS:
             raise measure.Failed(f"{store.name} answered faster than a slow sync")
-        self._say(store, f"{row.name}, round {number + 1}: {workloads.describe(figures)}; "
+        summary = (f"{figures['per_s']:,.0f}/s" if load.table.is_bulk
+                   else workloads.describe(figures))
+        self._say(store, f"{row.name}, round {number + 1}: {summary}; "
                   f"{figures['stolen_share']:.0%} stolen")
         return figures
 
@@ -128,7 +128,7 @@ class Run:
         path = functools.partial(os.path.join, data)
         programs = Programs(f"{cluster.ROOT}/clients", path("loads"))
         yield Store("flotilla", FlotillaServers(path("flotilla"), cluster.BIN, tables), programs)
-        yield Store("postgresql", PostgresqlServers(path("postgresql")), programs)
+        yield Store("postgresql", PostgresqlServers(path("postgresql"), tables), programs)
         if self.options.previous_clients:
             programs = Programs(self.options.previous_clients, path("previous-loads"))
         if self.options.previous:
@@ -151,14 +151,23 @@ class Run:
                 raise
             self._say(store, f"its data is right after {store.written.total():,} writes of rows")
 
-    def measure(self, data: str) -> list[Result]:
-        rows = [ROWS[name] for name in self.options.rows]
-        tables = list(dict.fromkeys(row.load.table for row in rows))
+    def _measure_together(self, rows: Sequence[Row], data: str) -> list[Result]:
+        tables = list(dict.fromkeys(row.load.table.of_round(number) for row in rows
+                                    for number in range(self.options.rounds)))
         with contextlib.ExitStack() as stack:
             stores = [stack.enter_context(self._running(store, tables))
                       for store in self._stores(data, tables)]
             results = [self._rounds(row, stores) for row in rows]
         return results
+
+    def measure(self, rows: Sequence[Row], data: str) -> list[Result]:
+        """The rows with a small cache get servers of their own, after the others."""
+        results = []
+        for is_small in False, True:
+            if group := [row for row in rows if row.load.table.has_small_cache == is_small]:
+                directory = os.path.join(data, "small" if is_small else "usual")
+                results += self._measure_together(group, directory)
+        return sorted(results, key=lambda result: rows.index(result.row))
 
 
 def report(results: Sequence[Result], json_path: str | None) -> int:

@@ -7,6 +7,7 @@ import os
 import pathlib
 import subprocess
 import sys
+import time
 from collections.abc import Sequence
 from typing import Any
 
@@ -17,13 +18,16 @@ import measure
 import postgresql
 import systems
 import workloads
+from transact_bulk import Contents, write_shuffled
 
 RANGES = 6  # of each table
 FILL_CALLERS = 4
 PATIENCE_S = 300
+SMALL_CACHE_MIB = 8
 LOADS = pathlib.Path(cluster.ROOT, "bench", "clients")
 COUNTERS = {"commands": "range_commands_proposed_total", "syncs": "storage_syncs_total",
-            "seeks": "storage_seeks_total", "streams": "rpc_server_streams_total"}
+            "seeks": "storage_seeks_total", "streams": "rpc_server_streams_total",
+            "bytes": "rpc_stream_bytes_sent_total"}
 
 Figures = dict[str, Any]
 
@@ -33,6 +37,13 @@ class Table:
     name: str
     rows: int  # or shops
     value_bytes: int = 0  # 0: it has shops
+    versions: int = 1  # of each row, once it is filled
+    has_small_cache: bool = False
+    is_bulk: bool = False  # only the works "import" and "delete" fill and empty it
+
+    def of_round(self, number: int) -> "Table":
+        """Bulk work gets a new table in each round, so that it meets no deleted rows."""
+        return dataclasses.replace(self, name=f"{self.name}{number}") if self.is_bulk else self
 
     def cuts(self) -> list[str]:
         return [f"{self.name}/{self.rows * number // RANGES:08}" for number in range(RANGES)]
@@ -41,7 +52,7 @@ class Table:
 @dataclasses.dataclass(frozen=True)
 class Load:
     table: Table
-    work: str  # of clients/transact/
+    work: str  # of clients/transact/, or "import" or "delete"
     callers: int
     in_python: bool = False
     warm_up_s: float = 0
@@ -80,8 +91,11 @@ class Programs:
 class FlotillaServers(systems.FlotillaWithSlowSyncs):
     def __init__(self, directory: str, program: str, tables: Sequence[Table]) -> None:
         cuts = sorted(cut for table in tables for cut in table.cuts())
-        super().__init__(directory, ",".join(cuts[1:]), ("--memory", "2GiB", *workloads.NO_SPLITS),
-                         program=program)
+        options = ["--memory", "2GiB", *workloads.NO_SPLITS]
+        if any(table.has_small_cache for table in tables):
+            options += [f"--{part}-bytes={SMALL_CACHE_MIB}MiB"
+                        for part in ("block-cache", "write-buffer")]
+        super().__init__(directory, ",".join(cuts[1:]), options, program=program)
         self.fleet = fleet.Fleet(self.cluster)
 
     def addresses(self, turn: int) -> str:
@@ -91,6 +105,20 @@ class FlotillaServers(systems.FlotillaWithSlowSyncs):
 
     def create(self, table: Table) -> None:
         """Its ranges are all that a table needs."""
+
+    def _command(self, *words: str) -> None:
+        done = subprocess.run(
+            [str(self.program), *words, "--router", self.addresses(0), "--timeout-ms", "60000"],
+            env=cluster.environment(), capture_output=True, text=True, timeout=PATIENCE_S,
+            check=False)
+        if done.returncode != 0:
+            raise measure.Failed(f"{words[0]} ended with {done.returncode}:\n{done.stderr[-2000:]}")
+
+    def import_file(self, table: Table, path: str) -> None:
+        self._command("import", path)
+
+    def delete_all(self, table: Table) -> None:
+        self._command("delete-span", "--prefix", f"{table.name}/")
 
     def rest(self, table: Table) -> None:
         fleet.arrange(self.cluster)
@@ -109,11 +137,22 @@ class PostgresqlServers(postgresql.PostgresqlWithSlowSyncs):
     configuration = (postgresql.CONFIGURATION
                      + "plan_cache_mode = force_generic_plan\nwal_init_zero = off\n")
 
+    def __init__(self, directory: str, tables: Sequence[Table]) -> None:
+        super().__init__(directory)
+        if any(table.has_small_cache for table in tables):
+            self.configuration += f"shared_buffers = {SMALL_CACHE_MIB}MB\n"
+
     def addresses(self, turn: int) -> str:
         return f"127.0.0.1:{self.ports[0]}"
 
     def create(self, table: Table) -> None:
         self._sql(f'create table {table.name} (key text collate "C" primary key, value bytea)')
+
+    def import_file(self, table: Table, path: str) -> None:
+        self._sql(f"\\copy {table.name} from '{path}' csv header")
+
+    def delete_all(self, table: Table) -> None:
+        self._sql(f"delete from {table.name} where key >= '{table.name}/'")
 
     def rest(self, table: Table) -> None:
         self._sql(f"vacuum analyze {table.name}")
@@ -129,25 +168,56 @@ class Store:
     servers: FlotillaServers | PostgresqlServers
     programs: Programs
     written: collections.Counter[Table] = dataclasses.field(default_factory=collections.Counter)
+    imported: set[Table] = dataclasses.field(default_factory=set)  # and not deleted since
 
     def _run(self, load: Load, turn: int = 0) -> Figures:
         return self.programs.run(self.servers.role, self.servers.addresses(turn), load)
 
     def fill(self, table: Table) -> None:
         self.servers.create(table)
-        self._run(Load(table, "fill", FILL_CALLERS))
+        if not table.is_bulk:
+            for work in "fill", *["overwrite"] * (table.versions - 1):
+                self._run(Load(table, work, FILL_CALLERS))
+            self.servers.rest(table)
+
+    def _bulk_turn(self, table: Table, imports: bool) -> Figures:
+        """Imports the table or deletes its rows, and checks what it holds then."""
+        if (table in self.imported) == imports:
+            self._bulk_turn(table, not imports)
+        path, expected = os.path.join(self.servers.directory, "rows.csv"), Contents()
+        if imports:
+            expected = write_shuffled(path, table.name, table.rows, table.value_bytes)
+            os.sync()
+        before, began = self.servers.spent(), time.monotonic()
+        if imports:
+            self.servers.import_file(table, path)
+        else:
+            self.servers.delete_all(table)
+        figures = self._with_costs(before, {"per_s": table.rows / (time.monotonic() - began),
+                                            "done": table.rows, "conflicts": 0, "written": 0})
+        self.imported ^= {table}
+        summed = self._run(Load(table, "sum", 1))
+        if (found := Contents(summed["rows"], summed["checksum"])) != expected:
+            raise measure.Failed(f"the table {table.name} of {self.name} has {found} in place of "
+                                 f"{expected}")
         self.servers.rest(table)
+        return figures
+
+    def _with_costs(self, before: dict[str, float], figures: Figures) -> Figures:
+        after = self.servers.spent()
+        return {**figures, **{name: (after[name] - before[name]) / figures["done"]
+                              for name in after}}
 
     def turn(self, load: Load, number: int) -> Figures:
         """Costs and counts are for each operation, and include the warm-up. It leaves no work that
         would slow the next store's turn."""
+        if load.table.is_bulk:
+            return self._bulk_turn(load.table.of_round(number), load.work == "import")
         before = self.servers.spent()
-        figures = self._run(load, number)
-        after = self.servers.spent()
+        figures = self._with_costs(before, self._run(load, number))
         self.written[load.table] += figures["written"]
         self.servers.rest(load.table)
-        return {**figures, **{name: (after[name] - before[name]) / figures["done"]
-                              for name in after}}
+        return figures
 
     def check(self) -> None:
         for table, written in self.written.items():

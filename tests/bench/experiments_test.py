@@ -2,6 +2,7 @@
 """What the experiments share: verdicts, the last line and exit codes. Aliases keep their options."""
 
 import contextlib
+import dataclasses
 import io
 import json
 import pathlib
@@ -21,8 +22,10 @@ import manual  # noqa: E402
 import measure  # noqa: E402
 import payment_floors  # noqa: E402
 import scale  # noqa: E402
+import store_rows  # noqa: E402
 import transact_rows  # noqa: E402
 from floors import Bounds, Figure, at_least, at_most, report  # noqa: E402
+from transact_bulk import Contents  # noqa: E402
 
 
 def reported(*arguments):
@@ -96,6 +99,33 @@ class TransactFloors(unittest.TestCase):
         store.check()
         for _ in range(2):
             self.assertRaises(measure.Failed, store.check)
+
+    def test_a_lone_scan_is_judged_by_its_rate(self):
+        for per_s, code in (80, 0), (70, 1):
+            result = transact_rows.Result(store_rows.ROWS["scan"], {
+                "flotilla": [{"per_s": per_s}], "postgresql": [{"per_s": 100}]})
+            self.assertEqual(reported(result.figures())[0], code)
+
+    def test_a_deletion_imports_first_and_fails_if_a_row_is_lost_or_stays(self):
+        load = store_rows.ROWS["delete"].load
+        load = dataclasses.replace(load, table=dataclasses.replace(load.table, rows=5))
+        self.enterContext(mock.patch("os.sync"))
+        self.enterContext(mock.patch("transact_stores.write_shuffled", return_value=Contents(5, 9)))
+
+        def turn(*found):
+            servers = mock.Mock(directory="", **{"spent.return_value": {}})
+            store = transact_rows.Store("flotilla", servers, mock.Mock())
+            store.programs.run.side_effect = [dataclasses.asdict(each) for each in found]
+            return store.turn(load, 0)
+        self.assertEqual(turn(Contents(5, 9), Contents())["done"], 5)
+        self.assertRaises(measure.Failed, turn, Contents(5, 8), Contents())
+        self.assertRaises(measure.Failed, turn, Contents(5, 9), Contents(1, 2))
+
+    def test_the_manual_has_a_place_for_each_table_and_ycsb_f_once(self):
+        page = manual.PAGE.read_text()
+        for name in "store", "transact":
+            self.assertIn(f"<!-- {name} -->", page)
+        self.assertEqual(page.count(transact_rows.ROWS["ycsb-f"].text), 1)
 
 
 class Aliases(unittest.TestCase):

@@ -18,13 +18,37 @@ func openFlotilla(addresses []string) store {
 	return flotillaStore{db}
 }
 
-func (s flotillaStore) get(key string) {
+func (s flotillaStore) get(key string) []byte {
 	found, err := s.db.Get(ctx, key)
 	check(err)
 	if found == nil {
 		log.Fatalf("%s is missing", key)
 	}
+	return found.Value
 }
+
+func (s flotillaStore) getMany(keys []string) (values [][]byte) {
+	found, err := s.db.GetMany(ctx, keys)
+	check(err)
+	for _, each := range found {
+		if each != nil {
+			values = append(values, each.Value)
+		}
+	}
+	return values
+}
+
+func (s flotillaStore) updateRow(r row) {
+	_, err := s.db.Put(ctx, r.key, r.value)
+	check(err)
+}
+
+func (s flotillaStore) insertRow(r row) {
+	_, err := s.db.Write(ctx, []flotilla.Step{flotilla.Insert(r.key, r.value)})
+	check(err)
+}
+
+func (s flotillaStore) overwrite(rows []row) { s.fill(rows) }
 
 func (s flotillaStore) fill(rows []row) {
 	steps := make([]flotilla.Step, len(rows))
@@ -35,10 +59,12 @@ func (s flotillaStore) fill(rows []row) {
 	check(err)
 }
 
-func (s flotillaStore) scan(visit func(value []byte)) {
-	found := s.db.Scan(ctx, flotilla.Prefix(*table+"/"), nil)
+func (s flotillaStore) scan(start, end string, limit int, visit func(row)) {
+	found := s.db.Scan(ctx, flotilla.Span{Start: start, End: end},
+		&flotilla.ScanOptions{Limit: uint32(limit)})
 	for found.Next() {
-		visit(found.Row().Value)
+		each := found.Row()
+		visit(row{each.Key, each.Value})
 	}
 	check(found.Err())
 }

@@ -1,15 +1,17 @@
-// The Go loads of `./dev bench transact`. One closed loop gives both systems the same work.
+// The Go loads of `./dev bench transact` and `store`. One loop gives both systems the same work.
 //
 //	transact -system flotilla|postgresql -addresses LIST -table NAME -rows N -work NAME [FLAG...]
 //
-// The works are those of works.go, and "fill" and "sum". Each ends with a line of JSON.
+// The works are those of works.go, and "fill", "overwrite" and "sum". Each prints a line of JSON.
 package main
 
 import (
 	"context"
 	"encoding/json"
 	"flag"
+	"hash/crc32"
 	"log"
+	"math"
 	"math/rand"
 	"os"
 	"runtime/debug"
@@ -42,9 +44,13 @@ type row struct {
 
 // A store ends the program on any error, so that no outcome stays unknown.
 type store interface {
-	get(key string)
+	get(key string) []byte          // which must exist
+	getMany(keys []string) [][]byte // of those that exist
+	updateRow(row)
+	insertRow(row)
 	fill(rows []row)
-	scan(visit func(value []byte))
+	overwrite(rows []row)
+	scan(start, end string, limit int, visit func(row))
 	transact(function func(transaction) error)
 }
 
@@ -59,8 +65,9 @@ type transaction interface {
 type caller struct {
 	store
 	random                   *rand.Rand
-	operations, reruns, rows int       // with the warm-up; rows are those that were written
-	latenciesMs              []float64 // without it
+	operations, reruns, rows int             // with the warm-up; rows are those that were written
+	latenciesMs              []float64       // without it
+	stamped                  map[string]bool // the keys that updateHot has written
 }
 
 func check(err error) {
@@ -79,7 +86,8 @@ func processorUs() float64 {
 func connect() []*caller {
 	all := make([]*caller, *callers)
 	for i := range all {
-		all[i] = &caller{random: rand.New(rand.NewSource(time.Now().UnixNano() + int64(i)))}
+		all[i] = &caller{random: rand.New(rand.NewSource(time.Now().UnixNano() + int64(i))),
+			stamped: map[string]bool{}}
 		switch {
 		case *system == "postgresql":
 			all[i].store = openPostgresql(*addresses)
@@ -104,7 +112,7 @@ func inParallel(all []*caller, function func(index int, c *caller)) {
 	running.Wait()
 }
 
-func measure(all []*caller, operate func(*caller)) map[string]any {
+func measure(all []*caller, operate func(*caller), rowsEach int) map[string]any {
 	beforeUs := processorUs()
 	begin := time.Now().Add(time.Duration(*warmUp * float64(time.Second)))
 	end := begin.Add(time.Duration(*seconds * float64(time.Second)))
@@ -113,12 +121,14 @@ func measure(all []*caller, operate func(*caller)) map[string]any {
 			operate(c)
 			c.operations++
 			answered := time.Now()
-			if answered.After(begin) && answered.Before(end) {
+			if answered.After(begin) && (answered.Before(end) || rowsEach > 1) {
 				c.latenciesMs = append(c.latenciesMs, answered.Sub(sent).Seconds()*1e3)
 			}
 			sent = answered
 		}
 	})
+	usedUs := processorUs() - beforeUs
+	inParallel(all, func(_ int, c *caller) { c.checkStamps() })
 	var total caller
 	for _, c := range all {
 		total.operations += c.operations
@@ -131,13 +141,33 @@ func measure(all []*caller, operate func(*caller)) map[string]any {
 		log.Fatal("no operation was done in time")
 	}
 	sort.Float64s(total.latenciesMs)
+	perS := float64(measured) / *seconds
+	if rowsEach > 1 { // so few operations would give a coarse rate, so this goes by their times
+		busyS := 0.0
+		for _, ms := range total.latenciesMs {
+			busyS += ms / 1e3 / float64(len(all))
+		}
+		perS = float64(measured*rowsEach) / busyS
+	}
+	done := total.operations * rowsEach
 	return map[string]any{
-		"done": total.operations, "conflicts": total.reruns, "written": total.rows,
-		"per_s":            float64(measured) / *seconds,
+		"done": done, "conflicts": total.reruns, "written": total.rows,
+		"per_s":            perS,
 		"p50_ms":           total.latenciesMs[measured/2],
 		"p99_ms":           total.latenciesMs[measured*99/100],
-		"generator_cpu_us": (processorUs() - beforeUs) / float64(total.operations),
+		"generator_cpu_us": usedUs / float64(done),
 	}
+}
+
+// sum reads the whole table.
+func (c *caller) sum() map[string]any {
+	var found, sum, checksum uint64
+	c.scan(*table+"/", *table+"0", math.MaxInt32, func(each row) {
+		found++
+		sum += countOf(each.value)
+		checksum += uint64(crc32.ChecksumIEEE(append([]byte(each.key), each.value...)))
+	})
+	return map[string]any{"rows": found, "sum": sum, "checksum": checksum}
 }
 
 func main() {
@@ -147,12 +177,14 @@ func main() {
 	switch all := connect(); *work {
 	case "fill":
 		inParallel(all, func(index int, c *caller) { c.fillShare(index) })
+	case "overwrite":
+		inParallel(all, func(index int, c *caller) { c.overwriteShare(index) })
 	case "sum":
-		var sum uint64
-		all[0].scan(func(value []byte) { sum += countOf(value) })
-		figures["sum"] = sum
+		figures = all[0].sum()
 	default:
-		figures = measure(all, workNamed(*work))
+		prepareWeights()
+		operate, rowsEach := workNamed(*work)
+		figures = measure(all, operate, rowsEach)
 	}
 	check(json.NewEncoder(os.Stdout).Encode(figures))
 }

@@ -12,6 +12,7 @@ import (
 type postgresqlStore struct {
 	conn                                        *pgx.Conn
 	selectOne, selectMany, updateOne, insertAll string
+	selectSpan, insertOne                       string
 }
 
 func openPostgresql(address string) store {
@@ -22,7 +23,10 @@ func openPostgresql(address string) store {
 		selectOne:  "select value from " + *table + " where key = $1",
 		selectMany: "select value from " + *table + " where key = any($1) order by key",
 		updateOne:  "update " + *table + " set value = $2 where key = $1",
-		insertAll:  "insert into " + *table + " select * from unnest($1::text[], $2::bytea[])",
+		selectSpan: "select key, value from " + *table +
+			" where key >= $1 and key < $2 order by key limit $3",
+		insertOne: "insert into " + *table + " values ($1, $2)",
+		insertAll: "insert into " + *table + " select * from unnest($1::text[], $2::bytea[])",
 	}
 }
 
@@ -42,21 +46,45 @@ func visitValues(found pgx.Rows, visit func(value []byte)) {
 	check(found.Err())
 }
 
-func (s *postgresqlStore) get(key string) {
-	var value []byte
+func (s *postgresqlStore) get(key string) (value []byte) {
 	check(s.conn.QueryRow(ctx, s.selectOne, key).Scan(&value))
+	return value
 }
+
+func (s *postgresqlStore) getMany(keys []string) (values [][]byte) {
+	found, err := s.conn.Query(ctx, s.selectMany, keys)
+	check(err)
+	visitValues(found, func(value []byte) { values = append(values, value) })
+	return values
+}
+
+func (s *postgresqlStore) execute(statement string, arguments ...any) {
+	_, err := s.conn.Exec(ctx, statement, arguments...)
+	check(err)
+}
+
+func (s *postgresqlStore) updateRow(r row) { s.execute(s.updateOne, r.key, r.value) }
+func (s *postgresqlStore) insertRow(r row) { s.execute(s.insertOne, r.key, r.value) }
 
 func (s *postgresqlStore) fill(rows []row) {
 	keys, values := columnsOf(rows)
-	_, err := s.conn.Exec(ctx, s.insertAll, keys, values)
-	check(err)
+	s.execute(s.insertAll, keys, values)
 }
 
-func (s *postgresqlStore) scan(visit func(value []byte)) {
-	found, err := s.conn.Query(ctx, "select value from "+*table)
+func (s *postgresqlStore) overwrite(rows []row) {
+	keys, values := columnsOf(rows)
+	s.execute(s.insertAll+" on conflict (key) do update set value = excluded.value", keys, values)
+}
+
+func (s *postgresqlStore) scan(start, end string, limit int, visit func(row)) {
+	found, err := s.conn.Query(ctx, s.selectSpan, start, end, limit)
 	check(err)
-	visitValues(found, visit)
+	for found.Next() {
+		var each row
+		check(found.Scan(&each.key, &each.value))
+		visit(each)
+	}
+	check(found.Err())
 }
 
 func (s *postgresqlStore) transact(function func(transaction) error) {

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"log"
-	"math"
 	"math/rand"
 	"sort"
 )
@@ -21,9 +20,8 @@ const (
 )
 
 const (
-	zipfExponent = 0.99      // YCSB's
-	scatter      = 1_000_003 // a prime, which spreads the hot rows over all ranges
-	fillBatch    = 200       // rows
+	countBytes = 8   // at the start of a value
+	fillBatch  = 200 // rows
 )
 
 // Values are cut from these random bytes, so they do not compress.
@@ -79,6 +77,21 @@ func (c *caller) fillShare(index int) {
 	}
 }
 
+// overwriteShare gives each row of this caller's ranges a new version, in scattered order.
+func (c *caller) overwriteShare(index int) {
+	size := *rows / *ranges
+	for first := index * size; first < *rows; first += *callers * size {
+		var batch []row
+		for i := 0; i < size; i++ {
+			batch = append(batch, row{key(first + i*scatter%size), c.value(0, *rowBytes)})
+			if len(batch) == fillBatch || i == size-1 {
+				c.overwrite(batch)
+				batch = nil
+			}
+		}
+	}
+}
+
 // change is one transaction. It reads the rows `updated`, then those of `consulted`, and writes.
 func (c *caller) change(updated, consulted []string, inserted []row) {
 	sort.Strings(updated)
@@ -114,25 +127,6 @@ func twoRanges(c *caller) {
 		key(second*size + c.random.Intn(size))}, nil, nil)
 }
 
-// ycsbF reads a row, and in half of the operations also writes it.
-func ycsbF() func(*caller) {
-	weights := make([]float64, *rows) // of all ranks up to each
-	sum := 0.0
-	for rank := range weights {
-		sum += math.Pow(float64(rank+1), -zipfExponent)
-		weights[rank] = sum
-	}
-	return func(c *caller) {
-		rank := sort.SearchFloat64s(weights, c.random.Float64()*sum)
-		chosen := key(rank * scatter % *rows)
-		if c.random.Intn(2) == 0 {
-			c.get(chosen)
-		} else {
-			c.change([]string{chosen}, nil, nil)
-		}
-	}
-}
-
 func order(c *caller) {
 	shop := c.random.Intn(*rows)
 	updated := []string{keyInShop(shop, "district", c.random.Intn(districts))}
@@ -155,17 +149,28 @@ func order(c *caller) {
 		lines)
 }
 
-func workNamed(name string) func(*caller) {
+// workNamed also returns how many rows an operation counts for.
+func workNamed(name string) (operate func(*caller), rowsEach int) {
 	switch name {
-	case "ycsb-f":
-		return ycsbF()
-	case "one-key":
-		return oneKey
-	case "two-ranges":
-		return twoRanges
-	case "order":
-		return order
+	case "scan":
+		return scanAll, *rows
+	case "gets":
+		return getBatch, batchKeys
 	}
-	log.Fatalf("there is no work %q", name)
-	return nil
+	operate = map[string]func(*caller){
+		"ycsb-a":      mix(50, readHot, updateHot),
+		"ycsb-b":      mix(95, readHot, updateHot),
+		"ycsb-c":      readHot,
+		"ycsb-d":      mix(95, readRecent, insertNew),
+		"ycsb-e":      mix(95, scanHot, insertNew),
+		"ycsb-e-even": mix(95, scanEvenly, insertNew),
+		"ycsb-f":      mix(50, readHot, modifyHot),
+		"one-key":     oneKey,
+		"two-ranges":  twoRanges,
+		"order":       order,
+	}[name]
+	if operate == nil {
+		log.Fatalf("there is no work %q", name)
+	}
+	return operate, 1
 }
