@@ -25,17 +25,18 @@ const (
 )
 
 type pipe struct {
-	link            *link
-	ids             atomic.Uint64
-	calls           chan *kv.PipeCall         // unbuffered, so a caller knows what may be sent
-	owedSince       atomic.Pointer[time.Time] // nil: the server owes no message
-	servedAt        atomic.Pointer[time.Time] // when its server last showed that it serves; of a route
-	answered        chan struct{}             // closed once the headers have come, or never will
-	methods         []string                  // the unary ones that its server takes; set before that
-	transacts       bool                      // its server takes the steps of transactions; likewise
-	clusterID, node uint64                    // of its server, or 0; likewise
-	broken          chan struct{}
-	cause           *failure // set before broken is closed
+	link      *link
+	ids       atomic.Uint64
+	calls     chan *kv.PipeCall         // unbuffered, so a caller knows what may be sent
+	owedSince atomic.Pointer[time.Time] // nil: the server owes no message
+	servedAt  atomic.Pointer[time.Time] // when the server of a route last showed that it serves
+	answered  chan struct{}             // closed once the headers have come, or never will
+	methods   []string                  // the unary ones that its server takes; set before that
+	transacts bool                      // its server takes the steps of transactions; likewise
+	clusterID uint64                    // of its server, or 0; likewise
+	node      uint64                    // likewise
+	broken    chan struct{}
+	cause     *failure // set before broken is closed
 
 	mu      sync.Mutex
 	waiting map[uint64]chan *kv.PipeReply // by the id of a call
