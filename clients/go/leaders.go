@@ -150,11 +150,11 @@ func (ls *leaders) close(r *route) {
 
 // opened hears that the headers of a pipe have come.
 func (ls *leaders) opened(p *pipe) {
-	if p.link.route != nil {
-		return
-	}
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
+	if home, _ := ls.cluster.current(); p.link != home { // a route, or a home that was too late
+		return
+	}
 	ls.home = p
 	if p.clusterID != ls.clusterID { // a router names none, so its hints are learnt anew
 		ls.spans = spans{}
@@ -168,7 +168,7 @@ func (ls *leaders) learn(p *pipe, hint *kv.Hint) {
 	if p == ls.home && hint.ClusterId != ls.clusterID {
 		ls.changeCluster(hint.ClusterId)
 	}
-	if hint.ClusterId != ls.clusterID || hint.NodeId == 0 {
+	if ls.home == nil || hint.ClusterId != ls.clusterID || hint.NodeId == 0 {
 		return
 	}
 	ls.spans.put(ledSpan{Span{string(hint.Start), string(hint.End)}, hint.NodeId})
