@@ -19,6 +19,10 @@
 #define CACHE_BYTES_PER_OPEN_TABLE (32u << 10)
 #define OPEN_TABLES_IN_ANY_CACHE 3072u
 #define BLOCK_BYTES 4096u
+/* A block ends before a row that would overfill it, unless it holds less than a hundredth of its
+ * size. So a small row does not share its block with a large value. Four rows of 1 KiB fit. */
+#define DATA_BLOCK_BYTES 4400u
+#define DATA_BLOCK_DEVIATION_PERCENT 99 /* RocksDB takes 100 for "never" */
 #define INDEX_RESTART_INTERVAL 8 /* keys between them share prefixes, in a third of the room */
 #define SHARD_BYTES_MIN (16 * MIB)
 #define SHARD_BITS_MAX 6
@@ -105,13 +109,17 @@ static rocksdb_block_based_table_options_t *make_table_options(rocksdb_cache_t *
     return table;
 }
 
-static void set_table(rocksdb_options_t *options, rocksdb_cache_t *cache, bool bloom,
-                      bool whole_key) {
+static void set_table(rocksdb_options_t *options, rocksdb_cache_t *cache, unsigned family) {
+    const bool bloom = family != STORAGE_RAFT && family != STORAGE_ROCKSDB_OWN_FAMILY;
     rocksdb_block_based_table_options_t *table = make_table_options(cache);
     if (bloom)
         rocksdb_block_based_options_set_filter_policy(
             table, rocksdb_filterpolicy_create_bloom_full(BLOOM_BITS_PER_KEY));
-    rocksdb_block_based_options_set_whole_key_filtering(table, whole_key);
+    rocksdb_block_based_options_set_whole_key_filtering(table, family != STORAGE_DATA && bloom);
+    if (family == STORAGE_DATA) {
+        rocksdb_block_based_options_set_block_size(table, DATA_BLOCK_BYTES);
+        rocksdb_block_based_options_set_block_size_deviation(table, DATA_BLOCK_DEVIATION_PERCENT);
+    }
     rocksdb_options_set_block_based_table_factory(options, table);
     rocksdb_block_based_options_destroy(table);
 }
@@ -152,7 +160,7 @@ static void make_families(struct storage_rocksdb *engine, uint64_t used_bytes,
      * memtable. Reads go to recent indexes; nothing is worth a filter or compressing. */
     rocksdb_options_t *raft = make_family(used_bytes / 2, buffer_bytes);
     rocksdb_options_set_level0_file_num_compaction_trigger(raft, 2 * L0_COMPACTION_TRIGGER);
-    set_table(raft, cache, false, false);
+    set_table(raft, cache, STORAGE_RAFT);
     engine->family_options[STORAGE_RAFT] = raft;
 
     /* A point read seeks the newest version; the filters are over the key without its version. */
@@ -169,7 +177,7 @@ static void make_families(struct storage_rocksdb *engine, uint64_t used_bytes,
      * deletions in a row is, whether it is its turn or not. */
     rocksdb_options_add_compact_on_deletion_collector_factory(data, DELETIONS_WINDOW,
                                                               DELETIONS_IN_WINDOW);
-    set_table(data, cache, true, false);
+    set_table(data, cache, STORAGE_DATA);
     engine->family_options[STORAGE_DATA] = data;
 
     /* Point reads that mostly find nothing: a lock that is not there, a request never seen before.
@@ -178,7 +186,7 @@ static void make_families(struct storage_rocksdb *engine, uint64_t used_bytes,
         rocksdb_options_t *options = make_family(used_bytes / 4, buffer_bytes);
         rocksdb_options_set_memtable_prefix_bloom_size_ratio(options, 0.1);
         rocksdb_options_set_memtable_whole_key_filtering(options, 1);
-        set_table(options, cache, true, true);
+        set_table(options, cache, family);
         engine->family_options[family] = options;
     }
 
@@ -189,7 +197,7 @@ static void make_families(struct storage_rocksdb *engine, uint64_t used_bytes,
     storage_rocksdb_forget_configure(engine, STORAGE_META);
 
     rocksdb_options_t *own = make_family(MIB, buffer_bytes);
-    set_table(own, cache, false, false);
+    set_table(own, cache, STORAGE_ROCKSDB_OWN_FAMILY);
     engine->family_options[STORAGE_ROCKSDB_OWN_FAMILY] = own;
 }
 

@@ -253,3 +253,20 @@ Test(rocksdb_space, a_miss_reads_a_few_blocks_and_a_cache_only_view_reads_none) 
     cr_assert_lt(rocksdb_cache_get_usage(engine->block_cache), before + 20000);
     buf_done(&value);
 }
+
+Test(rocksdb_space, a_small_row_shares_no_block_with_a_large_value) {
+    enum { LARGE_BYTES = 100000, NEIGHBOURS = 20 };
+    static const uint8_t large[LARGE_BYTES];
+    const struct mvcc_reader reader = {.engine = harness.engine};
+    struct mvcc_version found;
+    struct buf value = {0};
+    for (uint32_t key = 0; key < NEIGHBOURS; key++)
+        mvcc_put(harness.batch, key_of(key), 2,
+                 key % 2 ? slice_make(large, LARGE_BYTES) : TEXT("the title of a document"));
+    flush(STORAGE_DATA);
+    const uint64_t before = storage_cache_use(harness.engine).used_bytes;
+    for (uint32_t key = 0; key < NEIGHBOURS; key += 2)
+        cr_assert_eq(mvcc_get(&reader, key_of(key), MVCC_TS_MAX, &value, &found), STATUS_OK);
+    cr_assert_lt(storage_cache_use(harness.engine).used_bytes, before + LARGE_BYTES);
+    buf_done(&value);
+}
