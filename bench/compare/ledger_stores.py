@@ -5,6 +5,7 @@ import glob
 import json
 import os
 import random
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
 import cluster
@@ -53,6 +54,9 @@ class FlotillaStore(LiveLedger):
     def fill(self, history_bytes: float) -> None:
         super().fill(history_bytes)
         self.transfers += 1  # the run that opens the accounts makes one
+
+    def touch_accounts(self) -> None:
+        """Its history has used them."""
 
     def options(self) -> list[str]:
         """A program calls the first server. That is another in each turn, leader or not."""
@@ -111,33 +115,62 @@ class BulkLoadedStore(FlotillaStore):
                 delta=sql.OPENING_BALANCE, journal=True, note=b"transfer 0 deposit"))
         return bytes(write.SerializeToString())
 
-    def fill(self, history_bytes: float) -> None:
-        messages, services = cluster.generated_client(self.directory)
+    def _touching(self, thousands: bytes) -> bytes:
+        """The batch that gives each of those accounts one leg."""
+        messages, _ = self.generated
+        begin = thousands.decode()
+        return bytes(messages.TransferBatchRequest(ledger=NAME, transfers=[
+            messages.NewTransfer(id=f"touch-{begin}-{first}", legs=[
+                messages.Leg(account=f"user-{begin}{number:03}", amount=str((-1) ** number))
+                for number in range(first, first + LEGS_MAX)])
+            for first in range(0, BULK, LEGS_MAX)]).SerializeToString())
+
+    def _send_each_thousand(self, verb: str, method: str, request_of: Callable[[bytes], bytes],
+                            is_done: Callable[[bytes], bool]) -> None:
+        _, services = cluster.generated_client(self.directory)
         blank = b"####" if self.accounts > 1_000_000 else b"###"  # see payments_digits
-        template = self._opening(blank)
+        template = request_of(blank)
         with cluster.grpc_channel(f"127.0.0.1:{self.members[0].port}") as channel:
-            write = channel.unary_unary("/flotilla.v1.KeyValue/Write",
-                                        response_deserializer=messages.WriteResponse.FromString)
+            call = channel.unary_unary(method)
 
             def is_answered(request: bytes) -> bool:
                 try:
-                    answer = write(request, timeout=TIMEOUT_S)
+                    answer = call(request, timeout=TIMEOUT_S)
                 except services.grpc.RpcError as error:
                     if error.code().name in RETRIED_CODES:
                         return False
-                    raise measure.Failed(f"accounts could not be written: {error}") from error
-                if answer.refusal:
-                    raise measure.Failed(f"accounts were refused: {answer}")
+                    raise measure.Failed(f"accounts could not be {verb}: {error}") from error
+                if not is_done(answer):
+                    raise measure.Failed(f"accounts were not {verb}: {answer!r}")
                 return True
 
-            def open_thousand(number: int) -> None:
+            def send(number: int) -> None:
                 request = template.replace(blank, b"%0*d" % (len(blank), number))
-                cluster.wait_until("accounts are written", lambda: is_answered(request), TIMEOUT_S)
+                cluster.wait_until(f"accounts are {verb}", lambda: is_answered(request), TIMEOUT_S)
 
             with ThreadPoolExecutor(4) as pool:
-                for done, _ in enumerate(pool.map(open_thousand, range(self.accounts // BULK)), 1):
+                for done, _ in enumerate(pool.map(send, range(self.accounts // BULK)), 1):
                     if done * BULK % PROGRESS_ACCOUNTS == 0:
-                        say(f"{done * BULK:,} accounts are written")
+                        say(f"{done * BULK:,} accounts are {verb}")
+
+    def fill(self, history_bytes: float) -> None:
+        messages, _ = cluster.generated_client(self.directory)
+        self._send_each_thousand(
+            "written", "/flotilla.v1.KeyValue/Write", self._opening,
+            lambda answer: not messages.WriteResponse.FromString(answer).refusal)
+
+    def touch_accounts(self) -> None:
+        """By real transfers, so that every replica reads each account."""
+        messages, _ = self.generated
+
+        def is_done(answer: bytes) -> bool:
+            results = messages.TransferBatchResponse.FromString(answer).results
+            return {each.result for each in results} == {messages.LEDGER_RESULT_DONE}
+
+        self.prepare(slow=False)
+        self._send_each_thousand("touched", "/flotilla.v1.Ledger/TransferBatch", self._touching,
+                                 is_done)
+        self.transfers += self.accounts // LEGS_MAX
 
     def check(self) -> None:
         """The generator's verification holds every balance against its entries."""
@@ -165,6 +198,11 @@ class PostgresqlStore(postgresql.PostgresqlWithSlowSyncs):
             self._sql(self._batch(transfers))
             self.transfers += transfers
         self._sql("vacuum analyze ledger_account, journal, request")
+
+    def touch_accounts(self) -> None:
+        """Through the index, since a sequential scan would leave few pages in the buffers."""
+        self._sql("set enable_seqscan = off; set enable_bitmapscan = off; "
+                  "select sum(balance) from ledger_account where number >= 0")
 
     def _has_begun(self, load: workloads.Load, prefix: str) -> bool:
         """Batches would take seconds to fill the log's buffer."""

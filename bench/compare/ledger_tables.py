@@ -161,7 +161,9 @@ class Run:
             peer = stack.enter_context(self._running(
                 PostgresqlStore(f"{path}-postgresql", table.accounts)))
             for store in (*ours.values(), peer):
+                store.touch_accounts()
                 store.rest()
+                self._say(store, "ready")
             rows = [row for form in FORMS for row in self._rows(form, ours, peer)]
             say(f"{markdown(rows)}\nverifying the books")
         return rows
