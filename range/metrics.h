@@ -43,6 +43,8 @@
     X(range_row_cache_hits_total, COUNTER, "keys", "keys that writes found in the counter cache")  \
     X(range_row_cache_misses_total, COUNTER, "keys",                                               \
       "existing keys that writes had to read from the storage engine")                             \
+    X(range_row_cache_borrowed_bytes, GAUGE, "bytes",                                              \
+      "memory that the block cache has lent to the counter cache")                                 \
     X(range_row_cache_bytes, GAUGE, "bytes", "memory that the counter cache has taken")            \
     X(range_renewals_noted_total, COUNTER, "leases", "renewals of leases that wrote nothing")      \
     X(range_reads_total, COUNTER, "requests", "reads served")                                      \

@@ -82,6 +82,7 @@ struct range_store_config {
     uint64_t queue_bytes;  /* for the queues of all workers together; 0: each has its most */
     /* For the newest versions that all workers keep: 512 or more for each, or 0 for a default. */
     uint64_t counter_cache_bytes;
+    uint64_t counter_loan_bytes;    /* that they may borrow from the engine's cache, at most */
     uint64_t tick_us;               /* 10,000 */
     uint32_t heartbeat_ticks;       /* 5: 50 ms */
     uint32_t election_ticks;        /* 15: time-out 150 to 300 ms */

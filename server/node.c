@@ -230,6 +230,8 @@ static enum status open_store(struct node_process *process, struct buf *error) {
         .workers = process->daemon.budget.workers,
         .queue_bytes = process->daemon.budget.queue_bytes,
         .counter_cache_bytes = process->daemon.budget.counter_cache_bytes,
+        .counter_loan_bytes =
+            options->block_cache_bytes ? 0 : budget_loan_bytes(&process->daemon.budget),
         .lock_bytes_max = process->daemon.budget.rest_bytes / 2,
         .disk_threads = (uint32_t)options->disk_threads,
         .processors = process->daemon.budget.processors,

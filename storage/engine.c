@@ -97,6 +97,14 @@ void storage_empty_cache(struct storage_engine *engine) {
     if (engine->ops->empty_cache) engine->ops->empty_cache(engine);
 }
 
+void storage_resize_cache(struct storage_engine *engine, uint64_t bytes) {
+    if (engine->ops->resize_cache) engine->ops->resize_cache(engine, bytes);
+}
+
+struct storage_cache_use storage_cache_use(struct storage_engine *engine) {
+    return engine->ops->cache_use ? engine->ops->cache_use(engine) : (struct storage_cache_use){0};
+}
+
 void storage_snapshot_free(struct storage_engine *engine, struct storage_snapshot *snapshot) {
     if (!snapshot) return;
     check_snapshot(engine, snapshot);

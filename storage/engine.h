@@ -87,13 +87,19 @@ enum status storage_get_version(struct storage_engine *engine,
                                 storage_pair_fn *pair, void *ctx) MUST_CHECK;
 
 struct storage_snapshot *storage_snapshot_new(struct storage_engine *engine);
-/* For checking the disk: its iterators leave no block in the engine's cache. They still use the
+/* For reading much once: its iterators leave no block in the engine's cache. They still use the
  * blocks that are there, until storage_empty_cache. */
 struct storage_snapshot *storage_snapshot_new_uncached(struct storage_engine *engine);
 void storage_snapshot_free(struct storage_engine *engine, struct storage_snapshot *snapshot);
 /* The next reader of each block reads it from its file, and verifies its checksum. Takes as long as
- * freeing the cache does. One thread at a time. */
+ * freeing the cache does. */
 void storage_empty_cache(struct storage_engine *engine);
+/* Gives the cache another size. Takes as long as freeing the excess does. */
+void storage_resize_cache(struct storage_engine *engine, uint64_t bytes);
+struct storage_cache_use {
+    uint64_t capacity_bytes, used_bytes; /* both 0: the engine does not count them */
+};
+struct storage_cache_use storage_cache_use(struct storage_engine *engine);
 
 /* Iterates keys in [lower, upper); an empty `upper` means no end. Bounds are copied. */
 struct storage_iterator *storage_iterator_new(struct storage_engine *engine,

@@ -78,6 +78,9 @@ struct storage_ops {
     struct storage_snapshot *(*snapshot_cache_only)(struct storage_engine *engine);
     void (*snapshot_free)(struct storage_engine *engine, struct storage_snapshot *snapshot);
     void (*empty_cache)(struct storage_engine *engine); /* NULL: it has none */
+    /* Both NULL: its cache has no size. */
+    void (*resize_cache)(struct storage_engine *engine, uint64_t bytes);
+    struct storage_cache_use (*cache_use)(struct storage_engine *engine);
 
     struct storage_iterator *(*iterator_new)(struct storage_engine *engine,
                                              const struct storage_snapshot *snapshot,

@@ -28,6 +28,7 @@ storage_rocksdb_sources = files(
   'rocksdb/key_filter.c',
   'rocksdb/read_probe.c',
   'rocksdb/rocksdb_absent.c',
+  'rocksdb/rocksdb_cache.c',
   'rocksdb/rocksdb_compact.c',
   'rocksdb/rocksdb_directory.c',
   'rocksdb/rocksdb_engine.c',

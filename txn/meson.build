@@ -18,6 +18,7 @@ txn_sources = files(
   'journal/journal.c',
   'expiry.c',
   'last_writes.c',
+  'cache_loan.c',
   'newest_cache.c',
   'number.c',
   'outcome.c',

@@ -1,7 +1,7 @@
 /* A key's hash chooses one of many small shards, so workers seldom meet, and no call takes longer
  * in a larger cache. A shard is one block: entries in the order of their arrival, and behind them
  * an index with linear probing. A full shard doubles. At its largest it evicts an eighth, oldest
- * first, and gives an entry that has been read a second chance. */
+ * first, and gives an entry that has been read a second chance. A loan raises that largest size. */
 #include "txn/newest_cache.h"
 
 #include <stdatomic.h>
@@ -12,6 +12,10 @@
 #include "txn/reserved/short_form.h"
 
 #define SHARD_BYTES_MAX (64U << 10)
+/* Each step of a loan adds half of this, which makes sizes that the allocator does not round up. */
+#define BORROWING_SHARD_BYTES (16U << 10)
+#define LOAN_STEPS_MAX 6U
+#define SAMPLED_SHARDS 64U
 #define BYTES_PER_SLOT 48U /* so the index is a twelfth of a shard */
 #define FREE_SLOTS_SHARE 5U
 #define EVICTED_SHARE 8U
@@ -52,7 +56,9 @@ struct shard {
 struct txn_cache {
     _Atomic size_t bytes, longest_counter;
     _Atomic uint32_t generation; /* the last one */
-    uint32_t shard_bytes_max;
+    _Atomic bool has_evicted;
+    _Atomic uint32_t shard_bytes_max; /* with the loan */
+    uint32_t shard_own_bytes, shard_step_bytes, loan_steps_max;
     size_t shard_count;
     struct shard *shards;
     struct txn_last_writes last_writes;
@@ -62,6 +68,8 @@ _Static_assert(sizeof(struct entry) + TXN_CACHE_KEY_BYTES_MAX + TXN_CACHE_VALUE_
                    TXN_CACHE_BYTES_MIN - 2 * TXN_CACHE_BYTES_MIN / EVICTED_SHARE,
                "the smallest shard holds the largest entry");
 _Static_assert(SHARD_BYTES_MAX <= UINT16_MAX + 1, "a slot can name any entry");
+_Static_assert(BORROWING_SHARD_BYTES / 2 * (2 + LOAN_STEPS_MAX) <= SHARD_BYTES_MAX,
+               "also with the largest loan");
 
 bool txn_cached_from(const struct mvcc_version *version, struct txn_cached *ret_cached) {
     const struct slice value = version->value;
@@ -76,7 +84,15 @@ bool txn_cached_from(const struct mvcc_version *version, struct txn_cached *ret_
 
 /* ---- life ---- */
 
+static uint32_t whole_slots(uint64_t bytes) {
+    return (uint32_t)(bytes - bytes % sizeof(struct slot));
+}
+
 struct txn_cache *txn_cache_new(size_t bytes_max) {
+    return txn_cache_new_borrowing(bytes_max, 0);
+}
+
+struct txn_cache *txn_cache_new_borrowing(size_t bytes_max, size_t loan_bytes_max) {
     if (bytes_max == 0) bytes_max = TXN_CACHE_BYTES_DEFAULT;
     ASSERT_CMP(bytes_max, >=, TXN_CACHE_BYTES_MIN);
     struct txn_cache *cache = MEMORY_NEW(struct txn_cache);
@@ -84,9 +100,13 @@ struct txn_cache *txn_cache_new(size_t bytes_max) {
         max_u64(bytes_max / LAST_WRITES_SHARE, LAST_WRITES_BYTES_MIN), LAST_WRITES_BYTES_MAX);
     txn_last_writes_init(&cache->last_writes, last_writes_bytes);
     bytes_max = max_u64(bytes_max - last_writes_bytes, TXN_CACHE_BYTES_MIN);
-    cache->shard_bytes_max = (uint32_t)min_u64(bytes_max, SHARD_BYTES_MAX);
-    cache->shard_bytes_max -= cache->shard_bytes_max % sizeof(struct slot);
-    cache->shard_count = max_u64(1, bytes_max / (SHARD_BYTES_MAX + sizeof(struct shard)));
+    const size_t shard_bytes = loan_bytes_max > 0 ? BORROWING_SHARD_BYTES : SHARD_BYTES_MAX;
+    cache->shard_own_bytes = whole_slots(min_u64(bytes_max, shard_bytes));
+    cache->shard_step_bytes = whole_slots(cache->shard_own_bytes / 2);
+    cache->shard_bytes_max = cache->shard_own_bytes;
+    cache->shard_count = max_u64(1, bytes_max / (shard_bytes + sizeof(struct shard)));
+    cache->loan_steps_max =
+        (uint32_t)min_u64(loan_bytes_max / txn_cache_loan_step_bytes(cache), LOAN_STEPS_MAX);
     cache->shards = memory_zalloc(cache->shard_count * sizeof(struct shard));
     for (size_t i = 0; i < cache->shard_count; i++)
         ASSERT(pthread_mutex_init(&cache->shards[i].mutex, NULL) == 0);
@@ -214,11 +234,13 @@ static void compact(struct shard *shard, size_t wanted_bytes) {
     }
 }
 
-static void grow(struct txn_cache *cache, struct shard *shard) {
-    const size_t doubled = max_u64(UINT64_C(2) * shard->bytes, TXN_CACHE_BYTES_MIN);
-    const size_t bytes = min_u64(doubled, cache->shard_bytes_max);
+/* The index is void afterwards. */
+static void resize(struct txn_cache *cache, struct shard *shard, size_t bytes) {
     shard->block = memory_realloc(shard->block, bytes);
-    atomic_fetch_add(&cache->bytes, bytes - shard->bytes);
+    if (bytes > shard->bytes)
+        atomic_fetch_add(&cache->bytes, bytes - shard->bytes);
+    else
+        atomic_fetch_sub(&cache->bytes, shard->bytes - bytes);
     shard->bytes = (uint32_t)bytes;
 }
 
@@ -235,12 +257,16 @@ static void build_index(struct shard *shard) {
 }
 
 static void make_room(struct txn_cache *cache, struct shard *shard, size_t bytes) {
+    const size_t bytes_max = atomic_load(&cache->shard_bytes_max);
     compact(shard, 0);
     while (!has_room(shard, bytes, 1)) {
-        if (shard->bytes < cache->shard_bytes_max)
-            grow(cache, shard);
-        else
+        if (shard->bytes < bytes_max) {
+            const size_t doubled = max_u64(UINT64_C(2) * shard->bytes, TXN_CACHE_BYTES_MIN);
+            resize(cache, shard, min_u64(doubled, bytes_max));
+        } else {
             compact(shard, bytes);
+            atomic_store(&cache->has_evicted, true);
+        }
     }
     build_index(shard);
 }
@@ -263,6 +289,61 @@ static struct entry *append(struct txn_cache *cache, struct shard *shard, struct
     shard->used_bytes += (uint32_t)bytes;
     shard->count++;
     return entry;
+}
+
+/* ---- borrowed memory ---- */
+
+uint32_t txn_cache_loan_steps_max(const struct txn_cache *cache) {
+    return cache->loan_steps_max;
+}
+
+size_t txn_cache_loan_step_bytes(const struct txn_cache *cache) {
+    return cache->shard_count * cache->shard_step_bytes;
+}
+
+static void shrink(struct txn_cache *cache, struct shard *shard, uint32_t bytes) {
+    /* The entries must fit in front of the smaller shard's index before the block is cut. */
+    const uint32_t old_bytes = shard->bytes;
+    shard->bytes = bytes;
+    compact(shard, 0);
+    while (!has_room(shard, sizeof(struct entry), 1))
+        compact(shard, sizeof(struct entry));
+    shard->bytes = old_bytes;
+    resize(cache, shard, bytes);
+    build_index(shard);
+}
+
+void txn_cache_set_loan(struct txn_cache *cache, uint32_t steps) {
+    ASSERT_CMP(steps, <=, cache->loan_steps_max);
+    const uint32_t bytes = cache->shard_own_bytes + steps * cache->shard_step_bytes;
+    if (atomic_exchange(&cache->shard_bytes_max, bytes) <= bytes) return;
+    for (size_t i = 0; i < cache->shard_count; i++) {
+        struct shard *shard = &cache->shards[i];
+        mutex_lock(&shard->mutex);
+        if (shard->bytes > bytes) shrink(cache, shard, bytes);
+        mutex_unlock(&shard->mutex);
+    }
+}
+
+bool txn_cache_take_evicted(struct txn_cache *cache) {
+    return atomic_exchange(&cache->has_evicted, false);
+}
+
+uint32_t txn_cache_take_read_percent(struct txn_cache *cache) {
+    const size_t count = min_u64(cache->shard_count, SAMPLED_SHARDS);
+    size_t read_bytes = 0;
+    for (size_t i = 0; i < count; i++) {
+        struct shard *shard = &cache->shards[i];
+        mutex_lock(&shard->mutex);
+        for (size_t at = 0; at < shard->used_bytes;) {
+            struct entry *entry = (void *)(shard->block + at);
+            if (entry->was_read) read_bytes += entry_bytes(entry);
+            entry->was_read = false;
+            at += entry_bytes(entry);
+        }
+        mutex_unlock(&shard->mutex);
+    }
+    return (uint32_t)(100 * read_bytes / max_u64(1, count * atomic_load(&cache->shard_bytes_max)));
 }
 
 /* ---- keys ---- */

@@ -42,11 +42,27 @@ bool txn_cached_from(const struct mvcc_version *version, struct txn_cached *ret_
 /* It takes memory as it fills, up to `bytes_max`; 0: the default. A small share of that is the
  * table of last writes. */
 struct txn_cache *txn_cache_new(size_t bytes_max);
+/* One that may also borrow up to `loan_bytes_max`, in steps of half its own size. */
+struct txn_cache *txn_cache_new_borrowing(size_t bytes_max, size_t loan_bytes_max);
 void txn_cache_free(struct txn_cache *cache);
 size_t txn_cache_bytes(const struct txn_cache *cache);
 struct txn_last_writes *txn_cache_last_writes(struct txn_cache *cache);
 /* Never 0, and never the same twice. */
 uint32_t txn_cache_new_generation(struct txn_cache *cache);
+
+/* ---- borrowed memory (cache_loan.h decides how much) ---- */
+
+uint32_t txn_cache_loan_steps_max(const struct txn_cache *cache);
+size_t txn_cache_loan_step_bytes(const struct txn_cache *cache);
+/* With fewer steps than before, it evicts and frees the excess before it returns. One thread at a
+ * time. */
+void txn_cache_set_loan(struct txn_cache *cache, uint32_t steps);
+/* Whether it has evicted for a new entry since the last call. */
+bool txn_cache_take_evicted(struct txn_cache *cache);
+/* How much of its memory holds entries that were read since the last call, by a sample. */
+uint32_t txn_cache_take_read_percent(struct txn_cache *cache);
+
+/* ---- keys ---- */
 
 /* The length of the longest key whose head any worker has found clear. */
 size_t txn_cache_longest_counter(const struct txn_cache *cache);

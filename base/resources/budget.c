@@ -13,6 +13,7 @@
 #define WORKER_QUEUE_BYTES_MIN (64 * MIB)
 #define WORKER_QUEUE_BYTES_MAX (320 * MIB)
 #define WORKER_COUNTER_CACHE_BYTES_MAX (1024 * MIB)
+#define BLOCK_CACHE_KEPT_SHARE 4u /* for indexes, filters and the rows in use */
 #define KEY_FILTER_BYTES_MAX (1024 * MIB)
 #define ANSWER_BYTES_MAX (256 * MIB)
 /* All workers write to one log, which more of them do not make faster. */
@@ -55,6 +56,10 @@ void budget_fit_data(struct budget *budget, uint64_t data_bytes) {
     if (bytes <= budget->write_buffer_bytes) return;
     budget->block_cache_bytes -= BUDGET_WRITE_BUFFER_COPIES * (bytes - budget->write_buffer_bytes);
     budget->write_buffer_bytes = bytes;
+}
+
+uint64_t budget_loan_bytes(const struct budget *budget) {
+    return budget->block_cache_bytes - budget->block_cache_bytes / BLOCK_CACHE_KEPT_SHARE;
 }
 
 static void divide_router(struct budget *budget) {

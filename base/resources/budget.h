@@ -58,4 +58,7 @@ struct budget budget_divide(enum budget_role role, const struct machine *machine
 /* A node with much data gets larger write buffers from its block cache, which spares it a level. */
 void budget_fit_data(struct budget *budget, uint64_t data_bytes);
 
+/* How much of its share the block cache may lend to the counters' cache. */
+uint64_t budget_loan_bytes(const struct budget *budget);
+
 #endif

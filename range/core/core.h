@@ -96,6 +96,8 @@ struct range_store {
     struct range_beats *beats;
     struct range_fitness *fitness;
     struct range_deadlines *deadlines;
+    struct range_cache_loan *cache_loan;
+    struct range_passes *passes;
     struct range_background *background; /* inbox/ */
     struct range_disk_pool *disk;        /* disk/ */
     struct range_syncer *syncer;

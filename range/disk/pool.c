@@ -19,6 +19,7 @@
 #include "base/resources/reached.h"
 #include "base/telemetry/process.h"
 #include "range/metrics.h"
+#include "range/node/caches.h"
 #include "range/node/node.h"
 
 /* So many reads at the head of a lane share its threads: a large one does not hold up the next. */
@@ -219,6 +220,8 @@ void range_disk_submit_for_client(struct range_worker *worker, uint64_t range_id
                                   struct range_disk_read *read) {
     read->range_id = range_id;
     read->purpose = RANGE_DISK_CLIENT;
+    range_cache_loan_count(worker->store->cache_loan,
+                           (struct txn_loan_use){.reader_misses = read->parts});
     submit(worker, read);
 }
 

@@ -259,6 +259,7 @@ static void send_scan(struct range_disk_read *base, struct range_replica *replic
     struct slow_scan *slow = CONTAINER_OF(base, struct slow_scan, read.base);
     struct range_replica *served = range_worker_find(base->job.worker, base->range_id);
     range_rows_count_page(served, &slow->scan, &slow->read.reply, slow->steps);
+    range_slow_read_note_page(base->job.worker, &slow->scan, &slow->read.reply, slow->steps);
     range_counted_note(base->job.worker, &slow->counted, &slow->scan, &slow->read.reply);
     range_renewals_show(base->job.worker, served, NULL, &slow->read.reply);
     range_scan_ahead_begin(base->job.worker, base->range_id, &slow->scan, &slow->read.reply);
@@ -280,6 +281,7 @@ static bool scan_from_disk(struct range_replica *replica, struct range_client *c
     slow->read.base.type = &type;
     slow->read.base.parts = 1;
     slow->read.reply = *reply;
+    slow->read.uncached = range_slow_read_is_pass(replica->worker, scan);
     slow->scan = *scan;
     if (reply->count_only) slow->counted = range_counted_key(replica, scan);
     slow->scan.start = arena_copy(&slow->read.arena, scan->start);
@@ -377,6 +379,7 @@ bool range_rows_scan(struct range_replica *replica, struct range_client *client,
     if (status == STATUS_BUSY) return scan_from_disk(replica, client, reply, &scan);
     if (status != STATUS_OK) range_worker_fatal(worker, "scan", range_replica_id(replica), status);
     range_rows_count_page(replica, &scan, &filled, steps);
+    range_slow_read_note_page(worker, &scan, &filled, 0);
     range_counted_note(worker, &counted, &scan, &filled);
     range_scan_ahead_begin(worker, range_replica_id(replica), &scan, &filled);
     range_renewals_show(worker, replica, NULL, &filled);

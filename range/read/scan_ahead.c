@@ -53,6 +53,7 @@ static void answer(const struct range_page_ahead *page) {
     reply.resume = page->rows.resume;
     struct range_replica *served = range_worker_find(worker, page->base.range_id);
     range_rows_count_page(served, &page->scan, &reply, page->steps);
+    range_slow_read_note_page(worker, &page->scan, &reply, page->steps);
     range_renewals_show(worker, served, NULL, &reply);
     range_scan_ahead_begin(worker, page->base.range_id, &page->scan, &reply);
     struct range_client *client = range_client_get(worker, page->session);
@@ -118,7 +119,10 @@ void range_scan_ahead_begin(struct range_worker *worker, uint64_t range_id,
     page->scan = *scan;
     page->scan.start = arena_copy(&page->arena, scan->reverse ? scan->start : reply->resume);
     page->scan.end = arena_copy(&page->arena, scan->reverse ? reply->resume : scan->end);
-    page->snapshot = storage_snapshot_new(worker->store->engine);
+    struct storage_engine *engine = worker->store->engine;
+    page->snapshot = range_slow_read_is_pass(worker, &page->scan)
+                         ? storage_snapshot_new_uncached(engine)
+                         : storage_snapshot_new(engine);
     range_disk_submit_for_client(worker, range_id, &page->base);
     range_disk_flush(worker);
 }

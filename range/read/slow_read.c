@@ -5,6 +5,7 @@
  * safe point until the read is done (gc/forget.c). */
 #include "range/read/slow_read.h"
 
+#include "range/node/caches.h"
 #include "range/requests/requests.h"
 
 bool range_slow_read_admit(struct range_worker *worker, struct range_client *client,
@@ -46,4 +47,20 @@ void range_slow_read_done(struct range_slow_read *read) {
     storage_snapshot_free(read->reader.engine, read->snapshot);
     read->session->release(read->session);
     arena_done(&read->arena);
+}
+
+static struct range_pass_page pass_page_of(const struct range_scan *scan) {
+    return (struct range_pass_page){.from = scan->reverse ? scan->end : scan->start,
+                                    .at = scan->is_snapshot ? scan->at : 0};
+}
+
+bool range_slow_read_is_pass(const struct range_worker *worker, const struct range_scan *scan) {
+    return range_passes_bypass_cache(worker->store->passes, pass_page_of(scan));
+}
+
+void range_slow_read_note_page(const struct range_worker *worker, const struct range_scan *scan,
+                               const struct range_reply *page, uint64_t disk_steps) {
+    const struct slice last_bound = scan->reverse ? scan->start : scan->end;
+    range_passes_note(worker->store->passes, pass_page_of(scan),
+                      page->more ? page->resume : last_bound, disk_steps);
 }

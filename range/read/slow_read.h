@@ -32,6 +32,11 @@ void range_slow_read_require(const struct range_slow_read *read, const char *ope
 /* Sends `reply`; a range_disk_read_type.done. */
 void range_slow_read_reply(struct range_disk_read *base, struct range_replica *replica);
 void range_slow_read_done(struct range_slow_read *read);
+/* Whether the page belongs to a long pass, which must not displace what is cached. */
+bool range_slow_read_is_pass(const struct range_worker *worker, const struct range_scan *scan);
+/* For each page that is sent. `disk_steps` is 0 if the engine's cache has answered it. */
+void range_slow_read_note_page(const struct range_worker *worker, const struct range_scan *scan,
+                               const struct range_reply *page, uint64_t disk_steps);
 
 /* ---- counted.c ---- */
 

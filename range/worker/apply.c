@@ -27,6 +27,7 @@
 #include "base/numbers.h"
 #include "range/formats/entry.h"
 #include "range/metrics.h"
+#include "range/node/caches.h"
 #include "txn/evaluate.h"
 #include "txn/newest_cache.h"
 
@@ -417,8 +418,11 @@ static void apply_and_answer(struct range_worker *worker) {
 }
 
 static void count_cache_use(const struct range_worker *worker) {
-    metric_add(&metric_range_row_cache_hits_total, txn_apply_round_hits(worker->apply.txn));
-    metric_add(&metric_range_row_cache_misses_total, txn_apply_round_misses(worker->apply.txn));
+    const struct txn_loan_use use = {.hits = txn_apply_round_hits(worker->apply.txn),
+                                     .misses = txn_apply_round_misses(worker->apply.txn)};
+    range_cache_loan_count(worker->store->cache_loan, use);
+    metric_add(&metric_range_row_cache_hits_total, use.hits);
+    metric_add(&metric_range_row_cache_misses_total, use.misses);
     metric_set(&metric_range_row_cache_bytes,
                (int64_t)txn_cache_bytes(worker->store->counter_cache));
 }

@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "range/deadlines.h"
+#include "range/node/caches.h"
 #include "range/store.h"
 #include "storage/engine_impl.h"
 #include "storage/view.h"
@@ -56,7 +57,10 @@ enum status range_store_open(const struct range_store_config *config, struct sto
     range_store_set_settings(store, SLICE_EMPTY);
     store->engine = engine;
     store->cached = storage_cache_only_new(engine);
-    store->counter_cache = txn_cache_new(config->counter_cache_bytes);
+    store->counter_cache =
+        txn_cache_new_borrowing(config->counter_cache_bytes, config->counter_loan_bytes);
+    store->cache_loan = range_cache_loan_new(engine);
+    store->passes = range_passes_new(engine);
     store->disk = range_disk_pool_new(config);
     store->syncer = range_syncer_new();
     store->deadlines = range_deadlines_new();
@@ -93,7 +97,8 @@ void range_store_free(struct range_store *store) {
     if (!store) return;
     range_disk_pool_free(store->disk);
     range_syncer_free(store->syncer);
-    range_checksums_done(store->checksums); /* its jobs refer to the workers */
+    range_checksums_done(store->checksums);   /* its jobs refer to the workers */
+    range_cache_loan_free(store->cache_loan); /* likewise */
     for (uint32_t i = 0; i < store->worker_count; i++)
         range_worker_free(store->workers[i]);
     range_spans_done(store->spans);
@@ -105,6 +110,7 @@ void range_store_free(struct range_store *store) {
     range_deadlines_free(store->deadlines);
     range_orders_done(store->order_reports);
     range_background_done(store->background);
+    range_passes_free(store->passes);
     storage_close(store->cached);
     txn_cache_free(store->counter_cache);
     ASSERT(pthread_mutex_destroy(&store->migrating) == 0);

@@ -4,6 +4,7 @@
 #include "raft/slow_sync.h"
 #include "range/import/import.h"
 #include "range/metrics.h"
+#include "range/node/caches.h"
 #include "range/worker/reserve.h"
 
 /* Every so many ticks one range is looked after: its size, and whether it still is one. */
@@ -153,6 +154,7 @@ void range_tick(struct range_worker *worker) {
     struct range_replica *measured = range_size_tick(worker);
     if (measured) range_split_when_large(measured);
     range_compare_tick(worker);
+    range_cache_loan_tick(worker);
     if (range_unfit_tick(worker) || worker->draining || worker->room.room != RANGE_ROOM_ROOMY)
         range_transfer_drain(worker);
     if (worker->ticks % SAMPLE_TICKS == 0) look_after_one(worker);

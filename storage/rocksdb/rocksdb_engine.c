@@ -195,6 +195,7 @@ static void release(struct storage_rocksdb *engine) {
     storage_forget_map_done(&engine->forget_map); /* no compaction asks it any more */
     buf_done(&engine->failure_text);
     ASSERT(pthread_mutex_destroy(&engine->mutex) == 0);
+    ASSERT(pthread_mutex_destroy(&engine->cache_mutex) == 0);
     ASSERT(pthread_mutex_destroy(&engine->key_form_mutex) == 0);
     ASSERT(pthread_mutex_destroy(&engine->compacting.turn) == 0);
     memory_free(engine->directory);
@@ -227,6 +228,7 @@ enum status storage_rocksdb_open_hooked(const struct storage_rocksdb_config *con
     engine->base.ops = &storage_rocksdb_ops;
     engine->directory = memory_copy_text(config->directory);
     ASSERT(pthread_mutex_init(&engine->mutex, NULL) == 0);
+    ASSERT(pthread_mutex_init(&engine->cache_mutex, NULL) == 0);
     ASSERT(pthread_mutex_init(&engine->key_form_mutex, NULL) == 0);
     ASSERT(pthread_mutex_init(&engine->compacting.turn, NULL) == 0);
     ASSERT(pthread_mutex_init(&engine->synced_record.mutex, NULL) == 0);
@@ -293,6 +295,8 @@ const struct storage_ops storage_rocksdb_ops = {
     .snapshot_cache_only = storage_rocksdb_snapshot_cache_only,
     .snapshot_free = storage_rocksdb_snapshot_free,
     .empty_cache = storage_rocksdb_empty_cache,
+    .resize_cache = storage_rocksdb_resize_cache,
+    .cache_use = storage_rocksdb_cache_use,
     .iterator_new = storage_rocksdb_iterator_new,
     .iterator_new_uncached = storage_rocksdb_iterator_new_uncached,
     .iterator_free = storage_rocksdb_iterator_free,

@@ -146,6 +146,7 @@ struct storage_rocksdb {
     rocksdb_options_t *family_options[STORAGE_ROCKSDB_FAMILY_COUNT]; /* also for staged files */
     rocksdb_options_t *options;                                      /* of the whole database */
     rocksdb_cache_t *block_cache;
+    pthread_mutex_t cache_mutex; /* held while its capacity changes */
 
     /* Made once, only read afterwards: shared by all threads. */
     rocksdb_writeoptions_t *buffered, *synced;
@@ -215,6 +216,12 @@ void storage_rocksdb_bounds_done(struct storage_rocksdb_bounds *bounds);
 struct storage_span storage_rocksdb_stored_span(struct storage_rocksdb *engine,
                                                 const struct storage_span *span,
                                                 struct storage_rocksdb_bounds *scratch);
+
+/* ---- rocksdb_cache.c ---- */
+
+void storage_rocksdb_empty_cache(struct storage_engine *base);
+void storage_rocksdb_resize_cache(struct storage_engine *base, uint64_t bytes);
+struct storage_cache_use storage_rocksdb_cache_use(struct storage_engine *base);
 
 /* ---- rocksdb_key_form.c ---- */
 
@@ -475,7 +482,6 @@ struct storage_snapshot *storage_rocksdb_snapshot_new(struct storage_engine *eng
 struct storage_snapshot *storage_rocksdb_snapshot_cache_only(struct storage_engine *engine);
 void storage_rocksdb_snapshot_free(struct storage_engine *engine,
                                    struct storage_snapshot *snapshot);
-void storage_rocksdb_empty_cache(struct storage_engine *engine);
 struct storage_iterator *storage_rocksdb_iterator_new(struct storage_engine *engine,
                                                       const struct storage_snapshot *snapshot,
                                                       enum storage_family family,

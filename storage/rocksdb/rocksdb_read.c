@@ -207,19 +207,6 @@ void storage_rocksdb_snapshot_free(struct storage_engine *base, struct storage_s
     memory_free(mine);
 }
 
-/* RocksDB has no read that passes its cache by. The cache shrinks in steps, because readers wait
- * while one step frees its blocks. */
-void storage_rocksdb_empty_cache(struct storage_engine *base) {
-    const size_t step_bytes = (size_t)4 << 20;
-    rocksdb_cache_t *cache = storage_rocksdb_of(base)->block_cache;
-    size_t capacity_bytes = rocksdb_cache_get_capacity(cache);
-    for (size_t bytes = capacity_bytes; bytes > 0;) {
-        bytes -= bytes < step_bytes ? bytes : step_bytes;
-        rocksdb_cache_set_capacity(cache, bytes);
-    }
-    rocksdb_cache_set_capacity(cache, capacity_bytes);
-}
-
 /* The result is valid until the iterator moves. */
 static struct slice stored_key(struct storage_rocksdb_iterator *iterator, struct slice key) {
     return storage_rocksdb_stored_key(iterator->engine, iterator->family, key, &iterator->target);
