@@ -141,10 +141,13 @@ static inline uint32_t range_limit(uint32_t configured, uint32_t limit) {
  * machine that has other things to do: a write, which takes three turns, waits for tens of
  * milliseconds at worst, and a heartbeat for less. */
 #define RANGE_READ_STEPS_MAX 4096u
-/* The share of a snapshot scan beside writers: so many steps for a page, until so long after one
- * found writes under way. Its pages are one cut however short they are. */
+/* The share of a snapshot scan beside writers: the worker takes so many steps for a page, until so
+ * long after one found writes under way, and leaves a longer page to the disk pool. Beside so much
+ * queued work, processors are likely to be scarce, and the page ends there instead. A scan's pages
+ * are one cut however short they are. */
 #define RANGE_SCAN_SHARE_STEPS 256u
 #define RANGE_SCAN_SHARE_US 100000u
+#define RANGE_SCAN_SHARE_WORK (UINT64_C(8) * RANGE_WORK_PER_COMMAND)
 #define RANGE_GET_STEPS 2u /* of a key that is looked up */
 
 /* ---- the disk pool (disk/pool.c), per store ---- */

@@ -101,6 +101,7 @@ range_sources = files(
   'read/export_scan.c',
   'read/follower.c',
   'read/intervals.c',
+  'read/legs.c',
   'read/read.c',
   'read/read_at.c',
   'read/read_index.c',

@@ -572,12 +572,22 @@ enum status mvcc_get_neighbours(const struct mvcc_reader *reader,
     return status;
 }
 
+/* The deleted keys that a scan has passed since the last other one. */
+struct scan_run {
+    struct slice start, end; /* of the scan */
+    bool reverse;
+    bool follows_key;         /* false: it begins where the scan does */
+    uint64_t keys, newest_ts; /* of the run */
+    struct buf first, last;   /* in the scan's order */
+};
+
 /* A row callback with what it needs to be called. */
 struct row_sink {
     mvcc_newest_fn *row;
     void *ctx;
     struct buf user_key; /* scratch */
     struct mvcc_pace *pace;
+    struct scan_run run;
 };
 
 /* The walk is about to leave the key that it remembers for the one that it stands on. */
@@ -597,15 +607,45 @@ static bool emit(struct walk *walk, struct row_sink *sink, uint64_t commit_ts,
     return sink->row(sink->ctx, slice_from_buf(&sink->user_key), &version);
 }
 
-/* The walk stands on the newest version of the key that it remembers. */
-static void extend_run(struct walk *walk, struct mvcc_dead_run *run) {
-    bool deleted = mvcc_row_is_deletion(storage_iterator_value(walk->iterator));
-    if (mvcc_dead_run_takes(run, deleted, walk_commit_ts(walk)))
-        (void)walk_decode_key(walk, &run->last); /* the walk has its status */
+/* The newest version of the remembered key is a deletion. */
+static void extend_run(struct walk *walk, struct row_sink *sink, uint64_t deleted_ts) {
+    struct scan_run *run = &sink->run;
+    if (!sink->pace || !sink->pace->dead) return;
+    if (!walk_decode_key(walk, &run->last)) {
+        run->keys = 0;
+        return;
+    }
+    if (run->keys++ == 0) buf_assign(&run->first, slice_from_buf(&run->last));
+    if (deleted_ts > run->newest_ts) run->newest_ts = deleted_ts;
+}
+
+/* `is_last`: the scan's span has no further key. */
+static void report_run(struct row_sink *sink, bool is_last) {
+    struct scan_run *run = &sink->run;
+    const bool is_lowest = run->reverse ? is_last : !run->follows_key;
+    const bool is_highest = run->reverse ? !run->follows_key : is_last;
+    struct buf *low = run->reverse ? &run->last : &run->first;
+    struct buf *high = run->reverse ? &run->first : &run->last;
+    buf_append_byte(high, 0);
+    struct mvcc_dead_span span = {.start = is_lowest ? run->start : slice_from_buf(low),
+                                  .end = slice_from_buf(high),
+                                  .newest_ts = run->newest_ts,
+                                  .keys = run->keys};
+    if (is_highest && run->end.len > 0)
+        span.end = run->end;
+    else if (!run->reverse && sink->pace->resume.len > 0)
+        span.end = slice_from_buf(&sink->pace->resume); /* so that the next page's run touches it */
+    sink->pace->dead(sink->pace->dead_ctx, &span);
+    run->keys = run->newest_ts = 0;
+}
+
+/* The remembered key has a value, or a version that is too new for the scan. */
+static void end_run(struct row_sink *sink) {
+    if (sink->run.keys > 0) report_run(sink, false);
+    sink->run.follows_key = true;
 }
 
 static void scan_forward(struct walk *walk, uint64_t read_ts, struct row_sink *sink) {
-    struct mvcc_dead_run *run = sink->pace ? sink->pace->run : NULL;
     storage_iterator_seek_first(walk->iterator);
     walk_count(walk, MVCC_SEEK_STEPS);
     while (walk_on_version(walk)) {
@@ -615,7 +655,11 @@ static void scan_forward(struct walk *walk, uint64_t read_ts, struct row_sink *s
             (void)walk_decode_key(walk, &sink->pace->resume); /* the walk has its status */
             return;
         }
-        if (run && !run->ended) extend_run(walk, run);
+        const uint64_t newest_ts = walk_commit_ts(walk);
+        if (newest_ts <= read_ts && mvcc_row_is_deletion(storage_iterator_value(walk->iterator)))
+            extend_run(walk, sink, newest_ts);
+        else
+            end_run(sink);
         walk_down_to(walk, read_ts);
         if (!walk_on_same_key(walk)) continue;
         if (!emit(walk, sink, walk_commit_ts(walk), storage_iterator_value(walk->iterator))) return;
@@ -623,11 +667,17 @@ static void scan_forward(struct walk *walk, uint64_t read_ts, struct row_sink *s
     }
 }
 
+/* What a reader sees of a key. */
+struct seen_version {
+    struct buf record;
+    uint64_t commit_ts;
+    bool is_newest; /* false also where the walk has not looked */
+};
+
 /* From the oldest version of the remembered key back towards newer ones while they are old enough
- * for the reader; the last such is kept in `ret_record`. Returns whether there was one. Leaves the
+ * for the reader; the last such is kept in `ret_seen`. Returns whether there was one. Leaves the
  * walk on the key before. */
-static bool walk_back_over_key(struct walk *walk, uint64_t read_ts, struct buf *ret_record,
-                               uint64_t *ret_commit_ts) {
+static bool walk_back_over_key(struct walk *walk, uint64_t read_ts, struct seen_version *ret_seen) {
     bool found = false;
     unsigned steps = 0;
     while (walk_on_same_key(walk) && walk_commit_ts(walk) <= read_ts) {
@@ -636,13 +686,15 @@ static bool walk_back_over_key(struct walk *walk, uint64_t read_ts, struct buf *
             /* There is one: the walk just stood on it or on an older one. */
             if (!walk_on_same_key(walk)) break;
         }
-        *ret_commit_ts = walk_commit_ts(walk);
-        buf_assign(ret_record, storage_iterator_value(walk->iterator));
+        ret_seen->commit_ts = walk_commit_ts(walk);
+        buf_assign(&ret_seen->record, storage_iterator_value(walk->iterator));
         found = true;
-        if (steps > STEPS_BEFORE_SEEK) break;
+        if (steps > STEPS_BEFORE_SEEK && !mvcc_row_is_deletion(slice_from_buf(&ret_seen->record)))
+            break;
         walk_prev(walk);
     }
-    if (walk_on_same_key(walk)) {
+    ret_seen->is_newest = !walk_on_same_key(walk);
+    if (!ret_seen->is_newest) {
         storage_iterator_seek_for_prev(walk->iterator, slice_from_buf(&walk->prefix));
         walk_count(walk, MVCC_SEEK_STEPS);
     }
@@ -650,8 +702,7 @@ static bool walk_back_over_key(struct walk *walk, uint64_t read_ts, struct buf *
 }
 
 static void scan_backward(struct walk *walk, uint64_t read_ts, struct row_sink *sink) {
-    struct buf record = {0};
-    uint64_t commit_ts = 0;
+    struct seen_version seen = {0};
     storage_iterator_seek_last(walk->iterator);
     walk_count(walk, MVCC_SEEK_STEPS);
     while (walk_on_version(walk)) {
@@ -660,18 +711,25 @@ static void scan_backward(struct walk *walk, uint64_t read_ts, struct row_sink *
             break;
         }
         walk_remember_key(walk);
-        if (walk_back_over_key(walk, read_ts, &record, &commit_ts) &&
-            !emit(walk, sink, commit_ts, slice_from_buf(&record)))
-            break;
+        const bool found = walk_back_over_key(walk, read_ts, &seen);
+        const struct slice record = slice_from_buf(&seen.record);
+        if (found && seen.is_newest && mvcc_row_is_deletion(record))
+            extend_run(walk, sink, seen.commit_ts);
+        else
+            end_run(sink);
+        if (found && !emit(walk, sink, seen.commit_ts, record)) break;
     }
-    buf_done(&record);
+    buf_done(&seen.record);
 }
 
 enum status mvcc_scan_versions(const struct mvcc_reader *reader, struct slice start,
                                struct slice end, uint64_t read_ts, bool reverse,
                                mvcc_newest_fn *row, void *ctx, struct mvcc_pace *pace) {
     struct walk walk;
-    struct row_sink sink = {.row = row, .ctx = ctx, .pace = pace};
+    struct row_sink sink = {.row = row,
+                            .ctx = ctx,
+                            .pace = pace,
+                            .run = {.start = start, .end = end, .reverse = reverse}};
     if (pace) buf_clear(&pace->resume);
     walk_init(&walk, reader, start, end);
     if (reverse)
@@ -682,8 +740,12 @@ enum status mvcc_scan_versions(const struct mvcc_reader *reader, struct slice st
     /* A reverse walk has left a key before its row was handed over, and that may have ended it. */
     if (status == STATUS_OK) status = storage_iterator_status(walk.iterator);
     if (pace) pace->steps_left -= walk.steps < pace->steps_left ? walk.steps : pace->steps_left;
+    if (sink.run.keys > 0 && status != STATUS_CORRUPTION)
+        report_run(&sink, status == STATUS_OK && !storage_iterator_valid(walk.iterator));
     walk_done(&walk);
     buf_done(&sink.user_key);
+    buf_done(&sink.run.first);
+    buf_done(&sink.run.last);
     return status;
 }
 

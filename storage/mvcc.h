@@ -153,6 +153,14 @@ static inline bool mvcc_dead_run_takes(struct mvcc_dead_run *run, bool deleted,
     return true;
 }
 
+/* [start, end), in which the newest version of every key is a deletion. */
+struct mvcc_dead_span {
+    struct slice start, end;
+    uint64_t newest_ts; /* no version in it is newer */
+    uint64_t keys;      /* that a walk has passed in it */
+};
+typedef void mvcc_dead_span_fn(void *ctx, const struct mvcc_dead_span *span);
+
 /* How far a scan may go. A row of the engine that it stands on is one step, whether a reader sees
  * anything of it or not, and so is each further MVCC_STEP_BYTES of it; a seek is
  * MVCC_SEEK_STEPS. Steps are the same on every replica and every machine; time is not. */
@@ -164,7 +172,10 @@ struct mvcc_pace {
     struct buf resume;   /* Replaced. Where the steps ran out: the first key that was not looked at,
                             or, in reverse, the last one that was (so: the end of what remains).
                             Empty: the scan came to its end, or was told to stop. */
-    struct mvcc_dead_run *run; /* mvcc_scan fills it, unless in reverse; may be NULL */
+    /* mvcc_scan lends it each run of keys that were deleted by its timestamp, and not written
+     * since. That holds even if the scan fails afterwards. May be NULL. */
+    mvcc_dead_span_fn *dead;
+    void *dead_ctx;
 };
 
 /* Live rows of [start, end) at read_ts in order (or from the end); empty end: no end. The callback

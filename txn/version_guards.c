@@ -118,6 +118,9 @@ static enum txn_result plan_interval(struct planning *planning, uint32_t index) 
     if (is_before_history(eval->span, walked.guard.version)) return TXN_REFUSED_TOO_OLD;
     pass_unwritten(planning, &walked.guard);
     walked.guard.key = txn_interval_start(eval, &walked.guard, ordinal);
+    if (walked.deleted_are_free)
+        walked.guard.end = txn_dead_spans_skip_back(&eval->apply->overlay.dead, walked.guard.end,
+                                                    walked.guard.version);
     if (slice_compare(walked.guard.key, walked.guard.end) < 0) leave_to_walk(planning, walked);
     return TXN_DONE;
 }

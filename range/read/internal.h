@@ -127,18 +127,22 @@ struct range_replica_reads {
     struct list_node in_reading;       /* worker->reads->reading: one of them is filled */
 };
 
-/* Of a worker. */
 /* Of one worker. Each holds up to RANGE_REPLY_BYTES_MAX. */
 #define RANGE_PAGES_AHEAD_MAX 2u
+#define RANGE_PAGE_ENDS_MAX 16U /* scans whose progress a worker follows */
 
+/* Of a worker. */
 struct range_worker_reads {
     struct list_node reading;
-    uint32_t misses, gets;   /* of the cache, among recent gets; and gets so far (rows.c) */
-    uint64_t steps;          /* that reads have taken in this turn */
-    bool left;               /* some could be served, were it not for the steps */
-    uint64_t context;        /* last one given out */
-    struct list_node timed;  /* struct range_pending: wait for the oracle (read_at.c) */
-    uint64_t share_until_us; /* snapshot scans keep to RANGE_SCAN_SHARE_STEPS */
+    uint32_t misses, gets;     /* of the cache, among recent gets; and gets so far (rows.c) */
+    uint64_t steps;            /* that reads have taken in this turn */
+    bool left;                 /* some could be served, were it not for the steps */
+    uint64_t context;          /* last one given out */
+    struct list_node timed;    /* struct range_pending: wait for the oracle (read_at.c) */
+    uint64_t writers_until_us; /* snapshot scans leave their long pages to the pool */
+    uint64_t share_until_us;   /* snapshot scans keep to RANGE_SCAN_SHARE_STEPS */
+    uint64_t page_ends[RANGE_PAGE_ENDS_MAX]; /* hashes, in a ring (scan_ahead.c) */
+    uint32_t scans_total;
     struct range_page_ahead *ahead[RANGE_PAGES_AHEAD_MAX]; /* or NULL (scan_ahead.c) */
     struct range_counted counted[RANGE_COUNTED_MAX];       /* a ring (counted.c) */
     uint64_t counted_total;
@@ -176,9 +180,10 @@ struct range_scan {
     uint64_t at, steps_max;
     uint32_t row_limit, byte_limit;
     bool reverse, keys_only;
-    bool is_snapshot; /* the next page will be read at the same timestamp */
-    bool clipped;     /* a lock has ended the span early, so there is more behind it */
-    bool is_load;     /* it counts as work of its range */
+    bool is_snapshot;       /* the next page will be read at the same timestamp */
+    bool clipped;           /* a lock has ended the span early, so there is more behind it */
+    bool is_load;           /* it counts as work of its range */
+    bool is_beside_writers; /* the worker itself takes only RANGE_SCAN_SHARE_STEPS for it */
 };
 
 /* These fill `reply` with rows and send it, in this turn or a later one. They return how many keys

@@ -181,12 +181,15 @@ static bool meets_lock(const struct range_replica *replica, const struct range_r
 
 /* ---- scans ---- */
 
-static uint64_t scan_steps_max(struct range_worker *worker, const struct range_request *request) {
-    uint64_t steps = range_read_steps_max(worker);
-    if (request->read_mode != RANGE_READ_AT || steps <= RANGE_SCAN_SHARE_STEPS) return steps;
-    if (range_overload_has_commands(worker))
-        worker->reads->share_until_us = worker->now_us + RANGE_SCAN_SHARE_US;
-    return worker->now_us < worker->reads->share_until_us ? RANGE_SCAN_SHARE_STEPS : steps;
+static void make_room_for_writers(struct range_worker *worker, struct range_scan *scan) {
+    struct range_worker_reads *reads = worker->reads;
+    if (!scan->is_snapshot || scan->steps_max <= RANGE_SCAN_SHARE_STEPS) return;
+    const uint64_t until_us = worker->now_us + RANGE_SCAN_SHARE_US;
+    if (range_overload_has_commands(worker)) reads->writers_until_us = until_us;
+    if (range_overload_queued_work(worker) >= RANGE_SCAN_SHARE_WORK)
+        reads->share_until_us = until_us;
+    scan->is_beside_writers = worker->now_us < reads->writers_until_us;
+    if (worker->now_us < reads->share_until_us) scan->steps_max = RANGE_SCAN_SHARE_STEPS;
 }
 
 static void serve_scan(struct range_replica *replica, struct range_client *client,
@@ -196,7 +199,7 @@ static void serve_scan(struct range_replica *replica, struct range_client *clien
         .start = request->start,
         .end = request->end,
         .at = read_ts(replica, request),
-        .steps_max = scan_steps_max(replica->worker, request),
+        .steps_max = range_read_steps_max(replica->worker),
         .row_limit = limit_or_max(request->row_limit, RANGE_SCAN_ROWS_MAX),
         .byte_limit = limit_or_max(request->byte_limit, RANGE_REPLY_BYTES_MAX),
         .reverse = request->reverse,
@@ -206,6 +209,7 @@ static void serve_scan(struct range_replica *replica, struct range_client *clien
         .is_load = !request->reserved || request->read_mode != RANGE_READ_STALE,
     };
     struct txn_lock lock;
+    make_room_for_writers(replica->worker, &scan);
     if (scan.is_load) count_read(replica, scan.start);
     if (clamp_span(&replica->descriptor, request->reserved, &scan.start, &scan.end)) {
         scan.clipped = clip_at_lock(replica, request, &scan.start, &scan.end, &lock);

@@ -7,7 +7,6 @@
 #include "range/renewals/renewals.h"
 #include "range/requests/requests.h"
 #include "range/stats/stats.h"
-#include "txn/intervals/dead_spans.h"
 #include "txn/request_query.h"
 
 /* Of a get, in one part of a disk read. */
@@ -103,14 +102,19 @@ static bool add_row(void *ctx, struct slice key, const struct mvcc_version *vers
     return true;
 }
 
-/* Fills the reply, from the arena. */
-static enum status scan_page(const struct mvcc_reader *reader, const struct range_scan *scan,
-                             struct mvcc_dead_run *run, struct arena *arena,
-                             struct range_reply *reply, uint64_t *ret_steps) {
+enum status range_rows_read_page(const struct mvcc_reader *reader, const struct range_scan *scan,
+                                 struct range_legs *legs, struct range_reply *reply,
+                                 uint64_t *ret_steps) {
+    struct arena *arena = legs->arena;
     struct page page = {.scan = scan, .arena = arena, .reply = reply};
-    struct mvcc_pace pace = {.steps_left = scan->steps_max, .run = run};
-    enum status status = mvcc_scan_versions(reader, scan->start, scan->end, scan->at, scan->reverse,
-                                            add_row, &page, &pace);
+    struct mvcc_pace pace = {
+        .steps_left = scan->steps_max, .dead = range_legs_found, .dead_ctx = legs};
+    enum status status = STATUS_OK;
+    for (uint32_t i = 0; i < legs->count; i++) {
+        status = mvcc_scan_versions(reader, legs->legs[i].start, legs->legs[i].end, scan->at,
+                                    scan->reverse, add_row, &page, &pace);
+        if (status != STATUS_OK || pace.resume.len > 0 || reply->resume.len > 0) break;
+    }
     if (pace.resume.len > 0) reply->resume = arena_copy(arena, slice_from_buf(&pace.resume));
     if (reply->resume.len == 0 && scan->clipped)
         reply->resume = scan->reverse ? scan->start : scan->end;
@@ -118,12 +122,6 @@ static enum status scan_page(const struct mvcc_reader *reader, const struct rang
     *ret_steps = scan->steps_max - pace.steps_left;
     buf_done(&pace.resume);
     return status;
-}
-
-enum status range_rows_read_page(const struct mvcc_reader *reader, const struct range_scan *scan,
-                                 struct arena *arena, struct range_reply *reply,
-                                 uint64_t *ret_steps) {
-    return scan_page(reader, scan, NULL, arena, reply, ret_steps);
 }
 
 void range_rows_count_page(struct range_replica *replica, const struct range_scan *scan,
@@ -242,6 +240,7 @@ static uint32_t get_from_disk(struct range_replica *replica, struct range_client
 struct slow_scan {
     struct range_slow_read read;
     struct range_scan scan;
+    struct range_legs legs;
     struct range_count_key counted;
     uint64_t steps;
 };
@@ -250,7 +249,7 @@ static void run_scan(struct range_disk_read *base, uint32_t part) {
     struct slow_scan *slow = CONTAINER_OF(base, struct slow_scan, read.base);
     struct range_slow_read *read = &slow->read;
     enum status status =
-        range_rows_read_page(&read->reader, &slow->scan, &read->arena, &read->reply, &slow->steps);
+        range_rows_read_page(&read->reader, &slow->scan, &slow->legs, &read->reply, &slow->steps);
     range_slow_read_require(read, "scan", status);
     atomic_store(&base->bytes, read->arena.used_bytes);
 }
@@ -258,11 +257,13 @@ static void run_scan(struct range_disk_read *base, uint32_t part) {
 static void send_scan(struct range_disk_read *base, struct range_replica *replica) {
     struct slow_scan *slow = CONTAINER_OF(base, struct slow_scan, read.base);
     struct range_replica *served = range_worker_find(base->job.worker, base->range_id);
+    range_legs_report(&slow->legs, served);
     range_rows_count_page(served, &slow->scan, &slow->read.reply, slow->steps);
     range_slow_read_note_page(base->job.worker, &slow->scan, &slow->read.reply, slow->steps);
     range_counted_note(base->job.worker, &slow->counted, &slow->scan, &slow->read.reply);
     range_renewals_show(base->job.worker, served, NULL, &slow->read.reply);
-    range_scan_ahead_begin(base->job.worker, base->range_id, &slow->scan, &slow->read.reply);
+    if (range_legs_are_current(&slow->legs, served))
+        range_scan_ahead_begin(served, &slow->scan, &slow->read.reply);
     range_slow_read_reply(base, replica);
 }
 
@@ -286,6 +287,7 @@ static bool scan_from_disk(struct range_replica *replica, struct range_client *c
     if (reply->count_only) slow->counted = range_counted_key(replica, scan);
     slow->scan.start = arena_copy(&slow->read.arena, scan->start);
     slow->scan.end = arena_copy(&slow->read.arena, scan->end);
+    range_legs_plan(replica, &slow->scan, &slow->read.arena, &slow->legs);
     range_slow_read_submit(&slow->read, replica, client);
     return true;
 }
@@ -343,45 +345,42 @@ uint32_t range_rows_get(struct range_replica *replica, struct range_client *clie
     return count;
 }
 
-/* A forward scan leaves out the deleted keys at its start, if the worker knows of them. */
-static struct range_scan skip_deleted(struct range_worker *worker, struct range_scan scan) {
-    if (scan.reverse) return scan;
-    struct slice start =
-        txn_dead_spans_skip(txn_apply_dead_spans(worker->apply.txn), scan.start, scan.at);
-    if (start.data == scan.start.data) return scan;
-    if (scan.end.len == 0 || slice_compare(start, scan.end) < 0)
-        scan.start = arena_copy(&worker->arena, start);
-    else
-        scan.start = scan.end;
-    return scan;
+/* BUSY: the page needs the disk, or more steps than the worker may take for it. */
+static enum status read_page_at_once(struct range_replica *replica, const struct range_scan *scan,
+                                     struct range_reply *reply, uint64_t *ret_steps) {
+    struct range_worker *worker = replica->worker;
+    const struct mvcc_reader reader = {.engine = worker->store->cached};
+    struct range_scan share = *scan;
+    struct range_legs legs;
+    if (scan->is_beside_writers) share.steps_max = RANGE_SCAN_SHARE_STEPS;
+    range_legs_plan(replica, scan, &worker->arena, &legs);
+    enum status status = range_rows_read_page(&reader, &share, &legs, reply, ret_steps);
+    charge_turn(worker, *ret_steps, status);
+    if (status == STATUS_OK || status == STATUS_BUSY) range_legs_report(&legs, replica);
+    const bool is_cut_short = share.steps_max < scan->steps_max && *ret_steps == share.steps_max &&
+                              reply->more && reply->row_count < scan->row_limit;
+    return status == STATUS_OK && is_cut_short && range_disk_admits(worker) ? STATUS_BUSY : status;
 }
 
 bool range_rows_scan(struct range_replica *replica, struct range_client *client,
-                     const struct range_reply *reply, const struct range_scan *asked) {
+                     const struct range_reply *reply, const struct range_scan *scan) {
     struct range_worker *worker = replica->worker;
-    struct mvcc_reader reader = {.engine = worker->store->cached};
     struct range_reply filled = *reply;
-    struct range_scan scan = skip_deleted(worker, *asked);
-    if (!reply->count_only && range_scan_ahead_serve(replica, client, reply, &scan)) return true;
+    if (!reply->count_only && range_scan_ahead_serve(replica, client, reply, scan)) return true;
     struct range_count_key counted = {0};
-    if (reply->count_only) counted = range_counted_key(replica, &scan);
-    if (range_counted_find(worker, &counted, &scan, &filled)) {
+    if (reply->count_only) counted = range_counted_key(replica, scan);
+    if (range_counted_find(worker, &counted, scan, &filled)) {
         range_client_reply(worker, client, &filled);
         return true;
     }
-    struct mvcc_dead_run run = txn_dead_run_for(min_u64(scan.at, replica->applied.last_commit_ts));
     uint64_t steps;
-    enum status status = scan_page(&reader, &scan, &run, &worker->arena, &filled, &steps);
-    charge_turn(worker, steps, status);
-    if (status == STATUS_OK || status == STATUS_BUSY)
-        txn_dead_spans_note(txn_apply_dead_spans(worker->apply.txn), scan.start, &run);
-    buf_done(&run.last);
-    if (status == STATUS_BUSY) return scan_from_disk(replica, client, reply, &scan);
+    enum status status = read_page_at_once(replica, scan, &filled, &steps);
+    if (status == STATUS_BUSY) return scan_from_disk(replica, client, reply, scan);
     if (status != STATUS_OK) range_worker_fatal(worker, "scan", range_replica_id(replica), status);
-    range_rows_count_page(replica, &scan, &filled, steps);
-    range_slow_read_note_page(worker, &scan, &filled, 0);
-    range_counted_note(worker, &counted, &scan, &filled);
-    range_scan_ahead_begin(worker, range_replica_id(replica), &scan, &filled);
+    range_rows_count_page(replica, scan, &filled, steps);
+    range_slow_read_note_page(worker, scan, &filled, 0);
+    range_counted_note(worker, &counted, scan, &filled);
+    range_scan_ahead_begin(replica, scan, &filled);
     range_renewals_show(worker, replica, NULL, &filled);
     range_client_reply(worker, client, &filled);
     return true;

@@ -5,21 +5,23 @@
  * has applied nothing since. So the page is what the request would have read itself. */
 #include "range/read/slow_read.h"
 
+#include "base/containers/hashmap.h"
 #include "base/memory.h"
 #include "range/renewals/renewals.h"
 #include "range/requests/requests.h"
 
-/* A client that asks for fewer rows is likely to stop after them. */
+/* A client that asks for so many rows is likely to go on. */
 #define BULK_ROWS_MIN 2000U
+/* The libraries' page. It may be all that a caller wants, so only a second one counts as bulk. */
+#define LIBRARY_PAGE_ROWS 1000U
 /* A page that nobody has asked for within this time is dropped. */
 #define PAGE_LIFE_US 200000U
 
 struct range_page_ahead {
     struct range_disk_read base;
     struct range_page_ahead **slot; /* that holds it; NULL: none does any more */
-    uint64_t replica_id;
-    struct range_apply_state applied;
     struct range_scan scan;
+    struct range_legs legs;
     struct storage_snapshot *snapshot; /* NULL: the pool is done with it */
     struct arena arena;
     struct range_reply rows;
@@ -52,10 +54,12 @@ static void answer(const struct range_page_ahead *page) {
     reply.more = page->rows.more;
     reply.resume = page->rows.resume;
     struct range_replica *served = range_worker_find(worker, page->base.range_id);
+    range_legs_report(&page->legs, served);
     range_rows_count_page(served, &page->scan, &reply, page->steps);
     range_slow_read_note_page(worker, &page->scan, &reply, page->steps);
     range_renewals_show(worker, served, NULL, &reply);
-    range_scan_ahead_begin(worker, page->base.range_id, &page->scan, &reply);
+    if (range_legs_are_current(&page->legs, served))
+        range_scan_ahead_begin(served, &page->scan, &reply);
     struct range_client *client = range_client_get(worker, page->session);
     range_client_reply(worker, client, &reply);
     range_client_put(worker, client);
@@ -68,7 +72,7 @@ static void run(struct range_disk_read *base, uint32_t part) {
     const struct mvcc_reader reader = {.engine = base->job.worker->store->engine,
                                        .snapshot = page->snapshot};
     enum status status =
-        range_rows_read_page(&reader, &page->scan, &page->arena, &page->rows, &page->steps);
+        range_rows_read_page(&reader, &page->scan, &page->legs, &page->rows, &page->steps);
     if (status != STATUS_OK) range_worker_fatal(base->job.worker, "scan", base->range_id, status);
     atomic_store(&base->bytes, page->arena.used_bytes);
 }
@@ -89,11 +93,32 @@ static void leave_pool(struct range_disk_read *base) {
 
 /* ---- on the worker ---- */
 
-/* Beside writers, a scan keeps to its share. */
-static bool is_worth_it(const struct range_worker *worker, const struct range_scan *scan,
+/* Remembers where the page has ended. Returns whether an earlier one ended where it began, and
+ * the replica has applied nothing in between. */
+static bool follow_scan(const struct range_replica *replica, const struct range_scan *scan,
                         const struct range_reply *reply) {
-    return scan->is_snapshot && !scan->clipped && scan->row_limit >= BULK_ROWS_MIN && reply->more &&
-           reply->row_count > 0 && worker->now_us >= worker->reads->share_until_us;
+    struct range_worker_reads *reads = replica->worker->reads;
+    const uint64_t state = scan->at ^ replica->applied.applied.index;
+    const uint64_t began = bytesmap_hash(scan->reverse ? scan->end : scan->start) ^ state;
+    uint32_t at = 0;
+    while (at < RANGE_PAGE_ENDS_MAX && reads->page_ends[at] != began)
+        at++;
+    const bool goes_on = at < RANGE_PAGE_ENDS_MAX;
+    if (!goes_on) at = reads->scans_total++ % RANGE_PAGE_ENDS_MAX;
+    reads->page_ends[at] = bytesmap_hash(reply->resume) ^ state;
+    return goes_on;
+}
+
+/* Beside many writers, a scan keeps to its share. A write to its range would outdate the page. */
+static bool is_worth_it(const struct range_replica *replica, const struct range_scan *scan,
+                        const struct range_reply *reply) {
+    const struct range_worker *worker = replica->worker;
+    if (!scan->is_snapshot || scan->clipped || scan->row_limit < LIBRARY_PAGE_ROWS ||
+        !reply->more || reply->row_count == 0 || worker->now_us < worker->reads->share_until_us ||
+        range_overload_replica_has_commands(replica))
+        return false;
+    return follow_scan(replica, scan, reply) ||
+           (scan->row_limit >= BULK_ROWS_MIN && !scan->is_beside_writers);
 }
 
 static struct range_page_ahead **free_slot(struct range_worker *worker) {
@@ -102,28 +127,27 @@ static struct range_page_ahead **free_slot(struct range_worker *worker) {
     return NULL;
 }
 
-void range_scan_ahead_begin(struct range_worker *worker, uint64_t range_id,
-                            const struct range_scan *scan, const struct range_reply *reply) {
+void range_scan_ahead_begin(const struct range_replica *replica, const struct range_scan *scan,
+                            const struct range_reply *reply) {
     static const struct range_disk_read_type type = {run, done, leave_pool};
-    if (!is_worth_it(worker, scan, reply)) return;
-    const struct range_replica *replica = range_worker_find(worker, range_id);
+    if (!is_worth_it(replica, scan, reply)) return;
+    struct range_worker *worker = replica->worker;
     struct range_page_ahead **slot = free_slot(worker);
-    if (!slot || !replica || replica->life != RANGE_ACTIVE) return;
+    if (!slot || replica->life != RANGE_ACTIVE) return;
     struct range_page_ahead *page = *slot = MEMORY_NEW(struct range_page_ahead);
     arena_init(&page->arena, 0);
     page->base.type = &type;
     page->base.parts = 1;
     page->slot = slot;
-    page->replica_id = replica->replica_id;
-    page->applied = replica->applied;
     page->scan = *scan;
     page->scan.start = arena_copy(&page->arena, scan->reverse ? scan->start : reply->resume);
     page->scan.end = arena_copy(&page->arena, scan->reverse ? reply->resume : scan->end);
+    range_legs_plan(replica, &page->scan, &page->arena, &page->legs);
     struct storage_engine *engine = worker->store->engine;
     page->snapshot = range_slow_read_is_pass(worker, &page->scan)
                          ? storage_snapshot_new_uncached(engine)
                          : storage_snapshot_new(engine);
-    range_disk_submit_for_client(worker, range_id, &page->base);
+    range_disk_submit_for_client(worker, range_replica_id(replica), &page->base);
     range_disk_flush(worker);
 }
 
@@ -134,18 +158,11 @@ static bool is_same_scan(const struct range_scan *a, const struct range_scan *b)
            slice_equal(a->start, b->start) && slice_equal(a->end, b->end);
 }
 
-static bool is_current(const struct range_page_ahead *page, const struct range_replica *replica) {
-    return page->base.range_id == range_replica_id(replica) &&
-           page->replica_id == replica->replica_id &&
-           page->applied.applied.index == replica->applied.applied.index &&
-           page->applied.last_commit_ts == replica->applied.last_commit_ts;
-}
-
 bool range_scan_ahead_serve(const struct range_replica *replica, const struct range_client *client,
                             const struct range_reply *reply, const struct range_scan *scan) {
     for (uint32_t i = 0; i < RANGE_PAGES_AHEAD_MAX; i++) {
         struct range_page_ahead *page = replica->worker->reads->ahead[i];
-        if (!page || page->session || !is_current(page, replica)) continue;
+        if (!page || page->session || !range_legs_are_current(&page->legs, replica)) continue;
         if (!is_same_scan(&page->scan, scan)) continue;
         page->reply = *reply;
         page->reply.short_keys = client->takes_short_keys;

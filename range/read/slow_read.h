@@ -4,6 +4,7 @@
 
 #include "range/disk/disk.h"
 #include "range/read/internal.h"
+#include "range/read/legs.h"
 #include "storage/mvcc.h"
 
 /* Of its arena. Thousands may wait, and most have one short key. */
@@ -51,9 +52,9 @@ void range_counted_note(struct range_worker *worker, const struct range_count_ke
 
 /* ---- rows.c ---- */
 
-/* Fills the reply's rows, `more` and `resume`, from the arena. Any thread. */
+/* Fills the reply's rows, `more` and `resume`, from the legs' arena. Any thread. */
 enum status range_rows_read_page(const struct mvcc_reader *reader, const struct range_scan *scan,
-                                 struct arena *arena, struct range_reply *reply,
+                                 struct range_legs *legs, struct range_reply *reply,
                                  uint64_t *ret_steps) MUST_CHECK;
 /* Counts a page that is sent as work of its range. `replica` NULL: it has left this worker. */
 void range_rows_count_page(struct range_replica *replica, const struct range_scan *scan,
@@ -62,8 +63,8 @@ void range_rows_count_page(struct range_replica *replica, const struct range_sca
 /* ---- scan_ahead.c ---- */
 
 /* `reply` answers `scan`. Has the page behind it read, if that is likely to be asked for. */
-void range_scan_ahead_begin(struct range_worker *worker, uint64_t range_id,
-                            const struct range_scan *scan, const struct range_reply *reply);
+void range_scan_ahead_begin(const struct range_replica *replica, const struct range_scan *scan,
+                            const struct range_reply *reply);
 /* True: a page that was read ahead answers the scan, in this turn or a later one. */
 bool range_scan_ahead_serve(const struct range_replica *replica, const struct range_client *client,
                             const struct range_reply *reply, const struct range_scan *scan);

@@ -90,18 +90,18 @@ static uint32_t page_through(struct cluster *cluster, uint64_t node, enum range_
 Test(range_bounded, a_scan_over_deleted_rows_ends_early_and_says_where_to_go_on) {
     static const enum range_read_mode modes[] = {RANGE_READ_LINEARIZABLE, RANGE_READ_INDEX,
                                                  RANGE_READ_STALE};
-    struct cluster *cluster = new_cluster(1, 20, true);
     for (size_t i = 0; i < sizeof(modes) / sizeof(modes[0]); i++) {
         for (int reverse = 0; reverse < 2; reverse++) {
+            struct cluster *cluster = new_cluster(1, 20, true); /* that has yet to pass them */
             char shown[16];
             uint64_t leader = cluster_leader(cluster, 1);
             uint64_t node = modes[i] == RANGE_READ_STALE ? leader % 3 + 1 : leader;
             uint32_t pages = page_through(cluster, node, modes[i], reverse, shown);
             cr_assert_str_eq(shown, reverse ? "za" : "az");
             cr_assert(pages >= DELETED * 2 / 20 && pages <= DELETED, "%u pages", pages);
+            cluster_free(cluster);
         }
     }
-    cluster_free(cluster);
 }
 
 /* Many reads that come in one turn are served over several: as they come, from those that wait for
@@ -109,6 +109,12 @@ Test(range_bounded, a_scan_over_deleted_rows_ends_early_and_says_where_to_go_on)
 static void expect_all_served(enum range_read_mode mode, bool lease_reads) {
     enum { READS = 100 };
     struct cluster *cluster = new_cluster(2, 20, lease_reads);
+    char name[16];
+    for (uint32_t i = 0; i < DELETED; i++) { /* so that no scan can skip them */
+        (void)snprintf(name, sizeof(name), "d%03u", i);
+        put(cluster, name);
+    }
+    cluster_run_us(cluster, SECOND / 5);
     struct range_request requests[READS];
     struct cluster_call *calls[READS];
     uint64_t leader = cluster_leader(cluster, 1);

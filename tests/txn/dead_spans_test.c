@@ -97,16 +97,48 @@ Test(dead_spans, hide_no_write_from_a_guard) {
     cr_assert(held > 100 && failed > 100);
 }
 
+Test(dead_spans, are_walked_once_behind_a_key_with_a_value) {
+    write_key(0, false);
+    range_end_round(&range);
+    cr_assert_eq(guard_all(1, true), TXN_DONE);
+    cr_assert_geq(txn_apply_round_steps(range.apply), KEYS);
+    range_end_round(&range);
+    cr_assert_eq(guard_all(1, true), TXN_DONE);
+    cr_assert_lt(txn_apply_round_steps(range.apply), KEYS / 10);
+}
+
+static void add_span(struct txn_dead_spans *dead, const char *start, const char *end, uint64_t ts) {
+    const struct mvcc_dead_span span = {.start = text(start), .end = text(end), .newest_ts = ts};
+    txn_dead_spans_add(dead, &span, 0);
+}
+
 Test(dead_spans, are_bounded_and_keep_the_one_in_use) {
     struct txn_dead_spans dead = {0};
-    struct mvcc_dead_run run = {.keys = TXN_DEAD_SPAN_KEYS_MIN, .newest_ts = 5};
-    for (uint32_t key = 0; key < KEYS; key++) {
-        buf_assign(&run.last, text(names[key]));
-        txn_dead_spans_note(&dead, text(names[key]), &run);
-        cr_assert_eq(txn_dead_spans_skip(&dead, text(names[0]), 5).len, strlen(names[0]) + 1);
+    add_span(&dead, "a", "b", 5);
+    for (uint32_t queue = 0; queue < 100000; queue++) {
+        char start[24], end[24];
+        cr_assert_gt(snprintf(start, sizeof(start), "queue/%u/", queue), 0);
+        cr_assert_gt(snprintf(end, sizeof(end), "queue/%u/9", queue), 0);
+        add_span(&dead, start, end, 5);
+        if (queue % 1000 == 0) cr_assert_eq(txn_dead_spans_skip(&dead, text("a"), 5).data[0], 'b');
     }
-    cr_assert_eq(dead.count, TXN_DEAD_SPANS_MAX);
-    cr_assert(slice_equal(txn_dead_spans_skip(&dead, text(names[0]), 4), text(names[0])));
-    buf_done(&run.last);
+    cr_assert_leq(dead.bytes, TXN_DEAD_SPANS_BYTES_MAX);
+    cr_assert_gt(dead.count, 20000);
+    cr_assert(slice_equal(txn_dead_spans_skip(&dead, text("a"), 4), text("a")));
+    txn_dead_spans_clear(&dead);
+}
+
+Test(dead_spans, of_a_busy_queue_stay_few_and_serve_a_slightly_older_reader) {
+    struct txn_dead_spans dead = {0};
+    const uint64_t job_ts = SECOND_TS / 100;
+    for (uint32_t job = 0; job < KEYS; job++)
+        add_span(&dead, names[job], names[job + 1], (job + 1) * job_ts);
+    cr_assert_leq(dead.count, 6);
+    const struct slice head = text(names[0]), tail = text(names[KEYS]);
+    cr_assert(slice_equal(txn_dead_spans_skip(&dead, head, KEYS * job_ts), tail));
+    cr_assert(slice_equal(txn_dead_spans_skip_back(&dead, tail, KEYS * job_ts), head));
+    const struct slice older = txn_dead_spans_skip(&dead, head, (KEYS - 50) * job_ts);
+    cr_assert_geq(slice_compare(older, text(names[KEYS - 80])), 0);
+    cr_assert_leq(slice_compare(older, text(names[KEYS - 50])), 0);
     txn_dead_spans_clear(&dead);
 }

@@ -1,101 +1,220 @@
+/* Spans that touch each other form a *chain*. */
 #include "txn/intervals/dead_spans.h"
 
+#include "base/assert.h"
 #include "base/memory.h"
+#include "base/numbers.h"
 
-#define LAG_TS (UINT64_C(1000) << MVCC_TS_COUNTER_BITS)
+/* A chain tells its deletions of the last second apart, by quarters of a second. */
+#define RECENT_TS (UINT64_C(1000) << MVCC_TS_COUNTER_BITS)
+#define PERIOD_TS (RECENT_TS / 4)
+#define CHAIN_SPANS_MAX 8U
 
-static void remove_span(struct txn_dead_spans *dead, uint32_t at) {
-    buf_done(&dead->spans[at].start);
-    buf_done(&dead->spans[at].end);
-    dead->count--;
-    memmove(&dead->spans[at], &dead->spans[at + 1], (dead->count - at) * sizeof(*dead->spans));
+struct span {
+    struct tree_node node;
+    struct list_node in_use;
+    struct slice start, end; /* [start, end), in `keys` */
+    uint64_t newest_ts;      /* no version in it is newer */
+    uint8_t keys[];
+};
+
+static struct span *span_of(const struct tree_node *node) {
+    return CONTAINER_OF(node, struct span, node);
 }
 
-/* Takes the span's buffers. When there is no room, the one that was not used for longest goes. */
-static void insert_span(struct txn_dead_spans *dead, uint32_t at, struct txn_dead_span span) {
-    if (!dead->spans) dead->spans = memory_alloc((TXN_DEAD_SPANS_MAX + 1) * sizeof(*dead->spans));
-    memmove(&dead->spans[at + 1], &dead->spans[at], (dead->count - at) * sizeof(*dead->spans));
-    dead->spans[at] = span;
-    if (++dead->count <= TXN_DEAD_SPANS_MAX) return;
-    uint32_t oldest = 0;
-    for (uint32_t i = 1; i < dead->count; i++)
-        if (dead->spans[i].used < dead->spans[oldest].used) oldest = i;
-    remove_span(dead, oldest);
+static int compare(const struct tree_node *a, const struct tree_node *b) {
+    return slice_compare(span_of(a)->start, span_of(b)->start);
 }
 
-/* The first span that ends at `key` or behind it. */
-static uint32_t first_reaching(const struct txn_dead_spans *dead, struct slice key) {
-    uint32_t low = 0;
-    for (uint32_t high = dead->count; low < high;) {
-        uint32_t middle = low + (high - low) / 2;
-        if (slice_compare(slice_from_buf(&dead->spans[middle].end), key) < 0)
-            low = middle + 1;
-        else
-            high = middle;
+static size_t bytes_of(const struct span *span) {
+    return sizeof(*span) + span->start.len + span->end.len;
+}
+
+static struct span *span_new(struct slice start, struct slice end, uint64_t newest_ts) {
+    ASSERT(slice_compare(start, end) < 0);
+    struct span *span = memory_alloc(sizeof(*span) + start.len + end.len);
+    *span = (struct span){.start = slice_make(span->keys, start.len),
+                          .end = slice_make(span->keys + start.len, end.len),
+                          .newest_ts = newest_ts};
+    if (start.len > 0) memcpy(span->keys, start.data, start.len);
+    memcpy(span->keys + start.len, end.data, end.len);
+    list_init(&span->in_use);
+    return span;
+}
+
+static void insert_take(struct txn_dead_spans *dead, struct span *span) {
+    if (dead->count++ == 0) {
+        dead->by_key.compare = compare;
+        list_init(&dead->by_use);
     }
-    return low;
+    dead->bytes += bytes_of(span);
+    tree_insert(&dead->by_key, &span->node);
+    list_push_back(&dead->by_use, &span->in_use);
 }
 
-static bool begins_by(const struct txn_dead_spans *dead, uint32_t at, struct slice key) {
-    return at < dead->count && slice_compare(slice_from_buf(&dead->spans[at].start), key) <= 0;
+static void remove_span(struct txn_dead_spans *dead, struct span *span) {
+    dead->count--;
+    dead->bytes -= bytes_of(span);
+    tree_remove(&dead->by_key, &span->node);
+    list_remove(&span->in_use);
+    memory_free(span);
+}
+
+static void shrink_to(struct txn_dead_spans *dead, size_t bytes) {
+    while (dead->bytes > bytes)
+        remove_span(dead, CONTAINER_OF(list_pop_front(&dead->by_use), struct span, in_use));
 }
 
 void txn_dead_spans_clear(struct txn_dead_spans *dead) {
-    while (dead->count > 0)
-        remove_span(dead, dead->count - 1);
-    memory_free(dead->spans);
-    *dead = (struct txn_dead_spans){0};
+    shrink_to(dead, 0);
+    dead->clears++;
+}
+
+/* ---- searching; NULL: there is none ---- */
+
+static struct span *first_ending_behind(const struct txn_dead_spans *dead, struct slice key) {
+    struct span *found = NULL;
+    for (const struct tree_node *node = dead->by_key.root; node;) {
+        const bool fits = slice_compare(span_of(node)->end, key) > 0;
+        if (fits) found = span_of(node);
+        node = fits ? node->left : node->right;
+    }
+    return found;
+}
+
+/* An empty `end` is behind all keys. */
+static struct span *last_beginning_before(const struct txn_dead_spans *dead, struct slice end) {
+    struct span *found = NULL;
+    for (const struct tree_node *node = dead->by_key.root; node;) {
+        const bool fits = end.len == 0 || slice_compare(span_of(node)->start, end) < 0;
+        if (fits) found = span_of(node);
+        node = fits ? node->right : node->left;
+    }
+    return found;
+}
+
+static struct span *containing(const struct txn_dead_spans *dead, struct slice key) {
+    struct span *span = first_ending_behind(dead, key);
+    return span && slice_compare(span->start, key) <= 0 ? span : NULL;
+}
+
+/* The span that has the keys just before `key`. */
+static struct span *reaching(const struct txn_dead_spans *dead, struct slice key) {
+    struct span *span = key.len > 0 ? last_beginning_before(dead, key) : NULL;
+    return span && slice_compare(span->end, key) >= 0 ? span : NULL;
+}
+
+static bool try_pass(struct txn_dead_spans *dead, struct span *span, uint64_t ts) {
+    if (!span || span->newest_ts > ts) return false;
+    list_remove(&span->in_use);
+    list_push_back(&dead->by_use, &span->in_use);
+    return true;
 }
 
 struct slice txn_dead_spans_skip(struct txn_dead_spans *dead, struct slice start, uint64_t ts) {
-    uint32_t at = first_reaching(dead, start);
-    if (!begins_by(dead, at, start) || dead->spans[at].newest_ts > ts) return start;
-    dead->spans[at].used = ++dead->uses;
-    return slice_from_buf(&dead->spans[at].end);
+    for (struct span *span = containing(dead, start); try_pass(dead, span, ts);
+         span = containing(dead, start))
+        start = span->end;
+    return start;
 }
 
-struct mvcc_dead_run txn_dead_run_for(uint64_t ts) {
-    return (struct mvcc_dead_run){.until_ts = ts > LAG_TS ? ts - LAG_TS : 0};
+struct slice txn_dead_spans_skip_back(struct txn_dead_spans *dead, struct slice end, uint64_t ts) {
+    for (struct span *span = reaching(dead, end); try_pass(dead, span, ts);
+         span = reaching(dead, end))
+        end = span->start;
+    return end;
+}
+
+struct slice txn_dead_spans_next_start(const struct txn_dead_spans *dead, struct slice key) {
+    const struct span *span = first_ending_behind(dead, key);
+    if (span && slice_compare(span->start, key) <= 0) span = first_ending_behind(dead, span->end);
+    return span ? span->start : SLICE_EMPTY;
+}
+
+struct slice txn_dead_spans_previous_end(const struct txn_dead_spans *dead, struct slice key) {
+    const struct span *span = last_beginning_before(dead, key);
+    if (span && key.len > 0 && slice_compare(span->end, key) >= 0)
+        span = span->start.len > 0 ? last_beginning_before(dead, span->start) : NULL;
+    return span ? span->end : SLICE_EMPTY;
+}
+
+/* ---- changing ---- */
+
+/* Afterwards no span has a key of [start, end). The bounds are not borrowed from a span. */
+static void cut_out(struct txn_dead_spans *dead, struct slice start, struct slice end) {
+    for (struct span *span = first_ending_behind(dead, start);
+         span && slice_compare(span->start, end) < 0; span = first_ending_behind(dead, start)) {
+        struct span *front = NULL, *back = NULL;
+        if (slice_compare(span->start, start) < 0)
+            front = span_new(span->start, start, span->newest_ts);
+        if (slice_compare(end, span->end) < 0) back = span_new(end, span->end, span->newest_ts);
+        remove_span(dead, span);
+        if (front) insert_take(dead, front);
+        if (back) insert_take(dead, back);
+    }
+}
+
+static struct span *join(struct txn_dead_spans *dead, struct span *left, struct span *right) {
+    struct span *both =
+        span_new(left->start, right->end, max_u64(left->newest_ts, right->newest_ts));
+    remove_span(dead, left);
+    remove_span(dead, right);
+    insert_take(dead, both);
+    return both;
+}
+
+static bool are_of_one_age(const struct span *a, const struct span *b, uint64_t now_ts) {
+    const uint64_t newest_ts = max_u64(a->newest_ts, b->newest_ts);
+    return a->newest_ts / PERIOD_TS == b->newest_ts / PERIOD_TS ||
+           (newest_ts < now_ts && now_ts - newest_ts >= RECENT_TS);
+}
+
+/* Joins the neighbours in a new span's chain that are of one age, and those that are too many. */
+static void shorten_chain(struct txn_dead_spans *dead, struct span *span) {
+    const uint64_t now_ts = span->newest_ts;
+    for (struct span *left = span; left; left = reaching(dead, left->start))
+        span = left;
+    uint32_t length = 1;
+    for (struct span *right = containing(dead, span->end); right;
+         right = containing(dead, span->end)) {
+        if (length == CHAIN_SPANS_MAX || are_of_one_age(span, right, now_ts)) {
+            span = join(dead, span, right);
+        } else {
+            span = right;
+            length++;
+        }
+    }
+}
+
+void txn_dead_spans_add(struct txn_dead_spans *dead, const struct mvcc_dead_span *found,
+                        uint64_t keys_min) {
+    if (found->keys < keys_min && !reaching(dead, found->start) && !containing(dead, found->end))
+        return;
+    struct span *span = span_new(found->start, found->end, found->newest_ts);
+    cut_out(dead, span->start, span->end);
+    insert_take(dead, span);
+    shorten_chain(dead, span);
+    shrink_to(dead, TXN_DEAD_SPANS_BYTES_MAX);
 }
 
 void txn_dead_spans_note(struct txn_dead_spans *dead, struct slice start,
                          const struct mvcc_dead_run *run) {
     if (run->keys == 0) return;
-    uint32_t at = first_reaching(dead, start);
-    if (run->keys < TXN_DEAD_SPAN_KEYS_MIN && !begins_by(dead, at, start)) return;
-    struct txn_dead_span span = {.start = buf_from_slice(start),
-                                 .end = buf_from_slice(slice_from_buf(&run->last)),
-                                 .newest_ts = run->newest_ts,
-                                 .used = ++dead->uses};
-    buf_append_byte(&span.end, 0);
-    while (begins_by(dead, at, slice_from_buf(&span.end))) {
-        const struct txn_dead_span *other = &dead->spans[at];
-        if (slice_compare(slice_from_buf(&other->start), slice_from_buf(&span.start)) < 0)
-            buf_assign(&span.start, slice_from_buf(&other->start));
-        if (slice_compare(slice_from_buf(&other->end), slice_from_buf(&span.end)) > 0)
-            buf_assign(&span.end, slice_from_buf(&other->end));
-        if (other->newest_ts > span.newest_ts) span.newest_ts = other->newest_ts;
-        remove_span(dead, at);
-    }
-    insert_span(dead, at, span);
+    struct buf end = buf_from_slice(slice_from_buf(&run->last));
+    buf_append_byte(&end, 0);
+    const struct mvcc_dead_span found = {.start = start,
+                                         .end = slice_from_buf(&end),
+                                         .newest_ts = run->newest_ts,
+                                         .keys = run->keys};
+    txn_dead_spans_add(dead, &found, TXN_DEAD_SPAN_KEYS_MIN);
+    buf_done(&end);
 }
 
 void txn_dead_spans_written(struct txn_dead_spans *dead, struct slice key) {
-    uint32_t at = first_reaching(dead, key);
-    if (!begins_by(dead, at, key) || slice_equal(slice_from_buf(&dead->spans[at].end), key)) return;
-    struct txn_dead_span *front = &dead->spans[at];
-    struct txn_dead_span back = *front;
-    back.start = buf_from_slice(key);
-    buf_append_byte(&back.start, 0);
-    front->end = buf_from_slice(key);
-    if (slice_equal(slice_from_buf(&front->start), key))
-        remove_span(dead, at);
-    else
-        at++;
-    if (slice_compare(slice_from_buf(&back.start), slice_from_buf(&back.end)) < 0) {
-        insert_span(dead, at, back);
-        return;
-    }
-    buf_done(&back.start);
-    buf_done(&back.end);
+    if (!containing(dead, key)) return;
+    struct buf end = buf_from_slice(key);
+    buf_append_byte(&end, 0);
+    cut_out(dead, key, slice_from_buf(&end));
+    buf_done(&end);
+    shrink_to(dead, TXN_DEAD_SPANS_BYTES_MAX);
 }

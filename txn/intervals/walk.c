@@ -20,9 +20,11 @@
 
 struct piece {
     struct slice start, end;
-    bool is_walked;     /* to its end */
-    uint64_t newest_ts; /* of the keys so far */
-    struct mvcc_dead_run run;
+    bool is_walked;            /* to its end */
+    uint64_t newest_ts;        /* of the keys so far */
+    struct mvcc_dead_run run;  /* at its start */
+    struct mvcc_dead_run tail; /* the latest run behind that one */
+    struct buf tail_start;
 };
 
 struct item {
@@ -156,8 +158,10 @@ struct txn_walk *txn_walk_new(const struct txn_walk_plan *plan) {
 
 void txn_walk_free(struct txn_walk *walk) {
     if (!walk) return;
-    for (uint32_t i = 0; i < walk->piece_count; i++)
+    for (uint32_t i = 0; i < walk->piece_count; i++) {
         buf_done(&walk->pieces[i].run.last);
+        buf_done(&walk->pieces[i].tail_start);
+    }
     buf_done(&walk->resume);
     arena_done(&walk->arena);
     memory_free(walk);
@@ -180,6 +184,14 @@ static void refuse(struct txn_walk *walk, enum txn_result result, struct slice k
     walk->at = walk->item_count;
 }
 
+/* Of a key that the piece's first run does not have. */
+static void follow_tail(struct piece *piece, struct slice key, const struct mvcc_version *newest) {
+    if (!mvcc_dead_run_takes(&piece->tail, newest->kind == MVCC_DELETE, newest->commit_ts))
+        piece->tail = (struct mvcc_dead_run){.until_ts = piece->run.until_ts};
+    else if (piece->tail.keys == 1)
+        buf_assign(&piece->tail_start, key);
+}
+
 static bool pass_key(void *ctx, struct slice key, const struct mvcc_version *newest) {
     struct share *share = ctx;
     struct txn_walk *walk = share->walk;
@@ -194,6 +206,8 @@ static bool pass_key(void *ctx, struct slice key, const struct mvcc_version *new
     }
     if (mvcc_dead_run_takes(&piece->run, is_deleted, newest->commit_ts))
         buf_assign(&piece->run.last, key);
+    else if (!piece->is_walked)
+        follow_tail(piece, key, newest);
     piece->newest_ts = max_u64(piece->newest_ts, newest->commit_ts);
     buf_assign(&walk->resume, key);
     buf_append_byte(&walk->resume, 0);
@@ -225,7 +239,7 @@ static enum status walk_piece(struct share *share, struct item *item) {
     struct buf from = walk->resume.len > 0 ? buf_from_slice(slice_from_buf(&walk->resume))
                                            : buf_from_slice(piece->start);
     if (!piece->is_walked && walk->resume.len == 0)
-        piece->run = txn_dead_run_for(item->walked.guard.version);
+        piece->run = (struct mvcc_dead_run){.until_ts = item->walked.guard.version};
     enum status status = pass_keys(share, slice_from_buf(&from), piece->end);
     buf_done(&from);
     if (status != STATUS_OK || share->is_stopped) return status;
@@ -303,6 +317,14 @@ void txn_walk_tell_steps(const struct txn_walk *walk, uint64_t *steps) {
 }
 
 void txn_walk_note_dead(const struct txn_walk *walk, struct txn_dead_spans *dead) {
-    for (uint32_t i = 0; i < walk->piece_count; i++)
-        txn_dead_spans_note(dead, walk->pieces[i].start, &walk->pieces[i].run);
+    for (uint32_t i = 0; i < walk->piece_count; i++) {
+        const struct piece *piece = &walk->pieces[i];
+        txn_dead_spans_note(dead, piece->start, &piece->run);
+        if (!piece->is_walked || piece->tail.keys == 0) continue;
+        const struct mvcc_dead_span tail = {.start = slice_from_buf(&piece->tail_start),
+                                            .end = piece->end,
+                                            .newest_ts = piece->tail.newest_ts,
+                                            .keys = piece->tail.keys};
+        txn_dead_spans_add(dead, &tail, TXN_DEAD_SPAN_KEYS_MIN);
+    }
 }

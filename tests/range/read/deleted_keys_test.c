@@ -1,5 +1,7 @@
 /* A queue with more consumed jobs than a command has steps: guards and scans get past them, and do
  * not walk over them again. */
+#include "base/numbers.h"
+#include "base/prng.h"
 #include "range/read/read.h"
 #include "tests/range/harness/solo.h"
 
@@ -18,7 +20,6 @@ static uint64_t consume_jobs(void) {
                                 .key = slice_from_text(solo_key('a', write / 2 * PER_WRITE + i))};
         last_ts = solo_write(solo_command((struct txn_command){.op_count = PER_WRITE, .ops = ops}));
     }
-    solo_run_us(2 * SOLO_SECOND_US);
     return last_ts;
 }
 
@@ -70,4 +71,110 @@ Test(range_deleted_keys, a_scan_passes_them_once_and_finds_a_key_that_returns) {
     expect_first(page, "job");
     solo_write(solo_put(solo_key('a', 10000), "again"));
     expect_first(solo_ask(solo_scan("a", "b")), "again");
+}
+
+/* Returns how many pages it took to find `rows` rows. */
+static uint32_t scan_to_the_end(struct range_request scan, uint32_t rows) {
+    uint32_t pages = 0;
+    for (bool more = true; more; pages++) {
+        const struct range_reply *page = solo_ask(scan);
+        SOLO_EXPECT(page, RANGE_REPLY_OK);
+        rows -= page->row_count;
+        more = page->more;
+        *(scan.reverse ? &scan.end : &scan.start) = page->resume;
+    }
+    cr_assert_eq(rows, 0);
+    return pages;
+}
+
+static void expect_one_pass_between_two_jobs(bool reverse) {
+    struct range_request scan = solo_scan("a", "b");
+    scan.reverse = reverse;
+    cr_assert_gt(scan_to_the_end(scan, 2), 4);
+    cr_assert_eq(scan_to_the_end(scan, 2), 1);
+}
+
+static void start_with_two_jobs(void) {
+    solo_start();
+    solo_write(solo_put("a", "stuck"));
+    solo_write(solo_put("az", "job"));
+    consume_jobs();
+}
+
+Test(range_deleted_keys, a_scan_passes_them_once_behind_a_row) {
+    start_with_two_jobs();
+    expect_one_pass_between_two_jobs(false);
+}
+
+Test(range_deleted_keys, backwards_too) {
+    start_with_two_jobs();
+    expect_one_pass_between_two_jobs(true);
+}
+
+Test(range_deleted_keys, also_if_the_pool_reads_every_page) {
+    start_with_two_jobs();
+    memory_engine_set_cache(solo.engine, 1000, 0);
+    expect_one_pass_between_two_jobs(false);
+}
+
+Test(range_deleted_keys, a_page_from_the_pool_hides_no_key_that_was_written_meanwhile) {
+    solo_start();
+    consume_jobs();
+    memory_engine_set_cache(solo.engine, 1000, 0);
+    solo.disk_held = true;
+    SOLO_EXPECT(solo_ask(solo_scan("a", "b")), SOLO_WAITS);
+    memory_engine_set_cache(solo.engine, 0, 0);
+    solo_write(solo_put(solo_key('a', 100), "again"));
+    solo.disk_held = false;
+    solo_settle();
+    expect_first(solo_ask(solo_scan("a", "b")), "again");
+}
+
+enum { KEYS = 60, WRITES = 1500 };
+
+/* The keys that had a value after each write, as bits. */
+static struct { uint64_t ts, present; } states[WRITES];
+
+static uint64_t scan_as_bits(struct range_request scan) {
+    uint64_t present = 0;
+    for (bool more = true; more;) {
+        const struct range_reply *page = solo_ask(scan);
+        SOLO_EXPECT(page, RANGE_REPLY_OK);
+        for (uint32_t i = 0; i < page->row_count; i++)
+            present += UINT64_C(1) << page->rows[i].value.len;
+        more = page->more;
+        *(scan.reverse ? &scan.end : &scan.start) = page->resume;
+    }
+    return present;
+}
+
+Test(range_deleted_keys, change_the_rows_of_no_scan) {
+    struct prng prng;
+    uint64_t present = 0;
+    prng_init(&prng, 1);
+    solo.config.read_steps_max = 100;
+    solo_start();
+    for (uint32_t write = 0; write < WRITES; write++) {
+        const uint32_t key = (uint32_t)prng_between(&prng, 1, KEYS - 1);
+        const uint64_t bit = UINT64_C(1) << key;
+        states[write].ts = solo_write(solo_put(solo_key('a', key), solo_text('v', key)));
+        present |= bit;
+        if (prng_below(&prng, 8) > 0) {
+            states[write].ts = solo_write(solo_put(solo_key('a', key), NULL));
+            present &= ~bit;
+        }
+        states[write].present = present;
+        solo.next_ts += prng_below(&prng, 200) << MVCC_TS_COUNTER_BITS;
+
+        const uint32_t first = (uint32_t)prng_below(&prng, KEYS);
+        const uint32_t end = (uint32_t)prng_between(&prng, first + 1, KEYS);
+        const uint32_t seen = write - (uint32_t)prng_below(&prng, min_u64(write + 1, 20));
+        struct range_request scan = solo_scan(solo_key('a', first), solo_key('a', end));
+        scan.reverse = prng_below(&prng, 2) == 0;
+        scan.row_limit = (uint32_t)prng_below(&prng, 4);
+        scan.read_mode = RANGE_READ_AT;
+        scan.at = states[seen].ts;
+        const uint64_t asked = (UINT64_C(1) << end) - (UINT64_C(1) << first);
+        cr_assert_eq(scan_as_bits(scan), states[seen].present & asked, "write %u", write);
+    }
 }

@@ -61,6 +61,25 @@ Test(range_scan_ahead, backwards_too) {
     expect_all_rows(true);
 }
 
+Test(range_scan_ahead, a_librarys_pages_are_read_ahead_once_it_has_asked_for_a_second) {
+    start();
+    scan.row_limit = 1000;
+    next_page();
+    cr_assert_null(solo.worker->reads->ahead[0]);
+    next_page();
+    stall_disk();
+    next_page();
+    resume_disk();
+}
+
+Test(range_scan_ahead, smaller_pages_are_not) {
+    start();
+    scan.row_limit = 999;
+    next_page();
+    next_page();
+    cr_assert_null(solo.worker->reads->ahead[0]);
+}
+
 Test(range_scan_ahead, an_early_request_waits_for_the_page_and_its_twin_does_not) {
     start();
     solo.disk_held = true;

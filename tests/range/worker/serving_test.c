@@ -393,14 +393,31 @@ Test(range_serving, a_read_does_not_wait_for_escrows_that_came_after_it) {
     expect_rows(reply, "=2 ");
 }
 
-Test(range_serving, a_snapshot_scan_takes_short_pages_beside_writers) {
+Test(range_serving, a_snapshot_scan_leaves_long_pages_to_the_pool_beside_one_writer) {
+    solo_start();
+    struct range_request scan = solo_scan("a", "b");
+    scan.read_mode = RANGE_READ_AT;
+    scan.at = solo_write(solo_put_many('a', 1000, "v"));
+    solo.peers_held = solo.disk_held = true;
+    SOLO_EXPECT(solo_ask(solo_put("h", "v")), SOLO_WAITS);
+    const struct range_reply *page = solo_ask(scan);
+    SOLO_EXPECT(page, SOLO_WAITS);
+    scan.row_limit = 100;
+    cr_assert_eq(solo_ask(scan)->row_count, 100, "the worker reads a short one itself");
+    solo.disk_held = false;
+    solo_resume();
+    cr_assert_eq(page->row_count, 1000);
+}
+
+Test(range_serving, a_snapshot_scan_takes_short_pages_beside_many_writers) {
     solo_start();
     struct range_request scan = solo_scan("a", "b");
     scan.read_mode = RANGE_READ_AT;
     scan.at = solo_write(solo_put_many('a', 1000, "v"));
     cr_assert_eq(solo_ask(scan)->row_count, 1000);
     solo.peers_held = true;
-    SOLO_EXPECT(solo_ask(solo_put("h", "v")), SOLO_WAITS);
+    for (uint64_t work = 0; work < RANGE_SCAN_SHARE_WORK; work += RANGE_WORK_PER_COMMAND)
+        SOLO_EXPECT(solo_ask(solo_put("h", "v")), SOLO_WAITS);
     const struct range_reply *page = solo_ask(scan);
     cr_assert(page->more && page->row_count > 0 && page->row_count <= RANGE_SCAN_SHARE_STEPS);
     solo_resume();
