@@ -18,8 +18,8 @@
 #include "base/mutex.h"
 #include "base/resources/reached.h"
 #include "base/telemetry/process.h"
+#include "range/caches/caches.h"
 #include "range/metrics.h"
-#include "range/node/caches.h"
 #include "range/node/node.h"
 
 /* So many reads at the head of a lane share its threads: a large one does not hold up the next. */

@@ -5,7 +5,7 @@
  * safe point until the read is done (gc/forget.c). */
 #include "range/read/slow_read.h"
 
-#include "range/node/caches.h"
+#include "range/caches/caches.h"
 #include "range/requests/requests.h"
 
 bool range_slow_read_admit(struct range_worker *worker, struct range_client *client,

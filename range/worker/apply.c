@@ -25,9 +25,9 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/numbers.h"
+#include "range/caches/caches.h"
 #include "range/formats/entry.h"
 #include "range/metrics.h"
-#include "range/node/caches.h"
 #include "txn/evaluate.h"
 #include "txn/newest_cache.h"
 

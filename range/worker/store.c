@@ -2,8 +2,8 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "range/caches/caches.h"
 #include "range/deadlines.h"
-#include "range/node/caches.h"
 #include "range/store.h"
 #include "storage/engine_impl.h"
 #include "storage/view.h"

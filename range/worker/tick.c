@@ -2,9 +2,9 @@
 #include "range/worker/worker.h"
 
 #include "raft/slow_sync.h"
+#include "range/caches/caches.h"
 #include "range/import/import.h"
 #include "range/metrics.h"
-#include "range/node/caches.h"
 #include "range/worker/reserve.h"
 
 /* Every so many ticks one range is looked after: its size, and whether it still is one. */

@@ -1,6 +1,6 @@
 /* Moves memory between the engine's block cache and the counter cache, as txn/cache_loan.h decides.
  * One shrinks before the other grows, so together they never exceed their shares. */
-#include "range/node/caches.h"
+#include "range/caches/caches.h"
 
 #include "base/containers/list.h"
 #include "base/memory.h"

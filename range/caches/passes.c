@@ -8,7 +8,7 @@
  * are also added up by their snapshot. The first page of a chain is always cached.
  *
  * The sums are hints: a collision or a race loses one, which lets a pass fill its share again. */
-#include "range/node/caches.h"
+#include "range/caches/caches.h"
 
 #include "base/containers/hashmap.h"
 #include "base/memory.h"

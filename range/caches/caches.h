@@ -1,6 +1,6 @@
 /* Who gets the memory of a node's caches. */
-#ifndef FLOTILLA_RANGE_NODE_CACHES_H
-#define FLOTILLA_RANGE_NODE_CACHES_H
+#ifndef FLOTILLA_RANGE_CACHES_H
+#define FLOTILLA_RANGE_CACHES_H
 
 #include "range/core/core.h"
 #include "txn/cache_loan.h"
