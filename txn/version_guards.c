@@ -35,10 +35,13 @@ bool txn_is_known_unchanged(const struct txn_evaluation *eval, const struct txn_
     return txn_last_writes_ts(writes, bytesmap_hash(guard->key)) <= guard->version;
 }
 
-struct slice txn_interval_start(const struct txn_evaluation *eval, const struct txn_guard *guard,
-                                uint32_t ordinal) {
-    if (!deleted_are_free(eval, ordinal)) return guard->key;
-    return txn_dead_spans_skip(&eval->apply->overlay.dead, guard->key, guard->version);
+struct txn_guard txn_interval_to_read(const struct txn_evaluation *eval, struct txn_guard guard,
+                                      uint32_t ordinal) {
+    struct txn_dead_spans *dead = &eval->apply->overlay.dead;
+    if (!deleted_are_free(eval, ordinal)) return guard;
+    guard.key = txn_dead_spans_skip(dead, guard.key, guard.version);
+    guard.end = txn_dead_spans_skip_back(dead, guard.end, guard.version);
+    return guard;
 }
 
 /* ---- from memory ---- */
@@ -117,10 +120,7 @@ static enum txn_result plan_interval(struct planning *planning, uint32_t index) 
     ASSERT(txn_overlay_reaches_all(&eval->apply->overlay, walked.guard.key, walked.guard.end));
     if (is_before_history(eval->span, walked.guard.version)) return TXN_REFUSED_TOO_OLD;
     pass_unwritten(planning, &walked.guard);
-    walked.guard.key = txn_interval_start(eval, &walked.guard, ordinal);
-    if (walked.deleted_are_free)
-        walked.guard.end = txn_dead_spans_skip_back(&eval->apply->overlay.dead, walked.guard.end,
-                                                    walked.guard.version);
+    walked.guard = txn_interval_to_read(eval, walked.guard, ordinal);
     if (slice_compare(walked.guard.key, walked.guard.end) < 0) leave_to_walk(planning, walked);
     return TXN_DONE;
 }

@@ -20,10 +20,11 @@ static inline bool txn_is_version_guard(const struct txn_span *span,
 
 /* Whether the table of last writes shows that such a guard on one key holds. */
 bool txn_is_known_unchanged(const struct txn_evaluation *eval, const struct txn_guard *guard);
-/* Where such a guard on an interval has to be read from. `ordinal` counts the command's intervals
- * from 0. The key is borrowed until the dead spans change. */
-struct slice txn_interval_start(const struct txn_evaluation *eval, const struct txn_guard *guard,
-                                uint32_t ordinal);
+/* The part of such a guard's interval that has to be read: none, unless its key is before its end.
+ * `ordinal` counts the command's intervals from 0. The keys are borrowed until the dead spans
+ * change. */
+struct txn_guard txn_interval_to_read(const struct txn_evaluation *eval, struct txn_guard guard,
+                                      uint32_t ordinal);
 
 /* One UNCHANGED guard on a key, at once. It keeps no value, and its work counts for the round. */
 enum status txn_judge_unchanged_key(struct txn_evaluation *eval, const struct txn_guard *guard,

@@ -44,10 +44,9 @@ static bool want_member_records(const struct txn_wants *wants) {
 static bool want_interval(const struct txn_wants *wants, const struct txn_guard *guard,
                           uint32_t ordinal) {
     if (ordinal >= INTERVALS_WANTED_MAX) return true;
-    const struct txn_want wanted = {.kind = TXN_WANT_INTERVAL,
-                                    .key = txn_interval_start(wants->eval, guard, ordinal),
-                                    .end = guard->end,
-                                    .version = guard->version};
+    const struct txn_guard rest = txn_interval_to_read(wants->eval, *guard, ordinal);
+    const struct txn_want wanted = {
+        .kind = TXN_WANT_INTERVAL, .key = rest.key, .end = rest.end, .version = rest.version};
     return slice_compare(wanted.key, wanted.end) >= 0 || wants->each(wants->ctx, &wanted);
 }
 

@@ -6,6 +6,7 @@
 
 #include "base/prng.h"
 #include "tests/txn/harness.h"
+#include "txn/wants.h"
 
 #define KEYS 400U
 #define SECOND_TS (UINT64_C(1000) << MVCC_TS_COUNTER_BITS)
@@ -105,6 +106,23 @@ Test(dead_spans, are_walked_once_behind_a_key_with_a_value) {
     range_end_round(&range);
     cr_assert_eq(guard_all(1, true), TXN_DONE);
     cr_assert_lt(txn_apply_round_steps(range.apply), KEYS / 10);
+}
+
+static bool note_end(void *ctx, const struct txn_want *want) {
+    char *end = ctx;
+    if (want->kind == TXN_WANT_INTERVAL) memcpy(end, want->end.data, want->end.len);
+    return true;
+}
+
+Test(dead_spans, are_not_fetched_for_a_guard_that_ends_in_them) {
+    struct build build;
+    char end[sizeof(names[0])] = "";
+    write_key(0, false);
+    cr_assert_eq(guard_all(1, true), TXN_DONE);
+    build_begin(&build, "");
+    build_unchanged(&build, names[0], names[KEYS], range.next_ts - 1);
+    txn_each_want(range.apply, &range.span, &build.command, &range.arena, note_end, end);
+    cr_assert_str_eq(end, names[1]);
 }
 
 static void add_span(struct txn_dead_spans *dead, const char *start, const char *end, uint64_t ts) {
