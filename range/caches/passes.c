@@ -2,7 +2,8 @@
  *
  * A *pass* is a chain of pages, each of which begins where the last one ended. It may fill an
  * eighth of the cache, and whatever room is free. Its further pages bypass the cache. Only pages
- * from the disk count, so each repetition of a scan caches another part of it.
+ * from the disk pool count, so each repetition of a scan caches another part of it. That does not
+ * hold where the pool also reads cached pages: ahead of a long scan, or beside writers.
  *
  * A chain breaks where other nodes serve the ranges in between. So the pages that continue a chain
  * are also added up by their snapshot. The first page of a chain is always cached.
