@@ -486,6 +486,7 @@ void sim_rules_after_turn(struct sim *sim, struct sim_node *node, uint32_t index
     if (++rules->turns < rules->next_walk) return;
     rules->next_walk = rules->turns + sim->config.check_every + entries / WALK_EVERY_ENTRIES;
     range_worker_check(worker);
+    sim_rules_dead_spans(node, worker);
 }
 
 void sim_rules_migrated(struct sim *sim, struct sim_node *node,

@@ -192,6 +192,9 @@ void sim_rules_membership_free(struct range_rules *rules);
 void sim_rules_placed(struct sim *sim, const struct range_descriptor *from,
                       const struct range_descriptor *to);
 
+/* rules_cache.c */
+void sim_rules_dead_spans(const struct sim_node *node, const struct range_worker *worker);
+
 /* rules_locks.c */
 void sim_rules_lock_waits(struct sim *sim, const struct range_replica *replica);
 

@@ -1,15 +1,17 @@
 /* Whatever a round takes from the cache of newest versions, from its pins or from the read of an
- * account is what the engine holds at that moment. So is a guard's verdict that memory has given.
- */
+ * account is what the engine holds at that moment. So is a guard's verdict that memory has given,
+ * and what a worker remembers of deleted keys. */
 #include <inttypes.h>
 
 #include "tests/memory_engine/memory_engine.h"
 #include "tests/sim/rules/rules.h"
+#include "txn/intervals/dead_spans.h"
 #include "txn/journal/entry.h"
 #include "txn/newest_cache.h"
 
 #define RULE "a cache hit is what the engine holds"
 #define UNCHANGED_RULE "what memory calls unchanged has no newer version"
+#define DEAD_RULE "a dead span hides no write"
 
 /* Of the first row in [start, end). 0: there is none. */
 static uint64_t peek(const struct sim_node *node, struct slice start, struct slice end,
@@ -101,4 +103,45 @@ void sim_rules_watch_cache(struct sim_node *node) {
     static const struct txn_audit audit = {.cached = audit_cached, .unchanged = audit_unchanged};
     for (uint32_t i = 0; i < range_store_worker_count(node->store); i++)
         txn_apply_set_audit(range_store_worker(node->store, i)->apply.txn, &audit, node);
+}
+
+/* This changes only which span would be evicted first, and no simulation has that many. */
+static bool is_skipped(struct txn_dead_spans *dead, struct slice key, uint64_t ts) {
+    return !slice_equal(txn_dead_spans_skip(dead, key, ts), key);
+}
+
+static void check_dead_spans(const struct sim_node *node, const struct range_replica *replica,
+                             struct txn_dead_spans *dead) {
+    const struct slice end = slice_from_buf(&replica->descriptor.end);
+    struct buf from = buf_from_slice(slice_from_buf(&replica->descriptor.start));
+    struct buf row = {0};
+    while (end.len == 0 || slice_compare(slice_from_buf(&from), end) < 0) {
+        const uint64_t commit_ts = peek(node, slice_from_buf(&from), end, &from, &row);
+        if (commit_ts == 0) break;
+        const struct slice key = slice_from_buf(&from);
+        if (!is_skipped(dead, key, MVCC_TS_MAX)) {
+            const struct slice next = txn_dead_spans_next_start(dead, key);
+            if (next.len == 0) break;
+            buf_assign(&from, next);
+            continue;
+        }
+        if (!mvcc_row_is_deletion(slice_from_buf(&row)) || is_skipped(dead, key, commit_ts - 1))
+            sim_broken(node->host.sim, DEAD_RULE,
+                       "node %u would skip version %" PRIu64 " in range %" PRIu64,
+                       node->host.number, commit_ts, range_replica_id(replica));
+        buf_append_byte(&from, 0);
+    }
+    buf_done(&from);
+    buf_done(&row);
+}
+
+void sim_rules_dead_spans(const struct sim_node *node, const struct range_worker *worker) {
+    struct txn_dead_spans *dead = txn_apply_dead_spans(worker->apply.txn);
+    if (dead->count == 0) return;
+    LIST_FOR_EACH (link, &worker->all) {
+        const struct range_replica *replica = CONTAINER_OF(link, struct range_replica, in_all);
+        /* A held replica may have the rows of an import that it has yet to apply. */
+        if (replica->life == RANGE_ACTIVE && !replica->apply.held)
+            check_dead_spans(node, replica, dead);
+    }
 }
