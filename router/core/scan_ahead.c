@@ -109,7 +109,7 @@ void router_ahead_note(struct router_call *call, const struct range_reply *reply
 /* How many pieces behind the one at the front are worth asking for. */
 static uint32_t pieces_wanted(const struct router_call *call) {
     if (call->ahead.short_pieces < 2 || call->read_mode != RANGE_READ_AT) return 0;
-    ASSERT_CMP(call->at, !=, RANGE_AT_NOW);
+    if (call->at == RANGE_AT_NOW) return 0; /* a standby has made it a snapshot midway */
     uint64_t wanted = call->ahead.short_pieces - 1;
     if (call->ahead.last_rows > 0)
         wanted = min_u64(wanted, (call->row_limit - call->row_count - 1) / call->ahead.last_rows);

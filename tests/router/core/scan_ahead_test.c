@@ -185,3 +185,19 @@ Test(scan_ahead, uneven_ranges_that_merge_meanwhile_give_the_same_rows) {
         expect_rows(scan, seed % 2, limit);
     }
 }
+
+Test(scan_ahead, a_scan_that_meets_a_standby_midway_asks_ahead_only_once_it_has_a_timestamp) {
+    struct result *scan = SCAN(.per_range = true);
+    for (int i = 0; i < 3; i++) {
+        const struct sent *sent = TAKE(1);
+        wire_reply(sent, page_for(sent));
+    }
+    REPLY(TAKE(1), INVALID, .reason = REASON_STANDBY, .text = S("a standby"));
+    const struct sent *again = TAKE(1);
+    cr_assert_eq(again->request.at, RANGE_AT_NOW);
+    NOTHING_SENT();
+    wire_reply(again, page_for(again));
+    serve();
+    expect_rows(scan, false, RANGES);
+    cr_assert_gt(widest, 1);
+}
