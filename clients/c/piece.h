@@ -1,7 +1,8 @@
 /* A bounded piece of a bulk load, which is sorted and cut into batches.
  *
  * A batch of shuffled rows is a transaction over all ranges, with a lock for each key. A batch of
- * neighbouring keys mostly lies in one range, and is then a single command without locks.
+ * neighbouring keys mostly lies in one range, and is then a single command without locks. That
+ * holds while a piece has far more batches than it covers ranges.
  *
  * 1. No key is in two batches, so they may be written in any order, and again.
  * 2. The batches depend on the rows alone, not on the ranges or on time.

@@ -7,7 +7,9 @@
  *    ends, all lines before some line are imported.
  * 2. Where a batch ends depends on its lines alone, and its request id is the import's with the
  *    number of its first line. So an import that goes on there with the same id sends the same
- *    write again, which is done once. The same holds for a piece and its batches.
+ *    write again, which is done once. The same holds for a piece and its batches. The id alone
+ *    says whether there are pieces, because the earlier run may have had another kind of input,
+ *    or a release without pieces.
  * 3. Nothing of an export with a header is written before all of it is checked. */
 #include <inttypes.h>
 #include <stdio.h>
@@ -32,7 +34,11 @@
 _Static_assert(2 * LIBRARY_BATCH_ROWS <= TXN_COMMAND_PARTS_MAX, "a batch is one write");
 #define STRETCH_BATCHES_MAX 65536U
 #define KEYS_REMEMBERED (1u << 22)
+#define PIECES_ID_PREFIX "in_pieces_"
 #define IMPORT_ID_BYTES_MAX (TXN_REQUEST_ID_BYTES_MAX - (sizeof("-18446744073709551615") - 1))
+_Static_assert(sizeof(PIECES_ID_PREFIX) + sizeof(struct library_request_id) - 2 <=
+                   IMPORT_ID_BYTES_MAX,
+               "a generated id can be given to resume");
 
 struct import_options {
     struct kv_options kv;
@@ -171,7 +177,7 @@ struct import {
     const struct import_options *options;
     struct row_reader_options reading;
     const char *name; /* of the input */
-    const char *id;
+    char id[IMPORT_ID_BYTES_MAX + 1];
     struct row_reader reader;
     struct export_check check;
     struct import_history history;
@@ -418,12 +424,22 @@ static bool may_be_sorted(const struct batch *batch) {
     return true;
 }
 
-/* The rows of a pipe are not held back, since its writer may be waiting to see them. */
+/* The rows of a pipe are not held back unasked, since its writer may be waiting to see them. */
+static void choose_id(struct import *import) {
+    const struct library_request_id fresh = library_request_id_new();
+    if (follows_an_attempt(import))
+        snprintf(import->id, sizeof(import->id), "%s", import->options->kv.request_id);
+    else
+        snprintf(import->id, sizeof(import->id), "%s%s",
+                 file_bytes(import) > 0 ? PIECES_ID_PREFIX : "", fresh.text);
+}
+
 static bool begins_piece(const struct import *import, const struct batch *batch) {
+    if (strncmp(import->id, PIECES_ID_PREFIX, strlen(PIECES_ID_PREFIX)) != 0) return false;
     struct buf last_key = {0};
     const bool is_sorted = ascends(batch, &last_key);
     buf_done(&last_key);
-    return !is_sorted && !import->check.passed && file_bytes(import) > 0 && may_be_sorted(batch);
+    return !is_sorted && !import->check.passed && may_be_sorted(batch);
 }
 
 struct piece {
@@ -588,6 +604,7 @@ static void say_what_is_left_out(const struct import *import) {
 
 static int import_from(struct import *import, int fd) {
     row_reader_init(&import->reader, fd, &import->reading);
+    choose_id(import);
     import->next_line = 1;
     progress_init(&import->progress, "imported");
     import->progress.total_bytes = file_bytes(import);
@@ -708,13 +725,11 @@ static int run_import(struct kv_session *session, void *target) {
     bool is_file = strcmp(path, "-") != 0;
     int fd = is_file ? open_file(path) : STDIN_FILENO;
     if (fd < 0) return CMD_USAGE;
-    const struct library_request_id fresh = library_request_id_new();
     struct import *import = MEMORY_NEW(struct import);
     import->session = session;
     import->reading = reading;
     import->options = options;
     import->name = is_file ? path : "standard input";
-    import->id = given_id[0] ? given_id : fresh.text;
     int exit_code = options->has_key_flag ? import_encrypted(import, fd) : import_from(import, fd);
     memory_free(import);
     if (is_file) (void)close(fd); /* only read from */

@@ -6,13 +6,14 @@ import os
 import pathlib
 import random
 import re
+import subprocess
 import sys
 import unittest
 import unittest.mock
 from collections.abc import AsyncIterator
 
 import cluster
-from cluster import Cluster, run
+from cluster import Cluster
 
 sys.path.insert(0, os.path.join(cluster.ROOT, "clients/python"))
 import flotilla  # noqa: E402
@@ -47,13 +48,15 @@ class Loading(unittest.TestCase):
         self.assertLess(changes, len(versions) // 1000 + 1)
         self.assertGreater(len(set(versions)), 1)
 
-    def load(self, rows: Rows, *options: str) -> tuple[int, str]:
+    def load(self, rows: Rows, *options: str, piped: bool = False) -> tuple[int, str]:
         """Row i is on line i + 2."""
         path = pathlib.Path(self.c.directory, "rows.csv")
         path.write_text("key,value\n" + "".join(f"{key},{value}\n" for key, value in rows))
-        code, _, err = run(["import", path, "--router", self.c.router_address,
-                            "--timeout-ms", 60000, *options])
-        return code, err
+        done = subprocess.run(
+            [cluster.BIN, "import", "-" if piped else path, "--router", self.c.router_address,
+             "--timeout-ms", "60000", *options], input=path.read_text() if piped else "",
+            env=cluster.environment(), capture_output=True, text=True, timeout=300, check=False)
+        return done.returncode, done.stderr
 
     def test_an_import_sorts_a_file_and_keeps_last_values(self) -> None:
         rows = shuffled("file/", 9500, repeats=500)
@@ -64,11 +67,18 @@ class Loading(unittest.TestCase):
         self.assert_batches_are_neighbours("file/")
 
     def test_an_import_with_the_same_id_is_done_once(self) -> None:
-        rows = shuffled("once/", 3300)
-        self.assertEqual(self.load(rows, "--request-id", "once")[0], 0)
-        self.db.put(rows[0][0], "newer")
-        self.assertEqual(self.load(rows, "--request-id", "once")[0], 0)
-        self.assertEqual(self.stored("once/"), {**dict(rows), rows[0][0]: "newer"})
+        """Also from another kind of input. Release 0.6.0 cuts a file as a pipe is cut today."""
+        for name in "once", "in_pieces_once":
+            for begins_piped in True, False:
+                with self.subTest(name=name, begins_piped=begins_piped):
+                    prefix = f"{name}-{begins_piped}/"
+                    rows, options = shuffled(prefix, 3300), ("--request-id", prefix)
+                    self.assertEqual(self.load(rows, *options, piped=begins_piped)[0], 0)
+                    self.db.put(rows[0][0], "newer")
+                    for piped in begins_piped, not begins_piped:
+                        self.assertEqual(self.load(rows, *options, piped=piped)[0], 0)
+                    self.assertEqual(set(self.stored(prefix).items()) ^ set(rows),
+                                     {rows[0], (rows[0][0], "newer")})
 
     def test_an_import_stops_at_a_wrong_line_behind_a_piece(self) -> None:
         for count in 2000, 2300:
@@ -82,8 +92,8 @@ class Loading(unittest.TestCase):
         rows = sorted(shuffled("resume/a", 1000)) + shuffled("resume/b", 3000)
         # The batch of the piece's least key has this id.
         least_line = 2 + rows.index(min(rows[1000:]))
-        self.db.put("resume/b00000", "other", request_id=f"resume+{least_line}")
-        code, err = self.load(rows, "--request-id", "resume")
+        self.db.put("resume/b00000", "other", request_id=f"in_pieces_resume+{least_line}")
+        code, err = self.load(rows, "--request-id", "in_pieces_resume")
         self.assertEqual(code, 1, err)
         advice = re.search(r"some of the lines 1002 to 4001: refused.*\n.*with (.*)\n$", err)
         self.assertEqual(advice and advice[1], "--from-line 1002", err)
