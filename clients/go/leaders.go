@@ -157,7 +157,7 @@ func (ls *leaders) opened(p *pipe) {
 	}
 	ls.home = p
 	if p.clusterID != ls.clusterID { // a router names none, so its hints are learnt anew
-		ls.spans = spans{}
+		ls.changeCluster(p.clusterID)
 	}
 }
 

@@ -24,12 +24,14 @@ type node struct {
 	hint                atomic.Pointer[kv.Hint] // goes with each reply, unless it names this node
 	isFrozen, isLeaving atomic.Bool
 	pipes, calls        atomic.Int32
+	lateHints           chan *kv.Hint // each goes out as the reply to a call that was given up
 	server              *grpc.Server
 	address             net.Addr
 }
 
 func startNode(t *testing.T, id, cluster uint64) *node {
-	n := &node{id: id, cluster: cluster, server: grpc.NewServer()}
+	n := &node{id: id, cluster: cluster, server: grpc.NewServer(),
+		lateHints: make(chan *kv.Hint, 1)}
 	kv.RegisterKeyValueServer(n.server, n)
 	t.Cleanup(n.server.Stop)
 	n.address = listen(t, n.server)
@@ -69,6 +71,14 @@ func (n *node) Pipe(stream kv.KeyValue_PipeServer) error {
 	}
 	err := stream.SendHeader(metadata.Pairs("flotilla-transactions", "1",
 		"flotilla-cluster", fmt.Sprint(n.cluster), "flotilla-node", fmt.Sprint(n.id)))
+	go func() {
+		select {
+		case hint := <-n.lateHints:
+			late := &kv.PipeResponse{Replies: []*kv.PipeReply{{Hint: hint}}}
+			_ = stream.Send(late) // the client may have left
+		case <-stream.Context().Done():
+		}
+	}()
 	for err == nil {
 		var request *kv.PipeRequest
 		request, err = stream.Recv()
@@ -226,5 +236,22 @@ func TestAHintIsNotFollowedToAnotherClusterOrNode(t *testing.T) {
 			askByGet(client, "k")
 		}
 		equal(t, stranger.calls.Load(), 0)
+	}
+}
+
+func TestALateHintDoesNotLeadBackToTheFormerCluster(t *testing.T) {
+	t.Parallel()
+	home, leader := startNode(t, 1, ourCluster), startNode(t, 2, ourCluster)
+	successor := startNode(t, 9, ourCluster+1)
+	leader.leads(leader.address.String(), home)
+	config := flotilla.Config{Addresses: []string{home.address.String()}}
+	client := clientOf(t, config, successor.address)
+	asker(askByGet).reaches(t, client, leader)
+	home.server.Stop()
+	eventually(t, "the home has moved", func() bool { return askByGet(client, "j") == 9 })
+	asker(askByGet).reaches(t, client, successor)
+	leader.lateHints <- leader.hint.Load()
+	for i := 0; i < 200; i++ {
+		equal(t, askByGet(client, "k"), 9)
 	}
 }

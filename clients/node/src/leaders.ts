@@ -62,8 +62,11 @@ export class Leaders {
   }
 
   heardAtHome(home: Pipe, { hint }: PipeReply): void {
-    // A router names no cluster, so its hints are learnt anew.
-    if (home !== this.home && home.cluster !== this.cluster) this.spans = new Spans();
+    if (home !== this.home && home.cluster !== this.cluster) {
+      // A router names no cluster, so its hints are learnt anew.
+      if (home.cluster === NOBODY) this.spans = new Spans();
+      else this.changeCluster(home.cluster);
+    }
     this.home = home;
     if (!hint) return;
     if (hint.clusterId !== this.cluster) this.changeCluster(hint.clusterId);

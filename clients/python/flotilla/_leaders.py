@@ -50,8 +50,10 @@ class Leaders:
     def heard_at_home(self, home: Pipe, reply: kv.PipeReply) -> None:
         if home is not self._home:
             self._home = home
-            if home.cluster != self._cluster:  # a router names none, so its hints are learnt anew
+            if not home.cluster:  # a router names none, so its hints are learnt anew
                 self._spans = Spans()
+            elif home.cluster != self._cluster:
+                self._change_cluster(home.cluster)
         if reply.HasField("hint"):
             if reply.hint.cluster_id != self._cluster:
                 self._change_cluster(reply.hint.cluster_id)

@@ -7,6 +7,7 @@ import {
   add, Client, ifAbsent, ifEquals, ifExists, ifUnchanged, ifVersion, insert, Invalid, put, Refused,
   remove,
 } from "../../../clients/node/dist/index.js";
+import { Leaders } from "../../../clients/node/dist/leaders.js";
 import { Spans, SPANS_MAX } from "../../../clients/node/dist/spans.js";
 import { Way } from "../../../clients/node/dist/way.js";
 
@@ -317,6 +318,16 @@ test("the spans of hints agree with a plain list", () => {
     assert.deepEqual(keys.map((key) => spans.find(key)),
       keys.map((_, at) => plain.find((old) => old.first <= at && at < old.behind)?.node));
   }
+});
+
+test("a late hint of the former cluster is ignored", () => {
+  const leaders = new Leaders([], assert.fail);
+  const hint = { clusterId: "7", nodeId: "2", start: Buffer.from("k"), end: Buffer.from("l") };
+  leaders.heardAtHome({ cluster: "7" }, { hint });
+  assert.equal(leaders.spans.size, 1);
+  leaders.heardAtHome({ cluster: "8" }, {});
+  leaders.learn(hint);
+  assert.equal(leaders.spans.size, 0);
 });
 
 test("the spans of hints are bounded", () => {

@@ -11,6 +11,7 @@ import unittest.mock
 
 import flotilla
 from flotilla import add, if_absent, if_equals, if_exists, if_unchanged, if_version, insert, put
+from flotilla._leaders import Leaders
 from flotilla._route import Route
 from flotilla._spans import BYTES_MAX, SPANS_MAX, Spans
 from flotilla._values import to_span
@@ -312,6 +313,14 @@ class Hints(unittest.IsolatedAsyncioTestCase):
             nodes = {at: its_node for its_keys, its_node in plain for at in its_keys}
             self.assertEqual(list(map(spans.find, keys)),
                              [nodes.get(at, 0) for at in range(len(keys))])
+
+    def test_a_late_hint_of_the_former_cluster_is_ignored(self):
+        leaders, hint = Leaders([], unittest.mock.Mock()), kv_pb2.Hint(cluster_id=7, node_id=2)
+        leaders.heard_at_home(unittest.mock.Mock(cluster=7), kv_pb2.PipeReply(hint=hint))
+        self.assertTrue(leaders.knows_any())
+        leaders.heard_at_home(unittest.mock.Mock(cluster=8), kv_pb2.PipeReply())
+        leaders.learn(hint)
+        self.assertFalse(leaders.knows_any())
 
     def test_the_spans_are_bounded(self):
         for width, most in (8, SPANS_MAX), (4096, BYTES_MAX // 8192):
