@@ -11,6 +11,7 @@ import sys
 import unittest
 import unittest.mock
 from collections.abc import AsyncIterator
+from typing import Any
 
 import cluster
 from cluster import Cluster
@@ -122,9 +123,10 @@ class Loading(unittest.TestCase):
 
     def test_a_bulk_put_says_what_is_written(self) -> None:
         self.enterContext(unittest.mock.patch("flotilla._bulk.PIECE_ROWS", 10))
-        for i, (bad, cause, written) in enumerate([
-                (("", ""), flotilla.Invalid, 25), (("k", bytes(2 << 20)), flotilla.Invalid, 25),
-                ("kv", TypeError, 25), ((LEDGER_KEY, ""), flotilla.Invalid, 20)]):
+        cases: list[tuple[Any, type[Exception], int]] = [
+            (("", ""), flotilla.Invalid, 25), (("k", bytes(2 << 20)), flotilla.Invalid, 25),
+            ("kv", TypeError, 25), ((LEDGER_KEY, ""), flotilla.Invalid, 20)]
+        for i, (bad, cause, written) in enumerate(cases):
             rows = shuffled(f"stops{i}/", 15, repeats=10)
             with self.assertRaises(flotilla.Incomplete) as caught:
                 self.db.put_bulk([*rows, bad, (f"stops{i}/later", "")])
