@@ -23,9 +23,14 @@ const (
 type IncompleteError struct {
 	Written int   // the rows at the start that are written; later ones may be too
 	Cause   error // of a batch, or of the row behind those
+	isOfRow bool
 }
 
 func (e *IncompleteError) Error() string {
+	if e.isOfRow {
+		return fmt.Sprintf("flotilla: the first %d rows are written, but the next is at fault: %v",
+			e.Written, e.Cause)
+	}
 	return fmt.Sprintf("flotilla: the first %d rows are written, and perhaps later ones; "+
 		"put the rest again: %v", e.Written, e.Cause)
 }
@@ -65,10 +70,10 @@ func (c *Client) PutBulk(ctx context.Context,
 		flush()
 	}
 	if failed != nil {
-		return written, &IncompleteError{written, failed}
+		return written, &IncompleteError{Written: written, Cause: failed}
 	}
 	if badRow != nil {
-		return written, &IncompleteError{written, badRow}
+		return written, &IncompleteError{Written: written, Cause: badRow, isOfRow: true}
 	}
 	return written, nil
 }

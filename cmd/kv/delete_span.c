@@ -71,6 +71,8 @@ static int delete_span(struct kv_session *session, const struct delete_span_opti
     enum router_code code = library_delete_span(kv_library(session), config,
                                                 options->kv.timeout_ms * 1000, &why, &deletion);
     bool began = deletion.deleted > 0 || code == ROUTER_UNKNOWN;
+    if (code != ROUTER_OK && library_client_interrupted(kv_library(session)))
+        buf_assign(&why, SLICE_LITERAL("interrupted"));
     print_result(session, &deletion);
     if (began && deletion.check.found.len > 0) kv_warn_of_raw_change(COMMAND);
     if (code != ROUTER_OK && began)

@@ -97,14 +97,17 @@ export async function putBulk(write: Write, rows: Pairs): Promise<number> {
     throw new TypeError("expected an iterable of [key, value], such as Object.entries(values)");
   }
   let written = 0;
+  let state = "but the next is at fault";
   try {
     for await (const piece of piecesOf(rows)) {
-      await writeAll(write, piece.batches());
+      await writeAll(write, piece.batches()).catch((error: unknown) => {
+        state = "and perhaps later ones; put the rest again";
+        throw error;
+      });
       written += piece.rows;
     }
   } catch (cause) {
-    const text = `the first ${written} rows are written, and perhaps later ones; ` +
-      `put the rest again: ${String(cause)}`;
+    const text = `the first ${written} rows are written, ${state}: ${String(cause)}`;
     throw Object.assign(new Incomplete(text, written), { cause });
   }
   return written;
