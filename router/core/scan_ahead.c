@@ -1,7 +1,6 @@
 #include "router/core/scan_ahead.h"
 
 #include "base/numbers.h"
-#include "base/resources/account.h"
 #include "router/core/operations.h"
 
 /* A piece that was asked ahead. Its scan owns it. */
@@ -85,26 +84,13 @@ static void piece_free(struct router_ahead_piece *piece) {
     memory_free(piece);
 }
 
-void router_ahead_end(struct router_call *call) {
+static void free_pieces(struct router_call *call) {
     while (call->ahead.count > 0)
         piece_free(take_first(call));
     ASSERT_CMP(call->ahead.bytes, ==, 0);
 }
 
 /* ---- asking ---- */
-
-static bool has_room(const struct router_call *call, size_t more_bytes) {
-    const bool is_reserved = !call->room.account || call->byte_limit <= ACCOUNT_SMALL_BYTES ||
-                             call->room.reserved_bytes >= call->byte_limit;
-    return is_reserved && call->row_bytes + call->ahead.bytes + more_bytes <= call->byte_limit;
-}
-
-void router_ahead_note(struct router_call *call, const struct range_reply *reply, size_t bytes) {
-    call->ahead.short_pieces = reply->more ? 0 : call->ahead.short_pieces + 1;
-    call->ahead.last_rows = reply->row_count;
-    call->ahead.last_bytes = bytes;
-    if (!has_room(call, 0)) router_ahead_end(call);
-}
 
 /* How many pieces behind the one at the front are worth asking for. */
 static uint32_t pieces_wanted(const struct router_call *call) {
@@ -175,12 +161,13 @@ static bool ask_next(struct router_call *call) {
                                      2 * call->ahead.last_bytes)};
     if (is_crowded(call->router) || !find_next(call, &next)) return false;
     /* The scan's own part may yet bring the piece at the front. */
-    if (!has_room(call, bytes_of(&next) + call->ahead.last_bytes)) return false;
+    if (!router_ahead_has_room(call, bytes_of(&next) + call->ahead.last_bytes)) return false;
     struct router_ahead_piece *piece = MEMORY_NEW(struct router_ahead_piece);
     *piece = next;
     arena_init(&piece->arena, PIECE_ARENA_BLOCK_BYTES);
     piece->start = arena_copy(&piece->arena, next.start);
     piece->end = arena_copy(&piece->arena, next.end);
+    call->ahead.give_up = free_pieces;
     if (call->ahead.count++ == 0) list_init(&call->ahead.pieces);
     list_push_back(&call->ahead.pieces, &piece->link);
     call->ahead.bytes += bytes_of(piece);
@@ -243,7 +230,7 @@ bool router_ahead_serves(struct router_part *part) {
         if (is_given_up) end_question(call);
         return is_given_up;
     }
-    if (!has_room(call, 0)) router_ahead_end(call);
+    if (!router_ahead_has_room(call, 0)) router_ahead_end(call);
     const struct router_ahead_piece *front = find_front(call);
     if (front && !front->question) return take_front(part);
     const uint32_t wanted = pieces_wanted(call) + (front ? 1 : 0);

@@ -215,6 +215,7 @@ struct router_ahead {
     uint32_t last_rows;    /* of the last reply, */
     size_t last_bytes;     /* and their size */
     bool is_question;      /* this call is itself asked ahead, for another scan */
+    void (*give_up)(struct router_call *call); /* frees the pieces; valid while there are any */
 };
 
 struct router_permit {
