@@ -152,7 +152,8 @@ class PostgresqlServers(postgresql.PostgresqlWithSlowSyncs):
         self._sql(f"\\copy {table.name} from '{path}' csv header")
 
     def delete_all(self, table: Table) -> None:
-        self._sql(f"delete from {table.name} where key >= '{table.name}/'")
+        self._sql("set enable_seqscan = on; set enable_bitmapscan = on; "
+                  f"delete from {table.name} where key >= '{table.name}/'")
 
     def rest(self, table: Table) -> None:
         self._sql(f"vacuum analyze {table.name}")
