@@ -256,7 +256,7 @@ struct router_reply {
     bool more; /* SCAN: a limit or the deadline ended it, perhaps before any row; go on at `resume`
                 */
     uint32_t ranges_left;     /* SCAN, more: about how many ranges the rest lies in; 0: unknown */
-    uint32_t cluster_version; /* SCAN, from a router itself: as far as it knows; else 0 */
+    uint32_t cluster_version; /* SCAN: as far as the router knows; 0 from an older one */
     /* READ_AT: the timestamp of the cut. Stale reads: every write of the ranges read up to this
      * timestamp is shown (the smallest of what the ranges said, each of which shows nothing above
      * its own); 0: no more than that. */

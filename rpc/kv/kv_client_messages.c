@@ -78,6 +78,7 @@ Flotilla__V1__Operation *kv_op_to_proto(struct arena *arena, const struct txn_op
     case TXN_OP_DELETE:
         op->action_case = FLOTILLA__V1__OPERATION__ACTION_REMOVE;
         op->remove = KV_NEW(arena, Flotilla__V1__Remove, flotilla__v1__remove);
+        op->remove->has_value = from->has_value;
         break;
     case TXN_OP_ADD:
         op->action_case = FLOTILLA__V1__OPERATION__ACTION_ADD;
@@ -268,6 +269,7 @@ static void read_rows(struct arena *arena, const Flotilla__V1__ScanResponse *sca
     reply->more = scan->more;
     if (scan->more) reply->resume = rpc_slice_from_bytes(scan->resume);
     reply->ranges_left = scan->ranges_left;
+    reply->cluster_version = scan->cluster_version;
     reply->as_of = scan->as_of;
 }
 

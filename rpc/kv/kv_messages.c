@@ -262,6 +262,7 @@ bool kv_op_from_proto(const Flotilla__V1__Operation *from, size_t index, struct 
         return true;
     case FLOTILLA__V1__OPERATION__ACTION_REMOVE:
         op->kind = TXN_OP_DELETE;
+        op->has_value = from->remove && from->remove->has_value;
         return true;
     case FLOTILLA__V1__OPERATION__ACTION_ADD:
         return read_add(from->add, op, error);
@@ -462,6 +463,7 @@ static Flotilla__V1__ScanResponse *write_rows(struct arena *arena,
     if (reply->more) response->resume = rpc_bytes_from_slice(reply->resume);
     if (reply->more) response->next_page_token = write_page_token(arena, reply);
     response->ranges_left = reply->ranges_left;
+    response->cluster_version = reply->cluster_version;
     response->as_of = reply->as_of;
     response->n_rows = reply->row_count;
     response->rows = ARENA_NEW_ARRAY(arena, Flotilla__V1__Row *, reply->row_count);

@@ -44,7 +44,7 @@ struct txn_op {
     /* It passes the setting `safeguards` (txn/safeguards.h). Since cluster version 9. */
     bool may_damage_ledgers;
     /* DELETE: the sender's guards make sure that the key has a value. A command of one range then
-     * writes the deletion without a read. No client can set this. Since cluster version 10. */
+     * writes the deletion without a read. Since cluster version 10. */
     bool has_value;
     struct slice key;
     struct slice value; /* PUT, INSERT; of an ADD, the note of its entry */

@@ -6,6 +6,7 @@ import unittest
 
 import cluster
 from cluster import Cluster, run
+from metrics import metric
 
 
 class Deleting(unittest.TestCase):
@@ -74,6 +75,16 @@ class Deleting(unittest.TestCase):
             self.assertIn("END", err)
         self.assertEqual(self.shell("delete-span", "zz/", "--to-last-key")[:2],
                          (0, "deleted 3 keys\n"))
+
+    def test_the_command_reads_no_row_again(self):
+        self.fill(b"blind/", 3000, b"x" * 100)
+        cluster.wait_until("the router knows the cluster's version", lambda: self.store.Scan(
+            self.kv.ScanRequest(start=b"zzz"), timeout=60).cluster_version >= 10)
+        before = metric(self.c.nodes[0], "range_row_cache_misses_total")
+        self.assertEqual(self.shell("delete-span", "--prefix", "blind/")[:2],
+                         (0, "deleted 3000 keys\n"))
+        self.assertLess(metric(self.c.nodes[0], "range_row_cache_misses_total") - before, 300)
+        self.assertEqual(self.keys("blind/"), [])
 
     def test_the_command_takes_large_values_in_smaller_portions(self):
         self.fill(b"large/", 24, b"x" * (1 << 20))

@@ -645,8 +645,10 @@ class PutResponse(_message.Message):
     def __init__(self, version: _Optional[int] = ..., replayed: bool = ...) -> None: ...
 
 class Remove(_message.Message):
-    __slots__ = []
-    def __init__(self) -> None: ...
+    __slots__ = ["has_value"]
+    HAS_VALUE_FIELD_NUMBER: _ClassVar[int]
+    has_value: bool
+    def __init__(self, has_value: bool = ...) -> None: ...
 
 class RoleRequest(_message.Message):
     __slots__ = []
@@ -707,20 +709,22 @@ class ScanRequest(_message.Message):
     def __init__(self, start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., reverse: bool = ..., keys_only: bool = ..., row_limit: _Optional[int] = ..., byte_limit: _Optional[int] = ..., mode: _Optional[_Union[ReadMode, str]] = ..., at: _Optional[int] = ..., max_age_ms: _Optional[int] = ..., per_range: bool = ..., page_token: _Optional[bytes] = ..., claim: _Optional[_Union[Claim, _Mapping]] = ...) -> None: ...
 
 class ScanResponse(_message.Message):
-    __slots__ = ["as_of", "more", "next_page_token", "ranges_left", "resume", "rows"]
+    __slots__ = ["as_of", "cluster_version", "more", "next_page_token", "ranges_left", "resume", "rows"]
     AS_OF_FIELD_NUMBER: _ClassVar[int]
+    CLUSTER_VERSION_FIELD_NUMBER: _ClassVar[int]
     MORE_FIELD_NUMBER: _ClassVar[int]
     NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
     RANGES_LEFT_FIELD_NUMBER: _ClassVar[int]
     RESUME_FIELD_NUMBER: _ClassVar[int]
     ROWS_FIELD_NUMBER: _ClassVar[int]
     as_of: int
+    cluster_version: int
     more: bool
     next_page_token: bytes
     ranges_left: int
     resume: bytes
     rows: _containers.RepeatedCompositeFieldContainer[Row]
-    def __init__(self, rows: _Optional[_Iterable[_Union[Row, _Mapping]]] = ..., more: bool = ..., as_of: _Optional[int] = ..., resume: _Optional[bytes] = ..., next_page_token: _Optional[bytes] = ..., ranges_left: _Optional[int] = ...) -> None: ...
+    def __init__(self, rows: _Optional[_Iterable[_Union[Row, _Mapping]]] = ..., more: bool = ..., as_of: _Optional[int] = ..., resume: _Optional[bytes] = ..., next_page_token: _Optional[bytes] = ..., ranges_left: _Optional[int] = ..., cluster_version: _Optional[int] = ...) -> None: ...
 
 class StatementRequest(_message.Message):
     __slots__ = ["after", "cursor", "key", "limit", "newest_first", "until"]
