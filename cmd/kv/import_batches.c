@@ -1,0 +1,144 @@
+#include "cmd/kv/import_batches.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <sys/stat.h>
+
+#include "cmd/kv/consent.h"
+
+_Static_assert(2 * LIBRARY_BATCH_ROWS <= TXN_COMMAND_PARTS_MAX, "a batch is one write");
+
+bool import_follows_an_attempt(const struct import *import) {
+    return import->options->kv.request_id[0] != 0;
+}
+
+/* ---- writing ---- */
+
+static void batch_add(struct import *import, struct import_batch *batch) {
+    const struct json_row *row = &import->reader.row;
+    if (batch->count == 0) batch->first_line = import->reader.first_line;
+    batch->origins[batch->count] = (struct import_origin){import->reader.first_line, row->version};
+    batch->ops[batch->count++] =
+        (struct txn_op){.kind = TXN_OP_PUT,
+                        .key = arena_copy(&batch->arena, slice_from_buf(&row->key)),
+                        .value = arena_copy(&batch->arena, slice_from_buf(&row->value))};
+    batch->bytes += row->key.len + row->value.len;
+    batch->last_line = import->reader.next_line - 1;
+    if (batch->last_line <= import->counted_line) return;
+    import->counted_line = batch->last_line;
+    key_repeats_add(&import->keys, slice_from_buf(&row->key));
+}
+
+bool import_batch_is_full(const struct import_batch *batch) {
+    return batch->count == LIBRARY_BATCH_ROWS || batch->bytes >= LIBRARY_BATCH_BYTES;
+}
+
+void import_batch_clear(struct import_batch *batch) {
+    arena_reset(&batch->arena);
+    batch->bytes = batch->count = 0;
+    batch->is_of_piece = false;
+}
+
+static void batch_answered(void *ctx, const struct router_reply *reply) {
+    const struct import_batch *batch = ctx;
+    struct import *import = batch->import;
+    bool decided = reply->code == ROUTER_OK;
+    if (decided && reply->outcome->result == TXN_DONE) {
+        import->progress.rows += batch->count;
+        /* Before there are safeguards, the entries of an archive carry no consent either. */
+        const bool may_be_archive =
+            import->check.passed &&
+            !feature_is_on(FEATURE_SAFEGUARDS, import->history.cluster.version);
+        if (!import->has_warned && !may_be_archive)
+            import->has_warned = kv_warn_if_raw("import", &batch->command);
+        return;
+    }
+    if (import->batch_exit_code == CMD_UNKNOWN) return; /* that batch needs the id again */
+    const int earlier_exit_code = import->batch_exit_code;
+    bool unknown = reply->code == ROUTER_UNKNOWN || import_follows_an_attempt(import);
+    import->refused = decided;
+    import->batch_exit_code = decided   ? CMD_FAILED
+                              : unknown ? CMD_UNKNOWN
+                                        : kv_exit_code(reply->code);
+    if (batch->is_of_piece && import->batch_exit_code == earlier_exit_code) return; /* said */
+    struct slice why =
+        decided ? slice_from_text(txn_result_text(reply->outcome->result)) : reply->text;
+    if (decided && reply->outcome->result == TXN_REFUSED_GUARD)
+        why = SLICE_LITERAL(
+            "their ledger was paused meanwhile; `flotilla admin status` says if it still is");
+    const char *outcome =
+        unknown ? "unknown whether an earlier run imported them; this one did not" : "not done";
+    if (reply->code == ROUTER_UNKNOWN) outcome = "unknown whether done";
+    common_complain_text("import", "%s, %slines %" PRIu64 " to %" PRIu64 ": %s: %.*s", import->name,
+                         batch->is_of_piece ? "some of the " : "", batch->first_line,
+                         batch->last_line, decided ? "refused" : outcome, (int)why.len,
+                         (const char *)why.data);
+}
+
+int import_write_batches(struct import *import, uint32_t count) {
+    struct library_write writes[LIBRARY_WRITES_MAX];
+    uint32_t write_count = 0;
+    for (uint32_t i = 0; i < count && import->batch_exit_code == CMD_OK; i++) {
+        struct import_batch *batch = &import->batches[i];
+        snprintf(batch->request_id, sizeof(batch->request_id), "%s%c%" PRIu64, import->id,
+                 batch->is_of_piece ? '+' : '-', batch->origins[0].line);
+        batch->import = import;
+        batch->command = (struct txn_command){.request_id = slice_from_text(batch->request_id),
+                                              .op_count = batch->count,
+                                              .ops = batch->ops,
+                                              .guards = batch->guards};
+        import->batch_exit_code = import_history_prepare(&import->history, &batch->command,
+                                                         batch->origins, &batch->arena);
+        kv_consent_if_given(import->session, &batch->command);
+        if (batch->command.op_count == 0) { /* all its rows are the copier's, or left out */
+            if (import->batch_exit_code == CMD_OK) import->progress.rows += batch->count;
+            continue;
+        }
+        writes[write_count++] =
+            (struct library_write){.command = &batch->command,
+                                   .timeout_us = import->options->kv.timeout_ms * 1000,
+                                   .done = batch_answered,
+                                   .ctx = batch};
+    }
+    const bool is_prepared = import->batch_exit_code == CMD_OK;
+    if (is_prepared && write_count > 0)
+        library_write_all(kv_library(import->session), writes, write_count);
+    if (import->batch_exit_code != CMD_OK) import->next_line = import->batches[0].first_line;
+    if (!is_prepared && import->progress.rows == 0) import->next_line = 1;
+    for (uint32_t i = 0; i < count; i++)
+        import_batch_clear(&import->batches[i]);
+    return import->batch_exit_code;
+}
+
+/* ---- reading ---- */
+
+static enum import_input input_of(const struct row_reader *reader) {
+    if (reader->state == ROW_IN_TABLE) return IMPORT_INPUT_TABLE;
+    return reader->state == ROW_IN_DOCUMENTS ? IMPORT_INPUT_DOCUMENTS : IMPORT_INPUT_ROWS;
+}
+
+enum status import_take_line(struct import *import, struct import_batch *batch, struct buf *error) {
+    struct row_reader *reader = &import->reader;
+    bool was_undecided = reader->state == ROW_UNDECIDED;
+    enum status status;
+    if (kv_signalled(import->session)) return STATUS_SHUTDOWN; /* skipping never waits */
+    while ((status = row_reader_next(reader, error)) == STATUS_BUSY)
+        if (kv_interrupted(import->session)) return STATUS_SHUTDOWN;
+    if (reader->lines.converter) import->progress.total_bytes = 0; /* it counts converted bytes */
+    if (status == STATUS_OK && reader->state == ROW_IN_EXPORT && !import->check.passed)
+        status = export_check_run(&import->check, import->session, reader, error);
+    if (status != STATUS_OK) return status;
+    if (was_undecided && reader->state != ROW_UNDECIDED)
+        import_warn_of_unused(import->options, input_of(reader));
+    if (reader->table.notice[0])
+        common_complain_text("import", "%s: %s", import->name, reader->table.notice);
+    reader->table.notice[0] = 0;
+    if (reader->has_row) batch_add(import, batch);
+    return STATUS_OK;
+}
+
+uint64_t import_file_bytes(const struct import *import) {
+    struct stat file;
+    if (fstat(import->reader.lines.fd, &file) != 0 || !S_ISREG(file.st_mode)) return 0;
+    return (uint64_t)file.st_size;
+}

@@ -1,0 +1,145 @@
+#include "cmd/kv/import_options.h"
+
+#include <strings.h>
+
+#include "clients/c/retry.h"
+#include "cmd/commands.h"
+#include "cmd/kv/consent.h"
+
+#define IMPORT_INPUT_FILE (IMPORT_INPUT_ROWS | IMPORT_INPUT_DOCUMENTS | IMPORT_INPUT_TABLE)
+
+/* The options that only some inputs use. Others warn, since scripts may give them in vain. */
+static const struct special_option {
+    const char *name;
+    unsigned inputs;
+    const char *why_not;
+} special_options[] = {
+    {"router", IMPORT_INPUT_FILE, "--from-etcd writes through --placement"},
+    {"format", IMPORT_INPUT_FILE, "--from-etcd reads no file"},
+    {"encoding", IMPORT_INPUT_FILE, "--from-etcd reads no file"},
+    {"key-file", IMPORT_INPUT_FILE, "--from-etcd reads no file"},
+    {"delimiter", IMPORT_INPUT_TABLE, "the input is not CSV"},
+    {"header", IMPORT_INPUT_TABLE, "the input is not CSV"},
+    {"key-column", IMPORT_INPUT_DOCUMENTS | IMPORT_INPUT_TABLE,
+     "the input has just keys and values"},
+    {"value-column", IMPORT_INPUT_DOCUMENTS | IMPORT_INPUT_TABLE,
+     "the input has just keys and values"},
+    {"placement", IMPORT_INPUT_ETCD, "a file is written through --router"},
+    {"etcd-cacert", IMPORT_INPUT_ETCD, "it needs --from-etcd"},
+    {"etcd-cert", IMPORT_INPUT_ETCD, "it needs --from-etcd"},
+    {"etcd-key", IMPORT_INPUT_ETCD, "it needs --from-etcd"},
+    {"etcd-user", IMPORT_INPUT_ETCD, "it needs --from-etcd"},
+    {"etcd-password-file", IMPORT_INPUT_ETCD_LOGIN, "it needs --from-etcd and --etcd-user"},
+};
+#define SPECIAL_OPTIONS (sizeof(special_options) / sizeof(special_options[0]))
+
+/* The environment and the configuration file serve other commands too. */
+static void note_given(void *target, const char *name, bool on_command_line) {
+    struct import_options *options = target;
+    if (on_command_line && strcmp(name, "encoding") == 0) options->has_encoding_flag = true;
+    if (on_command_line && strcmp(name, "key-file") == 0) options->has_key_flag = true;
+    for (size_t i = 0; on_command_line && i < SPECIAL_OPTIONS; i++)
+        if (strcmp(name, special_options[i].name) == 0) options->given |= 1u << i;
+}
+
+void import_warn_of_unused(const struct import_options *options, unsigned input) {
+    for (size_t i = 0; i < SPECIAL_OPTIONS; i++) {
+        const struct special_option *option = &special_options[i];
+        if ((options->given >> i & 1) && !(option->inputs & input))
+            common_complain_text("import", "--%s is ignored: %s", option->name, option->why_not);
+    }
+}
+
+static const struct config_option import_option_table[] = {
+    {"from-line", CONFIG_U64, offsetof(struct import_options, from_line), "1", "", 0, 0,
+     "start at this line, to resume after a failure"},
+    {"stripes", CONFIG_U64, offsetof(struct import_options, stripes), "8", "", 1,
+     LIBRARY_WRITES_MAX, "write at up to this many places of a file at once"},
+    {"stripe-bytes", CONFIG_U64, offsetof(struct import_options, stripe_bytes), "134217728",
+     "bytes", 1, UINT64_C(1) << 40, "their distance in a sorted file; best the size of a range"},
+    {"format", CONFIG_CHOICE, offsetof(struct import_options, format), "auto", "auto|jsonl|csv|tsv",
+     0, 0, "jsonl, csv or tsv; auto detects it from the first line and the file name"},
+    {"encoding", CONFIG_TEXT, offsetof(struct import_options, encoding), "", "", 0, 0,
+     "convert text without a byte order mark from this encoding, a name of `iconv -l`; only as a "
+     "flag"},
+    {"delimiter", CONFIG_TEXT, offsetof(struct import_options, delimiter), "", "", 0, 0,
+     "CSV: one character, or 'tab'; if empty, the one found in the header or first row"},
+    {"key-column", CONFIG_TEXT, offsetof(struct import_options, key_column), "", "", 0, 0,
+     "CSV column or JSON field with the keys; if empty, key or key_hex"},
+    {"value-column", CONFIG_TEXT, offsetof(struct import_options, value_column), "", "", 0, 0,
+     "CSV column or JSON field with the values; if empty, value or value_hex, or the whole JSON "
+     "document"},
+    {"header", CONFIG_BOOL, offsetof(struct import_options, header), "true", "", 0, 0,
+     "CSV: the first line is a header; with --no-header it is a row of key and value"},
+    {"accept-damage", CONFIG_BOOL, offsetof(struct import_options, accept_damage), "false", "", 0,
+     0, "copy a ledger although its books were unsound at the source"},
+    {"key-file", CONFIG_PATH, offsetof(struct import_options, key_file), "", "", 0, 0,
+     "the file with the key that `ledger archive` has encrypted FILE with; only as a flag"},
+    IMPORT_ETCD_OPTIONS(struct import_options),
+    KV_REQUEST_ID(struct import_options),
+    KV_CONSENT(struct import_options),
+    KV_CONNECTION(struct import_options),
+};
+
+const struct config_table import_table = {
+    .command = "import",
+    .synopsis =
+        "Imports keys from FILE or standard input: JSON lines as `flotilla export` writes them, "
+        "JSON documents by --key-column, or "
+        "CSV or TSV with the columns key and value. A file from `export --to` is verified first, "
+        "and nothing is imported unless it is intact. Journals and ledgers keep their statements; "
+        "if "
+        "the source's clock was ahead, the import waits for up to a minute. Rows are written in "
+        "batches, so an import is "
+        "not atomic; --timeout-ms applies to each batch. It stops at the first failure and prints "
+        "the line to resume from. Progress goes to standard error. Exit codes: 0 all imported, 1 a "
+        "line is invalid or a batch was refused, 2 usage error, 3 a batch timed out, 4 the outcome "
+        "of a batch is unknown, 5 permission denied.",
+    .examples = "  flotilla import all.jsonl\n"
+                "  flotilla import limits.csv --key-column Account --value-column Limit\n"
+                "  flotilla import orders.jsonl --key-column id\n"
+                "  zcat issuers.jsonl.gz | flotilla import\n"
+                "  flotilla import all.jsonl --from-line 52001\n"
+                "  flotilla import --from-etcd 127.0.0.1:2379 --placement 127.0.0.1:7001\n"
+                "  echo '{\"key\":\"greeting\",\"value\":\"hello\"}' | flotilla import\n",
+    TABLE_OPTIONS(import_option_table),
+    .operands = "[FILE]",
+    .operands_offset = offsetof(struct import_options, kv.operands),
+    .operands_max = 1,
+    .given = note_given,
+};
+
+static bool is(const char *word, const char *name) {
+    return strcasecmp(word, name) == 0;
+}
+
+const char *import_choose_reading(const struct import_options *options, const char *path,
+                                  struct row_reader_options *ret_reading) {
+    const char *dot = strrchr(path, '.');
+    bool is_auto = is(options->format, "auto");
+    const char *format = !is_auto ? options->format : dot ? dot + 1 : "";
+    uint8_t delimiter = 0;
+    const char *wrong = csv_parse_delimiter(options->delimiter, &delimiter);
+    if (wrong) return wrong;
+    const struct csv_options csv = {
+        .delimiter = delimiter,
+        .prefers_tab = is(format, "tsv") || is(format, "tab"),
+        .no_header = !options->header,
+        .names = {options->key_column[0] ? options->key_column : NULL,
+                  options->value_column[0] ? options->value_column : NULL}};
+    bool has_names = csv.names.key || csv.names.value;
+    bool is_table = csv.prefers_tab || is(format, "csv");
+    if (csv.no_header && has_names)
+        return "--key-column and --value-column need a header; leave out --no-header";
+    *ret_reading = (struct row_reader_options){.csv = csv, .from_line = options->from_line};
+    /* An encoding that is configured for `ledger import` must not alter files of UTF-8. */
+    if (options->has_encoding_flag && options->encoding[0])
+        ret_reading->encoding = options->encoding;
+    if (ret_reading->encoding && !encoding_is_known(ret_reading->encoding))
+        return "--encoding must be a name that `iconv -l` lists, such as windows-1252";
+    if (!is_auto)
+        ret_reading->format = is_table ? ROW_FORMAT_TABLE : ROW_FORMAT_JSON;
+    else if (is_table || has_names || csv.no_header || csv.delimiter)
+        ret_reading->format = ROW_FORMAT_LIKELY_TABLE;
+    return NULL;
+}
