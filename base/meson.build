@@ -14,6 +14,8 @@ base_sources = files(
   'slice.c',
   'status.c',
   'table.c',
+  'tuple.c',
+  'tuple_format.c',
   'utf8.c',
   'access/access.c',
   'access/access_change.c',
