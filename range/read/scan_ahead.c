@@ -1,8 +1,8 @@
 /* Reading the next page of a snapshot scan while its client takes this one.
  *
  * The disk pool reads the page that would follow. That decides nothing: a request passes all its
- * checks first (read.c). It then gets the page only if it asks for exactly that, and the replica
- * has applied nothing since. So the page is what the request would have read itself. */
+ * checks first (read.c). It then gets the page only if it asks for that span, with room for the
+ * page, and the replica has applied nothing since. So it would have read the same rows first. */
 #include "range/read/slow_read.h"
 
 #include "base/containers/hashmap.h"
@@ -26,8 +26,9 @@ struct range_page_ahead {
     struct arena arena;
     struct range_reply rows;
     uint64_t steps;
-    struct range_session *session; /* of the request that it answers; NULL: none has come */
-    struct range_reply reply;      /* to that request, without the rows */
+    struct range_session *session;  /* of the request that it answers; NULL: none has come */
+    struct range_reply reply;       /* to that request, without the rows */
+    uint32_t row_limit, byte_limit; /* of that request, and so of the page after this one */
 };
 
 static struct range_page_ahead *page_of(struct range_disk_read *base) {
@@ -58,8 +59,10 @@ static void answer(const struct range_page_ahead *page) {
     range_rows_count_page(served, &page->scan, &reply, page->steps);
     range_slow_read_note_page(worker, &page->scan, &reply, page->steps);
     range_renewals_show(worker, served, NULL, &reply);
-    if (range_legs_are_current(&page->legs, served))
-        range_scan_ahead_begin(served, &page->scan, &reply);
+    struct range_scan asked = page->scan;
+    asked.row_limit = page->row_limit;
+    asked.byte_limit = page->byte_limit;
+    if (range_legs_are_current(&page->legs, served)) range_scan_ahead_begin(served, &asked, &reply);
     struct range_client *client = range_client_get(worker, page->session);
     range_client_reply(worker, client, &reply);
     range_client_put(worker, client);
@@ -151,11 +154,13 @@ void range_scan_ahead_begin(const struct range_replica *replica, const struct ra
     range_disk_flush(worker);
 }
 
-static bool is_same_scan(const struct range_scan *a, const struct range_scan *b) {
-    return a->at == b->at && a->steps_max == b->steps_max && a->row_limit == b->row_limit &&
-           a->byte_limit == b->byte_limit && a->reverse == b->reverse &&
-           a->keys_only == b->keys_only && a->clipped == b->clipped &&
-           slice_equal(a->start, b->start) && slice_equal(a->end, b->end);
+/* A router's first request to a range has only the room that the range before has left. */
+static bool fits(const struct range_scan *page, const struct range_scan *asked) {
+    return page->at == asked->at && page->steps_max == asked->steps_max &&
+           page->row_limit <= asked->row_limit && page->byte_limit <= asked->byte_limit &&
+           page->reverse == asked->reverse && page->keys_only == asked->keys_only &&
+           page->clipped == asked->clipped && slice_equal(page->start, asked->start) &&
+           slice_equal(page->end, asked->end);
 }
 
 bool range_scan_ahead_serve(const struct range_replica *replica, const struct range_client *client,
@@ -163,7 +168,9 @@ bool range_scan_ahead_serve(const struct range_replica *replica, const struct ra
     for (uint32_t i = 0; i < RANGE_PAGES_AHEAD_MAX; i++) {
         struct range_page_ahead *page = replica->worker->reads->ahead[i];
         if (!page || page->session || !range_legs_are_current(&page->legs, replica)) continue;
-        if (!is_same_scan(&page->scan, scan)) continue;
+        if (!fits(&page->scan, scan)) continue;
+        page->row_limit = scan->row_limit;
+        page->byte_limit = scan->byte_limit;
         page->reply = *reply;
         page->reply.short_keys = client->takes_short_keys;
         page->session = client->session;

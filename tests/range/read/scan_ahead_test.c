@@ -72,6 +72,19 @@ Test(range_scan_ahead, a_librarys_pages_are_read_ahead_once_it_has_asked_for_a_s
     resume_disk();
 }
 
+Test(range_scan_ahead, a_request_with_more_room_gets_the_page_and_a_larger_next_one) {
+    start();
+    scan.byte_limit = 1;
+    next_page();
+    scan.byte_limit = 0;
+    stall_disk();
+    cr_assert_eq(next_page()->row_count, 1);
+    resume_disk();
+    stall_disk();
+    cr_assert_gt(next_page()->row_count, 1);
+    resume_disk();
+}
+
 Test(range_scan_ahead, smaller_pages_are_not) {
     start();
     scan.row_limit = 999;
