@@ -343,6 +343,8 @@ struct walk {
     struct buf prefix; /* enc(user key) of the key that the walk is at */
     struct buf target; /* scratch for seeks */
     uint64_t steps;    /* made so far (struct mvcc_pace) */
+    bool stands;       /* on this row, which a scan looks at many times: */
+    struct slice key, value;
     enum status status;
 };
 
@@ -367,47 +369,52 @@ static void walk_done(struct walk *walk) {
  * says why. */
 static bool walk_on_version(struct walk *walk) {
     if (walk->status != STATUS_OK) return false;
-    if (!storage_iterator_valid(walk->iterator)) {
+    if (!walk->stands) {
         walk->status = storage_iterator_status(walk->iterator);
         return false;
     }
-    if (storage_iterator_key(walk->iterator).len < TERMINATOR_BYTES + MVCC_VERSION_BYTES) {
+    if (walk->key.len < TERMINATOR_BYTES + MVCC_VERSION_BYTES) {
         walk->status = STATUS_CORRUPTION;
         return false;
     }
     return true;
 }
 
-/* Every move of a walk is counted by what it came to stand on. */
-static void walk_count(struct walk *walk, uint64_t steps) {
+/* After every move of a walk, which is counted by what it came to stand on. */
+static void walk_moved(struct walk *walk, uint64_t steps) {
     walk->steps += steps;
-    if (storage_iterator_valid(walk->iterator))
-        walk->steps += storage_iterator_value(walk->iterator).len / MVCC_STEP_BYTES;
+    walk->stands = storage_iterator_valid(walk->iterator);
+    walk->key = walk->stands ? storage_iterator_key(walk->iterator) : SLICE_EMPTY;
+    walk->value = walk->stands ? storage_iterator_value(walk->iterator) : SLICE_EMPTY;
+    walk->steps += walk->value.len / MVCC_STEP_BYTES;
 }
 
 static void walk_next(struct walk *walk) {
     storage_iterator_next(walk->iterator);
-    walk_count(walk, 1);
+    walk_moved(walk, 1);
 }
 
 static void walk_prev(struct walk *walk) {
     storage_iterator_prev(walk->iterator);
-    walk_count(walk, 1);
+    walk_moved(walk, 1);
+}
+
+static void walk_seek_first(struct walk *walk) {
+    storage_iterator_seek_first(walk->iterator);
+    walk_moved(walk, MVCC_SEEK_STEPS);
 }
 
 static void walk_seek(struct walk *walk, struct slice target) {
     storage_iterator_seek(walk->iterator, target);
-    walk_count(walk, MVCC_SEEK_STEPS);
+    walk_moved(walk, MVCC_SEEK_STEPS);
 }
 
 static struct slice walk_prefix(const struct walk *walk) {
-    struct slice key = storage_iterator_key(walk->iterator);
-    return slice_make(key.data, key.len - MVCC_VERSION_BYTES);
+    return slice_make(walk->key.data, walk->key.len - MVCC_VERSION_BYTES);
 }
 
 static uint64_t walk_commit_ts(const struct walk *walk) {
-    struct slice key = storage_iterator_key(walk->iterator);
-    return decode_version(key.data + key.len - MVCC_VERSION_BYTES);
+    return decode_version(walk->key.data + walk->key.len - MVCC_VERSION_BYTES);
 }
 
 static bool walk_on_same_key(struct walk *walk) {
@@ -494,7 +501,7 @@ static bool walk_decode_key(struct walk *walk, struct buf *ret_user_key) {
 static bool walk_past_small_versions(struct walk *walk) {
     walk_next(walk);
     for (unsigned passed = 1; walk_on_same_key(walk); passed++) {
-        bool small = storage_iterator_value(walk->iterator).len < MVCC_STEP_BYTES;
+        bool small = walk->value.len < MVCC_STEP_BYTES;
         if (!small || passed == VERSIONS_BEFORE_SEEK) {
             walk_seek_behind_key(walk);
             return small;
@@ -511,13 +518,13 @@ enum status mvcc_each_newest(const struct mvcc_reader *reader, struct slice star
     struct walk walk;
     struct buf user_key = {0};
     walk_init(&walk, reader, start, end);
-    storage_iterator_seek_first(walk.iterator);
+    walk_seek_first(&walk);
     bool may_step = true;
     for (uint64_t keys = 1; walk_on_version(&walk); keys++) {
         struct mvcc_version version = {.commit_ts = walk_commit_ts(&walk)};
         walk_remember_key(&walk);
         if (!walk_decode_key(&walk, &user_key)) break;
-        walk.status = decode_record(storage_iterator_value(walk.iterator), &version);
+        walk.status = decode_record(walk.value, &version);
         if (walk.status != STATUS_OK) break;
         if (!newest(ctx, slice_from_buf(&user_key), &version)) break;
         if (may_step && keys > KEYS_BEFORE_STEPS)
@@ -534,11 +541,9 @@ enum status mvcc_each_newest(const struct mvcc_reader *reader, struct slice star
 /* To the first row at or behind walk->prefix. */
 static void walk_forward_to_prefix(struct walk *walk) {
     const struct slice target = slice_from_buf(&walk->prefix);
-    for (unsigned steps = 0;
-         walk_on_version(walk) && slice_compare(storage_iterator_key(walk->iterator), target) < 0;
+    for (unsigned steps = 0; walk_on_version(walk) && slice_compare(walk->key, target) < 0;
          steps++) {
-        if (steps < NEIGHBOUR_STEPS_MAX &&
-            storage_iterator_value(walk->iterator).len < MVCC_STEP_BYTES)
+        if (steps < NEIGHBOUR_STEPS_MAX && walk->value.len < MVCC_STEP_BYTES)
             walk_next(walk);
         else
             walk_seek(walk, target);
@@ -550,7 +555,7 @@ enum status mvcc_get_neighbours(const struct mvcc_reader *reader,
     ASSERT_CMP(neighbours->count, >, 0);
     struct walk walk;
     walk_init(&walk, reader, neighbours->keys[0], neighbours->end);
-    storage_iterator_seek_first(walk.iterator);
+    walk_seek_first(&walk);
     for (size_t i = 0; i < neighbours->count; i++) {
         struct mvcc_version version = {.kind = MVCC_DELETE};
         buf_clear(&walk.prefix);
@@ -558,7 +563,7 @@ enum status mvcc_get_neighbours(const struct mvcc_reader *reader,
         walk_forward_to_prefix(&walk);
         if (walk_on_same_key(&walk)) {
             version.commit_ts = walk_commit_ts(&walk);
-            walk.status = decode_record(storage_iterator_value(walk.iterator), &version);
+            walk.status = decode_record(walk.value, &version);
         }
         if (walk.status != STATUS_OK) break;
         neighbours->take(neighbours->ctx, neighbours->keys[i], &version);
@@ -646,8 +651,7 @@ static void end_run(struct row_sink *sink) {
 }
 
 static void scan_forward(struct walk *walk, uint64_t read_ts, struct row_sink *sink) {
-    storage_iterator_seek_first(walk->iterator);
-    walk_count(walk, MVCC_SEEK_STEPS);
+    walk_seek_first(walk);
     while (walk_on_version(walk)) {
         bool over = out_of_steps(walk, sink);
         walk_remember_key(walk);
@@ -656,13 +660,13 @@ static void scan_forward(struct walk *walk, uint64_t read_ts, struct row_sink *s
             return;
         }
         const uint64_t newest_ts = walk_commit_ts(walk);
-        if (newest_ts <= read_ts && mvcc_row_is_deletion(storage_iterator_value(walk->iterator)))
+        if (newest_ts <= read_ts && mvcc_row_is_deletion(walk->value))
             extend_run(walk, sink, newest_ts);
         else
             end_run(sink);
         walk_down_to(walk, read_ts);
         if (!walk_on_same_key(walk)) continue;
-        if (!emit(walk, sink, walk_commit_ts(walk), storage_iterator_value(walk->iterator))) return;
+        if (!emit(walk, sink, walk_commit_ts(walk), walk->value)) return;
         walk_past_key(walk);
     }
 }
@@ -687,7 +691,7 @@ static bool walk_back_over_key(struct walk *walk, uint64_t read_ts, struct seen_
             if (!walk_on_same_key(walk)) break;
         }
         ret_seen->commit_ts = walk_commit_ts(walk);
-        buf_assign(&ret_seen->record, storage_iterator_value(walk->iterator));
+        buf_assign(&ret_seen->record, walk->value);
         found = true;
         if (steps > STEPS_BEFORE_SEEK && !mvcc_row_is_deletion(slice_from_buf(&ret_seen->record)))
             break;
@@ -696,7 +700,7 @@ static bool walk_back_over_key(struct walk *walk, uint64_t read_ts, struct seen_
     ret_seen->is_newest = !walk_on_same_key(walk);
     if (!ret_seen->is_newest) {
         storage_iterator_seek_for_prev(walk->iterator, slice_from_buf(&walk->prefix));
-        walk_count(walk, MVCC_SEEK_STEPS);
+        walk_moved(walk, MVCC_SEEK_STEPS);
     }
     return found && walk->status == STATUS_OK;
 }
@@ -704,7 +708,7 @@ static bool walk_back_over_key(struct walk *walk, uint64_t read_ts, struct seen_
 static void scan_backward(struct walk *walk, uint64_t read_ts, struct row_sink *sink) {
     struct seen_version seen = {0};
     storage_iterator_seek_last(walk->iterator);
-    walk_count(walk, MVCC_SEEK_STEPS);
+    walk_moved(walk, MVCC_SEEK_STEPS);
     while (walk_on_version(walk)) {
         if (out_of_steps(walk, sink)) {
             (void)walk_decode_key(walk, &sink->pace->resume); /* the walk has its status */
@@ -795,7 +799,7 @@ static bool hand_over(struct changes *changes) {
     struct mvcc_change change = {.key = slice_from_buf(&changes->user_key),
                                  .version.commit_ts = walk_commit_ts(walk),
                                  .before.commit_ts = changes->before_ts};
-    walk->status = decode_record(storage_iterator_value(walk->iterator), &change.version);
+    walk->status = decode_record(walk->value, &change.version);
     if (walk->status == STATUS_OK && changes->before_ts > 0)
         walk->status = decode_record(slice_from_buf(&changes->before), &change.before);
     return walk->status == STATUS_OK && changes->change(changes->ctx, &change);
@@ -803,7 +807,7 @@ static bool hand_over(struct changes *changes) {
 
 static void remember_before(struct changes *changes) {
     changes->before_ts = walk_commit_ts(&changes->walk);
-    buf_assign(&changes->before, storage_iterator_value(changes->walk.iterator));
+    buf_assign(&changes->before, changes->walk.value);
 }
 
 /* From the newest version that was seen, or from behind the key, to the next newer one. */
@@ -813,7 +817,7 @@ static void walk_up_from(struct walk *walk, uint64_t seen) {
     buf_assign(&walk->target, slice_from_buf(&walk->prefix));
     buf_append(&walk->target, slice_make(suffix, sizeof(suffix)));
     storage_iterator_seek_for_prev(walk->iterator, slice_from_buf(&walk->target));
-    walk_count(walk, MVCC_SEEK_STEPS);
+    walk_moved(walk, MVCC_SEEK_STEPS);
 }
 
 /* False: the call is over. */
@@ -841,8 +845,7 @@ static bool changes_of_key(struct changes *changes, uint64_t seen) {
 static void each_change(struct changes *changes) {
     struct walk *walk = &changes->walk;
     const struct mvcc_history *history = changes->history;
-    storage_iterator_seek_first(walk->iterator);
-    walk_count(walk, MVCC_SEEK_STEPS);
+    walk_seek_first(walk);
     while (walk_on_version(walk)) {
         uint64_t seen = history->after;
         walk_remember_key(walk);
