@@ -7,6 +7,7 @@
 #include "base/access/access_limits.h"
 #include "base/access/access_parts.h"
 #include "base/memory.h"
+#include "base/prefix.h"
 
 /* ---- names ---- */
 
@@ -105,7 +106,7 @@ size_t access_policy_whole_bytes(const struct access_policy *policy) {
 
 static void encode(struct buf *out, const struct access_policy *policy, enum access_row_kind last,
                    bool for_router) {
-    const uint32_t known = for_router ? ACCESS_ALL : ACCESS_KNOWN;
+    const uint32_t known = for_router ? ACCESS_ALL : ACCESS_KNOWN | ACCESS_OF_TUPLE;
     size_t count;
     struct access_row *rows = access_rows_list(policy, 0, SLICE_EMPTY, &count);
     encode_u8(out, ACCESS_POLICY_VERSION);
@@ -206,7 +207,7 @@ static const struct access_row *find_grant(const struct access_policy *policy, s
         for (size_t j = 0; j < grants.count; j++) {
             const struct access_row *grant = &grants.items[j];
             if ((access_grant_permissions(grant) & implying(permission)) &&
-                (!key || slice_has_prefix(*key, grant->item)))
+                (!key || prefix_covers(grant->item, access_grant_is_of_tuple(grant), *key)))
                 /* cppcheck-suppress returnDanglingLifetime ; the rows are the policy's */
                 return grant;
         }
@@ -239,7 +240,8 @@ bool access_allows_span(const struct access_policy *policy, struct slice user,
     const struct access_row *grant;
     bool covered = is_root(user);
     while (!covered && (grant = find_grant(policy, user, permission, &start))) {
-        bool endless = !buf_assign_prefix_end(&next, grant->item);
+        prefix_assign_end(&next, grant->item, access_grant_is_of_tuple(grant));
+        const bool endless = next.len == 0;
         start = slice_from_buf(&next);
         covered = endless || (end.len && slice_compare(start, end) >= 0);
     }

@@ -5,6 +5,7 @@
 #include "base/access/access_limits.h"
 #include "base/access/access_parts.h"
 #include "base/assert.h"
+#include "base/prefix.h"
 
 #define MONITOR "monitor"
 #define TEXT(slice) (int)(slice).len, (const char *)(slice).data
@@ -109,7 +110,11 @@ static bool is_well_formed(const struct access_change *change) {
         return false;
     if (row == ACCESS_ROW_AUDIT) return !change->permissions && !change->role.len;
     if (row != ACCESS_ROW_GRANT) return !change->permissions && !change->prefix.len;
-    return change->permissions && change->permissions <= ACCESS_KNOWN;
+    if (change->permissions & ACCESS_OF_TUPLE &&
+        (change->kind != ACCESS_ROLE_GRANT || !prefix_is_tuple(change->prefix)))
+        return false;
+    const uint32_t permissions = change->permissions & ~ACCESS_OF_TUPLE;
+    return permissions && permissions <= ACCESS_KNOWN;
 }
 
 enum status access_change_check(const struct access_change *change, struct buf *error) {
@@ -195,6 +200,15 @@ static enum status change_row(struct access_policy **policy, const struct access
     uint8_t held = old && row.kind == ACCESS_ROW_GRANT ? old->value.data[0] : 0;
     uint8_t named = access_permissions_encode(change->permissions);
     uint8_t kept = (uint8_t)(removes ? held & ~named : held | named);
+    const bool is_of_tuple = held && access_grant_is_of_tuple(old);
+    if (is_of_tuple && kept == access_permissions_encode(ACCESS_OF_TUPLE)) kept = 0;
+    if (held && !removes && is_of_tuple != ((change->permissions & ACCESS_OF_TUPLE) != 0)) {
+        buf_printf(error,
+                   "%.*s was granted this prefix %s --tuple: grant it in the same way, or revoke "
+                   "that first",
+                   TEXT(row.name), is_of_tuple ? "with" : "without");
+        return STATUS_EXISTS;
+    }
     if (removes && !old && row.kind == ACCESS_ROW_AUDIT) {
         buf_printf(error, "no audit rule has exactly that prefix: see `flotilla admin audit list`");
         return STATUS_NOT_FOUND;

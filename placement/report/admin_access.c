@@ -6,6 +6,7 @@
 #include "base/access/access_limits.h"
 #include "base/memory.h"
 #include "base/printable.h"
+#include "base/tuple.h"
 #include "placement/driver.h"
 #include "placement/state/policy.h"
 
@@ -35,6 +36,17 @@ static void add_user(const struct access_policy *policy, const struct access_row
     add_limit("bytes_per_s", "bytes", limits.bytes_per_s, object, lines);
 }
 
+static void add_prefix(const struct access_row *grant, cJSON *object, struct buf *lines) {
+    if (access_grant_is_of_tuple(grant)) {
+        json_add_bool(object, "tuple", true);
+        tuple_format(lines, grant->item);
+        return;
+    }
+    buf_append_byte(lines, '\'');
+    printable_append(lines, grant->item);
+    buf_append_byte(lines, '\'');
+}
+
 static void add_role(const struct access_policy *policy, const struct access_row *role,
                      cJSON *object, struct buf *lines) {
     struct access_rows grants = access_rows_of(policy, ACCESS_ROW_GRANT, role->name);
@@ -46,10 +58,9 @@ static void add_role(const struct access_policy *policy, const struct access_row
         access_permissions_print(&permissions, access_grant_permissions(&grants.items[i]));
         json_add_bytes(grant, "prefix", grants.items[i].item, false);
         json_add_escaped(grant, "permissions", slice_from_buf(&permissions));
-        buf_printf(lines, "%s %.*s on '", i ? ";" : " ", (int)permissions.len,
+        buf_printf(lines, "%s %.*s on ", i ? ";" : " ", (int)permissions.len,
                    (const char *)permissions.data);
-        printable_append(lines, grants.items[i].item);
-        buf_append_byte(lines, '\'');
+        add_prefix(&grants.items[i], grant, lines);
         buf_done(&permissions);
     }
 }

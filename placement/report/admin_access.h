@@ -6,7 +6,7 @@
 #include "placement/report/admin_print.h"
 
 /* `kind` USER: {users: [{name, password, roles: [name]}]}
- * `kind` ROLE: {roles: [{name, grants: [{prefix, permissions}]}]}
+ * `kind` ROLE: {roles: [{name, grants: [{prefix, permissions, tuple: only if true}]}]}
  * `only`: a name; empty: all. With `after`, one page of the names after it, and `next` if more
  * follow. */
 void placement_answer_access(const struct placement_driver *driver, enum access_row_kind kind,

@@ -36,6 +36,7 @@
  * Release d9f6cc8c wrote version 1. No release wrote version 2, and it is refused. */
 #include "placement/state/command.h"
 
+#include "base/access/access_grant.h"
 #include "base/assert.h"
 #include "placement/state/role_copy.h"
 
@@ -74,6 +75,8 @@ static uint32_t version_of_body(const struct placement_command *command) {
         return PLACEMENT_COMMAND_VERSION_OF(command->cluster_version);
     if (command->kind == PLACEMENT_CONTROL && control_op_is_of_role(command->control.request.op))
         return PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_STANDBYS));
+    if (command->kind == PLACEMENT_ACCESS && command->access.permissions & ACCESS_OF_TUPLE)
+        return VERSION_WITHIN; /* both came with one cluster version */
     if (command->kind == PLACEMENT_ACCESS && command->access.permissions & ACCESS_OF_LEDGERS)
         return version_of_ledger_grant(command->access.permissions);
     if (needs_ledgers(command))

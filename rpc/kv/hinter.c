@@ -1,6 +1,7 @@
 #include "rpc/kv/hinter.h"
 
 #include "base/memory.h"
+#include "base/prefix.h"
 #include "rpc/metrics.h"
 #include "rpc/router/node_client.h"
 #include "txn/reserved.h"
@@ -53,8 +54,11 @@ static bool cut_to_readable(const struct kv_caller *caller, struct slice key, st
         return false;
     if (slice_compare(hint->start, prefix) < 0) hint->start = arena_copy(arena, prefix);
     struct buf end = {0};
-    if (buf_assign_prefix_end(&end, prefix) &&
-        (hint->end.len == 0 || slice_compare(hint->end, slice_from_buf(&end)) > 0))
+    prefix_assign_end(&end, prefix, false);
+    /* Only a tuple's grant ends before the keys with its bytes do. */
+    if (!access_allows_span(policy, caller->user, ACCESS_READ, prefix, slice_from_buf(&end)))
+        prefix_assign_end(&end, prefix, true);
+    if (end.len > 0 && (hint->end.len == 0 || slice_compare(hint->end, slice_from_buf(&end)) > 0))
         hint->end = arena_copy(arena, slice_from_buf(&end));
     buf_done(&end);
     return true;

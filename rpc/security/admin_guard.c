@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "base/access/access_grant.h"
 #include "base/access/access_limits.h"
 
 #define FIELD_BYTES_MAX 256u
@@ -73,6 +74,7 @@ static void describe_change(const struct access_change *change, struct admin_rec
     add_text(&record->detail, "user", change->user);
     add_text(&record->detail, "role", change->role);
     add_text(&record->detail, "permissions", slice_from_buf(&permissions));
+    if (change->permissions & ACCESS_OF_TUPLE) buf_printf(&record->detail, "tuple=true ");
     struct access_limits limits = access_limits_decode(change->limits);
     if (change->kind == ACCESS_USER_LIMIT)
         buf_printf(&record->detail, " requests_per_s=%" PRIu64 " bytes_per_s=%" PRIu64,

@@ -2,6 +2,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
+#include "base/access/access_grant.h"
 #include "base/access/access_parts.h"
 #include "tests/base/access_policies.h"
 
@@ -67,6 +68,41 @@ Test(access, forcing_lies_between_the_other_permissions_of_a_ledger) {
     cr_assert(!CHANGE(ACCESS_ROLE_REVOKE, .role = S("cards"), .prefix = S(shop),
                       .permissions = ACCESS_LEDGER_FORCE));
     cr_assert(!may("cards", ACCESS_READ, shop));
+}
+
+Test(access, a_tuples_grant_ends_where_its_last_string_would_go_on) {
+    const struct slice ada = S("ada");
+    const struct slice tuple = SLICE_LITERAL("\2t\0");
+    const struct slice end = SLICE_LITERAL("\2t\0\xff");
+    struct access_change change = {.kind = ACCESS_ROLE_GRANT,
+                                   .role = ada,
+                                   .prefix = tuple,
+                                   .permissions = ACCESS_READ | ACCESS_WRITE | ACCESS_OF_TUPLE};
+    struct buf bytes = {0};
+    access_change_encode(&bytes, &change);
+    struct decoder in = decoder_make(slice_from_buf(&bytes));
+    access_change_decode(&in, &change);
+    cr_assert(!policy_change(&policy, change));
+    cr_assert(
+        !CHANGE(ACCESS_ROLE_REVOKE, .role = ada, .prefix = tuple, .permissions = ACCESS_WRITE));
+    buf_clear(&bytes);
+    access_policy_encode_whole(&bytes, policy);
+    access_policy_unref(policy);
+    cr_assert(!access_policy_decode(slice_from_buf(&bytes), &policy));
+    buf_done(&bytes);
+    cr_assert(access_allows_span(policy, ada, ACCESS_READ, tuple, end));
+    cr_assert(!access_allows_span(policy, ada, ACCESS_READ, tuple, SLICE_LITERAL("\2t\1")));
+    cr_assert(!access_allows_key(policy, ada, ACCESS_READ, end));
+    cr_assert(!access_allows_some_key(policy, ada, ACCESS_MONITOR));
+    cr_assert_eq(
+        CHANGE(ACCESS_ROLE_GRANT, .role = ada, .prefix = tuple, .permissions = ACCESS_WRITE),
+        STATUS_EXISTS);
+    cr_assert_eq(CHANGE(ACCESS_ROLE_GRANT, .role = ada, .prefix = S("@ledger:"),
+                        .permissions = ACCESS_READ | ACCESS_OF_TUPLE),
+                 STATUS_INVALID);
+    cr_assert(
+        !CHANGE(ACCESS_ROLE_REVOKE, .role = ada, .prefix = tuple, .permissions = ACCESS_READ));
+    cr_assert_eq(access_rows_of(policy, ACCESS_ROW_GRANT, ada).count, 1);
 }
 
 Test(access, what_is_built_in_stays) {
