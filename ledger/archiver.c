@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "base/numbers.h"
+#include "base/prefix.h"
 #include "router/archive.h"
 
 /* A portion of an account also has the last entry of the page before. */
@@ -481,7 +482,7 @@ struct ledger_archiver *ledger_archiver_new(const struct ledger_archiver_config 
     if (!has_ledger(archiver)) {
         listing->search_rows = SEARCH_ROWS_MIN;
         buf_assign(&listing->cursor, config->prefix);
-        if (!buf_assign_prefix_end(&listing->end, config->prefix)) buf_clear(&listing->end);
+        prefix_assign_end(&listing->end, config->prefix, config->is_of_tuple);
     } else if (config->account.len > 0) {
         begin_names(listing, 1);
         add_name(listing, config->account);

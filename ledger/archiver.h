@@ -40,6 +40,7 @@ struct ledger_archiver_config {
     struct slice ledger;
     struct slice account; /* empty: all of the ledger */
     struct slice prefix;  /* in place of a ledger: the journals with entries there */
+    bool is_of_tuple;     /* the prefix is one of tuples (base/prefix.h) */
     uint64_t until;       /* a version, or RANGE_AT_NOW */
     uint64_t file_bytes;
     uint32_t page_entries; /* 0: as many as one write replaces. Tests take fewer. */

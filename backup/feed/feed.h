@@ -45,6 +45,7 @@ struct backup_feed_config {
     uint64_t retry_us;    /* the pause after a failed call */
     size_t batch_bytes;   /* a batch exceeds it by one reply or one transaction at most */
     bool is_of_ledger;    /* the prefix is a ledger's, and batches have verdicts */
+    bool is_of_tuple;     /* the prefix is one of tuples (base/prefix.h) */
 };
 
 struct backup_feed_report {

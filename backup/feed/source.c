@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "base/numbers.h"
+#include "base/prefix.h"
 #include "router/limits.h"
 #include "router/watch.h"
 
@@ -33,7 +34,7 @@ void backup_source_init(struct backup_source *source, const struct backup_feed_c
                                      .start_ts = start_ts,
                                      .scanning = scan,
                                      .scan_key = buf_from_slice(config->definition.prefix)};
-    if (!buf_assign_prefix_end(&source->end, config->definition.prefix)) buf_clear(&source->end);
+    prefix_assign_end(&source->end, config->definition.prefix, config->is_of_tuple);
 }
 
 void backup_source_done(struct backup_source *source) {

@@ -4,6 +4,7 @@
 #include "backup/restore/history.h"
 #include "backup/restore/ledgers.h"
 #include "base/memory.h"
+#include "base/prefix.h"
 #include "storage/row_meta.h"
 #include "txn/reserved.h"
 
@@ -43,7 +44,9 @@ static void demand_emptiness(struct backup_prefix *prefix) {
         scan.start = state->ledger_part;
     else if (ledger_of_key(scan.start, &(struct slice){0}))
         return;
-    if (buf_assign_prefix_end(&prefix->key, scan.start)) scan.end = slice_from_buf(&prefix->key);
+    prefix_assign_end(&prefix->key, scan.start,
+                      state->config.is_of_tuple && prefix_is_tuple(scan.start));
+    scan.end = slice_from_buf(&prefix->key);
     backup_sender_add(prefix->sender, &scan);
 }
 

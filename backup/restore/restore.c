@@ -25,6 +25,7 @@
 #include "backup/restore/spread.h"
 #include "base/memory.h"
 #include "base/numbers.h"
+#include "base/prefix.h"
 
 #define RECHECK_US 500000U
 #define RANGES_PER_NODE 4U
@@ -449,7 +450,7 @@ struct backup_restore *backup_restore_new(const struct backup_restore_config *co
     config = &state->config;
     restore->call.state = restore->recheck.state = state;
     restore->step = config->only_closes ? ASK : OPEN;
-    if (!buf_assign_prefix_end(&state->prefix_end, config->prefix)) buf_clear(&state->prefix_end);
+    prefix_assign_end(&state->prefix_end, config->prefix, config->is_of_tuple);
     state->report.checked = &restore->check.found;
     restore->checks_pieces = config->prefix.len == 0 && !config->shares;
     state->claimant = config->shares ? config->entropy[0] | 1U : 0;

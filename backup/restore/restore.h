@@ -50,6 +50,7 @@ struct backup_restore_config {
     /* Not empty: only the keys with `prefix` are written, as ordinary writes, with `into` in the
      * prefix's place. Both are borrowed for the restore's life. */
     struct slice prefix, into;
+    bool is_of_tuple; /* the prefix is one of tuples (base/prefix.h) */
     enum backup_existing existing;
     /* For the ledgers under `into`, as in ledger_copier_config. The `ctx` of a note is NULL. */
     bool accepts_damage;
