@@ -5,12 +5,14 @@ program_sources = files(
   'confirm.c',
   'dial.c',
   'hex.c',
+  'key_form.c',
   'maintenance.c',
   'output.c',
   'password.c',
   'security_options.c',
   'signals.c',
   'stop_deadline.c',
+  'tuple_parse.c',
 )
 program_sources += vcs_tag(input: 'version.c.in', output: 'version.c',
   command: [find_program('version.sh').full_path(), meson.project_source_root()])
