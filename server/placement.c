@@ -17,6 +17,7 @@
 #include "placement/report/ignored.h"
 #include "placement/report/upgrade.h"
 #include "placement/state/settings.h"
+#include "program/key_form.h"
 #include "program/stop_deadline.h"
 #include "rpc/http/hosts.h"
 #include "rpc/placement/gateway_report.h"
@@ -45,6 +46,7 @@ struct placement_options {
     uint64_t replication_factor, birth_nodes, initial_ranges;
     uint64_t timestamp_window_ms, silence_ms, node_heartbeat_ms, min_free_bytes;
     uint64_t token_lifetime_s, election_timeout_ms;
+    struct key_form form;
     bool trust_clock, standby, safeguards, spread_leases, insecure_console_data;
     char *backup, *restore, *placement, *ca_dir;
     char *console_hosts;
@@ -96,6 +98,7 @@ static const struct config_option placement_option_table[] = {
     PLACEMENT_KIND("split-keys", CONFIG_TEXT, split_keys, "",
                    "split the initial ranges at these keys (ascending, comma-separated); write "
                    "\\xHH for any byte and \\, for a comma (first start only)"),
+    KEY_FORM_TUPLE(struct placement_options, form),
     PLACEMENT_KIND("standby", CONFIG_BOOL, standby, "false",
                    "the cluster refuses clients until `standby follow` has filled it; give this to "
                    "every member, and run only this release (first start only)"),
@@ -309,6 +312,9 @@ static enum status settle_identity(struct placement_process *process, struct buf
 
 static enum status open_driver(struct placement_process *process, struct buf *error) {
     const struct placement_options *options = &process->options;
+    if (options->form.tuple &&
+        !key_form_escape_tuples("--split-keys", &process->options.split_keys, error))
+        return STATUS_INVALID;
     struct placement_config config;
     placement_config_defaults(&config);
     if (process->identity.member_id) { /* it has joined; who the others are comes with the log */

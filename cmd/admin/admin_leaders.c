@@ -8,6 +8,7 @@
 #include "cmd/admin/admin_ask.h"
 #include "cmd/admin/print.h"
 #include "cmd/commands.h"
+#include "program/key_form.h"
 
 #define LOOK_US 200000U
 
@@ -15,6 +16,7 @@ struct leader_options {
     struct common_options common;
     char *placement, *prefix;
     uint64_t timeout_ms, timeout_s;
+    struct key_form form;
     bool json, wait;
     struct config_list operands;
 };
@@ -25,7 +27,9 @@ struct leader_options {
         OPTION("timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, 600000, \
                "how long to wait for each answer from placement"),            \
         ADMIN_PLACEMENT(struct leader_options), COMMON_OPTIONS(struct leader_options)
-#define PREFIX OPTION("prefix", CONFIG_TEXT, prefix, NULL, "", 0, 0, "what the keys begin with")
+#define PREFIX                                                                         \
+    OPTION("prefix", CONFIG_TEXT, prefix, NULL, "", 0, 0, "what the keys begin with"), \
+        KEY_FORM_OPTIONS_WITH_HEX(struct leader_options, form)
 
 static const struct config_option isolate_options[] = {
     PREFIX,
@@ -70,6 +74,7 @@ static const struct config_table weight_table = {
 };
 
 struct session {
+    struct buf prefix;
     struct leader_options options;
     struct admin_asker asker;
 };
@@ -86,7 +91,7 @@ static bool ask(struct session *session, const struct placement_admin_request *r
 static cJSON *find_prefix(const struct session *session) {
     cJSON *own = json_object();
     cJSON *item;
-    json_add_escaped(own, "prefix", slice_from_text(session->options.prefix));
+    json_add_escaped(own, "prefix", slice_from_buf(&session->prefix));
     cJSON_ArrayForEach(item, admin_item(session->asker.json, "isolated")) {
         if (strcmp(admin_text(item, "prefix"), admin_text(own, "prefix")) == 0) break;
     }
@@ -135,15 +140,15 @@ static bool await_isolation(struct session *session) {
 static void print_prefix(const struct session *session, const char *state, const char *text) {
     struct buf line = {0};
     buf_printf(&line, "prefix ");
-    table_quote(slice_from_text(session->options.prefix), &line);
+    key_form_quote(session->options.form, slice_from_buf(&session->prefix), &line);
     buf_printf(&line, " is %s: %s\n", state, text);
     admin_print_wrapped(&line);
     buf_done(&line);
 }
 
 static int isolate(struct session *session) {
-    const struct placement_admin_request request = {
-        .what = PLACEMENT_ADMIN_ISOLATE, .start = slice_from_text(session->options.prefix)};
+    const struct placement_admin_request request = {.what = PLACEMENT_ADMIN_ISOLATE,
+                                                    .start = slice_from_buf(&session->prefix)};
     if (!ask(session, &request)) return CMD_FAILED;
     if (session->options.wait && !await_isolation(session)) return CMD_FAILED;
     const cJSON *item = find_prefix(session);
@@ -164,8 +169,8 @@ static int isolate(struct session *session) {
 }
 
 static int unisolate(struct session *session) {
-    const struct placement_admin_request request = {
-        .what = PLACEMENT_ADMIN_UNISOLATE, .start = slice_from_text(session->options.prefix)};
+    const struct placement_admin_request request = {.what = PLACEMENT_ADMIN_UNISOLATE,
+                                                    .start = slice_from_buf(&session->prefix)};
     if (!ask(session, &request)) return CMD_FAILED;
     if (session->options.json)
         admin_print_answer(&session->asker, true);
@@ -196,8 +201,11 @@ static int run(const struct command_args *args, int (*carry_out)(struct session 
     if (loaded != COMMON_GO_ON) return loaded;
     int exit_code = CMD_USAGE;
     if (admin_asker_init(&session.asker, args->table->command, options->placement,
-                         options->timeout_ms))
+                         options->timeout_ms) &&
+        (!options->prefix || key_form_read(options->form, args->table->command, "--prefix",
+                                           options->prefix, &session.prefix)))
         exit_code = carry_out(&session);
+    buf_done(&session.prefix);
     admin_asker_done(&session.asker);
     config_free_values(args->table, options);
     return exit_code;

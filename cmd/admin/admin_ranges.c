@@ -22,7 +22,8 @@ struct ranges_options {
     char *placement, *node, *leader, *sort;
     struct config_list keys;
     uint64_t timeout_ms, limit;
-    bool json, watch, problems, hex;
+    struct key_form form;
+    bool json, watch, problems;
 };
 
 #define OPTION(...) OPTION_OF(struct ranges_options, __VA_ARGS__)
@@ -41,12 +42,16 @@ struct ranges_options {
 
 static const struct config_option list_options[] = {
     OPTION("key", CONFIG_LIST, keys, "", "", 0, 0, "only the range that holds this key"),
-    OPTION("hex", CONFIG_BOOL, hex, "false", "", 0, 0, "--key is hexadecimal: 6101 for a\\x01"),
+    OPTION("hex", CONFIG_BOOL, form.hex, "false", "", 0, 0,
+           "--key is hexadecimal: 6101 for a\\x01"),
+    KEY_FORM_OPTIONS(struct ranges_options, form),
     OPTION("problems", CONFIG_BOOL, problems, "false", "", 0, 0, "only ranges with a problem"),
     SHARED("key", "0"),
 };
-static const struct config_option hot_options[] = {SHARED("load", "10")};
-static const struct config_option check_options[] = {SHARED("problem", "0")};
+static const struct config_option hot_options[] = {KEY_FORM_TUPLE(struct ranges_options, form),
+                                                   SHARED("load", "10")};
+static const struct config_option check_options[] = {KEY_FORM_TUPLE(struct ranges_options, form),
+                                                     SHARED("problem", "0")};
 
 static const struct config_table list_table = {
     .command = "admin ranges",
@@ -92,6 +97,7 @@ struct listing {
     struct admin_asker asker;
     struct top_asker console;      /* only `hot` has dialled it */
     struct placement_report nodes; /* for their names */
+    struct buf *keys;              /* one for each --key */
     enum order order;
     uint64_t node, leader; /* 0: any */
     struct row *rows;
@@ -118,16 +124,14 @@ static struct slice bound_of(const cJSON *range, const char *name, struct buf *s
     return slice_from_buf(scratch);
 }
 
-static bool holds_a_key(const cJSON *range, const struct ranges_options *options) {
-    struct buf bytes = {0}, scratch = {0};
+static bool holds_a_key(const cJSON *range, const struct listing *listing) {
+    struct buf scratch = {0};
     bool inside = false;
-    for (size_t i = 0; !inside && i < options->keys.count; i++, buf_clear(&bytes)) {
-        struct slice key = slice_from_text(options->keys.items[i].text);
-        if (options->hex && kv_parse_hex(key, &bytes)) key = slice_from_buf(&bytes);
+    for (size_t i = 0; !inside && i < listing->options.keys.count; i++) {
+        const struct slice key = slice_from_buf(&listing->keys[i]);
         inside = slice_compare(bound_of(range, "start", &scratch), key) <= 0 &&
                  (slice_compare(key, bound_of(range, "end", &scratch)) < 0 || scratch.len == 0);
     }
-    buf_done(&bytes);
     buf_done(&scratch);
     return inside;
 }
@@ -135,7 +139,7 @@ static bool holds_a_key(const cJSON *range, const struct ranges_options *options
 static bool is_wanted(const struct listing *listing, const cJSON *range) {
     const cJSON *node;
     bool only_problems = listing->options.problems || listing->table == &check_table;
-    if (listing->options.keys.count && !holds_a_key(range, &listing->options)) return false;
+    if (listing->options.keys.count && !holds_a_key(range, listing)) return false;
     if (only_problems && !weight_of(range, BY_PROBLEM)) return false;
     if (listing->table == &hot_table && !weight_of(range, BY_LOAD)) return false;
     if (listing->leader && admin_number(range, "leader_node") != listing->leader) return false;
@@ -195,15 +199,16 @@ static bool do_names_fit(const struct listing *listing, size_t shown) {
     return true;
 }
 
-static void add_row(struct table *table, const struct placement_report *nodes, bool names_fit,
+static void add_row(struct table *table, const struct listing *listing, bool names_fit,
                     const cJSON *range, struct buf *notes) {
+    const struct placement_report *nodes = &listing->nodes;
     const cJSON *node = admin_first(range, "nodes"), *role = admin_first(range, "roles");
     uint64_t id = admin_number(range, "id"), leader = admin_number(range, "leader_node");
     uint64_t bytes = admin_number(range, "bytes"); /* 0 until the first flush */
     struct buf cell = {0};
     table_add_number(table, id);
-    table_add(table, bound_of(range, "start", &cell));
-    table_add(table, bound_of(range, "end", &cell));
+    key_form_add_cell(listing->options.form, table, bound_of(range, "start", &cell));
+    key_form_add_cell(listing->options.form, table, bound_of(range, "end", &cell));
     buf_clear(&cell);
     buf_printf(&cell, "%s",
                leader ? placement_narrow_word(leader, placement_report_word(nodes, leader)).text
@@ -243,15 +248,16 @@ static void add_row(struct table *table, const struct placement_report *nodes, b
 static void print_table(const struct listing *listing, size_t shown) {
     const bool names_fit = do_names_fit(listing, shown);
     const char *replicas = names_fit ? "NODES" : "NODE IDS";
+    const enum table_kind bound = key_form_column(listing->options.form);
     const struct table_column columns[] = {
-        {"ID", TABLE_NUMBER},       {"START", TABLE_KEY},      {"END", TABLE_KEY},
+        {"ID", TABLE_NUMBER},       {"START", bound},          {"END", bound},
         {"LEADER", TABLE_TEXT},     {replicas, TABLE_TEXT},    {"SIZE", TABLE_NUMBER},
         {"WRITES/S", TABLE_NUMBER}, {"READS/S", TABLE_NUMBER}, {0},
     };
     struct table table = {.columns = columns};
     struct buf out = {0}, notes = {0};
     for (size_t i = 0; i < shown; i++)
-        add_row(&table, &listing->nodes, names_fit, listing->rows[i].range, &notes);
+        add_row(&table, listing, names_fit, listing->rows[i].range, &notes);
     table_print_take(&table, &out);
     buf_append(&out, slice_from_buf(&notes));
     if (listing->table == &check_table && shown == 0)
@@ -328,12 +334,11 @@ static int list_all(struct listing *listing) {
     while (listing->order < ORDERS && strcmp(options->sort, orders[listing->order]) != 0)
         listing->order++;
     ASSERT(listing->order < ORDERS);
-    for (size_t i = 0; options->hex && i < options->keys.count; i++) {
-        const char *key = options->keys.items[i].text;
-        if (strlen(key) % 2 == 0 && !key[strspn(key, "0123456789abcdefABCDEF")]) continue;
-        common_complain_text(list_table.command, "with --hex, --key must be pairs of 0-9 and a-f");
-        return CMD_USAGE;
-    }
+    listing->keys = memory_zalloc((options->keys.count + 1) * sizeof(*listing->keys));
+    for (size_t i = 0; i < options->keys.count; i++)
+        if (!key_form_read(options->form, list_table.command, "--key", options->keys.items[i].text,
+                           &listing->keys[i]))
+            return CMD_USAGE;
     if (!admin_find_node(&listing->asker, options->node, &listing->node) ||
         !admin_find_node(&listing->asker, options->leader, &listing->leader))
         return CMD_FAILED;
@@ -359,6 +364,9 @@ static int run(const struct command_args *args) {
     admin_asker_done(&listing.asker);
     placement_report_done(&listing.nodes);
     memory_free(listing.rows);
+    for (size_t i = 0; listing.keys && i < options->keys.count; i++)
+        buf_done(&listing.keys[i]);
+    memory_free(listing.keys);
     config_free_values(table, options);
     return exit_code;
 }

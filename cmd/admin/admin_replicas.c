@@ -310,12 +310,12 @@ static void print_replica(const struct session *session, const struct range_repl
 }
 
 /* The prefix of the reserved keys has 4 KiB. */
-static void print_bound(struct slice key, struct buf *out) {
+static void print_bound(struct key_form form, struct slice key, struct buf *out) {
     if (slice_has_prefix(key, txn_reserved_prefix())) {
         buf_printf(out, "reserved ");
         key = txn_key_is_reserved(key) ? txn_reserved_name(key) : SLICE_EMPTY;
     }
-    table_quote(key, out);
+    key_form_quote(form, key, out);
 }
 
 static void print_range(const struct session *session, struct buf *out) {
@@ -327,9 +327,9 @@ static void print_range(const struct session *session, struct buf *out) {
                session->now.term, session->now.commit_index,
                descriptor->joint ? ", joint: a change is under way" : "");
     buf_printf(out, "keys [");
-    print_bound(slice_from_buf(&descriptor->start), out);
+    print_bound(session->options.range.form, slice_from_buf(&descriptor->start), out);
     buf_printf(out, ", ");
-    print_bound(slice_from_buf(&descriptor->end), out);
+    print_bound(session->options.range.form, slice_from_buf(&descriptor->end), out);
     buf_printf(out, ")\n");
     for (uint32_t i = 0; i < descriptor->replica_count; i++)
         print_replica(session, &descriptor->replicas[i], out);

@@ -15,7 +15,7 @@ struct split_options {
     struct common_options common;
     char *placement, *key;
     uint64_t timeout_s;
-    bool hex;
+    struct key_form form;
     bool json; /* taken as by every command: the answer is JSON anyway */
 };
 
@@ -24,7 +24,9 @@ struct split_options {
 static const struct config_option split_options[] = {
     OPTION("key", CONFIG_TEXT, key, NULL, "", 0, 0,
            "the first key of the new range; the existing range keeps the keys before it"),
-    OPTION("hex", CONFIG_BOOL, hex, "false", "", 0, 0, "--key is hexadecimal: 6100 for a\\x00"),
+    OPTION("hex", CONFIG_BOOL, form.hex, "false", "", 0, 0,
+           "--key is hexadecimal: 6100 for a\\x00"),
+    KEY_FORM_OPTIONS(struct split_options, form),
     OPTION("timeout-s", CONFIG_U64, timeout_s, "10", "s", 1, 86400, "give up after this long"),
     ADMIN_JSON(struct split_options),
     ADMIN_PLACEMENT(struct split_options),
@@ -43,7 +45,9 @@ static const struct config_table split_table = {
 static const struct config_option merge_options[] = {
     OPTION("key", CONFIG_TEXT, key, NULL, "", 0, 0,
            "the first key of the range to merge into the one before it"),
-    OPTION("hex", CONFIG_BOOL, hex, "false", "", 0, 0, "--key is hexadecimal: 6100 for a\\x00"),
+    OPTION("hex", CONFIG_BOOL, form.hex, "false", "", 0, 0,
+           "--key is hexadecimal: 6100 for a\\x00"),
+    KEY_FORM_OPTIONS(struct split_options, form),
     OPTION("timeout-s", CONFIG_U64, timeout_s, "30", "s", 1, 86400, "give up after this long"),
     ADMIN_JSON(struct split_options),
     ADMIN_PLACEMENT(struct split_options),
@@ -136,21 +140,13 @@ static int ask_until_done(struct split *split) {
     if (split->found_no_bound)
         common_complain_text(split->table->command,
                              "found no range that begins at this key. If `flotilla admin ranges` "
-                             "shows a key with \\x00 or the like, give it with --hex");
+                             "shows a key with \\x00 or the like, give it with --escaped or --hex");
     cJSON *object = json_object();
     json_add_u64(object, "range", split->range_id);
     json_add_escaped(object, "start", slice_from_buf(&split->start));
     json_add_u64(object, "span_version", split->span_version);
     common_print_json_take(object);
     return CMD_OK;
-}
-
-static bool read_key(struct split *split, struct buf *error) {
-    const struct slice text = slice_from_text(split->options.key);
-    if (!split->options.hex) buf_assign(&split->key, text);
-    if (!split->options.hex || kv_parse_hex(text, &split->key)) return true;
-    buf_printf(error, "with --hex, --key must be pairs of 0-9 and a-f");
-    return false;
 }
 
 static int run(const struct command_args *args) {
@@ -163,7 +159,7 @@ static int run(const struct command_args *args) {
     if (loaded != COMMON_GO_ON) return loaded;
     split.loop = dial_loop_new();
     split.deadline_us = rpc_loop_now_us(split.loop) + split.options.timeout_s * 1000000;
-    if (!read_key(&split, &error))
+    if (!key_form_read(split.options.form, table->command, "--key", split.options.key, &split.key))
         exit_code = CMD_USAGE;
     else if (refused_by_placement(split.options.placement, &error))
         exit_code = CMD_FAILED;

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/access/access_grant.h"
 #include "base/access/access_limits.h"
 #include "base/assert.h"
 #include "cmd/admin/admin.h"
@@ -22,7 +23,8 @@ struct user_options {
     struct access_limits limits;
     bool has_requests_limit, has_bytes_limit; /* the option is given, be it as 0 */
     struct admin_replacing_options replacing;
-    bool json, hex, none;
+    struct key_form form;
+    bool json, none;
     struct config_list operands;
 };
 
@@ -36,7 +38,10 @@ struct user_options {
 
 static const struct config_option plain_options[] = {SHARED};
 static const struct config_option grant_options[] = {
-    OPTION("hex", CONFIG_BOOL, hex, "false", "PREFIX is hexadecimal"), SHARED};
+    OPTION("hex", CONFIG_BOOL, form.hex, "false", "PREFIX is hexadecimal"),
+    KEY_FORM_OPTIONS(struct user_options, form), SHARED};
+static const struct config_option prefix_list_options[] = {
+    KEY_FORM_TUPLE(struct user_options, form), SHARED};
 static const struct config_option password_options[] = {
     OPTION("new-password-file", CONFIG_PATH, new_password_file, "",
            "read the new password from the first line of this file instead of the terminal"),
@@ -58,6 +63,7 @@ static void note_given(void *target, const char *name, bool on_command_line) {
 
 /* A request, and what its slices point to. */
 struct session {
+    const char *command;
     struct user_options options;
     struct placement_admin_request request;
     struct access_verifier verifier;
@@ -86,11 +92,9 @@ static uint32_t parse_permissions(const char *list) {
 /* These leave what is wrong in `session->error`. */
 static void read_prefix(struct session *session, size_t idx) {
     struct access_change *change = &session->request.access;
-    change->prefix = slice_from_text(operand(session, idx));
-    if (!session->options.hex) return;
-    if (!kv_parse_hex(change->prefix, &session->prefix))
-        buf_printf(&session->error, "with --hex, PREFIX must be pairs of hexadecimal digits");
-    change->prefix = slice_from_buf(&session->prefix);
+    if (key_form_take(session->options.form, session->command, "PREFIX", operand(session, idx),
+                      &session->prefix, &session->error))
+        change->prefix = slice_from_buf(&session->prefix);
 }
 
 static void read_grant(struct session *session) {
@@ -102,6 +106,9 @@ static void read_grant(struct session *session) {
                                     "such as read,write");
     else
         read_prefix(session, 2);
+    if (change->kind == ACCESS_ROLE_GRANT &&
+        key_form_is_tuple(session->options.form, change->prefix))
+        change->permissions |= ACCESS_OF_TUPLE;
 }
 
 static void read_new_password(struct session *session) {
@@ -202,6 +209,20 @@ static bool ask_all_pages(struct admin_asker *asker, struct placement_admin_requ
     return answered;
 }
 
+/* Replaces the lines of an answer that lists audit rules. */
+static void show_audited_tuples(struct key_form form, struct admin_asker *asker) {
+    const cJSON *rule = admin_first(asker->json, "audit_rules");
+    if (rule) buf_clear(&asker->text);
+    for (; rule; rule = rule->next) {
+        struct buf prefix = buf_from_slice(slice_from_text(admin_text(rule, "prefix")));
+        /* Only one of the two fields is there, and placement has written it. */
+        (void)kv_parse_hex(slice_from_text(admin_text(rule, "prefix_hex")), &prefix);
+        key_form_quote(form, slice_from_buf(&prefix), &asker->text);
+        buf_append_byte(&asker->text, '\n');
+        buf_done(&prefix);
+    }
+}
+
 static int ask(const char *command, const struct session *session) {
     const struct user_options *options = &session->options;
     struct admin_asker asker;
@@ -216,6 +237,7 @@ static int ask(const char *command, const struct session *session) {
         common_complain(command, &asker.text);
         exit_code = CMD_FAILED;
     }
+    if (exit_code == CMD_OK && options->form.tuple) show_audited_tuples(options->form, &asker);
     if (exit_code == CMD_OK) admin_print_answer(&asker, options->json);
     admin_asker_done(&asker);
     return exit_code;
@@ -223,7 +245,7 @@ static int ask(const char *command, const struct session *session) {
 
 static int run(const struct config_table *table, const struct placement_admin_request *request,
                const struct command_args *args) {
-    struct session session = {.request = *request};
+    struct session session = {.command = table->command, .request = *request};
     int loaded = common_load(table, args, &session.options, &session.options.common);
     if (loaded != COMMON_GO_ON) return loaded;
     read_operands(&session);
@@ -301,7 +323,7 @@ COMMAND(role, revoke, CHANGE(ACCESS_ROLE_REVOKE), grant_options,
         OPERANDS("ROLE PERMISSIONS PREFIX", 3, 3), "revoke permissions from a role",
         "Revokes permissions that a role was granted on exactly this prefix.", "shop write shop/");
 
-COMMAND(audit, list, LIST(PLACEMENT_ADMIN_AUDIT_RULES), plain_options, OPERANDS(NULL, 0, 0),
+COMMAND(audit, list, LIST(PLACEMENT_ADMIN_AUDIT_RULES), prefix_list_options, OPERANDS(NULL, 0, 0),
         "list the audit rules", "Prints the prefixes that have an audit rule.", "--json");
 COMMAND(audit, add, CHANGE(ACCESS_AUDIT_ADD), grant_options, OPERANDS("PREFIX", 1, 1),
         "audit a key prefix",

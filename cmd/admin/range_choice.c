@@ -4,7 +4,6 @@
 #include "cmd/admin/range_choice.h"
 
 #include "cmd/admin/admin.h"
-#include "program/hex.h"
 
 #define DESCRIBE_US 2000000U
 #define PAUSE_US 50000U
@@ -20,15 +19,11 @@ struct search {
 
 bool admin_range_read_key(const char *command, const struct admin_range_choice *choice,
                           struct buf *key) {
-    const struct slice text = slice_from_text(choice->key);
-    if (text.len > 0 && choice->id != 0) {
+    if (choice->key[0] && choice->id != 0) {
         common_complain_text(command, "give --range or --key, not both");
         return false;
     }
-    if (!choice->hex) buf_append(key, text);
-    if (!choice->hex || kv_parse_hex(text, key)) return true;
-    common_complain_text(command, "with --hex, --key must be pairs of 0-9 and a-f");
-    return false;
+    return key_form_read(choice->form, command, "--key", choice->key, key);
 }
 
 /* INVALID: there is no such range any more. */
@@ -71,8 +66,8 @@ static bool find(struct search *search) {
     return false;
 }
 
-static int choose_by_key(struct admin_asker *asker, const char *placement, struct slice key,
-                         uint64_t *ret_id) {
+int admin_range_find(struct admin_asker *asker, const char *placement, struct slice key,
+                     uint64_t *ret_id) {
     struct search search = {.asker = asker, .key = key};
     buf_clear(&asker->text);
     const bool is_found = admin_router_new(asker->loop, placement, NULL, DESCRIBE_US, &asker->text,
@@ -99,7 +94,7 @@ int admin_range_choose(struct admin_asker *asker, const char *placement,
     struct buf key = {0};
     int exit_code = CMD_USAGE;
     if (admin_range_read_key(asker->command, choice, &key))
-        exit_code = choose_by_key(asker, placement, slice_from_buf(&key), &choice->id);
+        exit_code = admin_range_find(asker, placement, slice_from_buf(&key), &choice->id);
     buf_done(&key);
     return exit_code;
 }

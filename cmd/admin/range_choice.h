@@ -3,12 +3,12 @@
 #define FLOTILLA_CMD_ADMIN_RANGE_CHOICE_H
 
 #include "cmd/admin/admin_ask.h"
-#include "program/common.h"
+#include "program/key_form.h"
 
 struct admin_range_choice {
     uint64_t id; /* 0: not given, or not found yet */
     char *key;   /* empty: not given */
-    bool hex;
+    struct key_form form;
 };
 
 /* Entries of option tables whose struct has a `struct admin_range_choice range`. */
@@ -17,8 +17,7 @@ struct admin_range_choice {
 #define ADMIN_RANGE_KEY(type)                                                         \
     OPTION_OF(type, "key", CONFIG_TEXT, range.key, "", "", 0, 0,                      \
               "in place of --range: the range that has this key", .flag_only = true), \
-        OPTION_OF(type, "hex", CONFIG_BOOL, range.hex, "false", "", 0, 0,             \
-                  "--key is hexadecimal: 6100 for a\\x00", .flag_only = true)
+        KEY_FORM_OPTIONS_WITH_HEX(type, range.form)
 #define ADMIN_RANGE(type) \
     ADMIN_RANGE_ID(type, "the range's id; give this or --key"), ADMIN_RANGE_KEY(type)
 
@@ -32,5 +31,8 @@ int admin_range_missing(const char *command);
  * exit code whose reason was said. */
 int admin_range_choose(struct admin_asker *asker, const char *placement,
                        struct admin_range_choice *choice) MUST_CHECK;
+/* The same for a key that has been read. */
+int admin_range_find(struct admin_asker *asker, const char *placement, struct slice key,
+                     uint64_t *ret_id) MUST_CHECK;
 
 #endif

@@ -8,6 +8,7 @@
 #include "base/table.h"
 #include "cmd/admin/admin.h"
 #include "cmd/moment.h"
+#include "program/key_form.h"
 #include "storage/mvcc.h"
 
 #define RETRY_US 200000u
@@ -15,6 +16,7 @@
 struct options {
     struct job_options job;
     struct config_list name;
+    struct key_form form;
     bool json, yes, forget;
 };
 
@@ -69,11 +71,11 @@ static void add_json(cJSON *feeds, const struct listed_feed *feed) {
     json_add_u64(object, "lag_ms", feed->lag_ms);
 }
 
-static void add_row(struct table *table, const struct listed_feed *feed) {
+static void add_row(struct table *table, const struct listed_feed *feed, struct key_form form) {
     const struct moment_text resolved = moment_format(feed->resolved_ts);
     table_add(table, feed->name);
     table_add(table, slice_from_text(feed->state));
-    table_add(table, feed->definition.prefix);
+    key_form_add_cell(form, table, feed->definition.prefix);
     table_add(table, slice_from_text(feed->resolved_ts > 0 ? resolved.text : "-"));
     table_add_number(table, feed->lag_ms / 1000);
     table_add(table, feed->definition.sink);
@@ -87,18 +89,18 @@ static void print_json(const struct control_reply *reply) {
     common_print_json_take(object);
 }
 
-static void print_table(const struct control_reply *reply) {
-    static const struct table_column columns[] = {{"FEED", TABLE_TEXT},
-                                                  {"STATE", TABLE_TEXT},
-                                                  {"PREFIX", TABLE_KEY},
-                                                  {"RESOLVED", TABLE_TEXT},
-                                                  {"LAG (s)", TABLE_NUMBER},
-                                                  {"SINK", TABLE_TEXT},
-                                                  {0}};
+static void print_table(const struct control_reply *reply, struct key_form form) {
+    const struct table_column columns[] = {{"FEED", TABLE_TEXT},
+                                           {"STATE", TABLE_TEXT},
+                                           {"PREFIX", key_form_column(form)},
+                                           {"RESOLVED", TABLE_TEXT},
+                                           {"LAG (s)", TABLE_NUMBER},
+                                           {"SINK", TABLE_TEXT},
+                                           {0}};
     struct table table = {.columns = columns};
     struct listed_feed feed;
     for (uint32_t i = 0; i < reply->hold_count; i++)
-        if (describe(&reply->holds[i], reply->facts.now_ts, &feed)) add_row(&table, &feed);
+        if (describe(&reply->holds[i], reply->facts.now_ts, &feed)) add_row(&table, &feed, form);
     struct buf out = {0};
     table_print_take(&table, &out);
     printf("%s", out.len > 0 ? buf_text(&out) : "no feeds; `flotilla feed run` creates one\n");
@@ -142,7 +144,7 @@ static void on_reply(void *ctx, const struct control_reply *reply) {
     else if (prints && question->options->json)
         print_json(reply);
     else if (prints)
-        print_table(reply);
+        print_table(reply, question->options->form);
 }
 
 static int ask(struct job *job, const struct options *options, struct control_request request,
@@ -201,6 +203,7 @@ static int drop_feed(struct job *job, void *values) {
 /* ---- the commands ---- */
 
 static const struct config_option list_options[] = {
+    KEY_FORM_TUPLE(struct options, form),
     OPTION_OF(struct options, "json", CONFIG_BOOL, json, "false", "", 0, 0,
               "print JSON instead of a table"),
     JOB_CLUSTER_OPTIONS(struct options),

@@ -14,6 +14,7 @@
 #include "cmd/kv/kv.h"
 #include "cmd/moment.h"
 #include "ledger/keys.h"
+#include "program/key_form.h"
 
 #define COMMAND "feed run"
 #define BATCH_BYTES (4u << 20)
@@ -27,7 +28,8 @@ struct feed_options {
     uint64_t broken_exit_code;
     struct config_list name;
     char *prefix, *ledger, *after, *kafka_config_file;
-    bool hex, ordered, previous, scan, once, new_sink;
+    struct key_form form;
+    bool ordered, previous, scan, once, new_sink;
     uint64_t interval_ms, expire_after_s;
 };
 
@@ -44,7 +46,8 @@ static const struct config_option feed_options[] = {
     FLAG("scan", scan, "begin a new feed with the existing keys"),
     FLAG("ordered", ordered, "deliver whole transactions, in commit order"),
     FLAG("previous", previous, "add the version and value that each change replaces"),
-    FLAG("hex", hex, "read --prefix, and write keys and values, in hexadecimal"),
+    FLAG("hex", form.hex, "read --prefix, and write keys and values, in hexadecimal"),
+    KEY_FORM_OPTIONS(struct feed_options, form),
     OPTION("after", CONFIG_TEXT, after, "", "", 0, 0,
            "begin a new feed after this version or time instead of now; an existing feed continues "
            "from its position"),
@@ -113,7 +116,7 @@ static uint64_t interval_ms(const struct run *run) {
 /* These two return what is wrong, or NULL. */
 static const char *parse_ledger(struct run *run) {
     const struct feed_options *options = run->options;
-    if (*options->prefix || options->hex || options->previous)
+    if (*options->prefix || options->form.hex || options->previous)
         return "--ledger takes no --prefix, --hex or --previous";
     if (!ledger_name_is_valid(slice_from_text(options->ledger)))
         return "--ledger takes a ledger's name, which has 1 to 64 letters, digits and . - _ @";
@@ -130,16 +133,14 @@ static const char *parse_sink_and_prefix(struct run *run) {
     if (options->expire_after_s * 1000 < 2 * interval_ms(run))
         return "--expire-after must be at least twice --interval";
     if (*options->ledger) return parse_ledger(run);
-    if (!options->hex)
-        buf_append(&run->prefix, slice_from_text(options->prefix));
-    else if (!kv_parse_hex(slice_from_text(options->prefix), &run->prefix))
-        return "--prefix is not hexadecimal (pairs of 0-9 and a-f), which --hex requires";
     return run->prefix.len > BACKUP_FEED_PREFIX_BYTES_MAX ? "--prefix may have at most 512 bytes"
                                                           : NULL;
 }
 
 static bool configure(struct run *run, struct buf *error) {
     const struct feed_options *options = run->options;
+    if (!key_form_take(options->form, COMMAND, "--prefix", options->prefix, &run->prefix, error))
+        return false;
     const char *name = options->name.items[0].text, *problem = parse_sink_and_prefix(run);
     struct moment after = {0};
     if (problem) buf_printf(error, "%s", problem);
@@ -147,21 +148,23 @@ static bool configure(struct run *run, struct buf *error) {
     if (*options->after && moment_parse(slice_from_text(options->after),
                                         clock_wall_ms(clock_system()), error, &after) != STATUS_OK)
         return false;
-    run->config = (struct backup_feed_config){.name = name,
-                                              .definition = {.prefix = slice_from_buf(&run->prefix),
-                                                             .ordered = options->ordered,
-                                                             .previous = options->previous,
-                                                             .scan = options->scan},
-                                              .owner = prng_seed_from_system() | 1,
-                                              .after_ts = after.first_ts,
-                                              .lifetime_ms = options->expire_after_s * 1000,
-                                              .new_sink = options->new_sink,
-                                              .once = options->once,
-                                              .is_of_ledger = *options->ledger != 0,
-                                              .eager = !writes_files(run),
-                                              .mark_us = interval_ms(run) * 1000,
-                                              .retry_us = RETRY_US,
-                                              .batch_bytes = BATCH_BYTES};
+    run->config = (struct backup_feed_config){
+        .name = name,
+        .definition = {.prefix = slice_from_buf(&run->prefix),
+                       .ordered = options->ordered,
+                       .previous = options->previous,
+                       .scan = options->scan},
+        .owner = prng_seed_from_system() | 1,
+        .after_ts = after.first_ts,
+        .lifetime_ms = options->expire_after_s * 1000,
+        .new_sink = options->new_sink,
+        .once = options->once,
+        .is_of_ledger = *options->ledger != 0,
+        .is_of_tuple = key_form_is_tuple(options->form, slice_from_buf(&run->prefix)),
+        .eager = !writes_files(run),
+        .mark_us = interval_ms(run) * 1000,
+        .retry_us = RETRY_US,
+        .batch_bytes = BATCH_BYTES};
     return true;
 }
 
@@ -175,7 +178,7 @@ static int open_sink(struct run *run) {
     struct job *job = run->job;
     const struct feed_options *options = run->options;
     const struct backup_line_style style = {
-        .hex = options->hex, .previous = options->previous, .ledger = *options->ledger != 0};
+        .hex = options->form.hex, .previous = options->previous, .ledger = *options->ledger != 0};
     if (writes_files(run)) {
         job->patience_us = options->once ? job->patience_us : UINT64_MAX;
         job->shares_files = true;

@@ -4,6 +4,7 @@
 
 #include "base/memory.h"
 #include "base/numbers.h"
+#include "base/prefix.h"
 #include "base/printable.h"
 #include "cmd/backup/recorded.h"
 #include "leases/leases.h"
@@ -21,6 +22,7 @@ struct give_back {
 struct search {
     struct job *job;
     struct slice prefix;
+    bool is_of_tuple;
     uint64_t after_ts;    /* earlier holds do no harm */
     uint64_t deadline_us; /* 0: the default of each request */
     bool answered, more;
@@ -63,7 +65,7 @@ static void on_listed(void *ctx, const struct lease_reply *reply) {
         search->last_hold = hold->id;
         if (hold->renewed_ts <= search->after_ts) continue;
         for (uint32_t j = 0; j < hold->add_count; j++) {
-            if (!slice_has_prefix(hold->adds[j].key, search->prefix)) continue;
+            if (!prefix_covers(search->prefix, search->is_of_tuple, hold->adds[j].key)) continue;
             MEMORY_RESERVE(search->found, search->cap, search->count + 1);
             search->found[search->count++] = (struct give_back){
                 hold->id, hold->adds[j].delta, arena_copy(&search->keys, hold->adds[j].key)};
@@ -175,7 +177,8 @@ static int conclude(struct search *search, const struct give_backs_restore *rest
 
 int give_backs_check(struct job *job, const struct give_backs_restore *restore) {
     const bool missing_only = restore->missing_only;
-    struct search search = {.job = job, .prefix = restore->prefix};
+    struct search search = {
+        .job = job, .prefix = restore->prefix, .is_of_tuple = restore->is_of_tuple};
     if (!missing_only) search.after_ts = restore->moment_ts;
     if (missing_only) search.deadline_us = rpc_loop_now_us(job->loop) + job->patience_us;
     if (list_holds(&search) && missing_only) read_keys(&search);

@@ -7,6 +7,7 @@
 
 struct give_backs_restore {
     struct slice prefix; /* that is written */
+    bool is_of_tuple;    /* as in base/prefix.h */
     uint64_t moment_ts;  /* the values lack the amounts of the holds up to here; 0: not known */
     bool missing_only, ignores_holds;
 };

@@ -20,7 +20,8 @@ struct restore_options {
     struct job_options job;
     char *at, *prefix, *into;
     struct config_list leave_out;
-    bool hex, overwrite, missing_only, accept_damage, ignore_holds, share, json;
+    struct key_form form;
+    bool overwrite, missing_only, accept_damage, ignore_holds, share, json;
 };
 
 #define OPTION(...) OPTION_OF(struct restore_options, __VA_ARGS__)
@@ -46,7 +47,9 @@ static const struct config_option restore_options[] = {
     OPTION("leave-out", CONFIG_LIST, leave_out, "", "", 0, 0,
            "with the --prefix of one ledger: do not book the later transfer with this id again; an "
            "account's key leaves out the later changes of its terms"),
-    OPTION("hex", CONFIG_BOOL, hex, "false", "", 0, 0, "read --prefix and --into as hexadecimal"),
+    OPTION("hex", CONFIG_BOOL, form.hex, "false", "", 0, 0,
+           "read --prefix and --into as hexadecimal"),
+    KEY_FORM_OPTIONS(struct restore_options, form),
     OPTION("share", CONFIG_BOOL, share, "false", "", 0, 0,
            "divide the work with the same command on other machines, and skip the ranges that are "
            "complete; the backup is not checked before the cluster closes"),
@@ -88,12 +91,10 @@ struct run {
 static bool parse_prefix(const struct run *run, const char *flag, const char *text,
                          struct buf *out) {
     struct buf *error = &run->job->error;
-    if (!run->options->hex)
-        buf_assign(out, slice_from_text(text));
-    else if (text[0] && !kv_parse_hex(slice_from_text(text), out))
-        buf_printf(error, "with --hex, --%s must be pairs of hexadecimal digits", flag);
-    if (error->len == 0 && out->len > TXN_KEY_BYTES_MAX)
-        buf_printf(error, "--%s has %zu bytes, and a key has %u at most", flag, out->len,
+    if (!key_form_take(run->options->form, restore_table.command, flag, text, out, error))
+        return false;
+    if (out->len > TXN_KEY_BYTES_MAX)
+        buf_printf(error, "%s has %zu bytes, and a key has %u at most", flag, out->len,
                    TXN_KEY_BYTES_MAX);
     return error->len == 0;
 }
@@ -117,8 +118,8 @@ static bool parse_options(struct run *run) {
     if (options->at[0] && moment_parse(slice_from_text(options->at), clock_wall_ms(clock_system()),
                                        &run->job->error, &run->at) != STATUS_OK)
         return false;
-    return parse_prefix(run, "prefix", options->prefix, &run->prefix) &&
-           parse_prefix(run, "into", options->into, &run->into);
+    return parse_prefix(run, "--prefix", options->prefix, &run->prefix) &&
+           parse_prefix(run, "--into", options->into, &run->into);
 }
 
 static enum backup_existing existing_of(const struct restore_options *options) {
@@ -259,6 +260,7 @@ static int check_against(const struct run *run, struct backup_archive *archive,
     const bool takes_newest = run->at.last_ts == 0;
     struct give_backs_restore restore = {
         .prefix = slice_from_buf(run->into.len > 0 ? &run->into : &run->prefix),
+        .is_of_tuple = key_form_is_tuple(run->options->form, slice_from_buf(&run->prefix)),
         .missing_only = run->options->missing_only,
         .ignores_holds = run->options->ignore_holds};
     if (recorded_ts && run->into.len == 0) /* they are the same keys, of the same cluster */
@@ -317,6 +319,7 @@ static int run_restore(struct run *run) {
     config.shares = run->options->share;
     config.prefix = slice_from_buf(&run->prefix);
     config.into = slice_from_buf(&run->into);
+    config.is_of_tuple = key_form_is_tuple(run->options->form, config.prefix);
     config.existing = existing_of(run->options);
     config.accepts_damage = run->options->accept_damage;
     config.left_out_count = (uint32_t)ids->count;

@@ -5,12 +5,15 @@
 #include "bench/limits.h"
 #include "cmd/bench/bench.h"
 #include "cmd/commands.h"
+#include "program/key_form.h"
 #include "txn/number.h"
 
 struct holds_options {
     struct common_options common;
     struct load_options load;
     char *key;
+    struct key_form form;
+    struct buf counter; /* the bytes of `key` */
     uint64_t lapse_in_s;
     bool escrow;
 };
@@ -33,6 +36,7 @@ static const struct config_option holds_option_table[] = {
            "leave all holds to lapse this long after the start; 0: confirm each one"),
     OPTION("verify", CONFIG_BOOL, load.verify, "true", "", 0, 0,
            "at the end, check that the counter has grown by the number of holds"),
+    KEY_FORM_OPTIONS_WITH_HEX(struct holds_options, form),
     COMMON_OPTIONS(struct holds_options),
 };
 
@@ -90,7 +94,7 @@ static void judge(const struct load_run *run, const struct bench_holds *holds,
 
 static void measure(struct load_run *run, const struct holds_options *options, struct buf *error) {
     struct bench_holds holds = {.session = run->session,
-                                .counter = slice_from_text(options->key),
+                                .counter = slice_from_buf(&options->counter),
                                 .escrow = options->escrow,
                                 .run = prng_seed_from_system()};
     int64_t before = 0;
@@ -121,19 +125,27 @@ static void complete(struct load_options *load) {
         load->connections += *at == ',';
 }
 
-static int cmd_holds(const struct command_args *args) {
-    struct holds_options options = {0};
-    int loaded = common_load(&holds_table, args, &options, &options.common);
-    if (loaded != COMMON_GO_ON) return loaded;
+static int run_holds(struct holds_options *options) {
     struct load_run run;
     struct buf error = {0};
-    complete(&options.load);
-    enum status status = load_run_open(&run, holds_table.command, "holds", &options.load, &error);
-    if (status == STATUS_OK) measure(&run, &options, &error);
+    complete(&options->load);
+    enum status status = load_run_open(&run, holds_table.command, "holds", &options->load, &error);
+    if (status == STATUS_OK) measure(&run, options, &error);
     int exit_code = status == STATUS_OK && error.len > 0 ? CMD_FAILED : common_exit_code(status);
     if (error.len > 0) common_complain(holds_table.command, &error);
     load_run_close(&run);
     buf_done(&error);
+    return exit_code;
+}
+
+static int cmd_holds(const struct command_args *args) {
+    struct holds_options options = {0};
+    int loaded = common_load(&holds_table, args, &options, &options.common);
+    if (loaded != COMMON_GO_ON) return loaded;
+    int exit_code = CMD_USAGE;
+    if (key_form_read(options.form, holds_table.command, "--key", options.key, &options.counter))
+        exit_code = run_holds(&options);
+    buf_done(&options.counter);
     config_free_values(&holds_table, &options);
     return exit_code;
 }

@@ -35,6 +35,7 @@ static const struct config_option export_option_table[] = {
              "age (-10m) or 'now'"),
     KV_ENTRY(struct export_options, "hex", CONFIG_BOOL, hex, "false", "", 0, 0,
              "read and print keys and values in hexadecimal"),
+    KEY_FORM_OPTIONS(struct export_options, kv),
     KV_CONNECTION(struct export_options),
 };
 

@@ -21,6 +21,7 @@ static const struct config_table get_table = {
     .examples = "  flotilla get greeting\n"
                 "  flotilla get greeting --json          # with its version\n"
                 "  flotilla get --hex 6772656574\n"
+                "  flotilla get --tuple '(\"issuer\", \"MUNI-77\", 17)'\n"
                 "  flotilla get greeting --stale --router 127.0.0.1:7101\n"
                 "  flotilla get greeting --stale --max-age 5s\n"
                 "  flotilla get greeting --at 467139245670400000\n",

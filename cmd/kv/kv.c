@@ -146,17 +146,23 @@ const struct kv_options *kv_session_options(const struct kv_session *session) {
 
 /* ---- bytes ---- */
 
+struct key_form kv_key_form(const struct kv_options *options) {
+    return (struct key_form){
+        .hex = options->hex, .tuple = options->tuple, .escaped = options->escaped};
+}
+
 bool kv_bytes(const struct kv_session *session, const char *what, const char *text,
               struct buf *ret_bytes) {
-    if (!session->options->hex) {
-        buf_append(ret_bytes, slice_from_text(text));
-        return true;
-    }
-    if (kv_parse_hex(slice_from_text(text), ret_bytes)) return true;
-    common_complain_text(session->table->command,
-                         "%s '%s' is not hexadecimal (pairs of 0-9 and a-f), which --hex requires",
-                         what, text);
-    return false;
+    return key_form_read(kv_key_form(session->options), session->table->command, what, text,
+                         ret_bytes);
+}
+
+bool kv_value_bytes(const struct kv_session *session, const char *text, struct buf *ret_bytes) {
+    if (session->options->hex)
+        return key_form_read((struct key_form){.hex = true}, session->table->command, "the value",
+                             text, ret_bytes);
+    buf_append(ret_bytes, slice_from_text(text));
+    return true;
 }
 
 int kv_open_input(const char *path) {
@@ -264,6 +270,13 @@ void kv_append_word(struct buf *out, struct slice bytes, bool hex) {
             append_escaped(out, rest.data[0], hex);
         at += plain ? len : 1;
     }
+}
+
+void kv_append_key(struct buf *out, struct slice key, struct key_form form) {
+    if (form.tuple)
+        key_form_quote(form, key, out);
+    else
+        kv_append_word(out, key, form.hex && !form.escaped);
 }
 
 bool kv_print_take(struct kv_session *session, struct buf *text) {
@@ -492,7 +505,7 @@ static void append_numbers(struct buf *out, const struct write_ctx *write,
     uint32_t at = 0;
     for (uint32_t i = 0; i < command->op_count && at < outcome->number_count; i++) {
         if (!txn_op_has_result(&command->ops[i])) continue;
-        kv_append_word(out, command->ops[i].key, write->session->options->hex);
+        kv_append_key(out, command->ops[i].key, kv_key_form(write->session->options));
         buf_append_byte(out, '\t');
         txn_amount_append(out, outcome->numbers[at++]);
         buf_append_byte(out, '\n');
@@ -523,7 +536,7 @@ static void print_outcome(const struct write_ctx *write, const struct txn_outcom
          lease_refusal_is_of_op(outcome->result) && has_own_steps(write)))
         buf_printf(&out, "a step or give-back of a hold (see `flotilla hold show`): ");
     if (key.len > 0) {
-        kv_append_word(&out, key, write->session->options->hex);
+        kv_append_key(&out, key, kv_key_form(write->session->options));
         buf_printf(&out, ": ");
     }
     buf_append(&out, write->refusal);

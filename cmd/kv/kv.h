@@ -9,13 +9,14 @@
 
 #include "program/common.h"
 #include "program/hex.h"
+#include "program/key_form.h"
 #include "router/router.h"
 
 struct kv_options {
     struct common_options common;
     char *router, *request_id, *idempotency_key, *result, *fingerprint, *scope, *at, *max_age;
     uint64_t timeout_ms;
-    bool hex, json, stale, follower, same_steps, may_damage_ledgers;
+    bool hex, tuple, escaped, json, stale, follower, same_steps, may_damage_ledgers;
     struct config_list operands;
     enum txn_priority priority;               /* of writes; set by the command */
     const struct router_hold_ends *hold_ends; /* likewise; NULL: none */
@@ -27,6 +28,7 @@ struct kv_options {
 #define KV_OPTIONS(type)                                                 \
     KV_ENTRY(type, "hex", CONFIG_BOOL, hex, "false", "", 0, 0,           \
              "read and print keys and values in hexadecimal"),           \
+        KEY_FORM_OPTIONS(type, kv),                                      \
         KV_ENTRY(type, "json", CONFIG_BOOL, json, "false", "", 0, 0,     \
                  "print JSON lines; binary data appears as <name>_hex"), \
         KV_CONNECTION(type)
@@ -90,9 +92,12 @@ const struct kv_options *kv_session_options(const struct kv_session *session);
 int kv_probe_router(const char *command, const char *addresses);
 
 /* ---- bytes ---- */
-/* A text of the command line as bytes, in hexadecimal when --hex. False: said what is wrong. */
+struct key_form kv_key_form(const struct kv_options *options);
+/* A key of the command line as bytes (program/key_form.h). False: said what is wrong. */
 bool kv_bytes(const struct kv_session *session, const char *what, const char *text,
               struct buf *ret_bytes);
+/* The same for a value, to which only --hex applies. */
+bool kv_value_bytes(const struct kv_session *session, const char *text, struct buf *ret_bytes);
 /* As open(2), to be polled. It does not wait for the writer of a FIFO, deaf to signals. */
 int kv_open_input(const char *path);
 /* To the end, or until there are more than `max` bytes. False with errno; EINTR: a signal. */
@@ -102,6 +107,8 @@ bool kv_read_up_to(struct kv_session *session, int fd, size_t max, struct buf *b
 bool kv_read_value(struct kv_session *session, const char *path, struct buf *ret_bytes);
 /* As one word of a line: control characters, the backslash and what is no UTF-8 become \xHH. */
 void kv_append_word(struct buf *out, struct slice bytes, bool hex);
+/* The same for a key, so that the same flags read it. Without a flag, --escaped reads it. */
+void kv_append_key(struct buf *out, struct slice key, struct key_form form);
 /* To standard output; frees it. False: nobody takes it; the exit code will say so. */
 bool kv_print_take(struct kv_session *session, struct buf *text);
 void kv_print_json_take(struct kv_session *session, cJSON *object); /* on a line */

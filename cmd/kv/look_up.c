@@ -20,6 +20,7 @@ static const struct config_option look_up_option_table[] = {
               "the user who made the write; another user's name needs `admin` on the cluster"),
     KV_ENTRY(struct look_up_options, "hex", CONFIG_BOOL, hex, "false", "", 0, 0,
              "read the scope in hexadecimal"),
+    KEY_FORM_OPTIONS(struct look_up_options, kv),
     KV_ENTRY(struct look_up_options, "json", CONFIG_BOOL, json, "false", "", 0, 0,
              "print a line of JSON"),
     KV_CONNECTION(struct look_up_options),

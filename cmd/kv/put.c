@@ -54,7 +54,7 @@ static bool choose_value(struct kv_session *session, const struct put_options *o
     if (has_file) return kv_read_value(session, options->value_file, ret_value);
     const char *text = operands->items[1].text;
     return strcmp(text, "-") == 0 ? kv_read_value(session, text, ret_value)
-                                  : kv_bytes(session, "the value", text, ret_value);
+                                  : kv_value_bytes(session, text, ret_value);
 }
 
 static int run(struct kv_session *session, void *target) {

@@ -43,6 +43,7 @@ static const struct config_table scan_table = {
                 "complete, 2 usage "
                 "error, 3 timed out, 5 permission denied.",
     .examples = "  flotilla scan --prefix issuer/MUNI-77/\n"
+                "  flotilla scan --tuple --prefix '(\"issuer\", \"MUNI-77\")'\n"
                 "  flotilla scan a b --limit 10 --reverse\n"
                 "  flotilla scan --keys-only --json\n"
                 "  flotilla scan --prefix issuer/ --count-only\n",
@@ -70,7 +71,7 @@ static void append_row(const struct scan *scan, const struct range_row *row, str
         json_add_u64(object, "version", row->version);
         json_print_take(out, object);
     } else {
-        kv_append_word(out, row->key, hex);
+        kv_append_key(out, row->key, kv_key_form(&scan->options->kv));
         if (!scan->options->keys_only) {
             buf_append_byte(out, '\t');
             kv_append_word(out, row->value, hex);
@@ -126,8 +127,11 @@ static int read_pages(struct scan *scan) {
 /* A scan prints other bytes than text as escapes, which would name another key here. */
 static bool take_after_key(struct scan *scan) {
     const char *text = scan->options->after_key;
-    if (!strchr(text, '\\')) return kv_bytes(scan->session, "--after-key", text, &scan->after_key);
-    common_complain_text("scan", "--after-key takes no backslash; run both scans with --hex");
+    const struct key_form form = kv_key_form(&scan->options->kv);
+    if (form.tuple || form.escaped || !strchr(text, '\\'))
+        return kv_bytes(scan->session, "--after-key", text, &scan->after_key);
+    common_complain_text(
+        "scan", "--after-key has a backslash: add --escaped, or run both scans with --hex");
     return false;
 }
 

@@ -9,8 +9,8 @@ bool span_choose(const struct kv_session *session, const char *command, const ch
     }
     if (prefix[0]) {
         if (!kv_bytes(session, "--prefix", prefix, &span->start)) return false;
-        /* Without a key behind all of them the span has no end. */
-        if (!buf_assign_prefix_end(&span->end, slice_from_buf(&span->start))) buf_clear(&span->end);
+        key_form_prefix_end(kv_key_form(kv_session_options(session)), slice_from_buf(&span->start),
+                            &span->end);
         return true;
     }
     return (operands->count < 1 ||

@@ -196,7 +196,8 @@ static void warn_of_missing(const struct reading *reading) {
     if (!reading->closing.missing) return;
     struct buf text = {0};
     buf_printf(&text, "there is no counter ");
-    kv_append_word(&text, slice_from_buf(&reading->key), kv_session_options(reading->session)->hex);
+    kv_append_key(&text, slice_from_buf(&reading->key),
+                  kv_key_form(kv_session_options(reading->session)));
     buf_printf(&text, ": it never existed, or was deleted with its journal; check the key. This "
                       "says nothing about a ledger's account: for that, give both operands, as in "
                       "`ledger balance LEDGER ACCOUNT` or `ledger statement LEDGER ACCOUNT`");

@@ -30,7 +30,8 @@ struct txn_options {
     char *router, *priority, *request_id, *request_id_hex, *status, *at;
     char *idempotency_key, *scope, *fingerprint;
     uint64_t timeout_ms, deadline_ms;
-    bool hex, snapshot_isolation, read_only, same_steps, may_damage_ledgers;
+    struct key_form form;
+    bool snapshot_isolation, read_only, same_steps, may_damage_ledgers;
 };
 
 #define OPTION(...) OPTION_OF(struct txn_options, __VA_ARGS__)
@@ -60,8 +61,9 @@ static const struct config_option txn_option_table[] = {
     KV_PRIORITY(struct txn_options),
     OPTION("may-damage-ledgers", CONFIG_BOOL, may_damage_ledgers, "false", "", 0, 0,
            KV_CONSENT_HELP),
-    OPTION("hex", CONFIG_BOOL, hex, "false", "", 0, 0,
+    OPTION("hex", CONFIG_BOOL, form.hex, "false", "", 0, 0,
            "read and print keys and values in hexadecimal"),
+    KEY_FORM_OPTIONS(struct txn_options, form),
     CLIENT_ROUTER_OPTION(offsetof(struct txn_options, router)),
     OPTION("timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, 3600000,
            "time limit for each request to the cluster; a wait for a lock has only --deadline-ms"),
@@ -103,6 +105,7 @@ struct shell {
     uint64_t savepoints[SAVEPOINTS_MAX];
     uint32_t savepoint_count;
     bool writes_ledger; /* a statement has named a key of one */
+    bool has_hinted;    /* at a flag for keys; once is enough */
     struct buf error;   /* of the statement's notation */
     char where[32];     /* "line 7: " while a statement other than commit runs; else empty */
 };
@@ -187,9 +190,9 @@ static int say_outcome(const struct shell *shell, enum flotilla_code code) {
 static bool print_row(void *ctx, const struct flotilla_row *row) {
     const struct shell *shell = ctx;
     struct buf out = {0};
-    kv_append_word(&out, slice_make(row->key.data, row->key.len), shell->options->hex);
+    kv_append_key(&out, slice_make(row->key.data, row->key.len), shell->options->form);
     if (row->found) buf_append_byte(&out, '\t');
-    kv_append_word(&out, slice_make(row->value.data, row->value.len), shell->options->hex);
+    kv_append_word(&out, slice_make(row->value.data, row->value.len), shell->options->form.hex);
     print_line_take(&out);
     return true;
 }
@@ -251,13 +254,20 @@ static int scan(struct shell *shell, const char *word, char *text, struct write_
     if (interval.prefix) text += strlen("--prefix");
     if (interval.prefix && *text == '=') text++;
     const struct config_list_item item = {.option = "scan", .text = text};
-    if (write_parts_parse_keys(&item, shell->options->hex, parts, &shell->error) != STATUS_OK)
+    if (write_parts_parse_keys(&item, shell->options->form, parts, &shell->error) != STATUS_OK)
         return CMD_USAGE;
     const struct txn_command *keys = &parts->command;
     if (interval.prefix ? keys->op_count != 1 : keys->op_count > 2) return refuse(shell, usage);
     if (keys->op_count > 0) interval.start = bytes_of(keys->ops[0].key);
     if (keys->op_count > 1) interval.end = bytes_of(keys->ops[1].key);
     if (keys->op_count > 0) keep_id_plain(shell, keys->ops[0].key);
+    if (interval.prefix && key_form_is_tuple(shell->options->form, keys->ops[0].key)) {
+        struct buf end = {0};
+        key_form_prefix_end(shell->options->form, keys->ops[0].key, &end);
+        interval.end = bytes_of(arena_copy(&parts->arena, slice_from_buf(&end)));
+        interval.prefix = false;
+        buf_done(&end);
+    }
     const struct flotilla_txn_scan_options options = {.size = sizeof(options),
                                                       .snapshot = is(word, "snapshot-scan"),
                                                       .lock = is(word, "lock-scan")};
@@ -357,24 +367,26 @@ static int run_statement(struct shell *shell, char *line, size_t len) {
     if (*rest) *rest++ = 0;
     struct config_list_item item = {.option = word, .text = rest};
     struct write_parts parts = {0};
-    bool hex = shell->options->hex;
+    const struct key_form form = shell->options->form;
     int code = CMD_USAGE;
     if (is(word, "scan") || is(word, "lock-scan") || is(word, "snapshot-scan")) {
         code = scan(shell, word, rest, &parts);
     } else if (is(word, "result")) {
         code = check(shell, flotilla_txn_set_result(shell->txn, flotilla_text(rest)));
     } else if (is(word, "get") || is(word, "lock") || is(word, "snapshot-get")) {
-        if (write_parts_parse_keys(&item, hex, &parts, &shell->error) == STATUS_OK)
+        if (write_parts_parse_keys(&item, form, &parts, &shell->error) == STATUS_OK)
             code = get(shell, word, &parts);
     } else if (!write_parts_kind(slice_from_text(word)) && !write_parts_ends_hold(word)) {
         code = control(shell, word, rest);
-    } else if (write_parts_parse_statement(&item, hex, &parts, &shell->error) == STATUS_OK) {
+    } else if (write_parts_parse_statement(&item, form, &parts, &shell->error) == STATUS_OK) {
         if (parts.input) *parts.input = SLICE_LITERAL("-"); /* standard input is taken */
         if (txn_ops_lacking_consent(parts.command.ops, parts.command.op_count))
             shell->writes_ledger = true;
         if (parts.command.op_count > 0) keep_id_plain(shell, parts.command.ops[0].key);
         code = check(shell, write_op(shell->txn, &parts));
     }
+    if (!shell->has_hinted) write_parts_say_hint(&parts, "txn");
+    shell->has_hinted |= parts.hint != NULL;
     write_parts_done(&parts);
     return code;
 }
@@ -467,13 +479,16 @@ static bool has_escape(const char *text) {
 /* "Not committed" is true of any id that was never used, so it would pass for the answer about the
  * id that was meant. Returns why the flags may name another request than that, or NULL. */
 static const char *likely_slip(const struct txn_options *options) {
-    if (options->hex && strcasecmp(options->request_id, options->status) == 0)
+    const bool is_decoded = options->form.hex || options->form.tuple || options->form.escaped;
+    if (options->form.hex && strcasecmp(options->request_id, options->status) == 0)
         return "--hex decodes --status, but not --request-id; give the id with --request-id-hex";
-    if (!options->hex && strcasecmp(options->request_id_hex, options->status) == 0)
+    if (!options->form.hex && strcasecmp(options->request_id_hex, options->status) == 0)
         return "--status is decoded only with --hex; add that flag";
+    if (options->form.tuple && strcmp(options->request_id, options->status) == 0)
+        return "--tuple decodes --status, but not --request-id; give the id with --request-id-hex";
     if (has_escape(options->request_id))
         return "escapes in --request-id are not decoded; give the id with --request-id-hex";
-    if (!options->hex && has_escape(options->status))
+    if (!is_decoded && has_escape(options->status))
         return "escapes in --status are not decoded; give it in hexadecimal, with --hex";
     return NULL;
 }
@@ -525,9 +540,8 @@ static int run(struct shell *shell, const struct command_args *args) {
         return refuse(shell, "give either --request-id or --request-id-hex");
     if (!decode(shell, "--request-id-hex", id_is_hex ? given->request_id_hex : given->request_id,
                 id_is_hex, &shell->request_id) ||
-        !decode(shell, "with --hex, the key of --scope", given->scope, given->hex, &shell->scope) ||
-        !decode(shell, "with --hex, the key of --status", given->status, given->hex,
-                &shell->anchor))
+        !key_form_read(given->form, "txn", "the key of --scope", given->scope, &shell->scope) ||
+        !key_form_read(given->form, "txn", "the key of --status", given->status, &shell->anchor))
         return CMD_USAGE;
     return given->status[0] ? run_status(shell) : run_transaction(shell);
 }

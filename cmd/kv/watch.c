@@ -89,7 +89,7 @@ static void append_line(const struct watch *watch, const struct range_event *eve
                         struct buf *out) {
     bool hex = watch->options->kv.hex;
     buf_printf(out, "%" PRIu64 "\t%s\t", event->version, event->deleted ? "delete" : "put");
-    kv_append_word(out, event->key, hex);
+    kv_append_key(out, event->key, kv_key_form(&watch->options->kv));
     buf_append_byte(out, '\t');
     kv_append_word(out, event->value, hex);
     if (!watch->options->previous) return;
@@ -163,8 +163,8 @@ static bool add_interval(struct watch *watch, const char *what, const char *text
     buf_append(end, slice_from_buf(start));
     if (!prefix)
         buf_append_byte(end, 0);
-    else if (!buf_assign_prefix_end(end, slice_from_buf(start)))
-        buf_clear(end);
+    else
+        key_form_prefix_end(kv_key_form(&watch->options->kv), slice_from_buf(start), end);
     watch->count++;
     return true;
 }

@@ -58,7 +58,10 @@ static int run(struct kv_session *session, void *target) {
     struct buf error = {0}, input = {0};
     int exit_code = CMD_USAGE;
     options->kv.priority = kv_priority_named(options->priority);
-    if (write_parts_parse(&options->parts, options->kv.hex, &parts, &error) != STATUS_OK) {
+    const enum status parsed =
+        write_parts_parse(&options->parts, kv_key_form(&options->kv), &parts, &error);
+    write_parts_say_hint(&parts, "write");
+    if (parsed != STATUS_OK) {
         common_complain("write", &error);
     } else if (!parts.input || kv_read_value(session, "-", &input)) {
         if (parts.input) *parts.input = slice_from_buf(&input);

@@ -16,7 +16,7 @@ struct reader {
     struct write_parts *parts;
     const char *option, *text; /* of the part that is read */
     const char *at;            /* the rest of it */
-    bool hex;
+    struct key_form form;
     bool is_statement; /* else a flag */
     struct buf *error;
 };
@@ -119,7 +119,7 @@ static bool take_quoted(struct reader *in, struct slice *ret_key) {
 static bool convert(struct reader *in, struct slice text, struct slice *ret_bytes) {
     struct buf bytes = {0};
     bool right = true;
-    if (in->hex)
+    if (in->form.hex)
         right = kv_parse_hex(text, &bytes) || refuse(in, "not hexadecimal, which --hex requires");
     else
         buf_append(&bytes, text);
@@ -129,10 +129,22 @@ static bool convert(struct reader *in, struct slice text, struct slice *ret_byte
 }
 
 static bool take_key(struct reader *in, struct slice *ret_key) {
+    const bool is_hex = in->form.hex && !in->form.tuple && !in->form.escaped;
     skip_blanks(in);
-    if (*in->at == '"' && !in->hex) return take_quoted(in, ret_key);
-    struct slice word = take_word(in);
-    return word.len > 0 ? convert(in, word, ret_key) : refuse(in, "the key is missing");
+    if (*in->at == '"' && !is_hex) return take_quoted(in, ret_key);
+    const struct slice rest = slice_from_text(in->at);
+    const struct slice word = slice_make(rest.data, key_form_word_len(in->form, rest));
+    if (word.len == 0) return refuse(in, "the key is missing");
+    if (!in->parts->hint) in->parts->hint = key_form_hint(in->form, rest, word.len);
+    in->at += word.len;
+    struct buf key = {0};
+    struct buf problem = buf_from_slice(SLICE_LITERAL("the key "));
+    const bool right =
+        key_form_parse(in->form, word, &key, &problem) || refuse(in, buf_text(&problem));
+    if (right) *ret_key = keep(in, slice_from_buf(&key));
+    buf_done(&key);
+    buf_done(&problem);
+    return right;
 }
 
 /* All that follows one blank: it may be empty, and begin and end with blanks. */
@@ -295,11 +307,11 @@ static bool read_op(struct reader *in, struct txn_op *op) {
     return operand == TXN_OPERAND_NONE || read_delta(in, op);
 }
 
-enum status write_parts_parse(const struct config_list *list, bool hex, struct write_parts *ret,
-                              struct buf *error) {
+enum status write_parts_parse(const struct config_list *list, struct key_form form,
+                              struct write_parts *ret, struct buf *error) {
     *ret = (struct write_parts){0};
     arena_init(&ret->arena, 0);
-    struct reader in = {.parts = ret, .hex = hex, .error = error};
+    struct reader in = {.parts = ret, .form = form, .error = error};
     struct txn_command *command = &ret->command;
     if (list->count == 0 || list->count > TXN_COMMAND_PARTS_MAX) {
         buf_printf(error, "%zu guards and operations were given; a write takes 1 to %u",
@@ -326,21 +338,21 @@ enum status write_parts_parse(const struct config_list *list, bool hex, struct w
     return STATUS_OK;
 }
 
-static struct reader statement_reader(const struct config_list_item *item, bool hex,
+static struct reader statement_reader(const struct config_list_item *item, struct key_form form,
                                       struct write_parts *parts, struct buf *error) {
     *parts = (struct write_parts){0};
     return (struct reader){.parts = parts,
                            .option = item->option,
                            .text = item->text,
                            .at = item->text,
-                           .hex = hex,
+                           .form = form,
                            .is_statement = true,
                            .error = error};
 }
 
-enum status write_parts_parse_statement(const struct config_list_item *item, bool hex,
+enum status write_parts_parse_statement(const struct config_list_item *item, struct key_form form,
                                         struct write_parts *ret, struct buf *error) {
-    struct reader in = statement_reader(item, hex, ret, error);
+    struct reader in = statement_reader(item, form, ret, error);
     struct txn_op *op = ARENA_NEW_ARRAY(&ret->arena, struct txn_op, 1);
     *op = (struct txn_op){0};
     ret->command = (struct txn_command){.op_count = 1, .ops = op};
@@ -349,9 +361,9 @@ enum status write_parts_parse_statement(const struct config_list_item *item, boo
     return right ? STATUS_OK : STATUS_INVALID;
 }
 
-enum status write_parts_parse_keys(const struct config_list_item *item, bool hex,
+enum status write_parts_parse_keys(const struct config_list_item *item, struct key_form form,
                                    struct write_parts *ret, struct buf *error) {
-    struct reader in = statement_reader(item, hex, ret, error);
+    struct reader in = statement_reader(item, form, ret, error);
     struct txn_command *command = &ret->command;
     command->ops = ARENA_NEW_ARRAY(&ret->arena, struct txn_op, words_left(&in) + 1);
     while (!at_end(&in)) {
@@ -360,6 +372,10 @@ enum status write_parts_parse_keys(const struct config_list_item *item, bool hex
         if (!take_key(&in, &op->key)) return STATUS_INVALID;
     }
     return STATUS_OK;
+}
+
+void write_parts_say_hint(const struct write_parts *parts, const char *command) {
+    if (parts->hint) common_complain_text(command, "%s", parts->hint);
 }
 
 void write_parts_done(struct write_parts *parts) {

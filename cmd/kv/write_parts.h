@@ -5,12 +5,13 @@
  *
  * Words are separated by blanks. A VALUE is all that follows the one blank behind the key. A KEY
  * (or START, END) with blanks in it stands in double quotes; there, and only there, \" \\ and \xHH
- * mean a quote, a backslash and a byte. With `hex` keys and values are hexadecimal. A VALUE of - is
- * standard input. */
+ * mean a quote, a backslash and a byte. Other keys are read by program/key_form.h. With --hex,
+ * values are hexadecimal. A VALUE of - is standard input. */
 #ifndef FLOTILLA_CMD_WRITE_PARTS_H
 #define FLOTILLA_CMD_WRITE_PARTS_H
 
 #include "base/config/config.h"
+#include "program/key_form.h"
 #include "router/router.h"
 #include "txn/command.h"
 
@@ -35,21 +36,23 @@ struct write_parts {
     struct router_hold_ends ends; /* its count may be 0 */
     /* Whose value is standard input; NULL: none is. It is the caller's to fill in. */
     struct slice *input;
+    const char *hint; /* for standard error, of a key that seems to lack its flag; NULL: none */
 };
 
 enum txn_op_kind write_parts_kind(struct slice name); /* 0: no operation has the name */
 bool write_parts_ends_hold(const char *name);
 /* `list`: items named guard, confirm, release, or after an operation. INVALID: `error` quotes the
  * part and says what is wrong and what is right. To be freed in either case. */
-enum status write_parts_parse(const struct config_list *list, bool hex, struct write_parts *ret,
-                              struct buf *error) MUST_CHECK;
+enum status write_parts_parse(const struct config_list *list, struct key_form form,
+                              struct write_parts *ret, struct buf *error) MUST_CHECK;
 /* The same for one operation or end of a hold that is a statement of `flotilla txn`: errors show no
  * dashes. */
-enum status write_parts_parse_statement(const struct config_list_item *item, bool hex,
+enum status write_parts_parse_statement(const struct config_list_item *item, struct key_form form,
                                         struct write_parts *ret, struct buf *error) MUST_CHECK;
 /* The same for any number of KEYs: they become operations that have nothing but a key. */
-enum status write_parts_parse_keys(const struct config_list_item *item, bool hex,
+enum status write_parts_parse_keys(const struct config_list_item *item, struct key_form form,
                                    struct write_parts *ret, struct buf *error) MUST_CHECK;
+void write_parts_say_hint(const struct write_parts *parts, const char *command);
 void write_parts_done(struct write_parts *parts);
 
 #endif

@@ -115,14 +115,14 @@ static void append_refusal(struct buf *text, const struct lease_asker *asker,
                            const struct lease_question *question) {
     const struct kv_lease_answer *answer = asker->answer;
     const struct txn_outcome *outcome = answer->outcome;
-    bool hex = kv_session_options(asker->session)->hex;
+    const struct key_form form = kv_key_form(kv_session_options(asker->session));
     struct slice own_key = question->command && !answer->once.steps_differed
                                ? library_refused_key(question->command, outcome)
                                : SLICE_EMPTY;
     if (question->op == LEASE_HOLD_RELEASE) own_key = answer->refused_key;
     buf_printf(text, "refused%s: ", kv_decided_by(outcome->replayed, &answer->once));
     if (own_key.len > 0) {
-        kv_append_word(text, own_key, hex);
+        kv_append_key(text, own_key, form);
         buf_printf(text, ": ");
     }
     buf_printf(text, "%s",
@@ -131,7 +131,7 @@ static void append_refusal(struct buf *text, const struct lease_asker *asker,
                    : answer->refusal);
     if (answer->refused_key.len == 0 || question->op == LEASE_HOLD_RELEASE) return;
     buf_printf(text, " (the hold's own step on key ");
-    kv_append_word(text, answer->refused_key, hex);
+    kv_append_key(text, answer->refused_key, form);
     buf_printf(text, ")");
 }
 

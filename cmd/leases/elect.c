@@ -57,8 +57,13 @@ static int run(struct kv_session *session, void *target) {
         common_complain_text("elect", "give either a VALUE to campaign with, or --observe");
         return CMD_USAGE;
     }
+    struct buf key = {0};
+    if (!kv_bytes(session, "the key", operands->items[0].text, &key)) {
+        buf_done(&key);
+        return CMD_USAGE;
+    }
     struct holder holder = {.asker = lease_asker_make(session, "elect"),
-                            .key = slice_from_text(operands->items[0].text)};
+                            .key = slice_from_buf(&key)};
     int exit_code = CMD_OK;
     if (options->observe) {
         exit_code = observe(&holder.asker, holder.key);
@@ -68,6 +73,7 @@ static int run(struct kv_session *session, void *target) {
         if (exit_code == CMD_OK) exit_code = lead(&holder);
     }
     holder_end(&holder);
+    buf_done(&key);
     return exit_code;
 }
 
@@ -78,6 +84,7 @@ static const struct config_option elect_option_table[] = {
            "how long the others wait for a leader that has died"),
     OPTION("observe", CONFIG_BOOL, observe, "false", "", 0, 0,
            "print the leader whenever it changes, and 0 while there is none"),
+    KEY_FORM_OPTIONS(struct elect_options, kv),
     KV_CONNECTION(struct elect_options),
 };
 

@@ -10,7 +10,8 @@ struct hold_flags {
     struct txn_op steps[LEASE_HOLD_STEPS_MAX], on_release[LEASE_HOLD_STEPS_MAX],
         on_lapse[LEASE_HOLD_STEPS_MAX];
     struct lease_amount keep[LEASE_HOLD_ADDS_MAX], step_amounts[LEASE_HOLD_ADDS_MAX];
-    bool hex;
+    struct key_form form;
+    const char *hint; /* as in struct write_parts */
     struct buf error;
 };
 
@@ -19,7 +20,8 @@ static bool parse_op(struct hold_flags *flags, struct config_list_item statement
                      struct txn_op *ret_op) {
     struct write_parts parts;
     bool sound =
-        write_parts_parse_statement(&statement, flags->hex, &parts, &flags->error) == STATUS_OK;
+        write_parts_parse_statement(&statement, flags->form, &parts, &flags->error) == STATUS_OK;
+    if (parts.hint) flags->hint = parts.hint;
     if (sound && parts.input) {
         buf_printf(&flags->error, "the value of a step cannot come from standard input");
         sound = false;
@@ -139,13 +141,17 @@ static void tell_of_first_run(const struct lease_asker *asker) {
 
 static int send_parts(struct lease_asker *asker, struct lease_question question,
                       const struct lease_options *options) {
-    struct hold_flags flags = {.hex = options->kv.hex};
+    struct hold_flags flags = {.form = kv_key_form(&options->kv)};
     struct write_parts parts = {0};
     struct buf input = {0};
     int exit_code = CMD_USAGE;
-    if (!parse_flags(&flags, &options->parts, &question) ||
-        (flags.write.count > 0 &&
-         write_parts_parse(&flags.write, flags.hex, &parts, &flags.error) != STATUS_OK)) {
+    const bool sound =
+        parse_flags(&flags, &options->parts, &question) &&
+        (flags.write.count == 0 ||
+         write_parts_parse(&flags.write, flags.form, &parts, &flags.error) == STATUS_OK);
+    if (!parts.hint) parts.hint = flags.hint;
+    write_parts_say_hint(&parts, asker->name);
+    if (!sound) {
         common_complain(asker->name, &flags.error);
     } else if (!parts.input || kv_read_value(asker->session, "-", &input)) {
         if (parts.input) *parts.input = slice_from_buf(&input);

@@ -37,7 +37,7 @@ static void print_key(struct kv_session *session, struct slice key) {
         return;
     }
     struct buf out = {0};
-    kv_append_word(&out, key, options->hex);
+    kv_append_key(&out, key, kv_key_form(options));
     buf_printf(&out, "\n");
     (void)kv_print_take(session, &out); /* kv_main tells */
 }

@@ -136,11 +136,11 @@ static int supervise(struct lock *lock) {
     return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
 }
 
-static int run(struct kv_session *session, void *target) {
-    const struct lock_options *options = target;
+static int run_locked(struct kv_session *session, const struct lock_options *options,
+                      struct slice key) {
     struct lock lock = {.options = options,
                         .holder = {.asker = lease_asker_make(session, "lock"),
-                                   .key = slice_from_text(options->kv.operands.items[0].text),
+                                   .key = key,
                                    .value = slice_from_text(options->value)}};
     int exit_code = holder_acquire(&lock.holder, options->ttl, options->wait);
     /* The command decides how long it takes to stop, and needs the lock until then. */
@@ -148,6 +148,16 @@ static int run(struct kv_session *session, void *target) {
     if (exit_code == CMD_OK) exit_code = start_child(&lock) ? supervise(&lock) : EXIT_NOT_RUN;
     stop_deadline_suspend(false);
     holder_end(&lock.holder);
+    return exit_code;
+}
+
+static int run(struct kv_session *session, void *target) {
+    const struct lock_options *options = target;
+    struct buf key = {0};
+    int exit_code = CMD_USAGE;
+    if (kv_bytes(session, "the key", options->kv.operands.items[0].text, &key))
+        exit_code = run_locked(session, options, slice_from_buf(&key));
+    buf_done(&key);
     return exit_code;
 }
 
@@ -159,6 +169,7 @@ static const struct config_option lock_option_table[] = {
     OPTION("value", CONFIG_TEXT, value, "", "", 0, 0, "the key's value, such as the holder's name"),
     OPTION("wait", CONFIG_BOOL, wait, "true", "", 0, 0,
            "wait while the lock is held; otherwise exit with 1"),
+    KEY_FORM_OPTIONS(struct lock_options, kv),
     KV_CONNECTION(struct lock_options),
 };
 

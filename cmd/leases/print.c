@@ -87,7 +87,7 @@ void lease_print(struct lease_asker *asker, const struct kv_lease *lease) {
                (double)lease->left_ms / 1000, (double)lease->ttl_ms / 1000);
     for (size_t i = 0; i < lease->give_back_count; i++) {
         buf_printf(&out, "\t");
-        kv_append_word(&out, lease->give_back[i].key, options->hex);
+        kv_append_key(&out, lease->give_back[i].key, kv_key_form(options));
         buf_printf(&out, " ");
         kv_append_delta(&out, lease->give_back[i].delta);
         if (lease->give_back[i].give_back_if_exists) buf_printf(&out, " if it exists");
@@ -132,18 +132,19 @@ static void append_add(struct buf *out, const struct txn_op *add, bool hex) {
     kv_append_word(out, add->value, hex);
 }
 
-static void append_steps(struct buf *out, const char *end, struct lease_steps steps, bool hex) {
+static void append_steps(struct buf *out, const char *end, struct lease_steps steps,
+                         struct key_form form) {
     for (uint32_t i = 0; i < steps.count; i++) {
         const struct txn_op *step = &steps.ops[i];
         const struct txn_op_traits *traits = txn_op_traits(step->kind);
         buf_printf(out, "on %s: %s ", end, traits->name);
-        kv_append_word(out, step->key, hex);
+        kv_append_key(out, step->key, form);
         if (traits->operand == TXN_OPERAND_VALUE) {
             buf_printf(out, " ");
-            kv_append_word(out, step->value, hex);
+            kv_append_word(out, step->value, form.hex);
         } else if (traits->operand == TXN_OPERAND_DELTA) {
             buf_printf(out, " ");
-            append_add(out, step, hex);
+            append_add(out, step, form.hex);
         }
         buf_printf(out, "\n");
     }
@@ -174,9 +175,9 @@ int lease_print_hold(struct lease_asker *asker) {
     buf_printf(&head, "%s\n", state);
     (void)kv_print_take(asker->session, &head); /* kv_main tells */
     if (has_timer) lease_print(asker, hold);
-    append_steps(&steps, "confirm", on_confirm, options->hex);
-    append_steps(&steps, "release", hold->on_release, options->hex);
-    append_steps(&steps, "lapse", hold->on_lapse, options->hex);
+    append_steps(&steps, "confirm", on_confirm, kv_key_form(options));
+    append_steps(&steps, "release", hold->on_release, kv_key_form(options));
+    append_steps(&steps, "lapse", hold->on_lapse, kv_key_form(options));
     if (steps.len > 0) (void)kv_print_take(asker->session, &steps); /* likewise */
     warn_of_skipped_steps(asker);
     return CMD_OK;

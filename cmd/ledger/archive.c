@@ -34,6 +34,7 @@ static const struct config_option archive_option_table[] = {
            "in place of a ledger: the journals of all counters with this prefix"),
     KV_ENTRY(struct archive_options, "hex", CONFIG_BOOL, hex, "false", "", 0, 0,
              "read --key and --prefix in hexadecimal"),
+    KEY_FORM_OPTIONS(struct archive_options, kv),
     OPTION("file-bytes", CONFIG_U64, file_bytes, "8388608", "bytes", 1, UINT64_C(1) << 26,
            "begin another file after about this much"),
     JOB_OPTION(struct archive_options, "key-file", CONFIG_PATH, key_file, "",
@@ -253,6 +254,7 @@ static int archive(struct ledger_session *session, const struct archive_options 
         .ledger = session->ledger,
         .account = slice_from_text(options->account),
         .prefix = prefix,
+        .is_of_tuple = options->prefix[0] && key_form_is_tuple(kv_key_form(&options->kv), prefix),
         .file_bytes = options->file_bytes};
     if (!kv_parse_moment(COMMAND, "--until", options->until, &config.until)) return CMD_USAGE;
     int exit_code = session->ledger.len > 0 ? CMD_OK : try_cluster(session->kv);

@@ -39,7 +39,7 @@ struct transfer_options {
         WRITE_PARTS_FLAGS(PART),                                                                 \
         KV_ENTRY(struct transfer_options, "hex", CONFIG_BOOL, hex, "false", "", 0, 0,            \
                  "read the keys and values of guards and operations in hexadecimal"),            \
-        LEDGER_OPTIONS(struct transfer_options)
+        KEY_FORM_OPTIONS(struct transfer_options, kv), LEDGER_OPTIONS(struct transfer_options)
 #define FORCED_OPTION                                        \
     OPTION("forced", CONFIG_BOOL, forced, "false", "", 0, 0, \
            "it has already happened: pass floors, ceilings and freezes; needs ledger-force")
@@ -161,7 +161,7 @@ static struct slice name_refused_key(struct ledger_session *session,
     if (outcome.result == TXN_DONE || key.len == 0) return reply->text;
     struct buf text = {0};
     buf_printf(&text, "key ");
-    kv_append_word(&text, key, session->options->hex);
+    kv_append_key(&text, key, kv_key_form(session->options));
     buf_printf(&text, ": %s", txn_result_text(outcome.result));
     const struct slice kept = arena_copy(&session->arena, slice_from_buf(&text));
     buf_done(&text);
@@ -213,8 +213,11 @@ static int make_transfer(struct ledger_session *session, void *target) {
     struct buf error = {0};
     struct buf input = {0};
     int exit_code = CMD_USAGE;
-    if (options->parts.count > 0 &&
-        write_parts_parse(&options->parts, options->kv.hex, &parts, &error) != STATUS_OK) {
+    const bool sound =
+        options->parts.count == 0 ||
+        write_parts_parse(&options->parts, kv_key_form(&options->kv), &parts, &error) == STATUS_OK;
+    write_parts_say_hint(&parts, session->command);
+    if (!sound) {
         common_complain(session->command, &error);
     } else if (!parts.input || kv_read_value(session->kv, "-", &input)) {
         if (parts.input) *parts.input = slice_from_buf(&input);

@@ -16,6 +16,7 @@
 #include "cmd/rows/line_reader.h"
 #include "cmd/shell/shell.h"
 #include "program/common.h"
+#include "program/key_form.h"
 #include "program/signals.h"
 
 #define PROMPT "flotilla> "
@@ -24,7 +25,8 @@
 struct shell_options {
     struct common_options common;
     char *router, *placement, *history_file;
-    bool hex, json;
+    struct key_form form;
+    bool json;
 };
 
 #define SHELL_OPTION(name, kind, field, fallback, help) \
@@ -34,7 +36,9 @@ static const struct config_option shell_option_table[] = {
     SHELL_OPTION(
         "history-file", CONFIG_PATH, history_file, "~/.flotilla_history",
         "file for the command history, which omits lines that begin with a space; '': no file"),
-    SHELL_OPTION("hex", CONFIG_BOOL, hex, "false", "read and print keys and values in hexadecimal"),
+    SHELL_OPTION("hex", CONFIG_BOOL, form.hex, "false",
+                 "read and print keys and values in hexadecimal"),
+    KEY_FORM_OPTIONS(struct shell_options, form),
     SHELL_OPTION("json", CONFIG_BOOL, json, "false", "make the commands print JSON"),
     CLIENT_ROUTER_OPTION(offsetof(struct shell_options, router)),
     ADMIN_PLACEMENT(struct shell_options),
@@ -83,12 +87,19 @@ static const char *truth(bool value) {
     return value ? "true" : "false";
 }
 
+/* Completion offers keys only as they are. */
+static bool encodes_keys(struct key_form form) {
+    return form.hex || form.tuple || form.escaped;
+}
+
 static int run_command(const struct shell *shell, char *const *words, size_t word_count) {
     const struct shell_options *options = shell->options;
     const struct security_options *security = &options->common.security;
     const struct shell_setting settings[] = {{"router", options->router},
                                              {"placement", options->placement},
-                                             {"hex", truth(options->hex)},
+                                             {"hex", truth(options->form.hex)},
+                                             {"tuple", truth(options->form.tuple)},
+                                             {"escaped", truth(options->form.escaped)},
                                              {"json", truth(options->json)},
                                              {"certs-dir", security->certs_dir},
                                              {"user", security->user},
@@ -134,9 +145,10 @@ static int run_line(struct shell *shell, struct slice line) {
 
 static int converse(struct shell *shell) {
     const struct shell_options *options = shell->options;
-    const struct shell_editor_config config = {.root = shell->root,
-                                               .history_path = options->history_file,
-                                               .router = options->hex ? NULL : options->router};
+    const struct shell_editor_config config = {
+        .root = shell->root,
+        .history_path = options->history_file,
+        .router = encodes_keys(options->form) ? NULL : options->router};
     printf("flotilla %s at %s. `help` lists the commands, Tab completes, Ctrl-D exits.\n",
            common_version(), options->router);
     shell_editor_open(&config);

@@ -41,6 +41,8 @@ static bool shares_option(const struct shell_child *child, const struct command 
     if (!command->table) return false;
     const struct config_option *own = config_find_option(child->shell_table, slice_from_text(name));
     const struct config_option *other = config_find_option(command->table, slice_from_text(name));
+    /* What the shell may have from its environment must not change a command that ignores that. */
+    if (other && other->flag_only && !own->flag_only) return false;
     return other && other->default_text && strcmp(other->default_text, own->default_text) == 0;
 }
 

@@ -90,9 +90,11 @@ static void add_keys(struct candidates *candidates, const char *router) {
 
 /* ---- a line ---- */
 
-static bool asks_for_hex(const struct shell_words *words) {
+static bool encodes_keys(const struct shell_words *words) {
     for (size_t i = 0; i < words->count; i++)
-        if (strcmp(words->words[i], "--hex") == 0) return true;
+        if (strcmp(words->words[i], "--hex") == 0 || strcmp(words->words[i], "--tuple") == 0 ||
+            strcmp(words->words[i], "--escaped") == 0)
+            return true;
     return false;
 }
 
@@ -109,7 +111,7 @@ static void complete_words(const struct command *root, const struct shell_words 
                                        .ctx = &candidates};
     if (request.word_count == 0) offer(&candidates, "exit", "");
     enum complete_kind kind = complete(&request);
-    if (kind == COMPLETE_KEYS && router && !asks_for_hex(words)) add_keys(&candidates, router);
+    if (kind == COMPLETE_KEYS && router && !encodes_keys(words)) add_keys(&candidates, router);
     completion->wants_file = kind == COMPLETE_FILES || kind == COMPLETE_DIRECTORIES;
     shell_words_append_typed(&completion->shared, slice_from_buf(&candidates.shared),
                              candidates.quote);

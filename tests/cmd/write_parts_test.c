@@ -14,7 +14,7 @@ static enum status parse(const char *const *pairs, bool hex, struct write_parts 
     for (; pairs[0]; pairs += 2)
         items[list.count++] =
             (struct config_list_item){.option = pairs[0], .text = (char *)(uintptr_t)pairs[1]};
-    enum status status = write_parts_parse(&list, hex, ret, &error);
+    enum status status = write_parts_parse(&list, (struct key_form){.hex = hex}, ret, &error);
     (void)snprintf(ret_error, 512, "%.*s", (int)error.len, (const char *)error.data);
     buf_done(&error);
     return status;

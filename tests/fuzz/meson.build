@@ -19,6 +19,7 @@ fuzz_targets = [
   ['header_limit', [rpc_dep]],
   ['http_host', [http_dep]],
   ['json_row', [cmd_dep]],
+  ['key_form', [cmd_dep]],
   ['lease_rows', [leases_dep]],
   ['ledger_import', [cmd_dep]],
   ['ledger_rows', [ledger_dep]],

@@ -8,14 +8,17 @@ struct erase_options {
     struct common_options common;
     char *placement, *prefix, *as_of;
     uint64_t timeout_s;
-    bool hex, wait_for_records, json;
+    struct key_form form;
+    bool wait_for_records, json;
 };
 
 #define OPTION(...) OPTION_OF(struct erase_options, __VA_ARGS__)
 
 static const struct config_option erase_options[] = {
     OPTION("prefix", CONFIG_TEXT, prefix, NULL, "", 0, 0, "the prefix of the deleted keys"),
-    OPTION("hex", CONFIG_BOOL, hex, "false", "", 0, 0, "--prefix is hexadecimal: 6100 for a\\x00"),
+    OPTION("hex", CONFIG_BOOL, form.hex, "false", "", 0, 0,
+           "--prefix is hexadecimal: 6100 for a\\x00"),
+    KEY_FORM_OPTIONS(struct erase_options, form),
     OPTION("wait-for-records", CONFIG_BOOL, wait_for_records, "false", "", 0, 0,
            "also wait out the request window, for records of requests and stored results"),
     OPTION(
@@ -40,13 +43,8 @@ static const struct config_table erase_table = {
 };
 
 static bool parse_prefix(const struct erase_options *options, struct buf *ret_prefix) {
-    const struct slice text = slice_from_text(options->prefix);
-    if (!options->hex) {
-        buf_assign(ret_prefix, text);
-    } else if (!kv_parse_hex(text, ret_prefix)) {
-        common_complain_text(ERASE_COMMAND, "with --hex, --prefix must be pairs of 0-9 and a-f");
+    if (!key_form_read(options->form, ERASE_COMMAND, "--prefix", options->prefix, ret_prefix))
         return false;
-    }
     if (ret_prefix->len > 0 && ret_prefix->len <= TXN_KEY_BYTES_MAX) return true;
     common_complain_text(ERASE_COMMAND, "--prefix must have 1 to %u bytes", TXN_KEY_BYTES_MAX);
     return false;
@@ -63,7 +61,7 @@ static int erase_prefix(const struct erase_options *options, struct slice prefix
     struct range_eraser eraser = {0};
     bool gone = false;
     if (maintenance_open(&session, options->placement) && erase_run(&session, config, &eraser)) {
-        erase_report(&eraser, options->json, options->hex);
+        erase_report(&eraser, options->json, options->form);
         gone = range_eraser_is_gone(&eraser);
     } else {
         common_complain(ERASE_COMMAND, &session.error);

@@ -228,11 +228,14 @@ static void add_places(struct report *report) {
         add_not_checked(report, unknown[i], SLICE_EMPTY);
 }
 
-static void print_lines(const struct report *report, size_t purged) {
+static void print_lines(const struct report *report, size_t purged, struct key_form form) {
     const bool gone = !report->remains->child;
     struct buf lines = {0};
     buf_printf(&lines, "%s: ", gone ? "gone" : "incomplete");
-    json_append_escaped(&lines, report->eraser->config.prefix);
+    if (form.tuple)
+        key_form_quote(form, report->eraser->config.prefix, &lines);
+    else
+        json_append_escaped(&lines, report->eraser->config.prefix);
     buf_printf(&lines, "\nRewrote the files of %zu of %zu nodes, for version %" PRIu64 ".\n",
                purged, report->eraser->node_count, report->eraser->config.ts);
     buf_printf(&lines, "%s\n",
@@ -245,9 +248,9 @@ static void print_lines(const struct report *report, size_t purged) {
     buf_done(&lines);
 }
 
-void erase_report(const struct range_eraser *eraser, bool json, bool hex) {
+void erase_report(const struct range_eraser *eraser, bool json, struct key_form form) {
     cJSON *object = json_object();
-    json_add_bytes(object, "prefix", eraser->config.prefix, hex);
+    json_add_bytes(object, "prefix", eraser->config.prefix, form.hex);
     json_add_u64(object, "as_of", eraser->config.ts);
     cJSON *purged = json_add_array(object, "purged_nodes");
     for (size_t i = 0; i < eraser->node_count; i++)
@@ -261,7 +264,7 @@ void erase_report(const struct range_eraser *eraser, bool json, bool hex) {
     if (json) {
         common_print_json_take(object);
     } else {
-        print_lines(&report, (size_t)cJSON_GetArraySize(purged));
+        print_lines(&report, (size_t)cJSON_GetArraySize(purged), form);
         cJSON_Delete(object);
     }
     buf_done(&report.remains_lines);

@@ -26,6 +26,7 @@ static const struct config_option add_options[] = {
     OPTION("key", CONFIG_TEXT, range.key, "", "", 0, 0,
            "the key to split at; if empty, the middle of the range. As a flag without --range, it "
            "also chooses the range that has this key"),
+    KEY_FORM_OPTIONS_WITH_HEX(struct operator_options, range.form),
     OPTION("force", CONFIG_BOOL, force, "false", "", 0, 0,
            "proceed even if one more node failure would then make a range unavailable"),
     SESSION_WAIT,
@@ -75,24 +76,36 @@ static int start(struct admin_session *session, const struct placement_admin_req
     return CMD_OK;
 }
 
-static int add_operator(struct admin_session *session) {
+static int add_with_key(struct admin_session *session, struct slice key) {
     const struct operator_options *options = session->options;
     struct admin_asker *asker = &session->asker;
-    char no_key[] = "";
-    struct admin_range_choice range = options->range;
-    if (range.id != 0 || !options->has_key_flag) range.key = no_key;
-    const int exit_code = admin_range_choose(asker, options->shared.placement, &range);
-    if (exit_code != CMD_OK) return exit_code;
     struct placement_admin_request request = {.what = PLACEMENT_ADMIN_OPERATOR_ADD,
                                               .key = admin_session_operand(session, 0),
-                                              .range_id = range.id,
+                                              .range_id = options->range.id,
                                               .force = options->force};
+    if (request.range_id == 0) {
+        if (!options->has_key_flag || key.len == 0) return admin_range_missing(asker->command);
+        const int exit_code =
+            admin_range_find(asker, options->shared.placement, key, &request.range_id);
+        if (exit_code != CMD_OK) return exit_code;
+    }
     if (options->range.id != 0 || slice_equal(request.key, SLICE_LITERAL("split")))
-        request.value = slice_from_text(options->range.key);
+        request.value = key;
     if (!admin_find_node(asker, options->to, &request.to_node) ||
         !admin_find_node(asker, options->from, &request.from_node))
         return CMD_FAILED;
     return start(session, &request);
+}
+
+static int add_operator(struct admin_session *session) {
+    const struct operator_options *options = session->options;
+    struct buf key = {0};
+    int exit_code = CMD_USAGE;
+    if (key_form_read(options->range.form, session->asker.command, "--key", options->range.key,
+                      &key))
+        exit_code = add_with_key(session, slice_from_buf(&key));
+    buf_done(&key);
+    return exit_code;
 }
 
 static int scatter_range(struct admin_session *session) {

@@ -8,11 +8,14 @@
 #include "cmd/commands.h"
 #include "placement/report/amend.h"
 #include "placement/state/fingerprint.h"
+#include "program/key_form.h"
 
 struct rule_options {
     struct admin_session_options shared;
     struct admin_replacing_options replacing;
     char *prefix, *start, *end;
+    struct key_form form;
+    struct buf start_key, end_key; /* of those three options */
     /* Text, since `auto` as a number would read as 0, which deletes the rule. */
     char *replicas;
     char *spread_over, *replicas_in, *followers_in, *leader_in;
@@ -24,7 +27,8 @@ struct rule_options {
 #define OPTION(name, kind, field, fallback, ...) \
     OPTION_OF(struct rule_options, name, kind, field, fallback, "", 0, 0, __VA_ARGS__)
 
-static const struct config_option get_options[] = {SESSION_OPTIONS};
+static const struct config_option get_options[] = {KEY_FORM_TUPLE(struct rule_options, form),
+                                                   SESSION_OPTIONS};
 static const struct config_option set_options[] = {
     OPTION("prefix", CONFIG_TEXT, prefix, "",
            "the rule covers the keys with this prefix, in place of --start and --end",
@@ -32,6 +36,7 @@ static const struct config_option set_options[] = {
     OPTION("start", CONFIG_TEXT, start, "", "the first key that the rule covers"),
     OPTION("end", CONFIG_TEXT, end, "",
            "the first key after the rule's span; if empty, the span has no end"),
+    KEY_FORM_OPTIONS_WITH_HEX(struct rule_options, form),
     OPTION("replicas", CONFIG_WORDS, replicas, CONFIG_AUTO,
            "voters per range, an odd number up to 15; auto: the highest number in force in the "
            "span; 0 deletes the rule that begins at --start or --prefix"),
@@ -89,24 +94,29 @@ static const char *find_usage_error(const struct admin_session *session) {
     return NULL;
 }
 
+/* False: said what is wrong. */
+static bool read_bounds(struct rule_options *options, const char *command) {
+    const struct key_form form = options->form;
+    if (!options->prefix[0])
+        return key_form_read(form, command, "--start", options->start, &options->start_key) &&
+               key_form_read(form, command, "--end", options->end, &options->end_key);
+    if (!key_form_read(form, command, "--prefix", options->prefix, &options->start_key))
+        return false;
+    key_form_prefix_end(form, slice_from_buf(&options->start_key), &options->end_key);
+    return true;
+}
+
 /* Without its replicas. */
-static struct placement_rule rule_of(const struct rule_options *options, struct arena *arena) {
+static struct placement_rule rule_of(const struct rule_options *options) {
     const bool followers_only = options->followers_in[0];
-    struct placement_rule rule = {
-        .start = slice_from_text(options->start),
-        .end = slice_from_text(options->end),
+    return (struct placement_rule){
+        .start = slice_from_buf(&options->start_key),
+        .end = slice_from_buf(&options->end_key),
         .spread_over = slice_from_text(options->spread_over),
         .replicas_in =
             slice_from_text(followers_only ? options->followers_in : options->replicas_in),
         .leader_in = slice_from_text(options->leader_in),
         .followers_only = followers_only};
-    if (!options->prefix[0]) return rule;
-    struct buf end = {0};
-    rule.start = slice_from_text(options->prefix);
-    rule.end = buf_assign_prefix_end(&end, rule.start) ? arena_copy(arena, slice_from_buf(&end))
-                                                       : SLICE_EMPTY;
-    buf_done(&end);
-    return rule;
 }
 
 /* ---- setting ---- */
@@ -153,7 +163,7 @@ static int prepare(const void *ctx, struct admin_asker *asker,
         !admin_layout_read_labels(asker, &replacement->arena, &layout) ||
         !admin_layout_read_factor(asker, &layout))
         return CMD_FAILED;
-    struct placement_rule rule = rule_of(options, &replacement->arena);
+    struct placement_rule rule = rule_of(options);
     const struct placement_rule *around = rule_around(options, &layout, &rule);
     const struct placement_rule *old =
         around ? around : placement_layout_rule_at(&layout, rule.start);
@@ -181,23 +191,23 @@ static int prepare(const void *ctx, struct admin_asker *asker,
     } else {
         placement_weigh_rule(&layout, &rule, &replacement->weakening);
     }
+    key_form_show_tuples(options->form, &replacement->was);
+    key_form_show_tuples(options->form, &replacement->will_be);
+    key_form_show_tuples(options->form, &replacement->weakening.sentences);
     return CMD_OK;
 }
 
 static int print_rules(struct admin_session *session) {
+    const struct rule_options *options = session->options;
+    key_form_show_tuples(options->form, &session->asker.text);
     admin_session_print(session);
     if (!session->shared->json) admin_note_locations(&session->asker, NULL);
     return CMD_OK;
 }
 
-static int set_rule(struct admin_session *session) {
+static int replace_rule(struct admin_session *session) {
     const struct rule_options *options = session->options;
     struct admin_asker *asker = &session->asker;
-    const char *error = find_usage_error(session);
-    if (error) {
-        common_complain_text(asker->command, "%s", error);
-        return CMD_USAGE;
-    }
     if (parse_replicas(options->replicas) == 1 && !options->force) {
         common_complain_text(
             asker->command,
@@ -208,6 +218,20 @@ static int set_rule(struct admin_session *session) {
                                             options->shared.json};
     const int exit_code = admin_replace(asker, &replacer);
     return exit_code == CMD_OK ? print_rules(session) : exit_code;
+}
+
+static int set_rule(struct admin_session *session) {
+    struct rule_options *options = session->options;
+    const char *error = find_usage_error(session);
+    if (error) {
+        common_complain_text(session->asker.command, "%s", error);
+        return CMD_USAGE;
+    }
+    const int exit_code =
+        read_bounds(options, session->asker.command) ? replace_rule(session) : CMD_USAGE;
+    buf_done(&options->start_key);
+    buf_done(&options->end_key);
+    return exit_code;
 }
 
 static int get_rules(struct admin_session *session) {
@@ -232,6 +256,7 @@ static const struct admin_subcommand setting = {
                    "replicas, or lets data leave a location, it asks at a terminal and warns in "
                    "a script.",
                    "  flotilla admin rules set --prefix issuer/ --replicas 5\n"
+                   "  flotilla admin rules set --tuple --prefix '(\"tenant\", 17)' --replicas 5\n"
                    "  flotilla admin rules set --start eu/ --end eu0 --replicas-in region=eu\n"
                    "  flotilla admin rules set --prefix eu/ --keep --leader-in zone=a\n"
                    "  flotilla admin rules set --prefix eu/ --keep --leader-in ''\n"
