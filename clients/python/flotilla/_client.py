@@ -27,7 +27,7 @@ from ._server import Identity, Server
 from ._session import Local, Session
 from ._transaction import AsyncTransaction
 from ._values import (Committed, Data, Hold, HoldStatus, KeyOutcome, Moment, Outcome, Row, T,
-                      Written, to_bytes, to_flag, to_int64, to_moment, to_span, to_version)
+                      Written, to_bytes, to_flag, to_int64, to_key, to_moment, to_span, to_version)
 from ._watch import AsyncWatch
 from .v1 import kv_pb2 as kv
 
@@ -132,7 +132,7 @@ class AsyncClient:
     async def get(self, key: Data, *, at: Moment = 0, mode: Mode = "linearizable",
                   timeout: float | None = None) -> Row | None:
         """The key's row, or None: now, or as of the version or time `at`."""
-        request = kv.GetRequest(key=to_bytes(key), at=to_moment(at), mode=to_mode(mode))
+        request = kv.GetRequest(key=to_key(key), at=to_moment(at), mode=to_mode(mode))
         return row_of(request.key, (await self._read(kv.PipeCall(get=request), timeout)).get)
 
     async def get_many(self, keys: Iterable[Data], *, at: Moment = 0,
@@ -324,7 +324,7 @@ class AsyncClient:
              wait: float | None = None) -> leases.AsyncLock:
         """A context manager that waits in line for the key, and holds it under a lease. It raises
         Conflict if its turn has not come after `wait` seconds."""
-        return leases.AsyncLock(self._session, to_bytes(key), to_bytes(value), ttl, wait)
+        return leases.AsyncLock(self._session, to_key(key), to_bytes(value), ttl, wait)
 
     async def hold(self, *steps: writes.Step, ttl: float, on_confirm: Iterable[writes.Step] = (),
                    on_release: Iterable[writes.Step] = (), on_lapse: Iterable[writes.Step] = (),

@@ -196,6 +196,13 @@ def to_bytes(data: Data) -> bytes:
     raise TypeError(f"expected str or bytes, not {type(data).__name__}; encode it first")
 
 
+def to_key(key: Data) -> bytes:
+    if isinstance(key, TuplePrefix):
+        raise TypeError("expected one key, not a tuple's prefix, which is a span; give pack(...) "
+                        "for the tuple's own key, or use scan, delete_span or if_unchanged")
+    return to_bytes(key)
+
+
 def to_int(number: int) -> int:
     if isinstance(number, bool) or not isinstance(number, int):
         if hasattr(number, "id"):
@@ -325,7 +332,7 @@ def to_scope(given: Data | None, idempotency_key: Data | None) -> bytes:
         return b""
     if idempotency_key is None:
         raise Invalid("a scope needs an idempotency_key")
-    scope = to_bytes(given)
+    scope = to_key(given)
     if not scope:
         raise Invalid("the scope is empty; give one of the keys that are written")
     return scope

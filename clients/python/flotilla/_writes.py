@@ -3,9 +3,9 @@
 from collections.abc import Iterable
 
 from ._errors import Invalid, Refused, quoted
-from ._values import (Data, Written, hold_name, is_int64, to_bytes, to_fingerprint, to_flag,
-                      to_hold_id, to_idempotency_key, to_int64, to_request_id, to_scope, to_version,
-                      to_wide)
+from ._values import (Data, TuplePrefix, Written, hold_name, is_int64, to_bytes, to_fingerprint,
+                      to_flag, to_hold_id, to_idempotency_key, to_int64, to_key, to_request_id,
+                      to_scope, to_span, to_version, to_wide)
 from .v1 import kv_pb2 as kv
 
 Step = kv.Guard | kv.Operation
@@ -22,17 +22,17 @@ ADVICE = {
 
 def put(key: Data, value: Data) -> kv.Operation:
     """Sets the key."""
-    return kv.Operation(key=to_bytes(key), put=to_bytes(value))
+    return kv.Operation(key=to_key(key), put=to_bytes(value))
 
 
 def insert(key: Data, value: Data) -> kv.Operation:
     """Sets the key, and refuses the write if it already has a value."""
-    return kv.Operation(key=to_bytes(key), insert=to_bytes(value))
+    return kv.Operation(key=to_key(key), insert=to_bytes(value))
 
 
 def delete(key: Data) -> kv.Operation:
     """Removes the key, if it exists."""
-    return kv.Operation(key=to_bytes(key), remove=kv.Remove())
+    return kv.Operation(key=to_key(key), remove=kv.Remove())
 
 
 def add(key: Data, delta: int, minimum: int | None = None, maximum: int | None = None,
@@ -53,7 +53,7 @@ def add(key: Data, delta: int, minimum: int | None = None, maximum: int | None =
         action.wide_delta = to_wide(delta)
     else:
         action.delta = to_int64(delta, WIDE_ADVICE)
-    return kv.Operation(key=to_bytes(key), add=action)
+    return kv.Operation(key=to_key(key), add=action)
 
 
 def to_bound(bound: int | None, wide: bool) -> kv.Bound | None:
@@ -66,38 +66,41 @@ def to_bound(bound: int | None, wide: bool) -> kv.Bound | None:
 
 def max(key: Data, number: int) -> kv.Operation:
     """Keeps the greater of the key's number and this one, which a missing key takes."""
-    return kv.Operation(key=to_bytes(key), max=to_int64(number))
+    return kv.Operation(key=to_key(key), max=to_int64(number))
 
 
 def min(key: Data, number: int) -> kv.Operation:
     """Keeps the smaller of the key's number and this one, which a missing key takes."""
-    return kv.Operation(key=to_bytes(key), min=to_int64(number))
+    return kv.Operation(key=to_key(key), min=to_int64(number))
 
 
 def if_exists(key: Data) -> kv.Guard:
     """Requires that the key has a value."""
-    return kv.Guard(key=to_bytes(key), exists=True)
+    return kv.Guard(key=to_key(key), exists=True)
 
 
 def if_absent(key: Data) -> kv.Guard:
     """Requires that the key has no value."""
-    return kv.Guard(key=to_bytes(key), exists=False)
+    return kv.Guard(key=to_key(key), exists=False)
 
 
 def if_equals(key: Data, value: Data) -> kv.Guard:
     """Requires that the key has this value."""
-    return kv.Guard(key=to_bytes(key), equals=to_bytes(value))
+    return kv.Guard(key=to_key(key), equals=to_bytes(value))
 
 
 def if_version(key: Data, version: int) -> kv.Guard:
     """Requires that the key's value has this version, or with 0 that there is none."""
-    return kv.Guard(key=to_bytes(key), version=to_version(version))
+    return kv.Guard(key=to_key(key), version=to_version(version))
 
 
 def if_unchanged(key: Data, since: int, *, end: Data = b"") -> kv.Guard:
-    """Requires that nothing was written after a version: to the key, or from it up to `end`."""
-    return kv.Guard(key=to_bytes(key),
-                    unchanged=kv.Unchanged(version=to_version(since), end=to_bytes(end)))
+    """Requires that nothing was written after a version: to the key, from it up to `end`, or
+    anywhere in a tuple's prefix."""
+    first, last = to_bytes(key), to_bytes(end)
+    if isinstance(key, TuplePrefix) and not last:
+        first, last = to_span(key, None, None)
+    return kv.Guard(key=first, unchanged=kv.Unchanged(version=to_version(since), end=last))
 
 
 def confirm(hold: int | str, keep_amount: int | None = None) -> HoldEnd:

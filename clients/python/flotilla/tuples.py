@@ -46,8 +46,9 @@ def unpack(key: bytes) -> tuple[Any, ...]:
 
 
 def prefix(elements: tuple[Any, ...]) -> bytes:
-    """For `scan`, `watch` and `delete_span`: this tuple and all that begin with its elements. The
-    bytes of `pack(("a",))` would cover ("a\\0b",) too."""
+    """For `scan`, `watch`, `delete_span` and `if_unchanged`: this tuple and all that begin with its
+    elements. The bytes of `pack(("a",))` would cover ("a\\0b",) too. A call that takes one key
+    raises TypeError for it."""
     return TuplePrefix(pack(elements))
 
 

@@ -3,7 +3,9 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
 
-import { Invalid, tuples } from "../../../clients/node/dist/index.js";
+import {
+  add, ifAbsent, ifEquals, ifExists, ifUnchanged, ifVersion, insert, Invalid, put, remove, tuples,
+} from "../../../clients/node/dist/index.js";
 
 const { Double, Float, pack, prefix, unpack, Uuid } = tuples;
 const SEED = process.env.SEED ?? "1";
@@ -94,6 +96,14 @@ test(`a damaged key is a tuple or Invalid (seed ${SEED})`, () => {
     } catch (error) {
       if (!(error instanceof Invalid)) throw error;
     }
+  }
+});
+
+test("a prefix is never taken for one key", () => {
+  for (const [step, ...rest] of [[put, ""], [insert, ""], [remove], [add, 1], [ifExists],
+    [ifAbsent], [ifEquals, ""], [ifVersion, 1n], [ifUnchanged, 1n]]) {
+    step(pack(["order"]), ...rest);
+    assert.throws(() => step(prefix(["order"]), ...rest), TypeError);
   }
 });
 

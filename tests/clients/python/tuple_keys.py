@@ -3,9 +3,11 @@
 import itertools
 import math
 import random
+import socket
 import struct
 import unittest
 import uuid
+from functools import partial
 
 import flotilla
 from flotilla._values import to_span
@@ -76,6 +78,35 @@ class Tuples(unittest.TestCase):
             first, end = to_span(prefix(head), None, None)
             self.assertEqual([key for key, _ in keys if first <= key < end],
                              [key for key, start in keys if start == rank(head)])
+
+    def test_a_prefix_is_never_taken_for_one_key(self):
+        # Nothing listens at the client's address, so a call that is sent raises another error.
+        span = prefix(("order",))
+        closed = self.enterContext(socket.socket())
+        closed.bind(("127.0.0.1", 0))
+        db = self.enterContext(flotilla.Client("%s:%d" % closed.getsockname(), timeout=1))
+
+        def in_txn(name, *arguments):
+            db.transact(lambda txn: getattr(txn, name)(*arguments))
+
+        steps = {"put": [""], "insert": [""], "delete": [], "add": [1], "max": [1], "min": [1]}
+        guards = {"if_exists": [], "if_absent": [], "if_equals": [""], "if_version": [1]}
+        calls = [
+            *(partial(getattr(flotilla, name), span, *rest)
+              for name, rest in (steps | guards).items()),
+            *(partial(in_txn, name, span, *rest) for name, rest in (steps | {"get": []}).items()),
+            *(partial(call, span)
+              for call in (db.get, db.delete, db.lock, db.statement, db.balance)),
+            partial(in_txn, "get_many", [span]), partial(db.get_many, [span]),
+            partial(db.put, span, ""), partial(db.scan, span, after=span),
+            partial(db.holds, key=span), partial(db.confirm, 1, keep={span: 1}),
+            partial(db.outcome, "id", span), partial(db.look_up, "key", scope=span)]
+        for call in calls:
+            with self.subTest(call):
+                self.assertRaisesRegex(TypeError, "not a tuple's prefix", call)
+        with self.assertRaises(flotilla.Incomplete) as stopped:
+            db.put_bulk([(span, "")])
+        self.assertIsInstance(stopped.exception.__cause__, TypeError)
 
     def test_a_damaged_key_is_a_tuple_or_invalid(self):
         invalid = 0
