@@ -16,7 +16,7 @@ ENDS_WITH(struct flotilla_write_options, may_damage_ledgers);
 ENDS_WITH(struct flotilla_watch_options, ordered);
 ENDS_WITH(struct flotilla_span_options, may_damage_ledgers);
 ENDS_WITH(struct flotilla_txn_options, scope);
-ENDS_WITH(struct flotilla_txn_scan_options, lock);
+ENDS_WITH(struct flotilla_txn_scan_options, keys_only);
 ENDS_WITH(struct flotilla_add_options, give_back_if_exists);
 ENDS_WITH(struct flotilla_statement_options, cursor);
 ENDS_WITH(struct flotilla_hold_options, give_back_ignores_bounds);

@@ -1131,6 +1131,7 @@ struct flotilla_txn_scan_options {
     /* If true, it keeps writers out of its whole interval until the transaction ends, and gets the
      * newest values. It needs the permission to write the interval. Not with `snapshot`. */
     uint64_t lock;
+    uint64_t keys_only; /* if true, it leaves out the values */
 };
 
 enum flotilla_code flotilla_txn_scan_with(struct flotilla_txn *txn,

@@ -505,6 +505,7 @@ enum flotilla_code flotilla_txn_scan_with(struct flotilla_txn *txn,
                               .rows_left = interval->row_limit ? interval->row_limit : UINT64_MAX,
                               .each = each,
                               .ctx = ctx};
+    reading.request.keys_only = own.keys_only != 0;
     if (own.snapshot) reading.kind = READ_SNAPSHOT;
     if (own.lock) reading.kind = READ_LOCKED;
     reading.request.start = arena_copy(&reading.arena, keys.start);

@@ -43,12 +43,16 @@ func (e *IncompleteError) Is(target error) bool {
 
 // PutBulk sets many keys, and returns the number of rows. It is NOT atomic: it sorts a bounded
 // piece of the rows at a time, and writes several batches at once. A repeated key gets its last
-// value. The rows are an iter.Seq2, such as maps.All(values), and each value is copied.
+// value. The rows are an iter.Seq2, such as maps.All(values), and each value is copied. Nil
+// stands for no rows.
 //
 // Every error is an IncompleteError, and comes with the number of rows at the start that are
 // written. If a row is malformed or too large, it is the first behind those.
 func (c *Client) PutBulk(ctx context.Context,
 	rows func(yield func(key string, value []byte) bool)) (written int, _ error) {
+	if rows == nil {
+		return 0, nil
+	}
 	var piece bulkPiece
 	var badRow, failed error
 	flush := func() {

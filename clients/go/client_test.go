@@ -142,6 +142,16 @@ func TestReadsAndScans(t *testing.T) {
 	equal(t, db.Ping(ctx), nil)
 }
 
+func TestAScanKeepsTheVersionThatItToldBeforeItsFirstRow(t *testing.T) {
+	must(db.Put(ctx, "early/a", nil))
+	rows := db.Scan(ctx, flotilla.Prefix("early/"), nil)
+	version := rows.Version()
+	must(db.Put(ctx, "early/b", nil))
+	equal(t, keysOf(db.At(version).Scan(ctx, flotilla.Prefix("early/"), nil)), "[early/a]")
+	equal(t, keysOf(rows), "[early/a]")
+	equal(t, rows.Version(), version)
+}
+
 func TestValuesBeyondOneAnswer(t *testing.T) {
 	keys := []string{"large/1", "large/2", "large/3", "large/4", "large/none"}
 	for _, key := range keys[:4] {

@@ -170,10 +170,15 @@ func (r Reader) Scan(ctx context.Context, span Span, options *ScanOptions) *Rows
 	if options != nil {
 		o = *options
 	}
+	left := math.MaxInt
+	if o.Limit > 0 {
+		left = int(o.Limit)
+	}
 	if o.After != "" {
-		span = span.behind(o.After, o.Reverse)
-		if span.End != "" && span.Start >= span.End {
-			return &Rows{}
+		if rest := span.behind(o.After, o.Reverse); rest.End == "" || rest.Start < rest.End {
+			span = rest
+		} else {
+			left = 0 // only Version may still read a page
 		}
 	}
 	reached := span.Start // the next page begins here, or later
@@ -198,10 +203,7 @@ func (r Reader) Scan(ctx context.Context, span Span, options *ScanOptions) *Rows
 		}
 		return reply, shown, err
 	}
-	if o.Limit == 0 {
-		return &Rows{ask: askForPage, left: math.MaxInt}
-	}
-	return &Rows{ask: askForPage, left: int(o.Limit)}
+	return &Rows{ask: askForPage, left: left}
 }
 
 // behind returns the part of the span that a scan in this direction reaches after the key.
@@ -254,7 +256,7 @@ func (r *Rows) readPage() {
 	if r.page != nil && r.shown == nil {
 		rows = laterPageRows
 	}
-	reply, shown, err := r.ask(lesser(r.left, rows), r.page.GetNextPageToken())
+	reply, shown, err := r.ask(lesser(greater(r.left, 1), rows), r.page.GetNextPageToken())
 	if err != nil {
 		r.err = err
 		return
@@ -272,8 +274,14 @@ func (r *Rows) Row() Row { return Row{string(r.row.Key), r.row.Value, Version(r.
 // Err returns the error that has ended the scan early, if any. To go on, scan with After and At.
 func (r *Rows) Err() error { return r.err }
 
-// Version returns that of the snapshot, for At or a watch. It is 0 until Next has read a page.
-func (r *Rows) Version() Version { return Version(r.page.GetAsOf()) }
+// Version returns that of the snapshot, for At or a watch. Before Next, it reads the first page.
+// If that fails, it returns 0, which At takes for now, so check Err.
+func (r *Rows) Version() Version {
+	if r.page == nil && r.err == nil && r.ask != nil {
+		r.readPage()
+	}
+	return Version(r.page.GetAsOf())
+}
 
 // Close ends the scan, and returns Err. A scan keeps nothing open at the server.
 func (r *Rows) Close() error {

@@ -202,9 +202,7 @@ export class Client {
   }
 
   /** The rows of a prefix or an interval, as of one moment. `timeoutMs` applies to each page. */
-  scan(
-    span: Span, options: ScanOptions & Omit<ReadOptions, "mode"> & { keysOnly?: boolean } = {},
-  ): Scan {
+  scan(span: Span, options: ScanOptions & Omit<ReadOptions, "mode"> = {}): Scan {
     checkOptions(options, "limit", "reverse", "after", "keysOnly", "at", ...CALL_OPTIONS);
     const { reverse, keysOnly, at = 0n } = options;
     const request = {

@@ -13,6 +13,8 @@ export interface ScanOptions {
   reverse?: boolean;
   /** Goes on behind this key, such as the last of an earlier scan. It never expires. */
   after?: Data;
+  /** The rows have empty values. */
+  keysOnly?: boolean;
 }
 
 /** What is left of the span. It includes `after`, since the server refuses an empty span. */

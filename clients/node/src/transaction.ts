@@ -387,12 +387,13 @@ export class Transaction {
    */
   scan(span: Span, options: TransactionScanOptions = {}): Scan {
     checkCount("txn.scan", arguments, 2);
-    checkOptions(options, "limit", "reverse", "after", "snapshot", "lock");
+    checkOptions(options, "limit", "reverse", "after", "keysOnly", "snapshot", "lock");
     const kind = toReadKind(options, "lock");
-    const request = { ...toScanSpan(span, options), reverse: options.reverse };
+    const { reverse, keysOnly } = options;
+    const request = { ...toScanSpan(span, options), reverse, keysOnly };
     return new Scan(request, async (scan) => {
       const answer = await this.attempt.read({ scan, ...kind }, request.start);
-      const shown = this.attempt.show(answer, Boolean(request.reverse));
+      const shown = this.attempt.show(answer, Boolean(reverse));
       return { scan: promised(answer.read).scan, shown };
     }, options);
   }

@@ -172,7 +172,8 @@ class AsyncTransaction(BufferedWrites):
 
     def scan(self, prefix: Data | None = None, *, start: Data | None = None,
              end: Data | None = None, after: Data | None = None, limit: int | None = None,
-             reverse: bool = False, snapshot: bool = False, lock: bool = False) -> AsyncScan:
+             reverse: bool = False, keys_only: bool = False, snapshot: bool = False,
+             lock: bool = False) -> AsyncScan:
         """The rows with a prefix, or from `start` up to but not including `end`. It goes on `after`
         a key, in its direction. If you stop early, it conflicts only up to the last row taken.
 
@@ -181,7 +182,8 @@ class AsyncTransaction(BufferedWrites):
         to write the interval."""
         first, last = to_span(prefix, start, end)
         step = kv.TransactRequest(
-            scan=kv.ScanRequest(start=first, end=last, reverse=to_flag(reverse)),
+            scan=kv.ScanRequest(start=first, end=last, reverse=to_flag(reverse),
+                                keys_only=to_flag(keys_only)),
             snapshot=to_flag(snapshot), lock=to_flag(lock))
         if step.snapshot and step.lock:
             raise Invalid("give either lock or snapshot")

@@ -7,7 +7,7 @@
 
 #define LINE_BYTES 512
 #define VALUE_BYTES_MAX (1024 * 1024)
-#define WORDS_MAX 4
+#define WORDS_MAX 8
 #define LOCK_TTL_MS 10000
 #define GAVE_UP FLOTILLA_COMPACTED /* no transaction ends with this code by itself */
 
@@ -181,6 +181,144 @@ static enum flotilla_code keep(struct flotilla_command *command) {
     return run(put_line, "-");
 }
 
+/* ---- commands whose words are spans, steps and options ---- */
+
+static struct flotilla_tuple *span_tuple; /* of the last span that was a tuple's */
+
+static struct flotilla_interval span_of(struct flotilla_bytes span) {
+    const char *text = span.data;
+    if (text[0] == '(') {
+        const struct flotilla_element only = {FLOTILLA_ELEMENT_TEXT, {text + 1, span.len - 2}};
+        flotilla_tuple_free(span_tuple);
+        span_tuple = flotilla_tuple_pack(&only, 1);
+        return *flotilla_tuple_span(span_tuple);
+    }
+    const char *dots = strstr(text, "..");
+    size_t len = dots ? (size_t)(dots - text) : span.len;
+    if (len >= span.len) return (struct flotilla_interval){.start = span, .prefix = true};
+    return (struct flotilla_interval){{text, len}, {dots + 2, span.len - len - 2}};
+}
+
+/* What follows the name and its separator, or NULL if the word has another name. */
+static const char *behind(const char *text, const char *name) {
+    size_t len = strcspn(text, ":=");
+    if (len != strlen(name) || strncmp(text, name, len) != 0) return NULL;
+    return text + len + (text[len] != '\0');
+}
+
+static const char *option(const char *name) {
+    for (size_t i = 1; i < WORDS_MAX && words[i]; i++)
+        if (behind(words[i], name)) return behind(words[i], name);
+    return NULL;
+}
+
+static struct flotilla_bytes text_option(const char *name) {
+    const char *text = option(name);
+    return flotilla_text(text ? text : "");
+}
+
+static uint64_t number_option(const char *name) {
+    const char *text = option(name);
+    return text ? strtoull(text, NULL, 10) : 0;
+}
+
+/* Splits at the first separator, if there is one. */
+static struct flotilla_pair pair_of(const char *text, const char *separator) {
+    size_t len = strcspn(text, separator);
+    return (struct flotilla_pair){{text, len}, flotilla_text(text + len + (text[len] != '\0'))};
+}
+
+static void add_step(struct flotilla_command *command, const char *step) {
+    const struct flotilla_pair pair = pair_of(step + strcspn(step, ":") + 1, ":");
+    int64_t value = pair.value.len > 0 ? strtoll(pair.value.data, NULL, 10) : 0;
+    if (behind(step, "put")) flotilla_command_put(command, pair.key, pair.value);
+    if (behind(step, "insert")) flotilla_command_insert(command, pair.key, pair.value);
+    if (behind(step, "delete")) flotilla_command_delete(command, pair.key);
+    if (behind(step, "add")) flotilla_command_add(command, pair.key, value, NULL);
+    if (behind(step, "if_exists")) flotilla_command_if_exists(command, pair.key);
+    if (behind(step, "if_absent")) flotilla_command_if_absent(command, pair.key);
+    if (behind(step, "if_equals")) flotilla_command_if_equals(command, pair.key, pair.value);
+    if (behind(step, "if_version")) flotilla_command_if_version(command, pair.key, (uint64_t)value);
+    if (behind(step, "unchanged")) {
+        const struct flotilla_interval span = span_of(pair.key);
+        flotilla_command_if_unchanged(command, span.start, span.end, (uint64_t)value);
+    }
+}
+
+static enum flotilla_code write_steps(struct flotilla_command *command) {
+    for (size_t i = 0; i < WORDS_MAX && words[i]; i++)
+        add_step(command, words[i]);
+    return flotilla_write(db, command, writing("-"));
+}
+
+static enum flotilla_code put_bulk(struct flotilla_command *command) {
+    const struct flotilla_bulk_options options = {sizeof(options), .timeout_ms = timeout_ms};
+    struct flotilla_pair pairs[WORDS_MAX];
+    size_t pair_count = 0, written = 0;
+    for (; pair_count < WORDS_MAX && words[pair_count]; pair_count++)
+        pairs[pair_count] = pair_of(words[pair_count], "=");
+    enum flotilla_code code =
+        flotilla_put_bulk(db, pair_count > 0 ? pairs : NULL, pair_count, &options, &written);
+    set_result((int64_t)written);
+    return code;
+}
+
+static enum flotilla_code delete_span(struct flotilla_command *command) {
+    const struct flotilla_span_options options = {sizeof(options), .timeout_ms = timeout_ms};
+    const struct flotilla_interval span = span_of(word(0));
+    return flotilla_delete_span(db, &span, &options, NULL);
+}
+
+static void append_printable(struct flotilla_bytes bytes, char last) {
+    size_t len = strlen(result);
+    const char *text = bytes.data;
+    for (size_t i = 0; i < bytes.len && len + 2 < sizeof(result); i++)
+        result[len++] = (char)(text[i] >= '!' && text[i] <= '~' ? text[i] : '?');
+    if (len + 1 < sizeof(result)) result[len++] = last;
+    result[len] = '\0';
+}
+
+static bool list_row(void *ctx, const struct flotilla_row *row) {
+    append_printable(row->key, '=');
+    append_printable(row->value, ' ');
+    return true;
+}
+
+static struct flotilla_interval scanned_span(void) {
+    struct flotilla_interval span = span_of(word(0));
+    span.reverse = option("reverse") != NULL;
+    span.row_limit = number_option("limit");
+    return span;
+}
+
+static enum flotilla_code list_in_txn(struct flotilla_txn *txn, void *ctx) {
+    const struct flotilla_interval span = scanned_span();
+    const struct flotilla_txn_scan_options options = {.size = sizeof(options),
+                                                      .after = text_option("after"),
+                                                      .snapshot = option("snapshot") != NULL,
+                                                      .lock = option("lock") != NULL,
+                                                      .keys_only = option("keys_only") != NULL};
+    enum flotilla_code code = FLOTILLA_OK;
+    result[0] = '\0';
+    if (option("put")) code = flotilla_txn_put(txn, text_option("put"), flotilla_text("own"));
+    if (option("delete") && code == FLOTILLA_OK)
+        code = flotilla_txn_delete(txn, text_option("delete"));
+    return code == FLOTILLA_OK ? flotilla_txn_scan_with(txn, &span, &options, list_row, ctx) : code;
+}
+
+static enum flotilla_code list_rows(struct flotilla_command *command) {
+    if (option("in_txn")) return run(list_in_txn, "-");
+    const struct flotilla_interval span = scanned_span();
+    const struct flotilla_read_options options = {.size = sizeof(options),
+                                                  .timeout_ms = timeout_ms,
+                                                  .keys_only = option("keys_only") != NULL,
+                                                  .at = number_option("at"),
+                                                  .after = text_option("after")};
+    enum flotilla_code code = flotilla_scan(db, &span, &options, list_row, NULL);
+    if (option("version")) set_result((int64_t)flotilla_last(db)->version);
+    return code;
+}
+
 /* ---- leases, locks and holds ---- */
 
 static int64_t lock_lease; /* revoked once the lock's outcome is printed */
@@ -337,18 +475,20 @@ static enum flotilla_code tuple(struct flotilla_command *command) {
 static const struct {
     const char *name;
     enum flotilla_code (*run)(struct flotilla_command *command);
-} commands[] = {{"put", put},         {"get", get},
-                {"reserve", reserve}, {"scan", scan},
-                {"watch", watch},     {"count", count},
-                {"book", book},       {"increment", increment},
-                {"lease", lease},     {"lock", lock},
-                {"hold", hold},       {"open_account", open_account},
-                {"confirm", confirm}, {"release", release},
-                {"clamp", clamp},     {"clamp_in_txn", clamp_in_txn},
-                {"pay", pay},         {"pay_in_txn", pay_in_txn},
-                {"look_up", look_up}, {"statement", statement},
-                {"balance", balance}, {"tuple", tuple},
-                {"keep", keep}};
+} commands[] = {{"put", put},           {"get", get},
+                {"reserve", reserve},   {"scan", scan},
+                {"watch", watch},       {"count", count},
+                {"book", book},         {"increment", increment},
+                {"lease", lease},       {"lock", lock},
+                {"hold", hold},         {"open_account", open_account},
+                {"confirm", confirm},   {"release", release},
+                {"clamp", clamp},       {"clamp_in_txn", clamp_in_txn},
+                {"pay", pay},           {"pay_in_txn", pay_in_txn},
+                {"look_up", look_up},   {"statement", statement},
+                {"balance", balance},   {"tuple", tuple},
+                {"keep", keep},         {"write", write_steps},
+                {"put_bulk", put_bulk}, {"delete_span", delete_span},
+                {"rows", list_rows}};
 
 static void print_outcome(enum flotilla_code code) {
     static const char *const reasons[] = {"none",
@@ -420,6 +560,7 @@ int main(int argument_count, char **arguments) {
     bool well = db != NULL;
     while (well && fgets(line, sizeof(line), stdin))
         well = obey(line);
+    flotilla_tuple_free(span_tuple);
     flotilla_close(db);
     return well ? 0 : 1;
 }

@@ -2,7 +2,8 @@
 import { createInterface } from "node:readline";
 
 import {
-  add, Client, Denied, Ended, HistoryBroken, max, min, NotDone, Refused, Standby, tuples, Unknown,
+  add, Client, Denied, Ended, HistoryBroken, ifAbsent, ifEquals, ifExists, ifUnchanged, ifVersion,
+  insert, max, min, NotDone, put, Refused, remove, Standby, tuples, Unknown,
 } from "../../../clients/node/dist/index.js";
 
 let db;
@@ -15,6 +16,24 @@ const payment = (from, to, amount, note) => [
   [from, -BigInt(amount), { wide: true, note, mustExist: true, minimum: 0 }],
   [to, BigInt(amount), { wide: true, note, escrow: true }],
 ];
+
+function spanOf(word) {
+  if (word.startsWith("(")) return tuples.prefix([word.slice(1, -1)]);
+  const [start, end] = word.split("..");
+  return end === undefined ? word : { start, end };
+}
+
+const steps = {
+  put, insert, delete: remove, if_exists: ifExists, if_absent: ifAbsent, if_equals: ifEquals,
+  add: (key, delta) => add(key, BigInt(delta)),
+  if_version: (key, version) => ifVersion(key, BigInt(version)),
+  unchanged(word, version) {
+    const { start = word, end } = spanOf(word);
+    return ifUnchanged(start, BigInt(version), end);
+  },
+};
+const stepOf = ([name, ...words]) => steps[name](...words);
+const printable = (key) => key.toString("latin1").replace(/[^!-~]/g, "?");
 
 class GaveUp extends Error {}
 
@@ -61,8 +80,31 @@ const commands = {
       txn.put(key, (await lines.next()).value);
     });
   },
-  async delete_span(prefix) {
-    await db.deleteSpan(prefix);
+  async write(...words) {
+    await db.write(words.map((word) => stepOf(word.split(":"))));
+  },
+  async put_bulk(...pairs) {
+    return db.putBulk(pairs.map((pair) => pair.split("=")));
+  },
+  async delete_span(span) {
+    await db.deleteSpan(spanOf(span));
+  },
+  async rows(span, ...words) {
+    const { in_txn: inTxn, put: own, delete: gone, version, ...options } = Object.fromEntries(
+      words.map((word) => word.replace("keys_only", "keysOnly").split("="))
+        .map(([name, value = true]) => [name, value]));
+    if (options.limit) options.limit = Number(options.limit);
+    if (options.at) options.at = BigInt(options.at);
+    const read = async (reader) => {
+      if (own) reader.put(own, "own");
+      if (gone) reader.delete(gone);
+      const scan = reader.scan(spanOf(span), options);
+      const early = version === "first" && scan.version;
+      const rows = await scan.toArray();
+      if (version) return early || scan.version;
+      return rows.map((row) => `${printable(row.key)}=${row.text}`).join(" ");
+    };
+    return inTxn ? (await db.transact(read)).value : read(db);
   },
   async scan(prefix) {
     let count = 0;

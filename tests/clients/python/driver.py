@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import sys
 
 import flotilla
@@ -20,6 +21,31 @@ def legs(payer, payee, amount, key):
     shared = {"wide": True, "note": key}
     return ({"key": payer, "delta": -int(amount), "minimum": 0, "must_exist": True, **shared},
             {"key": payee, "delta": int(amount), "escrow": True, **shared})
+
+
+def span_of(word):
+    """The keywords of a call that takes a span."""
+    if word.startswith("("):
+        return {"prefix": flotilla.tuples.prefix((word[1:-1],))}
+    start, dots, end = word.partition("..")
+    return {"start": start, "end": end} if dots else {"prefix": word}
+
+
+def step_of(word):
+    name, key, value = (word + ":").split(":")[:3]
+    if name == "unchanged":
+        span = span_of(key)
+        return flotilla.if_unchanged(span.get("start", span.get("prefix")), int(value),
+                                     end=span.get("end", ""))
+    if name in ("add", "if_version"):
+        return getattr(flotilla, name)(key, int(value))
+    if name in ("delete", "if_exists", "if_absent"):
+        return getattr(flotilla, name)(key)
+    return getattr(flotilla, name)(key, value)
+
+
+def listed(rows):
+    return " ".join(f"{re.sub(rb'[^!-~]', b'?', row.key).decode()}={row.text}" for row in rows)
 
 
 class Commands:
@@ -73,8 +99,32 @@ class Commands:
             txn.put(key, input())
         self.db.transact(step)
 
-    def delete_span(self, prefix):
-        self.db.delete_span(prefix)
+    def write(self, *steps):
+        self.db.write(*map(step_of, steps))
+
+    def put_bulk(self, *pairs):
+        return str(self.db.put_bulk(pair.split("=") for pair in pairs))
+
+    def delete_span(self, span):
+        self.db.delete_span(**span_of(span))
+
+    def rows(self, span, *words):
+        options = span_of(span)
+        for name, _, value in (word.partition("=") for word in words):
+            options[name] = int(value) if name in ("limit", "at") else value or True
+        in_txn, put, delete, version = (options.pop(name, None)
+                                        for name in ("in_txn", "put", "delete", "version"))
+
+        def read(reader):
+            if put:
+                reader.put(put, "own")
+            if delete:
+                reader.delete(delete)
+            rows = reader.scan(**options)
+            early = version == "first" and rows.version
+            text = listed(rows)
+            return str(early or rows.version) if version else text
+        return self.db.transact(read).value if in_txn else read(self.db)
 
     def scan(self, prefix):
         for number, row in enumerate(self.db.scan(prefix)):

@@ -82,8 +82,11 @@ var commands = map[string]func(w []string) (any, error){
 			return nil
 		}))
 	},
+	"write":    write,
+	"put_bulk": putBulk,
+	"rows":     listRows,
 	"delete_span": func(w []string) (any, error) {
-		return nothing(db.DeleteSpan(ctx, flotilla.Prefix(w[0])))
+		return nothing(db.DeleteSpan(ctx, spanOf(w[0])))
 	},
 	"scan": func(w []string) (any, error) {
 		rows := db.Scan(ctx, flotilla.Prefix(w[0]), nil)

@@ -1,0 +1,151 @@
+#!/usr/bin/python3
+"""One table of calls gets the same answers from the C, Python, Node and Go clients. Each exception
+is listed in docs/reference/clients.md. tests/clients/README.md explains the commands."""
+
+# Takes about 3 s.
+
+import sys
+import unittest
+
+import cluster
+from drivers import DRIVERS, Driver
+
+sys.path.append(f"{cluster.ROOT}/clients/python")
+try:
+    import flotilla
+    from flotilla.tuples import pack
+except ModuleNotFoundError as missing:
+    cluster.skip(str(missing))
+
+# A call, its answer, and the clients that answer otherwise. Each client has keys of its own, which
+# begin with @. They start as @a=1, @b=2 and @c=3, at the version {first}. {last} is the version of
+# the latest `put`.
+Table = list[tuple[str, str] | tuple[str, str, dict[str, str]]]
+
+ALL = "ok @a=1 @b=2 @c=3"
+SCANS: Table = [
+    ("rows @", ALL),
+    ("rows @a..@c", "ok @a=1 @b=2"),
+    ("rows @none", "ok"),
+    ("rows @b..@b", "not-done"),
+    ("rows @c..@a", "not-done"),
+    ("rows @ reverse", "ok @c=3 @b=2 @a=1"),
+    ("rows @ limit=2", "ok @a=1 @b=2"),
+    ("rows @ limit=1 reverse", "ok @c=3"),
+    ("rows @ limit=0", "ok", {"go": ALL, "c": ALL}),
+    ("rows @ keys_only", "ok @a= @b= @c="),
+    ("rows @ after=@a limit=1", "ok @b=2"),
+    ("rows @ after=@aa", "ok @b=2 @c=3"),
+    ("rows @ after=@c", "ok"),
+    ("rows @ after=@c reverse keys_only limit=1", "ok @b="),
+    ("rows @a..@c after=@a reverse", "ok"),
+    ("rows @ after=!", ALL, {"node": "not-done"}),
+    ("rows @ after=~", "ok", {"node": "not-done"}),
+    ("rows @ after=~ reverse", "ok @c=3 @b=2 @a=1", {"node": "not-done"})]
+OWN_WRITES: Table = [
+    ("rows @ in_txn put=@bb delete=@a", "ok @b=2 @bb=own @c=3"),
+    ("rows @ in_txn put=@d delete=@b keys_only", "ok @bb= @c= @d="),
+    ("rows @ in_txn delete=@d reverse limit=1", "ok @c=3"),
+    ("rows @ in_txn put=@a lock keys_only limit=2", "ok @a= @bb="),
+    ("rows @", "ok @a=own @bb=own @c=3")]
+VERSIONS: Table = [
+    ("put @b 4", "ok {last}"),
+    ("rows @ at={first}", ALL),
+    ("rows @ at={first} version", "ok {first}"),
+    ("rows @none at={first} version", "ok {first}"),
+    ("rows @ at={first} version=first", "not-done", {"go": "ok {first}", "c": "ok {first}"}),
+    ("rows @ at={first} after=~ version", "not-done", {"go": "ok {first}", "c": "ok 0"})]
+WRITES: Table = [
+    ("write if_exists:@a if_absent:@d if_equals:@b:2 if_version:@c:{first} put:@d:4", "ok"),
+    ("write if_exists:@none put:@e:5", "refused guard"),
+    ("write if_absent:@a put:@e:5", "refused guard"),
+    ("write if_equals:@a:2 put:@e:5", "refused guard"),
+    ("write if_version:@a:0 put:@e:5", "refused guard"),
+    ("write put:@e:5 insert:@a:5", "refused exists"),
+    ("write put:@e:text add:@e:1", "refused not_a_number"),
+    ("write add:@a:9223372036854775807", "refused overflow"),
+    ("write unchanged:@a..@d:{first} unchanged:@a:{first} delete:@none add:@a:-2", "ok"),
+    ("write unchanged:@b..@e:{first} put:@e:5", "refused guard"),
+    ("write unchanged:@a:{first} put:@e:5", "refused guard"),
+    ("write put::1", "not-done"),
+    ("write", "not-done"),
+    ("write if_exists:@a", "ok"),
+    ("put_bulk", "ok 0"),
+    ("put_bulk @f=1 @b= @f=2", "ok 3"),
+    ("rows @", "ok @a=-1 @b= @c=3 @d=4 @f=2"),
+    ("delete_span @d..@b", "not-done"),
+    ("delete_span @b..@b", "not-done"),
+    ("delete_span ..", "not-done"),
+    ("delete_span ~..", "ok", {"c": "not-done"}),
+    ("delete_span @b..@d", "ok"),
+    ("delete_span @f", "ok"),
+    ("rows @", "ok @a=-1 @d=4")]
+# These keys exist too: ("@",) from before {first}, then ("@", 0) and ("@\0",). The last begins with
+# the bytes of the first, but lies outside of its prefix.
+TUPLES: Table = [
+    ("rows (@)", "ok ?@?=own ?@??=child"),
+    ("rows (@) in_txn reverse keys_only", "ok ?@??= ?@?="),
+    ("write unchanged:(@):{first} put:@total:1", "refused guard"),
+    ("put @d 4", "ok {last}"),
+    ("write unchanged:(@):{last} put:@total:1", "ok"),
+    ("delete_span (@)", "ok"),
+    ("write unchanged:(@):{last} put:@total:2", "refused guard"),
+    ("rows (@)", "ok"),
+    ("rows \2@", "ok ?@???=other")]
+
+
+class Agreement(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls) -> None:
+        servers = cls.enterClassContext(cluster.Cluster(nodes=1, split_keys="m", secure=False))
+        cls.drivers = [cls.enterClassContext(Driver(language, servers.router_address))
+                       for language in DRIVERS]
+        cls.db = cls.enterClassContext(flotilla.Client(servers.router_address, timeout=60))
+
+    def prefix_of(self, driver: Driver) -> str:
+        return f"{driver.language}/{self._testMethodName}/"
+
+    def fill(self, driver: Driver) -> int:
+        prefix = self.prefix_of(driver)
+        return self.db.write(*(flotilla.put(prefix + key, value)
+                               for key, value in zip("abc", "123"))).version
+
+    def play(self, driver: Driver, table: Table, first: int) -> None:
+        prefix, versions = self.prefix_of(driver), {"first": first}
+        for call, answer, *others in table:
+            told = driver.ask(call.format(**versions).replace("@", prefix)).replace(prefix, "@")
+            if call.startswith("put "):
+                versions["last"] = int(told.split()[1])
+            due = dict(*others).get(driver.language, answer).format(**versions)
+            with self.subTest(driver.language, call=call, told=told):
+                self.assertEqual("not-done" if told.startswith("not-done") else told, due)
+
+    def play_all(self, table: Table) -> None:
+        for driver in self.drivers:
+            self.play(driver, table, self.fill(driver))
+
+    def test_scans_in_and_outside_of_transactions(self) -> None:
+        ways = "", " in_txn", " in_txn snapshot", " in_txn lock"
+        self.play_all([(call + way, *rest) for way in ways for call, *rest in SCANS])
+
+    def test_a_transaction_scans_its_own_writes(self) -> None:
+        self.play_all(OWN_WRITES)
+
+    def test_the_versions_of_scans(self) -> None:
+        self.play_all(VERSIONS)
+
+    def test_guards_operations_and_bulk_work(self) -> None:
+        self.play_all(WRITES)
+
+    def test_the_prefix_of_a_tuple(self) -> None:
+        for driver in self.drivers:
+            text = self.prefix_of(driver)
+            self.db.put(pack((text,)), "own")
+            first = self.fill(driver)
+            self.db.put_bulk({pack((text, 0)): "child", pack((text + "\0",)): "other"})
+            self.play(driver, TUPLES, first)
+
+
+if __name__ == "__main__":
+    cluster.need_binary()
+    sys.exit(unittest.main(verbosity=2))
