@@ -1,7 +1,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "console/history.h"
-#include "range/protocol/descriptor.h"
+#include "range/protocol/key_group.h"
 
 #define HOTTEST_MAX 8u
 #define OWN_ROW_SHARE_MIN 0.02

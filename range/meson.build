@@ -88,6 +88,7 @@ range_sources = files(
   'protocol/export_message.c',
   'protocol/forward_message.c',
   'protocol/import_message.c',
+  'protocol/key_group.c',
   'protocol/renew_message.c',
   'protocol/reply.c',
   'protocol/request.c',

@@ -3,11 +3,11 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
-#include "range/protocol/descriptor.h"
+#include "range/protocol/key_group.h"
 #include "txn/limits.h"
 
 /* Writes within a group of keys are cheapest in one range, so only a large group is cut. With the
- * default sizes, a node would cut such a group too. */
+ * default sizes, a node would cut such a group too. That of a tuple is cut at any size. */
 #define GROUP_FACTOR 5U
 
 struct base {
@@ -39,9 +39,11 @@ struct backup_splits backup_splits_choose(const struct backup_plan *plan, uint64
     for (size_t i = 0; i < count; bytes += bases[i++].bytes) {
         struct slice key = range_key_group(bases[i].begin);
         int order = slice_compare(key, last); /* below 0: the group is cut already */
-        if (order < 0 || (order == 0 && bytes / GROUP_FACTOR >= split_bytes)) key = bases[i].begin;
+        const size_t tuple_len = range_key_tuple_group_len(key);
+        const bool may_cut = tuple_len > 0 || bytes / GROUP_FACTOR >= split_bytes;
+        if (order < 0 || (order == 0 && may_cut)) key = bases[i].begin;
         if (key.len > TXN_KEY_BYTES_MAX) key.len = TXN_KEY_BYTES_MAX;
-        while (key.len > 0 && key.data[key.len - 1] == 0)
+        while (key.len > tuple_len && key.data[key.len - 1] == 0)
             key.len--; /* or it might part a counter from its journal */
         if (bytes < split_bytes || slice_compare(key, last) <= 0) continue;
         splits.keys[splits.count++] = last = key;

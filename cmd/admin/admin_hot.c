@@ -150,11 +150,18 @@ void admin_hot_print_keys(struct top_asker *asker, struct admin_hot_filter filte
 
 /* ---- for programs ---- */
 
+static void add_tuple(const struct top_key *key, cJSON *object) {
+    struct buf tuple = {0};
+    json_add_text(object, "tuple", top_append_tuple(&tuple, key->key) ? buf_text(&tuple) : NULL);
+    buf_done(&tuple);
+}
+
 static void add_keys(const struct top_heat_map *map, cJSON *list) {
     for (size_t i = 0; i < map->hottest_count; i++) {
         const struct top_key *key = &map->hottest[i];
         cJSON *object = json_add_object(list, NULL);
         json_add_text(object, "key", key->key);
+        add_tuple(key, object);
         json_add_decimal(object, "per_s", top_key_per_s(map, key), 1);
         json_add_decimal(object, "share", top_key_share(map, key), 3);
         json_add_known(object, "range", key->range.known ? key->range.value : UINT64_MAX);

@@ -7,6 +7,8 @@
 
 #include "base/printable.h"
 #include "base/telemetry/key_counts.h"
+#include "base/tuple.h"
+#include "console/parameters.h"
 
 #define ESCAPE_BYTES 4 /* \xHH */
 #define WIDEST_COLUMNS 2u
@@ -41,7 +43,16 @@ static bool is_reserved(const char *escaped) {
     return count >= KEY_COUNT_BYTES_MAX;
 }
 
+bool top_append_tuple(struct buf *out, const char *escaped) {
+    struct buf key = {0};
+    const bool is_tuple = console_unescape(escaped, &key) && tuple_is_likely(slice_from_buf(&key));
+    if (is_tuple) tuple_format(out, slice_from_buf(&key));
+    buf_done(&key);
+    return is_tuple;
+}
+
 void top_append_key(struct buf *out, const char *escaped) {
+    if (top_append_tuple(out, escaped)) return;
     top_append_text(out, is_reserved(escaped) ? OWN_ROWS : escaped);
 }
 

@@ -33,7 +33,9 @@ char screen_key(const struct screen *screen);
 /* Appends a text in which \xHH stands for a byte. Printable UTF-8 becomes text again. Quotes,
  * backslashes and all else stay escaped, and a raw control character becomes so. */
 void top_append_text(struct buf *out, const char *escaped);
-/* Likewise, but the cluster's reserved keys are described in words. */
+/* Appends such an escaped key as ("issuer", 17). False: it is no tuple, and nothing is added. */
+bool top_append_tuple(struct buf *out, const char *escaped);
+/* Appends a key as a tuple or as text. The cluster's reserved keys are described in words. */
 void top_append_key(struct buf *out, const char *escaped);
 /* Appends an empty line and the heading of a table. With `colour`, it is a bar. */
 void top_print_heading(struct buf *out, bool colour, const char *text);

@@ -116,7 +116,11 @@ static size_t print_replicas(const struct frame *frame, const struct top_range *
 
 /* A range may begin or end among the reserved keys. */
 static void print_key(const struct frame *frame, const char *key, const char *after) {
-    top_append_key(frame->out, key);
+    if (!top_append_tuple(frame->out, key)) {
+        buf_append_byte(frame->out, '"');
+        top_append_key(frame->out, key);
+        buf_append_byte(frame->out, '"');
+    }
     buf_printf(frame->out, "%s", after);
 }
 
@@ -127,9 +131,9 @@ static void print_state_and_keys(const struct frame *frame, const struct top_ran
         print_in(frame, strcmp(state, "under-replicated") == 0 ? DOUBTFUL : BAD, state);
         buf_printf(frame->out, " ");
     }
-    buf_printf(frame->out, "[\"");
-    print_key(frame, range->start, "\", \"");
-    print_key(frame, range->end, "\")\n");
+    buf_printf(frame->out, "[");
+    print_key(frame, range->start, ", ");
+    print_key(frame, range->end, ")\n");
 }
 
 static void print_unavailable(const struct frame *frame,

@@ -5,10 +5,10 @@ import { get } from "./api.js";
 import { timeAxis } from "./chart.js";
 import { h, percentOf } from "./dom.js";
 import * as format from "./format.js";
-import { gradient, keyLabels, layOut, paint, rateOf } from "./heat_plot.js";
+import { gradient, heatLabel, keyLabels, layOut, paint, rateOf } from "./heat_plot.js";
 import { placeOfRow, rangeBars, rangeLines } from "./heat_ranges.js";
 import { linkTo, linkWith } from "./route.js";
-import { heatLabel, readable } from "./text.js";
+import { readable } from "./text.js";
 import { badge, card, choices, empty, meter, nodeLink, periods, rangeLink } from "./widgets.js";
 
 const DRAG_MIN = 0.015;
@@ -220,7 +220,7 @@ export default {
         card(`${format.sentence(kind)} by key`, scale(plot.layout), picture(plot, kind, redraw)),
         card("Hottest keys", `of ${format.rate(map.operations)} ${kind}`, hottest(map))),
       h("p.footnote", map.restricted && RESTRICTED,
-        "Keys are sampled, and count up to their second slash. ",
+        "Keys are sampled, and count up to their second slash, or a tuple's second element. ",
         "A line marks where a range begins; on the right are its id and its leader, as of now. ",
         "Hatched: nothing is known. Blue at the top: a node told nothing."),
     ];

@@ -3,8 +3,10 @@
 
 import { timeScale } from "./chart.js";
 import { h, percentOf } from "./dom.js";
-import { heatLabel } from "./text.js";
+import { keyLabel } from "./tuples.js";
 
+// The heat map cuts keys at 63 bytes, so the cluster's own rows all count as this one key.
+const ALL_RESERVED = "\\xff".repeat(63);
 // From no load to the most. Each is brighter than the one before, so it reads without colour too.
 const RAMP = [[13, 16, 38], [62, 26, 112], [148, 40, 116], [226, 84, 66], [250, 166, 44],
   [255, 247, 190]];
@@ -59,6 +61,9 @@ export function paint(canvas, map, { edges, time, most }) {
     if (column.nodes_missing > 0) context.fillRect(left, 0, width, 4 * devicePixelRatio);
   }
 }
+
+export const heatLabel = (escaped) =>
+  escaped === ALL_RESERVED ? "(idempotency keys, leases and holds)" : keyLabel(escaped);
 
 // The hottest keys first, then others wherever there is room.
 export function keyLabels(map, { middleOf }) {

@@ -7,7 +7,7 @@ import { h } from "./dom.js";
 import * as format from "./format.js";
 import { nodeLabel, nodeWord } from "./names.js";
 import { linkWith } from "./route.js";
-import { readable } from "./text.js";
+import { keyLabel, tupleKey } from "./tuples.js";
 import {
   badge, card, empty, key, nodeColour, nodeLink, PAGE, pager, sorting, table,
 } from "./widgets.js";
@@ -22,7 +22,7 @@ function describe(segment) {
   const led = segment.ranges_without_leader > 0
     ? `${segment.ranges_without_leader} without a leader`
     : `led by node ${nodeWord(segment.leader_node)}`;
-  const start = readable(segment.start) || "the first key";
+  const start = keyLabel(segment.start) || "the first key";
   return `${what} from ${start}: ${format.bytes(segment.bytes)}, ${led}`;
 }
 
@@ -89,6 +89,8 @@ function search({ target }) {
   }, TYPING_MS);
 }
 
+const searched = ({ search: typed }) => typed && { search: tupleKey(typed) ?? typed };
+
 const filters = (parameters) => [
   h("input", {
     type: "search", value: parameters.search ?? "", oninput: search, spellcheck: "false",
@@ -103,7 +105,8 @@ export default {
   title: "Ranges",
   icon: "M3 7h18v10H3zM9 7v10M14 7v10",
   load: (parameters) => Promise.all([get("keyspace"),
-    get("ranges", { ...parameters, ...sorting(parameters), limit: PAGE })]),
+    get("ranges",
+      { ...parameters, ...searched(parameters), ...sorting(parameters), limit: PAGE })]),
   render: ([map, { ranges, total }], { parameters }) => [
     keyspace(map),
     card(format.counted(total, "range"), filters(parameters),

@@ -8,8 +8,6 @@ const CHARACTER = new RegExp(
 const HIDDEN = /(?!\p{Join_Control})[\p{C}\p{Zl}\p{Zp}]/u;
 // What the keys of the cluster's own rows begin with.
 const RESERVED = /^(?:\\xff){4096}/;
-// The heat map cuts keys at 63 bytes, so all of those rows count as this one key.
-const ALL_RESERVED = "\\xff".repeat(63);
 
 /** @param {string} escapes the bytes of one character */
 function decode(escapes) {
@@ -28,7 +26,3 @@ function decode(escapes) {
  */
 export const readable = (escaped) =>
   escaped.replace(RESERVED, "(reserved) ").replace(CHARACTER, decode);
-
-/** @param {string} escaped a key of the heat map */
-export const heatLabel = (escaped) =>
-  escaped === ALL_RESERVED ? "(idempotency keys, leases and holds)" : readable(escaped);

@@ -8,9 +8,13 @@ const LONG_NEGATIVE = 0x0b, ZERO = 0x14, LONG_POSITIVE = 0x1d;
 const FLOAT = 0x20, DOUBLE = 0x21, FALSE = 0x26, TRUE = 0x27, UUID = 0x30;
 const DEPTH_MAX = 100;
 const TYPED_ELEMENT = /^\s*(?:"([^"]*)"|(-?\d{1,600}))\s*(?:,|$)/;
+// A text without its end, and perhaps without that of its last character.
+const CUT_TEXT = /^\\x02[^\\]+(?:\\x[c-f][\da-f](?:\\x[89ab][\da-f]){0,2})?$/;
 
 class NotATuple extends Error {}
 
+/** @param {number} byte */
+const isPlain = (byte) => byte >= 0x20 && byte <= 0x7e;
 /** @param {number[]} bytes */
 const hex = (bytes) => bytes.map((byte) => byte.toString(16).padStart(2, "0")).join("");
 /** @param {number[]} bytes */
@@ -101,22 +105,57 @@ class Reader {
   }
 }
 
+/** The whole elements that the bytes begin with, and the rest. @param {number[]} bytes */
+function wholeElements(bytes) {
+  const reader = new Reader(bytes);
+  const elements = [];
+  let end = 0;
+  try {
+    for (; end < bytes.length; end = reader.at) elements.push(reader.element(0));
+  } catch (error) {
+    if (!(error instanceof NotATuple)) throw error;
+  }
+  return { elements, rest: bytes.slice(end) };
+}
+
 /**
  * Such as ("order", 17). Null if the key is no tuple. A few tuples are printable, such as "&" for
  * (false), and those are taken for text.
  * @param {string} key as the API writes it
  */
 export function tupleText(key) {
-  const reader = new Reader(bytesOf(key));
-  const elements = [];
-  if (reader.bytes.every((byte) => byte >= 0x20 && byte <= 0x7e)) return null;
-  try {
-    while (reader.at < reader.bytes.length) elements.push(reader.element(0));
-  } catch (error) {
-    if (error instanceof NotATuple) return null;
-    throw error;
+  const bytes = bytesOf(key);
+  const { elements, rest } = wholeElements(bytes);
+  return rest.length > 0 || bytes.every(isPlain) ? null : `(${elements.join(", ")})`;
+}
+
+/** The string that the bytes begin and do not end, or null. @param {number[]} bytes */
+function cutString(bytes) {
+  if (bytes[0] !== BYTES && bytes[0] !== TEXT) return null;
+  return `${wholeElements([...bytes, 0]).elements[0]}...`;
+}
+
+/**
+ * A label of the heat map or a bound of a range, as `flotilla top` shows it (base/tuple.h). It may
+ * be cut short, as in ("issuer", "MUN"...), or end a span, as in ("tenant", 7) + b"\xff". A key
+ * that is unlikely to be a tuple is shown as text.
+ * @param {string} key as the API writes it
+ */
+export function keyLabel(key) {
+  const bytes = bytesOf(key);
+  let { elements, rest } = wholeElements(bytes);
+  if (rest.length > 0 && bytes.at(-1) === 0xff) {
+    const before = wholeElements(bytes.slice(0, -1));
+    if (before.rest.length === 0) [elements, rest] = [before.elements, [0xff]];
   }
-  return `(${elements.join(", ")})`;
+  const isText = bytes.slice(0, bytes.length - rest.length).every(isPlain);
+  const isWhole = rest.length === 0 || (rest.length === 1 && rest[0] === 0xff);
+  const isLikely = elements.length === 0 ? CUT_TEXT.test(readable(key))
+    : bytes[0] !== NULL && !isText && (isWhole || bytes[0] === TEXT || elements.length > 1);
+  if (!isLikely) return readable(key);
+  const cut = cutString(rest);
+  if (cut) return `(${[...elements, cut].join(", ")})`;
+  return `(${elements.join(", ")})${rest.length > 0 ? ` + b"${escaped(rest)}"` : ""}`;
 }
 
 /** @param {bigint} number */

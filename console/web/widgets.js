@@ -5,6 +5,7 @@ import * as format from "./format.js";
 import { nodeLabel } from "./names.js";
 import { current, linkTo, linkWith } from "./route.js";
 import { readable } from "./text.js";
+import { keyLabel } from "./tuples.js";
 
 export const PAGE = 50;
 const NODE_COLOURS = 8;
@@ -28,7 +29,7 @@ export const prose = (text) =>
     .map((part, i) => (i % 2 ? h("code", part) : part));
 
 export const key = (text, otherwise) =>
-  text ? h("code.key", { title: readable(text) }, readable(text)) : h("span.faint", otherwise);
+  text ? h("code.key", { title: keyLabel(text) }, keyLabel(text)) : h("span.faint", otherwise);
 
 export const nodeColour = (id) =>
   id ? `var(--series-${((Number(id) - 1) % NODE_COLOURS) + 1})` : "var(--bad)";

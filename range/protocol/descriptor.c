@@ -189,28 +189,3 @@ enum status range_descriptor_decode(struct decoder *in, struct range_descriptor 
     range_descriptor_done(ret_descriptor);
     return STATUS_CORRUPTION;
 }
-
-#define GROUP_SLASHES 2u
-
-static size_t slashed_len(struct slice key) {
-    uint32_t slashes = 0;
-    for (size_t i = 0; i < key.len; i++)
-        if (key.data[i] == '/' && ++slashes == GROUP_SLASHES) return i + 1;
-    return 0;
-}
-
-size_t range_key_group_len(struct slice key) {
-    if (key.len > 0 && key.data[0] == '/') return 0;
-    if (slice_has_prefix(key, txn_reserved_prefix())) return TXN_RESERVED_PREFIX_BYTES;
-    return slashed_len(key);
-}
-
-struct slice range_key_label(struct slice key) {
-    size_t len = slashed_len(key);
-    return len > 0 ? slice_make(key.data, len) : key;
-}
-
-struct slice range_key_group(struct slice key) {
-    size_t len = range_key_group_len(key);
-    return len > 0 ? slice_make(key.data, len) : key;
-}

@@ -60,18 +60,6 @@ uint32_t range_descriptor_move_bits(uint32_t bits, const struct range_descriptor
 bool range_replica_stays_voter(const struct range_replica_ref *replica);
 bool range_descriptor_equal(const struct range_descriptor *a, const struct range_descriptor *b);
 
-/* Keys that belong together: what a key has up to its second '/', that one included; a key with
- * fewer of them belongs to nobody. Ranges are not cut within a group of their own accord, since a
- * write has to find all its keys in one range: issuer/MUNI-77/exposure and
- * issuer/MUNI-77/reservation/R-1 stay neighbours. A key that begins with a slash is a path, such as
- * all those of Kubernetes, and has no group. The reserved keys are one group. Borrows from the key.
- */
-struct slice range_key_group(struct slice key);
-/* What the heat map shows of a key, a path too: nothing behind its second '/'. */
-struct slice range_key_label(struct slice key);
-/* 0: the key is a group of its own. */
-size_t range_key_group_len(struct slice key);
-
 void range_descriptor_encode(struct buf *out, const struct range_descriptor *descriptor);
 /* Replaces ret; on failure ret is empty. Checks every field. CORRUPTION. */
 enum status range_descriptor_decode(struct decoder *in,

@@ -7,12 +7,16 @@
 
 #include "base/memory.h"
 #include "base/numbers.h"
+#include "range/protocol/key_group.h"
 #include "storage/forget.h"
 #include "storage/mvcc.h"
 #include "storage/short_keys.h"
 
 #define BORDERS_MAX 128u
+#define CLOSING_BYTES 2U /* of an encoded key; without them, it is a prefix */
 #define WORK_PER_ROW 64u /* what a row costs beside its bytes */
+/* The group of a tuple is cut unless a border has more than this part of the bytes on each side. */
+#define TUPLE_PART_DIVISOR 16U
 
 struct border {
     struct buf key;
@@ -66,6 +70,17 @@ static bool is_due(const struct borders *borders, uint64_t bytes) {
            bytes - borders->items[borders->count - 1].bytes_before >= borders->stride;
 }
 
+/* Whether the group has begun before the unit that was just passed, so that it makes no border.
+ * The path ("a/b/c") has such a group if it comes behind the tuple ("a/b/b", 1). */
+static bool has_begun(const struct borders *borders, struct slice group) {
+    struct buf prefix = {0};
+    mvcc_encode_key(&prefix, group);
+    prefix.len -= CLOSING_BYTES;
+    const bool begun = slice_has_prefix(slice_from_buf(&borders->ahead), slice_from_buf(&prefix));
+    buf_done(&prefix);
+    return begun;
+}
+
 /* Notes a row of `row_bytes` at `place`, which begins with enc(user key). Most rows are not
  * decoded.
  */
@@ -78,7 +93,8 @@ static enum status pass_row(struct range_survey *survey, struct borders *borders
     enum status status = mvcc_decode_key(&place, &survey->key);
     if (status != STATUS_OK) return status;
     struct slice unit = slice_from_buf(&survey->key);
-    bool is_group = borders->of_groups && range_key_group_len(unit) > 0;
+    bool is_group = borders->of_groups && range_key_group_len(unit) > 0 &&
+                    !has_begun(borders, range_key_group(unit));
     if (is_group) unit = range_key_group(unit);
     if (waits) {
         if (borders->count == BORDERS_MAX) thin_out(borders, survey->bytes);
@@ -88,7 +104,7 @@ static enum status pass_row(struct range_survey *survey, struct borders *borders
     buf_clear(&borders->ahead);
     if (!is_due(borders, survey->bytes + row_bytes)) return STATUS_OK;
     mvcc_encode_key(&borders->ahead, unit);
-    if (is_group) borders->ahead.len -= 2; /* without the bytes that close it, it is a prefix */
+    if (is_group) borders->ahead.len -= CLOSING_BYTES;
     return STATUS_OK;
 }
 
@@ -240,6 +256,9 @@ void range_survey_measure(const struct range_survey *survey, struct range_measur
     ret_measure->unreadable = false;
     choose_cut(&survey->groups, survey->bytes, &ret_measure->between_groups);
     choose_cut(&survey->keys, survey->bytes, &ret_measure->between_keys);
+    if (ret_measure->between_groups.smaller_bytes <= survey->bytes / TUPLE_PART_DIVISOR &&
+        range_key_tuple_group_len(slice_from_buf(&ret_measure->between_keys.key)) > 0)
+        choose_cut(&survey->keys, survey->bytes, &ret_measure->between_groups);
 }
 
 void range_measure_done(struct range_measure *measure) {

@@ -1,5 +1,6 @@
 /* Ranges that hold too much. A leader splits between two groups of keys once it has split_bytes. If
  * one group has nearly all of that, it stays whole until it has twice as much; then it is cut.
+ * The group of a tuple does not wait for that: the survey offers its middle as the border.
  * A cohesive range (cohesion.c) is not split before it has reached its own, larger limit.
  *
  * A cut turns writes that add to the group's counter and insert a row into transactions over two

@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "base/mutex.h"
 #include "range/activity.h"
+#include "range/protocol/key_group.h"
 #include "txn/journal/entry.h"
 
 const char *const range_slow_stage_names[RANGE_SLOW_STAGES] = {

@@ -7,6 +7,9 @@
  * The last five seconds also show what a split would cost: they count the writes that have keys on
  * both sides of the middle of the first five.
  *
+ * The group of a tuple may be cut, but a border between groups is preferred. So each sample is kept
+ * twice: as its group, and as the smallest unit that may be cut off. They differ only for tuples.
+ *
  * The anchors of transactions are no samples. But they begin with a key of their transaction, so a
  * cut at a longer key may part a busy key from them. Such a cut is not made. */
 #include "range/stats/internal.h"
@@ -14,7 +17,9 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
+#include "base/numbers.h"
 #include "range/metrics.h"
+#include "range/protocol/key_group.h"
 #include "txn/journal/entry.h"
 #include "txn/reserved.h"
 
@@ -31,14 +36,18 @@ struct samples {
     struct buf groups[SAMPLES_MAX];
 };
 
+struct halves {
+    struct samples earlier, later; /* of the first half of the looks, and of the others */
+};
+
 struct range_heat_log {
     uint32_t looks;
-    uint64_t span_version;         /* of the range when the samples were taken */
-    struct samples earlier, later; /* of the first half of the looks, and of the others */
-    struct buf middle;             /* of `earlier`, once that is complete; else empty */
-    uint64_t steps;                /* of all requests since then */
-    uint64_t parted_steps;         /* of the writes among them that a cut there would part */
-    bool has_anchors;              /* of transactions */
+    uint64_t span_version; /* of the range when the samples were taken */
+    struct halves groups, units;
+    struct buf middle;     /* of the earlier half, once that is complete; else empty */
+    uint64_t steps;        /* of all requests since then */
+    uint64_t parted_steps; /* of the writes among them that a cut there would part */
+    bool has_anchors;      /* of transactions */
 };
 
 /* Both are sorted, and neither is empty. */
@@ -47,32 +56,50 @@ struct evidence {
     bool has_anchors;
 };
 
+static void halves_done(struct halves *halves) {
+    for (uint32_t i = 0; i < SAMPLES_MAX; i++) {
+        buf_done(&halves->earlier.groups[i]);
+        buf_done(&halves->later.groups[i]);
+    }
+}
+
 void range_heat_forget(struct range_replica *replica) {
     struct range_heat_log *hot = replica->heat->hot;
     if (!hot) return;
-    for (uint32_t i = 0; i < SAMPLES_MAX; i++) {
-        buf_done(&hot->earlier.groups[i]);
-        buf_done(&hot->later.groups[i]);
-    }
+    halves_done(&hot->groups);
+    halves_done(&hot->units);
     buf_done(&hot->middle);
     memory_free(hot);
     replica->heat->hot = NULL;
 }
 
 /* Each that came has the same chance to be among them, roughly. */
-void range_heat_sample(struct range_replica *replica, struct slice key) {
+static void keep_sample(struct range_replica *replica, struct slice group, struct slice unit) {
     struct range_heat_log *hot = replica->heat->hot;
-    struct samples *samples = hot->looks < HOT_LOOKS / 2 ? &hot->earlier : &hot->later;
-    struct slice counter = txn_journal_counter_of(key); /* it cannot be cut off from new entries */
-    while (counter.len > 1 && counter.data[counter.len - 1] == 0 && !txn_key_is_reserved(key))
-        counter.len--; /* nor by a scan that goes on behind it */
-    if (range_descriptor_contains(&replica->descriptor, counter)) key = counter;
-    if (!range_descriptor_contains(&replica->descriptor, key)) return; /* it was, before a split */
-    uint32_t at = samples->count < SAMPLES_MAX
-                      ? samples->count++
+    const bool is_early = hot->looks < HOT_LOOKS / 2;
+    struct samples *groups = is_early ? &hot->groups.earlier : &hot->groups.later;
+    struct samples *units = is_early ? &hot->units.earlier : &hot->units.later;
+    uint32_t at = groups->count < SAMPLES_MAX
+                      ? groups->count++
                       : (uint32_t)prng_below(&replica->worker->prng, SAMPLES_MAX);
+    units->count = groups->count;
+    buf_assign(&groups->groups[at], group);
+    buf_assign(&units->groups[at], unit);
+}
+
+void range_heat_sample(struct range_replica *replica, struct slice key) {
+    const struct range_descriptor *descriptor = &replica->descriptor;
+    struct slice counter = txn_journal_counter_of(key); /* it cannot be cut off from new entries */
+    const size_t len_min = max_u64(1, range_key_tuple_group_len(counter));
+    while (counter.len > len_min && counter.data[counter.len - 1] == 0 && !txn_key_is_reserved(key))
+        counter.len--; /* nor by a scan that goes on behind it */
+    if (range_descriptor_contains(descriptor, counter)) key = counter;
+    if (!range_descriptor_contains(descriptor, key)) return; /* it was, before a split */
     bool spread = txn_key_is_reserved(key) && range_may_begin_at(replica->worker->store, key);
-    buf_assign(&samples->groups[at], spread ? key : range_key_group(key));
+    struct slice group = spread ? key : range_key_group(key);
+    const struct slice unit = range_key_tuple_group_len(key) > 0 ? key : group;
+    if (!range_descriptor_contains(descriptor, group)) group = slice_from_buf(&descriptor->start);
+    keep_sample(replica, group, unit);
 }
 
 void range_heat_read(struct range_replica *replica, struct slice key) {
@@ -113,11 +140,13 @@ static int compare(const void *a, const void *b) {
 }
 
 /* Where only one half of the looks has samples, that half stands for both. */
-static struct evidence sort_samples(struct range_heat_log *hot) {
-    qsort(hot->earlier.groups, hot->earlier.count, sizeof(struct buf), compare);
-    qsort(hot->later.groups, hot->later.count, sizeof(struct buf), compare);
-    return (struct evidence){.candidates = hot->earlier.count > 0 ? &hot->earlier : &hot->later,
-                             .load = hot->later.count > 0 ? &hot->later : &hot->earlier,
+static struct evidence sort_samples(const struct range_heat_log *hot, struct halves *halves) {
+    struct samples *earlier = &halves->earlier;
+    struct samples *later = &halves->later;
+    qsort(earlier->groups, earlier->count, sizeof(struct buf), compare);
+    qsort(later->groups, later->count, sizeof(struct buf), compare);
+    return (struct evidence){.candidates = earlier->count > 0 ? earlier : later,
+                             .load = later->count > 0 ? later : earlier,
                              .has_anchors = hot->has_anchors};
 }
 
@@ -195,12 +224,14 @@ static const struct buf *find_border(struct evidence evidence) {
 static bool has_samples(const struct range_replica *replica) {
     const struct range_heat_log *hot = replica->heat->hot;
     return hot && hot->span_version == replica->descriptor.epoch.span_version &&
-           hot->earlier.count + hot->later.count > 1;
+           hot->groups.earlier.count + hot->groups.later.count > 1;
 }
 
 bool range_heat_middle(struct range_replica *replica, struct buf *ret_key) {
-    const struct buf *key =
-        has_samples(replica) ? find_cut(sort_samples(replica->heat->hot)) : NULL;
+    if (!has_samples(replica)) return false;
+    struct range_heat_log *hot = replica->heat->hot;
+    const struct buf *key = find_cut(sort_samples(hot, &hot->groups));
+    if (!key) key = find_cut(sort_samples(hot, &hot->units));
     if (key) buf_assign(ret_key, slice_from_buf(key));
     return key != NULL;
 }
@@ -219,13 +250,17 @@ bool range_heat_end_look(struct range_replica *replica, struct range_heat_verdic
     if (++hot->looks == HOT_LOOKS / 2)
         (void)range_heat_middle(replica, &hot->middle); /* without one, nothing is counted */
     if (hot->looks < HOT_LOOKS || !has_samples(replica)) return false;
-    const struct evidence evidence = sort_samples(replica->heat->hot);
-    const struct buf *cut = find_cut(evidence), *hottest = median(evidence.load);
-    if (!cut) cut = find_border(evidence);
-    *ret_verdict = (struct range_heat_verdict){
-        .cut = cut,
-        .hottest = hottest,
-        .cohesive = 2 * hot->parted_steps > hot->steps,
-        .single = !cut && count_equal(evidence.load, hottest) > evidence.load->count / 2};
+    const struct evidence groups = sort_samples(hot, &hot->groups);
+    const struct evidence units = sort_samples(hot, &hot->units);
+    const struct buf *hottest = median(units.load);
+    const struct buf *cut = find_cut(groups);
+    if (!cut) cut = find_cut(units);
+    if (!cut) cut = find_border(groups);
+    if (!cut) cut = find_border(units);
+    const bool is_single = !cut && count_equal(units.load, hottest) > units.load->count / 2;
+    *ret_verdict = (struct range_heat_verdict){.cut = cut,
+                                               .hottest = hottest,
+                                               .cohesive = 2 * hot->parted_steps > hot->steps,
+                                               .single = is_single};
     return true;
 }

@@ -238,6 +238,11 @@ class Incidents(unittest.TestCase):
                          ["(0, " + text[1:] for _, text in cases])
         cut = [escaped(key[:rng.randrange(len(key))] + rng.randbytes(2)) for key, _ in cases]
         self.assertIn(None, browser.run(call, "tupleText", cut))
+        labels = {b"\2i\0\x15\7": '("i", 7)', b"\2i\0\2MUN": '("i", "MUN"...)',
+                  b"\2eu\0\xff": r'("eu") + b"\xff"', b"\2Z\xc3": r'("Z\xc3"...)',
+                  b"\0\0\x14": r"\x00\x00\x14", b"\x15\1\x99": r"\x15\x01\x99", b"&": "&", b"": ""}
+        self.assertEqual(browser.run(call, "keyLabel", [escaped(key) for key in labels]),
+                         list(labels.values()))
         numbers = [sign * 2**bits for sign in (1, -1) for bits in (0, 8, 63, 64, 200)] + [0]
         self.assertEqual(browser.run(call, "tupleKey", [f'("ü", {n})' for n in numbers] + ["(a)"]),
                          [escaped(tuples.pack(("ü", n))) for n in numbers] + [None])

@@ -3,6 +3,8 @@
 
 # Takes about 15 s.
 
+import functools
+import itertools
 import json
 import re
 import shlex
@@ -69,6 +71,24 @@ class HotKeys(unittest.TestCase):
             re.escape(key), text("admin", "hot")), 60, poll_s=0.3).string
         self.assertIn("MOST READ KEYS", out)
         self.assertNotIn("isolate", out)
+
+    def test_2_tuples_count_by_two_elements_and_are_decoded(self):
+        group, shown = b"\x02issuer\x00\x02HOT\x00", '("issuer", "HOT")'
+        rows = itertools.count()
+
+        def sees(command, words):
+            key = group + b"\x02%d\x00" % next(rows)
+            code = cluster.run(["put", "--hex", key.hex(), "31", "--router", c.router_address])[0]
+            self.assertEqual(code, 0)
+            return words in text(*command)
+        c.admin("range", "split", "--hex", "--key", group.hex())
+        for command, words in (
+                (["admin", "hot"], f" {shown}\n"), (["top"], f"% {shown}\n"),
+                (["top"], f'[{shown}, "issuer/'), (["admin", "hot", "--json"], json.dumps(shown))):
+            wait_until(words, functools.partial(sees, command, words), 60, poll_s=0.3)
+        self.assertEqual(
+            [(one["key"], one["tuple"]) for one in c.admin("hot")["keys"]["writes"]],
+            [(r"\x02issuer\x00\x02HOT\x00", shown)])
 
     def test_3_the_hot_issuer_has_its_range_its_leader_and_advice(self):
         range_id = hot_range()["id"]

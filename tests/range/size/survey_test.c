@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/prng.h"
+#include "range/protocol/key_group.h"
 #include "range/size/internal.h"
 #include "storage/mvcc.h"
 #include "storage/short_keys.h"
@@ -316,4 +317,89 @@ Test(range_survey, the_reserved_keys_are_one_group) {
     arena_done(&arena);
     cr_assert(slice_equal(slice_from_text(point(&rows)), txn_reserved_prefix()));
     cr_assert(txn_key_is_reserved(slice_from_buf(&measure.between_keys.key)));
+}
+
+/* ---- tuples ---- */
+
+Test(range_survey, tuples_belong_together_by_their_first_two_elements) {
+    const struct {
+        struct slice key;
+        size_t len;
+    } rows[] = {
+        {SLICE_LITERAL("\2i\0\2A\0"), 6},
+        {SLICE_LITERAL("\2i\0\2A\0\x15\1"), 6},
+        {SLICE_LITERAL("\2i\0\2A\0\0jentry"), 6},
+        {SLICE_LITERAL("\2a/b/c\0\x15\7\2x\0"), 9},
+        {SLICE_LITERAL("0sixteen\1bytes...\x14\x14"), 18},
+        {SLICE_LITERAL("\2i\0"), 0},
+        {SLICE_LITERAL("\2i\0\0jentry"), 0},
+        {SLICE_LITERAL("\0\0\0\0\0\0\0\1"), 0},
+        {SLICE_LITERAL("0123456789abcdef00123456789abcdef0123"), 0},
+        {SLICE_LITERAL("007/a/bcdefghijk\1\x14\x14"), 6},
+        {SLICE_LITERAL("\1issuer/A/\0\0\0\1"), 10},
+    };
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        cr_expect_eq(range_key_group_len(rows[i].key), rows[i].len, "row %zu", i);
+        cr_expect(slice_equal(range_key_label(rows[i].key), range_key_group(rows[i].key)));
+    }
+}
+
+/* With so many rows of ("i", "A"), ("i", "B") and ("i", "C"). */
+static struct slice point_among_tuples(const unsigned *counts) {
+    struct rows rows = begin();
+    for (uint8_t issuer = 0; issuer < 3; issuer++) {
+        for (unsigned i = 0; i < counts[issuer]; i++) {
+            const uint8_t key[] = {2, 'i', 0, 2, 'A' + issuer, 0, 0x16, 1 + (i >> 8), i & 0xff};
+            put_beside(&rows, STORAGE_DATA, slice_make(key, sizeof(key)), 100);
+        }
+    }
+    cr_assert_not_null(point(&rows));
+    return slice_from_buf(&measure.between_groups.key);
+}
+
+Test(range_survey, cuts_between_the_groups_of_tuples) {
+    cr_assert(
+        slice_equal(point_among_tuples((unsigned[]){10, 800, 100}), SLICE_LITERAL("\2i\0\2C\0")));
+}
+
+Test(range_survey, a_group_of_tuples_that_fills_the_range_is_cut_in_its_middle) {
+    const struct slice cut = point_among_tuples((unsigned[]){10, 800, 10});
+    cr_assert(slice_has_prefix(cut, SLICE_LITERAL("\2i\0\2B\0\x16")));
+    cr_assert_gt(measure.between_groups.smaller_bytes, measure.bytes * 45 / 100);
+}
+
+/* Such keys are tuples, paths and neither, mixed. The cut must have the bytes that it claims. */
+Test(range_survey, keys_that_look_like_tuples_are_cut_like_any_others) {
+    enum { ROWS = 300, KEY_BYTES = 10 };
+    static uint8_t keys[ROWS][KEY_BYTES];
+    for (uint64_t seed = 1; seed <= 100; seed++) {
+        struct rows rows = begin();
+        struct prng prng;
+        uint64_t bytes[ROWS];
+        const size_t shared = seed % 4;
+        prng_init(&prng, seed);
+        for (unsigned i = 0; i < ROWS; i++) {
+            memcpy(keys[i], "\2//", shared);
+            for (size_t at = shared; at < KEY_BYTES - 2; at++)
+                keys[i][at] = (uint8_t) "\0\0\2\x14\x14/\377"[prng_below(&prng, 7)];
+            keys[i][KEY_BYTES - 2] = (uint8_t)(i >> 8);
+            keys[i][KEY_BYTES - 1] = (uint8_t)i;
+            bytes[i] = put_beside(&rows, STORAGE_DATA, slice_make(keys[i], KEY_BYTES), 100);
+        }
+        cr_assert_not_null(point(&rows));
+        const struct range_cut *cut = &measure.between_groups;
+        uint64_t left = 0;
+        for (unsigned i = 0; i < ROWS; i++)
+            if (slice_compare(slice_make(keys[i], KEY_BYTES), slice_from_buf(&cut->key)) < 0)
+                left += bytes[i];
+        cr_assert(cut->smaller_bytes == left || cut->smaller_bytes == measure.bytes - left);
+        cr_assert(shared == 3 || cut->smaller_bytes > measure.bytes / 16);
+    }
+}
+
+Test(range_survey, a_path_among_tuples_makes_no_border_before_them) {
+    struct rows rows = begin();
+    put_beside(&rows, STORAGE_DATA, SLICE_LITERAL("\2a/b/b\0\x14"), 1000);
+    put_beside(&rows, STORAGE_DATA, SLICE_LITERAL("\2a/b/c\0"), 1000);
+    cr_assert_str_eq(point(&rows), "\2a/b/c");
 }

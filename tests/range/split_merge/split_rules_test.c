@@ -506,3 +506,30 @@ Test(range_split_rules, a_lopsided_load_names_no_point) {
         buf_done(&key);
     }
 }
+
+/* Reads of ("i", letter, n), for each letter in turn, and `rows` values of n. Returns the cut. */
+static struct slice cut_of_tuples(const char *letters, unsigned rows) {
+    struct range_replica *replica = loaded("");
+    look(replica, 100, HOT_LOOKS);
+    for (size_t i = 0; i < 100000; i++) {
+        const uint8_t letter = (uint8_t)letters[i % strlen(letters)];
+        const uint8_t key[] = {2, 'i', 0, 2, letter, 0, 0x15, (uint8_t)(1 + i % rows)};
+        range_heat_read(replica, slice_make(key, sizeof(key)));
+    }
+    look(replica, 100, 1);
+    return slice_from_buf(&replica->descriptor.end);
+}
+
+Test(range_split_rules, tuples_are_cut_between_their_groups) {
+    cr_assert(slice_equal(cut_of_tuples("ABB", 101), SLICE_LITERAL("\2i\0\2B\0")));
+}
+
+Test(range_split_rules, a_busy_group_of_tuples_is_cut_by_its_load) {
+    cr_assert(slice_has_prefix(cut_of_tuples("B", 101), SLICE_LITERAL("\2i\0\2B\0\x15")));
+    cr_assert(slice_has_prefix(cut_of_tuples("ABBBBBBBBBBBBBBBBBBC", 101),
+                               SLICE_LITERAL("\2i\0\2B\0\x15")));
+}
+
+Test(range_split_rules, a_hot_tuple_is_cut_off_with_its_group) {
+    cr_assert(slice_equal(cut_of_tuples("ABBBBBBBBB", 1), SLICE_LITERAL("\2i\0\2B\0")));
+}

@@ -7,6 +7,7 @@
 #include "raft/message_codec.h"
 #include "range/formats/raft_frame.h"
 #include "range/metrics.h"
+#include "range/protocol/key_group.h"
 #include "range/worker/worker.h"
 #include "tests/range/harness/cluster.h"
 
