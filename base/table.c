@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "base/assert.h"
+#include "base/tuple.h"
 
 #define GAP 2u
 #define INDENT 4u
@@ -132,17 +133,35 @@ static struct slice cell_at(const struct table *table, size_t idx) {
                              : SLICE_EMPTY;
 }
 
+struct shown_cell {
+    struct slice text;
+    bool quoted;
+};
+
+/* The text of a tuple is valid until `scratch` changes. */
+static struct shown_cell show(struct slice cell, enum table_kind kind, struct buf *scratch) {
+    if (kind != TABLE_KEY || !tuple_is_likely(cell))
+        return (struct shown_cell){.text = cell, .quoted = kind == TABLE_KEY};
+    buf_clear(scratch);
+    tuple_format(scratch, cell);
+    return (struct shown_cell){.text = slice_from_buf(scratch)};
+}
+
 /* Returns whether a column had to become narrower than its cells. */
 static bool fit(const struct table *table, size_t count, size_t widths[]) {
+    struct buf scratch = {0};
     size_t total = 0;
     for (size_t i = 0; i < count; i++) {
         widths[i] = strlen(table->columns[i].header);
         for (size_t idx = i; idx < table->ends.len / sizeof(size_t); idx += count) {
-            size_t width = width_of(cell_at(table, idx), table->columns[i].kind == TABLE_KEY);
+            const struct shown_cell cell =
+                show(cell_at(table, idx), table->columns[i].kind, &scratch);
+            size_t width = width_of(cell.text, cell.quoted);
             if (width > widths[i]) widths[i] = width;
         }
         total += widths[i] + (i ? GAP : 0);
     }
+    buf_done(&scratch);
     bool shortened = total > TABLE_WIDTH;
     for (; total > TABLE_WIDTH; total--) {
         size_t *widest = NULL;
@@ -161,20 +180,22 @@ void table_print_take(struct table *table, struct buf *out) {
         count++;
     ASSERT(count <= TABLE_COLUMNS_MAX && cells % count == 0);
     bool shortened = fit(table, count, widths);
+    struct buf scratch = {0};
     for (size_t idx = 0; cells > 0 && idx < count + cells; idx++) {
         const struct table_column *column = &table->columns[idx % count];
-        struct slice cell =
-            idx < count ? slice_from_text(column->header) : cell_at(table, idx - count);
+        struct shown_cell cell = {.text = slice_from_text(column->header)};
+        if (idx >= count) cell = show(cell_at(table, idx - count), column->kind, &scratch);
         size_t room = widths[idx % count];
-        size_t lead = column->kind == TABLE_NUMBER ? room - width_of(cell, false) : 0;
+        size_t lead = column->kind == TABLE_NUMBER ? room - width_of(cell.text, false) : 0;
         buf_printf(out, "%*s", (int)lead, "");
-        size_t used = print_within(cell, idx >= count && column->kind == TABLE_KEY, room, out);
+        size_t used = print_within(cell.text, cell.quoted, room, out);
         if (idx % count == count - 1)
             buf_append_byte(out, '\n');
         else
             buf_printf(out, "%*s", (int)(room - lead - used + GAP), "");
     }
     if (shortened) buf_printf(out, "(... marks a shortened value; --json prints it in full)\n");
+    buf_done(&scratch);
     buf_done(&table->bytes);
     buf_done(&table->ends);
 }

@@ -12,7 +12,7 @@
 
 enum table_kind {
     TABLE_TEXT,   /* aligned left */
-    TABLE_KEY,    /* aligned left, in double quotes */
+    TABLE_KEY,    /* aligned left, in double quotes, or decoded if it looks like a tuple */
     TABLE_NUMBER, /* aligned right, never shortened */
 };
 
@@ -38,7 +38,7 @@ void table_add_size(struct table *table, uint64_t bytes);
  * --json. */
 void table_print_take(struct table *table, struct buf *out);
 
-/* Appends a whole key as a table shows it. */
+/* Appends a whole key in double quotes, as a table shows one that is no tuple. */
 void table_quote(struct slice key, struct buf *out);
 /* Appends the lines of `text`. A line that is too wide continues, indented, on the next. */
 void table_wrap(struct slice text, struct buf *out);

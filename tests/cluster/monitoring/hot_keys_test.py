@@ -76,19 +76,24 @@ class HotKeys(unittest.TestCase):
         group, shown = b"\x02issuer\x00\x02HOT\x00", '("issuer", "HOT")'
         rows = itertools.count()
 
-        def sees(command, words):
+        def put():
             key = group + b"\x02%d\x00" % next(rows)
             code = cluster.run(["put", "--hex", key.hex(), "31", "--router", c.router_address])[0]
             self.assertEqual(code, 0)
-            return words in text(*command)
+            return True
+
+        def sees(command, words):
+            return put() and words in text(*command)
         c.admin("range", "split", "--hex", "--key", group.hex())
-        for command, words in (
-                (["admin", "hot"], f" {shown}\n"), (["top"], f"% {shown}\n"),
-                (["top"], f'[{shown}, "issuer/'), (["admin", "hot", "--json"], json.dumps(shown))):
+        self.addCleanup(c.admin, "range", "merge", "--hex", "--key", group.hex())
+        for command, words in ((["admin", "hot"], f" {shown}\n"), (["top"], f"% {shown}\n"),
+                               (["top"], f'[{shown}, "issuer/'),
+                               (["admin", "ranges"], f"  {shown}  ")):
             wait_until(words, functools.partial(sees, command, words), 60, poll_s=0.3)
-        self.assertEqual(
-            [(one["key"], one["tuple"]) for one in c.admin("hot")["keys"]["writes"]],
-            [(r"\x02issuer\x00\x02HOT\x00", shown)])
+        escaped = r"\x02issuer\x00\x02HOT\x00"
+        wait_keys("JSON has both forms", lambda keys: put() and [
+            (one["key"], one["tuple"]) for one in keys["writes"]] == [(escaped, shown)])
+        self.assertIn(escaped, [one["start"] for one in c.admin("ranges")["ranges"]])
 
     def test_3_the_hot_issuer_has_its_range_its_leader_and_advice(self):
         range_id = hot_range()["id"]
