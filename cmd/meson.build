@@ -116,6 +116,7 @@ cmd_sources = files(
   'rows/json_row.c',
   'rows/key_repeats.c',
   'rows/line_reader.c',
+  'rows/mongo_id.c',
   'rows/row_reader.c',
   'rows/temporary.c',
   'rows/text.c',

@@ -5,6 +5,7 @@
 #include "base/config/config_text.h"
 #include "base/json.h"
 #include "cmd/kv/kv.h"
+#include "cmd/rows/mongo_id.h"
 
 #define EXPECTED "each line must be {\"key\":\"...\",\"value\":\"...\"}"
 #define ONE_OBJECT "each line must be one JSON object"
@@ -202,30 +203,54 @@ enum status json_row_parse(struct slice line, struct json_row *row, struct buf *
 
 /* ---- documents ---- */
 
-static enum status take_field(struct slice line, const cJSON *object, const char *name, bool is_key,
-                              struct buf *bytes, struct buf *error) {
+/* A top-level member, and how it is written. */
+struct found_field {
+    const cJSON *member;
+    struct slice source;
+};
+
+/* `role` is "key" or "value". */
+static enum status find_field(struct slice line, const cJSON *object, const char *name,
+                              const char *role, struct buf *error, struct found_field *field) {
     size_t index = 0, found = 0;
-    bool may_be_key = false;
-    for (const cJSON *member = object->child; member; member = member->next, index++) {
-        if (strcmp(member->string, name) != 0 || ++found > 1) continue;
-        bool is_text = cJSON_IsString(member);
-        struct slice source = source_of_member(line, index);
-        if (is_text && check_escapes(source, false, error) != STATUS_OK) return STATUS_INVALID;
-        struct slice text = is_text ? slice_from_text(member->valuestring) : source;
-        may_be_key = is_text || whole_number(text).len > 0;
-        buf_assign(bytes, text);
-    }
+    for (const cJSON *member = object->child; member; member = member->next, index++)
+        if (strcmp(member->string, name) == 0 && ++found == 1)
+            *field = (struct found_field){member, source_of_member(line, index)};
+    if (found == 1) return STATUS_OK;
     if (found == 0)
         buf_printf(error,
                    "it has no \"%s\"; --%s-column names a top-level field, in its exact spelling",
-                   name, is_key ? "key" : "value");
-    else if (found > 1)
-        buf_printf(error, "it has \"%s\" more than once; remove all but one", name);
-    else if (is_key && !may_be_key)
-        buf_printf(error, "the key \"%s\" must be a string or a whole number", name);
+                   name, role);
     else
-        return STATUS_OK;
+        buf_printf(error, "it has \"%s\" more than once; remove all but one", name);
     return STATUS_INVALID;
+}
+
+static enum status take_key(struct slice line, const cJSON *object, const char *name,
+                            struct json_row *row, struct buf *error) {
+    struct found_field key = {0};
+    if (find_field(line, object, name, "key", error, &key) != STATUS_OK ||
+        check_escapes(key.source, false, error) != STATUS_OK)
+        return STATUS_INVALID;
+    if (cJSON_IsString(key.member)) {
+        buf_assign(&row->key, slice_from_text(key.member->valuestring));
+        return STATUS_OK;
+    }
+    if (mongo_id_take_number(key.source, row) || mongo_id_take(key.member, row)) return STATUS_OK;
+    buf_printf(error,
+               "the key \"%s\" must be a string, a whole number or an id such as MongoDB's $oid; "
+               "`jq -c '.[\"%s\"] |= tostring'` makes text of it",
+               name, name);
+    return STATUS_INVALID;
+}
+
+static enum status take_value(struct slice line, const cJSON *object, const char *name,
+                              struct json_row *row, struct buf *error) {
+    struct found_field value = {0};
+    if (find_field(line, object, name, "value", error, &value) != STATUS_OK) return STATUS_INVALID;
+    const char *text = cJSON_GetStringValue(value.member);
+    buf_assign(&row->value, text ? slice_from_text(text) : value.source);
+    return text ? check_escapes(value.source, false, error) : STATUS_OK;
 }
 
 enum status json_row_parse_document(struct slice line, struct json_fields fields,
@@ -234,11 +259,11 @@ enum status json_row_parse_document(struct slice line, struct json_fields fields
     enum status status = parse_object(line, true, error, &object);
     if (status != STATUS_OK) return status;
     row->version = 0;
-    status = take_field(line, object, fields.key ? fields.key : "key", true, &row->key, error);
+    status = take_key(line, object, fields.key ? fields.key : "key", row, error);
     if (!fields.value)
         buf_assign(&row->value, config_text_trim(line));
     else if (status == STATUS_OK)
-        status = take_field(line, object, fields.value, false, &row->value, error);
+        status = take_value(line, object, fields.value, row, error);
     cJSON_Delete(object);
     return status == STATUS_OK ? json_row_check(row, error) : status;
 }

@@ -9,6 +9,7 @@
 #ifndef FLOTILLA_CMD_JSON_ROW_H
 #define FLOTILLA_CMD_JSON_ROW_H
 
+#include "base/json.h"
 #include "base/slice.h"
 #include "base/status.h"
 #include "txn/limits.h"
@@ -34,7 +35,7 @@ struct json_fields {
     const char *key, *value;
 };
 /* The same for any JSON object. A string gives its text, and all else is kept as it is written. The
- * key must be a string or a whole number. */
+ * key must be a string, a whole number, or an id of MongoDB (mongo_id.h). */
 enum status json_row_parse_document(struct slice line, struct json_fields fields,
                                     struct json_row *row, struct buf *error) MUST_CHECK;
 /* INVALID with a sentence: the key or the value is beyond its limits. */

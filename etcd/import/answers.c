@@ -15,7 +15,7 @@ bool etcd_source_decode_number(const cJSON *object, const char *name, int64_t *r
     return text && txn_number_parse(slice_from_text(text), ret_number);
 }
 
-static bool decode_base64(const cJSON *item, struct arena *arena, struct slice *ret_bytes) {
+bool etcd_source_decode_base64(const cJSON *item, struct arena *arena, struct slice *ret_bytes) {
     const char *text = item ? cJSON_GetStringValue(item) : "";
     if (!text) return false;
     size_t len = strlen(text), padding = len - strcspn(text, "=");
@@ -29,8 +29,8 @@ static bool decode_base64(const cJSON *item, struct arena *arena, struct slice *
 }
 
 static bool decode_row(const cJSON *item, struct arena *arena, struct etcd_source_row *row) {
-    return decode_base64(field(item, "key"), arena, &row->key) && row->key.len > 0 &&
-           decode_base64(field(item, "value"), arena, &row->value) &&
+    return etcd_source_decode_base64(field(item, "key"), arena, &row->key) && row->key.len > 0 &&
+           etcd_source_decode_base64(field(item, "value"), arena, &row->value) &&
            etcd_source_decode_number(item, "lease", &row->lease);
 }
 

@@ -25,6 +25,8 @@ struct etcd_source_leases {
 };
 
 bool etcd_source_decode_number(const cJSON *object, const char *name, int64_t *ret_number);
+/* The bytes come from the arena. An item that is NULL has none. */
+bool etcd_source_decode_base64(const cJSON *item, struct arena *arena, struct slice *ret_bytes);
 /* These fill their last argument from the arena. No key may come before `from`. */
 bool etcd_source_decode_page(const cJSON *answer, struct slice from, struct arena *arena,
                              struct etcd_source_page *page);

@@ -441,3 +441,41 @@ Test(row_reader, keeps_random_documents_and_fields_as_they_are_written) {
         buf_done(&field);
     }
 }
+
+/* ---- the tables of other stores ---- */
+
+Test(row_reader, takes_the_ids_of_mongodb) {
+    static const char *const cases[][2] = {
+        {"{\"$oid\":\"65F1c0de65f1c0de65f1c0de\"}", "65f1c0de65f1c0de65f1c0de"},
+        {"{\"$numberLong\":\"-9007199254740993\"}", "-9007199254740993"},
+        {"{ \"$numberInt\" : \"7\" }", "7"},
+        {"{\"$numberDouble\":\"7.0\"}", "7"},
+        {"7.0", "7"},
+        {"{\"$uuid\":\"00112233-4455-6677-8899-AABBCCDDEEFF\"}",
+         "00112233-4455-6677-8899-aabbccddeeff"},
+        {"{\"$binary\":{\"base64\":\"ABEiM0RVZneImaq7zN3u/w==\",\"subType\":\"04\"}}",
+         "00112233-4455-6677-8899-aabbccddeeff"},
+        {"{\"$binary\":\"YWI=\",\"$type\":\"00\"}", "ab"},
+        {"{\"$date\":\"2026-01-05T00:00:00Z\"}", "2026-01-05T00:00:00Z"},
+        {"{\"$date\":{\"$numberLong\":\"-1\"}}", "-1"},
+        {"{\"$oid\":\"65f1\"}"},
+        {"{\"$oid\":\"65f1c0de65f1c0de65f1c0de\",\"shard\":1}"},
+        {"{\"$numberDouble\":\"7.5\"}"},
+        {"{\"$numberLong\":\"\"}"},
+        {"{\"$binary\":{\"base64\":\"Y\",\"subType\":\"00\"}}"},
+        {"{\"year\":\"2026\"}"},
+        {"{}"}};
+    const struct row_reader_options by_fields = {.csv.names = {"_id", "v"}};
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct buf line = {0}, row = {0};
+        buf_printf(&line, "{\"_id\":%s,\"v\":1}", cases[i][0]);
+        if (cases[i][1]) {
+            buf_printf(&row, "%s=1|", cases[i][1]);
+            reads(&by_fields, buf_text(&line), buf_text(&row));
+        } else {
+            refuses(&by_fields, buf_text(&line), "line 1:", "tostring");
+        }
+        buf_done(&line);
+        buf_done(&row);
+    }
+}
