@@ -107,6 +107,7 @@ cmd_sources = files(
   'rows/csv_header.c',
   'rows/csv_record.c',
   'rows/csv_table.c',
+  'rows/csv_whole.c',
   'rows/decrypt.c',
   'rows/encoding.c',
   'rows/export_check.c',

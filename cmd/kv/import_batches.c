@@ -101,8 +101,9 @@ int import_write_batches(struct import *import, uint32_t count) {
                                    .ctx = batch};
     }
     const bool is_prepared = import->batch_exit_code == CMD_OK;
-    if (is_prepared && write_count > 0)
+    if (is_prepared && write_count > 0) {
         library_write_all(kv_library(import->session), writes, write_count);
+    }
     if (import->batch_exit_code != CMD_OK) import->next_line = import->batches[0].first_line;
     if (!is_prepared && import->progress.rows == 0) import->next_line = 1;
     for (uint32_t i = 0; i < count; i++)
@@ -115,6 +116,19 @@ int import_write_batches(struct import *import, uint32_t count) {
 static enum import_input input_of(const struct row_reader *reader) {
     if (reader->state == ROW_IN_TABLE) return IMPORT_INPUT_TABLE;
     return reader->state == ROW_IN_DOCUMENTS ? IMPORT_INPUT_DOCUMENTS : IMPORT_INPUT_ROWS;
+}
+
+/* What the reader has assumed, or will lose. */
+static void say_notices(struct import *import) {
+    struct row_reader *reader = &import->reader;
+    if (reader->table.notice[0])
+        common_complain_text("import", "%s: %s", import->name, reader->table.notice);
+    if (reader->table.drops_unasked)
+        common_complain_text("import",
+                             "%s: only the column of values is stored; --whole-rows stores all",
+                             import->name);
+    reader->table.notice[0] = 0;
+    reader->table.drops_unasked = false;
 }
 
 enum status import_take_line(struct import *import, struct import_batch *batch, struct buf *error) {
@@ -130,9 +144,7 @@ enum status import_take_line(struct import *import, struct import_batch *batch, 
     if (status != STATUS_OK) return status;
     if (was_undecided && reader->state != ROW_UNDECIDED)
         import_warn_of_unused(import->options, input_of(reader));
-    if (reader->table.notice[0])
-        common_complain_text("import", "%s: %s", import->name, reader->table.notice);
-    reader->table.notice[0] = 0;
+    say_notices(import);
     if (reader->has_row) batch_add(import, batch);
     return STATUS_OK;
 }

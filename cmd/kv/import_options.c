@@ -24,6 +24,8 @@ static const struct special_option {
      "the input has just keys and values"},
     {"value-column", IMPORT_INPUT_DOCUMENTS | IMPORT_INPUT_TABLE,
      "the input has just keys and values"},
+    {"whole-rows", IMPORT_INPUT_DOCUMENTS | IMPORT_INPUT_TABLE,
+     "the input has just keys and values"},
     {"placement", IMPORT_INPUT_ETCD, "a file is written through --router"},
     {"etcd-cacert", IMPORT_INPUT_ETCD, "it needs --from-etcd"},
     {"etcd-cert", IMPORT_INPUT_ETCD, "it needs --from-etcd"},
@@ -67,8 +69,10 @@ static const struct config_option import_option_table[] = {
     {"key-column", CONFIG_TEXT, offsetof(struct import_options, key_column), "", "", 0, 0,
      "CSV column or JSON field with the keys; if empty, key or key_hex"},
     {"value-column", CONFIG_TEXT, offsetof(struct import_options, value_column), "", "", 0, 0,
-     "CSV column or JSON field with the values; if empty, value or value_hex, or the whole JSON "
-     "document"},
+     "CSV column or JSON field with the values; if empty, value or value_hex, or else the whole "
+     "row"},
+    {"whole-rows", CONFIG_BOOL, offsetof(struct import_options, whole_rows), "false", "", 0, 0,
+     "store each row as a JSON object, even if it has a column named value", .flag_only = true},
     {"header", CONFIG_BOOL, offsetof(struct import_options, header), "true", "", 0, 0,
      "CSV: the first line is a header; with --no-header it is a row of key and value"},
     {"accept-damage", CONFIG_BOOL, offsetof(struct import_options, accept_damage), "false", "", 0,
@@ -85,12 +89,11 @@ const struct config_table import_table = {
     .command = "import",
     .synopsis =
         "Imports keys from FILE or standard input: JSON lines as `flotilla export` writes them, "
-        "JSON documents by --key-column, or "
-        "CSV or TSV with the columns key and value. A file from `export --to` is verified first, "
-        "and nothing is imported unless it is intact. Journals and ledgers keep their statements; "
-        "if "
-        "the source's clock was ahead, the import waits for up to a minute. Rows are written in "
-        "batches, so an import is "
+        "CSV or TSV with the columns key and value, or any table or JSON documents by "
+        "--key-column. A file from `export --to` "
+        "is verified first, and nothing is imported unless it is intact. Journals and ledgers keep "
+        "their statements; if the source's clock was ahead, the import waits for up to a minute. "
+        "Rows are written in batches, so an import is "
         "not atomic; --timeout-ms applies to each batch. It stops at the first failure and prints "
         "the line to resume from. Progress goes to standard error. Exit codes: 0 all imported, 1 a "
         "line is invalid or a batch was refused, 2 usage error, 3 a batch timed out, 4 the outcome "
@@ -126,11 +129,12 @@ const char *import_choose_reading(const struct import_options *options, const ch
         .prefers_tab = is(format, "tsv") || is(format, "tab"),
         .no_header = !options->header,
         .names = {options->key_column[0] ? options->key_column : NULL,
-                  options->value_column[0] ? options->value_column : NULL}};
-    bool has_names = csv.names.key || csv.names.value;
+                  options->value_column[0] ? options->value_column : NULL, options->whole_rows}};
+    bool has_names = csv.names.key || csv.names.value || csv.names.whole;
     bool is_table = csv.prefers_tab || is(format, "csv");
     if (csv.no_header && has_names)
-        return "--key-column and --value-column need a header; leave out --no-header";
+        return "--key-column, --value-column and --whole-rows need a header; leave out --no-header";
+    if (csv.names.whole && csv.names.value) return "give --whole-rows or --value-column, not both";
     *ret_reading = (struct row_reader_options){.csv = csv, .from_line = options->from_line};
     /* An encoding that is configured for `ledger import` must not alter files of UTF-8. */
     if (options->has_encoding_flag && options->encoding[0])

@@ -68,6 +68,7 @@ const char *csv_parse_delimiter(const char *option, uint8_t *ret_delimiter);
  * compared without regard to case. */
 struct csv_names {
     const char *key, *value;
+    bool whole; /* no column is the value, which is the whole row as a JSON object of strings */
 };
 
 struct csv_column {
@@ -82,20 +83,38 @@ struct csv_columns {
     /* A bit for each column without a name, which must be empty. The first column is exempt: data
      * frames are saved with their row numbers there. */
     uint64_t unnamed;
+    bool drops_some; /* of the columns that have a name */
 };
 
 #define CSV_COLUMNS_WITHOUT_HEADER \
     ((struct csv_columns){.value.index = 1, .width = 2, .fields_max = SIZE_MAX})
 
-/* Whether the record names both columns. */
+/* Whether the record names both columns, or for whole rows that of the key. */
 bool csv_columns_is_header(const struct csv_record *record, struct csv_names names);
 /* Of such a record. INVALID with a sentence: it has a column twice, or one that would be dropped
  * although the user has chosen none. */
 enum status csv_columns_read(const struct csv_record *header, struct csv_names names,
                              struct buf *error, struct csv_columns *ret_columns) MUST_CHECK;
-/* Replaces what `row` holds by the text of the two fields, unchanged. INVALID with a sentence. */
+/* Replaces what `row` holds by the text of the two fields, unchanged. With `whole_names`
+ * (csv_whole_read_names) the value is the whole row. INVALID with a sentence. */
 enum status csv_columns_take_row(const struct csv_columns *columns, const struct csv_record *record,
-                                 struct json_row *row, struct buf *error) MUST_CHECK;
+                                 struct slice whole_names, struct json_row *row,
+                                 struct buf *error) MUST_CHECK;
+
+/* csv_whole.c: a whole row as a JSON object of strings. */
+
+/* Appends the names as JSON strings, each with a zero byte behind it. INVALID with a sentence: one
+ * appears twice, or is no text. */
+enum status csv_whole_read_names(const struct csv_record *header, struct buf *names,
+                                 struct buf *error) MUST_CHECK;
+/* Whether the record has just these names. */
+bool csv_whole_is_header(const struct csv_record *record, struct slice names);
+/* Whether it has two of them at least, as the header of a file that was appended. */
+bool csv_whole_shares_names(const struct csv_record *record, struct slice names);
+/* Replaces `value`. A field without a name is left out if it is empty. INVALID with a sentence: it
+ * is not empty, nor the first, or a field is no text. */
+enum status csv_whole_take_row(const struct csv_record *record, struct slice names,
+                               struct buf *value, struct buf *error) MUST_CHECK;
 
 /* csv_table.c: keys and values from CSV or TSV as spreadsheets save it. The first lines settle the
  * layout:
@@ -123,8 +142,10 @@ struct csv_table {
     uint32_t skipped_lines;     /* of the title, without blank ones */
     enum csv_stage stage;
     struct csv_columns columns; /* CSV_IN_ROWS */
+    struct buf whole_names;     /* CSV_IN_ROWS, of whole rows: see csv_whole_read_names */
     struct csv_record record;
-    char notice[80]; /* what was assumed, to be told to the user; or empty */
+    bool drops_unasked; /* columns, although the user has not named the value's; to be told */
+    char notice[80];    /* what was assumed, to be told to the user; or empty */
 };
 
 /* Whether the line, with its end, shows by itself that the input is such a table. */
@@ -133,6 +154,9 @@ bool csv_table_recognizes(const struct csv_options *options, struct slice line);
  * delimiter. Bars come last because they are common in keys and titles. `is_whole`: no more input
  * follows. */
 bool csv_table_has_bars(struct csv_options options, struct slice start, bool is_whole);
+/* Whether the user has named just the key's column, and this beginning of the input has a header
+ * with that and other columns, but none with a value. Its rows are then stored whole. */
+bool csv_table_lacks_values(struct csv_options options, struct slice start);
 /* How many lines stand above a header in this beginning of the input; 0 if it has no header, or
  * one of them could be a row, other than the first `unwanted`. */
 uint32_t csv_table_count_title(struct csv_options options, struct slice start, uint64_t unwanted);

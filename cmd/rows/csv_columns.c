@@ -16,9 +16,10 @@ static bool is_named(struct slice field, const char *name) {
 
 static enum role role_of(struct slice field, struct csv_names names, bool *ret_hex) {
     bool key_hex = !names.key && is_named(field, "key_hex");
-    bool value_hex = !names.value && is_named(field, "value_hex");
+    bool value_hex = !names.whole && !names.value && is_named(field, "value_hex");
     *ret_hex = key_hex || value_hex;
     if (key_hex || is_named(field, names.key ? names.key : "key")) return ROLE_KEY;
+    if (names.whole) return ROLE_OTHER;
     if (value_hex || is_named(field, names.value ? names.value : "value")) return ROLE_VALUE;
     return ROLE_OTHER;
 }
@@ -27,7 +28,7 @@ bool csv_columns_is_header(const struct csv_record *record, struct csv_names nam
     bool seen[ROLE_OTHER + 1] = {false}, hex;
     for (size_t i = 0; i < record->count; i++)
         seen[role_of(csv_record_field(record, i), names, &hex)] = true;
-    return seen[ROLE_KEY] && seen[ROLE_VALUE];
+    return seen[ROLE_KEY] && (seen[ROLE_VALUE] || names.whole);
 }
 
 static enum status refuse_column(struct slice name, const char *problem, struct buf *error) {
@@ -41,18 +42,21 @@ static enum status refuse_column(struct slice name, const char *problem, struct 
 enum status csv_columns_read(const struct csv_record *header, struct csv_names names,
                              struct buf *error, struct csv_columns *ret_columns) {
     struct csv_columns columns = {0};
+    const bool may_drop = names.key || names.value || names.whole;
     bool seen[ROLE_OTHER + 1] = {false}, hex;
     for (size_t i = 0; i < header->count; i++) {
         struct slice name = csv_record_field(header, i);
-        if (name.len == 0 && i > 0 && i < UNNAMED_MAX && !names.key && !names.value)
+        if (name.len == 0 && i > 0 && i < UNNAMED_MAX && !may_drop)
             columns.unnamed |= UINT64_C(1) << i;
         if (name.len == 0) continue;
         columns.width = i + 1;
         enum role role = role_of(name, names, &hex);
-        if (role == ROLE_OTHER && !names.key && !names.value && !is_named(name, "version"))
+        const bool is_dropped = role == ROLE_OTHER && !names.whole && !is_named(name, "version");
+        columns.drops_some |= is_dropped;
+        if (is_dropped && !may_drop)
             return refuse_column(name,
-                                 "would be dropped; if that is intended, choose the others with "
-                                 "--key-column and --value-column",
+                                 "would be dropped; keep it with --whole-rows, or choose the "
+                                 "others with --key-column and --value-column",
                                  error);
         if (role == ROLE_OTHER) continue;
         if (seen[role]) return refuse_column(name, "appears twice; remove one", error);
@@ -116,10 +120,13 @@ static enum status take_field(const struct csv_record *record, struct csv_column
 }
 
 enum status csv_columns_take_row(const struct csv_columns *columns, const struct csv_record *record,
-                                 struct json_row *row, struct buf *error) {
+                                 struct slice whole_names, struct json_row *row,
+                                 struct buf *error) {
     enum status status = check_width(columns, record, error);
     if (status == STATUS_OK) status = check_unnamed(columns, record, error);
     if (status == STATUS_OK) status = take_field(record, columns->key, &row->key, error);
-    if (status == STATUS_OK) status = take_field(record, columns->value, &row->value, error);
+    if (status == STATUS_OK)
+        status = whole_names.len > 0 ? csv_whole_take_row(record, whole_names, &row->value, error)
+                                     : take_field(record, columns->value, &row->value, error);
     return status == STATUS_OK ? json_row_check(row, error) : status;
 }

@@ -53,7 +53,7 @@ static bool is_number(struct slice text) {
 /* Whether the line is a row of the header's table, or would begin a table without a header. */
 static bool could_be_row(const struct csv_options *options, const struct csv_record *header,
                          struct slice line) {
-    const bool has_names = options->names.key || options->names.value;
+    const bool has_names = options->names.key || options->names.value || options->names.whole;
     struct csv_record record = {.padded = true};
     struct buf ignored = {0};
     bool could = false;
@@ -125,6 +125,24 @@ bool csv_table_has_bars(struct csv_options options, struct slice start, bool is_
     return is_whole || memchr(start.data, '|', start.len) != NULL;
 }
 
+static size_t count_header_columns(struct csv_options options, struct slice start) {
+    struct csv_record header = {0};
+    const bool is_found = find_header_line(&options, line_without_mark(start), &header) > 0;
+    const size_t count = is_found ? count_filled(&header) : 0;
+    csv_record_done(&header);
+    return count;
+}
+
+bool csv_table_lacks_values(struct csv_options options, struct slice start) {
+    struct csv_options barred = options;
+    if (!barred.delimiter) barred.delimiter = '|';
+    if (!options.names.key || options.names.value || header_line_of(options, start) > 0 ||
+        header_line_of(barred, start) > 0 || reaches_rows(options, start))
+        return false;
+    options.names.whole = barred.names.whole = true;
+    return count_header_columns(options, start) > 1 || count_header_columns(barred, start) > 1;
+}
+
 uint32_t csv_table_count_title(struct csv_options options, struct slice start, uint64_t unwanted) {
     struct csv_record header = {0};
     start = line_without_mark(start);
@@ -148,17 +166,31 @@ static void skip_title_line(struct csv_table *table) {
     table->skipped_lines++;
 }
 
+/* Files that were joined must have the same columns, so that the reader can go back and forth. */
+static enum status take_whole_names(struct csv_table *table, const struct csv_record *header,
+                                    struct buf *error) {
+    if (table->whole_names.len == 0)
+        return csv_whole_read_names(header, &table->whole_names, error);
+    if (csv_whole_is_header(header, slice_from_buf(&table->whole_names))) return STATUS_OK;
+    table->stage = CSV_AT_START; /* no row below it can be read, even if this line is skipped */
+    buf_printf(error, "it is a header with other columns; import each table by itself");
+    return STATUS_INVALID;
+}
+
 /* NOT_FOUND: the line is no header. */
 static enum status take_header(struct csv_table *table, struct slice line, struct buf *error) {
     struct csv_record header = {0};
     enum status status = STATUS_NOT_FOUND;
+    const struct csv_names names = table->options.names;
     if (find_header(table->options, line, &header))
-        status = csv_columns_read(&header, table->options.names, error, &table->columns);
+        status = names.whole ? take_whole_names(table, &header, error) : STATUS_OK;
+    if (status == STATUS_OK) status = csv_columns_read(&header, names, error, &table->columns);
     if (status == STATUS_OK) {
         if (table->stage == CSV_BELOW_TITLE)
             snprintf(table->notice, sizeof(table->notice),
                      "the title above the header is skipped (%u line%s)", table->skipped_lines,
                      table->skipped_lines == 1 ? "" : "s");
+        table->drops_unasked = table->columns.drops_some && !names.value;
         table->stage = CSV_IN_ROWS;
         table->record.delimiter = header.delimiter;
         table->record.padded = header.had_padding;
@@ -190,12 +222,23 @@ static enum status choose_delimiter(struct csv_table *table, struct slice line, 
 
 static enum status refuse_missing_header(const struct csv_table *table, struct buf *error) {
     const struct csv_names *names = &table->options.names;
-    buf_printf(error,
-               "it is not a header with the columns \"%s\" and \"%s\"; name the columns with "
-               "--key-column and --value-column, name the separator with --delimiter, "
-               "give --no-header if this line is a row, or "
-               "give the header's line as --from-line if this is a title",
-               names->key ? names->key : "key", names->value ? names->value : "value");
+    const char *key = names->key ? names->key : "key";
+    if (names->whole)
+        buf_printf(error, "it is not a header with the column \"%s\"; name it with --key-column",
+                   key);
+    else if (names->key && !names->value)
+        buf_printf(error,
+                   "it is not a header with the column \"%s\" and others; name it with "
+                   "--key-column, give --whole-rows if it is the only one",
+                   key);
+    else
+        buf_printf(error,
+                   "it is not a header with the columns \"%s\" and \"%s\"; give --key-column alone "
+                   "to store whole rows, or with --value-column to store one column. Otherwise "
+                   "give --no-header if this line is a row",
+                   key, names->value ? names->value : "value");
+    buf_printf(error, ", name the separator with --delimiter, or give the header's line as "
+                      "--from-line if this is a title");
     return STATUS_INVALID;
 }
 
@@ -208,7 +251,7 @@ static enum status begin_without_header(struct csv_table *table, struct buf *err
             return STATUS_NOT_FOUND;
         }
         if (table->stage == CSV_BELOW_TITLE || options->names.key || options->names.value ||
-            !is_number(csv_record_field(&table->record, 1)))
+            options->names.whole || !is_number(csv_record_field(&table->record, 1)))
             return refuse_missing_header(table, error);
         set_notice(table, "there is no header, so the first line is imported as a row");
     }
@@ -236,18 +279,33 @@ static enum status take_layout(struct csv_table *table, struct slice line, bool 
     return choose_delimiter(table, line, error) == STATUS_OK ? STATUS_NOT_FOUND : STATUS_INVALID;
 }
 
+/* A whole row may well have its column's name as its key, such as the country ID. */
+static enum status check_is_no_header(const struct csv_table *table, struct buf *error) {
+    const struct csv_record *record = &table->record;
+    const struct slice names = slice_from_buf(&table->whole_names);
+    if (table->options.no_header || !csv_columns_is_header(record, table->options.names))
+        return STATUS_OK;
+    if (!table->options.names.whole || csv_whole_is_header(record, names))
+        buf_printf(error, "it repeats the header; remove it, import it as JSON if it is a row, or "
+                          "give this line as --from-line if all above is a title");
+    else if (count_filled(record) > table->columns.width || csv_whole_shares_names(record, names))
+        buf_printf(error,
+                   "it looks like a header with other columns; import each table by itself, "
+                   "remove all above if that is a title, or import it as JSON if it is a row");
+    else
+        return STATUS_OK;
+    return STATUS_INVALID;
+}
+
 static enum status take_record(struct csv_table *table, struct json_row *row, struct buf *error) {
     const struct csv_record *record = &table->record;
     if (record->text.len == 0) return STATUS_NOT_FOUND;
     enum status status =
         table->stage == CSV_IN_ROWS ? STATUS_OK : begin_without_header(table, error);
+    if (status == STATUS_OK) status = check_is_no_header(table, error);
     if (status != STATUS_OK) return status;
-    if (!table->options.no_header && csv_columns_is_header(record, table->options.names)) {
-        buf_printf(error, "it repeats the header; remove it, import it as JSON if it is a row, or "
-                          "give this line as --from-line if all above is a title");
-        return STATUS_INVALID;
-    }
-    return csv_columns_take_row(&table->columns, record, row, error);
+    return csv_columns_take_row(&table->columns, record, slice_from_buf(&table->whole_names), row,
+                                error);
 }
 
 static bool is_blank(struct slice line) {
@@ -288,4 +346,5 @@ enum status csv_table_end(const struct csv_table *table, struct buf *error) {
 
 void csv_table_done(struct csv_table *table) {
     csv_record_done(&table->record);
+    buf_done(&table->whole_names);
 }

@@ -74,8 +74,9 @@ static enum status choose_encoding(struct row_reader *reader, struct buf *error)
 static bool awaits_header(const struct row_reader *reader) {
     const struct row_reader_options *options = &reader->options;
     struct slice rest = line_reader_ahead(&reader->lines);
-    if (options->format == ROW_FORMAT_JSON || options->csv.no_header || rest.len >= START_BYTES ||
-        begins_object(rest) || isatty(reader->lines.fd))
+    if (options->format == ROW_FORMAT_JSON ||
+        options->csv.no_header || rest.len >= START_BYTES || begins_object(rest) ||
+        isatty(reader->lines.fd))
         return false;
     const struct slice first = line_without_mark(line_take_whole(&rest));
     if (!csv_declared_delimiter(first) && csv_table_recognizes(&options->csv, first)) return false;
@@ -150,6 +151,7 @@ static enum status take_document(struct row_reader *reader, struct slice line, s
 /* A line of just a key and a value is a row, unless the names choose other members of it. */
 static bool begins_documents(struct row_reader *reader, struct slice line) {
     const struct csv_names *names = &reader->options.csv.names;
+    if (names->whole) return true;
     if (!names->key && !names->value) return false;
     bool are_usual =
         (!names->key || !strcmp(names->key, "key") || !strcmp(names->key, "key_hex")) &&
@@ -222,7 +224,7 @@ static uint32_t count_title(const struct row_reader *reader) {
 /* JSON lines may stand below any text, which --from-line skips. */
 static bool has_bars(const struct row_reader *reader) {
     struct slice rest = text_in_view(reader), line;
-    if (!csv_table_has_bars(reader->options.csv, rest, reader->lines.ended)) return false;
+    if (!csv_table_has_bars(reader->table.options, rest, reader->lines.ended)) return false;
     if (reader->options.format != ROW_FORMAT_ANY) return true;
     while ((line = line_take_whole(&rest)).len > 0)
         if (begins_object(line)) return false;
@@ -270,6 +272,8 @@ static enum status take_line(struct row_reader *reader, struct slice line, struc
                 "`etcdutl snapshot restore` first), and give its URL with --from-etcd");
         if (begins_table(reader, text)) {
             reader->state = ROW_IN_TABLE;
+            if (csv_table_lacks_values(reader->options.csv, text_in_view(reader)))
+                reader->table.options.names.whole = true;
             reader->may_be_drawn = has_bars(reader);
             if (reader->may_be_drawn) reader->table.options.delimiter = '|';
             reader->table.title_lines = count_title(reader);
@@ -351,7 +355,7 @@ void row_reader_reread_export(struct row_reader *reader, int fd, uint64_t header
 struct row_place row_reader_place(const struct row_reader *reader) {
     struct row_place place = {reader->lines.taken_bytes, reader->next_line, reader->state,
                               reader->tally, reader->table};
-    place.table.record.text = place.table.record.ends = (struct buf){0};
+    place.table.record.text = place.table.record.ends = place.table.whole_names = (struct buf){0};
     return place;
 }
 
@@ -365,7 +369,8 @@ enum status row_reader_go_to(struct row_reader *reader, const struct row_place *
         return STATUS_IO;
     }
     line_reader_done(&reader->lines);
-    csv_table_done(&reader->table);
+    const struct buf whole_names = reader->table.whole_names; /* of all places */
+    csv_record_done(&reader->table.record);
     reader->lines = lines_of(fd);
     reader->lines.taken_bytes = place->taken_bytes;
     reader->lines.number = place->next_line - 1;
@@ -373,6 +378,7 @@ enum status row_reader_go_to(struct row_reader *reader, const struct row_place *
     reader->state = place->state;
     reader->tally = place->tally;
     reader->table = place->table;
+    reader->table.whole_names = whole_names;
     return STATUS_OK;
 }
 

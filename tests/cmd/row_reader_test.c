@@ -444,6 +444,62 @@ Test(row_reader, keeps_random_documents_and_fields_as_they_are_written) {
 
 /* ---- the tables of other stores ---- */
 
+Test(row_reader, stores_a_row_whole_if_no_column_is_the_value) {
+    reads(&by_id, "id,zip\n007,\"0\"\"1\n\"\n8,\n",
+          "007={\"id\":\"007\",\"zip\":\"0\\\"1\\n\"}|8={\"id\":\"8\",\"zip\":\"\"}|");
+    reads(&by_id, "Towns\n\nTown | ID\nGraz | 1\n", "1={\"Town\":\"Graz\",\"ID\":\"1\"}|");
+    reads(&by_id, ",id,,a,\n0,ID,,x,\n", "ID={\"\":\"0\",\"id\":\"ID\",\"a\":\"x\"}|");
+    reads(&by_id, "id,a\n" MARK "id;a\n1;x\n", "1={\"id\":\"1\",\"a\":\"x\"}|");
+    refuses(&by_id, "id,a,a\n", "line 1:", "twice");
+    refuses(&by_id, "id,,a\n1,2,3\n", "line 2:", "field 2 has no name");
+    refuses(&by_id, "id,a\n1,2,3\n", "line 2:", "in quotes");
+    refuses(&by_id, "id,a,b\n1,2\n", "line 2:", "2 fields instead of 3");
+    refuses(&by_id, "id,a\n1,caf\xe9\n", "line 2:", "--encoding");
+    refuses(&by_id, "id,a\nid,a\n", "line 2:", "repeats the header");
+    refuses(&by_id, "id,a,b\na,id,c\n", "line 2:", "other columns");
+    refuses(&by_id, "Sorted by,id\nid,a,b\n", "line 2:", "title");
+    reads(&by_id, "id,iso\nid,id\n", "id={\"id\":\"id\",\"iso\":\"id\"}|");
+    refuses(&by_id, "id\n1\n", "line 1:", "--whole-rows");
+}
+
+Test(row_reader, gives_no_row_the_names_of_another_table) {
+    const struct row_reader_options skipping = {
+        .format = ROW_FORMAT_LIKELY_TABLE, .csv.names.key = "id", .from_line = 4};
+    refuses(&skipping, "id,a\n1,x\n" MARK "id,b\n2,y\n", "line 3:", "other columns");
+}
+
+/* Release 0.6.0 gave the first three. */
+Test(row_reader, stores_the_column_of_values_unless_told_otherwise) {
+    const struct row_reader_options whole = {.format = ROW_FORMAT_LIKELY_TABLE,
+                                             .csv.names.whole = true};
+    reads(&by_id, "id,value,unit\n1,2,kg\n", "1=2|");
+    reads(&by_id, "id,x,y\nid,value\n1,2\n", "1=2|");
+    reads(&by_id, "id,x\nid|value\n1|2\n", "1=2|");
+    reads(&whole, "key,value\na,1\n", "a={\"key\":\"a\",\"value\":\"1\"}|");
+    reads(&whole, "key\na\n", "a={\"key\":\"a\"}|");
+    reads(&whole, ROW, "a={\"key\":\"a\",\"value\":\"1\"}|");
+    refuses(&whole, "a,1\n", "line 1:", "--key-column");
+}
+
+Test(row_reader, any_text_survives_in_a_whole_row) {
+    for (uint64_t seed = 0; seed < 300; seed++) {
+        struct prng prng;
+        struct buf input = {0}, text = {0}, got = {0};
+        prng_init(&prng, seed);
+        draw_text(&prng, 0, &text);
+        buf_append_byte(&text, (uint8_t)prng_between(&prng, 1, 127));
+        buf_printf(&input, "id,text\n1,");
+        append_field(&prng, &text, &input);
+        cr_assert(read_all(slice_from_buf(&input), &by_id, &got), "seed %" PRIu64, seed);
+        cJSON *row = cJSON_Parse(buf_text(&got) + strlen("1="));
+        cr_assert_str_eq(cJSON_GetStringValue(cJSON_GetObjectItem(row, "text")), buf_text(&text));
+        cJSON_Delete(row);
+        buf_done(&input);
+        buf_done(&text);
+        buf_done(&got);
+    }
+}
+
 Test(row_reader, takes_the_ids_of_mongodb) {
     static const char *const cases[][2] = {
         {"{\"$oid\":\"65F1c0de65f1c0de65f1c0de\"}", "65f1c0de65f1c0de65f1c0de"},
