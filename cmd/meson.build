@@ -110,6 +110,7 @@ cmd_sources = files(
   'rows/csv_whole.c',
   'rows/decrypt.c',
   'rows/encoding.c',
+  'rows/etcd_row.c',
   'rows/export_check.c',
   'rows/export_file.c',
   'rows/export_frame.c',

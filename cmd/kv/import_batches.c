@@ -127,8 +127,19 @@ static void say_notices(struct import *import) {
         common_complain_text("import",
                              "%s: only the column of values is stored; --whole-rows stores all",
                              import->name);
+    if (reader->keeps_base64)
+        common_complain_text("import",
+                             "warning: %s seems to have rows of etcd, which are stored in base64; "
+                             "to decode them, give --format etcd in place of the columns",
+                             import->name);
+    if (reader->has_met_lease && !import->has_told_of_lease)
+        common_complain_text("import",
+                             "warning: %s has keys with a lease, which will never expire; "
+                             "--from-etcd copies leases too",
+                             import->name);
+    import->has_told_of_lease = reader->has_met_lease;
     reader->table.notice[0] = 0;
-    reader->table.drops_unasked = false;
+    reader->table.drops_unasked = reader->keeps_base64 = false;
 }
 
 enum status import_take_line(struct import *import, struct import_batch *batch, struct buf *error) {

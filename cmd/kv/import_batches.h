@@ -43,6 +43,7 @@ struct import {
     int batch_exit_code;
     bool refused;    /* the last batch was, so its request id is used up */
     bool has_warned; /* of a raw change to a ledger */
+    bool has_told_of_lease;
 };
 
 /* An id that was given is that of an earlier attempt, as far as anybody here knows. */

@@ -59,8 +59,10 @@ static const struct config_option import_option_table[] = {
      LIBRARY_WRITES_MAX, "write at up to this many places of a file at once"},
     {"stripe-bytes", CONFIG_U64, offsetof(struct import_options, stripe_bytes), "134217728",
      "bytes", 1, UINT64_C(1) << 40, "their distance in a sorted file; best the size of a range"},
-    {"format", CONFIG_CHOICE, offsetof(struct import_options, format), "auto", "auto|jsonl|csv|tsv",
-     0, 0, "jsonl, csv or tsv; auto detects it from the first line and the file name"},
+    {"format", CONFIG_CHOICE, offsetof(struct import_options, format), "auto",
+     "auto|jsonl|csv|tsv|etcd", 0, 0,
+     "jsonl, csv, tsv, or etcd for the rows of `etcdctl get -w json`; auto detects the first three "
+     "from the first line and the file name"},
     {"encoding", CONFIG_TEXT, offsetof(struct import_options, encoding), "", "", 0, 0,
      "convert text without a byte order mark from this encoding, a name of `iconv -l`; only as a "
      "flag"},
@@ -141,7 +143,9 @@ const char *import_choose_reading(const struct import_options *options, const ch
         ret_reading->encoding = options->encoding;
     if (ret_reading->encoding && !encoding_is_known(ret_reading->encoding))
         return "--encoding must be a name that `iconv -l` lists, such as windows-1252";
-    if (!is_auto)
+    if (is(options->format, "etcd"))
+        ret_reading->format = ROW_FORMAT_ETCD;
+    else if (!is_auto)
         ret_reading->format = is_table ? ROW_FORMAT_TABLE : ROW_FORMAT_JSON;
     else if (is_table || has_names || csv.no_header || csv.delimiter)
         ret_reading->format = ROW_FORMAT_LIKELY_TABLE;

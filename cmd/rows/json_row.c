@@ -81,6 +81,10 @@ static enum status parse_object(struct slice line, bool zero_allowed, struct buf
     return STATUS_INVALID;
 }
 
+enum status json_row_parse_object(struct slice line, struct buf *error, cJSON **ret_object) {
+    return parse_object(line, false, error, ret_object);
+}
+
 /* ---- its members ---- */
 
 struct field {

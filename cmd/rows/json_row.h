@@ -38,6 +38,9 @@ struct json_fields {
  * key must be a string, a whole number, or an id of MongoDB (mongo_id.h). */
 enum status json_row_parse_document(struct slice line, struct json_fields fields,
                                     struct json_row *row, struct buf *error) MUST_CHECK;
+/* For other kinds of line. The caller frees the object. Errors as json_row_parse. */
+enum status json_row_parse_object(struct slice line, struct buf *error,
+                                  cJSON **ret_object) MUST_CHECK;
 /* INVALID with a sentence: the key or the value is beyond its limits. */
 enum status json_row_check(const struct json_row *row, struct buf *error) MUST_CHECK;
 void json_row_done(struct json_row *row);

@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "base/config/config_text.h"
 #include "base/json.h"
+#include "cmd/rows/etcd_row.h"
 
 /* The layout of a table is judged by this much of the input, however slowly a pipe delivers it. A
  * batch of the import needs as much, so no write waits for that. */
@@ -74,7 +75,7 @@ static enum status choose_encoding(struct row_reader *reader, struct buf *error)
 static bool awaits_header(const struct row_reader *reader) {
     const struct row_reader_options *options = &reader->options;
     struct slice rest = line_reader_ahead(&reader->lines);
-    if (options->format == ROW_FORMAT_JSON ||
+    if (options->format == ROW_FORMAT_JSON || options->format == ROW_FORMAT_ETCD ||
         options->csv.no_header || rest.len >= START_BYTES || begins_object(rest) ||
         isatty(reader->lines.fd))
         return false;
@@ -174,6 +175,7 @@ static enum status take_json(struct row_reader *reader, struct slice line, struc
     if (status != STATUS_NOT_FOUND) return status;
     if (reader->state == ROW_UNDECIDED) {
         reader->state = begins_documents(reader, line) ? ROW_IN_DOCUMENTS : ROW_IN_JSON;
+        reader->keeps_base64 = reader->state == ROW_IN_DOCUMENTS && etcd_row_recognizes(line);
         if (is_skipped(reader)) return STATUS_NOT_FOUND;
     }
     if (reader->state == ROW_IN_DOCUMENTS) return take_document(reader, line, error);
@@ -185,6 +187,11 @@ static enum status take_json(struct row_reader *reader, struct slice line, struc
         return refuse(error, "a row follows the end of the export; import it by itself");
     export_tally_add_row(&reader->tally, &reader->row);
     return STATUS_OK;
+}
+
+static enum status take_etcd(struct row_reader *reader, struct slice line, struct buf *error) {
+    if (is_skipped(reader)) return STATUS_NOT_FOUND;
+    return etcd_row_parse(line, &reader->row, &reader->has_met_lease, error);
 }
 
 /* As Markdown and psql draw it under a header. */
@@ -270,7 +277,9 @@ static enum status take_line(struct row_reader *reader, struct slice line, struc
                 error,
                 "this is a database or snapshot of etcd; start an etcd on it (a snapshot needs "
                 "`etcdutl snapshot restore` first), and give its URL with --from-etcd");
-        if (begins_table(reader, text)) {
+        if (reader->options.format == ROW_FORMAT_ETCD) {
+            reader->state = ROW_IN_ETCD;
+        } else if (begins_table(reader, text)) {
             reader->state = ROW_IN_TABLE;
             if (csv_table_lacks_values(reader->options.csv, text_in_view(reader)))
                 reader->table.options.names.whole = true;
@@ -279,9 +288,14 @@ static enum status take_line(struct row_reader *reader, struct slice line, struc
             reader->table.title_lines = count_title(reader);
         }
     }
+    if (reader->state == ROW_IN_ETCD) return take_etcd(reader, line, error);
     size_t error_len = error->len;
     enum status status =
         reader->state == ROW_IN_TABLE ? take_table(reader, error) : take_json(reader, line, error);
+    if (status == STATUS_INVALID && reader->state == ROW_IN_JSON && etcd_row_recognizes(line)) {
+        error->len = error_len;
+        return refuse(error, "it is a row of etcd, in base64; give --format etcd");
+    }
     if (status != STATUS_INVALID || reader->state == ROW_IN_EXPORT || json_is_text(line) ||
         !is_binary(slice_from_buf(&reader->lines.pending)))
         return status;
@@ -339,6 +353,11 @@ enum status row_reader_next(struct row_reader *reader, struct buf *error) {
     enum status status = reader->lines.number == 0 ? read_start(reader, error) : STATUS_OK;
     if (status == STATUS_OK) status = take_next_line(reader, error);
     if (status == STATUS_INVALID) explain_refusal(reader, error_len, error);
+    if ((status == STATUS_INVALID || status == STATUS_TOO_LARGE) && reader->first_line == 1 &&
+        etcd_row_begins_dump(slice_from_buf(&reader->lines.pending))) {
+        error->len = error_len;
+        buf_printf(error, ETCD_ROW_ADVICE_ON_DUMP);
+    }
     return status;
 }
 

@@ -3,6 +3,7 @@
  *
  *   ROW_UNDECIDED -> ROW_IN_JSON                          JSON lines (json_row.h)
  *                 -> ROW_IN_DOCUMENTS                     any JSON objects, by the names of columns
+ *                 -> ROW_IN_ETCD                          rows of etcdctl (etcd_row.h), if told so
  *                 -> ROW_IN_TABLE                         CSV or TSV (csv_table.c)
  *                 -> ROW_IN_EXPORT <-> ROW_BEHIND_EXPORT  between a header and its end, and behind
  *                                                         the end (export_frame.h)
@@ -20,6 +21,7 @@ enum row_format {
     ROW_FORMAT_LIKELY_TABLE, /* a table, unless the first line is a JSON object */
     ROW_FORMAT_JSON,
     ROW_FORMAT_TABLE,
+    ROW_FORMAT_ETCD,
 };
 
 struct row_reader_options {
@@ -34,6 +36,7 @@ enum row_state {
     ROW_UNDECIDED,
     ROW_IN_JSON,
     ROW_IN_DOCUMENTS,
+    ROW_IN_ETCD,
     ROW_IN_TABLE,
     ROW_IN_EXPORT,
     ROW_BEHIND_EXPORT
@@ -43,8 +46,8 @@ struct row_reader {
     /* What row_reader_next has found. */
     bool has_row;
     struct json_row row;
-    uint64_t first_line; /* of that row, or of what is wrong */
-    uint64_t next_line;  /* all before it is dealt with; a row that is half read begins here */
+    uint64_t first_line;  /* of that row, or of what is wrong */
+    uint64_t next_line;   /* all before it is dealt with; a row that is half read begins here */
 
     struct row_reader_options options;
     enum row_state state;
@@ -52,7 +55,9 @@ struct row_reader {
     struct csv_table table;
     struct export_tally tally; /* since the last header */
     bool knows_encoding;
-    bool may_be_drawn; /* the header has bars, and the line below it is still to come */
+    bool has_met_lease; /* in a row of etcd */
+    bool keeps_base64;  /* the first document is a row of etcd */
+    bool may_be_drawn;  /* the header has bars, and the line below it is still to come */
     /* What the first bytes suggest, or NULL. They only explain a refusal. */
     const char *advice_on_binary, *likely_encoding;
 };

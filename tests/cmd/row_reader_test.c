@@ -535,3 +535,16 @@ Test(row_reader, takes_the_ids_of_mongodb) {
         buf_done(&row);
     }
 }
+
+#define ETCD_ROW "{\"key\":\"YQ==\",\"create_revision\":2,\"mod_revision\":2,\"version\":1"
+
+Test(row_reader, decodes_the_rows_of_etcd_only_when_told) {
+    const struct row_reader_options etcd = {.format = ROW_FORMAT_ETCD};
+    const char *dump = "{\"header\":{\"cluster_id\":1},\"kvs\":[" ETCD_ROW "}]}";
+    reads(&etcd, ETCD_ROW ",\"value\":\"MQ==\"}\n\n" ETCD_ROW "}", "a=1|a=|");
+    refuses(&etcd, ETCD_ROW ",\"value\":\"plain\"}", "line 1:", "not base64");
+    refuses(&any, ETCD_ROW "}", "line 1:", "--format etcd");
+    refuses(&any, dump, "line 1:", "--from-etcd");
+    refuses(&etcd, dump, "line 1:", "jq -c");
+    refuses(&by_id, "{\n  \"header\": {\n    \"revision\": 2", "line 1:", "--from-etcd");
+}

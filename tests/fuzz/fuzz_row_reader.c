@@ -40,6 +40,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         {.format = ROW_FORMAT_TABLE},
         {.format = ROW_FORMAT_ANY, .encoding = "windows-1252"},
         {.format = ROW_FORMAT_TABLE, .encoding = "UTF-16BE"},
+        {.format = ROW_FORMAT_ETCD},
         {.format = ROW_FORMAT_LIKELY_TABLE, .csv.names.key = "k"},
         {.format = ROW_FORMAT_LIKELY_TABLE, .csv.names.whole = true},
         {.format = ROW_FORMAT_JSON, .csv.names.key = "k"},
