@@ -116,6 +116,7 @@ cmd_sources = files(
   'rows/export_frame.c',
   'rows/export_ledgers.c',
   'rows/json_row.c',
+  'rows/key_prefix.c',
   'rows/key_repeats.c',
   'rows/line_reader.c',
   'rows/mongo_id.c',

@@ -173,9 +173,11 @@ static int open_file(const char *path) {
 static int run_from_etcd(struct kv_session *session, const struct import_options *options) {
     import_warn_of_unused(options, IMPORT_INPUT_ETCD |
                                        (options->etcd.user[0] ? IMPORT_INPUT_ETCD_LOGIN : 0));
-    if (options->kv.operands.count == 0 && options->from_line == 1 && !options->kv.request_id[0])
+    if (options->kv.operands.count == 0 && options->from_line == 1 && !options->kv.request_id[0] &&
+        !options->prefix[0])
         return import_etcd(session, &options->etcd);
-    common_complain_text("import", "--from-etcd takes no FILE, --from-line or --request-id");
+    common_complain_text("import",
+                         "--from-etcd takes no FILE, --prefix, --from-line or --request-id");
     return CMD_USAGE;
 }
 
@@ -203,6 +205,7 @@ static int run_import(struct kv_session *session, void *target) {
     struct import *import = MEMORY_NEW(struct import);
     import->session = session;
     import->reading = reading;
+    import->prefix.bytes = slice_from_text(options->prefix);
     import->options = options;
     import->name = is_file ? path : "standard input";
     int exit_code = options->has_key_flag ? import_encrypted(import, fd) : import_from(import, fd);

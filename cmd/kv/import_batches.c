@@ -142,6 +142,21 @@ static void say_notices(struct import *import) {
     reader->table.drops_unasked = reader->keeps_base64 = false;
 }
 
+/* An export is refused at its header, before any row of it is written. */
+static enum status add_prefix(struct import *import, struct buf *error) {
+    struct row_reader *reader = &import->reader;
+    if (import->prefix.bytes.len == 0) return STATUS_OK;
+    const struct txn_op put = {.key = slice_from_buf(&reader->row.key),
+                               .value = slice_from_buf(&reader->row.value)};
+    if (import->history.is_in_export) reader->first_line = reader->next_line - 1;
+    if (import->history.is_in_export || (reader->has_row && !import_history_ignores(&put))) {
+        buf_printf(error, "the input has a journal or a ledger, whose keys cannot change; import "
+                          "it without --prefix");
+        return STATUS_INVALID;
+    }
+    return reader->has_row ? key_prefix_apply(&import->prefix, &reader->row, error) : STATUS_OK;
+}
+
 enum status import_take_line(struct import *import, struct import_batch *batch, struct buf *error) {
     struct row_reader *reader = &import->reader;
     bool was_undecided = reader->state == ROW_UNDECIDED;
@@ -152,6 +167,7 @@ enum status import_take_line(struct import *import, struct import_batch *batch, 
     if (reader->lines.converter) import->progress.total_bytes = 0; /* it counts converted bytes */
     if (status == STATUS_OK && reader->state == ROW_IN_EXPORT && !import->check.passed)
         status = export_check_run(&import->check, import->session, reader, error);
+    if (status == STATUS_OK) status = add_prefix(import, error);
     if (status != STATUS_OK) return status;
     if (was_undecided && reader->state != ROW_UNDECIDED)
         import_warn_of_unused(import->options, input_of(reader));

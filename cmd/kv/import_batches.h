@@ -8,6 +8,7 @@
 #include "cmd/kv/import_history.h"
 #include "cmd/kv/import_options.h"
 #include "cmd/rows/export_check.h"
+#include "cmd/rows/key_prefix.h"
 #include "cmd/rows/key_repeats.h"
 
 #define IMPORT_ID_BYTES_MAX (TXN_REQUEST_ID_BYTES_MAX - (sizeof("-18446744073709551615") - 1))
@@ -30,6 +31,7 @@ struct import {
     struct kv_session *session;
     const struct import_options *options;
     struct row_reader_options reading;
+    struct key_prefix prefix;
     const char *name; /* of the input */
     char id[IMPORT_ID_BYTES_MAX + 1];
     struct row_reader reader;

@@ -18,6 +18,8 @@ void import_history_note(void *ctx, const struct row_reader *reader) {
     const struct ledger_copy_row row = {slice_from_buf(&reader->row.key),
                                         slice_from_buf(&reader->row.value), reader->row.version};
     history->newest_moment = max_u64(history->newest_moment, ledger_copy_moment(&row));
+    if (!import_history_ignores(&(struct txn_op){.key = row.key, .value = row.value}))
+        history->is_in_export = true;
     export_ledgers_note(&history->ledgers, reader);
 }
 

@@ -20,6 +20,7 @@ struct import_history {
     struct kv_cluster_facts cluster; /* version 0: it has not been asked */
     struct buf misfit;               /* the counter of the last archived entry that was left out */
     uint64_t misfits;
+    bool is_in_export; /* the export has a row of a journal or a ledger */
     bool has_begun;
     uint64_t rewritten; /* entries that arrive so */
 };

@@ -53,6 +53,8 @@ void import_warn_of_unused(const struct import_options *options, unsigned input)
 }
 
 static const struct config_option import_option_table[] = {
+    {"prefix", CONFIG_TEXT, offsetof(struct import_options, prefix), "", "", 0, 0,
+     "put this before each key", .flag_only = true},
     {"from-line", CONFIG_U64, offsetof(struct import_options, from_line), "1", "", 0, 0,
      "start at this line, to resume after a failure"},
     {"stripes", CONFIG_U64, offsetof(struct import_options, stripes), "8", "", 1,
@@ -102,7 +104,7 @@ const struct config_table import_table = {
         "of a batch is unknown, 5 permission denied.",
     .examples = "  flotilla import all.jsonl\n"
                 "  flotilla import limits.csv --key-column Account --value-column Limit\n"
-                "  flotilla import orders.jsonl --key-column id\n"
+                "  flotilla import orders.jsonl --key-column id --prefix orders/\n"
                 "  zcat issuers.jsonl.gz | flotilla import\n"
                 "  flotilla import all.jsonl --from-line 52001\n"
                 "  flotilla import --from-etcd 127.0.0.1:2379 --placement 127.0.0.1:7001\n"

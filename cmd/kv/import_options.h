@@ -8,7 +8,7 @@
 struct import_options {
     struct kv_options kv;
     uint64_t from_line, stripes, stripe_bytes;
-    char *format, *encoding, *delimiter, *key_column, *value_column, *key_file;
+    char *format, *encoding, *delimiter, *key_column, *value_column, *key_file, *prefix;
     bool header, accept_damage, whole_rows;
     struct import_etcd_options etcd;
     uint32_t given; /* a bit for each of special_options */

@@ -1,0 +1,15 @@
+/* `import --prefix`: what stands before the key of each row. */
+#ifndef FLOTILLA_CMD_ROWS_KEY_PREFIX_H
+#define FLOTILLA_CMD_ROWS_KEY_PREFIX_H
+
+#include "cmd/rows/json_row.h"
+
+struct key_prefix {
+    struct slice bytes;
+};
+
+/* Changes the row's key. INVALID with a sentence. */
+enum status key_prefix_apply(const struct key_prefix *prefix, struct json_row *row,
+                             struct buf *error) MUST_CHECK;
+
+#endif
