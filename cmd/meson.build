@@ -76,6 +76,7 @@ cmd_sources = files(
   'kv/import_etcd.c',
   'kv/import_history.c',
   'kv/import_options.c',
+  'kv/import_overlap.c',
   'kv/import_stripes.c',
   'kv/copying.c',
   'kv/kv.c',

@@ -123,6 +123,7 @@ static int import_from(struct import *import, int fd) {
         (struct import_history){import->session, import->name, import->options->from_line,
                                 import->options->accept_damage, .ledgers.check = &import->check};
     import->check = (struct export_check){import_history_note, &import->history};
+    import->overlap = (struct import_overlap){import->session, import->name};
     int exit_code = import_lines(import);
     if (exit_code == CMD_OK && import->options->from_line <= import->next_line)
         exit_code = import_history_finish(&import->history);
@@ -137,11 +138,13 @@ static int import_from(struct import *import, int fd) {
         say_what_is_left_out(import);
         exit_code = CMD_FAILED;
     } else {
+        import_overlap_say_if_unsure(&import->overlap);
         say_what_is_imported(import);
     }
     row_reader_done(&import->reader);
     export_check_done(&import->check);
     import_history_done(&import->history);
+    import_overlap_done(&import->overlap);
     for (uint32_t i = 0; i < LIBRARY_WRITES_MAX; i++)
         arena_done(&import->batches[i].arena);
     return exit_code;

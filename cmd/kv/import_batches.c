@@ -75,6 +75,15 @@ static void batch_answered(void *ctx, const struct router_reply *reply) {
                          (const char *)why.data);
 }
 
+/* Whether an earlier run may have written some of the lines. Even `--from-line 1` says so, unless
+ * it only skips what stands above a header. */
+static bool resumes(const struct import *import) {
+    const struct import_options *options = import->options;
+    const bool is_given = options->has_line_flag || options->from_line > 1;
+    return import_follows_an_attempt(import) ||
+           (is_given && options->from_line > import->reader.header_line);
+}
+
 int import_write_batches(struct import *import, uint32_t count) {
     struct library_write writes[LIBRARY_WRITES_MAX];
     uint32_t write_count = 0;
@@ -102,6 +111,7 @@ int import_write_batches(struct import *import, uint32_t count) {
     }
     const bool is_prepared = import->batch_exit_code == CMD_OK;
     if (is_prepared && write_count > 0) {
+        if (!resumes(import)) import_overlap_search(&import->overlap, writes, write_count);
         library_write_all(kv_library(import->session), writes, write_count);
     }
     if (import->batch_exit_code != CMD_OK) import->next_line = import->batches[0].first_line;

@@ -7,6 +7,7 @@
 #include "cmd/cli/progress.h"
 #include "cmd/kv/import_history.h"
 #include "cmd/kv/import_options.h"
+#include "cmd/kv/import_overlap.h"
 #include "cmd/rows/export_check.h"
 #include "cmd/rows/key_prefix.h"
 #include "cmd/rows/key_repeats.h"
@@ -37,6 +38,7 @@ struct import {
     struct row_reader reader;
     struct export_check check;
     struct import_history history;
+    struct import_overlap overlap;
     struct import_batch batches[LIBRARY_WRITES_MAX]; /* one for each stripe */
     struct progress progress;
     struct key_repeats keys;

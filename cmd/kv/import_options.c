@@ -40,6 +40,7 @@ static void note_given(void *target, const char *name, bool on_command_line) {
     struct import_options *options = target;
     if (on_command_line && strcmp(name, "encoding") == 0) options->has_encoding_flag = true;
     if (on_command_line && strcmp(name, "key-file") == 0) options->has_key_flag = true;
+    if (on_command_line && strcmp(name, "from-line") == 0) options->has_line_flag = true;
     for (size_t i = 0; on_command_line && i < SPECIAL_OPTIONS; i++)
         if (strcmp(name, special_options[i].name) == 0) options->given |= 1u << i;
 }
@@ -94,7 +95,7 @@ const struct config_table import_table = {
     .synopsis =
         "Imports keys from FILE or standard input: JSON lines as `flotilla export` writes them, "
         "CSV or TSV with the columns key and value, or any table or JSON documents by "
-        "--key-column. A file from `export --to` "
+        "--key-column. It warns if there are keys that it may replace. A file from `export --to` "
         "is verified first, and nothing is imported unless it is intact. Journals and ledgers keep "
         "their statements; if the source's clock was ahead, the import waits for up to a minute. "
         "Rows are written in batches, so an import is "

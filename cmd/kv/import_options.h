@@ -12,7 +12,7 @@ struct import_options {
     bool header, accept_damage, whole_rows;
     struct import_etcd_options etcd;
     uint32_t given; /* a bit for each of special_options */
-    bool has_encoding_flag, has_key_flag;
+    bool has_encoding_flag, has_key_flag, has_line_flag;
 };
 
 enum import_input {

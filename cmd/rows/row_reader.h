@@ -48,6 +48,7 @@ struct row_reader {
     struct json_row row;
     uint64_t first_line;  /* of that row, or of what is wrong */
     uint64_t next_line;   /* all before it is dealt with; a row that is half read begins here */
+    uint64_t header_line; /* of a table; 0: there is none so far */
 
     struct row_reader_options options;
     enum row_state state;

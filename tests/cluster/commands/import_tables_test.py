@@ -4,6 +4,8 @@
 import json
 import os
 import pathlib
+import random
+import re
 import subprocess
 import sys
 import unittest
@@ -14,6 +16,8 @@ from cluster import Cluster, wait_until
 
 sys.path.insert(0, os.path.join(cluster.ROOT, "clients/python"))
 import flotilla  # noqa: E402
+
+WARNING = "may replace keys"
 
 
 def table(ids: Iterable[int]) -> str:
@@ -43,6 +47,7 @@ class Tables(unittest.TestCase):
         code, err = self.flotilla("import", "-" if piped else str(path), "--key-column", "id",
                                   "--prefix", prefix, *options, text=text if piped else "")
         self.assertEqual(code, 0, err)
+        self.assertNotIn("not known whether", err)
         return err
 
     def stored(self, prefix: str) -> dict[str, str]:
@@ -59,6 +64,46 @@ class Tables(unittest.TestCase):
         self.assertNotIn("--whole-rows", self.load(text, "value/b", "--whole-rows"))
         self.assertEqual(self.stored("value/"),
                          {"value/a1": "007", "value/b1": '{"id":"1","value":"007","unit":"kg"}'})
+
+    def test_its_own_rows_and_its_neighbours_raise_no_alarm(self) -> None:
+        ids = list(range(1, 3500))
+        orders = ids, ids[::-1], random.Random(1).sample(ids * 2, 2 * len(ids))
+        self.db.put("own/00000", "below")
+        self.db.put("own/03499\0", "above")
+        for order in orders:
+            for piped in True, False:
+                err = self.load(table(order), "own/", "--stripe-bytes", "9000", piped=piped)
+                self.assertNotIn(WARNING, err)
+                self.assertEqual(self.flotilla("delete-span", "own/00001", "own/03499")[0], 0)
+                self.db.delete("own/03499")
+
+    def test_any_key_that_it_replaces_is_warned_of_once(self) -> None:
+        ids = list(range(2500))
+        for order, old in (ids, 0), (ids, 1000), (ids, 2499), (ids[::-1], 0), (ids[::-1], 1499):
+            for piped in True, False:
+                prefix = f"old/{order[0]}/{old}/{piped}/"
+                self.db.put(f"{prefix}{old:05}", "old")
+                err = self.load(table(order), prefix, piped=piped)
+                self.assertRegex(err, f"{WARNING}.* {prefix}{old:05}\\. ")
+        self.assertEqual(self.load(table(ids), prefix).count(WARNING), 1)
+
+    def test_a_key_is_found_behind_deleted_ones(self) -> None:
+        self.load(table(range(20000)), "gone/")
+        self.assertEqual(self.flotilla("delete-span", "gone/", "gone/19999")[0], 0)
+        self.assertIn(WARNING, self.load(table([0, 19999]), "gone/"))
+
+    def test_a_run_that_resumes_raises_no_alarm(self) -> None:
+        text = table(random.Random(1).sample(range(1200), 1200))
+        code, err = self.flotilla("import", "--key-column", "id", "--prefix", "resume/",
+                                  text=text + "wrong\n")
+        self.assertEqual(code, 1, err)
+        advice = re.findall(r"resume with (.*)", err)[0].split()
+        for options in advice, ["--from-line", "2"], ["--request-id", "earlier"]:
+            self.assertNotIn(WARNING, self.load(text + "00600x,Lund\n", "resume/", *options))
+
+    def test_a_run_that_skips_a_title_is_warned(self) -> None:
+        self.db.put("title/00001", "old")
+        self.assertIn(WARNING, self.load("Towns,2026\n" + table([1]), "title/", "--from-line", "2"))
 
     def test_a_user_who_may_only_write_imports(self) -> None:
         self.c.issue("loader", "user:loader")
