@@ -177,11 +177,34 @@ static int run_from_etcd(struct kv_session *session, const struct import_options
     import_warn_of_unused(options, IMPORT_INPUT_ETCD |
                                        (options->etcd.user[0] ? IMPORT_INPUT_ETCD_LOGIN : 0));
     if (options->kv.operands.count == 0 && options->from_line == 1 && !options->kv.request_id[0] &&
-        !options->prefix[0])
+        !options->prefix[0] && !options->kv.tuple)
         return import_etcd(session, &options->etcd);
-    common_complain_text("import",
-                         "--from-etcd takes no FILE, --prefix, --from-line or --request-id");
+    common_complain_text(
+        "import", "--from-etcd takes no FILE, --prefix, --tuple, --from-line or --request-id");
     return CMD_USAGE;
+}
+
+static int import_path(struct import *import, const char *path) {
+    const bool is_file = strcmp(path, "-") != 0;
+    const int fd = is_file ? open_file(path) : STDIN_FILENO;
+    if (fd < 0) return CMD_USAGE;
+    import->name = is_file ? path : "standard input";
+    const int exit_code =
+        import->options->has_key_flag ? import_encrypted(import, fd) : import_from(import, fd);
+    if (is_file) (void)close(fd); /* only read from */
+    return exit_code;
+}
+
+/* False: said what is wrong. */
+static bool choose_prefix(struct import *import, struct buf *bytes) {
+    const struct key_form form = kv_key_form(&import->options->kv);
+    if (!kv_bytes(import->session, "--prefix", import->options->prefix, bytes)) return false;
+    const struct slice prefix = slice_from_buf(bytes);
+    import->prefix = (struct key_prefix){prefix, form.tuple};
+    if (!form.tuple || prefix.len == 0 || key_form_is_tuple(form, prefix)) return true;
+    common_complain_text("import", "with --tuple, --prefix must be a whole tuple, such as "
+                                   "(\"books\"); give other bytes with --escaped instead");
+    return false;
 }
 
 static int run_import(struct kv_session *session, void *target) {
@@ -202,18 +225,14 @@ static int run_import(struct kv_session *session, void *target) {
         common_complain_text("import", "%s", problem);
         return CMD_USAGE;
     }
-    bool is_file = strcmp(path, "-") != 0;
-    int fd = is_file ? open_file(path) : STDIN_FILENO;
-    if (fd < 0) return CMD_USAGE;
     struct import *import = MEMORY_NEW(struct import);
     import->session = session;
     import->reading = reading;
-    import->prefix.bytes = slice_from_text(options->prefix);
     import->options = options;
-    import->name = is_file ? path : "standard input";
-    int exit_code = options->has_key_flag ? import_encrypted(import, fd) : import_from(import, fd);
+    struct buf prefix = {0};
+    const int exit_code = choose_prefix(import, &prefix) ? import_path(import, path) : CMD_USAGE;
+    buf_done(&prefix);
     memory_free(import);
-    if (is_file) (void)close(fd); /* only read from */
     return exit_code;
 }
 

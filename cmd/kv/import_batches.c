@@ -155,15 +155,18 @@ static void say_notices(struct import *import) {
 /* An export is refused at its header, before any row of it is written. */
 static enum status add_prefix(struct import *import, struct buf *error) {
     struct row_reader *reader = &import->reader;
-    if (import->prefix.bytes.len == 0) return STATUS_OK;
+    if (import->prefix.bytes.len == 0 && !import->prefix.is_tuple) return STATUS_OK;
     const struct txn_op put = {.key = slice_from_buf(&reader->row.key),
                                .value = slice_from_buf(&reader->row.value)};
     if (import->history.is_in_export) reader->first_line = reader->next_line - 1;
     if (import->history.is_in_export || (reader->has_row && !import_history_ignores(&put))) {
-        buf_printf(error, "the input has a journal or a ledger, whose keys cannot change; import "
-                          "it without --prefix");
+        buf_printf(error,
+                   "the input has a journal or a ledger, whose keys cannot change; import "
+                   "it without --prefix%s",
+                   import->prefix.is_tuple ? " and --tuple" : "");
         return STATUS_INVALID;
     }
+    import->prefix.keeps_tuples = input_of(reader) == IMPORT_INPUT_ROWS;
     return reader->has_row ? key_prefix_apply(&import->prefix, &reader->row, error) : STATUS_OK;
 }
 

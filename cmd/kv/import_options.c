@@ -55,7 +55,9 @@ void import_warn_of_unused(const struct import_options *options, unsigned input)
 
 static const struct config_option import_option_table[] = {
     {"prefix", CONFIG_TEXT, offsetof(struct import_options, prefix), "", "", 0, 0,
-     "put this before each key", .flag_only = true},
+     "put this before each key; with --tuple, each key becomes its next element",
+     .flag_only = true},
+    KEY_FORM_OPTIONS(struct import_options, kv),
     {"from-line", CONFIG_U64, offsetof(struct import_options, from_line), "1", "", 0, 0,
      "start at this line, to resume after a failure"},
     {"stripes", CONFIG_U64, offsetof(struct import_options, stripes), "8", "", 1,

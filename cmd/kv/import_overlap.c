@@ -19,7 +19,7 @@ static bool is_of_ledger(struct slice key) {
 
 static void warn(struct import_overlap *overlap, struct slice key) {
     struct buf word = {0};
-    kv_append_word(&word, key, false);
+    kv_append_key(&word, key, kv_key_form(kv_session_options(overlap->session)));
     common_complain_text("import",
                          "warning: %s may replace keys: its span already has some, such as %s. "
                          "To keep tables apart, give each a --prefix",

@@ -122,6 +122,7 @@ static enum status take_field(const struct csv_record *record, struct csv_column
 enum status csv_columns_take_row(const struct csv_columns *columns, const struct csv_record *record,
                                  struct slice whole_names, struct json_row *row,
                                  struct buf *error) {
+    row->key_type = columns->key.hex ? JSON_KEY_BYTES : JSON_KEY_TEXT;
     enum status status = check_width(columns, record, error);
     if (status == STATUS_OK) status = check_unnamed(columns, record, error);
     if (status == STATUS_OK) status = take_field(record, columns->key, &row->key, error);

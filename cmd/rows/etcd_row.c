@@ -70,5 +70,6 @@ enum status etcd_row_parse(struct slice line, struct json_row *row, bool *has_le
     cJSON_Delete(object);
     if (status != STATUS_OK) return status;
     row->version = 0;
+    row->key_type = json_is_text(slice_from_buf(&row->key)) ? JSON_KEY_TEXT : JSON_KEY_BYTES;
     return json_row_check(row, error);
 }

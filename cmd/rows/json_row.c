@@ -91,6 +91,7 @@ struct field {
     const char *name, *hex_name;
     struct buf *bytes;
     bool found;
+    enum json_key_type type;
 };
 
 static bool names(const struct field *field, const cJSON *member) {
@@ -135,6 +136,8 @@ static enum status take_member(struct field *field, const cJSON *member, struct 
     }
     struct slice text = cJSON_IsString(member) ? slice_from_text(member->valuestring) : number;
     field->found = true;
+    field->type = cJSON_IsString(member) ? JSON_KEY_TEXT : JSON_KEY_INTEGER;
+    if (is_hex) field->type = JSON_KEY_BYTES;
     buf_clear(field->bytes);
     if (!is_hex) {
         buf_append(field->bytes, text);
@@ -200,6 +203,7 @@ enum status json_row_parse(struct slice line, struct json_row *row, struct buf *
     }
     cJSON_Delete(object);
     if (status != STATUS_OK) return status;
+    row->key_type = key.type;
     if (key.found && value.found) return json_row_check(row, error);
     buf_printf(error, "it has no \"%s\"; " EXPECTED, key.found ? value.name : key.name);
     return STATUS_INVALID;
@@ -238,6 +242,7 @@ static enum status take_key(struct slice line, const cJSON *object, const char *
         return STATUS_INVALID;
     if (cJSON_IsString(key.member)) {
         buf_assign(&row->key, slice_from_text(key.member->valuestring));
+        row->key_type = JSON_KEY_TEXT;
         return STATUS_OK;
     }
     if (mongo_id_take_number(key.source, row) || mongo_id_take(key.member, row)) return STATUS_OK;

@@ -17,8 +17,12 @@
 /* A byte takes up to six characters: \u0001. */
 #define JSON_ROW_LINE_BYTES_MAX (6u * (TXN_KEY_BYTES_MAX + TXN_VALUE_BYTES_MAX) + 1024u)
 
+/* How the input gave a key. An integer and a UUID are held as their text. */
+enum json_key_type { JSON_KEY_TEXT, JSON_KEY_BYTES, JSON_KEY_INTEGER, JSON_KEY_UUID };
+
 struct json_row {
     struct buf key, value;
+    enum json_key_type key_type;
     uint64_t version; /* 0: the line states none */
 };
 

@@ -18,6 +18,7 @@ bool mongo_id_take_number(struct slice text, struct json_row *row) {
     for (size_t i = sign; i < text.len; i++)
         if (!isdigit(text.data[i])) return false;
     buf_assign(&row->key, text);
+    row->key_type = JSON_KEY_INTEGER;
     return text.len > sign;
 }
 
@@ -38,6 +39,7 @@ static void take_uuid(struct slice bytes, struct json_row *row) {
         if (UUID_FORM[row->key.len] == '-') buf_append_byte(&row->key, '-');
         buf_printf(&row->key, "%02x", bytes.data[i]);
     }
+    row->key_type = JSON_KEY_UUID;
 }
 
 /* Subtype 3 is a UUID too, but in an order of bytes that depends on the driver. */
@@ -47,6 +49,7 @@ static bool take_binary(const cJSON *base64, const cJSON *subtype, struct json_r
     struct slice bytes = SLICE_EMPTY;
     const bool is_sound = type && base64 && etcd_source_decode_base64(base64, &arena, &bytes);
     buf_assign(&row->key, bytes);
+    row->key_type = JSON_KEY_BYTES;
     if (is_sound && bytes.len == UUID_BYTES && (!strcmp(type, "04") || !strcmp(type, "4")))
         take_uuid(bytes, row);
     arena_done(&arena);
@@ -54,6 +57,7 @@ static bool take_binary(const cJSON *base64, const cJSON *subtype, struct json_r
 }
 
 static bool take_text(const char *name, const char *text, struct json_row *row) {
+    row->key_type = strcmp(name, "$uuid") == 0 ? JSON_KEY_UUID : JSON_KEY_TEXT;
     if (!strcmp(name, "$uuid")) return take_in_form(text, UUID_FORM, row);
     if (!strcmp(name, "$oid")) return take_in_form(text, OID_FORM, row);
     if (!strcmp(name, "$numberLong") || !strcmp(name, "$numberInt") ||

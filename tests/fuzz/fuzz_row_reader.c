@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "cmd/rows/key_prefix.h"
 #include "cmd/rows/row_reader.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -12,6 +13,16 @@ struct last_row {
     uint64_t count, line;
     struct export_tally content;
 };
+
+/* Each key is an element of a tuple, unless it is too large. */
+static void pack_key(struct json_row *row) {
+    struct buf error = {0};
+    const size_t len = row->key.len;
+    const enum status status =
+        key_prefix_apply(&(struct key_prefix){.is_tuple = true}, row, &error);
+    ASSERT(status == STATUS_OK || len > 600);
+    buf_done(&error);
+}
 
 static struct last_row read_all(int fd, const struct row_reader_options *options) {
     struct row_reader reader;
@@ -27,6 +38,7 @@ static struct last_row read_all(int fd, const struct row_reader_options *options
         last = (struct last_row){.count = last.count + 1, .line = reader.first_line};
         export_tally_add(&last.content, slice_from_buf(&reader.row.key),
                          slice_from_buf(&reader.row.value));
+        pack_key(&reader.row);
     }
     ASSERT((status == STATUS_NOT_FOUND) == (error.len == 0));
     row_reader_done(&reader);

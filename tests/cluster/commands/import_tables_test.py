@@ -16,6 +16,7 @@ from cluster import Cluster, wait_until
 
 sys.path.insert(0, os.path.join(cluster.ROOT, "clients/python"))
 import flotilla  # noqa: E402
+from flotilla.tuples import pack, unpack  # noqa: E402
 
 WARNING = "may replace keys"
 
@@ -57,6 +58,22 @@ class Tables(unittest.TestCase):
         self.load(table(range(4500)), "whole/", "--stripe-bytes", "10000", piped=False)
         self.assertEqual({key: json.loads(row) for key, row in self.stored("whole/").items()},
                          {f"whole/{i:05}": {"id": f"{i:05}", "town": "Graz"} for i in range(4500)})
+
+    def test_a_prefix_is_a_tuple_or_escaped_by_a_flag(self) -> None:
+        documents = '{"id":17}\n{"id":"a"}\n'
+        self.assertNotIn(WARNING, self.load(documents, '("books")', "--tuple"))
+        self.assertIn('such as ("books", "a").', self.load(documents, '("books")', "--tuple"))
+        self.load(table([7]), '("books", 1)', "--tuple")
+        path = self.c.path("tuples")
+        self.assertEqual(
+            self.flotilla("export", "--tuple", "--prefix", '("books")', "--to", path)[0], 0)
+        self.assertEqual(self.flotilla("import", path, "--tuple", "--prefix", '("copy")')[0], 0)
+        self.assertEqual([unpack(row.key) for row in self.db.scan(pack(("copy",)))],
+                         [("copy", "books", *rest) for rest in (["a"], [1, "00007"], [17])])
+        self.load(table([7]), r"escaped\x00", "--escaped")
+        self.assertEqual(list(self.stored("escaped")), ["escaped\x0000007"])
+        for prefix in "books", '("bo"...)':
+            self.assertEqual(self.flotilla("import", "--tuple", "--prefix", prefix)[0], 2)
 
     def test_a_column_named_value_is_the_value_unless_whole_rows_are_asked_for(self) -> None:
         text = "id,value,unit\n1,007,kg\n"
