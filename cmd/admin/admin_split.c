@@ -140,7 +140,8 @@ static int ask_until_done(struct split *split) {
     if (split->found_no_bound)
         common_complain_text(split->table->command,
                              "found no range that begins at this key. If `flotilla admin ranges` "
-                             "shows a key with \\x00 or the like, give it with --escaped or --hex");
+                             "shows a tuple, give it with --tuple; if it shows \\x00 or the like, "
+                             "with --escaped or --hex");
     cJSON *object = json_object();
     json_add_u64(object, "range", split->range_id);
     json_add_escaped(object, "start", slice_from_buf(&split->start));
