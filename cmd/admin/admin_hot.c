@@ -11,6 +11,7 @@
 #define DOMINANT_SHARE_MIN 0.1
 #define DOMINANT_LEAD_MIN 1.5
 #define DOMINANT_PER_S_MIN 100.0
+#define ADVISED_TUPLE_BYTES_MAX 56U /* with more, the command would be wrapped */
 
 struct hot_keys {
     struct arena arena; /* has the texts and lists of the maps */
@@ -109,11 +110,21 @@ static bool is_plain_prefix(const char *key) {
 /* A prefix that fills several ranges has more than one leader can carry. */
 static void advise(const struct hot_keys *keys, struct buf *notes) {
     const struct top_key *key = keys->dominant;
-    if (!key || key->isolated || key->ranges != 1 || !is_plain_prefix(key->key)) return;
-    buf_printf(notes,
-               "%s gets %.0f%% of all writes. To give it a range and a leader of its own:\n"
-               "  flotilla admin isolate --prefix %s\n",
-               key->key, 100 * top_key_share(&keys->writes, key), key->key);
+    if (!key || key->isolated || key->ranges != 1) return;
+    struct buf tuple = {0};
+    const bool is_tuple =
+        top_append_quotable_group(&tuple, key->key) && tuple.len <= ADVISED_TUPLE_BYTES_MAX;
+    const char *shown = is_tuple ? buf_text(&tuple) : key->key;
+    if (is_tuple || is_plain_prefix(key->key)) {
+        buf_printf(notes,
+                   "%s gets %.0f%% of all writes. To give it a range and a leader of its own:\n",
+                   shown, 100 * top_key_share(&keys->writes, key));
+        if (is_tuple)
+            buf_printf(notes, "  flotilla admin isolate --tuple --prefix '%s'\n", shown);
+        else
+            buf_printf(notes, "  flotilla admin isolate --prefix %s\n", shown);
+    }
+    buf_done(&tuple);
 }
 
 static void add_notes(const struct hot_keys *keys, struct buf *notes) {

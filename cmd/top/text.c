@@ -9,6 +9,7 @@
 #include "base/telemetry/key_counts.h"
 #include "base/tuple.h"
 #include "console/parameters.h"
+#include "range/protocol/key_group.h"
 
 #define ESCAPE_BYTES 4 /* \xHH */
 #define WIDEST_COLUMNS 2u
@@ -49,6 +50,19 @@ bool top_append_tuple(struct buf *out, const char *escaped) {
     if (is_tuple) tuple_format(out, slice_from_buf(&key));
     buf_done(&key);
     return is_tuple;
+}
+
+bool top_append_quotable_group(struct buf *out, const char *escaped) {
+    struct buf key = {0};
+    const size_t start = out->len;
+    bool is_quotable = console_unescape(escaped, &key) && key.len > 0 &&
+                       range_key_tuple_group_len(slice_from_buf(&key)) == key.len;
+    if (is_quotable) tuple_format(out, slice_from_buf(&key));
+    buf_done(&key);
+    for (size_t i = start; is_quotable && i < out->len; i++)
+        is_quotable = out->data[i] != '\'' && out->data[i] <= '~';
+    if (!is_quotable) out->len = start;
+    return is_quotable;
 }
 
 void top_append_key(struct buf *out, const char *escaped) {

@@ -35,6 +35,8 @@ char screen_key(const struct screen *screen);
 void top_append_text(struct buf *out, const char *escaped);
 /* Appends such an escaped key as ("issuer", 17). False: it is no tuple, and nothing is added. */
 bool top_append_tuple(struct buf *out, const char *escaped);
+/* The same, but only for a whole group of tuples, in ASCII, that a shell takes in single quotes. */
+bool top_append_quotable_group(struct buf *out, const char *escaped);
 /* Appends a key as a tuple or as text. The cluster's reserved keys are described in words. */
 void top_append_key(struct buf *out, const char *escaped);
 /* Appends an empty line and the heading of a table. With `colour`, it is a bar. */

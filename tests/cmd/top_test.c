@@ -81,3 +81,18 @@ Test(top, the_console_prints_every_name_that_is_decoded) {
     memory_free(collector);
     group_done(&group);
 }
+
+Test(top, only_a_whole_group_of_tuples_goes_into_a_command) {
+    const char *const others[] = {"",
+                                  "issuer/A/",
+                                  "\\x02i\\x00",
+                                  "\\x02i\\x00\\x02cut",
+                                  "\\x02i\\x00\\x02it's\\x00",
+                                  "\\x02i\\x00\\x02\\xc3\\xbc\\x00"};
+    struct buf out = {0};
+    for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++)
+        cr_expect_not(top_append_quotable_group(&out, others[i]), "%s", others[i]);
+    cr_expect(top_append_quotable_group(&out, "\\x02a b\\x00\\x15\\x07"));
+    cr_expect_str_eq(buf_text(&out), "(\"a b\", 7)");
+    buf_done(&out);
+}
