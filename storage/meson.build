@@ -11,6 +11,7 @@ storage_sources = files(
   'moment_text.c',
   'mvcc.c',
   'raft_log.c',
+  'sample.c',
   'shared_log.c',
   'shared_log_recover.c',
   'short_keys.c',

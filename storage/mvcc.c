@@ -231,6 +231,10 @@ static enum status decode_record(struct slice row, struct mvcc_version *version)
     return decode_row(row, version, &note);
 }
 
+enum status mvcc_decode_row(struct slice row, struct mvcc_version *ret_version) {
+    return decode_record(row, ret_version);
+}
+
 uint64_t mvcc_version_of(struct slice version_key) {
     ASSERT_CMP(version_key.len, >, MVCC_VERSION_BYTES);
     return decode_version(version_key.data + version_key.len - MVCC_VERSION_BYTES);

@@ -96,6 +96,9 @@ struct mvcc_version {
     struct mvcc_meta meta; /* as it is stored */
 };
 
+/* Of a raw data row, from which it borrows. It leaves `commit_ts` alone. CORRUPTION. */
+enum status mvcc_decode_row(struct slice row, struct mvcc_version *ret_version) MUST_CHECK;
+
 struct mvcc_reader {
     struct storage_engine *engine;
     const struct storage_snapshot *snapshot; /* NULL: latest */

@@ -9,7 +9,7 @@ powercut_cut = executable('powercut', 'powercut/cut.c')
 powercut_writer = executable('powercut_writer', 'powercut/writer.c', include_directories: root_inc,
   dependencies: storage_rocksdb_dep)
 
-test_sources += files('erase_test.c', 'key_filter_test.c', 'pace_test.c', 'short_keys_test.c', 'sorted_rows_test.c', 'space_test.c', 'view_test.c')
+test_sources += files('erase_test.c', 'key_filter_test.c', 'pace_test.c', 'sample_test.c', 'short_keys_test.c', 'sorted_rows_test.c', 'space_test.c', 'view_test.c')
 
 rocksdb_build = rocksdb_dep.get_variable('flotilla_build', default_value: '')
 if test_sources.length() > 0
