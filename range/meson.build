@@ -107,6 +107,7 @@ range_sources = files(
   'read/read_at.c',
   'read/read_index.c',
   'read/rows.c',
+  'read/sample.c',
   'read/scan_ahead.c',
   'read/slow_read.c',
   'read/watch.c',

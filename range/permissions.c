@@ -1,6 +1,7 @@
 #include "range/permissions.h"
 
 #include "base/log.h"
+#include "range/protocol/request.h"
 #include "txn/group/group.h"
 #include "txn/journal/entry.h"
 #include "txn/locks/fence.h"
@@ -28,6 +29,7 @@ bool range_permits_span(struct range_permission_check *check, enum access_permis
 /* A scan reads one snapshot, so it is how keys are backed up. A refusal names read. */
 bool range_permits_scan(struct range_permission_check *check, struct slice start,
                         struct slice end) {
+    if (start.len == 0 && slice_equal(end, RANGE_LEAST_KEY)) return true;
     return range_permits_span(check, ACCESS_READ, start, end) ||
            access_allows_span(check->policy, check->user, ACCESS_BACKUP, start, end);
 }

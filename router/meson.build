@@ -7,6 +7,7 @@ router_sources = files(
   'router.c',
   'span_check.c',
   'span_delete.c',
+  'span_questions.c',
   'statement.c',
   'watch.c',
   'admission/queue.c',

@@ -205,6 +205,10 @@ struct router_request {
     bool count_only;                /* SCAN: the reply has `count` in place of rows */
     bool narrowed;                  /* set by router_submit_narrowed alone */
     uint32_t row_limit, byte_limit; /* SCAN; 0: the most there may be (range/protocol/request.h) */
+    /* SCAN; not 0: the page ends with the first piece that is answered after so long. */
+    uint32_t page_us;
+    /* SCAN: as in range_request. Of span_questions.h alone, and its sender checks the feature. */
+    uint64_t sample_bytes;
     const struct txn_command *command; /* WRITE */
     const struct router_once *once;    /* WRITE, GET; NULL: it has no idempotency key */
     enum txn_priority priority;        /* WRITE over several ranges */

@@ -2,7 +2,8 @@
  *
  *   GET       mode ‖ key_count varint ‖ keys (varint length, bytes each)
  *   SCAN      mode ‖ flags u8 (bit 0 reverse, bit 1 keys only) ‖ row_limit varint ‖
- *             byte_limit varint ‖ start (varint length, bytes) ‖ end (varint length, bytes)
+ *             byte_limit varint ‖ start (varint length, bytes) ‖ end (varint length, bytes) ‖
+ *             from cluster version 10, with bit 2 of the flags: sample_bytes varint, not 0
  *             mode := read_mode u8 (with bit 7: a stale one with a greatest age; with bit 5: a
  *                     linearizable one or one at a timestamp that a follower may serve) ‖
  *                     at u64, only for RANGE_READ_AT ‖ greatest age in ms, varint, only with bit 7
@@ -46,6 +47,7 @@
 #define OPTION_HOLDS_CLAIMS 0x20U
 #define SCAN_REVERSE 1u
 #define SCAN_KEYS_ONLY 2u
+#define SCAN_SAMPLES 4U
 #define MODE_MAX_AGE 0x80u
 #define MODE_CLAIM 0x40u
 #define MODE_FOLLOWER 0x20u
@@ -146,11 +148,13 @@ void range_request_encode(struct buf *frame, const struct range_request *request
     case RANGE_SCAN:
         encode_read_mode(frame, request);
         encode_u8(frame, (request->reverse ? SCAN_REVERSE : 0) |
-                             (request->keys_only ? SCAN_KEYS_ONLY : 0));
+                             (request->keys_only ? SCAN_KEYS_ONLY : 0) |
+                             (request->sample_bytes > 0 ? SCAN_SAMPLES : 0));
         encode_varint(frame, request->row_limit);
         encode_varint(frame, request->byte_limit);
         encode_bytes(frame, request->start);
         encode_bytes(frame, request->end);
+        if (request->sample_bytes > 0) encode_varint(frame, request->sample_bytes);
         break;
     case RANGE_WRITE:
         buf_append(frame, request->command);
@@ -268,13 +272,17 @@ static void decode_get(struct decoder *in, struct arena *arena, struct range_req
 static void decode_scan(struct decoder *in, struct range_request *request) {
     decode_read_mode(in, decode_u8(in), request);
     uint8_t flags = decode_u8(in);
-    if (flags > (SCAN_REVERSE | SCAN_KEYS_ONLY)) in->failed = true;
+    if (flags > (SCAN_REVERSE | SCAN_KEYS_ONLY | SCAN_SAMPLES)) in->failed = true;
     request->reverse = flags & SCAN_REVERSE;
     request->keys_only = flags & SCAN_KEYS_ONLY;
     request->row_limit = decode_u32_varint(in);
     request->byte_limit = decode_u32_varint(in);
     request->start = decode_bytes(in);
     request->end = decode_bytes(in);
+    if (!(flags & SCAN_SAMPLES)) return;
+    request->sample_bytes = decode_varint(in);
+    if (request->sample_bytes == 0 || request->reverse || request->with_meta || request->count_only)
+        in->failed = true;
 }
 
 static void decode_changes(struct decoder *in, struct arena *arena, struct range_request *request) {

@@ -81,6 +81,8 @@ enum range_read_mode {
 
 /* `at`: a timestamp that is made for the read. The reply says which, for the other ranges. */
 #define RANGE_AT_NOW UINT64_MAX
+/* A scan that ends here shows only its timestamp. From cluster version 10 any user may send it. */
+#define RANGE_LEAST_KEY SLICE_LITERAL("\0")
 
 struct range_request {
     uint64_t call_id; /* chosen by the router, unique among its outstanding calls on this stream */
@@ -114,6 +116,9 @@ struct range_request {
     bool reserved;       /* it may touch reserved keys */
     uint32_t row_limit;  /* SCAN; 0 or above RANGE_SCAN_ROWS_MAX: that maximum */
     uint32_t byte_limit; /* SCAN, of rows; 0 or above RANGE_REPLY_BYTES_MAX: that maximum */
+    /* SCAN, forward, without `with_meta` or `count_only`; not 0: each row stands for about so many
+     * bytes of rows (sample_row.h). Since cluster version 10. */
+    uint64_t sample_bytes;
     union {
         struct slice command;   /* WRITE: encoded, unstamped */
         struct slice import;    /* IMPORT: encoded */

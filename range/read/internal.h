@@ -178,6 +178,7 @@ struct range_get {
 struct range_scan {
     struct slice start, end; /* within the range; empty end: no end */
     uint64_t at, steps_max;
+    uint64_t sample_bytes; /* as in range_request */
     uint32_t row_limit, byte_limit;
     bool reverse, keys_only;
     bool is_snapshot;       /* the next page will be read at the same timestamp */
@@ -192,6 +193,12 @@ uint32_t range_rows_get(struct range_replica *replica, struct range_client *clie
                         struct range_reply *reply, const struct range_get *get);
 bool range_rows_scan(struct range_replica *replica, struct range_client *client,
                      const struct range_reply *reply, const struct range_scan *scan);
+
+/* ---- sample.c ---- */
+
+/* As range_rows_scan, for a scan with `sample_bytes`. */
+bool range_sample_scan(struct range_replica *replica, struct range_client *client,
+                       const struct range_reply *reply, const struct range_scan *scan);
 
 /* ---- watch_events.c ---- */
 

@@ -119,7 +119,8 @@ static struct txn_lock_filter locks_for(const struct range_request *request) {
 }
 
 static bool has_locks(const struct range_replica *replica, const struct range_request *request) {
-    return txn_locks_count(replica->worker->locks) > 0 && !stays_below_locks(replica, request);
+    return txn_locks_count(replica->worker->locks) > 0 && request->sample_bytes == 0 &&
+           !stays_below_locks(replica, request);
 }
 
 /* Ends the span before the first lock in the way of the scan. `ret_lock`: that one; false: there is
@@ -200,6 +201,7 @@ static void serve_scan(struct range_replica *replica, struct range_client *clien
         .end = request->end,
         .at = read_ts(replica, request),
         .steps_max = range_read_steps_max(replica->worker),
+        .sample_bytes = request->sample_bytes,
         .row_limit = limit_or_max(request->row_limit, RANGE_SCAN_ROWS_MAX),
         .byte_limit = limit_or_max(request->byte_limit, RANGE_REPLY_BYTES_MAX),
         .reverse = request->reverse,
@@ -213,7 +215,10 @@ static void serve_scan(struct range_replica *replica, struct range_client *clien
     if (scan.is_load) count_read(replica, scan.start);
     if (clamp_span(&replica->descriptor, request->reserved, &scan.start, &scan.end)) {
         scan.clipped = clip_at_lock(replica, request, &scan.start, &scan.end, &lock);
-        if (!range_rows_scan(replica, client, &reply, &scan)) return;
+        const bool is_read = scan.sample_bytes > 0
+                                 ? range_sample_scan(replica, client, &reply, &scan)
+                                 : range_rows_scan(replica, client, &reply, &scan);
+        if (!is_read) return;
     } else {
         range_client_reply(replica->worker, client, &reply);
     }

@@ -163,7 +163,7 @@ static bool permits(struct range_permission_check *check, struct range_worker *w
         return permits_get(check, request);
     case RANGE_SCAN: /* `admin range split` finds the range of a key by one without values */
         return range_permits_scan(check, request->start, request->end) ||
-               (direct && request->keys_only &&
+               (direct && request->keys_only && request->sample_bytes == 0 &&
                 range_permits_span(check, ACCESS_ADMIN, request->start, request->end));
     case RANGE_WATCH:
         return range_permits_span(check, ACCESS_READ, request->start, request->end);

@@ -34,6 +34,7 @@ static void fill_scan(const struct router_part *part, struct range_request *requ
     request->reverse = call->reverse;
     request->keys_only = call->keys_only;
     request->count_only = call->count_only;
+    request->sample_bytes = call->sample_bytes;
     request->row_limit = call->row_limit - call->row_count;
     request->byte_limit = page_bytes(part);
 }

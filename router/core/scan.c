@@ -10,6 +10,7 @@
  * client gets on through any number of deleted rows, whatever its deadlines. */
 #include "base/log.h"
 #include "base/numbers.h"
+#include "range/protocol/sample_row.h"
 #include "router/core/operations.h"
 #include "router/core/scan_ahead.h"
 #include "txn/reserved.h"
@@ -47,6 +48,8 @@ bool router_scan_begin(struct router_call *call, const struct router_request *re
     call->keys_only = request->keys_only;
     call->count_only = request->count_only;
     call->count = 0;
+    call->page_us = request->page_us;
+    call->sample_bytes = request->sample_bytes;
     call->with_meta = request->with_meta;
     call->row_limit = limit_or_max(request->row_limit, RANGE_SCAN_ROWS_MAX);
     call->byte_limit = limit_or_max(request->byte_limit, RANGE_REPLY_BYTES_MAX);
@@ -91,6 +94,9 @@ static bool rows_are_sound(const struct router_call *call, const struct range_re
     for (uint32_t i = 0; i < reply->row_count; i++) {
         struct slice key = reply->rows[i].key;
         if (key.len == 0) return false; /* nobody can have written it */
+        if (call->sample_bytes > 0 &&
+            !range_sample_row_decode(reply->rows[i].value, &(struct range_sample_row){0}))
+            return false;
         if (slice_compare(key, call->piece_start) < 0) return false;
         if (call->piece_end.len > 0 && slice_compare(key, call->piece_end) >= 0) return false;
         if (i == 0) continue;
@@ -185,7 +191,8 @@ static void answer(struct router_call *call, const struct range_row *rows, uint3
                                           .from = call->from,
                                           .next = done.resume,
                                           .is_last = !more};
-    if (call->narrowed && call->read_mode == RANGE_READ_AT && io->scanned)
+    if (call->narrowed && call->read_mode == RANGE_READ_AT && call->sample_bytes == 0 &&
+        io->scanned)
         io->scanned(io->ctx, &page);
     router_call_finish(call, &done);
 }
@@ -194,6 +201,10 @@ bool router_scan_answer_early(struct router_call *call) {
     if (!call->advanced) return false;
     answer(call, call->rows, call->row_count, true);
     return true;
+}
+
+static bool is_page_due(const struct router_call *call) {
+    return call->page_us > 0 && call->router->now_us >= call->begun_us + call->page_us;
 }
 
 enum status router_scan_reply(struct router_part *part, const struct range_reply *reply) {
@@ -208,7 +219,7 @@ enum status router_scan_reply(struct router_part *part, const struct range_reply
     call->row_bytes += bytes;
     call->count += reply->count;
     bool full = call->row_count + reply->row_count >= call->row_limit ||
-                call->row_bytes >= call->byte_limit ||
+                call->row_bytes >= call->byte_limit || is_page_due(call) ||
                 (reply->more && (reply->row_count > 0 || call->ahead.is_question));
     bool remains = advance(call, reply);
     if ((full || !remains) && call->row_count == 0) {

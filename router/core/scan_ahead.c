@@ -147,6 +147,7 @@ static void start_question(struct router_ahead_piece *piece) {
                                            .reverse = call->reverse,
                                            .keys_only = call->keys_only,
                                            .count_only = call->count_only,
+                                           .sample_bytes = call->sample_bytes,
                                            .with_meta = call->with_meta,
                                            .row_limit = call->row_limit - call->row_count,
                                            .byte_limit = (uint32_t)piece->row_bytes_max};

@@ -299,6 +299,8 @@ struct router_call {
     uint64_t count; /* count_only: so far */
     bool with_meta; /* GET, too */
     uint32_t row_limit, byte_limit;
+    uint32_t page_us;
+    uint64_t sample_bytes;
     struct router_ahead ahead;
     /* ---- WRITE; SPLIT: the key ---- */
     struct slice command, anchor;

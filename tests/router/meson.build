@@ -9,6 +9,7 @@ test_sources = files(
   'router_users_test.c',
   'router_watch_test.c',
   'span_delete_test.c',
+  'span_questions_test.c',
   'statement_test.c',
   'coordinator/admission_test.c',
   'coordinator/interval_locks_test.c',

@@ -91,9 +91,10 @@ void router_admit_rest(struct router_call *call) {
     own->counts_in = NULL;
 }
 
-/* An export or a count may pass many keys for a small answer. */
+/* An export, a count or a sample may pass many keys for a small answer. */
 static bool is_slow_by_itself(const struct router_call *call) {
-    if (call->op == ROUTER_EXPORT || call->count_only || call->holder.anchor_range_id != 0)
+    if (call->op == ROUTER_EXPORT || call->count_only || call->sample_bytes > 0 ||
+        call->holder.anchor_range_id != 0)
         return true;
     LIST_FOR_EACH (link, &call->parts)
         if (CONTAINER_OF(link, struct router_part, in_call)->locks_met > 0) return true;

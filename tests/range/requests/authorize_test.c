@@ -96,6 +96,24 @@ Test(range_authorize, reads_need_read_on_every_key) {
     DENIED(solo_watch("a", "d", RANGE_WATCH_FROM_NOW));
 }
 
+Test(range_authorize, a_scan_before_the_least_key_needs_no_grant) {
+    struct range_request request = solo_scan("", "");
+    request.end = RANGE_LEAST_KEY;
+    PERMITTED(request);
+    request.end = SLICE_LITERAL("\0\0");
+    DENIED(request);
+}
+
+Test(range_authorize, a_sample_needs_read_even_from_an_admin) {
+    struct range_request request = solo_scan("c", "d");
+    grant("", ACCESS_ADMIN);
+    solo.session.user = S("ada");
+    request.keys_only = true;
+    PERMITTED(request);
+    request.sample_bytes = 1;
+    DENIED(request);
+}
+
 Test(range_authorize, operations_that_tell_of_values_need_read_too) {
     for (enum txn_op_kind kind = TXN_OP_PUT; kind < TXN_OP_KINDS_END; kind++) {
         if (!txn_op_traits(kind)->name) continue;

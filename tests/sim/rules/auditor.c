@@ -2,6 +2,7 @@
  * moments, now or some time ago, and keeps every version that any replica ever applied. */
 #include <inttypes.h>
 
+#include "router/span_questions.h"
 #include "storage/mvcc.h"
 #include "tests/memory_engine/memory_engine.h"
 #include "tests/sim/clients/clients.h"
@@ -28,6 +29,10 @@ struct sim_auditor {
     struct buf start, end;
     char keys[KEYS_MAX][48];
     uint32_t key_count; /* 0: a scan */
+    enum { AUDIT_ROWS, AUDIT_COUNT, AUDIT_SAMPLE } kind; /* of a scan */
+    /* It goes on with the next reads of its kind, so ranges and leaders change meanwhile. */
+    struct router_span_sample sample;
+    bool is_sampling;
 };
 
 /* ---- history ---- */
@@ -109,6 +114,52 @@ static void check_scan(struct sim_auditor *auditor, const struct router_reply *r
     if (comparison.at < reply->row_count) fail(auditor, reply, reply->rows[comparison.at].key, 0);
 }
 
+static bool count_row(void *ctx, struct slice key, uint64_t version, struct slice value) {
+    ++*(uint64_t *)ctx;
+    return true;
+}
+
+static void check_count(const struct sim_auditor *auditor, const struct router_reply *reply) {
+    const struct mvcc_reader reader = {.engine = auditor->history};
+    uint64_t count = 0;
+    enum status status = mvcc_scan(&reader, slice_from_buf(&auditor->start),
+                                   reply->more ? reply->resume : slice_from_buf(&auditor->end),
+                                   reply->as_of, false, count_row, &count, NULL);
+    ASSERT(status == STATUS_OK);
+    if (count != reply->count)
+        sim_broken(auditor->sim, "a read at a moment shows what was there then",
+                   "at %" PRIu64 ", %" PRIu64 " keys were counted as %" PRIu64, reply->as_of, count,
+                   reply->count);
+}
+
+/* A sample waits for no lock, so it may lack the key's last write. */
+static bool was_live(const struct sim_auditor *auditor, struct slice key, uint64_t at) {
+    const struct mvcc_reader reader = {.engine = auditor->history};
+    struct buf value = {0};
+    struct mvcc_version version;
+    enum status status = mvcc_get(&reader, key, at, &value, &version);
+    if (status == STATUS_OK && version.kind != MVCC_PUT)
+        status = mvcc_get(&reader, key, version.commit_ts - 1, &value, &version);
+    buf_done(&value);
+    return status == STATUS_OK && version.kind == MVCC_PUT;
+}
+
+static void check_sample(struct sim_auditor *auditor, const struct router_reply *reply) {
+    struct router_span_sample *sample = &auditor->sample;
+    for (uint32_t i = 0; i < reply->row_count; i++)
+        if (!was_live(auditor, reply->rows[i].key, reply->as_of))
+            fail(auditor, reply, reply->rows[i].key, 0);
+    router_span_sample_take(sample, reply);
+    if (!sample->finished) return;
+    struct slice before = slice_from_buf(&sample->start);
+    for (uint32_t i = 0; i < sample->cut_count; before = sample->cuts[i++])
+        if (i + 1 >= sample->parts || slice_compare(sample->cuts[i], before) <= 0)
+            sim_broken(auditor->sim, "split keys ascend within their span", "cut %u of %u parts", i,
+                       sample->parts);
+    router_span_sample_done(sample);
+    auditor->is_sampling = false;
+}
+
 static void check_get(struct sim_auditor *auditor, const struct router_reply *reply) {
     struct mvcc_reader reader = {.engine = auditor->history};
     struct buf value = {0};
@@ -152,6 +203,10 @@ static void answered(void *ctx, const struct router_reply *reply) {
         sim_broken(sim, "a read at a moment shows what was there then", "at another");
     if (auditor->key_count > 0)
         check_get(auditor, reply);
+    else if (auditor->kind == AUDIT_COUNT)
+        check_count(auditor, reply);
+    else if (auditor->kind == AUDIT_SAMPLE)
+        check_sample(auditor, reply);
     else
         check_scan(auditor, reply);
 }
@@ -177,6 +232,29 @@ static void choose(struct sim_auditor *auditor) {
     if (last < groups) sim_clients_cut(sim, last, &auditor->end);
 }
 
+/* Turns some of the forward scans into questions about their span. */
+static void choose_question(struct sim_auditor *auditor, const struct router *router,
+                            struct router_request *request) {
+    struct sim *sim = auditor->sim;
+    const uint64_t deadline_us = request->deadline_us;
+    auditor->kind = AUDIT_ROWS;
+    if (request->op != ROUTER_SCAN || request->reverse ||
+        !router_has(router, FEATURE_SPAN_QUESTIONS) || !sim_chance(sim, 400))
+        return;
+    auditor->kind = sim_chance(sim, 400) ? AUDIT_COUNT : AUDIT_SAMPLE;
+    if (auditor->kind == AUDIT_COUNT) {
+        *request = router_count_request(request->start, request->end, auditor->at);
+    } else {
+        if (!auditor->is_sampling)
+            router_span_sample_init(&auditor->sample, request->start, request->end,
+                                    (uint32_t)prng_between(&sim->prng, 1, 8));
+        auditor->is_sampling = true;
+        *request = router_span_sample_next(&auditor->sample);
+        auditor->at = request->at;
+    }
+    request->deadline_us = deadline_us;
+}
+
 static void ask(struct sim_auditor *auditor) {
     struct sim *sim = auditor->sim;
     struct sim_router *router = &sim->routers[prng_below(&sim->prng, SIM_ROUTERS)];
@@ -197,6 +275,7 @@ static void ask(struct sim_auditor *auditor) {
         .reverse = auditor->reverse,
         .row_limit = sim_chance(sim, 300) ? (uint32_t)prng_between(&sim->prng, 1, 20) : 0,
         .deadline_us = host_us + prng_between(&sim->prng, 100000, 3000000)};
+    choose_question(auditor, router->router, &request);
     auditor->asked = true;
     auditor->asked_ts = sim->rules->last_timestamp;
     sim->errands++;
@@ -225,6 +304,7 @@ void sim_auditor_start(struct sim *sim) {
 void sim_auditor_free(struct sim *sim) {
     struct sim_auditor *auditor = sim->auditor;
     if (!auditor) return;
+    if (auditor->is_sampling) router_span_sample_done(&auditor->sample);
     storage_batch_free(auditor->batch);
     storage_close(auditor->history);
     buf_done(&auditor->start);
