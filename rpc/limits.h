@@ -30,7 +30,7 @@
 /* A server's own bounds, unless its configuration says otherwise; beyond: RESOURCE_EXHAUSTED. */
 #define RPC_SERVER_CALLS_DEFAULT 8192u                          /* unary calls being served */
 #define RPC_SERVER_REQUEST_BYTES_DEFAULT (256u * 1024u * 1024u) /* of unary calls being served */
-#define RPC_SERVER_METHODS_MAX 64u
+#define RPC_SERVER_METHODS_MAX 96u
 /* The clients' share of a server that is given none (base/resources/account.h). */
 #define RPC_SERVER_CLIENT_BYTES_DEFAULT (1024u * 1024u * 1024u)
 /* The core may hold as much as that share for a server's connections, and this at least: messages

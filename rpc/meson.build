@@ -69,6 +69,8 @@ rpc_sources = grpc_compat_sources + files(
   'kv/lease_service.c',
   'kv/lock/client.c',
   'kv/lock/service.c',
+  'kv/question_client.c',
+  'kv/question_service.c',
   'kv/role_service.c',
   'kv/span_service.c',
   'kv/ledger/admission.c',

@@ -132,6 +132,14 @@
     X(login_response, SMALL_BYTES, 0, SLACK)                                                       \
     X(look_up_request, SMALL_BYTES, 0, SLACK)                                                      \
     X(look_up_response, SMALL_BYTES, 0, SLACK)                                                     \
+    X(count_request, SMALL_BYTES, 0, SLACK)                                                        \
+    X(count_response, SMALL_BYTES, 0, SLACK)                                                       \
+    X(estimate_request, SMALL_BYTES, 0, SLACK)                                                     \
+    X(estimate_response, SMALL_BYTES, 0, SLACK)                                                    \
+    X(split_keys_request, SMALL_BYTES, 0, SLACK)                                                   \
+    X(current_version_request, SMALL_BYTES, 0, SLACK)                                              \
+    X(current_version_response, SMALL_BYTES, 0, SLACK)                                             \
+    X(split_keys_response, RPC_MESSAGE_BYTES_MAX, KEYS_ELEMENTS, KEYS_ELEMENTS + SLACK)            \
     X(role_request, SMALL_BYTES, 0, SLACK)                                                         \
     X(role_response, SMALL_BYTES, 0, SLACK)                                                        \
     X(outcome_request, SMALL_BYTES, 0, SLACK)                                                      \

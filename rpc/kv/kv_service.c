@@ -82,6 +82,10 @@ static const struct {
     enum rpc_call_kind kind;
     chain_fn *serve;
 } chain_methods[] = {{KV_METHOD("DeleteSpan"), RPC_KIND_BULK, kv_delete_span},
+                     {KV_METHOD("Count"), RPC_KIND_BULK, kv_serve_count},
+                     {KV_METHOD("Estimate"), RPC_KIND_BULK, kv_serve_estimate},
+                     {KV_METHOD("SplitKeys"), RPC_KIND_BULK, kv_serve_split_keys},
+                     {KV_METHOD("CurrentVersion"), RPC_KIND_READ, kv_serve_current_version},
                      {KV_METHOD("LookUp"), RPC_KIND_READ, kv_serve_look_up}};
 #define CHAIN_METHOD_COUNT (sizeof(chain_methods) / sizeof(*chain_methods))
 

@@ -128,6 +128,14 @@ void role_service_free(struct role_service *service); /* NULL is fine */
 /* span_service.c: answers a call of KeyValue.DeleteSpan, now or later. Threads: the loop thread. */
 void kv_delete_span(const struct kv_backend *backend, struct rpc_call *call, struct slice bytes);
 
+/* question_service.c: likewise for KeyValue.Count, Estimate, SplitKeys and CurrentVersion. */
+void kv_serve_count(const struct kv_backend *backend, struct rpc_call *call, struct slice bytes);
+void kv_serve_estimate(const struct kv_backend *backend, struct rpc_call *rpc, struct slice bytes);
+void kv_serve_split_keys(const struct kv_backend *backend, struct rpc_call *rpc,
+                         struct slice bytes);
+void kv_serve_current_version(const struct kv_backend *backend, struct rpc_call *call,
+                              struct slice bytes);
+
 /* ledger/look_up_service.c: likewise for KeyValue.LookUp. */
 void kv_serve_look_up(const struct kv_backend *backend, struct rpc_call *call, struct slice bytes);
 

@@ -22,7 +22,7 @@ ROW = PREFIX + b"ol" + LEASE.to_bytes(8, "big")  # leases/rows.h
 SHORT_ROW = PREFIX + b"C"  # etcd's compaction; as a bound it is not too long
 WITHOUT_KEYS = set("""GrantLease RenewLease RevokeLease GetLease ListLeases ReleaseHold ListHolds
     LeaseGrant LeaseRevoke LeaseTimeToLive LeaseLeases LeaseKeepAlive Compact MemberList Alarm
-    Defragment Snapshot Authenticate GetHold ExtendHold LookUp Role""".split())
+    Defragment Snapshot Authenticate GetHold ExtendHold LookUp Role CurrentVersion""".split())
 
 
 def writes(key):
@@ -44,6 +44,9 @@ def own_requests(key):
         "Get": [{"key": key}],
         "BatchGet": [{"keys": [b"a", key]}, {"keys": [b"a", key], "claim": claim}],
         "Scan": [{"start": ROW}, {"end": ROW}],
+        "Count": [{"start": ROW}, {"end": ROW}],
+        "Estimate": [{"start": ROW}, {"end": ROW}],
+        "SplitKeys": [{"start": ROW, "parts": 2}, {"end": ROW, "parts": 2}],
         "Put": [{"key": key}],
         "Delete": [{"key": key}],
         "DeleteSpan": [{"start": ROW, "to_last_key": True}],
@@ -206,6 +209,11 @@ class ReservedRows(unittest.TestCase):
             self.expect_last_key(next(self.etcd("etcdserverpb.KV/Range", **span)).kvs)
             counted = next(self.etcd("etcdserverpb.KV/Range", count_only=True, **span))
             self.assertEqual(counted.count, 1)
+
+    def test_questions_end_with_the_keys_of_users(self):
+        self.assertEqual(self.own("Count", start=b"z").count, 1)
+        self.assertEqual(self.own("Estimate", start=b"z").rows, 1)
+        self.assertEqual(self.own("SplitKeys", start=b"z", parts=512).keys, [])
 
     def test_deletions_end_with_the_keys_of_users(self):
         self.assertEqual(self.own("DeleteSpan", start=b"z", to_last_key=True).deleted, 1)

@@ -188,6 +188,38 @@ class Commit(_message.Message):
     unread: _containers.RepeatedCompositeFieldContainer[Interval]
     def __init__(self, result: _Optional[bytes] = ..., unread: _Optional[_Iterable[_Union[Interval, _Mapping]]] = ...) -> None: ...
 
+class CountRequest(_message.Message):
+    __slots__ = ["at", "end", "start"]
+    AT_FIELD_NUMBER: _ClassVar[int]
+    END_FIELD_NUMBER: _ClassVar[int]
+    START_FIELD_NUMBER: _ClassVar[int]
+    at: int
+    end: bytes
+    start: bytes
+    def __init__(self, start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., at: _Optional[int] = ...) -> None: ...
+
+class CountResponse(_message.Message):
+    __slots__ = ["as_of", "count", "more", "resume"]
+    AS_OF_FIELD_NUMBER: _ClassVar[int]
+    COUNT_FIELD_NUMBER: _ClassVar[int]
+    MORE_FIELD_NUMBER: _ClassVar[int]
+    RESUME_FIELD_NUMBER: _ClassVar[int]
+    as_of: int
+    count: int
+    more: bool
+    resume: bytes
+    def __init__(self, count: _Optional[int] = ..., as_of: _Optional[int] = ..., more: bool = ..., resume: _Optional[bytes] = ...) -> None: ...
+
+class CurrentVersionRequest(_message.Message):
+    __slots__ = []
+    def __init__(self) -> None: ...
+
+class CurrentVersionResponse(_message.Message):
+    __slots__ = ["version"]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    version: int
+    def __init__(self, version: _Optional[int] = ...) -> None: ...
+
 class DeleteRequest(_message.Message):
     __slots__ = ["key", "may_damage_ledgers", "request_id"]
     KEY_FIELD_NUMBER: _ClassVar[int]
@@ -233,6 +265,22 @@ class DeleteSpanResponse(_message.Message):
     portions: int
     resume: bytes
     def __init__(self, deleted: _Optional[int] = ..., portions: _Optional[int] = ..., more: bool = ..., resume: _Optional[bytes] = ..., as_of: _Optional[int] = ...) -> None: ...
+
+class EstimateRequest(_message.Message):
+    __slots__ = ["end", "start"]
+    END_FIELD_NUMBER: _ClassVar[int]
+    START_FIELD_NUMBER: _ClassVar[int]
+    end: bytes
+    start: bytes
+    def __init__(self, start: _Optional[bytes] = ..., end: _Optional[bytes] = ...) -> None: ...
+
+class EstimateResponse(_message.Message):
+    __slots__ = ["bytes", "rows"]
+    BYTES_FIELD_NUMBER: _ClassVar[int]
+    ROWS_FIELD_NUMBER: _ClassVar[int]
+    bytes: int
+    rows: int
+    def __init__(self, bytes: _Optional[int] = ..., rows: _Optional[int] = ...) -> None: ...
 
 class Event(_message.Message):
     __slots__ = ["deleted", "key", "previous_value", "previous_version", "value", "version"]
@@ -725,6 +773,22 @@ class ScanResponse(_message.Message):
     resume: bytes
     rows: _containers.RepeatedCompositeFieldContainer[Row]
     def __init__(self, rows: _Optional[_Iterable[_Union[Row, _Mapping]]] = ..., more: bool = ..., as_of: _Optional[int] = ..., resume: _Optional[bytes] = ..., next_page_token: _Optional[bytes] = ..., ranges_left: _Optional[int] = ..., cluster_version: _Optional[int] = ...) -> None: ...
+
+class SplitKeysRequest(_message.Message):
+    __slots__ = ["end", "parts", "start"]
+    END_FIELD_NUMBER: _ClassVar[int]
+    PARTS_FIELD_NUMBER: _ClassVar[int]
+    START_FIELD_NUMBER: _ClassVar[int]
+    end: bytes
+    parts: int
+    start: bytes
+    def __init__(self, start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., parts: _Optional[int] = ...) -> None: ...
+
+class SplitKeysResponse(_message.Message):
+    __slots__ = ["keys"]
+    KEYS_FIELD_NUMBER: _ClassVar[int]
+    keys: _containers.RepeatedScalarFieldContainer[bytes]
+    def __init__(self, keys: _Optional[_Iterable[bytes]] = ...) -> None: ...
 
 class StatementRequest(_message.Message):
     __slots__ = ["after", "cursor", "key", "limit", "newest_first", "until"]
