@@ -8,6 +8,8 @@
 #include "program/command.h"
 
 /* ---- commands that have a file of their own ---- */
+extern const struct command command_count, command_estimate, command_split_keys,
+    command_current_version;
 extern const struct command command_dev_cluster, command_get, command_put, command_delete,
     command_delete_span, command_scan, command_watch, command_write, command_demo,
     command_placement, command_node, command_router;

@@ -82,6 +82,7 @@ cmd_sources = files(
   'kv/kv.c',
   'kv/look_up.c',
   'kv/put.c',
+  'kv/questions.c',
   'kv/scan.c',
   'kv/span.c',
   'kv/statement.c',

@@ -133,6 +133,7 @@ static void move(struct rpc_task *task) {
     rpc_login_move(rpc_loop_login(db->loop), db->route.addresses);
     library_client_move(db->client, &db->route);
     library_lease_caller_move(&db->leases, db->route.addresses);
+    library_question_caller_move(&db->questions, db->route.addresses);
     ledger_client_move(db->ledgers, db->route.addresses);
     library_renewer_move(db->renewer);
     if (db->watch) watch_client_move(db->watch, db->route.addresses);
@@ -165,6 +166,7 @@ static enum status open_with(struct flotilla *db, const struct flotilla_config *
     if (status == STATUS_OK) status = library_client_new(db->loop, &db->route, error, &db->client);
     if (status != STATUS_OK) return status;
     db->leases = (struct library_lease_caller){db->client, db->loop, db->route.addresses};
+    db->questions = (struct library_question_caller){db->client, db->loop, db->route.addresses};
     db->ledgers = ledger_client_new(db->loop, db->route.addresses);
     db->renewer = library_renewer_new(&db->route, db->loop);
     return db->route.own_router ? await_map(db, error) : STATUS_OK;
@@ -197,6 +199,7 @@ void flotilla_close(struct flotilla *db) {
     db->standby = NULL;
     library_renewer_free(db->renewer);
     library_lease_caller_done(&db->leases);
+    library_question_caller_done(&db->questions);
     ledger_client_free(db->ledgers);
     library_client_free(db->client);
     struct rpc_login *login = db->loop ? rpc_loop_login(db->loop) : NULL;

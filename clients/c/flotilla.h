@@ -236,6 +236,37 @@ enum flotilla_code flotilla_scan(struct flotilla *db, const struct flotilla_inte
                                  const struct flotilla_read_options *options, flotilla_row_fn *each,
                                  void *ctx);
 
+/* ---- questions about a span: they need cluster version 10 ---- */
+
+/* The exact number of keys as of the version `at`; 0: now, which the report names. The keys are not
+ * sent. `timeout_ms` applies to each of its requests; 0: 10 s. */
+enum flotilla_code flotilla_count(struct flotilla *db, const struct flotilla_interval *interval,
+                                  uint64_t at, uint32_t timeout_ms, uint64_t *ret_count);
+
+struct flotilla_size {
+    uint64_t bytes; /* of keys and values */
+    uint64_t rows;
+};
+
+/* About what a scan of the interval would return, by a small sample. */
+enum flotilla_code flotilla_estimate(struct flotilla *db, const struct flotilla_interval *interval,
+                                     uint32_t timeout_ms, struct flotilla_size *ret_size);
+
+struct flotilla_keys {
+    const struct flotilla_bytes *keys;
+    size_t count;
+};
+
+/* Ascending keys that divide the interval into up to 512 parts of about equal bytes. Its bounds are
+ * not among them, so there are `parts` - 1, or fewer if it has few rows. They are valid as long as
+ * the report. */
+enum flotilla_code flotilla_split_keys(struct flotilla *db,
+                                       const struct flotilla_interval *interval, uint32_t parts,
+                                       uint32_t timeout_ms, struct flotilla_keys *ret_keys);
+/* A version to read `at`, which shows every write that was acknowledged before. */
+enum flotilla_code flotilla_current_version(struct flotilla *db, uint32_t timeout_ms,
+                                            uint64_t *ret_version);
+
 /* ---- writes: each is sent again under its request id until it is decided ---- */
 
 struct flotilla_write_options {

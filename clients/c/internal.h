@@ -6,6 +6,7 @@
 #include "clients/c/client.h"
 #include "clients/c/flotilla.h"
 #include "clients/c/lease_caller.h"
+#include "clients/c/question_caller.h"
 #include "router/watch.h"
 
 /* A report is made in the arena that the former one does not use: a call's arguments may lie there.
@@ -30,6 +31,7 @@ struct flotilla {
     struct library_client *client;
     struct library_renewer *renewer;
     struct library_lease_caller leases;
+    struct library_question_caller questions;
     struct ledger_client *ledgers;
     struct library_reports reports;
     struct prng prng;

@@ -136,6 +136,11 @@ func TestReadsAndScans(t *testing.T) {
 	equal(t, keysOf(db.Scan(ctx, all, &scan{After: "r/c", Reverse: true})), "[r/b r/a]")
 	equal(t, keysOf(db.Scan(ctx, all, &scan{After: "a", KeysOnly: true})), "[r/a r/b r/c]")
 	equal(t, keysOf(db.Scan(ctx, all, &scan{After: "z"})), "[]")
+	equal(t, must(db.CurrentVersion(ctx)) > first, true)
+	equal(t, must(db.Count(ctx, all)), uint64(3))
+	equal(t, must(db.CountAt(ctx, all, first-1)), uint64(0))
+	equal(t, must(db.Estimate(ctx, all)).Rows, uint64(3))
+	equal(t, must(db.SplitKeys(ctx, all, 8)), "[r/b r/c]")
 	equal(t, must(db.DeleteSpan(ctx, all)) <= 3, true) // fewer if a stall has cost an answer
 	equal(t, keysOf(db.Scan(ctx, all, nil)), "[]")
 	equal(t, len(keysOf(db.At(first).Scan(ctx, all, nil))), 3)

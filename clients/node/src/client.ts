@@ -17,6 +17,7 @@ import { Ledger } from "./ledger/ledger";
 import {
   askOutcome, keyOutcomeOf, lookUp, toQuestion, type KeyOutcome, type Outcome,
 } from "./outcome";
+import * as questions from "./questions";
 import { getAll, rowOf, Scan, toKeys, toScanSpan, type ScanOptions } from "./reads";
 import { Runs, type Committed, type TransactOptions } from "./runs";
 import { readTls, Server, type Identity } from "./server";
@@ -209,6 +210,36 @@ export class Client {
       ...toScanSpan(span, options), reverse, keysOnly, at: toMoment(at), mode: MODES.snapshot,
     };
     return new Scan(request, (scan) => this.read({ scan }, options), options);
+  }
+
+  /**
+   * The exact number of keys of a prefix or an interval, as of one moment. The keys are not sent.
+   * `timeoutMs` applies to each of its calls.
+   */
+  async count(span: Span, options: questions.CountOptions = {}): Promise<number> {
+    checkOptions(options, "at", ...CALL_OPTIONS);
+    return questions.count(this.session, span, options);
+  }
+
+  /** About how many `bytes` and `rows` a scan of the span would return, by a small sample. */
+  async estimate(span: Span, options: CallOptions = {}): Promise<questions.Estimate> {
+    checkOptions(options, ...CALL_OPTIONS);
+    return questions.estimate(this.session, span, options);
+  }
+
+  /**
+   * Ascending keys that divide the span into up to 512 parts of about equal bytes. The span's
+   * bounds are not among them, so there are `parts` - 1, or fewer if it has few rows.
+   */
+  async splitKeys(span: Span, parts: number, options: CallOptions = {}): Promise<Buffer[]> {
+    checkOptions(options, ...CALL_OPTIONS);
+    return questions.splitKeys(this.session, span, parts, options);
+  }
+
+  /** A version to read `at`, which shows every write that was acknowledged before. */
+  async currentVersion(options: CallOptions = {}): Promise<bigint> {
+    checkOptions(options, ...CALL_OPTIONS);
+    return questions.currentVersion(this.session, options);
   }
 
   /** The changes of a prefix or an interval. It has begun when the promise is fulfilled. */

@@ -31,6 +31,7 @@ export type {
 } from "./ledger/results";
 export type { TrialBalance } from "./ledger/totals";
 export type { KeyOutcome, Outcome } from "./outcome";
+export type { CountOptions, Estimate } from "./questions";
 export type { Scan, ScanOptions } from "./reads";
 export type { Committed, TransactOptions } from "./runs";
 export type { Transaction, TransactionReadOptions, TransactionScanOptions } from "./transaction";

@@ -24,6 +24,7 @@ from ._ledger_values import (Account, AccountChange, AccountEntry, Balances, Leg
                              Transfer, TransferOutcome)
 from ._ledger_values import LedgerTotal as LedgerTotal, TrialBalance as TrialBalance  # noqa: F401
 from ._ledger_values import RecordedChange as RecordedChange  # noqa: F401
+from ._questions import Estimate as Estimate  # noqa: F401
 from ._reads import AsyncScan
 from ._transaction import AsyncTransaction
 from ._values import (Committed, Data, Event, Hold, HoldStatus, KeyOutcome, Moment, OpenHold,

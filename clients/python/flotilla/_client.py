@@ -15,6 +15,7 @@ from . import _errands as errands
 from . import _holds as holds
 from . import _journals as journals
 from . import _leases as leases
+from . import _questions as questions
 from . import _turns as turns
 from . import _writes as writes
 from ._errors import Invalid, Unknown
@@ -153,6 +154,31 @@ class AsyncClient:
                                  mode=kv.READ_MODE_SNAPSHOT)
         return AsyncScan(request, after, limit,
                          lambda page: self._read(kv.PipeCall(scan=page), timeout))
+
+    async def count(self, prefix: Data | None = None, *, start: Data | None = None,
+                    end: Data | None = None, at: Moment = 0, timeout: float | None = None) -> int:
+        """The exact number of keys in a span, given as for `scan`, as of one moment. The keys are
+        not sent. `timeout` applies to each of its requests."""
+        first, last = to_span(prefix, start, end)
+        request = kv.CountRequest(start=first, end=last, at=to_moment(at))
+        return await questions.count(self._session, request, timeout)
+
+    async def estimate(self, prefix: Data | None = None, *, start: Data | None = None,
+                       end: Data | None = None, timeout: float | None = None) -> questions.Estimate:
+        """About how many `bytes` and `rows` a scan of the span would return, by a small sample."""
+        return await questions.estimate(self._session, to_span(prefix, start, end), timeout)
+
+    async def split_keys(self, prefix: Data | None = None, *, start: Data | None = None,
+                         end: Data | None = None, parts: int,
+                         timeout: float | None = None) -> list[bytes]:
+        """Ascending keys that divide the span into up to 512 `parts` of about equal bytes. The
+        span's bounds are not among them, so there are `parts` - 1, or fewer if it has few rows."""
+        return await questions.split_keys(self._session, to_span(prefix, start, end), parts,
+                                          timeout)
+
+    async def current_version(self, *, timeout: float | None = None) -> int:
+        """A version to read `at`, which shows every write that was acknowledged before."""
+        return await questions.current_version(self._session, timeout)
 
     async def statement(self, key: Data, *, after: Moment | None = None,
                         until: Moment | None = None, newest_first: bool = False, limit: int = 100,

@@ -138,6 +138,33 @@ Test(calls, a_bulk_put_keeps_last_values_and_says_what_is_written) {
     OK(flotilla_put_bulk(db, NULL, 0, NULL, NULL));
 }
 
+Test(calls, a_span_is_counted_estimated_and_divided) {
+    const struct flotilla_interval span = {.start = T("ask/"), .prefix = true};
+    struct flotilla_size size;
+    struct flotilla_keys cuts;
+    uint64_t before;
+    uint64_t count;
+    put("ask/1", "abc");
+    put("ask0", "outside");
+    OK(flotilla_current_version(db, 0, &before));
+    put("ask/2", "abc");
+    OK(flotilla_count(db, &span, 0, 0, &count));
+    cr_assert(count == 2 && flotilla_last(db)->version > before);
+    OK(flotilla_count(db, &span, before, 0, &count));
+    cr_assert_eq(count, 1);
+    OK(flotilla_estimate(db, &span, 0, &size));
+    cr_assert(size.rows == 2 && size.bytes == 16);
+    OK(flotilla_split_keys(db, &span, 4, 0, &cuts));
+    cr_assert_eq(cuts.count, 1);
+    cr_assert_str_eq(cuts.keys[0].data, "ask/2");
+    OK(flotilla_count(db, &(struct flotilla_interval){.start = span.start, .end = cuts.keys[0]}, 0,
+                      0, &count));
+    cr_assert_eq(count, 1);
+    EXPECT(flotilla_split_keys(db, &span, 0, 0, &cuts), FLOTILLA_INVALID);
+    EXPECT(flotilla_count(db, &(struct flotilla_interval){.reverse = true}, 0, 0, &count),
+           FLOTILLA_INVALID);
+}
+
 Test(calls, a_span_is_deleted_but_for_later_writes) {
     const struct flotilla_interval span = {.start = T("span/"), .prefix = true};
     struct flotilla_span_options options = {.size = sizeof(options)};

@@ -69,6 +69,17 @@ withClient("no mistaken argument means every key, or none", async (db, key) => {
   await db.scan({}, { limit: 1, reverse: 1 }).toArray();
 });
 
+withClient("a span is counted, estimated and divided", async (db, key) => {
+  await db.put(`${key}a`, "1");
+  const at = await db.currentVersion();
+  await db.put(`${key}b`, "2");
+  assert.deepEqual([await db.count(key), await db.count(key, { at })], [2, 1]);
+  assert.deepEqual(await db.estimate(key), { bytes: 2 * (Buffer.byteLength(key) + 2), rows: 2 });
+  assert.deepEqual(await db.splitKeys(key, 4), [Buffer.from(`${key}b`)]);
+  await assert.rejects(db.splitKeys(key, 513), Invalid);
+  await assert.rejects(db.splitKeys(key), TypeError);
+});
+
 withClient("a span is deleted, and nothing beside it", async (db, key) => {
   await db.write([...range(1100).map((at) => put(`${key}a${at}`, "")), put(`${key}b`, "")]);
   for (const span of ["", {}, { start: "" }, tuples.prefix([]), { ...tuples.prefix([]) }]) {

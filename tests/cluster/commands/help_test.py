@@ -37,7 +37,7 @@ class Help(unittest.TestCase):
     def test_a_group_shows_its_own_commands_on_about_one_screen(self):
         for group in [], ["admin"], ["bench"], ["admin", "range"]:
             text = run(["help", *group])[1]
-            self.assertLessEqual(len(text.splitlines()), 42)
+            self.assertLessEqual(len(text.splitlines()), 42 if group else 46)
             self.assertEqual(run([*group, "--help"])[:2], (0, text))
             below = {path.split()[-1] for path in listed_commands() if path.split()[:-1] == group}
             hidden = set(ALIASES) if group == ["admin"] else set()

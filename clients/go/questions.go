@@ -1,0 +1,71 @@
+package flotilla
+
+import (
+	"context"
+
+	kv "example.org/flotilla/flotillav1"
+)
+
+const splitPartsMax = 512
+
+// Count returns the exact number of keys in a span, as of one moment. The keys are not sent.
+func (c *Client) Count(ctx context.Context, span Span) (uint64, error) {
+	return c.CountAt(ctx, span, 0)
+}
+
+// CountAt is Count as of a version; 0 is now.
+func (c *Client) CountAt(ctx context.Context, span Span, at Version) (uint64, error) {
+	request := &kv.CountRequest{Start: []byte(span.Start), End: []byte(span.End), At: uint64(at)}
+	var count uint64
+	for {
+		answer, err := unary[kv.CountResponse](c.reading(ctx), "Count", request)
+		if err != nil {
+			return 0, err
+		}
+		count += answer.Count
+		if !answer.More {
+			return count, nil
+		}
+		// An attempt that has lost its race may still read the former request.
+		request = &kv.CountRequest{Start: answer.Resume, End: request.End, At: answer.AsOf}
+	}
+}
+
+// An Estimate says about what a scan of a span would return.
+type Estimate struct {
+	Bytes uint64 // of keys and values
+	Rows  uint64
+}
+
+// Estimate returns the size of a span, by a small sample.
+func (c *Client) Estimate(ctx context.Context, span Span) (Estimate, error) {
+	request := &kv.EstimateRequest{Start: []byte(span.Start), End: []byte(span.End)}
+	answer, err := unary[kv.EstimateResponse](c.reading(ctx), "Estimate", request)
+	return Estimate{Bytes: answer.Bytes, Rows: answer.Rows}, err
+}
+
+// SplitKeys returns ascending keys that divide a span into up to 512 parts of about equal bytes.
+// The span's bounds are not among them, so there are parts - 1, or fewer if it has few rows.
+func (c *Client) SplitKeys(ctx context.Context, span Span, parts int) ([]string, error) {
+	if parts < 1 || parts > splitPartsMax {
+		return nil, invalid("a span is divided into 1 to 512 parts; for more, divide each again")
+	}
+	request := &kv.SplitKeysRequest{
+		Start: []byte(span.Start),
+		End:   []byte(span.End),
+		Parts: uint32(parts),
+	}
+	answer, err := unary[kv.SplitKeysResponse](c.reading(ctx), "SplitKeys", request)
+	var keys []string
+	for _, key := range answer.Keys {
+		keys = append(keys, string(key))
+	}
+	return keys, err
+}
+
+// CurrentVersion returns a version for At, which shows every write that was acknowledged before.
+func (c *Client) CurrentVersion(ctx context.Context) (Version, error) {
+	answer, err := unary[kv.CurrentVersionResponse](c.reading(ctx), "CurrentVersion",
+		&kv.CurrentVersionRequest{})
+	return Version(answer.Version), err
+}

@@ -1,0 +1,52 @@
+"""Questions about a span, and the current version."""
+
+import dataclasses
+
+from ._errors import Invalid
+from ._session import Session
+from ._values import to_int
+from .v1 import kv_pb2 as kv
+
+PARTS_MAX = 512
+
+
+@dataclasses.dataclass(frozen=True)
+class Estimate:
+    """About what a scan of the span would return."""
+
+    bytes: int  # of keys and values
+    rows: int
+
+
+async def count(session: Session, request: kv.CountRequest, timeout: float | None) -> int:
+    total = 0
+    while True:
+        answer = kv.CountResponse.FromString(await session.unary(
+            "Count", request.SerializeToString(), session.reading(timeout), False))
+        total += answer.count
+        if not answer.more:
+            return total
+        request.start, request.at = answer.resume, answer.as_of
+
+
+async def estimate(session: Session, span: tuple[bytes, bytes], timeout: float | None) -> Estimate:
+    request = kv.EstimateRequest(start=span[0], end=span[1])
+    answer = kv.EstimateResponse.FromString(await session.unary(
+        "Estimate", request.SerializeToString(), session.reading(timeout), False))
+    return Estimate(answer.bytes, answer.rows)
+
+
+async def split_keys(session: Session, span: tuple[bytes, bytes], parts: int,
+                     timeout: float | None) -> list[bytes]:
+    if not 1 <= to_int(parts) <= PARTS_MAX:
+        raise Invalid(f"a span is divided into 1 to {PARTS_MAX} parts, not {parts}; for more, "
+                      "divide each part again")
+    request = kv.SplitKeysRequest(start=span[0], end=span[1], parts=parts)
+    return list(kv.SplitKeysResponse.FromString(await session.unary(
+        "SplitKeys", request.SerializeToString(), session.reading(timeout), False)).keys)
+
+
+async def current_version(session: Session, timeout: float | None) -> int:
+    answer: kv.CurrentVersionResponse = kv.CurrentVersionResponse.FromString(await session.unary(
+        "CurrentVersion", b"", session.reading(timeout), False))
+    return answer.version
