@@ -16,7 +16,7 @@ import sys
 import threading
 import types
 import unittest
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import Any
 
 import cluster
@@ -32,7 +32,8 @@ CALLERS = 32
 PATIENCE_S = 120
 # The keys of each recipe lie in several ranges, apart from the log's.
 SPLIT_KEYS = "d,k"
-TUPLE_BOUNDS = [("file", "1"), ("tenant", "gone", "data", 16), ("user",), ("user", 1200)]
+TUPLE_BOUNDS = [("file", "1"), ("score", 2000), ("tenant", "gone", "data", 16), ("user",),
+                ("user", 1200)]
 
 
 def recipes(db: object) -> types.ModuleType:
@@ -227,6 +228,22 @@ class Recipes(unittest.TestCase):
         self.assertEqual(list(self.db.scan(prefix(("tenant", "gone")))), [])
         self.assertEqual(len(list(self.db.scan(prefix(("tenant", tenants[1], "data"))))),
                          100 * CALLERS + written)
+
+    def test_a_parallel_scan_sees_each_row_of_one_snapshot_once(self) -> None:
+        keys, start = [pack(("score", number)) for number in range(6400)], pack(("score",))
+        self.db.put_bulk((key, "old") for key in keys)
+        self.db.count(prefix(("score",)))  # it waits for the locks of those writes
+        step = self.killer(keys[-1], CALLERS // 4)
+
+        def handle(rows: Iterable[flotilla.Row]) -> list[tuple[bytes, str]]:
+            self.db.put(random.choice(keys), "new")  # before this part's first page is read
+            step()
+            return [(row.key, row.text) for row in rows]
+
+        parts = self.recipes.scan_in_parallel(start, start + b"\xff", handle, CALLERS)
+        self.assertTrue([*itertools.chain(*parts)] == [(key, "old") for key in keys])
+        self.assertEqual(len(parts), CALLERS)
+        self.assertLess(max(map(len, parts)), 2 * len(keys) / CALLERS)
 
 
 if __name__ == "__main__":
