@@ -1,5 +1,6 @@
 #include "range/audit_rules.h"
 
+#include "base/prefix.h"
 #include "range/permissions.h"
 #include "txn/reserved.h"
 #include "txn/status_probe.h"
@@ -63,8 +64,10 @@ bool range_span_overlaps_rule(struct slice start, struct slice end, const struct
             (end.len == 0 || slice_compare(rule->item, end) < 0));
 }
 
+/* A rule does not say whether it means a tuple. If it may, all of the tuple's keys are enough. */
 bool range_span_covers_rule(struct slice start, struct slice end, const struct access_row *rule) {
-    return slice_compare(start, rule->item) <= 0 &&
-           (end.len == 0 ||
-            (slice_compare(rule->item, end) < 0 && !slice_has_prefix(end, rule->item)));
+    const struct slice prefix = rule->item;
+    return slice_compare(start, prefix) <= 0 &&
+           (end.len == 0 || (slice_compare(prefix, end) < 0 &&
+                             !prefix_covers(prefix, prefix_is_tuple(prefix), end)));
 }
