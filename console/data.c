@@ -31,12 +31,14 @@ static uint32_t read_number(struct console_parameters *parameters, const char *n
 
 static struct kv_view_parameters read_parameters(struct console_parameters *parameters,
                                                  struct texts *texts) {
+    static const char *const truths[] = {"false", "true", NULL};
     const struct console_bounds any = {0, UINT32_MAX, 0};
     const struct console_bounds page = {1, KV_VIEW_PAGE_MAX, PAGE_DEFAULT};
     const struct console_bounds version = {0, UINT64_MAX - 1, 0};
     struct kv_view_parameters read;
     read.key = read_bytes(parameters, "key", &texts->key);
     read.prefix = read_bytes(parameters, "prefix", &texts->prefix);
+    read.is_of_tuple = console_choice(parameters, "tuple", truths) == 1;
     read.ledger = read_text(parameters, "ledger", &texts->ledger);
     read.id = read_text(parameters, "id", &texts->id);
     read.cursor = read_bytes(parameters, "cursor", &texts->cursor);

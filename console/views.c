@@ -256,7 +256,7 @@ const struct console_view console_views[] = {
     {CONSOLE_API "operators", answer_operators, {PAGED}},
     {CONSOLE_API "slow-writes", answer_slow_writes, {PAGED}},
     {CONSOLE_API "events", answer_events, {PAGED, "node"}, .without_leader = true},
-    {CONSOLE_API "keys", NULL, {CURSORED, "prefix"}, .read = kv_view_keys},
+    {CONSOLE_API "keys", NULL, {CURSORED, "prefix", "tuple"}, .read = kv_view_keys},
     {CONSOLE_API "key", NULL, {CURSORED, "key"}, .read = kv_view_key},
     {CONSOLE_API "ledgers", NULL, {CURSORED}, .read = kv_view_ledgers},
     {CONSOLE_API "accounts", NULL, {CURSORED, "ledger", "id", "at"}, .read = kv_view_accounts},

@@ -38,8 +38,10 @@ export default {
   parent: data,
   loadsOnce: true,
   /** @param {import("./data_widgets.js").Address} address */
-  load: ({ prefix = "", cursor }) =>
-    get("keys", { prefix: tupleKey(prefix) ?? prefix, cursor, limit: PAGE }),
+  load: ({ prefix = "", cursor }) => {
+    const packed = tupleKey(prefix);
+    return get("keys", { prefix: packed ?? prefix, tuple: packed && "true", cursor, limit: PAGE });
+  },
   /**
    * @param {{rows: Row[], cursor: string | null}} page
    * @param {import("./data_widgets.js").Context} context

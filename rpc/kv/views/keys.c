@@ -2,6 +2,7 @@
 #include "ledger/keys.h"
 #include "base/assert.h"
 #include "base/numbers.h"
+#include "base/prefix.h"
 #include "rpc/kv/views/reading.h"
 #include "txn/journal/entry.h"
 
@@ -97,7 +98,10 @@ static void begin_page(struct kv_reading *reading, struct slice prefix, struct p
         return;
     }
     page.next = cursor.len > 0 ? cursor : prefix;
-    page.end = end_of(reading, prefix);
+    struct buf end = {0};
+    prefix_assign_end(&end, prefix, reading->parameters.is_of_tuple && prefix_is_tuple(prefix));
+    page.end = arena_copy(&reading->arena, slice_from_buf(&end));
+    buf_done(&end);
     reading->state = memcpy(arena_alloc(&reading->arena, sizeof(page)), &page, sizeof(page));
     scan_on(reading);
 }

@@ -17,6 +17,7 @@ struct kv_view_parameters {
     uint64_t at, after, until; /* versions; 0: not given */
     uint32_t offset, limit;    /* the limit is from 1 to KV_VIEW_PAGE_MAX */
     uint32_t seconds;          /* 0: all of the past */
+    bool is_of_tuple;          /* the prefix is one of tuples (base/prefix.h) */
 };
 
 struct kv_reading;

@@ -198,6 +198,18 @@ class WithTls(unittest.TestCase):
                                       "--router", f"127.0.0.1:{self.c.nodes[0].port}"])
         self.assertNotEqual(code, 0, f"the node serves a client: {error}")
 
+    def test_2_a_tuples_grant_lists_its_keys(self) -> None:
+        for key in '("t", 1)', r'("t\x00u", 1)':
+            self.assertEqual(cluster.run(["put", "--tuple", key, "1",
+                                          "--router", self.c.router_address])[0], 0)
+        self.c.admin("role", "grant", "shop", "read", "--tuple", '("t")')
+        self.addCleanup(self.c.admin, "role", "revoke", "shop", "read", "--tuple", '("t")')
+        query = {"prefix": r"\x02t\x00", "tuple": "true"}
+        wait_until("the clerk may read", lambda: self.ask("keys", "clerk", **query)[0] == 200)
+        self.assertEqual([row["key"] for row in self.api("keys", **query)["rows"]],
+                         [r"\x02t\x00\x15\x01"])
+        self.assertEqual(self.ask("keys", "clerk", prefix=query["prefix"])[0], 403)
+
     def test_2_the_audit_log_names_the_viewer_and_the_browser(self) -> None:
         for user, fields in ("root", {"action": "export"}), ("monitor", {"kind": "refusal"}):
             def is_recorded() -> bool:
