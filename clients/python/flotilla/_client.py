@@ -350,7 +350,7 @@ class AsyncClient:
              wait: float | None = None) -> leases.AsyncLock:
         """A context manager that waits in line for the key, and holds it under a lease. It raises
         Conflict if its turn has not come after `wait` seconds."""
-        return leases.AsyncLock(self._session, to_key(key), to_bytes(value), ttl, wait)
+        return leases.AsyncLock(self._session, to_bytes(key), to_bytes(value), ttl, wait)
 
     async def hold(self, *steps: writes.Step, ttl: float, on_confirm: Iterable[writes.Step] = (),
                    on_release: Iterable[writes.Step] = (), on_lapse: Iterable[writes.Step] = (),

@@ -332,7 +332,7 @@ def to_scope(given: Data | None, idempotency_key: Data | None) -> bytes:
         return b""
     if idempotency_key is None:
         raise Invalid("a scope needs an idempotency_key")
-    scope = to_key(given)
+    scope = to_bytes(given)
     if not scope:
         raise Invalid("the scope is empty; give one of the keys that are written")
     return scope

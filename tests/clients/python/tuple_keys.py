@@ -10,7 +10,7 @@ import uuid
 from functools import partial
 
 import flotilla
-from flotilla._values import to_span
+from flotilla._values import to_scope, to_span
 from flotilla.tuples import Float32, pack, prefix, unpack
 
 TYPES = type(None), bytes, str, tuple, int, Float32, float, bool, uuid.UUID
@@ -96,17 +96,24 @@ class Tuples(unittest.TestCase):
               for name, rest in (steps | guards).items()),
             *(partial(in_txn, name, span, *rest) for name, rest in (steps | {"get": []}).items()),
             *(partial(call, span)
-              for call in (db.get, db.delete, db.lock, db.statement, db.balance)),
+              for call in (db.get, db.delete, db.statement, db.balance)),
             partial(in_txn, "get_many", [span]), partial(db.get_many, [span]),
             partial(db.put, span, ""), partial(db.scan, span, after=span),
             partial(db.holds, key=span), partial(db.confirm, 1, keep={span: 1}),
-            partial(db.outcome, "id", span), partial(db.look_up, "key", scope=span)]
+            partial(db.outcome, "id", span)]
         for call in calls:
             with self.subTest(call):
                 self.assertRaisesRegex(TypeError, "not a tuple's prefix", call)
         with self.assertRaises(flotilla.Incomplete) as stopped:
             db.put_bulk([(span, "")])
         self.assertIsInstance(stopped.exception.__cause__, TypeError)
+
+    def test_a_prefix_can_name_a_scope_or_a_lock(self):
+        self.assertEqual(to_scope(prefix(("order",)), "key"), pack(("order",)))
+        closed = self.enterContext(socket.socket())
+        closed.bind(("127.0.0.1", 0))
+        db = self.enterContext(flotilla.Client("%s:%d" % closed.getsockname(), timeout=1))
+        self.assertIsNotNone(db.lock(prefix(("order",))))  # it is taken only by `with`
 
     def test_a_damaged_key_is_a_tuple_or_invalid(self):
         invalid = 0
