@@ -104,6 +104,7 @@
     X(CARD_PAYMENTS, 9, "adjustments, postings in parts, forcing and chosen amounts")      \
     X(SERVICE_REPORTS, 10, "reports of how well a node serves, and of its processors")     \
     X(INNER_RULES, 10, "rules for some keys of another rule")                              \
+    X(TUPLE_GRANTS, 10, "grants on the prefix of a tuple")                                 \
     X(NODE_WEIGHTS, 10, "weights of nodes")                                                \
     X(CONDITIONAL_CHANGES, 10, "admin changes that hold only if nothing has changed")      \
     X(ISOLATION, 10, "isolated prefixes")                                                  \

@@ -76,7 +76,7 @@ static uint32_t version_of_body(const struct placement_command *command) {
     if (command->kind == PLACEMENT_CONTROL && control_op_is_of_role(command->control.request.op))
         return PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_STANDBYS));
     if (command->kind == PLACEMENT_ACCESS && command->access.permissions & ACCESS_OF_TUPLE)
-        return VERSION_WITHIN; /* both came with one cluster version */
+        return PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_TUPLE_GRANTS));
     if (command->kind == PLACEMENT_ACCESS && command->access.permissions & ACCESS_OF_LEDGERS)
         return version_of_ledger_grant(command->access.permissions);
     if (needs_ledgers(command))
