@@ -325,6 +325,11 @@ static bool check_steps(struct lease_call *call, struct lease_steps given, const
     for (uint32_t i = 0; i < steps.op_count; i++) {
         ASSERT(!steps.ops[i].tracked && !steps.ops[i].needs_key); /* no API offers them */
         const struct txn_op_traits *traits = txn_op_traits(steps.ops[i].kind);
+        if (steps.ops[i].ttl_ms > 0) { /* a timer has no room for it */
+            buf_printf(error, "a step of a hold cannot have a ttl; pass it to the confirmation "
+                              "itself");
+            return false;
+        }
         if (traits->feature != FEATURE_PLAIN_WRITES) { /* routers of 0.3.0 read every timer */
             buf_printf(error, "%s cannot be a step of a hold; pass it to the confirmation itself",
                        traits->name);

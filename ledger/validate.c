@@ -84,6 +84,7 @@ static bool validate_own_steps(const struct ledger_transfer *transfer, struct bu
     }
     for (uint32_t i = 0; i < steps.op_count; i++) {
         ASSERT(!steps.ops[i].is_bookkeeping);
+        if (steps.ops[i].ttl_ms > 0) return REJECT(error, "a transfer's operations take no ttl");
         if (!validate_own_key(steps.ops[i].key, error)) return false;
     }
     return txn_command_check(&steps, error) == STATUS_OK;

@@ -36,7 +36,7 @@
       "multi-range writes that went alone because they guard a key that they change, or with "   \
       "`unchanged` or a comparison")                                                             \
     X(router_alone_operation_total, COUNTER, "writes",                                           \
-      "multi-range writes that went alone because they change a key twice, put with a lease, "   \
+      "multi-range writes that went alone because they change a key twice, put for etcd, "       \
       "or add a huge amount")                                                                    \
     X(router_alone_transaction_total, COUNTER, "writes",                                         \
       "multi-range writes that went alone because they commit a transaction that is large, has " \

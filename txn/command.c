@@ -20,7 +20,9 @@
  *
  *   operation  kind u8 ‖ key (varint length, bytes) ‖ by kind:
  *     PUT, INSERT      value (varint length, bytes)
- *     tracked PUT      lease zigzag ‖ value. Its kind is 6
+ *     tracked PUT      lease zigzag ‖ value. Its kind is 6; from cluster version 10, an INSERT's 13
+ *     with a ttl       ttl_ms varint ‖ value. The kind of a PUT is 14, of an INSERT 15. No log has
+ *                      these, but fingerprints and digests do
  *     DELETE           nothing. With `has_value` its kind is 12, since cluster version 10
  *     ADD              delta, minimum, maximum: zigzag varints. With `escrow` its kind is 5.
  *                      With `needs_key` it is 7, and with both 8
@@ -104,6 +106,9 @@
 #define OP_ADD_ESCROW_TO_KEY 8U
 #define OP_ADD_OF_LEDGER 11U
 #define OP_DELETE_OF_VALUE 12U
+#define OP_INSERT_TRACKED 13U
+#define OP_PUT_WITH_TTL 14U
+#define OP_INSERT_WITH_TTL 15U
 #define OP_FLAG_SCOPE 0x80U
 #define OP_FLAG_BOOKKEEPING 0x40U
 #define OP_FLAG_CONSENT 0x20U
@@ -159,7 +164,10 @@ static void encode_guard(struct buf *out, const struct txn_guard *guard, bool sh
 
 static uint8_t encoded_kind(const struct txn_op *op) {
     const struct txn_op_traits *traits = txn_op_traits(op->kind);
-    if (op->tracked && traits->tracks) return OP_PUT_TRACKED;
+    if (op->tracked && traits->operand == TXN_OPERAND_VALUE)
+        return traits->inserts ? OP_INSERT_TRACKED : OP_PUT_TRACKED;
+    if (op->ttl_ms > 0 && traits->operand == TXN_OPERAND_VALUE)
+        return traits->inserts ? OP_INSERT_WITH_TTL : OP_PUT_WITH_TTL;
     if (op->has_value && op->kind == TXN_OP_DELETE) return OP_DELETE_OF_VALUE;
     if (txn_op_is_of_ledger(op) && traits->adds) return OP_ADD_OF_LEDGER;
     if (op->needs_key && traits->adds) return op->escrow ? OP_ADD_ESCROW_TO_KEY : OP_ADD_TO_KEY;
@@ -172,7 +180,8 @@ static void encode_op(struct buf *out, const struct txn_op *op, bool short_keys)
                        (op->is_bookkeeping ? OP_FLAG_BOOKKEEPING : 0) |
                        (op->may_damage_ledgers ? OP_FLAG_CONSENT : 0));
     encode_key(out, op->key, short_keys);
-    if (kind == OP_PUT_TRACKED) encode_zigzag(out, op->lease);
+    if (kind == OP_PUT_TRACKED || kind == OP_INSERT_TRACKED) encode_zigzag(out, op->lease);
+    if (kind == OP_PUT_WITH_TTL || kind == OP_INSERT_WITH_TTL) encode_varint(out, op->ttl_ms);
     if (kind == OP_ADD_OF_LEDGER) txn_add_options_encode(out, op);
     txn_operand_encode(out, op);
 }
@@ -316,10 +325,14 @@ static void decode_guard(struct decoder *in, struct key_reader *keys, struct txn
 }
 
 static void decode_variant(struct decoder *in, uint8_t kind, struct txn_op *op) {
-    if (kind == OP_PUT_TRACKED) {
-        op->kind = TXN_OP_PUT;
+    if (kind == OP_PUT_TRACKED || kind == OP_INSERT_TRACKED) {
+        op->kind = kind == OP_PUT_TRACKED ? TXN_OP_PUT : TXN_OP_INSERT;
         op->tracked = true;
         op->lease = decode_zigzag(in);
+    } else if (kind == OP_PUT_WITH_TTL || kind == OP_INSERT_WITH_TTL) {
+        op->kind = kind == OP_PUT_WITH_TTL ? TXN_OP_PUT : TXN_OP_INSERT;
+        op->ttl_ms = decode_varint(in);
+        if (op->ttl_ms == 0) in->failed = true;
     } else if (kind == OP_ADD_ESCROW || kind == OP_ADD_TO_KEY || kind == OP_ADD_ESCROW_TO_KEY) {
         op->kind = TXN_OP_ADD;
         op->escrow = kind != OP_ADD_TO_KEY;
@@ -748,7 +761,8 @@ enum feature txn_command_feature(const struct txn_command *command) {
     enum feature of_ops = txn_ops_feature(command->ops, command->op_count);
     if (part && part->members > 0 && txn_guards_are_of_attempts(command))
         return FEATURE_GROUPED_ATTEMPTS;
-    if (of_ops == FEATURE_BLIND_DELETES) return of_ops;
+    if (part && part->members > 0 && txn_command_uses_meta(command)) return FEATURE_EXPIRING_KEYS;
+    if (of_ops == FEATURE_BLIND_DELETES || of_ops == FEATURE_EXPIRING_KEYS) return of_ops;
     if (txn_command_consents(command)) return FEATURE_SAFEGUARDS;
     if (part && part->members > 0 && txn_shares_have_large_members(part))
         return FEATURE_LARGE_MEMBERS;

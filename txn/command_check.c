@@ -116,15 +116,30 @@ static enum status check_add(const struct part *part, const struct txn_op *add, 
     return STATUS_OK;
 }
 
+static enum status check_ttl(const struct part *part, const struct txn_op *op, struct buf *error) {
+    const char *wrong = NULL;
+    if (txn_op_traits(op->kind)->operand != TXN_OPERAND_VALUE)
+        wrong = "only a put or an insert can have a ttl; a counter cannot expire";
+    else if (op->tracked)
+        wrong = "give either a ttl or a lease";
+    else if (op->ttl_ms < TXN_TTL_MS_MIN || op->ttl_ms > TXN_TTL_MS_MAX)
+        wrong = "a time to live must be from 1 to 9,000,000,000 seconds";
+    if (!wrong) return STATUS_OK;
+    name_part(error, part);
+    buf_printf(error, "%s", wrong);
+    return STATUS_INVALID;
+}
+
 static enum status check_op(const struct txn_op *op, uint32_t index, bool reserved,
                             struct buf *error) {
     struct part part = {.what = "operation", .index = index, .key = op->key, .reserved = reserved};
     enum status status = check_key(&part, "key", op->key, error);
+    if (status == STATUS_OK && op->ttl_ms > 0) status = check_ttl(&part, op, error);
     if (status != STATUS_OK) return status;
     const struct txn_op_traits *traits = txn_op_traits(op->kind);
-    if (op->tracked && !traits->tracks) {
+    if (op->tracked && traits->operand != TXN_OPERAND_VALUE) {
         name_part(error, &part);
-        buf_printf(error, "only a put can have a lease or be tracked");
+        buf_printf(error, "only a put or an insert can have a lease or be tracked");
         return STATUS_INVALID;
     }
     if (traits->operand == TXN_OPERAND_VALUE)
@@ -242,6 +257,7 @@ static uint64_t command_bytes(const struct txn_command *command, bool short_keys
         if (operand == TXN_OPERAND_VALUE) bytes += bytes_bytes(op->value);
         if (operand == TXN_OPERAND_NUMBER) bytes += zigzag_bytes(op->number);
         if (op->tracked) bytes += zigzag_bytes(op->lease);
+        if (op->ttl_ms > 0) bytes += varint_bytes(op->ttl_ms);
         if (operand == TXN_OPERAND_DELTA) bytes += add_bytes(op);
     }
     return bytes;

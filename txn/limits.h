@@ -6,6 +6,8 @@
 /* A bound of an interval may be the smallest key behind the longest one. */
 #define TXN_BOUND_BYTES_MAX (TXN_KEY_BYTES_MAX + 1u)
 #define TXN_VALUE_BYTES_MAX (1024u * 1024u)
+#define TXN_TTL_MS_MIN 1000U /* of an operation */
+#define TXN_TTL_MS_MAX UINT64_C(9000000000000)
 /* Of a tracked put and a COMPARE guard: what etcd takes. */
 #define TXN_TRACKED_VALUE_BYTES_MAX (1536u * 1024u)
 #define TXN_REQUEST_ID_BYTES_MAX 64u

@@ -113,6 +113,7 @@
     X(BLIND_DELETES, 10, "deletions that read no row")                                     \
     X(FREE_GUARDS, 10, "guards on versions that cost no work")                             \
     X(SPAN_QUESTIONS, 10, "questions about spans and the current version")                 \
+    X(EXPIRING_KEYS, 10, "puts and inserts with a ttl")                                    \
     X(SCOPED_TRANSACTIONS, 10, "scopes of transactions")
 
 #define FEATURE_ENUMERATOR(name, version, what) FEATURE_##name,

@@ -40,6 +40,12 @@ bool router_write_begin(struct router_call *call, const struct router_request *r
         txn_command_check(command, &error) == STATUS_OK ? ROUTER_OK : ROUTER_INVALID;
     if (code == ROUTER_OK && feature != FEATURE_PLAIN_WRITES)
         code = router_check_feature(router, feature, &error);
+    /* A range would keep such a key for good. Only router/expiring/ can give it a lease. */
+    if (code == ROUTER_OK && feature != FEATURE_PLAIN_WRITES &&
+        txn_ops_have_ttl(command->ops, command->op_count)) {
+        buf_printf(&error, "this kind of write cannot have a ttl");
+        code = ROUTER_INVALID;
+    }
     if (code != ROUTER_OK) {
         router_call_fail(call, code, slice_from_buf(&error));
         buf_done(&error);

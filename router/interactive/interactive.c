@@ -182,7 +182,8 @@ void router_txn_write_with_lease(struct router_txn *txn, const struct txn_op *op
                                .may_damage_ledgers = op->may_damage_ledgers,
                                .key = op->key,
                                .value = op->value,
-                               .lease = lease};
+                               .lease = lease,
+                               .ttl_ms = op->ttl_ms}; /* for the check to refuse */
     router_txn_write(txn, &put);
     charge_lease(txn, op->key, lease);
 }

@@ -93,9 +93,13 @@ static enum status write_versions(struct txn_evaluation *eval, const struct txn_
         ASSERT_CMP(outcome->commit_ts, >=, free_ts); /* no version is shared */
         free_ts = outcome->commit_ts + 1;
         bool puts = write.kind == TXN_WRITE_PUT;
-        enum status status = puts && !write.journal ? STATUS_OK : txn_overlay_load(overlay, key);
+        bool is_blind = puts && !write.journal && write.lease == 0;
+        enum status status = is_blind ? STATUS_OK : txn_overlay_load(overlay, key);
         if (status != STATUS_OK) return status;
-        txn_overlay_stage(overlay, key, puts ? MVCC_PUT : MVCC_DELETE, write.value);
+        if (write.lease != 0)
+            txn_overlay_stage_tracked(overlay, key, write.value, write.lease);
+        else
+            txn_overlay_stage(overlay, key, puts ? MVCC_PUT : MVCC_DELETE, write.value);
         if (write.journal) {
             txn_amount sum;
             if (!txn_amount_parse(write.value, &sum)) return STATUS_CORRUPTION;

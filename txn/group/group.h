@@ -30,6 +30,8 @@
  * Its request lies in the share that has its ANCHOR guard. Its conflict is a refusal by a guard,
  * whose record is provisional.
  *
+ * From that version on, a member may also put or insert a user's key with a lease.
+ *
  * A refusal by a guard has 2 as `follows`. Routers of release 0.2.0 would rank it among the
  * operations' refusals and reach another decision. They cannot read this, and wait for the nodes.
  *
@@ -99,10 +101,18 @@ static inline uint16_t txn_positions_decode(struct decoder *in) {
     return (uint16_t)positions;
 }
 
+/* Whether it attaches a key with a ttl to its lease (leases/rows.h), which no command does before
+ * cluster version 10. Other attachments are empty, or have the 16 bytes of a lock's waiter. */
+static inline bool txn_op_attaches_ttl(const struct txn_op *op) {
+    return op->value.len > 0 && op->value.len < 16 && txn_key_is_reserved(op->key) &&
+           txn_reserved_name(op->key).data[0] == 'a';
+}
+
 /* Whether groups take turns at the operation's key. A reserved row belongs to one hold or request,
- * so it is seldom locked, and must not keep a member from the lane of its hot key. */
+ * so it is seldom locked, and must not keep a member from the lane of its hot key. But the
+ * attachment of a key with a ttl is as hot as that key. */
 static inline bool txn_group_op_takes_turns(const struct txn_op *op) {
-    return txn_op_overwrites(op) && !txn_key_is_reserved(op->key);
+    return txn_op_overwrites(op) && (!txn_key_is_reserved(op->key) || txn_op_attaches_ttl(op));
 }
 
 static inline bool txn_member_is_left_out(const struct txn_outcome *outcome) {

@@ -161,6 +161,7 @@ static enum txn_result judge_op(struct member *member, uint32_t index) {
     enum txn_result result;
     if (txn_op_traits(op->kind)->reads) value.exists = value_of(member, key, &value.bytes);
     *write = (struct txn_member_write){.member = member->share.member,
+                                       .lease = op->tracked ? op->lease : 0,
                                        .delta = op->delta,
                                        .journal = op->journal,
                                        .note = op->value};
@@ -202,12 +203,15 @@ static void keep_request(const struct member *member) {
     ASSERT(!has_request(anchor, member->share.request_id)); /* a request takes effect once */
     struct group_request *kept = arena_alloc(member->eval->arena, sizeof(*kept));
     bool inserts = txn_command_inserts(&member->command);
+    /* The row of a key with a lease has no room for a record. */
+    bool has_room =
+        inserts && !member->command.ops[txn_command_anchor_op(&member->command)].tracked;
     *kept =
         (struct group_request){.request = {.id = member->share.request_id,
                                            .member = member->share.member,
                                            .is_attempt = txn_command_is_attempt(&member->command),
                                            .inserts = inserts,
-                                           .born = inserts && !anchor->first_write &&
+                                           .born = has_room && !anchor->first_write &&
                                                    anchor->stored->newest.commit_ts == 0,
                                            .fingerprint = member->share.fingerprint},
                                .next = anchor->requests};

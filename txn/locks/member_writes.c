@@ -1,6 +1,7 @@
 #include "txn/locks/member_writes.h"
 
 #define KIND_FLAG_JOURNAL 0x80U
+#define KIND_FLAG_LEASE 0x40U
 #define REQUEST_OF_ATTEMPT 3U
 
 void txn_member_request_encode(struct buf *out, const struct txn_member_request *request) {
@@ -14,10 +15,12 @@ void txn_member_request_encode(struct buf *out, const struct txn_member_request 
 
 void txn_member_write_encode(struct buf *out, const struct txn_member_write *write) {
     encode_varint(out, write->member);
-    encode_u8(out, (uint8_t)(write->kind | (write->journal ? KIND_FLAG_JOURNAL : 0)));
+    encode_u8(out, (uint8_t)(write->kind | (write->journal ? KIND_FLAG_JOURNAL : 0) |
+                             (write->lease != 0 ? KIND_FLAG_LEASE : 0)));
     if (write->kind == TXN_WRITE_PUT) encode_bytes(out, write->value);
     if (write->kind == TXN_WRITE_ADD || write->journal) txn_amount_encode(out, write->delta);
     if (write->journal) encode_bytes(out, write->note);
+    if (write->lease != 0) encode_zigzag(out, write->lease);
 }
 
 struct decoder txn_member_writes_open(const struct txn_lock *lock,
@@ -39,12 +42,17 @@ bool txn_member_write_next(struct decoder *in, struct txn_member_write *ret_writ
     if (in->failed || decoder_left(in) == 0) return false;
     *ret_write = (struct txn_member_write){.member = txn_member_decode(in)};
     uint8_t first = decode_u8(in);
-    enum txn_write_kind kind = (enum txn_write_kind)(first & ~KIND_FLAG_JOURNAL);
+    enum txn_write_kind kind =
+        (enum txn_write_kind)(first & ~(KIND_FLAG_JOURNAL | KIND_FLAG_LEASE));
     ret_write->kind = kind;
     ret_write->journal = first & KIND_FLAG_JOURNAL;
     if (kind == TXN_WRITE_PUT) ret_write->value = decode_bytes(in);
     if (kind == TXN_WRITE_ADD || ret_write->journal) ret_write->delta = txn_amount_decode(in);
     if (ret_write->journal) ret_write->note = decode_bytes(in);
+    if (first & KIND_FLAG_LEASE) {
+        ret_write->lease = decode_zigzag(in);
+        if (first != (TXN_WRITE_PUT | KIND_FLAG_LEASE) || ret_write->lease == 0) in->failed = true;
+    }
     if (kind != TXN_WRITE_PUT && kind != TXN_WRITE_ADD && first != TXN_WRITE_DELETE)
         in->failed = true;
     return !in->failed;
@@ -56,7 +64,7 @@ bool txn_members_only_put(const struct txn_lock *lock) {
     if (lock->members.len == 0 || lock->kind != TXN_LOCK_PUT || lock->journals) return false;
     struct decoder writes = txn_member_writes_open(lock, &request);
     while (txn_member_write_next(&writes, &write))
-        if (write.kind != TXN_WRITE_PUT) return false;
+        if (write.kind != TXN_WRITE_PUT || write.lease != 0) return false;
     return true;
 }
 

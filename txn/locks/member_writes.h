@@ -8,7 +8,7 @@
  *   write    member varint ‖ kind u8 ‖ PUT: value (bytes); ADD: delta (zigzag); DELETE: nothing
  *
  * With bit 7 in its kind, a write leaves a journal entry, and goes on: PUT: delta ‖ note (bytes);
- * ADD: note (bytes). */
+ * ADD: note (bytes). With bit 6, from cluster version 10, a PUT goes on with its lease (zigzag). */
 #ifndef FLOTILLA_TXN_MEMBER_WRITES_H
 #define FLOTILLA_TXN_MEMBER_WRITES_H
 
@@ -30,6 +30,7 @@ struct txn_member_write {
     uint16_t member;
     enum txn_write_kind kind;
     struct slice value;
+    int64_t lease; /* of a PUT, which is then tracked; 0: none */
     txn_amount delta;
     bool journal;
     struct slice note;
@@ -49,7 +50,8 @@ struct decoder txn_member_writes_open(const struct txn_lock *lock,
                                       struct txn_member_request *ret_request);
 /* False: there is no more, or `in` has failed. */
 bool txn_member_write_next(struct decoder *in, struct txn_member_write *ret_write);
-bool txn_members_only_put(const struct txn_lock *lock); /* false if it is no group's */
+/* Whether all of them are blind puts. False if the lock is no group's. */
+bool txn_members_only_put(const struct txn_lock *lock);
 bool txn_member_writes_are_sound(const struct txn_lock *lock);
 
 #endif

@@ -9,7 +9,7 @@
 #include "base/control/features.h"
 #include "txn/number.h"
 
-/* Stored. A command's bytes use 5 to 8, 11 and 12 for variants (command.c). */
+/* Stored. A command's bytes use 5 to 8 and 11 to 15 for variants (command.c). */
 enum txn_op_kind {
     TXN_OP_PUT = 1,
     TXN_OP_DELETE,  /* of an absent key: fine, changes nothing */
@@ -24,7 +24,8 @@ struct txn_op {
     enum txn_op_kind kind;
     bool escrow; /* ADD: it has no result, and so may share its key with others that have none */
     /* PUT: it looks at the version before the command, and writes a row that has its create
-     * timestamp, its count plus one, and `lease` (storage/row_meta.h). Since cluster version 5. */
+     * timestamp, its count plus one, and `lease` (storage/row_meta.h). Since cluster version 5;
+     * an INSERT since version 10. */
     bool tracked;
     /* ADD: an absent key is refused as NOT_A_NUMBER. Since cluster version 6. */
     bool needs_key;
@@ -50,8 +51,11 @@ struct txn_op {
     struct slice value; /* PUT, INSERT; of an ADD, the note of its entry */
     union {
         int64_t number; /* MAX, MIN */
-        int64_t lease;  /* a tracked PUT; 0: none */
+        int64_t lease;  /* if it is tracked; 0: none */
     };
+    /* PUT, INSERT; not 0: the key ends so long after the write. A router turns this into a lease
+     * (router/expiring/expiring.h), so no range sees it. Since cluster version 10. */
+    uint64_t ttl_ms;
     txn_amount delta, minimum, maximum; /* ADD; the bounds are inclusive (txn_add_least) */
 };
 
@@ -111,6 +115,8 @@ static inline enum feature txn_ops_feature(const struct txn_op *ops, uint32_t co
     enum feature newest = FEATURE_PLAIN_WRITES;
     for (uint32_t i = 0; i < count; i++) {
         if (ops[i].has_value) return FEATURE_BLIND_DELETES;
+        if (ops[i].ttl_ms > 0 || (ops[i].tracked && ops[i].kind == TXN_OP_INSERT))
+            return FEATURE_EXPIRING_KEYS;
         if (ops[i].is_scope) return FEATURE_SCOPED_KEYS;
         if (ops[i].is_bookkeeping) return FEATURE_ACCOUNTS;
         enum feature feature =
@@ -119,6 +125,12 @@ static inline enum feature txn_ops_feature(const struct txn_op *ops, uint32_t co
             newest = feature;
     }
     return newest;
+}
+
+static inline bool txn_ops_have_ttl(const struct txn_op *ops, uint32_t count) {
+    for (uint32_t i = 0; i < count; i++)
+        if (ops[i].ttl_ms > 0) return true;
+    return false;
 }
 
 static inline bool txn_op_is_blind_put(const struct txn_op *op) {

@@ -5,6 +5,9 @@
 
 /* Escrow adds share their key, so it counts as less contended than one that is overwritten. */
 #define ESCROW_HEAT_DIVISOR 8U
+/* A put with a lease spans ranges though it has one key, and two of them seldom collide. So it
+ * gains from the common queue even if its key is warm. */
+#define LEASED_HEAT_DIVISOR 8U
 
 static void free_queue(struct router_batch_queue *queue) {
     ASSERT_CMP(queue->writes, ==, 0);
@@ -185,8 +188,8 @@ static struct slice choose_key(struct router_batch_queues *queues, const struct 
         uint32_t heat = router_key_heat_note(&queues->heat, op->key);
         if (op->escrow)
             heat /= ESCROW_HEAT_DIVISOR;
-        else
-            contends |= !is_cold(queues, op->key, heat);
+        else if (!txn_key_is_reserved(op->key))
+            contends |= !is_cold(queues, op->key, op->tracked ? heat / LEASED_HEAT_DIVISOR : heat);
         if (slice_equal(op->key, first)) first_heat = heat;
         if (!is_clearly_hotter(heat, most_heat)) continue;
         hottest = op->key;

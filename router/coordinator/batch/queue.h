@@ -1,9 +1,9 @@
 /* Batch queues: where writes that span ranges wait for each other, to go as a batch (batch.h).
  *
  * Writes of one user and priority share a queue if they overwrite no hot key, or if their most
- * contended key is the same. Reserved keys do not count. While a queue is not contended, its writes
- * commit unbatched and at once. In a contended one, those that come while a batch is under way form
- * the next.
+ * contended key is the same. Most reserved keys do not count. While a queue is not contended, its
+ * writes commit unbatched and at once. In a contended one, those that come while a batch is under
+ * way form the next.
  *
  * Waiting saves work and decides nothing. Each waiting write is a call, which bounds their number.
  * Private to router/coordinator/. */

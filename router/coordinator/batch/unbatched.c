@@ -48,6 +48,8 @@ enum router_unbatched_cause router_unbatched_cause_of(const struct txn_command *
     if (!feature_is_on(FEATURE_GUARDED_GROUPS, cluster_version) &&
         txn_command_names_reserved(command))
         return ROUTER_UNBATCHED_OPERATION;
+    if (!feature_is_on(FEATURE_EXPIRING_KEYS, cluster_version) && txn_command_uses_meta(command))
+        return ROUTER_UNBATCHED_OPERATION;
     /* The safeguards would refuse its whole batch. */
     if (txn_ops_lacking_consent(command->ops, command->op_count)) return ROUTER_UNBATCHED_OPERATION;
     return ROUTER_UNBATCHED_NO_CAUSE;
