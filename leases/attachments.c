@@ -153,7 +153,7 @@ void lease_attachments_walk(struct lease_call *call) {
 }
 
 static void tidy_if_open(struct lease_call *call) {
-    if (call->version != 0 && !call->timer.closed)
+    if (call->version != 0 && !call->timer.closed && !call->timer.shared)
         lease_attachments_walk(call);
     else
         lease_call_answer(call, LEASE_DONE); /* the end of a lease drops all its attachments */

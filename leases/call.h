@@ -112,6 +112,10 @@ static inline struct txn_op lease_op_delete(struct slice key) {
 /* attachments.c: answers with the keys of an open lease. Of a closed one it deletes the keys and
  * the timer, and then calls `decide`. */
 void lease_attachments_walk(struct lease_call *call);
+/* drain.c: deletes the keys of a closed shared lease, and then its timer. The result is DONE if the
+ * call has closed it, else REFUSED. With `more`, keys are left, and `left_ms` says when to go on.
+ */
+void lease_drain(struct lease_call *call);
 /* attachments.c: drops those of keys that no longer have the lease. */
 void lease_tidy(const struct lease_env *env, int64_t id, lease_done_fn *done, void *ctx);
 struct slice lease_attachment_key(struct arena *arena, int64_t id, struct slice key); /* write.c */

@@ -57,28 +57,49 @@ static void close_lease(struct lease_call *call) {
     struct txn_guard guard = still_open(call);
     ASSERT(!lease_call_is_stale(call)); /* it expires only at the version that was timed */
     if (call->due.version) guard = lease_guard_version(call->timer_key, call->due.version);
-    call->timer.closed = true;
-    struct txn_op ops[] = {
-        lease_op_put(call->timer_key, lease_timer_encode(&call->scratch, &call->timer)),
-        lease_op_delete(call->marker_key)};
-    const struct txn_command command = {
-        .guard_count = 1, .guards = &guard, .op_count = 2, .ops = ops};
+    struct txn_op ops[2];
+    struct txn_command command = {.guard_count = 1, .guards = &guard, .ops = ops};
+    lease_add_closing(&command, &call->scratch, call->name.id, call->timer, call->version);
     lease_call_write(call, command, call->request.user, closed);
 }
 
 static void tell_time_to_live(struct lease_call *call) {
     call->reply.lease.ttl_ms = call->timer.ttl_ms;
     call->reply.lease.left_ms = lease_timer_left_ms(&call->timer, call->version, call->reply.ts);
-    if (call->request.with_keys)
+    if (call->request.with_keys && !call->timer.closed)
         lease_attachments_walk(call);
     else
         lease_call_answer(call, LEASE_DONE);
 }
 
+/* Only the reaper changes a shared lease. */
+static void decide_shared(struct lease_call *call) {
+    enum lease_op op = call->request.op;
+    const bool is_reapers = call->due.version != 0;
+    if (is_reapers && call->timer.closed)
+        lease_drain(call);
+    else if (is_reapers && lease_call_is_stale(call))
+        lease_call_answer(call, LEASE_NOT_FOUND);
+    else if (is_reapers)
+        close_lease(call);
+    else if (op == LEASE_GRANT)
+        lease_call_answer(call, LEASE_EXISTS);
+    else if (op != LEASE_TIME_TO_LIVE)
+        lease_call_fail(call, ROUTER_DENIED,
+                        SLICE_LITERAL("keys with a ttl share this lease, so it cannot be renewed "
+                                      "or revoked; put or delete the key instead"));
+    else if (call->request.with_keys && !lease_call_owns(call, &call->timer))
+        lease_call_deny(call);
+    else
+        tell_time_to_live(call);
+}
+
 static void decide(struct lease_call *call) {
     enum lease_op op = call->request.op;
     bool is_public = op == LEASE_TIME_TO_LIVE && !call->request.with_keys;
-    if (call->timer.closed) /* nobody hears that a lease has ended while it has keys */
+    if (call->timer.shared)
+        decide_shared(call);
+    else if (call->timer.closed) /* nobody hears that a lease has ended while it has keys */
         lease_attachments_walk(call);
     else if (call->has_closed)
         lease_call_answer(call, LEASE_DONE);

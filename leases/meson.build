@@ -3,6 +3,7 @@ leases_sources = files(
   'audit.c',
   'call.c',
   'confirm.c',
+  'drain.c',
   'end_holds.c',
   'ending.c',
   'give_back_batch.c',

@@ -4,7 +4,8 @@
  *   read   the other timers are read,
  *   write  and are written again, by one command without a request record.
  *
- * A lease that is locked, closed or another user's leaves the batch for a call of its own. */
+ * A lease that is locked, closed, shared or another user's leaves the batch for a call of its own.
+ */
 #include "leases/renew.h"
 
 #include <stdlib.h>
@@ -110,7 +111,7 @@ static void written(void *ctx, const struct router_reply *reply) {
 
 static bool may_renew(const struct batch *batch, const struct lease_timer *timer) {
     const struct lease_request *request = &batch->request;
-    return !timer->closed &&
+    return !timer->closed && !timer->shared &&
            (request->admin || request->user.len == 0 || slice_equal(request->user, timer->owner));
 }
 

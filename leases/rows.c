@@ -1,6 +1,7 @@
 #include "leases/rows.h"
 
 #include "base/assert.h"
+#include "router/expiring/rows.h"
 #include "storage/mvcc.h"
 #include "txn/reserved.h"
 #include "txn/safeguards.h"
@@ -9,6 +10,12 @@
 #define END_FORMAT_SKIPPED 2U
 #define STRETCHES_FORMAT 1U
 #define NAME_BYTES 10U /* row, kind and id */
+/* No write waits so long. A key that seems to have done so has seen a leap of the oracle. */
+#define COMMIT_DELAY_MS_MAX UINT64_C(660000)
+
+_Static_assert(LEASE_TIMER_SHARED == ROUTER_SHARED_TIMER_FORMAT, "routers write these timers");
+_Static_assert(LEASE_TTL_MS_MIN == TXN_TTL_MS_MIN && LEASE_TTL_MS_MAX == TXN_TTL_MS_MAX,
+               "a key's ttl has the limits of a lease's");
 
 struct slice lease_row_key(struct arena *arena, enum lease_row row, struct lease_name name,
                            struct slice suffix) {
@@ -64,6 +71,7 @@ bool lease_timer_may_drop(const struct lease_timer *timer) {
 }
 
 enum lease_timer_format lease_timer_format(const struct lease_timer *timer) {
+    if (timer->shared) return LEASE_TIMER_SHARED;
     if (lease_timer_may_drop(timer)) return LEASE_TIMER_GIVE_BACKS;
     if (timer->on_release.count + timer->on_lapse.count > 0 ||
         has_add_of_ledger(timer->adds, timer->add_count) ||
@@ -121,6 +129,10 @@ struct slice lease_timer_encode(struct arena *arena, const struct lease_timer *t
     encode_varint(&out, timer->add_count);
     for (uint32_t i = 0; i < timer->add_count; i++)
         encode_op(&out, format, &timer->adds[i]);
+    if (format == LEASE_TIMER_SHARED) {
+        encode_varint(&out, timer->ends_ts);
+        return keep_take(arena, &out);
+    }
     if (format != LEASE_TIMER_PLAIN)
         encode_steps(&out, format, (struct lease_steps){timer->step_count, timer->steps});
     if (format >= LEASE_TIMER_LEDGER) {
@@ -161,6 +173,13 @@ bool lease_timer_decode(struct slice bytes, struct arena *arena, struct lease_ti
     timer.owner = decode_bytes(&in);
     uint64_t count = decode_varint(&in);
     if (timer.ttl_ms > LEASE_TTL_MS_MAX || count > LEASE_HOLD_ADDS_MAX) return false;
+    if (format == LEASE_TIMER_SHARED) {
+        timer.shared = true;
+        timer.ends_ts = decode_varint(&in);
+        if (!decoder_finished(&in) || count > 0 || timer.refusal != TXN_DONE) return false;
+        *ret_timer = timer;
+        return true;
+    }
     timer.add_count = (uint32_t)count;
     timer.adds = ARENA_NEW_ARRAY(arena, struct txn_op, count);
     for (uint32_t i = 0; i < timer.add_count; i++) {
@@ -186,6 +205,43 @@ uint64_t lease_timer_left_ms(const struct lease_timer *timer, uint64_t version, 
     return timer->closed || age_ms >= timer->ttl_ms ? 0 : timer->ttl_ms - age_ms;
 }
 
+uint64_t lease_timer_ends_ts(const struct lease_timer *timer, uint64_t version) {
+    return version + (timer->ttl_ms << MVCC_TS_COUNTER_BITS);
+}
+
+/* ---- the end of a lease ---- */
+
+static void add_op(struct txn_command *command, enum txn_op_kind kind, struct slice key,
+                   struct slice value) {
+    command->ops[command->op_count++] = (struct txn_op){.kind = kind, .key = key, .value = value};
+}
+
+void lease_add_closing(struct txn_command *command, struct arena *arena, int64_t id,
+                       struct lease_timer timer, uint64_t version) {
+    const struct lease_name name = {LEASE_KIND_LEASE, id};
+    ASSERT(!timer.closed);
+    timer.closed = true;
+    if (timer.shared) timer.ends_ts = lease_timer_ends_ts(&timer, version);
+    add_op(command, TXN_OP_PUT, lease_row_key(arena, LEASE_ROW_TIMER, name, SLICE_EMPTY),
+           lease_timer_encode(arena, &timer));
+    add_op(command, TXN_OP_DELETE,
+           timer.shared ? router_shared_marker_key(arena, id)
+                        : lease_row_key(arena, LEASE_ROW_MARKER, name, SLICE_EMPTY),
+           SLICE_EMPTY);
+}
+
+/* Comparing with the lease's end first keeps an oracle that stands still from keeping every key. */
+uint64_t lease_key_left_ms(uint64_t ends_ts, const struct range_row *attachment, uint64_t now_ts) {
+    struct decoder in = decoder_make(attachment->value);
+    const uint64_t ttl_ms = decode_varint(&in);
+    if (ends_ts == 0 || in.failed) return 0;
+    const uint64_t key_ends_ms = (attachment->version >> MVCC_TS_COUNTER_BITS) + ttl_ms;
+    const uint64_t lease_ends_ms = ends_ts >> MVCC_TS_COUNTER_BITS;
+    const uint64_t now_ms = now_ts >> MVCC_TS_COUNTER_BITS;
+    if (key_ends_ms <= lease_ends_ms || key_ends_ms > lease_ends_ms + COMMIT_DELAY_MS_MAX) return 0;
+    return key_ends_ms > now_ms ? key_ends_ms - now_ms : 0;
+}
+
 /* ---- the other rows of a hold ---- */
 
 static struct slice hold_key(struct arena *arena, enum lease_row row, int64_t id) {
@@ -205,11 +261,6 @@ struct slice lease_hold_marker_value(struct arena *arena, const struct lease_tim
     struct buf out = {0};
     encode_u64_be(&out, checksum64(lease_timer_encode(arena, &timeless)));
     return keep_take(arena, &out);
-}
-
-static void add_op(struct txn_command *command, enum txn_op_kind kind, struct slice key,
-                   struct slice value) {
-    command->ops[command->op_count++] = (struct txn_op){.kind = kind, .key = key, .value = value};
 }
 
 void lease_hold_add_end(struct txn_command *command, struct arena *arena, int64_t id,

@@ -4,7 +4,9 @@
  *   timer       't' ‖ kind ‖ id         below; its version is the time of the last renewal
  *   marker      'o' ‖ kind ‖ id         the owner; present while the timer is not closed
  *   marker      'o' ‖ 'h' ‖ id ‖ 's'    in its place, unless the timer is plain: checksum u64
- *   attachment  'a' ‖ 'l' ‖ id ‖ key    empty
+ *   marker      'o' ‖ 'l' ‖ id ‖ 's'    in its place, of a shared lease: 's'
+ *   attachment  'a' ‖ 'l' ‖ id ‖ key    empty, or a lock's waiter (lock/rows.h). Of a shared
+ *                                       lease, the key's ttl_ms as a varint
  *   end         'e' ‖ 'h' ‖ id          format u8 (1) ‖ enum lease_hold_state u8 ‖ owner (bytes)
  *                                       Its format is 2 if the steps of that end were skipped.
  *   stretches   'g' ‖ checksum u64      format u8 (1) ‖ (timestamp u64)*, the oldest first
@@ -24,6 +26,9 @@
  * Format 4 is for a hold with an add that has `give_back_if_exists`. It is format 3, and goes on:
  *
  *          refused key (bytes) ‖ (give_back_if_exists u8)*, one for each add
+ *
+ * Format 5 is for a *shared* lease, which routers make for keys with a ttl (router/expiring/), from
+ * cluster version 10 on. It is format 1 without adds, and goes on: ends_ts varint.
  *
  * A timer has the least format that can say it, and is *plain* with format 1. Release 0.2.0 would
  * skip the steps of format 2, and 0.3.0 the steps and entries of format 3. They refuse those
@@ -61,13 +66,16 @@ struct lease_timer {
     uint32_t step_count; /* what its confirmation does */
     struct txn_op *steps;
     struct lease_steps on_release, on_lapse;
+    bool shared;
+    uint64_t ends_ts; /* shared and closed: a time to live behind its grant. Otherwise 0 */
 };
 
 enum lease_timer_format {
     LEASE_TIMER_PLAIN = 1,
     LEASE_TIMER_STEPS,
     LEASE_TIMER_LEDGER,
-    LEASE_TIMER_GIVE_BACKS
+    LEASE_TIMER_GIVE_BACKS,
+    LEASE_TIMER_SHARED
 };
 
 struct lease_refusal {
@@ -103,6 +111,15 @@ struct slice lease_timer_encode(struct arena *arena, const struct lease_timer *t
 bool lease_timer_decode(struct slice bytes, struct arena *arena, struct lease_timer *ret_timer);
 /* By the oracle's clock, for a timer row of that version. */
 uint64_t lease_timer_left_ms(const struct lease_timer *timer, uint64_t version, uint64_t now_ts);
+uint64_t lease_timer_ends_ts(const struct lease_timer *timer, uint64_t version); /* likewise */
+
+/* Appends the two operations that close a lease, whose open timer has that version. */
+void lease_add_closing(struct txn_command *command, struct arena *arena, int64_t id,
+                       struct lease_timer timer, uint64_t version);
+/* How much longer a key must stay although its lease is closed, because its write has committed
+ * late. `attachment` is the key's, and was read at `now_ts`. `ends_ts` is 0 unless the lease is
+ * shared. */
+uint64_t lease_key_left_ms(uint64_t ends_ts, const struct range_row *attachment, uint64_t now_ts);
 
 /* The marker of a hold with this timer. Its value does not depend on the time to live. */
 struct slice lease_hold_marker_key(struct arena *arena, int64_t id,

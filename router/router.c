@@ -3,6 +3,7 @@
 #include "router/coordinator/coordinator.h"
 #include "router/core/core.h"
 #include "router/entry.h"
+#include "router/expiring/expiring.h"
 #include "router/once/once.h"
 #include "router/once/scoped.h"
 #include "router/proxy.h"
@@ -11,6 +12,7 @@ struct router *router_new(const struct router_config *config, const struct route
     struct router *router = MEMORY_NEW(struct router);
     router_core_init(router, config, io);
     router->coordinator = router_coordinator_new(router);
+    router->expiring = router_expiring_new();
     return router;
 }
 
@@ -22,6 +24,7 @@ void router_free(struct router *router) {
     while (!list_empty(&router->calls))
         router_call_abandon(CONTAINER_OF(router->calls.next, struct router_call, in_router),
                             SLICE_LITERAL("the router is shutting down"));
+    router_expiring_free(router->expiring);
     router_coordinator_free(router->coordinator);
     router_core_done(router);
     memory_free(router);
@@ -79,7 +82,7 @@ void router_submit(struct router *router, const struct router_request *request, 
     else if (request->once)
         router_once_submit(router, request, done, ctx);
     else
-        router_coordinator_submit(router->coordinator, request, done, ctx);
+        router_expiring_submit(router, request, done, ctx);
     router_leave(router, outermost);
 }
 

@@ -225,6 +225,9 @@ struct router_request {
     /* WRITE; not 0: the claim of this age and the command's request id holds the keys that it
      * writes. GET, SCAN: its transaction holds locks; this is not sent to another router. */
     uint64_t claim_age;
+    /* WRITE of a lone put with a ttl; not 0: its record is that of the same put with this lease,
+     * which is how clients make it before cluster version 10. */
+    int64_t fallback_lease;
     uint64_t range_id; /* operators */
     uint64_t to_node;  /* TRANSFER, CLOSE; IMPORT, if it stages a part of a table */
     /* CHANGE_REPLICAS: one step, for the descriptor of this epoch and no other. BUSY: it was not

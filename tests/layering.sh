@@ -44,7 +44,7 @@ range_order="protocol formats lanes eraser core apply node inbox caches disk req
     peers locks renewals read compare size gc import split_merge admin replica repair worker"
 range_orchestrators="replica worker"
 # Sub-folders of which only the order is checked. "." stands for the sources directly in the folder.
-declare -A orders=([router]="claims admission core coordinator once watching . interactive"
+declare -A orders=([router]="claims admission core coordinator expiring once watching . interactive"
     [router/coordinator]="wait batch commit ."
     [backup]=". archive agent restore standby feed io"
     [placement]="plan state oracle view service . report driver")

@@ -79,7 +79,7 @@ void lease_span_renewed(struct lease_span *span, struct lease_entry *entry) {
 /* A row that is newer than the scan gets its whole time to live. */
 static uint64_t due_us_of(const struct lease_span *span, const struct lease_timer *timer,
                           const struct lease_entry *entry) {
-    if (timer->closed) return lease_span_now_us(span) + FINISH_US;
+    if (timer->closed) return lease_span_now_us(span) + (timer->shared ? 0 : FINISH_US);
     uint64_t wait_us = lease_span_wait_ms(span, timer, entry) * 1000;
     /* A restore renews every timer, since their owners must first find the new cluster. Before
      * cluster version 7, only the nodes that saw it know when. */

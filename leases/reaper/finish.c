@@ -1,6 +1,6 @@
 /* Ends leases together, by the two writes with which leases.c and attachments.c end one: the first
- * closes them, and the second deletes their keys and timers. A lease with many keys, and every
- * lease of a batch that fails, is left to a call of its own. */
+ * closes them, and the second deletes their keys and timers. A lease with many keys or with one
+ * that must stay longer, and every lease of a batch that fails, is left to a call of its own. */
 #include "leases/reaper/span.h"
 
 #include "base/assert.h"
@@ -121,6 +121,7 @@ static void scanned(void *ctx, const struct router_reply *reply) {
         struct lease_name name;
         struct slice key = SLICE_EMPTY;
         item->is_scanned &= lease_row_parse(reply->rows[i].key, &name, &key);
+        item->is_scanned &= lease_key_left_ms(item->ends_ts, &reply->rows[i], batch->ts) == 0;
         item->keys[i] = arena_copy(&batch->arena, key);
     }
     if (--batch->scans == 0) read_keys(batch);
@@ -169,16 +170,14 @@ static void closed(void *ctx, const struct router_reply *reply) {
     }
 }
 
-static void add_closing(const struct lease_item *item, const struct range_row *row,
+static void add_closing(struct lease_item *item, const struct range_row *row,
                         struct txn_command *command, struct arena *arena) {
     struct lease_timer timer;
     ASSERT(lease_timer_decode(row->value, arena, &timer)); /* this version was decoded before */
     ASSERT(!timer.closed && row->meta.lease != RANGE_TIMER_IN_MEMORY);
-    timer.closed = true;
+    item->ends_ts = timer.shared ? lease_timer_ends_ts(&timer, item->version) : 0;
     command->guards[command->guard_count++] = lease_guard_version(row->key, item->version);
-    command->ops[command->op_count++] = lease_op_put(row->key, lease_timer_encode(arena, &timer));
-    command->ops[command->op_count++] =
-        lease_op_delete(lease_row_key(arena, LEASE_ROW_MARKER, name_of(item), SLICE_EMPTY));
+    lease_add_closing(command, arena, item->id, timer, item->version);
 }
 
 static void timers_read(void *ctx, const struct router_reply *reply) {

@@ -131,7 +131,10 @@ static void expired(void *ctx, const struct lease_reply *reply) {
     const struct lease_name name = {LEASE_KIND_LEASE, reply->lease.id};
     struct lease_entry *entry = lease_span_find(span, name);
     if (ok && entry && entry->busy) entry->alone = false;
-    if (ok && entry && entry->closed)
+    if (ok && reply->more && reply->lease.left_ms > 0)
+        lease_span_release(span, name, expiry.version,
+                           lease_span_now_us(span) + reply->lease.left_ms * 1000);
+    else if (ok && !reply->more && entry && entry->closed)
         lease_span_release_gone(span, name, expiry.version);
     else
         lease_span_release(span, name, expiry.version, lease_span_retry_us(span));

@@ -207,7 +207,8 @@ struct lease_item {
     uint32_t grace_ms;
     /* finish.c: */
     struct lease_batch *batch;
-    bool is_scanned; /* all its attachments are known */
+    uint64_t ends_ts; /* of a shared lease, by the oracle's clock; else 0 */
+    bool is_scanned;  /* all its attachments are known, and none must stay */
     uint32_t key_count;
     struct slice *keys;
 };

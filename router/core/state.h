@@ -387,6 +387,8 @@ struct router {
     struct router_stage_run stage_run;
     uint64_t trace_second_us;
     uint32_t traced, untraced; /* in that second */
+    /* ---- of router/expiring/; the core does not use it ---- */
+    struct router_expiring *expiring;
     /* ---- of router/watching/; the core does not use it ---- */
     struct {
         uint64_t watch_count, piece_count;

@@ -28,6 +28,7 @@
 #include "base/numbers.h"
 #include "base/resources/account.h"
 #include "router/coordinator/coordinator.h"
+#include "router/expiring/expiring.h"
 #include "router/metrics.h"
 #include "router/once/record.h"
 #include "router/reply_text.h"
@@ -122,7 +123,7 @@ static void on_reply(void *ctx, const struct router_reply *reply) {
 
 static void submit(struct run *run, const struct router_request *request, step_fn *then) {
     run->then = then;
-    router_coordinator_submit(run->router->coordinator, request, on_reply, run);
+    router_expiring_submit(run->router, request, on_reply, run);
 }
 
 static struct router_request write_of(const struct run *run, const struct txn_command *command) {

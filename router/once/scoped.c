@@ -22,6 +22,7 @@
 
 #include "base/resources/account.h"
 #include "router/coordinator/coordinator.h"
+#include "router/expiring/expiring.h"
 #include "router/metrics.h"
 #include "router/once/once.h"
 #include "router/once/record.h"
@@ -199,7 +200,7 @@ static void submit(struct run *run, struct router_request *request, step_fn *the
     request->is_admitted = run->is_admitted;
     request->narrowed = run->narrowed;
     run->then = then;
-    router_coordinator_submit(run->router->coordinator, request, on_reply, run);
+    router_expiring_submit(run->router, request, on_reply, run);
 }
 
 static void on_record(struct run *run, const struct router_reply *reply) {
