@@ -14,6 +14,7 @@
 #include "tests/sim/etcd/repeater.h"
 #include "tests/sim/etcd/returners.h"
 #include "tests/sim/etcd/scoped_payer.h"
+#include "tests/sim/etcd/sessions.h"
 #include "tests/sim/etcd/tenant.h"
 #include "tests/sim/rules/rules.h"
 
@@ -38,6 +39,7 @@ struct run {
     struct ledger ledger;
     struct gateway gateways[SIM_ROUTERS];
     struct tenant *tenants[TENANTS];
+    struct sessions *sessions;
     struct payer *payer;
     struct kv_clients *kv;
     struct repeater *repeater;
@@ -155,6 +157,7 @@ static void hurt(struct sim *sim, struct run *run) {
     ledger_start(&run->ledger, sim);
     for (uint32_t i = 0; i < TENANTS; i++)
         run->tenants[i] = tenant_new(sim, i);
+    run->sessions = sessions_new(sim);
     run->payer = payer_new(sim);
     run->kv = kv_clients_new(sim);
     run->repeater = repeater_new(sim);
@@ -176,6 +179,10 @@ static bool all_are_decided(struct sim *sim) {
 
 static bool all_had_their_turn(struct sim *sim) {
     return contest_is_done(run_of(sim)->lock) && contest_is_done(run_of(sim)->election);
+}
+
+static bool sessions_have_ended(struct sim *sim) {
+    return sessions_are_done(run_of(sim)->sessions);
 }
 
 static bool line_is_empty(struct sim *sim) {
@@ -202,6 +209,7 @@ static void heal(struct sim *sim, struct run *run) {
     run->last_ts = sim->rules->last_timestamp;
     sim_run_until(sim, all_have_heard, "requested etcd progress comes");
     sim_run_until(sim, all_have_ended, "leases and holds end");
+    sim_run_until(sim, sessions_have_ended, "no key with a ttl stays");
     sim_run_until(sim, all_had_their_turn, "etcd locks and leadership are handed over");
     sim_run_until(sim, line_is_empty, "every waiter for a lock gets its turn");
 }
@@ -242,6 +250,7 @@ uint64_t sim_etcd_run(struct sim *sim) {
     }
     for (uint32_t i = 0; i < TENANTS; i++)
         tenant_free(run->tenants[i]);
+    sessions_free(run->sessions);
     payer_free(run->payer);
     kv_clients_free(run->kv);
     repeater_free(run->repeater);
