@@ -52,6 +52,12 @@ static void on_unary_done(void *ctx, const struct rpc_status *status, struct sli
     buf_done(&text);
 }
 
+static void on_first_ttl_done(void *ctx, const struct rpc_status *status, struct slice bytes) {
+    const struct pending *pending = ctx;
+    pending->client->takes_ttl |= status->code == RPC_OK;
+    on_unary_done(ctx, status, bytes);
+}
+
 static void on_looked_up(void *ctx, const struct rpc_status *status, struct slice bytes) {
     struct pending *pending = ctx;
     struct arena *arena = &pending->client->reply_arena;
@@ -306,9 +312,12 @@ void kv_client_submit_via(struct kv_client *home, struct kv_client *via,
     pending->is_write = request->op == ROUTER_WRITE;
     pending->repeatable =
         !pending->is_write || request->once || request->command->request_id.len > 0;
-    if (home->unary)
+    /* At a ttl, an older server would end the pipe of all calls. */
+    const bool tries_ttl = pending->is_write && !home->takes_ttl &&
+                           txn_ops_have_ttl(request->command->ops, request->command->op_count);
+    if (home->unary || tries_ttl)
         call_unary(pending, kv_method_of(call.request_case)->path, kv_call_message(&call),
-                   deadline_us - now_us, on_unary_done);
+                   deadline_us - now_us, tries_ttl ? on_first_ttl_done : on_unary_done);
     else
         kv_pending_enqueue(via, pending, now_us);
 }

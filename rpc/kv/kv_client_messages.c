@@ -66,6 +66,7 @@ Flotilla__V1__Operation *kv_op_to_proto(struct arena *arena, const struct txn_op
     Flotilla__V1__Operation *op = KV_NEW(arena, Flotilla__V1__Operation, flotilla__v1__operation);
     op->key = rpc_bytes_from_slice(from->key);
     op->may_damage_ledgers = from->may_damage_ledgers;
+    op->ttl_ms = from->ttl_ms;
     switch (from->kind) {
     case TXN_OP_PUT:
         op->action_case = FLOTILLA__V1__OPERATION__ACTION_PUT;
@@ -219,6 +220,7 @@ void kv_request_to_proto(struct arena *arena, const struct router_request *reque
         ret_call->write = write_command(arena, request->command);
         if (request->hold_ends) write_hold_ends(arena, request->hold_ends, ret_call->write);
         ret_call->write->claim_age = request->claim_age;
+        ret_call->write->fallback_lease = request->fallback_lease;
         ret_call->write->priority = (Flotilla__V1__Priority)request->priority;
         if (!request->once) break;
         ret_call->write->idempotency_key = rpc_bytes_from_slice(request->once->key);

@@ -249,7 +249,7 @@ static bool read_add(const Flotilla__V1__Add *add, struct txn_op *op, struct buf
 
 bool kv_op_from_proto(const Flotilla__V1__Operation *from, size_t index, struct txn_op *op,
                       struct buf *error) {
-    *op = (struct txn_op){.key = rpc_slice_from_bytes(from->key)};
+    *op = (struct txn_op){.key = rpc_slice_from_bytes(from->key), .ttl_ms = from->ttl_ms};
     if (from->may_damage_ledgers) txn_op_consent(op);
     switch (from->action_case) {
     case FLOTILLA__V1__OPERATION__ACTION_PUT:
@@ -348,6 +348,7 @@ static bool read_write(struct arena *arena, const Flotilla__V1__WriteRequest *wr
     }
     request->priority = (enum txn_priority)write->priority;
     request->claim_age = write->claim_age;
+    request->fallback_lease = write->fallback_lease;
     request->once = kv_once_from_proto(arena, write);
     struct txn_command *command =
         new_command(arena, write->request_id, write->n_guards, write->n_operations);
@@ -393,7 +394,8 @@ enum status kv_request_from_proto(struct arena *arena, const Flotilla__V1__PipeC
         read_single_op(arena, call->put->request_id,
                        (struct txn_op){.kind = TXN_OP_PUT,
                                        .key = rpc_slice_from_bytes(call->put->key),
-                                       .value = rpc_slice_from_bytes(call->put->value)},
+                                       .value = rpc_slice_from_bytes(call->put->value),
+                                       .ttl_ms = call->put->ttl_ms},
                        call->put->may_damage_ledgers, &request);
         break;
     case FLOTILLA__V1__PIPE_CALL__REQUEST_DELETE:

@@ -524,7 +524,7 @@ class LookUpResponse(_message.Message):
     def __init__(self, found: bool = ..., outcome: _Optional[_Union[WriteResponse, _Mapping]] = ...) -> None: ...
 
 class Operation(_message.Message):
-    __slots__ = ["add", "insert", "key", "max", "may_damage_ledgers", "min", "put", "remove"]
+    __slots__ = ["add", "insert", "key", "max", "may_damage_ledgers", "min", "put", "remove", "ttl_ms"]
     ADD_FIELD_NUMBER: _ClassVar[int]
     INSERT_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
@@ -533,6 +533,7 @@ class Operation(_message.Message):
     MIN_FIELD_NUMBER: _ClassVar[int]
     PUT_FIELD_NUMBER: _ClassVar[int]
     REMOVE_FIELD_NUMBER: _ClassVar[int]
+    TTL_MS_FIELD_NUMBER: _ClassVar[int]
     add: Add
     insert: bytes
     key: bytes
@@ -541,7 +542,8 @@ class Operation(_message.Message):
     min: int
     put: bytes
     remove: Remove
-    def __init__(self, key: _Optional[bytes] = ..., put: _Optional[bytes] = ..., insert: _Optional[bytes] = ..., remove: _Optional[_Union[Remove, _Mapping]] = ..., add: _Optional[_Union[Add, _Mapping]] = ..., max: _Optional[int] = ..., min: _Optional[int] = ..., may_damage_ledgers: bool = ...) -> None: ...
+    ttl_ms: int
+    def __init__(self, key: _Optional[bytes] = ..., put: _Optional[bytes] = ..., insert: _Optional[bytes] = ..., remove: _Optional[_Union[Remove, _Mapping]] = ..., add: _Optional[_Union[Add, _Mapping]] = ..., max: _Optional[int] = ..., min: _Optional[int] = ..., may_damage_ledgers: bool = ..., ttl_ms: _Optional[int] = ...) -> None: ...
 
 class Outcome(_message.Message):
     __slots__ = ["ended", "key", "lease_ended", "refusal", "replayed", "result", "standby", "state", "steps_differed", "text", "version"]
@@ -673,16 +675,18 @@ class PipeResponse(_message.Message):
     def __init__(self, replies: _Optional[_Iterable[_Union[PipeReply, _Mapping]]] = ..., serving: bool = ..., leaving: bool = ...) -> None: ...
 
 class PutRequest(_message.Message):
-    __slots__ = ["key", "may_damage_ledgers", "request_id", "value"]
+    __slots__ = ["key", "may_damage_ledgers", "request_id", "ttl_ms", "value"]
     KEY_FIELD_NUMBER: _ClassVar[int]
     MAY_DAMAGE_LEDGERS_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    TTL_MS_FIELD_NUMBER: _ClassVar[int]
     VALUE_FIELD_NUMBER: _ClassVar[int]
     key: bytes
     may_damage_ledgers: bool
     request_id: bytes
+    ttl_ms: int
     value: bytes
-    def __init__(self, key: _Optional[bytes] = ..., value: _Optional[bytes] = ..., request_id: _Optional[bytes] = ..., may_damage_ledgers: bool = ...) -> None: ...
+    def __init__(self, key: _Optional[bytes] = ..., value: _Optional[bytes] = ..., request_id: _Optional[bytes] = ..., may_damage_ledgers: bool = ..., ttl_ms: _Optional[int] = ...) -> None: ...
 
 class PutResponse(_message.Message):
     __slots__ = ["replayed", "version"]
@@ -913,8 +917,9 @@ class WatchResponse(_message.Message):
     def __init__(self, events: _Optional[_Iterable[_Union[Event, _Mapping]]] = ..., progress: _Optional[int] = ..., compacted: _Optional[int] = ..., history_broken: bool = ...) -> None: ...
 
 class WriteRequest(_message.Message):
-    __slots__ = ["claim_age", "fingerprint", "guards", "hold_ends", "idempotency_key", "operations", "priority", "request_id", "result", "same_steps", "scope"]
+    __slots__ = ["claim_age", "fallback_lease", "fingerprint", "guards", "hold_ends", "idempotency_key", "operations", "priority", "request_id", "result", "same_steps", "scope"]
     CLAIM_AGE_FIELD_NUMBER: _ClassVar[int]
+    FALLBACK_LEASE_FIELD_NUMBER: _ClassVar[int]
     FINGERPRINT_FIELD_NUMBER: _ClassVar[int]
     GUARDS_FIELD_NUMBER: _ClassVar[int]
     HOLD_ENDS_FIELD_NUMBER: _ClassVar[int]
@@ -926,6 +931,7 @@ class WriteRequest(_message.Message):
     SAME_STEPS_FIELD_NUMBER: _ClassVar[int]
     SCOPE_FIELD_NUMBER: _ClassVar[int]
     claim_age: int
+    fallback_lease: int
     fingerprint: bytes
     guards: _containers.RepeatedCompositeFieldContainer[Guard]
     hold_ends: _containers.RepeatedCompositeFieldContainer[HoldEnd]
@@ -936,7 +942,7 @@ class WriteRequest(_message.Message):
     result: bytes
     same_steps: bool
     scope: bytes
-    def __init__(self, request_id: _Optional[bytes] = ..., guards: _Optional[_Iterable[_Union[Guard, _Mapping]]] = ..., operations: _Optional[_Iterable[_Union[Operation, _Mapping]]] = ..., priority: _Optional[_Union[Priority, str]] = ..., claim_age: _Optional[int] = ..., idempotency_key: _Optional[bytes] = ..., result: _Optional[bytes] = ..., fingerprint: _Optional[bytes] = ..., same_steps: bool = ..., hold_ends: _Optional[_Iterable[_Union[HoldEnd, _Mapping]]] = ..., scope: _Optional[bytes] = ...) -> None: ...
+    def __init__(self, request_id: _Optional[bytes] = ..., guards: _Optional[_Iterable[_Union[Guard, _Mapping]]] = ..., operations: _Optional[_Iterable[_Union[Operation, _Mapping]]] = ..., priority: _Optional[_Union[Priority, str]] = ..., claim_age: _Optional[int] = ..., idempotency_key: _Optional[bytes] = ..., result: _Optional[bytes] = ..., fingerprint: _Optional[bytes] = ..., same_steps: bool = ..., hold_ends: _Optional[_Iterable[_Union[HoldEnd, _Mapping]]] = ..., scope: _Optional[bytes] = ..., fallback_lease: _Optional[int] = ...) -> None: ...
 
 class WriteResponse(_message.Message):
     __slots__ = ["anchor", "hold_key", "index", "number", "numbers", "other_attempt", "refusal", "released", "replayed", "result", "steps_differed", "text", "version", "wide_number", "wide_numbers", "written_key"]
