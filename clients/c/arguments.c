@@ -108,3 +108,11 @@ const char *library_confirmation(int64_t hold, const char *keep_amount,
     *end = (struct router_hold_end){.id = hold, .keeps_amount = keep_amount != NULL};
     return keep_amount ? parse_amount(keep_amount, &end->keep_amount) : NULL;
 }
+
+struct txn_op library_op_with_ttl(enum txn_op_kind kind, struct flotilla_bytes key,
+                                  struct flotilla_bytes value, uint64_t ttl_ms) {
+    return (struct txn_op){.kind = kind,
+                           .key = library_slice(key),
+                           .value = library_slice(value),
+                           .ttl_ms = ttl_ms > 0 ? ttl_ms : 1};
+}

@@ -100,6 +100,16 @@ void flotilla_command_insert(struct flotilla_command *command, struct flotilla_b
     add_op(command, key, (struct txn_op){.kind = TXN_OP_INSERT, .value = library_slice(value)});
 }
 
+void flotilla_command_put_with_ttl(struct flotilla_command *command, struct flotilla_bytes key,
+                                   struct flotilla_bytes value, uint64_t ttl_ms) {
+    add_op(command, key, library_op_with_ttl(TXN_OP_PUT, key, value, ttl_ms));
+}
+
+void flotilla_command_insert_with_ttl(struct flotilla_command *command, struct flotilla_bytes key,
+                                      struct flotilla_bytes value, uint64_t ttl_ms) {
+    add_op(command, key, library_op_with_ttl(TXN_OP_INSERT, key, value, ttl_ms));
+}
+
 void flotilla_command_delete(struct flotilla_command *command, struct flotilla_bytes key) {
     add_op(command, key, (struct txn_op){.kind = TXN_OP_DELETE});
 }

@@ -382,6 +382,12 @@ void flotilla_command_put(struct flotilla_command *command, struct flotilla_byte
 /* REFUSED if the key has a value. */
 void flotilla_command_insert(struct flotilla_command *command, struct flotilla_bytes key,
                              struct flotilla_bytes value);
+/* The same for a key that is deleted `ttl_ms` after the write, at least 1,000, unless it is written
+ * again. They need cluster version 10. */
+void flotilla_command_put_with_ttl(struct flotilla_command *command, struct flotilla_bytes key,
+                                   struct flotilla_bytes value, uint64_t ttl_ms);
+void flotilla_command_insert_with_ttl(struct flotilla_command *command, struct flotilla_bytes key,
+                                      struct flotilla_bytes value, uint64_t ttl_ms);
 void flotilla_command_delete(struct flotilla_command *command, struct flotilla_bytes key);
 /* Adds to decimal text; an absent key counts as 0. REFUSED outside the bounds (NULL: none). */
 void flotilla_command_add(struct flotilla_command *command, struct flotilla_bytes key,
@@ -1176,6 +1182,11 @@ enum flotilla_code flotilla_txn_put(struct flotilla_txn *txn, struct flotilla_by
                                     struct flotilla_bytes value);
 enum flotilla_code flotilla_txn_insert(struct flotilla_txn *txn, struct flotilla_bytes key,
                                        struct flotilla_bytes value);
+/* As flotilla_command_put_with_ttl and flotilla_command_insert_with_ttl. */
+enum flotilla_code flotilla_txn_put_with_ttl(struct flotilla_txn *txn, struct flotilla_bytes key,
+                                             struct flotilla_bytes value, uint64_t ttl_ms);
+enum flotilla_code flotilla_txn_insert_with_ttl(struct flotilla_txn *txn, struct flotilla_bytes key,
+                                                struct flotilla_bytes value, uint64_t ttl_ms);
 enum flotilla_code flotilla_txn_delete(struct flotilla_txn *txn, struct flotilla_bytes key);
 enum flotilla_code flotilla_txn_add(struct flotilla_txn *txn, struct flotilla_bytes key,
                                     int64_t delta, const struct flotilla_bounds *bounds);

@@ -56,6 +56,9 @@ struct router_interval library_interval(const struct flotilla_interval *interval
                                         struct buf *storage);
 struct txn_op library_add_op(struct flotilla_bytes key, int64_t delta,
                              const struct flotilla_bounds *bounds);
+/* A `ttl_ms` of 0 would keep the key, so it becomes one that the checks refuse. */
+struct txn_op library_op_with_ttl(enum txn_op_kind kind, struct flotilla_bytes key,
+                                  struct flotilla_bytes value, uint64_t ttl_ms);
 /* These two fill in their last argument, which borrows. They return what is wrong, or NULL. */
 const char *library_add_op_with(struct flotilla_bytes key, const char *delta,
                                 const struct flotilla_add_options *options, struct txn_op *op);

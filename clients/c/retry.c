@@ -245,6 +245,7 @@ static void submit_attempt(struct attempts *attempts) {
                                            .once = write->once,
                                            .hold_ends = write->hold_ends,
                                            .priority = write->priority,
+                                           .fallback_lease = write->fallback_lease,
                                            .deadline_us = attempts->deadline_us};
     const struct router_port port = library_client_port(attempts->client);
     attempts->answered = false;

@@ -542,6 +542,16 @@ enum flotilla_code flotilla_txn_insert(struct flotilla_txn *txn, struct flotilla
                                          .value = library_slice(value)});
 }
 
+enum flotilla_code flotilla_txn_put_with_ttl(struct flotilla_txn *txn, struct flotilla_bytes key,
+                                             struct flotilla_bytes value, uint64_t ttl_ms) {
+    return write_op(txn, library_op_with_ttl(TXN_OP_PUT, key, value, ttl_ms));
+}
+
+enum flotilla_code flotilla_txn_insert_with_ttl(struct flotilla_txn *txn, struct flotilla_bytes key,
+                                                struct flotilla_bytes value, uint64_t ttl_ms) {
+    return write_op(txn, library_op_with_ttl(TXN_OP_INSERT, key, value, ttl_ms));
+}
+
 enum flotilla_code flotilla_txn_delete(struct flotilla_txn *txn, struct flotilla_bytes key) {
     return write_op(txn, (struct txn_op){.kind = TXN_OP_DELETE, .key = library_slice(key)});
 }

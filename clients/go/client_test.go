@@ -216,7 +216,7 @@ func TestBadCallsChangeNothing(t *testing.T) {
 		errorOf(db.Put(ctx, "bad", nil, flotilla.RequestID(long))),
 		errorOf(db.Put(ctx, "bad", nil, flotilla.Result([]byte("without a key")))),
 		errorOf(db.PutWithTTL(ctx, "bad", nil, 0)),
-		errorOf(db.PutWithTTL(ctx, "bad", nil, time.Hour, key)),
+		errorOf(db.Write(ctx, steps{flotilla.WithTTL(flotilla.Add("bad", 1), time.Hour)})),
 		errorOf(db.Write(ctx, steps{flotilla.Operation{}})),
 		errorOf(db.Write(ctx, steps{flotilla.Add("bad", (*big.Int)(nil))})),
 		errorOf(db.Write(ctx, steps{flotilla.Add("bad", 1, flotilla.AtMost(least))})),

@@ -117,28 +117,46 @@ func (c *Client) WriteWithLease(ctx context.Context, id LeaseID, steps []Step,
 	return c.writing(ctx, steps, options...).withLease(int64(id))
 }
 
-// PutWithTTL gives the key a lease of its own, which is not renewed. It takes no IdempotencyKey.
+// PutWithTTL is a Write of one Put WithTTL.
 func (c *Client) PutWithTTL(ctx context.Context, key string, value []byte, ttl time.Duration,
 	options ...Option) (Written, error) {
-	a := c.writing(ctx, []Step{Put(key, value)}, options...)
-	a.require(a.write.IdempotencyKey == nil, "PutWithTTL takes no IdempotencyKey; give a RequestID")
-	if a.err != nil {
-		return Written{}, a.err
+	return c.Write(ctx, []Step{WithTTL(Put(key, value), ttl)}, options...)
+}
+
+func isLonePutWithTTL(w *kv.WriteRequest) bool {
+	if len(w.Operations) != 1 || len(w.Guards)+len(w.HoldEnds) > 0 || w.IdempotencyKey != nil {
+		return false
 	}
+	_, isPut := w.Operations[0].Action.(*kv.Operation_Put)
+	return isPut && w.Operations[0].TtlMs > 0
+}
+
+// putWithTTL sends such a put. Before cluster version 10, its key gets a lease of its own.
+func (c *Client) putWithTTL(ctx context.Context, a *attempts) (Written, error) {
+	put := Operation(*a.write.Operations[0])
+	ttlMs := put.TtlMs
 	// The id of the lease comes from the request, since a repeat must be the same write.
-	digest := sha256.Sum256(fmt.Appendf(nil, "%x %x %d", a.write.RequestId, key, toMillis(ttl)))
+	digest := sha256.Sum256(fmt.Appendf(nil, "%x %x %d", a.write.RequestId, put.Key, ttlMs))
 	id := int64(binary.BigEndian.Uint64(digest[:])>>1 | 1) // above 0
-	if err := c.grantForPut(ctx, id, ttl); err != nil {
+	a.write.FallbackLease = id
+	done, err := a.send()
+	if !errors.Is(err, ErrInvalid) {
+		return done, err
+	}
+	// If the put itself is at fault, that is said again.
+	if err := c.grantForPut(ctx, id, ttlMs); err != nil {
 		return Written{}, err
 	}
-	return a.withLease(id) // a lease that stays empty expires all the same
+	put.TtlMs = 0
+	again := c.writing(ctx, []Step{put}, RequestID(string(a.write.RequestId)))
+	return again.withLease(id) // a lease that stays empty expires all the same
 }
 
 // grantForPut creates the lease of a PutWithTTL. If an earlier attempt has created it, its time
 // starts again, unless it has the key already: a repeat must not prolong the key.
-func (c *Client) grantForPut(ctx context.Context, id int64, ttl time.Duration) error {
+func (c *Client) grantForPut(ctx context.Context, id int64, ttlMs uint64) error {
 	a := c.reading(ctx)
-	answer, err := callLease(a, "GrantLease", &kv.LeaseRequest{Id: id, TtlMs: toMillis(ttl)})
+	answer, err := callLease(a, "GrantLease", &kv.LeaseRequest{Id: id, TtlMs: ttlMs})
 	if err != nil {
 		return err
 	}

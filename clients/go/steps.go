@@ -3,6 +3,7 @@ package flotilla
 import (
 	"math/big"
 	"reflect"
+	"time"
 
 	kv "example.org/flotilla/flotillav1"
 )
@@ -35,6 +36,16 @@ func withSteps(write *kv.WriteRequest, steps ...Step) *kv.WriteRequest {
 // cannot be a step at the end of a hold.
 func MayDamageLedgers(operation Operation) Operation {
 	operation.MayDamageLedgers = true
+	return operation
+}
+
+// WithTTL gives a Put or an Insert a time to live of at least a second. The key is deleted so long
+// after the write, unless it is written again.
+func WithTTL(operation Operation, ttl time.Duration) Operation {
+	operation.TtlMs = toMillis(ttl)
+	if operation.TtlMs == 0 {
+		operation.TtlMs = 1 // which the server refuses, while 0 would keep the key
+	}
 	return operation
 }
 

@@ -443,7 +443,10 @@ struct write_ctx {
     struct slice refusal;                 /* likewise: why it was refused */
     int exit_code;
     bool met_standby;
+    bool has_fallback; /* for INVALID */
 };
+
+#define FALLS_BACK (-1) /* instead of an exit code */
 
 static const char *id_noun(const struct write_ctx *write) {
     return write->keyed ? "idempotency key" : "request id";
@@ -518,9 +521,11 @@ static void print_outcome(const struct write_ctx *write, const struct txn_outcom
     if (outcome->result == TXN_DONE) {
         if (has_own_steps(write)) append_numbers(&out, write, outcome);
         kv_append_result(&out, write->told);
-        buf_printf(&out, "done%s: version %" PRIu64 ", %s ", before, outcome->commit_ts,
-                   id_noun(write));
-        output_append_id(&out, write->id);
+        buf_printf(&out, "done%s: version %" PRIu64, before, outcome->commit_ts);
+        if (!write->has_fallback) { /* which prints no id, and scripts read either line */
+            buf_printf(&out, ", %s ", id_noun(write));
+            output_append_id(&out, write->id);
+        }
         buf_append_byte(&out, '\n');
         (void)kv_print_take(write->session, &out); /* kv_main tells */
         return;
@@ -607,6 +612,10 @@ static void write_done(void *ctx, const struct router_reply *reply) {
         write->exit_code = say_decided(write, reply->outcome);
         return;
     }
+    if (reply->code == ROUTER_INVALID && write->has_fallback) {
+        write->exit_code = FALLS_BACK;
+        return;
+    }
     struct buf why = buf_from_slice(reply->text);
     write->exit_code = say_undecided(write, reply->code, buf_text(&why));
     buf_done(&why);
@@ -617,12 +626,20 @@ static void say_asks_again(void *ctx) {
     output_message("no answer yet; asking again with %s %s", id_noun(write), write->id);
 }
 
-int kv_write(struct kv_session *session, struct txn_command *command) {
+int64_t kv_fallback_lease(const char *request_id, const struct txn_op *put) {
+    const uint64_t bits =
+        checksum64_seeded(slice_from_text(request_id), checksum64_seeded(put->key, put->ttl_ms));
+    return (int64_t)(bits >> 1 | 1);
+}
+
+static int send_write(struct kv_session *session, struct txn_command *command, bool has_fallback) {
     const struct library_request_id fresh = library_request_id_new();
     const char *given = session->options->request_id;
     struct router_once once;
-    struct write_ctx write = {
-        .session = session, .command = command, .keyed = kv_once(session, &once)};
+    struct write_ctx write = {.session = session,
+                              .command = command,
+                              .keyed = kv_once(session, &once),
+                              .has_fallback = has_fallback};
     kv_consent_if_given(session, command);
     write.id = given[0] ? given : fresh.text;
     command->request_id = slice_from_text(write.keyed ? given : write.id);
@@ -638,14 +655,26 @@ int kv_write(struct kv_session *session, struct txn_command *command) {
         buf_done(&problem);
         return CMD_USAGE;
     }
-    const struct library_write attempts = {.command = command,
-                                           .once = write.keyed ? &once : NULL,
-                                           .hold_ends = session->options->hold_ends,
-                                           .priority = session->options->priority,
-                                           .timeout_us = session->options->timeout_ms * 1000,
-                                           .done = write_done,
-                                           .asks_again = say_asks_again,
-                                           .ctx = &write};
+    const struct library_write attempts = {
+        .command = command,
+        .once = write.keyed ? &once : NULL,
+        .hold_ends = session->options->hold_ends,
+        .priority = session->options->priority,
+        .fallback_lease = has_fallback ? kv_fallback_lease(write.id, command->ops) : 0,
+        .timeout_us = session->options->timeout_ms * 1000,
+        .done = write_done,
+        .asks_again = say_asks_again,
+        .ctx = &write};
     library_write(session->client, &attempts);
     return write.exit_code;
+}
+
+int kv_write(struct kv_session *session, struct txn_command *command) {
+    return send_write(session, command, false);
+}
+
+bool kv_try_put_with_ttl(struct kv_session *session, struct txn_command *put, int *ret_exit_code) {
+    const int exit_code = send_write(session, put, true);
+    if (exit_code != FALLS_BACK) *ret_exit_code = exit_code;
+    return exit_code != FALLS_BACK;
 }

@@ -13,7 +13,8 @@ static const struct config_option put_option_table[] = {
     {"value-file", CONFIG_PATH, offsetof(struct put_options, value_file), "", "", 0, 0,
      "read the value from this file instead of VALUE"},
     {"ttl", CONFIG_DURATION, offsetof(struct put_options, ttl), "", "", 0, 0,
-     "delete the key after this long (30s, 10m)"},
+     "delete the key after this long (30s, 10m); with --json and no idempotency key, it gets a "
+     "lease of its own, whose id is printed"},
     {"lease", CONFIG_TEXT, offsetof(struct put_options, lease), "", "", 0, 0,
      "delete the key when the lease with this id ends"},
     KV_REQUEST_ID(struct put_options),
@@ -62,8 +63,8 @@ static int run(struct kv_session *session, void *target) {
     struct buf key = {0}, value = {0};
     struct router_once once;
     int exit_code = CMD_USAGE;
-    if (kv_once(session, &once) && (options->ttl[0] || options->lease[0])) {
-        common_complain_text("put", "--ttl and --lease take no idempotency key; use --request-id");
+    if (kv_once(session, &once) && options->lease[0]) {
+        common_complain_text("put", "--lease takes no idempotency key; use --request-id");
     } else if (kv_bytes(session, "the key", options->kv.operands.items[0].text, &key) &&
                choose_value(session, options, &value)) {
         struct txn_op op = {

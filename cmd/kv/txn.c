@@ -78,7 +78,8 @@ static const struct config_option txn_option_table[] = {
     "get KEY..., lock KEY... (get for update), scan [START [END]], scan --prefix PREFIX, "    \
     "lock-scan (a scan that keeps writers out), snapshot-get and snapshot-scan (which cause " \
     "no conflict), put KEY VALUE, insert KEY VALUE, delete KEY, add " WRITE_PARTS_ADD ", "    \
-    "max KEY N, min KEY N, confirm ID [AMOUNT] and release ID (of a hold), savepoint, "       \
+    "max KEY N, min KEY N, confirm ID [AMOUNT] and release ID (of a hold), "                  \
+    "ttl DURATION and ttl off (for the puts and inserts that follow), savepoint, "            \
     "undo (roll back to the last savepoint and release it), result TEXT (stored under "       \
     "--idempotency-key), commit, rollback"
 
@@ -104,6 +105,7 @@ struct shell {
     struct buf request_id, scope, anchor; /* the bytes of their flags; empty: none */
     uint64_t savepoints[SAVEPOINTS_MAX];
     uint32_t savepoint_count;
+    uint64_t ttl_ms;    /* of the puts and inserts that follow; 0: none */
     bool writes_ledger; /* a statement has named a key of one */
     bool has_hinted;    /* at a flag for keys; once is enough */
     struct buf error;   /* of the statement's notation */
@@ -298,14 +300,17 @@ static enum flotilla_code end_hold(struct flotilla_txn *txn, struct write_parts 
                                 end->keeps_amount ? text_of(parts, end->keep_amount) : NULL);
 }
 
-static enum flotilla_code write_op(struct flotilla_txn *txn, struct write_parts *parts) {
+static enum flotilla_code write_op(struct flotilla_txn *txn, struct write_parts *parts,
+                                   uint64_t ttl_ms) {
     if (parts->ends.count > 0) return end_hold(txn, parts);
     const struct txn_op *op = parts->command.ops;
     struct flotilla_bytes key = bytes_of(op->key), value = bytes_of(op->value);
     switch (op->kind) {
     case TXN_OP_PUT:
+        if (ttl_ms > 0) return flotilla_txn_put_with_ttl(txn, key, value, ttl_ms);
         return flotilla_txn_put(txn, key, value);
     case TXN_OP_INSERT:
+        if (ttl_ms > 0) return flotilla_txn_insert_with_ttl(txn, key, value, ttl_ms);
         return flotilla_txn_insert(txn, key, value);
     case TXN_OP_DELETE:
         return flotilla_txn_delete(txn, key);
@@ -360,6 +365,12 @@ static int control(struct shell *shell, const char *word, const char *rest) {
         shell, flotilla_txn_roll_back_to(shell->txn, shell->savepoints[--shell->savepoint_count]));
 }
 
+static int set_ttl(struct shell *shell, const char *text) {
+    shell->ttl_ms = 0;
+    if (is(text, "off") || write_parts_parse_ttl(text, &shell->ttl_ms, &shell->error)) return GO_ON;
+    return refuse(shell, "; or write ttl off");
+}
+
 static int run_statement(struct shell *shell, char *line, size_t len) {
     if (strlen(line) < len) return refuse(shell, "a statement has a zero byte; use --hex");
     char *word = line + strspn(line, " \t"), *rest = word + strcspn(word, " \t");
@@ -371,6 +382,8 @@ static int run_statement(struct shell *shell, char *line, size_t len) {
     int code = CMD_USAGE;
     if (is(word, "scan") || is(word, "lock-scan") || is(word, "snapshot-scan")) {
         code = scan(shell, word, rest, &parts);
+    } else if (is(word, "ttl")) {
+        code = set_ttl(shell, rest);
     } else if (is(word, "result")) {
         code = check(shell, flotilla_txn_set_result(shell->txn, flotilla_text(rest)));
     } else if (is(word, "get") || is(word, "lock") || is(word, "snapshot-get")) {
@@ -383,7 +396,7 @@ static int run_statement(struct shell *shell, char *line, size_t len) {
         if (txn_ops_lacking_consent(parts.command.ops, parts.command.op_count))
             shell->writes_ledger = true;
         if (parts.command.op_count > 0) keep_id_plain(shell, parts.command.ops[0].key);
-        code = check(shell, write_op(shell->txn, &parts));
+        code = check(shell, write_op(shell->txn, &parts, shell->ttl_ms));
     }
     if (!shell->has_hinted) write_parts_say_hint(&parts, "txn");
     shell->has_hinted |= parts.hint != NULL;

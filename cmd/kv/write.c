@@ -7,7 +7,7 @@
 struct write_options {
     struct kv_options kv;
     struct config_list parts;
-    char *priority;
+    char *priority, *ttl;
 };
 
 #define WRITE_PART(name, help) \
@@ -21,6 +21,9 @@ static const struct config_option write_option_table[] = {
     WRITE_PARTS_FLAGS(WRITE_PART),
     WRITE_PART("confirm", "'ID [AMOUNT]': confirm a hold with this write, or that much of it"),
     WRITE_PART("release", "'ID': release a hold with this write"),
+    OPTION_OF(struct write_options, "ttl", CONFIG_DURATION, ttl, "", "", 0, 0,
+              "delete the keys of all puts and inserts after this long (30s, 10m)",
+              .flag_only = true),
     KV_PRIORITY(struct write_options),
     KV_REQUEST_ID(struct write_options),
     KV_IDEMPOTENCY_KEY(struct write_options),
@@ -52,6 +55,18 @@ static const struct config_table write_table = {
     TABLE_OPTIONS(write_option_table),
 };
 
+/* False, with a sentence in `error`. */
+static bool give_ttl(struct txn_command *command, const char *ttl, struct buf *error) {
+    uint64_t ttl_ms;
+    if (!write_parts_parse_ttl(ttl, &ttl_ms, error)) return false;
+    for (uint32_t i = 0; i < command->op_count; i++)
+        if (txn_op_traits(command->ops[i].kind)->operand == TXN_OPERAND_VALUE)
+            command->ops[i].ttl_ms = ttl_ms;
+    if (txn_ops_have_ttl(command->ops, command->op_count)) return true;
+    buf_printf(error, "--ttl needs a --put or an --insert; a counter cannot expire");
+    return false;
+}
+
 static int run(struct kv_session *session, void *target) {
     struct write_options *options = target;
     struct write_parts parts;
@@ -61,7 +76,8 @@ static int run(struct kv_session *session, void *target) {
     const enum status parsed =
         write_parts_parse(&options->parts, kv_key_form(&options->kv), &parts, &error);
     write_parts_say_hint(&parts, "write");
-    if (parsed != STATUS_OK) {
+    if (parsed != STATUS_OK ||
+        (options->ttl[0] && !give_ttl(&parts.command, options->ttl, &error))) {
         common_complain("write", &error);
     } else if (!parts.input || kv_read_value(session, "-", &input)) {
         if (parts.input) *parts.input = slice_from_buf(&input);
@@ -76,6 +92,11 @@ static int run(struct kv_session *session, void *target) {
 
 static int cmd_write(const struct command_args *args) {
     struct write_options options = {0};
+    if (common_is_given_empty(args, "--ttl")) {
+        common_complain_text("write", "--ttl is empty, so the keys would never expire; give it a "
+                                      "value, or leave it out");
+        return CMD_USAGE;
+    }
     return kv_main(args, &options, &options.kv, run);
 }
 

@@ -2,6 +2,7 @@
 
 #include <ctype.h>
 
+#include "base/config/quantity.h"
 #include "clients/c/flotilla.h"
 #include "cmd/kv/kv.h"
 
@@ -376,6 +377,12 @@ enum status write_parts_parse_keys(const struct config_list_item *item, struct k
 
 void write_parts_say_hint(const struct write_parts *parts, const char *command) {
     if (parts->hint) common_complain_text(command, "%s", parts->hint);
+}
+
+bool write_parts_parse_ttl(const char *text, uint64_t *ret_ms, struct buf *error) {
+    if (!quantity_parse_ms(slice_from_text(text), ret_ms) && *ret_ms >= TXN_TTL_MS_MIN) return true;
+    buf_printf(error, "a time to live needs a unit and is at least 1s, such as 30s or 10m");
+    return false;
 }
 
 void write_parts_done(struct write_parts *parts) {

@@ -53,6 +53,8 @@ enum status write_parts_parse_statement(const struct config_list_item *item, str
 enum status write_parts_parse_keys(const struct config_list_item *item, struct key_form form,
                                    struct write_parts *ret, struct buf *error) MUST_CHECK;
 void write_parts_say_hint(const struct write_parts *parts, const char *command);
+/* A time to live, such as 30s. False, with a sentence in `error`. */
+bool write_parts_parse_ttl(const char *text, uint64_t *ret_ms, struct buf *error);
 void write_parts_done(struct write_parts *parts);
 
 #endif

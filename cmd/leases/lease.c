@@ -60,18 +60,37 @@ static int list(struct lease_asker *asker, struct lease_question question,
     return lease_print_list(asker, (struct lease_question){.op = LEASE_LIST});
 }
 
-/* A repeated put must be the same write, so the lease's id follows from the request. */
-static int grant_for_put(struct lease_asker *asker, const char *ttl, struct lease_question *put) {
-    struct lease_question question = {.op = LEASE_GRANT};
-    if (!lease_parse_ttl(asker, ttl, &question.ttl_ms)) return CMD_USAGE;
-    uint64_t bits = checksum64_seeded(slice_from_text(lease_request_id(asker)),
-                                      checksum64_seeded(put->command->ops[0].key, question.ttl_ms));
-    put->id = question.id = (int64_t)(bits >> 1 | 1);
+static int grant_for_put(struct lease_asker *asker, const struct txn_op *op,
+                         struct lease_question *put) {
+    put->id = kv_fallback_lease(lease_request_id(asker), op);
+    struct lease_question question = {.op = LEASE_GRANT, .id = put->id, .ttl_ms = op->ttl_ms};
     int exit_code = lease_ask(asker, question);
     if (exit_code != CMD_OK || asker->answer->result != LEASE_EXISTS) return exit_code;
     question.op = LEASE_KEEP_ALIVE; /* or the key would get only what is left */
     question.ttl_ms = 0;
     return lease_ask(asker, question);
+}
+
+static int put_with_lease(struct lease_asker *asker, struct lease_question put) {
+    const int exit_code = lease_demand(asker, "lease", put);
+    return exit_code == CMD_OK ? lease_print_write(asker, false) : exit_code;
+}
+
+/* The key gets a lease of its own before cluster version 10, and if JSON is to name that lease. */
+static int put_with_ttl(struct lease_asker *asker, const struct txn_command *plain,
+                        const char *ttl) {
+    struct txn_op op = *plain->ops;
+    struct txn_command command = {.op_count = 1, .ops = &op};
+    struct router_once once;
+    int exit_code = CMD_USAGE;
+    if (!lease_parse_ttl(asker, ttl, &op.ttl_ms)) return exit_code;
+    if (kv_once(asker->session, &once)) return kv_write(asker->session, &command);
+    if (!kv_session_options(asker->session)->json &&
+        kv_try_put_with_ttl(asker->session, &command, &exit_code))
+        return exit_code;
+    struct lease_question put = {.op = LEASE_WRITE, .command = plain};
+    exit_code = grant_for_put(asker, &op, &put);
+    return exit_code == CMD_OK ? put_with_lease(asker, put) : exit_code;
 }
 
 int lease_put(struct kv_session *session, const struct txn_command *command, const char *ttl,
@@ -82,11 +101,9 @@ int lease_put(struct kv_session *session, const struct txn_command *command, con
     if (ttl[0] && lease[0])
         common_complain_text("put", "give either --ttl or --lease");
     else if (ttl[0])
-        exit_code = grant_for_put(&asker, ttl, &put);
+        exit_code = put_with_ttl(&asker, command, ttl);
     else if (lease_parse_id(&asker, lease, &put.id))
-        exit_code = CMD_OK;
-    if (exit_code == CMD_OK) exit_code = lease_demand(&asker, "lease", put);
-    if (exit_code == CMD_OK) exit_code = lease_print_write(&asker, false);
+        exit_code = put_with_lease(&asker, put);
     lease_asker_done(&asker);
     return exit_code;
 }

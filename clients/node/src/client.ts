@@ -6,7 +6,7 @@ import { withReason } from "./abort";
 import { putBulk, type Pairs } from "./bulk";
 import { deleteSpan, type DeleteSpanOptions } from "./deletion";
 import { Invalid, type Unknown } from "./errors";
-import { putExpiring } from "./expiring";
+import { isLoneExpiringPut, putExpiring } from "./expiring";
 import * as holds from "./holds";
 import * as journals from "./journals";
 import { withJson } from "./json";
@@ -279,6 +279,7 @@ export class Client {
     const { lease } = options;
     const write = { ...writeRequest(steps, options), holdEnds: holds.toHoldEnds(options.holdEnds) };
     if (lease !== undefined) return writeWithLease(this.session, lease, write, options);
+    if (isLoneExpiringPut(write)) return putExpiring(this.session, write, options);
     const attempts = this.session.writing(options, write);
     return written(write, promised((await this.session.piped({ write }, attempts)).write));
   }
@@ -290,7 +291,7 @@ export class Client {
     const { ttlMs, ...others } = options;
     if (ttlMs === undefined) return this.write([put(key, value)], others);
     if (others.lease !== undefined) throw new Invalid("give either ttlMs or a lease");
-    return putExpiring(this.session, writeRequest([put(key, value)], others), ttlMs, others);
+    return this.write([put(key, value, { ttlMs })], others);
   }
 
   /** A write that deletes one key. */

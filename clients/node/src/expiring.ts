@@ -1,12 +1,12 @@
-// A put with a time to live: a lease for that one key.
+// A lone put with a time to live. Before cluster version 10, its key gets a lease of its own.
 import { createHash } from "node:crypto";
 
 import { Denied, FlotillaError, Invalid, Refused } from "./errors";
-import { askLease, checkLeased, writeWithLease } from "./leases";
+import { askLease, writeWithLease } from "./leases";
 import type { Session } from "./session";
-import { toTtlMs, type CallOptions, type Written } from "./values";
+import type { CallOptions, Written } from "./values";
 import { promised } from "./wire";
-import type { WriteRequest } from "./writes";
+import { written, type WriteRequest } from "./writes";
 
 const TIDY_MS = 1000;
 
@@ -42,12 +42,11 @@ async function revokeIfUnused(session: Session, id: string): Promise<void> {
   }
 }
 
-export async function putExpiring(
+async function putWithOwnLease(
   session: Session, write: WriteRequest, ttlMs: number, options: CallOptions,
 ): Promise<Written> {
-  checkLeased(write);
-  const lease = leaseIdOf(write, toTtlMs(ttlMs));
-  await grant(session, String(lease), toTtlMs(ttlMs), options);
+  const lease = leaseIdOf(write, ttlMs);
+  await grant(session, String(lease), ttlMs, options);
   try {
     const done = await writeWithLease(session, lease, write, options);
     if (done.replayed) await revokeIfUnused(session, String(lease));
@@ -58,4 +57,24 @@ export async function putExpiring(
     }
     throw error;
   }
+}
+
+export function isLoneExpiringPut(write: WriteRequest): boolean {
+  const { operations, guards, holdEnds, idempotencyKey } = write;
+  return operations.length === 1 && Boolean(operations[0].ttlMs) && operations[0].put !== undefined
+    && guards.length === 0 && !holdEnds?.length && !idempotencyKey;
+}
+
+export async function putExpiring(
+  session: Session, lone: WriteRequest, options: CallOptions,
+): Promise<Written> {
+  const { ttlMs, ...operation } = lone.operations[0];
+  const write = { ...lone, fallbackLease: String(leaseIdOf(lone, Number(ttlMs))) };
+  try {
+    const reply = await session.piped({ write }, session.writing(options, write));
+    return written(write, promised(reply.write));
+  } catch (error) { // if the put itself is at fault, that is said again below
+    if (!(error instanceof Invalid)) throw error;
+  }
+  return putWithOwnLease(session, { ...lone, operations: [operation] }, Number(ttlMs), options);
 }

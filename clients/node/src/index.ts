@@ -43,4 +43,4 @@ export type { Watch, WatchOptions } from "./watch";
 export {
   add, ifAbsent, ifEquals, ifExists, ifUnchanged, ifVersion, insert, max, min, put, remove,
 } from "./writes";
-export type { AddOptions, Bounds, ScopeOptions, Step } from "./writes";
+export type { AddOptions, Bounds, ScopeOptions, Step, TtlOptions } from "./writes";

@@ -30,7 +30,7 @@ export async function askLease(
 
 export function checkLeased(write: WriteRequest): void {
   if (write.idempotencyKey) {
-    throw new Invalid("a write with a lease or ttlMs takes no idempotencyKey; give a requestId");
+    throw new Invalid("a write with a lease takes no idempotencyKey; give a requestId");
   }
 }
 

@@ -21,7 +21,7 @@ import {
 import { promised, type Outcome, type TransactRequest, type TransactResponse } from "./wire";
 import {
   add, insert, isGuard, max, min, put, refused, remove, type AddOptions, type OperationStep,
-  type Repeat, type Step,
+  type Repeat, type Step, type TtlOptions,
 } from "./writes";
 
 const TIMEOUT_MS_MAX = 300_000;
@@ -118,8 +118,8 @@ export class Attempt {
     return value;
   }
 
-  write({ operation }: OperationStep, options: { lease?: bigint } = {}): void {
-    checkOptions(options, "lease");
+  write({ operation }: OperationStep, options: { lease?: bigint } & TtlOptions = {}): void {
+    checkOptions(options, "lease", "ttlMs"); // the operation has the latter already
     const lease = options.lease === undefined ? undefined : toLeaseId(options.lease);
     this.checkOpen();
     this.draft.write(operation, lease);
@@ -415,15 +415,15 @@ export class Transaction {
   }
 
   /** Sets the key. It ends with `lease`; if that ends first, the commit is refused. */
-  put(key: Data, value: Data, options?: { lease?: bigint }): void {
+  put(key: Data, value: Data, options?: { lease?: bigint } & TtlOptions): void {
     checkCount("txn.put", arguments, 3);
-    this.attempt.write(put(key, value), options);
+    this.attempt.write(put(key, value, { ttlMs: options?.ttlMs }), options);
   }
 
   /** Like `put`, but the commit is refused if the key already has a value. */
-  insert(key: Data, value: Data, options?: { lease?: bigint }): void {
+  insert(key: Data, value: Data, options?: { lease?: bigint } & TtlOptions): void {
     checkCount("txn.insert", arguments, 3);
-    this.attempt.write(insert(key, value), options);
+    this.attempt.write(insert(key, value, { ttlMs: options?.ttlMs }), options);
   }
 
   /** Deletes the key, if it exists. */

@@ -4,7 +4,7 @@ import { Invalid, quoted, Refused, type Once, type Reason } from "./errors";
 import { withJson } from "./json";
 import {
   checkCount, checkOptions, isBytes, toBytes, toIdempotencyKey, toInt128, toInt64, toRequestId,
-  toScope, toVersion, type Data, type Written,
+  toScope, toTtlMs, toVersion, type Data, type Written,
 } from "./values";
 import type { Guard, Operation, Outcome, PipeCall, WriteResponse } from "./wire";
 
@@ -13,6 +13,11 @@ export interface OperationStep { readonly operation: Operation & { key: Buffer }
 
 /** A guard or an operation, as the functions below make them. */
 export type Step = GuardStep | OperationStep;
+
+export interface TtlOptions {
+  /** The key is deleted so long after the write, unless it is written again. At least 1,000. */
+  ttlMs?: number;
+}
 
 /** Inclusive. */
 export interface Bounds {
@@ -80,6 +85,7 @@ export interface WriteRequest extends Once, Repeat {
   guards: GuardStep["guard"][];
   operations: OperationStep["operation"][];
   holdEnds?: HoldEndRequest[];
+  fallbackLease?: string;
 }
 
 export interface HoldEndRequest {
@@ -88,7 +94,7 @@ export interface HoldEndRequest {
   keepAmount?: string;
 }
 
-const LIFETIME = "; a step has no options: give { lease } to write(), or { ttlMs } to db.put()";
+const LIFETIME = "; its only option is { ttlMs }: give { lease } to write()";
 const WIDE = "; give the add { wide: true } for 128";
 const WAYS_OUT: Partial<Record<Reason, string>> = {
   request_id_reused: "; ask for its outcome, and note that asking also uses an id up",
@@ -97,16 +103,26 @@ const WAYS_OUT: Partial<Record<Reason, string>> = {
   hold_ended: "; holdStatus() tells what became of it",
 };
 
+/** Any other third argument is treated as a surplus one, such as that of a callback. */
+function toTtl(name: string, given: IArguments, options?: TtlOptions): TtlOptions {
+  const isNamed = options != null && Object.hasOwn(options, "ttlMs");
+  checkCount(name, given, isNamed ? 3 : 2, LIFETIME);
+  if (!isNamed) return {};
+  checkOptions(options, "ttlMs");
+  // An older server refuses a field that it does not know, even if that is 0.
+  return options.ttlMs === undefined ? {} : { ttlMs: toTtlMs(options.ttlMs) };
+}
+
 /** Sets the key. */
-export function put(key: Data, value: Data): OperationStep {
-  checkCount("put", arguments, 2, LIFETIME);
-  return { operation: { key: toBytes(key), put: toBytes(value) } };
+export function put(key: Data, value: Data, options?: TtlOptions): OperationStep {
+  const ttl = toTtl("put", arguments, options);
+  return { operation: { key: toBytes(key), put: toBytes(value), ...ttl } };
 }
 
 /** Sets the key, and refuses the write if it already has a value. */
-export function insert(key: Data, value: Data): OperationStep {
-  checkCount("insert", arguments, 2, LIFETIME);
-  return { operation: { key: toBytes(key), insert: toBytes(value) } };
+export function insert(key: Data, value: Data, options?: TtlOptions): OperationStep {
+  const ttl = toTtl("insert", arguments, options);
+  return { operation: { key: toBytes(key), insert: toBytes(value), ...ttl } };
 }
 
 /** Deletes the key, if it exists. */
@@ -212,6 +228,7 @@ function isOperation(step: unknown): step is OperationStep {
 
 /** The cluster version that has all of the write's fields, or 0 if every release has them. */
 export function versionNeeded(write: NonNullable<PipeCall["write"]>): number {
+  if (write.operations?.some((each) => each.ttlMs)) return 10;
   if (write.operations?.some((each) => each.mayDamageLedgers)) return 9;
   if (write.scope || write.operations?.some(({ add }) => add?.giveBackIfExists)) return 8;
   const hasLedgerAdd = write.operations?.some(

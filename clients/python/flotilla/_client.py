@@ -231,6 +231,8 @@ class AsyncClient:
                 operation.may_damage_ledgers = True
         if lease is not None:
             return await leases.write(self._session, to_int64(lease), request, timeout)
+        if leases.is_lone_put_with_ttl(request):
+            return await leases.put_with_ttl(self._session, request, timeout)
         reply = await self._session.piped(kv.PipeCall(write=request),
                                           self._session.writing(timeout, request))
         return writes.written(request, reply.write)
@@ -241,14 +243,10 @@ class AsyncClient:
                   ttl: float | None = None, may_damage_ledgers: bool = False,
                   timeout: float | None = None) -> Written:
         """A write that sets one key. The key ends with `lease`, or after `ttl` seconds."""
-        step = writes.put(key, value)
+        step = writes.put(key, value, ttl=ttl)
         step.may_damage_ledgers = to_flag(may_damage_ledgers)
-        if ttl is not None:
-            if lease is not None:
-                raise Invalid("give either a ttl or a lease")
-            request = writes.write_request([step], request_id, idempotency_key,
-                                           None, fingerprint, same_steps, scope=scope)
-            return await leases.write_with_ttl(self._session, ttl, request, timeout)
+        if ttl is not None and lease is not None:
+            raise Invalid("give either a ttl or a lease")
         given = given_keywords(same_steps, idempotency_key=idempotency_key, fingerprint=fingerprint,
                                scope=scope)
         return await self.write(step, request_id=request_id, lease=lease, timeout=timeout, **given)

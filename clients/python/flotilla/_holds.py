@@ -5,11 +5,11 @@ from collections.abc import Iterable, Mapping
 from typing import cast
 
 from ._errors import HoldState, Invalid, Refused, Unknown
-from ._leases import call, to_ttl_ms
+from ._leases import call
 from ._session import Session
 from ._values import (Data, Hold, HoldStatus, HoldStatusWithStepsSkipped, OpenHold, Written,
                       is_int64, to_flag, to_hold_id, to_key, to_wide)
-from ._writes import Step, to_keep_amount, written
+from ._writes import Step, to_keep_amount, to_ttl_ms, written
 from .v1 import kv_pb2 as kv
 
 Amounts = Mapping[str, int] | Mapping[bytes, int] | Iterable[tuple[Data, int]]

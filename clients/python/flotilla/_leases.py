@@ -4,7 +4,6 @@ import asyncio
 import contextlib
 import hashlib
 import logging
-import math
 import os
 import time
 import warnings
@@ -17,14 +16,10 @@ from ._timeout import Timeout
 from ._values import Written, to_seconds, to_wait
 from ._waiter import Waiter
 from ._watch import AsyncWatch, HolderWatch
-from ._writes import if_absent, if_version, put, write_request, written
+from ._writes import if_absent, if_version, put, to_ttl_ms, write_request, written
 from .v1 import kv_pb2 as kv
 
 log = logging.getLogger("flotilla")
-
-
-def to_ttl_ms(ttl: float) -> int:
-    return math.ceil(to_seconds(ttl) * 1000)
 
 
 async def call(session: Session, method: str, request: kv.LeaseRequest,
@@ -52,14 +47,29 @@ async def write(session: Session, lease: int, request: kv.WriteRequest,
     return written(request, answer.write)
 
 
-async def write_with_ttl(session: Session, ttl: float, request: kv.WriteRequest,
-                         timeout: float | None) -> Written:
-    """A repeat must be the same write, so the id of its lease follows from the request."""
-    if request.idempotency_key:
-        raise Invalid("a put with a ttl takes no idempotency_key; give a request_id")
-    ttl_ms, attempts = to_ttl_ms(ttl), session.reading(timeout)
-    digest = hashlib.sha256(repr((request.request_id, request.operations[0].key, ttl_ms)).encode())
-    lease = int.from_bytes(digest.digest()[:8]) >> 1 | 1
+def is_lone_put_with_ttl(request: kv.WriteRequest) -> bool:
+    return (len(request.operations) == 1 and request.operations[0].ttl_ms > 0
+            and request.operations[0].HasField("put")
+            and not (request.guards or request.hold_ends or request.idempotency_key))
+
+
+async def put_with_ttl(session: Session, request: kv.WriteRequest,
+                       timeout: float | None) -> Written:
+    """Before cluster version 10, the key gets a lease of its own. A repeat must be the same write,
+    so the id of that lease follows from the request."""
+    operation, attempts = request.operations[0], session.writing(timeout, request)
+    ttl_ms = operation.ttl_ms
+    digest = hashlib.sha256(repr((request.request_id, operation.key, ttl_ms)).encode())
+    request.fallback_lease = lease = int.from_bytes(digest.digest()[:8]) >> 1 | 1
+    with contextlib.suppress(Invalid):  # if the put itself is at fault, that is said again below
+        return written(request, (await session.piped(kv.PipeCall(write=request), attempts)).write)
+    request.fallback_lease = operation.ttl_ms = 0
+    return await write_with_own_lease(session, lease, ttl_ms, request,
+                                      session.reading(attempts.left_s()))
+
+
+async def write_with_own_lease(session: Session, lease: int, ttl_ms: int, request: kv.WriteRequest,
+                               attempts: Attempts) -> Written:
     grant = await call(session, "GrantLease", kv.LeaseRequest(id=lease, ttl_ms=ttl_ms), attempts)
     if grant.result == kv.LeaseResponse.EXISTS and not await has_keys(session, lease, attempts):
         await call(session, "RenewLease", kv.LeaseRequest(id=lease), attempts)

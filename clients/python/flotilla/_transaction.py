@@ -76,13 +76,16 @@ class BufferedWrites:
         """For `with`: an exception drops the block's writes, and is passed on. It nests."""
         return Savepoint(self._attempt)
 
-    def put(self, key: Data, value: Data, *, lease: int | None = None) -> None:
-        """Sets the key, which ends with `lease`. The commit is refused if that has ended."""
-        self._attempt.write(writes.put(key, value), lease)
+    def put(self, key: Data, value: Data, *, lease: int | None = None,
+            ttl: float | None = None) -> None:
+        """Sets the key, which ends `ttl` seconds after the commit, or with `lease`. The commit is
+        refused if that lease has ended."""
+        self._attempt.write(writes.put(key, value, ttl=ttl), lease)
 
-    def insert(self, key: Data, value: Data, *, lease: int | None = None) -> None:
+    def insert(self, key: Data, value: Data, *, lease: int | None = None,
+               ttl: float | None = None) -> None:
         """As `put`, but the commit is refused if the key already has a value."""
-        self._attempt.write(writes.insert(key, value), lease)
+        self._attempt.write(writes.insert(key, value, ttl=ttl), lease)
 
     def delete(self, key: Data) -> None:
         """Removes the key, if it exists."""

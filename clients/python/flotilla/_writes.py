@@ -1,11 +1,12 @@
 """The guards and operations of a write, and its outcome."""
 
+import math
 from collections.abc import Iterable
 
 from ._errors import Invalid, Refused, quoted
 from ._values import (Data, TuplePrefix, Written, hold_name, is_int64, to_bytes, to_fingerprint,
                       to_flag, to_hold_id, to_idempotency_key, to_int64, to_key, to_request_id,
-                      to_scope, to_span, to_version, to_wide)
+                      to_scope, to_seconds, to_span, to_version, to_wide)
 from .v1 import kv_pb2 as kv
 
 Step = kv.Guard | kv.Operation
@@ -20,14 +21,20 @@ ADVICE = {
     "hold_ended": "; hold_status tells what became of it"}
 
 
-def put(key: Data, value: Data) -> kv.Operation:
-    """Sets the key."""
-    return kv.Operation(key=to_key(key), put=to_bytes(value))
+def to_ttl_ms(ttl: float) -> int:
+    return math.ceil(to_seconds(ttl) * 1000)
 
 
-def insert(key: Data, value: Data) -> kv.Operation:
-    """Sets the key, and refuses the write if it already has a value."""
-    return kv.Operation(key=to_key(key), insert=to_bytes(value))
+def put(key: Data, value: Data, *, ttl: float | None = None) -> kv.Operation:
+    """Sets the key. It is deleted after `ttl` seconds, at least 1, unless it is written again."""
+    return kv.Operation(key=to_key(key), put=to_bytes(value),
+                        ttl_ms=None if ttl is None else to_ttl_ms(ttl))
+
+
+def insert(key: Data, value: Data, *, ttl: float | None = None) -> kv.Operation:
+    """As `put`, but refuses the write if the key already has a value."""
+    return kv.Operation(key=to_key(key), insert=to_bytes(value),
+                        ttl_ms=None if ttl is None else to_ttl_ms(ttl))
 
 
 def delete(key: Data) -> kv.Operation:
@@ -148,6 +155,8 @@ def write_request(steps: Iterable[Step], request_id: Data | None,
 
 def cluster_version_for(write: kv.WriteRequest) -> int:
     """The first whose servers know all its fields, or 0 if every server does."""
+    if any(operation.ttl_ms for operation in write.operations):
+        return 10
     if any(operation.may_damage_ledgers for operation in write.operations):
         return 9
     if write.scope or any(operation.add.give_back_if_exists for operation in write.operations):

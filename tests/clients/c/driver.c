@@ -89,6 +89,13 @@ static enum flotilla_code clamp(struct flotilla_command *command) {
     return code;
 }
 
+static enum flotilla_code expire(struct flotilla_command *command) {
+    flotilla_command_put_with_ttl(command, word(0), word(0), (uint64_t)number(1));
+    enum flotilla_code code = flotilla_write(db, command, writing(words[2]));
+    if (code == FLOTILLA_OK) set_result((int64_t)flotilla_last(db)->version);
+    return code;
+}
+
 static bool on_row(void *rows, const struct flotilla_row *row) {
     print_pair(row->key, row->value);
     bool pauses = row->value.len == 5 && memcmp(row->value.data, "pause", 5) == 0;
@@ -159,6 +166,16 @@ static enum flotilla_code put_line(struct flotilla_txn *txn, void *ctx) {
 static enum flotilla_code max_then_min(struct flotilla_txn *txn, void *ctx) {
     enum flotilla_code code = flotilla_txn_max(txn, word(0), number(1));
     return code == FLOTILLA_OK ? flotilla_txn_min(txn, word(0), number(2)) : code;
+}
+
+static enum flotilla_code insert_and_put(struct flotilla_txn *txn, void *ctx) {
+    const uint64_t ttl_ms = (uint64_t)number(2);
+    enum flotilla_code code = flotilla_txn_insert_with_ttl(txn, word(0), word(0), ttl_ms);
+    return code == FLOTILLA_OK ? flotilla_txn_put_with_ttl(txn, word(1), word(0), ttl_ms) : code;
+}
+
+static enum flotilla_code expire_in_txn(struct flotilla_command *command) {
+    return run(insert_and_put, "-");
 }
 
 static enum flotilla_code clamp_in_txn(struct flotilla_command *command) {
@@ -483,6 +500,7 @@ static const struct {
                 {"hold", hold},         {"open_account", open_account},
                 {"confirm", confirm},   {"release", release},
                 {"clamp", clamp},       {"clamp_in_txn", clamp_in_txn},
+                {"expire", expire},     {"expire_in_txn", expire_in_txn},
                 {"pay", pay},           {"pay_in_txn", pay_in_txn},
                 {"look_up", look_up},   {"statement", statement},
                 {"balance", balance},   {"tuple", tuple},

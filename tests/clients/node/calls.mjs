@@ -72,7 +72,7 @@ withClient("a surplus argument is not dropped in silence", async (db, key) => {
     [put, "x"], [insert, "x"], [remove], [add, 1, {}], [ifExists], [ifAbsent], [ifEquals, "x"],
     [ifVersion, 1n], [ifUnchanged, 1n, ""],
   ]) {
-    for (const extra of [{ ttlMs: 1000 }, 7n]) {
+    for (const extra of [{ ttl: 1000 }, 7n]) {
       assert.throws(() => step(key, ...given, extra), surplus);
     }
   }

@@ -51,6 +51,15 @@ const commands = {
   async clamp(key, low, high) {
     return (await db.write([max(key, BigInt(low)), min(key, BigInt(high))])).numbers[1];
   },
+  async expire(key, ttlMs, id) {
+    return (await db.put(key, key, { ttlMs: Number(ttlMs), ...own(id) })).version;
+  },
+  async expire_in_txn(row, index, ttlMs) {
+    await db.transact((txn) => {
+      txn.insert(row, row, { ttlMs: Number(ttlMs) });
+      txn.put(index, row, { ttlMs: Number(ttlMs) });
+    });
+  },
   async clamp_in_txn(key, low, high) {
     await db.transact((txn) => {
       txn.max(key, BigInt(low));

@@ -69,6 +69,15 @@ class Commands:
         done = self.db.write(flotilla.max(key, int(low)), flotilla.min(key, int(high)))
         return str(done.numbers[1])
 
+    def expire(self, key, ttl_ms, request_id):
+        return self.db.put(key, key, ttl=int(ttl_ms) / 1000, request_id=own(request_id)).version
+
+    def expire_in_txn(self, row, index, ttl_ms):
+        def step(txn):
+            txn.insert(row, row, ttl=int(ttl_ms) / 1000)
+            txn.put(index, row, ttl=int(ttl_ms) / 1000)
+        self.db.transact(step)
+
     def clamp_in_txn(self, key, low, high):
         def step(txn):
             txn.max(key, int(low))

@@ -45,7 +45,7 @@ class Blocking(unittest.TestCase):
         for call in (db.delete_span, lambda: db.delete_span(""), lambda: db.delete_span(start=""),
                      lambda: db.delete_span(key, everything=True), lambda: db.get(key, at=-1),
                      lambda: db.put(key, "", ttl=5, lease=1), lambda: db.put(key, "", ttl=0),
-                     lambda: db.put(key, "", ttl=5, idempotency_key="k"),
+                     lambda: db.put(key, "", ttl=0.5),
                      lambda: db.transact(lambda txn: txn.put(key, "", lease=0))):
             self.assertRaises(flotilla.Invalid, call)
 
@@ -56,8 +56,8 @@ class Blocking(unittest.TestCase):
             self.db.put(self.key, "1", ttl=1, request_id="short")
             self.assertEqual([events.poll(30).deleted for _ in range(2)], [False, True])
         self.assertRaises(flotilla.Invalid, events.poll, 0)
-        before = self.leases()
         self.assertTrue(self.db.put(self.key, "1", ttl=1, request_id="short").replayed)
+        before = self.leases()
         self.assertRaises(flotilla.Invalid, self.db.put, self.key, bytes(2 << 20), ttl=60)
         self.assertEqual((self.keys(), self.leases() - before), ([], set()))
         self.db.put(self.key, "2", ttl=60, request_id="long")

@@ -51,6 +51,16 @@ var commands = map[string]func(w []string) (any, error){
 	},
 	"clamp":        func(w []string) (any, error) { return lastNumber(db.Write(ctx, clamp(w))) },
 	"clamp_in_txn": func(w []string) (any, error) { return inTxn(clamp(w), nil) },
+	"expire": func(w []string) (any, error) {
+		ttl := time.Duration(number(w[1])) * time.Millisecond
+		done, err := db.PutWithTTL(ctx, w[0], []byte(w[0]), ttl, own(w[2])...)
+		return done.Version, err
+	},
+	"expire_in_txn": func(w []string) (any, error) {
+		ttl := time.Duration(number(w[2])) * time.Millisecond
+		return inTxn(steps{flotilla.WithTTL(flotilla.Insert(w[0], []byte(w[0])), ttl),
+			flotilla.WithTTL(flotilla.Put(w[1], []byte(w[0])), ttl)}, nil)
+	},
 	"count": func(w []string) (any, error) {
 		return inTxn(steps{flotilla.Add(w[0], 1)}, own(w[1]))
 	},
