@@ -9,7 +9,7 @@ from collections.abc import (AsyncIterable, AsyncIterator, Awaitable, Callable, 
 from typing import Any
 
 from ._errors import Error, Incomplete, Invalid, Unknown
-from ._values import Data, to_bytes, to_key
+from ._values import Data, to_bytes
 from .v1 import kv_pb2 as kv
 
 PIECE_ROWS, PIECE_BYTES = 100_000, 64 << 20
@@ -28,7 +28,7 @@ def pairs_of(rows: Pairs) -> Iterator[Pair]:
 def to_pair(row: Pair) -> tuple[bytes, bytes]:
     if not isinstance(row, (tuple, list)) or len(row) != 2:
         raise TypeError("expected a pair of a key and a value")
-    key, value = to_key(row[0]), to_bytes(row[1])
+    key, value = to_bytes(row[0]), to_bytes(row[1])
     if not 1 <= len(key) <= KEY_BYTES_MAX:
         raise Invalid(f"a key has 1 to {KEY_BYTES_MAX:,} bytes, not {len(key):,}")
     if len(value) > VALUE_BYTES_MAX:

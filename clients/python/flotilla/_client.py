@@ -28,7 +28,7 @@ from ._server import Identity, Server
 from ._session import Local, Session
 from ._transaction import AsyncTransaction
 from ._values import (Committed, Data, Hold, HoldStatus, KeyOutcome, Moment, Outcome, Row, T,
-                      Written, to_bytes, to_flag, to_int64, to_key, to_moment, to_span, to_version)
+                      Written, to_bytes, to_flag, to_int64, to_moment, to_span, to_version)
 from ._watch import AsyncWatch
 from .v1 import kv_pb2 as kv
 
@@ -133,7 +133,7 @@ class AsyncClient:
     async def get(self, key: Data, *, at: Moment = 0, mode: Mode = "linearizable",
                   timeout: float | None = None) -> Row | None:
         """The key's row, or None: now, or as of the version or time `at`."""
-        request = kv.GetRequest(key=to_key(key), at=to_moment(at), mode=to_mode(mode))
+        request = kv.GetRequest(key=to_bytes(key), at=to_moment(at), mode=to_mode(mode))
         return row_of(request.key, (await self._read(kv.PipeCall(get=request), timeout)).get)
 
     async def get_many(self, keys: Iterable[Data], *, at: Moment = 0,

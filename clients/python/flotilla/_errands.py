@@ -7,8 +7,8 @@ from ._errors import Invalid, NotDone, Unknown, quoted
 from ._link import KEY_VALUE, Code, Link
 from ._server import Server
 from ._session import Session
-from ._values import (Data, KeyOutcome, Outcome, to_bytes, to_idempotency_key, to_key,
-                      to_request_id, to_scope, to_span)
+from ._values import (Data, KeyOutcome, Outcome, to_bytes, to_idempotency_key, to_request_id,
+                      to_scope, to_span)
 from ._writes import reason_of
 from .v1 import kv_pb2 as kv
 
@@ -59,7 +59,7 @@ def question_of(asked: Data | Unknown, key: Data | None) -> kv.OutcomeRequest:
             raise Invalid("only the outcome of a plain write or a transaction can be asked for; "
                           "repeat the call, with its request_id if it has one")
         return kv.OutcomeRequest(request_id=asked.request_id, anchor=asked.anchor)
-    anchor = None if key is None else to_key(key)
+    anchor = None if key is None else to_bytes(key)
     if anchor == b"":
         raise Invalid("a key cannot be empty")
     return kv.OutcomeRequest(request_id=to_request_id(to_bytes(asked)), anchor=anchor)

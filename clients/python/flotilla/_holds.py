@@ -8,7 +8,7 @@ from ._errors import HoldState, Invalid, Refused, Unknown
 from ._leases import call
 from ._session import Session
 from ._values import (Data, Hold, HoldStatus, HoldStatusWithStepsSkipped, OpenHold, Written,
-                      is_int64, to_flag, to_hold_id, to_key, to_wide)
+                      is_int64, to_bytes, to_flag, to_hold_id, to_wide)
 from ._writes import Step, to_keep_amount, to_ttl_ms, written
 from .v1 import kv_pb2 as kv
 
@@ -25,8 +25,8 @@ def to_amounts(amounts: Amounts | None) -> list[kv.Amount]:
     pairs = amounts.items() if isinstance(amounts, Mapping) else amounts or ()
     if isinstance(pairs, (str, bytes)):
         raise TypeError("expected a delta for each key, as a dict or as pairs")
-    return [kv.Amount(key=to_key(key), delta=delta) if is_int64(delta)
-            else kv.Amount(key=to_key(key), wide_delta=to_wide(delta)) for key, delta in pairs]
+    return [kv.Amount(key=to_bytes(key), delta=delta) if is_int64(delta)
+            else kv.Amount(key=to_bytes(key), wide_delta=to_wide(delta)) for key, delta in pairs]
 
 
 def to_operations(name: str, steps: Iterable[Step]) -> list[kv.Operation]:
@@ -122,7 +122,7 @@ class OpenHolds(list[OpenHold]):
 
 
 async def list_open(session: Session, timeout: float | None, key: Data | None = None) -> OpenHolds:
-    found, request = OpenHolds(), kv.LeaseRequest(key=None if key is None else to_key(key))
+    found, request = OpenHolds(), kv.LeaseRequest(key=None if key is None else to_bytes(key))
     if key is not None and not request.key:  # the server would list all
         raise Invalid("the key is empty; give a key, or None for all holds")
     while True:

@@ -6,7 +6,7 @@ from typing import Literal
 
 from ._errors import Invalid
 from ._session import Session
-from ._values import Data, Moment, time_of, to_flag, to_int64, to_key, to_moment
+from ._values import Data, Moment, time_of, to_bytes, to_flag, to_int64, to_moment
 from .v1 import kv_pb2 as kv
 
 PAGE_ENTRIES_MAX = 1000
@@ -114,7 +114,7 @@ def statement_request(key: Data, after: Moment | None, until: Moment | None, new
                       "cursor")
     if not isinstance(cursor, (str, type(None))):
         raise TypeError(f"expected a statement's cursor as str, not {type(cursor).__name__}")
-    return kv.StatementRequest(key=to_key(key), after=to_moment_or_zero(after),
+    return kv.StatementRequest(key=to_bytes(key), after=to_moment_or_zero(after),
                                until=to_moment_or_zero(until), newest_first=to_flag(newest_first),
                                limit=limit, cursor=cursor)
 
@@ -128,6 +128,6 @@ async def statement(session: Session, request: kv.StatementRequest,
 
 
 async def balance(session: Session, key: Data, at: Moment | None, timeout: float | None) -> Balance:
-    request = kv.BalanceRequest(key=to_key(key), at=to_moment_or_zero(at))
+    request = kv.BalanceRequest(key=to_bytes(key), at=to_moment_or_zero(at))
     return balance_of(kv.BalanceResponse.FromString(await session.unary(
         "Balance", request.SerializeToString(), session.reading(timeout), False)))

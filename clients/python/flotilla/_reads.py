@@ -5,7 +5,7 @@ from collections.abc import Awaitable, Callable, Iterable
 from typing import Literal
 
 from ._errors import Invalid
-from ._values import Data, Row, to_key
+from ._values import Data, Row, to_bytes
 from .v1 import kv_pb2 as kv
 
 Mode = Literal["linearizable", "follower", "read_index", "snapshot", "stale"]
@@ -30,7 +30,7 @@ async def get_all(keys: Iterable[Data],
     """`ask` takes the remaining keys, and the version at which the first ones were read."""
     if isinstance(keys, (str, bytes, bytearray, memoryview)):
         raise TypeError("expected a list of keys; use get() for one key")
-    wanted, as_of = [to_key(key) for key in keys], 0
+    wanted, as_of = [to_bytes(key) for key in keys], 0
     rows: list[Row | None] = []
     while rest := wanted[len(rows):]:
         answer = (await ask(rest, as_of)).batch_get
@@ -58,7 +58,7 @@ class AsyncScan:
             raise TypeError(f"expected a number of rows as the limit, not {type(limit).__name__}")
         if limit is not None and not limit >= 0:
             raise Invalid(f"a limit cannot be {limit}; leave it out to get all rows")
-        if after is not None and (key := to_key(after)) and not skip_past(request, key):
+        if after is not None and (key := to_bytes(after)) and not skip_past(request, key):
             limit = 0
         self._version, self._has_more = 0, True
         self._request, self._ask = request, ask

@@ -196,7 +196,8 @@ def to_bytes(data: Data) -> bytes:
     raise TypeError(f"expected str or bytes, not {type(data).__name__}; encode it first")
 
 
-def to_key(key: Data) -> bytes:
+def to_one_key(key: Data) -> bytes:
+    """For a step that would succeed on a prefix's own key, whatever else its span holds."""
     if isinstance(key, TuplePrefix):
         raise TypeError("expected one key, not a tuple's prefix, which is a span; give pack(...) "
                         "for the tuple's own key, or use scan, delete_span or if_unchanged")

@@ -5,8 +5,8 @@ from collections.abc import Iterable
 
 from ._errors import Invalid, Refused, quoted
 from ._values import (Data, TuplePrefix, Written, hold_name, is_int64, to_bytes, to_fingerprint,
-                      to_flag, to_hold_id, to_idempotency_key, to_int64, to_key, to_request_id,
-                      to_scope, to_seconds, to_span, to_version, to_wide)
+                      to_flag, to_hold_id, to_idempotency_key, to_int64, to_one_key,
+                      to_request_id, to_scope, to_seconds, to_span, to_version, to_wide)
 from .v1 import kv_pb2 as kv
 
 Step = kv.Guard | kv.Operation
@@ -27,19 +27,19 @@ def to_ttl_ms(ttl: float) -> int:
 
 def put(key: Data, value: Data, *, ttl: float | None = None) -> kv.Operation:
     """Sets the key. It is deleted after `ttl` seconds, at least 1, unless it is written again."""
-    return kv.Operation(key=to_key(key), put=to_bytes(value),
+    return kv.Operation(key=to_bytes(key), put=to_bytes(value),
                         ttl_ms=None if ttl is None else to_ttl_ms(ttl))
 
 
 def insert(key: Data, value: Data, *, ttl: float | None = None) -> kv.Operation:
     """As `put`, but refuses the write if the key already has a value."""
-    return kv.Operation(key=to_key(key), insert=to_bytes(value),
+    return kv.Operation(key=to_bytes(key), insert=to_bytes(value),
                         ttl_ms=None if ttl is None else to_ttl_ms(ttl))
 
 
 def delete(key: Data) -> kv.Operation:
     """Removes the key, if it exists."""
-    return kv.Operation(key=to_key(key), remove=kv.Remove())
+    return kv.Operation(key=to_one_key(key), remove=kv.Remove())
 
 
 def add(key: Data, delta: int, minimum: int | None = None, maximum: int | None = None,
@@ -60,7 +60,7 @@ def add(key: Data, delta: int, minimum: int | None = None, maximum: int | None =
         action.wide_delta = to_wide(delta)
     else:
         action.delta = to_int64(delta, WIDE_ADVICE)
-    return kv.Operation(key=to_key(key), add=action)
+    return kv.Operation(key=to_bytes(key), add=action)
 
 
 def to_bound(bound: int | None, wide: bool) -> kv.Bound | None:
@@ -73,32 +73,33 @@ def to_bound(bound: int | None, wide: bool) -> kv.Bound | None:
 
 def max(key: Data, number: int) -> kv.Operation:
     """Keeps the greater of the key's number and this one, which a missing key takes."""
-    return kv.Operation(key=to_key(key), max=to_int64(number))
+    return kv.Operation(key=to_bytes(key), max=to_int64(number))
 
 
 def min(key: Data, number: int) -> kv.Operation:
     """Keeps the smaller of the key's number and this one, which a missing key takes."""
-    return kv.Operation(key=to_key(key), min=to_int64(number))
+    return kv.Operation(key=to_bytes(key), min=to_int64(number))
 
 
 def if_exists(key: Data) -> kv.Guard:
     """Requires that the key has a value."""
-    return kv.Guard(key=to_key(key), exists=True)
+    return kv.Guard(key=to_bytes(key), exists=True)
 
 
 def if_absent(key: Data) -> kv.Guard:
     """Requires that the key has no value."""
-    return kv.Guard(key=to_key(key), exists=False)
+    return kv.Guard(key=to_one_key(key), exists=False)
 
 
 def if_equals(key: Data, value: Data) -> kv.Guard:
     """Requires that the key has this value."""
-    return kv.Guard(key=to_key(key), equals=to_bytes(value))
+    return kv.Guard(key=to_bytes(key), equals=to_bytes(value))
 
 
 def if_version(key: Data, version: int) -> kv.Guard:
     """Requires that the key's value has this version, or with 0 that there is none."""
-    return kv.Guard(key=to_key(key), version=to_version(version))
+    version = to_version(version)
+    return kv.Guard(key=to_bytes(key) if version else to_one_key(key), version=version)
 
 
 def if_unchanged(key: Data, since: int, *, end: Data = b"") -> kv.Guard:

@@ -47,8 +47,8 @@ def unpack(key: bytes) -> tuple[Any, ...]:
 
 def prefix(elements: tuple[Any, ...]) -> bytes:
     """For `scan`, `watch`, `delete_span` and `if_unchanged`: this tuple and all that begin with its
-    elements. The bytes of `pack(("a",))` would cover ("a\\0b",) too. A call that reads or
-    writes one key raises TypeError for it."""
+    elements. The bytes of `pack(("a",))` would cover ("a\\0b",) too. `delete` and `if_absent`
+    raise TypeError for it."""
     return TuplePrefix(pack(elements))
 
 

@@ -10,7 +10,7 @@ import uuid
 from functools import partial
 
 import flotilla
-from flotilla._values import to_scope, to_span
+from flotilla._values import to_span
 from flotilla.tuples import Float32, pack, prefix, unpack
 
 TYPES = type(None), bytes, str, tuple, int, Float32, float, bool, uuid.UUID
@@ -79,41 +79,23 @@ class Tuples(unittest.TestCase):
             self.assertEqual([key for key, _ in keys if first <= key < end],
                              [key for key, start in keys if start == rank(head)])
 
-    def test_a_prefix_is_never_taken_for_one_key(self):
+    def test_no_step_succeeds_for_a_span_that_it_has_not_looked_at(self):
         # Nothing listens at the client's address, so a call that is sent raises another error.
         span = prefix(("order",))
         closed = self.enterContext(socket.socket())
         closed.bind(("127.0.0.1", 0))
         db = self.enterContext(flotilla.Client("%s:%d" % closed.getsockname(), timeout=1))
-
-        def in_txn(name, *arguments):
-            db.transact(lambda txn: getattr(txn, name)(*arguments))
-
-        steps = {"put": [""], "insert": [""], "delete": [], "add": [1], "max": [1], "min": [1]}
-        guards = {"if_exists": [], "if_absent": [], "if_equals": [""], "if_version": [1]}
-        calls = [
-            *(partial(getattr(flotilla, name), span, *rest)
-              for name, rest in (steps | guards).items()),
-            *(partial(in_txn, name, span, *rest) for name, rest in (steps | {"get": []}).items()),
-            *(partial(call, span)
-              for call in (db.get, db.delete, db.statement, db.balance)),
-            partial(in_txn, "get_many", [span]), partial(db.get_many, [span]),
-            partial(db.put, span, ""), partial(db.scan, span, after=span),
-            partial(db.holds, key=span), partial(db.confirm, 1, keep={span: 1}),
-            partial(db.outcome, "id", span)]
-        for call in calls:
+        for call in (partial(flotilla.delete, span), partial(flotilla.if_absent, span),
+                     partial(flotilla.if_version, span, 0), partial(db.delete, span),
+                     partial(db.transact, lambda txn: txn.delete(span))):
             with self.subTest(call):
                 self.assertRaisesRegex(TypeError, "not a tuple's prefix", call)
-        with self.assertRaises(flotilla.Incomplete) as stopped:
-            db.put_bulk([(span, "")])
-        self.assertIsInstance(stopped.exception.__cause__, TypeError)
 
-    def test_a_prefix_can_name_a_scope_or_a_lock(self):
-        self.assertEqual(to_scope(prefix(("order",)), "key"), pack(("order",)))
-        closed = self.enterContext(socket.socket())
-        closed.bind(("127.0.0.1", 0))
-        db = self.enterContext(flotilla.Client("%s:%d" % closed.getsockname(), timeout=1))
-        self.assertIsNotNone(db.lock(prefix(("order",))))  # it is taken only by `with`
+    def test_other_steps_take_a_prefix_for_its_own_key(self):
+        for name, *rest in (("put", ""), ("insert", ""), ("add", 1), ("max", 1), ("min", 1),
+                            ("if_exists",), ("if_equals", ""), ("if_version", 1)):
+            step = getattr(flotilla, name)
+            self.assertEqual(step(prefix(("order",)), *rest), step(pack(("order",)), *rest))
 
     def test_a_damaged_key_is_a_tuple_or_invalid(self):
         invalid = 0
