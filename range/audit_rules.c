@@ -45,8 +45,8 @@ bool range_audit_command(const struct range_auditor *auditor, const struct txn_c
         if (!rule) continue;
         has_room = has_room || audit_has_room_for_data();
         if (!has_room) return false;
-        bool attaches = op->tracked && op->lease != 0;
-        record(auditor, rule, attaches ? "put with lease" : txn_op_traits(op->kind)->name, op->key);
+        record(auditor, rule,
+               range_op_expires(op) ? "put with lease" : txn_op_traits(op->kind)->name, op->key);
     }
     return true;
 }

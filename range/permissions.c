@@ -81,10 +81,14 @@ static bool is_entry(struct slice key) {
     return txn_journal_counter_of(key).len < key.len;
 }
 
+bool range_op_expires(const struct txn_op *op) {
+    return op->ttl_ms > 0 || (op->tracked && op->lease != 0);
+}
+
 bool range_op_appends(const struct txn_op *op) {
     const struct txn_op_traits *traits = txn_op_traits(op->kind);
-    return (traits->inserts || (traits->adds && op->journal)) && !is_entry(op->key) &&
-           !txn_key_lies_in_ledger(op->key);
+    return (traits->inserts || (traits->adds && op->journal)) && !range_op_expires(op) &&
+           !is_entry(op->key) && !txn_key_lies_in_ledger(op->key);
 }
 
 /* The end of a hold sends an inserting step as the put of a key that must be absent. A user's own
@@ -177,7 +181,8 @@ void range_denial_describe(const struct range_permission_check *check, struct bu
     }
     if (check->missing == ACCESS_WRITE && !check->is_span &&
         access_allows_key(check->policy, check->user, ACCESS_APPEND, check->key))
-        buf_printf(out, " (its `append` allows only inserts, and adds with `journal`)");
+        buf_printf(out, " (its `append` allows only inserts that do not expire, and adds with "
+                        "`journal`)");
     buf_printf(out, "; an administrator can grant it with `flotilla admin role`");
 }
 

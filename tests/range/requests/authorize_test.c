@@ -2,6 +2,7 @@
 #include "base/access/access_change.h"
 #include "base/prng.h"
 #include "range/locks/internal.h"
+#include "range/permissions.h"
 #include "range/requests/journal_check.h"
 #include "storage/mvcc.h"
 #include "tests/range/harness/solo.h"
@@ -305,6 +306,18 @@ static struct range_request inserts(struct arena *arena, uint32_t count, struct 
         ops[i] = (struct txn_op){.kind = TXN_OP_INSERT, .key = {key, 2 + padding.len}};
     }
     return solo_command((struct txn_command){.op_count = count, .ops = ops});
+}
+
+Test(range_authorize, append_allows_no_insert_that_expires) {
+    struct txn_op op = {.kind = TXN_OP_INSERT, .key = S("b"), .tracked = true, .lease = 7};
+    const struct txn_command command = {.op_count = 1, .ops = &op};
+    grant("b", ACCESS_APPEND);
+    DENIED(solo_command(command));
+    op = (struct txn_op){.kind = TXN_OP_INSERT, .key = S("b"), .ttl_ms = 1000};
+    struct range_permission_check check = {.policy = policy, .user = S("ada")};
+    cr_assert(!range_permits_command(&check, &command)); /* as a router sees it */
+    op.ttl_ms = 0;
+    PERMITTED(solo_command(command));
 }
 
 Test(range_authorize, zero_bytes_cost_no_reads) {

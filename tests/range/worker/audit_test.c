@@ -100,3 +100,25 @@ Test(range_audit, a_scan_of_a_tuples_prefix_covers_its_rule) {
     cr_assert(!range_span_covers_rule(tuple.item, SLICE_LITERAL("\2t\0\x15"), &tuple));
     cr_assert(!range_span_covers_rule(text.item, SLICE_LITERAL("t/\xff"), &text));
 }
+
+static void expect_lease(const void *ctx, const struct audit_event *event) {
+    cr_assert_str_eq(event->action, "put with lease");
+    record(ctx, event);
+}
+
+/* Their deletion leaves no record of its own. */
+Test(range_audit, keys_that_expire_are_recorded_even_if_they_are_inserted) {
+    const struct access_row rule = {.kind = ACCESS_ROW_AUDIT, .item = S("z")};
+    const struct range_auditor auditor = {.rules = {&rule, 1}, .record = expect_lease};
+    struct txn_op ops[] = {{.kind = TXN_OP_INSERT, .key = S("z/stays")},
+                           {.kind = TXN_OP_PUT, .key = S("z/1"), .ttl_ms = 1000},
+                           {.kind = TXN_OP_INSERT, .key = S("z/2"), .ttl_ms = 1000},
+                           {.kind = TXN_OP_INSERT, .key = S("z/3"), .tracked = true, .lease = 7}};
+    const struct txn_command command = {.op_count = COUNT(ops), .ops = ops};
+    const struct audit_config config = {
+        .path = "log", .keys = true, .file_bytes_max = 1U << 30, .files_kept = 1};
+    cr_assert_eq(audit_open(&config, &(struct buf){0}), STATUS_OK);
+    cr_assert(range_audit_command(&auditor, &command));
+    audit_close();
+    cr_assert_eq(count_lines("log.data"), 3);
+}
