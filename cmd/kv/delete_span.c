@@ -94,7 +94,8 @@ static const char *doubt_about(const struct delete_span_options *options, const 
     if (options->kv.operands.count == 0)
         return "give START and END, or a --prefix that is not empty";
     if (span->end.len == 0 && !options->to_last_key)
-        return "give an END that is not empty; to delete up to the last key, add --to-last-key";
+        return "give --prefix to delete the keys that begin with START, or give an END that is not "
+               "empty. --to-last-key would delete every key from START on, whatever its prefix";
     if (span->end.len > 0 &&
         slice_compare(slice_from_buf(&span->start), slice_from_buf(&span->end)) >= 0)
         return "END must come after START";

@@ -73,6 +73,7 @@ class Deleting(unittest.TestCase):
             code, _, err = self.shell("delete-span", *arguments)
             self.assertEqual(code, 2, arguments)
             self.assertIn("END", err)
+        self.assertIn("give --prefix", self.shell("delete-span", "zz/")[2])
         self.assertEqual(self.shell("delete-span", "zz/", "--to-last-key")[:2],
                          (0, "deleted 3 keys\n"))
 
