@@ -49,6 +49,10 @@ static bool parse_quoted(struct slice text, struct buf *key, struct buf *problem
 
 static bool parse_tuple(struct slice text, struct buf *key, struct buf *problem) {
     if (slice_has_prefix(text, SLICE_LITERAL("\""))) return parse_quoted(text, key, problem);
+    if (has_byte_escape_at(text, 0)) {
+        buf_printf(problem, "is an escaped key; give --escaped in place of --tuple");
+        return false;
+    }
     struct slice rest = text;
     const char *why = tuple_parse(&rest, key);
     if (!why && rest.len == 0) return true;

@@ -118,6 +118,7 @@ Test(key_form, nothing_is_guessed) {
         {" ", "begins with ("}};
     for (size_t i = 0; i < OPTION_COUNT(cases); i++)
         expect_problem(TUPLE, cases[i][0], cases[i][1]);
+    expect_problem(TUPLE, "\\x02a\\x00", "--escaped in place of --tuple");
     expect_problem(ESCAPED, "a\\x0", "backslash");
     expect_problem(ESCAPED, "a\\", "backslash");
     expect_problem((struct key_form){.tuple = true, .escaped = true}, "(1)", "one of them");

@@ -193,7 +193,9 @@ def to_bytes(data: Data) -> bytes:
         return data.encode()
     if isinstance(data, (bytes, bytearray, memoryview)):
         return bytes(data)
-    raise TypeError(f"expected str or bytes, not {type(data).__name__}; encode it first")
+    advice = ("flotilla.tuples has pack(...) for a key, and prefix(...) for all keys under it"
+              if isinstance(data, tuple) else "encode it first")
+    raise TypeError(f"expected str or bytes, not {type(data).__name__}; {advice}")
 
 
 def to_one_key(key: Data) -> bytes:

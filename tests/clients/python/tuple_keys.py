@@ -91,6 +91,9 @@ class Tuples(unittest.TestCase):
             with self.subTest(call):
                 self.assertRaisesRegex(TypeError, "not a tuple's prefix", call)
 
+    def test_a_tuple_that_is_not_packed_names_the_way_out(self):
+        self.assertRaisesRegex(TypeError, r"flotilla.tuples has pack", flotilla.put, ("a", 1), "")
+
     def test_other_steps_take_a_prefix_for_its_own_key(self):
         for name, *rest in (("put", ""), ("insert", ""), ("add", 1), ("max", 1), ("min", 1),
                             ("if_exists",), ("if_equals", ""), ("if_version", 1)):
