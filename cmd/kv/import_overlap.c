@@ -22,7 +22,7 @@ static void warn(struct import_overlap *overlap, struct slice key) {
     kv_append_key(&word, key, kv_key_form(kv_session_options(overlap->session)));
     common_complain_text("import",
                          "warning: %s may replace keys: its span already has some, such as %s. "
-                         "To keep tables apart, give each a --prefix",
+                         "To keep tables apart, give each its own --prefix",
                          overlap->name, buf_text(&word));
     buf_done(&word);
     overlap->is_over = true;

@@ -78,7 +78,7 @@ void top_print_keys(const struct top_heat_map *heat_map, struct top_key_list lis
         const struct top_key *key = &heat_map->hottest[i];
         buf_printf(out, "%4.0f%% ", 100 * top_key_share(heat_map, key));
         if (!list.brief) print_place(heat_map, key, columns, out);
-        top_append_key(out, key->key);
+        top_append_key(out, key->key[0] ? key->key : "(the start of all keys)");
         if (!list.brief && key->isolated) buf_printf(out, " (isolated)");
         if (!list.brief && key->ranges > 1)
             buf_printf(out, " (the busiest of its %" PRIu64 " ranges)", key->ranges);
