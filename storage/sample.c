@@ -8,8 +8,9 @@
 #define DEPTH_MAX 48U         /* of the pieces; a deeper one is taken as it is */
 #define PATH_MAX_HALVINGS 32U /* of a random path */
 #define PIECE_RUNS_MAX 256U   /* a piece with the rows of more runs is halved */
-/* Unless it is small, a span is halved so often that it has four pieces, or eight in memory. */
-#define SMALL_RUNS 16U
+#define SMALL_RUNS 16U        /* a piece with no more on the disk may be mostly in memory */
+#define DEAD_SHARE 16U        /* behind a run of deleted keys, one byte in so many may be live */
+/* A span is halved so often that it has four pieces, or eight in memory. */
 #define DISK_HALVINGS_MIN 2U
 #define MEMORY_HALVINGS_MIN 3U
 #define PATH_RUN_KEYS 16U /* of the runs along a random path */
@@ -234,9 +235,10 @@ static void add_run(struct storage_sample_size *size, const struct run *run, dou
     size->bytes += scaled(run->live.bytes, factor);
 }
 
-static uint64_t disk_bytes(struct sampler *sampler, const struct piece *piece, struct slice end) {
-    const struct storage_span span = {STORAGE_DATA,
-                                      encoded(&sampler->other, slice_from_buf(&piece->first)), end};
+/* From a user key to an encoded one. */
+static uint64_t disk_bytes(struct sampler *sampler, const struct buf *first, struct slice end) {
+    const struct storage_span span = {STORAGE_DATA, encoded(&sampler->other, slice_from_buf(first)),
+                                      end};
     sampler->steps += MVCC_SEEK_STEPS;
     return storage_approximate_bytes(sampler->engine, &span);
 }
@@ -244,12 +246,22 @@ static uint64_t disk_bytes(struct sampler *sampler, const struct piece *piece, s
 /* How many of its runs a piece would hold, by their sizes on the disk. 0: that does not tell. */
 static double runs_in(struct sampler *sampler, const struct piece *piece) {
     if (piece->run.stored_bytes < sampler->sample->run_bytes) return 0;
-    const uint64_t of_run =
-        disk_bytes(sampler, piece, encoded(&sampler->target, slice_from_buf(&piece->run.next)));
+    const uint64_t of_run = disk_bytes(sampler, &piece->first,
+                                       encoded(&sampler->target, slice_from_buf(&piece->run.next)));
     if (of_run == 0) return 0;
-    const uint64_t of_piece =
-        disk_bytes(sampler, piece, encoded_behind(&sampler->target, slice_from_buf(&piece->last)));
+    const uint64_t of_piece = disk_bytes(
+        sampler, &piece->first, encoded_behind(&sampler->target, slice_from_buf(&piece->last)));
     return (double)max_u64(of_piece, of_run) / (double)of_run;
+}
+
+/* Any number of rows in memory may lie in a second half that has no size on the disk. */
+static bool ends_in_memory(struct sampler *sampler, const struct piece *piece) {
+    struct buf middle = {0};
+    find_middle(piece, &middle);
+    const struct slice end = encoded_behind(&sampler->target, slice_from_buf(&piece->last));
+    const uint64_t bytes = disk_bytes(sampler, &middle, end);
+    buf_done(&middle);
+    return bytes == 0;
 }
 
 /* It uses the piece up, and sets `first_live` if that is empty. A half that one run covers is
@@ -322,17 +334,17 @@ struct level {
     uint32_t halvings; /* those that did not just take off a few keys */
 };
 
-static bool is_coarse(const struct sampler *sampler, const struct piece *piece, double runs,
+static bool is_coarse(struct sampler *sampler, const struct piece *piece, double runs,
                       struct level level) {
     const struct storage_sample *sample = sampler->sample;
     if (level.depth == DEPTH_MAX) return false;
     if (runs == 0) return level.halvings < MEMORY_HALVINGS_MIN;
     const uint64_t stored_bytes = scaled(piece->run.stored_bytes, runs);
-    /* Behind a run of deleted keys there may be live ones. */
     const uint64_t live_bytes =
-        piece->run.live.rows > 0 ? scaled(piece->run.live.bytes, runs) : stored_bytes / SMALL_RUNS;
-    const uint64_t runs_max = level.halvings < DISK_HALVINGS_MIN ? SMALL_RUNS : PIECE_RUNS_MAX;
-    return live_bytes > sample->grain_bytes || stored_bytes > runs_max * sample->run_bytes;
+        piece->run.live.rows > 0 ? scaled(piece->run.live.bytes, runs) : stored_bytes / DEAD_SHARE;
+    return level.halvings < DISK_HALVINGS_MIN || live_bytes > sample->grain_bytes ||
+           stored_bytes > PIECE_RUNS_MAX * sample->run_bytes ||
+           (runs <= SMALL_RUNS && ends_in_memory(sampler, piece));
 }
 
 /* The pieces that wait for their turn, the next one last. */

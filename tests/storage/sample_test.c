@@ -201,3 +201,20 @@ Test(storage_sample, old_versions_deleted_keys_and_compression_do_not_count) {
     expect_close(&harness, "", "");
     harness_done(&harness);
 }
+
+/* The files know nothing of the later rows, which lie behind and between the earlier ones. */
+Test(storage_sample, rows_in_memory_count_beside_a_few_on_the_disk) {
+    struct harness harness;
+    struct prng prng;
+    prng_init(&prng, 1);
+    harness_init(&harness, ENGINE_ROCKSDB);
+    write_rows(&harness, "a/", 300, 1, &prng);
+    write_rows(&harness, "c/", 300, 1, &prng);
+    write_rows(&harness, "log/", 600, 1, &prng);
+    harness_reopen(&harness);
+    write_rows(&harness, "b/", 8000, 2, &prng);
+    write_rows(&harness, "log/1", 8000, 2, &prng);
+    expect_close(&harness, "a", "d");
+    expect_close(&harness, "l", "m");
+    harness_done(&harness);
+}
