@@ -336,6 +336,43 @@ static enum flotilla_code list_rows(struct flotilla_command *command) {
     return code;
 }
 
+/* ---- questions about a span ---- */
+
+static enum flotilla_code count_keys(struct flotilla_command *command) {
+    const struct flotilla_interval span = span_of(word(0));
+    uint64_t keys = 0;
+    enum flotilla_code code =
+        flotilla_count(db, &span, words[1] ? (uint64_t)number(1) : 0, timeout_ms, &keys);
+    set_result((int64_t)keys);
+    return code;
+}
+
+static enum flotilla_code estimate(struct flotilla_command *command) {
+    const struct flotilla_interval span = span_of(word(0));
+    struct flotilla_size size = {0};
+    enum flotilla_code code = flotilla_estimate(db, &span, timeout_ms, &size);
+    (void)snprintf(result, sizeof(result), "%" PRIu64 " %" PRIu64, size.rows,
+                   size.bytes); /* it fits */
+    return code;
+}
+
+static enum flotilla_code split_keys(struct flotilla_command *command) {
+    const struct flotilla_interval span = span_of(word(0));
+    struct flotilla_keys cuts = {0};
+    enum flotilla_code code =
+        flotilla_split_keys(db, &span, (uint32_t)number(1), timeout_ms, &cuts);
+    for (size_t i = 0; i < cuts.count; i++)
+        append_printable(cuts.keys[i], ' ');
+    return code;
+}
+
+static enum flotilla_code current_version(struct flotilla_command *command) {
+    uint64_t version = 0;
+    enum flotilla_code code = flotilla_current_version(db, timeout_ms, &version);
+    set_result((int64_t)version);
+    return code;
+}
+
 /* ---- leases, locks and holds ---- */
 
 static int64_t lock_lease; /* revoked once the lock's outcome is printed */
@@ -492,21 +529,39 @@ static enum flotilla_code tuple(struct flotilla_command *command) {
 static const struct {
     const char *name;
     enum flotilla_code (*run)(struct flotilla_command *command);
-} commands[] = {{"put", put},           {"get", get},
-                {"reserve", reserve},   {"scan", scan},
-                {"watch", watch},       {"count", count},
-                {"book", book},         {"increment", increment},
-                {"lease", lease},       {"lock", lock},
-                {"hold", hold},         {"open_account", open_account},
-                {"confirm", confirm},   {"release", release},
-                {"clamp", clamp},       {"clamp_in_txn", clamp_in_txn},
-                {"expire", expire},     {"expire_in_txn", expire_in_txn},
-                {"pay", pay},           {"pay_in_txn", pay_in_txn},
-                {"look_up", look_up},   {"statement", statement},
-                {"balance", balance},   {"tuple", tuple},
-                {"keep", keep},         {"write", write_steps},
-                {"put_bulk", put_bulk}, {"delete_span", delete_span},
-                {"rows", list_rows}};
+} commands[] = {{"put", put},
+                {"get", get},
+                {"reserve", reserve},
+                {"scan", scan},
+                {"watch", watch},
+                {"count", count},
+                {"book", book},
+                {"increment", increment},
+                {"lease", lease},
+                {"lock", lock},
+                {"hold", hold},
+                {"open_account", open_account},
+                {"confirm", confirm},
+                {"release", release},
+                {"clamp", clamp},
+                {"clamp_in_txn", clamp_in_txn},
+                {"expire", expire},
+                {"expire_in_txn", expire_in_txn},
+                {"pay", pay},
+                {"pay_in_txn", pay_in_txn},
+                {"look_up", look_up},
+                {"statement", statement},
+                {"balance", balance},
+                {"tuple", tuple},
+                {"keep", keep},
+                {"write", write_steps},
+                {"put_bulk", put_bulk},
+                {"delete_span", delete_span},
+                {"rows", list_rows},
+                {"count_keys", count_keys},
+                {"estimate", estimate},
+                {"split_keys", split_keys},
+                {"current_version", current_version}};
 
 static void print_outcome(enum flotilla_code code) {
     static const char *const reasons[] = {"none",

@@ -98,6 +98,19 @@ const commands = {
   async delete_span(span) {
     await db.deleteSpan(spanOf(span));
   },
+  async count_keys(span, at = 0) {
+    return db.count(spanOf(span), { at: BigInt(at) });
+  },
+  async estimate(span) {
+    const { rows, bytes } = await db.estimate(spanOf(span));
+    return `${rows} ${bytes}`;
+  },
+  async split_keys(span, parts) {
+    return (await db.splitKeys(spanOf(span), Number(parts))).map(printable).join(" ");
+  },
+  async current_version() {
+    return db.currentVersion();
+  },
   async rows(span, ...words) {
     const { in_txn: inTxn, put: own, delete: gone, version, ...options } = Object.fromEntries(
       words.map((word) => word.replace("keys_only", "keysOnly").split("="))

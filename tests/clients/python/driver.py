@@ -44,8 +44,12 @@ def step_of(word):
     return getattr(flotilla, name)(key, value)
 
 
+def printable(key):
+    return re.sub(rb"[^!-~]", b"?", key).decode()
+
+
 def listed(rows):
-    return " ".join(f"{re.sub(rb'[^!-~]', b'?', row.key).decode()}={row.text}" for row in rows)
+    return " ".join(f"{printable(row.key)}={row.text}" for row in rows)
 
 
 class Commands:
@@ -116,6 +120,19 @@ class Commands:
 
     def delete_span(self, span):
         self.db.delete_span(**span_of(span))
+
+    def count_keys(self, span, at=0):
+        return str(self.db.count(**span_of(span), at=int(at)))
+
+    def estimate(self, span):
+        size = self.db.estimate(**span_of(span))
+        return f"{size.rows} {size.bytes}"
+
+    def split_keys(self, span, parts):
+        return " ".join(map(printable, self.db.split_keys(**span_of(span), parts=int(parts))))
+
+    def current_version(self):
+        return str(self.db.current_version())
 
     def rows(self, span, *words):
         options = span_of(span)

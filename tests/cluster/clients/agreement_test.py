@@ -4,6 +4,7 @@ is listed in docs/reference/clients.md. tests/clients/README.md explains the com
 
 # Takes about 3 s.
 
+import concurrent.futures
 import sys
 import unittest
 
@@ -12,14 +13,17 @@ from drivers import DRIVERS, Driver
 
 sys.path.append(f"{cluster.ROOT}/clients/python")
 try:
+    import grpc
+
     import flotilla
     from flotilla.tuples import pack
+    from flotilla.v1 import kv_pb2 as kv
 except ModuleNotFoundError as missing:
     cluster.skip(str(missing))
 
 # A call, its answer, and the clients that answer otherwise. Each client has keys of its own, which
 # begin with @. They start as @a=1, @b=2 and @c=3, at the version {first}. {last} is the version of
-# the latest `put`.
+# the latest `put` or `current_version`. {bytes} is the size of the three rows.
 Table = list[tuple[str, str] | tuple[str, str, dict[str, str]]]
 
 ALL = "ok @a=1 @b=2 @c=3"
@@ -55,6 +59,29 @@ VERSIONS: Table = [
     ("rows @none at={first} version", "ok {first}"),
     ("rows @ at={first} version=first", "not-done", {"go": "ok {first}", "c": "ok {first}"}),
     ("rows @ at={first} after=~ version", "not-done", {"go": "ok {first}", "c": "ok 0"})]
+QUESTIONS: Table = [
+    ("count_keys @", "ok 3"),
+    ("count_keys @a..@c", "ok 2"),
+    ("count_keys @none", "ok 0"),
+    ("count_keys @b..@b", "not-done"),
+    ("count_keys @ 9000000000000000000", "not-done"),
+    ("estimate @", "ok 3 {bytes}"),
+    ("estimate @none", "ok 0 0"),
+    ("estimate @c..@a", "not-done"),
+    ("split_keys @ 512", "ok @b @c"),
+    ("split_keys @b..@d 2", "ok @c"),
+    ("split_keys @ 1", "ok"),
+    ("split_keys @none 2", "ok"),
+    ("split_keys @c..@a 2", "not-done"),
+    ("split_keys @ 0", "not-done"),
+    ("split_keys @ 513", "not-done"),
+    ("write delete:@a delete:@b put:@d:4", "ok"),
+    ("current_version", "ok {last}"),
+    ("write delete:@c", "ok"),
+    ("rows @ at={last}", "ok @c=3 @d=4"),
+    ("count_keys @ {first}", "ok 3"),
+    ("count_keys @ {last}", "ok 2"),
+    ("count_keys @", "ok 1")]
 WRITES: Table = [
     ("write if_exists:@a if_absent:@d if_equals:@b:2 if_version:@c:{first} put:@d:4", "ok"),
     ("write if_exists:@none put:@e:5", "refused guard"),
@@ -84,6 +111,8 @@ WRITES: Table = [
 # the bytes of the first, but lies outside of its prefix.
 TUPLES: Table = [
     ("rows (@)", "ok ?@?=own ?@??=child"),
+    ("count_keys (@)", "ok 2"),
+    ("split_keys (@) 3", "ok ?@??"),
     ("rows (@) in_txn reverse keys_only", "ok ?@??= ?@?="),
     ("write unchanged:(@):{first} put:@total:1", "refused guard"),
     ("put @d 4", "ok {last}"),
@@ -92,6 +121,23 @@ TUPLES: Table = [
     ("write unchanged:(@):{last} put:@total:2", "refused guard"),
     ("rows (@)", "ok"),
     ("rows \2@", "ok ?@???=other")]
+
+
+class PagedCount(grpc.GenericRpcHandler):
+    """A server that counts a..z in three pages. It counts nothing for any other request."""
+
+    PAGES = {(b"a", b"z", 0): kv.CountResponse(count=100, as_of=7, more=True, resume=b"f"),
+             (b"f", b"z", 7): kv.CountResponse(count=0, as_of=7, more=True, resume=b"m\0"),
+             (b"m\0", b"z", 7): kv.CountResponse(count=2**32, as_of=7)}
+
+    def service(self, details):
+        if details.method.endswith("/Count"):
+            return grpc.unary_unary_rpc_method_handler(self.count, kv.CountRequest.FromString)
+        return None
+
+    def count(self, asked, _):
+        page = self.PAGES.get((asked.start, asked.end, asked.at), kv.CountResponse())
+        return page.SerializeToString()
 
 
 class Agreement(unittest.TestCase):
@@ -111,12 +157,13 @@ class Agreement(unittest.TestCase):
                                for key, value in zip("abc", "123"))).version
 
     def play(self, driver: Driver, table: Table, first: int) -> None:
-        prefix, versions = self.prefix_of(driver), {"first": first}
+        prefix = self.prefix_of(driver)
+        numbers = {"first": first, "bytes": 3 * len(prefix + "a1")}
         for call, answer, *others in table:
-            told = driver.ask(call.format(**versions).replace("@", prefix)).replace(prefix, "@")
-            if call.startswith("put "):
-                versions["last"] = int(told.split()[1])
-            due = dict(*others).get(driver.language, answer).format(**versions)
+            told = driver.ask(call.format(**numbers).replace("@", prefix)).replace(prefix, "@")
+            if call.startswith(("put ", "current_version")):
+                numbers["last"] = int(told.split()[1])
+            due = dict(*others).get(driver.language, answer).format(**numbers)
             with self.subTest(driver.language, call=call, told=told):
                 self.assertEqual("not-done" if told.startswith("not-done") else told, due)
 
@@ -133,6 +180,18 @@ class Agreement(unittest.TestCase):
 
     def test_the_versions_of_scans(self) -> None:
         self.play_all(VERSIONS)
+
+    def test_questions_about_a_span(self) -> None:
+        self.play_all(QUESTIONS)
+
+    def test_a_count_adds_up_its_pages_at_one_version(self) -> None:
+        server = grpc.server(concurrent.futures.ThreadPoolExecutor(4), [PagedCount()])
+        address = f"127.0.0.1:{server.add_insecure_port('127.0.0.1:0')}"
+        server.start()
+        self.addCleanup(server.stop, 0)
+        for language in DRIVERS:
+            with self.subTest(language), Driver(language, address) as driver:
+                self.assertEqual(driver.ask("count_keys a..z"), f"ok {2**32 + 100}")
 
     def test_guards_operations_and_bulk_work(self) -> None:
         self.play_all(WRITES)

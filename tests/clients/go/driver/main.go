@@ -98,6 +98,26 @@ var commands = map[string]func(w []string) (any, error){
 	"delete_span": func(w []string) (any, error) {
 		return nothing(db.DeleteSpan(ctx, spanOf(w[0])))
 	},
+	"count_keys": func(w []string) (any, error) {
+		if len(w) > 1 {
+			return db.CountAt(ctx, spanOf(w[0]), flotilla.Version(number(w[1])))
+		}
+		return db.Count(ctx, spanOf(w[0]))
+	},
+	"estimate": func(w []string) (any, error) {
+		size, err := db.Estimate(ctx, spanOf(w[0]))
+		return fmt.Sprint(size.Rows, size.Bytes), err
+	},
+	"split_keys": func(w []string) (any, error) {
+		keys, err := db.SplitKeys(ctx, spanOf(w[0]), int(number(w[1])))
+		for i, key := range keys {
+			keys[i] = strings.Map(printable, key)
+		}
+		return strings.Join(keys, " "), err
+	},
+	"current_version": func(w []string) (any, error) {
+		return db.CurrentVersion(ctx)
+	},
 	"scan": func(w []string) (any, error) {
 		rows := db.Scan(ctx, flotilla.Prefix(w[0]), nil)
 		for first := true; rows.Next(); first = false {
