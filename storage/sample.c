@@ -40,6 +40,7 @@ struct sampler {
     struct prng prng;
     uint64_t steps;
     bool has_advanced; /* a piece is done with */
+    bool has_live;     /* one of those had live rows */
     struct buf *resume;
     enum status status;
 };
@@ -264,6 +265,14 @@ static bool ends_in_memory(struct sampler *sampler, const struct piece *piece) {
     return bytes == 0;
 }
 
+static bool ends_live(struct sampler *sampler, const struct piece *piece) {
+    struct run run = {0};
+    if (seek(sampler, encoded(&sampler->target, slice_from_buf(&piece->last))))
+        (void)pass_key(sampler, &run); /* no further key is needed */
+    buf_done(&run.first_live);
+    return run.live.rows > 0;
+}
+
 /* It uses the piece up, and sets `first_live` if that is empty. A half that one run covers is
  * counted, and the path takes the other one without a choice. */
 static struct storage_sample_size follow_path(struct sampler *sampler, struct piece *piece,
@@ -304,6 +313,7 @@ static void tell(struct sampler *sampler, const struct buf *key, struct storage_
     if (size.rows > 0 && !sample->piece(sample->ctx, slice_from_buf(key), size))
         buf_assign(sampler->resume, slice_from_buf(key));
     sampler->has_advanced = true;
+    sampler->has_live |= size.rows > 0;
 }
 
 static void tell_runs(struct sampler *sampler, const struct piece *piece, double runs) {
@@ -335,11 +345,15 @@ struct level {
 };
 
 static bool is_coarse(struct sampler *sampler, const struct piece *piece, double runs,
-                      struct level level) {
+                      struct level level, bool is_last) {
     const struct storage_sample *sample = sampler->sample;
     if (level.depth == DEPTH_MAX) return false;
     if (runs == 0) return level.halvings < MEMORY_HALVINGS_MIN;
     const uint64_t stored_bytes = scaled(piece->run.stored_bytes, runs);
+    /* The live rows of a queue lie behind all its deleted ones. It must not seem empty. */
+    const bool may_hide_much =
+        stored_bytes > sample->grain_bytes || (is_last && !sampler->has_live);
+    if (piece->run.live.rows == 0 && may_hide_much && ends_live(sampler, piece)) return true;
     const uint64_t live_bytes =
         piece->run.live.rows > 0 ? scaled(piece->run.live.bytes, runs) : stored_bytes / DEAD_SHARE;
     return level.halvings < DISK_HALVINGS_MIN || live_bytes > sample->grain_bytes ||
@@ -375,7 +389,8 @@ static void step(struct sampler *sampler, struct waiting *waiting) {
     if (runs == 0 && sampler->sample->grain_bytes != STORAGE_SAMPLE_WHOLE) {
         take_off_run(sampler, piece);
     } else if (!is_read(piece) &&
-               is_coarse(sampler, piece, runs, waiting->levels[waiting->count - 1])) {
+               is_coarse(sampler, piece, runs, waiting->levels[waiting->count - 1],
+                         waiting->count == 1)) {
         halve_next(sampler, waiting);
     } else if (runs == 0) {
         tell_path(sampler, piece);

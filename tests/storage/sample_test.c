@@ -218,3 +218,23 @@ Test(storage_sample, rows_in_memory_count_beside_a_few_on_the_disk) {
     expect_close(&harness, "l", "m");
     harness_done(&harness);
 }
+
+Test(storage_sample, live_rows_behind_many_deleted_keys_are_found) {
+    enum { ROWS = 8000, GRAIN_BYTES = 100000 };
+    struct harness harness;
+    struct prng prng;
+    prng_init(&prng, 1);
+    harness_init(&harness, ENGINE_ROCKSDB);
+    write_rows(&harness, "queue/", ROWS, 1, &prng);
+    delete_rows(&harness, "queue/", ROWS - 1500, 2);
+    harness_reopen(&harness);
+    struct storage_sample sample = {.at = MVCC_TS_MAX,
+                                    .grain_bytes = GRAIN_BYTES,
+                                    .run_bytes = RUN_BYTES,
+                                    .steps_max = UINT32_MAX};
+    const struct tally found = sample_all(&harness, sample, UINT32_MAX);
+    cr_assert(found.size.rows > 1200 && found.size.rows < 1800, "%" PRIu64, found.size.rows);
+    sample.grain_bytes = STORAGE_SAMPLE_WHOLE;
+    cr_assert_gt(sample_all(&harness, sample, UINT32_MAX).size.rows, 0);
+    harness_done(&harness);
+}
