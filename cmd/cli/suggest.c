@@ -40,7 +40,7 @@ static bool suggest_nearest(const struct command *const *list, struct slice word
 }
 
 bool suggest_command(const struct command *group, const char *word, struct buf *out) {
-    if (suggest_longer(group->parts, slice_from_text(word), out)) return true;
     command_tree_walk(group, "", COMMAND_TREE_LISTED, match_part, &(struct part_search){word, out});
-    return out->len > 0 || suggest_nearest(group->parts, slice_from_text(word), out);
+    return out->len > 0 || suggest_longer(group->parts, slice_from_text(word), out) ||
+           suggest_nearest(group->parts, slice_from_text(word), out);
 }
