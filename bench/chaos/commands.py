@@ -16,6 +16,7 @@ def names(text: str) -> set[str]:
 # They change no data, setting or role of a cluster, and no backup.
 READ_ONLY = names("""
     help|manual|version|get|scan|watch|export|top, completion bash|zsh|fish|candidates,
+    count|estimate|split-keys|current-version,
     ledger account|accounts|entries|changes|show|pending|check|statement|balance|look-up,
     ledger counter-statement|counter-balance|key-outcome|transfers|trial-balance,
     lease show|list, hold show|list, backup list|verify, standby lost-writes, feed list, cert show,
