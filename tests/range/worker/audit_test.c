@@ -92,7 +92,7 @@ Test(range_audit, no_flood_gets_an_overwrite_past_the_log) {
     cr_assert_eq(count_lines("log.data"), admitted * COUNT(ops));
 }
 
-Test(range_audit, a_scan_of_a_tuples_prefix_covers_its_rule) {
+Test(range_audit_rule, a_scan_of_a_tuples_prefix_covers_its_rule) {
     const struct access_row tuple = {.item = SLICE_LITERAL("\2t\0")};
     const struct access_row text = {.item = SLICE_LITERAL("t/")};
     cr_assert(range_span_covers_rule(tuple.item, SLICE_LITERAL("\2t\0\xff"), &tuple));
