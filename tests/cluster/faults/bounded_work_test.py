@@ -19,15 +19,18 @@ ROWS, PER_WRITE = 100000, 5000
 LIVE_ROWS = 25000  # more than a write has steps
 SCANNERS = 8
 OTHERS = (b"k/other", b"s/other", b"z/other")  # in ranges of their own
+# A node skips the deleted keys that it has passed once, so each direction has a queue of its own.
+FORWARD, REVERSE = b"q1", b"q2"
 
 kv = c = stub = grpc = services = None
 
 
-def scan_all(store, timeout_s, reverse=False):
+def scan_all(store, timeout_s, reverse=False, queue=b"q"):
     """Page after page; a page that ran out of time goes on where it says. On a busy machine no
     answer may come back in time: then the deadline grows."""
-    start, end, rows, pages = b"q/", b"q0", [], 0
+    start, end, rows, calls = queue + b"/", queue + b"0", [], 0
     while True:
+        calls += 1
         try:
             page = store.Scan(kv.ScanRequest(start=start, end=end, reverse=reverse, row_limit=10), timeout=timeout_s)
         except grpc.RpcError as error:
@@ -36,9 +39,8 @@ def scan_all(store, timeout_s, reverse=False):
             timeout_s *= 1.2
             continue
         rows += [row.key for row in page.rows]
-        pages += 1
         if not page.more:
-            return rows, pages
+            return rows, calls
         start, end = (start, page.resume) if reverse else (page.resume, end)
 
 
@@ -91,10 +93,10 @@ class BoundedWork(unittest.TestCase):
         self.assertEqual([p.failed for p in pollers], [[]] * len(pollers))
 
     def test_a_scan_gets_on_whatever_its_deadlines(self):
-        for reverse in (False, True):
-            rows, pages = scan_all(stub, 0.02, reverse)
-            self.assertEqual(rows, [b"q/live"])
-            self.assertGreater(pages, 1)
+        for queue in (FORWARD, REVERSE):
+            rows, calls = scan_all(stub, 0.01, queue == REVERSE, queue)
+            self.assertEqual(rows, [queue + b"/live"])
+            self.assertGreater(calls, 1)
 
     def test_a_write_is_guarded_by_an_interval_of_any_size(self):
         def guarded(start, end, version):
@@ -109,15 +111,20 @@ class BoundedWork(unittest.TestCase):
             self.assertEqual((refused.refusal, refused.written_key), (kv.REFUSAL_GUARD, prefix + b"/live"))
 
 
-def fill():
+def fill_queue(queue):
     def operations(first, make):
-        return [make(b"q/%09d" % n) for n in range(first, first + PER_WRITE)]
+        return [make(b"%s/%09d" % (queue, n)) for n in range(first, first + PER_WRITE)]
 
     for make in (lambda key: kv.Operation(key=key, put=b"x" * 16),
                  lambda key: kv.Operation(key=key, remove=kv.Remove())):
         for first in range(0, ROWS, PER_WRITE):
             stub.Write(kv.WriteRequest(operations=operations(first, make)), timeout=20)
-    stub.Put(kv.PutRequest(key=b"q/live", value=b"1"), timeout=20)
+    stub.Put(kv.PutRequest(key=queue + b"/live", value=b"1"), timeout=20)
+
+
+def fill():
+    for queue in (b"q", FORWARD, REVERSE):
+        fill_queue(queue)
     for first in range(0, LIVE_ROWS, PER_WRITE):
         puts = [kv.Operation(key=b"r/%09d" % n, put=b"x") for n in range(first, first + PER_WRITE)]
         stub.Write(kv.WriteRequest(operations=puts), timeout=20)
