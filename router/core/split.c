@@ -39,8 +39,9 @@ enum status router_split_reply(struct router_part *part, const struct range_repl
 
 bool router_merge_fit(struct router_part *part, const struct route *route) {
     if (slice_equal(slice_from_buf(&route->descriptor.end), part->call->anchor)) return true;
+    /* An earlier attempt may have made the merge, whatever its answer was. */
     const struct router_reply done = {
-        .code = ROUTER_OK, .right = &route->descriptor, .found_no_bound = true};
+        .code = ROUTER_OK, .right = &route->descriptor, .found_no_bound = part->range_id == 0};
     router_call_finish(part->call, &done);
     return false;
 }

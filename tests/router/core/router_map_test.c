@@ -262,6 +262,14 @@ Test(router_map, a_merge_goes_to_the_left_range_and_is_not_made_twice) {
     NOTHING_SENT();
 }
 
+Test(router_map, a_merge_that_is_done_before_its_answer_does_not_miss_the_bound) {
+    struct result *merge = wire_call(ROUTER_MERGE);
+    REPLY(TAKE(1), STALE_EPOCH, .descriptor = wire_range(1, "", "p", 7));
+    cr_assert(merge->done && merge->reply.code == ROUTER_OK);
+    cr_assert(!merge->reply.found_no_bound);
+    cr_assert(wire_call(ROUTER_MERGE)->reply.found_no_bound);
+}
+
 Test(router_map, an_operator_learns_only_from_an_answer_about_the_asked_range) {
     for (enum router_op op = ROUTER_CHANGE_REPLICAS; op <= ROUTER_MERGE; op++) {
         wire_start();
