@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/numbers.h"
+#include "txn/reserved.h"
 
 /* A count that worked until its deadline would look overdue to its client. */
 #define COUNT_PAGE_US 200000U
@@ -151,5 +152,22 @@ void router_span_sample_take(struct router_span_sample *sample, const struct rou
     } else {
         choose_cuts(sample);
         sample->finished = true;
+    }
+}
+
+void router_span_sample_cut_at_ranges(struct router_span_sample *sample,
+                                      const struct router *router, uint32_t parts) {
+    ASSERT(sample->finished && !sample->cuts);
+    const struct slice end = slice_from_buf(&sample->end);
+    struct slice key = slice_from_buf(&sample->start);
+    sample->cuts = memory_alloc(parts * sizeof(*sample->cuts));
+    while (sample->cut_count + 1 < parts) {
+        uint64_t leader_node;
+        const struct range_descriptor *range = router_range_of(router, key, &leader_node);
+        if (!range) break;
+        key = slice_from_buf(&range->end);
+        if (key.len == 0 || txn_key_is_reserved(key)) break;
+        if (end.len > 0 && slice_compare(key, end) >= 0) break;
+        sample->cuts[sample->cut_count++] = key;
     }
 }

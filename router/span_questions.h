@@ -51,5 +51,10 @@ void router_span_sample_done(struct router_span_sample *sample);
 struct router_request router_span_sample_next(const struct router_span_sample *sample);
 /* Takes the answer to that request, which is OK. */
 void router_span_sample_take(struct router_span_sample *sample, const struct router_reply *page);
+/* For a finished sample of one part, which has taught the router the ranges of the span. Its cuts
+ * become the first bounds of those, fewer than `parts`, and borrow from the router until its next
+ * entry point. Such a cut need not be a live key. */
+void router_span_sample_cut_at_ranges(struct router_span_sample *sample,
+                                      const struct router *router, uint32_t parts);
 
 #endif

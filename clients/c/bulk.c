@@ -48,9 +48,20 @@ static struct library_write prepare(struct bulk *bulk, struct batch *batch,
                                   .ctx = batch};
 }
 
+static void cut_piece(struct bulk *bulk) {
+    struct library_piece *piece = &bulk->piece;
+    struct library_bounds bounds = {0};
+    library_piece_sort(piece);
+    if (piece->count > 0)
+        library_bounds_learn(&bounds, &bulk->db->questions, piece->rows[0].key,
+                             piece->rows[piece->count - 1].key, bulk->timeout_us);
+    library_piece_cut(piece, &bounds);
+    library_bounds_done(&bounds);
+}
+
 static void write_piece(struct bulk *bulk) {
     struct library_piece *piece = &bulk->piece;
-    library_piece_cut(piece);
+    cut_piece(bulk);
     const size_t rounds = library_piece_rounds(piece, WRITES_AT_ONCE);
     for (size_t round = 0; round < rounds && bulk->code == FLOTILLA_OK; round++) {
         struct library_write writes[WRITES_AT_ONCE];

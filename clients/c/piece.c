@@ -42,16 +42,22 @@ static void drop_superseded(struct library_piece *piece) {
     piece->count = kept;
 }
 
-void library_piece_cut(struct library_piece *piece) {
-    ASSERT_CMP(piece->batch_count, ==, 0);
+void library_piece_sort(struct library_piece *piece) {
     if (piece->count == 0) return;
     qsort(piece->rows, piece->count, sizeof(*piece->rows), compare_rows);
     drop_superseded(piece);
+}
+
+void library_piece_cut(struct library_piece *piece, const struct library_bounds *bounds) {
+    ASSERT_CMP(piece->batch_count, ==, 0);
     for (size_t next = 0; next < piece->count;) {
         struct library_piece_batch batch = {.rows = &piece->rows[next]};
+        const size_t rank = library_bounds_rank(bounds, batch.rows->key);
         size_t bytes = 0;
         while (next < piece->count && batch.count < LIBRARY_BATCH_ROWS &&
-               bytes < LIBRARY_BATCH_BYTES) {
+               bytes < LIBRARY_BATCH_BYTES &&
+               (rank == bounds->count ||
+                slice_compare(piece->rows[next].key, bounds->keys[rank]) < 0)) {
             bytes += piece->rows[next].key.len + piece->rows[next].value.len;
             batch.count++;
             next++;

@@ -1,11 +1,10 @@
 /* A bounded piece of a bulk load, which is sorted and cut into batches.
  *
  * A batch of shuffled rows is a transaction over all ranges, with a lock for each key. A batch of
- * neighbouring keys mostly lies in one range, and is then a single command without locks. That
- * holds while a piece has far more batches than it covers ranges.
+ * neighbouring keys in one range is a single command without locks.
  *
  * 1. No key is in two batches, so they may be written in any order, and again.
- * 2. The batches depend on the rows alone, not on the ranges or on time.
+ * 2. The batches depend on the rows and the given bounds alone.
  * 3. A piece must be written in full before the next begins, or an earlier value could win.
  *
  * Threads: one at a time. */
@@ -13,6 +12,7 @@
 #define FLOTILLA_RPC_LIBRARY_PIECE_H
 
 #include "base/containers/arena.h"
+#include "clients/c/bounds.h"
 #include "txn/command.h"
 
 /* A batch is full with either. Others' writes to the range wait while one is applied. */
@@ -35,7 +35,7 @@ struct library_piece {
     size_t count, cap;
     size_t bytes;       /* of the rows, with their overhead */
     struct arena arena; /* of the keys and values */
-    /* ---- set by library_piece_cut ---- */
+    /* ---- set by library_piece_sort and library_piece_cut ---- */
     struct library_piece_batch *batches; /* in key order */
     size_t batch_count, batch_cap;
     size_t superseded; /* rows that are in no batch, because a later one has their key */
@@ -44,8 +44,9 @@ struct library_piece {
 void library_piece_add(struct library_piece *piece,
                        const struct library_piece_row *row); /* copies */
 bool library_piece_is_full(const struct library_piece *piece);
-/* Once, after the last row. */
-void library_piece_cut(struct library_piece *piece);
+/* Once each and in this order, after the last row. No batch crosses one of the bounds. */
+void library_piece_sort(struct library_piece *piece);
+void library_piece_cut(struct library_piece *piece, const struct library_bounds *bounds);
 /* The number of rounds in which `width` batches at a time write the piece. Round r has the batches
  * r, r + rounds and so on, which lie far apart and so reach different ranges. */
 size_t library_piece_rounds(const struct library_piece *piece, size_t width);

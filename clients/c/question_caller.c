@@ -14,7 +14,8 @@ struct asking {
     bool has_more;
     bool ended; /* the request that is under way */
     enum router_code code;
-    struct router_span_sample sample; /* with a router of its own */
+    struct router_span_sample sample; /* with a router of its own, */
+    const struct router *own;         /* which is this one */
 };
 
 static void fail(struct asking *asking, enum router_code code, struct slice text) {
@@ -100,6 +101,8 @@ static void take_sample(struct asking *asking, const struct router_reply *page) 
     router_span_sample_take(sample, page);
     asking->has_more = !sample->finished;
     if (asking->has_more) return;
+    if (asking->question.at_ranges)
+        router_span_sample_cut_at_ranges(sample, asking->own, asking->question.parts);
     take(asking, &(struct kv_question_answer){.rows = sample->size.rows,
                                               .bytes = sample->size.bytes,
                                               .key_count = sample->cut_count,
@@ -127,6 +130,7 @@ static void ask_own_router(struct asking *asking, const struct router *router) {
     if (code != ROUTER_OK) fail(asking, code, slice_from_buf(&why));
     buf_done(&why);
     if (code != ROUTER_OK) return;
+    asking->own = router;
     struct router_request request = router_current_version_request();
     if (samples(asking))
         request = router_span_sample_next(&asking->sample);
@@ -160,7 +164,8 @@ enum router_code library_ask(struct library_question_caller *caller,
     caller->arena = (struct arena){0};
     caller->answer = (struct library_answer){0};
     if (router_check_parts(parts, &why)) {
-        router_span_sample_init(&asking.sample, question->start, question->end, parts);
+        router_span_sample_init(&asking.sample, question->start, question->end,
+                                question->at_ranges ? 1 : parts);
         see_through(&asking);
         router_span_sample_done(&asking.sample);
     } else {

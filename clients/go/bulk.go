@@ -56,7 +56,7 @@ func (c *Client) PutBulk(ctx context.Context,
 	var piece bulkPiece
 	var badRow, failed error
 	flush := func() {
-		if failed = c.writeBatches(ctx, piece.batches()); failed == nil {
+		if failed = c.writeBatches(ctx, c.batchesOf(ctx, &piece)); failed == nil {
 			written += piece.rows
 		}
 		piece = bulkPiece{}
@@ -105,16 +105,24 @@ func (p *bulkPiece) add(key string, value []byte) error {
 	return nil
 }
 
-// batches cuts the piece in key order. Neighbours mostly lie in one range, and so need no locks.
-func (p *bulkPiece) batches() (batches [][]Step) {
+// batchesOf cuts the piece in key order, also at the bounds of ranges, so that it needs no locks.
+func (c *Client) batchesOf(ctx context.Context, p *bulkPiece) (batches [][]Step) {
+	if len(p.values) == 0 {
+		return nil
+	}
 	keys := make([]string, 0, len(p.values))
 	for key := range p.values {
 		keys = append(keys, key)
 	}
 	sort.Strings(keys)
+	bounds := c.rangeBounds(ctx, keys[0], keys[len(keys)-1])
 	last, bytes := -1, 0
 	for _, key := range keys {
-		if last < 0 || len(batches[last]) == bulkBatchRows || bytes >= bulkBatchBytes {
+		crosses := false
+		for ; len(bounds) > 0 && bounds[0] <= key; bounds = bounds[1:] {
+			crosses = true
+		}
+		if last < 0 || crosses || len(batches[last]) == bulkBatchRows || bytes >= bulkBatchBytes {
 			batches = append(batches, nil)
 			last, bytes = last+1, 0
 		}

@@ -2,11 +2,15 @@ package flotilla
 
 import (
 	"context"
+	"time"
 
 	kv "example.org/flotilla/flotillav1"
 )
 
-const splitPartsMax = 512
+const (
+	splitPartsMax  = 512
+	rangeBoundsMax = 16_384
+)
 
 // Count returns the exact number of keys in a span, as of one moment. The keys are not sent.
 func (c *Client) Count(ctx context.Context, span Span) (uint64, error) {
@@ -61,6 +65,36 @@ func (c *Client) SplitKeys(ctx context.Context, span Span, parts int) ([]string,
 		keys = append(keys, string(key))
 	}
 	return keys, err
+}
+
+// rangeBounds returns the keys behind least and up to greatest at which ranges begin, as a hint. An
+// older cluster tells none, nor does a user get any who may not scan there.
+func (c *Client) rangeBounds(ctx context.Context, least, greatest string) (bounds []string) {
+	// A cluster that does not answer should be reported by the write, and not much later.
+	timeout := c.config.Timeout
+	if deadline, ok := ctx.Deadline(); ok {
+		timeout = lesser(timeout, time.Until(deadline))
+	}
+	for least < greatest && len(bounds) < rangeBoundsMax {
+		answer, err := unary[kv.SplitKeysResponse](c.trying(ctx, timeout/4), "SplitKeys",
+			&kv.SplitKeysRequest{
+				Start:    []byte(least),
+				End:      []byte(greatest + "\x00"),
+				Parts:    splitPartsMax,
+				AtRanges: true,
+			})
+		if err != nil {
+			break // batches then cross ranges, which is only slower
+		}
+		for _, key := range answer.Keys {
+			bounds = append(bounds, string(key))
+		}
+		if len(answer.Keys) < splitPartsMax-1 {
+			break
+		}
+		least = bounds[len(bounds)-1]
+	}
+	return bounds
 }
 
 // CurrentVersion returns a version for At, which shows every write that was acknowledged before.

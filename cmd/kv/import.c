@@ -9,7 +9,8 @@
  *    number of its first line. So an import that goes on there with the same id sends the same
  *    write again, which is done once. The same holds for a piece and its batches. The id alone
  *    says whether there are pieces, because the earlier run may have had another kind of input,
- *    or a release without pieces.
+ *    or a release without pieces. With pieces, a batch that crosses ranges is sent in parts, which
+ *    are the same in each run too (clients/c/parts.h).
  * 3. Nothing of an export with a header is written before all of it is checked. */
 #include <inttypes.h>
 #include <unistd.h>
@@ -66,13 +67,13 @@ static void say_how_to_go_on(const struct import *import, int exit_code) {
     uint64_t line = import->next_line > from ? import->next_line : from;
     bool unknown =
         exit_code == CMD_UNKNOWN || (import_follows_an_attempt(import) && !import->refused);
-    if (import->progress.rows == 0 && !unknown && import_history_has_written(&import->history))
+    const bool has_no_rows = import->progress.rows == 0 && !import->has_written_part;
+    if (has_no_rows && !unknown && import_history_has_written(&import->history))
         common_complain_text("import",
                              "its ledgers stay closed until it has finished; run it again");
-    else if (line <= 1 && import->progress.rows == 0 && !unknown &&
-             !import_follows_an_attempt(import))
+    else if (line <= 1 && has_no_rows && !unknown && !import_follows_an_attempt(import))
         common_complain_text("import", "nothing is imported");
-    else if (exit_code == CMD_FAILED && !unknown && !import->refused && import->progress.rows == 0)
+    else if (exit_code == CMD_FAILED && !unknown && !import->refused && has_no_rows)
         common_complain_text("import", "nothing is imported by this run");
     else
         common_complain_text(
@@ -124,6 +125,8 @@ static int import_from(struct import *import, int fd) {
                                 import->options->accept_damage, .ledgers.check = &import->check};
     import->check = (struct export_check){import_history_note, &import->history};
     import->overlap = (struct import_overlap){import->session, import->name};
+    import->parts.questions = (struct library_question_caller){
+        kv_library(import->session), kv_loop(import->session), import->options->kv.router};
     int exit_code = import_lines(import);
     if (exit_code == CMD_OK && import->options->from_line <= import->next_line)
         exit_code = import_history_finish(&import->history);
@@ -145,6 +148,7 @@ static int import_from(struct import *import, int fd) {
     export_check_done(&import->check);
     import_history_done(&import->history);
     import_overlap_done(&import->overlap);
+    library_parts_done(&import->parts);
     for (uint32_t i = 0; i < LIBRARY_WRITES_MAX; i++)
         arena_done(&import->batches[i].arena);
     return exit_code;

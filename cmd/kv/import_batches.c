@@ -6,6 +6,9 @@
 
 #include "cmd/kv/consent.h"
 
+/* Fewer rows at the end of a file are not worth a question and a plan. */
+#define CUT_ROWS_MIN 64U
+
 _Static_assert(2 * LIBRARY_BATCH_ROWS <= TXN_COMMAND_PARTS_MAX, "a batch is one write");
 
 bool import_follows_an_attempt(const struct import *import) {
@@ -53,6 +56,7 @@ static void batch_answered(void *ctx, const struct router_reply *reply) {
             import->has_warned = kv_warn_if_raw("import", &batch->command);
         return;
     }
+    import->has_written_part |= batch->sent->has_done_part;
     if (import->batch_exit_code == CMD_UNKNOWN) return; /* that batch needs the id again */
     const int earlier_exit_code = import->batch_exit_code;
     bool unknown = reply->code == ROUTER_UNKNOWN || import_follows_an_attempt(import);
@@ -70,9 +74,9 @@ static void batch_answered(void *ctx, const struct router_reply *reply) {
         unknown ? "unknown whether an earlier run imported them; this one did not" : "not done";
     if (reply->code == ROUTER_UNKNOWN) outcome = "unknown whether done";
     common_complain_text("import", "%s, %slines %" PRIu64 " to %" PRIu64 ": %s: %.*s", import->name,
-                         batch->is_of_piece ? "some of the " : "", batch->first_line,
-                         batch->last_line, decided ? "refused" : outcome, (int)why.len,
-                         (const char *)why.data);
+                         batch->is_of_piece || batch->sent->has_done_part ? "some of the " : "",
+                         batch->first_line, batch->last_line, decided ? "refused" : outcome,
+                         (int)why.len, (const char *)why.data);
 }
 
 /* Whether an earlier run may have written some of the lines. Even `--from-line 1` says so, unless
@@ -84,8 +88,21 @@ static bool resumes(const struct import *import) {
            (is_given && options->from_line > import->reader.header_line);
 }
 
+/* The rows of journals and ledgers stay together, and with their guards. */
+static bool may_be_cut(const struct import *import, const struct import_batch *batch) {
+    const struct txn_command *command = &batch->command;
+    if (!import->may_reorder || command->guard_count > 0 ||
+        command->request_id.len + LIBRARY_PART_SUFFIX_BYTES > TXN_REQUEST_ID_BYTES_MAX ||
+        (batch->count < CUT_ROWS_MIN && !batch->is_of_piece && !import_batch_is_full(batch)))
+        return false;
+    for (uint32_t i = 0; i < command->op_count; i++)
+        if (!import_history_ignores(&command->ops[i])) return false;
+    return true;
+}
+
 int import_write_batches(struct import *import, uint32_t count) {
     struct library_write writes[LIBRARY_WRITES_MAX];
+    struct library_batch sent[LIBRARY_WRITES_MAX];
     uint32_t write_count = 0;
     for (uint32_t i = 0; i < count && import->batch_exit_code == CMD_OK; i++) {
         struct import_batch *batch = &import->batches[i];
@@ -103,16 +120,19 @@ int import_write_batches(struct import *import, uint32_t count) {
             if (import->batch_exit_code == CMD_OK) import->progress.rows += batch->count;
             continue;
         }
-        writes[write_count++] =
+        writes[write_count] =
             (struct library_write){.command = &batch->command,
                                    .timeout_us = import->options->kv.timeout_ms * 1000,
                                    .done = batch_answered,
                                    .ctx = batch};
+        sent[write_count] = (struct library_batch){.write = writes[write_count],
+                                                   .may_be_cut = may_be_cut(import, batch)};
+        batch->sent = &sent[write_count++];
     }
     const bool is_prepared = import->batch_exit_code == CMD_OK;
     if (is_prepared && write_count > 0) {
         if (!resumes(import)) import_overlap_search(&import->overlap, writes, write_count);
-        library_write_all(kv_library(import->session), writes, write_count);
+        library_parts_write(&import->parts, sent, write_count);
     }
     if (import->batch_exit_code != CMD_OK) import->next_line = import->batches[0].first_line;
     if (!is_prepared && import->progress.rows == 0) import->next_line = 1;

@@ -2,8 +2,8 @@
 #ifndef FLOTILLA_CMD_KV_IMPORT_BATCHES_H
 #define FLOTILLA_CMD_KV_IMPORT_BATCHES_H
 
+#include "clients/c/parts.h"
 #include "clients/c/piece.h"
-#include "clients/c/retry.h"
 #include "cmd/cli/progress.h"
 #include "cmd/kv/import_history.h"
 #include "cmd/kv/import_options.h"
@@ -20,6 +20,7 @@ struct import_batch {
     bool is_of_piece; /* then the lines are the piece's, and it has only some of them */
     char request_id[TXN_REQUEST_ID_BYTES_MAX + 1];
     struct txn_command command;
+    const struct library_batch *sent; /* while it is written */
     uint32_t count;
     size_t bytes;
     struct arena arena; /* of the keys and values */
@@ -35,6 +36,8 @@ struct import {
     struct key_prefix prefix;
     const char *name; /* of the input */
     char id[IMPORT_ID_BYTES_MAX + 1];
+    bool may_reorder; /* the id says so: there are pieces, and batches are written in parts */
+    struct library_parts parts;
     struct row_reader reader;
     struct export_check check;
     struct import_history history;
@@ -48,6 +51,7 @@ struct import {
     bool refused;    /* the last batch was, so its request id is used up */
     bool has_warned; /* of a raw change to a ledger */
     bool has_told_of_lease;
+    bool has_written_part; /* of a batch that has failed */
 };
 
 /* An id that was given is that of an earlier attempt, as far as anybody here knows. */

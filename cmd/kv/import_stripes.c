@@ -111,10 +111,11 @@ void import_choose_id(struct import *import) {
     else
         snprintf(import->id, sizeof(import->id), "%s%s",
                  import_file_bytes(import) > 0 ? PIECES_ID_PREFIX : "", fresh.text);
+    import->may_reorder = strncmp(import->id, PIECES_ID_PREFIX, strlen(PIECES_ID_PREFIX)) == 0;
 }
 
 bool import_begins_piece(const struct import *import, const struct import_batch *batch) {
-    if (strncmp(import->id, PIECES_ID_PREFIX, strlen(PIECES_ID_PREFIX)) != 0) return false;
+    if (!import->may_reorder) return false;
     struct buf last_key = {0};
     const bool is_sorted = ascends(batch, &last_key);
     buf_done(&last_key);
@@ -151,7 +152,9 @@ static void fill_from_piece(struct import_batch *batch, const struct piece *piec
 }
 
 static void write_piece(struct import *import, struct piece *piece) {
-    library_piece_cut(&piece->rows);
+    library_piece_sort(&piece->rows);
+    /* The next run must find the same batches, so they are only cut at bounds as they are sent. */
+    library_piece_cut(&piece->rows, &(struct library_bounds){0});
     const size_t rounds = library_piece_rounds(&piece->rows, import->options->stripes);
     for (size_t round = 0; round < rounds; round++) {
         uint32_t count = 0;

@@ -61,6 +61,7 @@ struct slice kv_question_pack(struct arena *arena, const struct kv_question *que
     count.end = estimate.end = split.end = rpc_bytes_from_slice(question->end);
     count.at = question->at;
     split.parts = question->parts;
+    split.at_ranges = question->at_ranges;
     if (question->kind == KV_QUESTION_COUNT) return pack(arena, &count.base);
     if (question->kind == KV_QUESTION_ESTIMATE) return pack(arena, &estimate.base);
     return question->kind == KV_QUESTION_SPLIT_KEYS ? pack(arena, &split.base) : SLICE_EMPTY;

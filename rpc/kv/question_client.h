@@ -18,6 +18,7 @@ struct kv_question {
     struct slice start, end; /* empty end: no end */
     uint64_t at;             /* COUNT; 0: now */
     uint32_t parts;          /* SPLIT_KEYS */
+    bool at_ranges;          /* SPLIT_KEYS */
 };
 
 struct kv_question_answer {

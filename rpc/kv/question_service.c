@@ -79,6 +79,7 @@ struct sample_call {
     struct kv_caller caller;
     struct router_span_sample sample;
     void (*answer)(struct rpc_call *call, const struct router_span_sample *sample);
+    uint32_t range_parts; /* not 0: the span is cut at ranges, into at most so many parts */
     uint64_t deadline_us;
     size_t charged_bytes;
     bool answered_once;
@@ -108,6 +109,9 @@ static void on_sampled(void *ctx, const struct router_reply *reply) {
     if (reply->code != ROUTER_OK) {
         fail(rpc, reply);
     } else if (call->sample.finished) {
+        if (call->range_parts > 0)
+            router_span_sample_cut_at_ranges(&call->sample, call->caller.backend->router,
+                                             call->range_parts);
         call->answer(rpc, &call->sample);
     } else if (rpc_call_is_cut_off(rpc) ||
                rpc_loop_now_us(call->caller.backend->loop) >= call->deadline_us) {
@@ -174,8 +178,10 @@ void kv_serve_split_keys(const struct kv_backend *backend, struct rpc_call *rpc,
     } else if (asked && check_version(backend, rpc)) {
         struct sample_call *call = sample_call_new(backend, rpc);
         call->answer = answer_split_keys;
+        call->range_parts = asked->at_ranges ? asked->parts : 0;
         router_span_sample_init(&call->sample, rpc_slice_from_bytes(asked->start),
-                                rpc_slice_from_bytes(asked->end), asked->parts);
+                                rpc_slice_from_bytes(asked->end),
+                                asked->at_ranges ? 1 : asked->parts);
         ask_next(call);
     }
     buf_done(&error);

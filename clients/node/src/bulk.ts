@@ -1,6 +1,6 @@
 // The bulk put. It gathers a bounded piece of the rows, sorts it, and writes it in batches.
 //
-// A batch of neighbouring keys mostly lies in one range, so it needs no locks. No key is in two
+// A batch ends at the bound of its range, if that is known, so it needs no locks. No key is in two
 // batches of a piece, and a piece is written before the next begins, so the last value wins.
 import { Incomplete, Invalid, Unknown } from "./errors";
 import { toBytes, type Data } from "./values";
@@ -17,6 +17,7 @@ const VALUE_BYTES_MAX = 1 << 20;
 export type Pair = readonly [key: Data, value: Data];
 export type Pairs = Iterable<Pair> | AsyncIterable<Pair>;
 type Write = (steps: OperationStep[]) => Promise<unknown>;
+type Bounds = (least: Buffer, greatest: Buffer) => Promise<Buffer[]>;
 
 class Piece {
   /** These two count superseded rows too. */
@@ -45,15 +46,23 @@ class Piece {
     this.bytes += key.length + value.length;
   }
 
-  batches(): OperationStep[][] {
+  async batches(boundsOf: Bounds): Promise<OperationStep[][]> {
+    const rows = [...this.values].sort(([a], [b]) => (a < b ? -1 : 1))
+      .map(([key, put]) => ({ key: Buffer.from(key, "latin1"), put }));
+    if (rows.length === 0) return [];
+    const bounds = await boundsOf(rows[0].key, rows[rows.length - 1].key);
     const batches: OperationStep[][] = [];
     let bytes = 0;
-    for (const [key, put] of [...this.values].sort(([a], [b]) => (a < b ? -1 : 1))) {
-      if (batches.length === 0 || batches.at(-1)?.length === BATCH_ROWS || bytes >= BATCH_BYTES) {
+    let rank = 0;
+    for (const { key, put } of rows) {
+      const former = rank;
+      while (rank < bounds.length && bounds[rank].compare(key) <= 0) rank++;
+      if (batches.length === 0 || batches.at(-1)?.length === BATCH_ROWS || bytes >= BATCH_BYTES ||
+          rank > former) {
         batches.push([]);
         bytes = 0;
       }
-      batches[batches.length - 1].push({ operation: { key: Buffer.from(key, "latin1"), put } });
+      batches[batches.length - 1].push({ operation: { key, put } });
       bytes += key.length + put.length;
     }
     return batches;
@@ -92,7 +101,7 @@ async function writeAll(write: Write, batches: OperationStep[][]): Promise<void>
   throw worst;
 }
 
-export async function putBulk(write: Write, rows: Pairs): Promise<number> {
+export async function putBulk(write: Write, bounds: Bounds, rows: Pairs): Promise<number> {
   if (!(Symbol.iterator in Object(rows) || Symbol.asyncIterator in Object(rows))) {
     throw new TypeError("expected an iterable of [key, value], such as Object.entries(values)");
   }
@@ -100,7 +109,7 @@ export async function putBulk(write: Write, rows: Pairs): Promise<number> {
   let state = "but the next is at fault";
   try {
     for await (const piece of piecesOf(rows)) {
-      await writeAll(write, piece.batches()).catch((error: unknown) => {
+      await writeAll(write, await piece.batches(bounds)).catch((error: unknown) => {
         state = "and perhaps later ones; put the rest again";
         throw error;
       });

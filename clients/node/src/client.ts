@@ -315,7 +315,9 @@ export class Client {
    */
   async putBulk(rows: Pairs, options: CallOptions = {}): Promise<number> {
     checkOptions(options, ...CALL_OPTIONS);
-    return putBulk((steps) => this.write(steps, options), rows);
+    return putBulk(
+      (steps) => this.write(steps, options),
+      (least, greatest) => questions.rangeBounds(this.session, least, greatest, options), rows);
   }
 
   /**

@@ -5,6 +5,7 @@ import { toMoment, toSpan, type CallOptions, type Moment, type Span } from "./va
 import { KEY_VALUE } from "./wire";
 
 const PARTS_MAX = 512;
+const BOUNDS_MAX = 16_384;
 
 export interface CountOptions extends CallOptions {
   /** The version or time at which the keys are counted. The default is now. */
@@ -45,6 +46,32 @@ export async function splitKeys(
   }
   const request = { ...toSpan(span), parts };
   return (await session.unary(KEY_VALUE.SplitKeys, request, session.reading(options))).keys;
+}
+
+/**
+ * The keys behind `least` and up to `greatest` at which ranges begin, as a hint. An older cluster
+ * tells none, nor does a user get any who may not scan there.
+ */
+export async function rangeBounds(
+  session: Session, least: Buffer, greatest: Buffer, options: CallOptions,
+): Promise<Buffer[]> {
+  const end = Buffer.concat([greatest, Buffer.of(0)]);
+  // A cluster that does not answer should be reported by the write, and not much later.
+  const timeoutMs = Math.ceil((options.timeoutMs ?? session.timeoutMs) / 4);
+  const bounds: Buffer[] = [];
+  for (let start = least; start.compare(greatest) < 0 && bounds.length < BOUNDS_MAX;) {
+    const request = { start, end, parts: PARTS_MAX, atRanges: true };
+    try {
+      const attempts = session.reading({ ...options, timeoutMs });
+      const { keys } = await session.unary(KEY_VALUE.SplitKeys, request, attempts);
+      bounds.push(...keys);
+      if (keys.length < PARTS_MAX - 1) break;
+    } catch {
+      break; // Batches then cross ranges, which is only slower. They report what else is wrong.
+    }
+    start = bounds[bounds.length - 1];
+  }
+  return bounds;
 }
 
 export async function currentVersion(session: Session, options: CallOptions): Promise<bigint> {

@@ -1,9 +1,10 @@
 """The bulk put. It gathers a bounded piece of the rows, sorts it, and writes it in batches.
 
-A batch of neighbouring keys mostly lies in one range, so it needs no locks. No key is in two
+A batch ends at the bound of its range, if that is known, so it needs no locks. No key is in two
 batches of a piece, and a piece is written before the next begins, so the last value wins."""
 
 import asyncio
+import bisect
 from collections.abc import (AsyncIterable, AsyncIterator, Awaitable, Callable, Iterable, Iterator,
                              Mapping)
 from typing import Any
@@ -36,14 +37,15 @@ def to_pair(row: Pair) -> tuple[bytes, bytes]:
     return key, value
 
 
-def batches_of(values: dict[bytes, bytes]) -> list[list[bytes]]:
-    """The keys of each, in order."""
+def batches_of(values: dict[bytes, bytes], bounds: list[bytes]) -> list[list[bytes]]:
+    """The keys of each, in order. None crosses one of the ascending bounds."""
     batches: list[list[bytes]] = []
-    size = 0
+    size = rank = 0
     for key in sorted(values):
-        if not batches or len(batches[-1]) == BATCH_ROWS or size >= BATCH_BYTES:
+        if (not batches or len(batches[-1]) == BATCH_ROWS or size >= BATCH_BYTES
+                or rank < len(bounds) and key >= bounds[rank]):
             batches.append([])
-            size = 0
+            size, rank = 0, bisect.bisect_right(bounds, key)
         batches[-1].append(key)
         size += len(key) + len(values[key])
     return batches
@@ -53,10 +55,11 @@ class BulkPut:
     """Call `gather` and `write_piece` in turns, until `has_ended`. The blocking client gathers on
     the calling thread, since the rows may come from its other calls."""
 
-    def __init__(self, write: Callable[..., Awaitable[object]]) -> None:
+    def __init__(self, write: Callable[..., Awaitable[object]],
+                 bounds: Callable[[bytes, bytes], Awaitable[list[bytes]]]) -> None:
         self.written = 0
         self.has_ended = False
-        self._write = write
+        self._write, self._bounds = write, bounds
         self._values: dict[bytes, bytes] = {}
         self._count = self._bytes = 0  # of the piece, with superseded rows
         self._bad_row: Exception | None = None
@@ -87,7 +90,8 @@ class BulkPut:
         return self._count == PIECE_ROWS or self._bytes >= PIECE_BYTES
 
     async def write_piece(self) -> None:
-        batches = batches_of(self._values)
+        bounds = await self._bounds(min(self._values, default=b""), max(self._values, default=b""))
+        batches = batches_of(self._values, bounds)
         failures: list[Error] = []
 
         async def write_stripe(stripe: list[list[bytes]]) -> None:

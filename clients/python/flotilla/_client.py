@@ -271,7 +271,9 @@ class AsyncClient:
         return await bulk.put_all(self._bulk_put(timeout), rows)
 
     def _bulk_put(self, timeout: float | None) -> bulk.BulkPut:
-        return bulk.BulkPut(functools.partial(self.write, timeout=timeout))
+        return bulk.BulkPut(
+            functools.partial(self.write, timeout=timeout),
+            functools.partial(questions.range_bounds, self._session, timeout=timeout))
 
     async def delete_span(self, prefix: Data | None = None, *, start: Data | None = None,
                           end: Data | None = None, everything: bool = False,

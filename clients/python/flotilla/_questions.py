@@ -2,12 +2,13 @@
 
 import dataclasses
 
-from ._errors import Invalid
+from ._errors import Error, Invalid
 from ._session import Session
 from ._values import to_int
 from .v1 import kv_pb2 as kv
 
 PARTS_MAX = 512
+BOUNDS_MAX = 16_384
 
 
 @dataclasses.dataclass(frozen=True)
@@ -44,6 +45,28 @@ async def split_keys(session: Session, span: tuple[bytes, bytes], parts: int,
     request = kv.SplitKeysRequest(start=span[0], end=span[1], parts=parts)
     return list(kv.SplitKeysResponse.FromString(await session.unary(
         "SplitKeys", request.SerializeToString(), session.reading(timeout), False)).keys)
+
+
+async def range_bounds(session: Session, least: bytes, greatest: bytes,
+                       timeout: float | None) -> list[bytes]:
+    """The keys behind `least` and up to `greatest` at which ranges begin, as a hint. An older
+    cluster tells none, nor does a user get any who may not scan there."""
+    bounds: list[bytes] = []
+    while least < greatest and len(bounds) < BOUNDS_MAX:
+        request = kv.SplitKeysRequest(start=least, end=greatest + b"\0", parts=PARTS_MAX,
+                                      at_ranges=True)
+        try:
+            # A cluster that does not answer should be reported by the write, and not much later.
+            attempts = session.reading(session.timeout_s(timeout) / 4)
+            keys = kv.SplitKeysResponse.FromString(await session.unary(
+                "SplitKeys", request.SerializeToString(), attempts, False)).keys
+        except Error:
+            break  # batches then cross ranges, which is only slower
+        bounds += keys
+        if len(keys) < PARTS_MAX - 1:
+            break
+        least = bounds[-1]
+    return bounds
 
 
 async def current_version(session: Session, timeout: float | None) -> int:

@@ -46,7 +46,7 @@ class Loading(unittest.TestCase):
     def assert_batches_are_neighbours(self, prefix: str) -> None:
         versions = [row.version for row in self.db.scan(prefix)]
         changes = sum(a != b for a, b in zip(versions, versions[1:], strict=False))
-        self.assertLess(changes, len(versions) // 1000 + 1)
+        self.assertLess(changes, len(versions) // 1000 + 2)  # one is the bound of a range
         self.assertGreater(len(set(versions)), 1)
 
     def load(self, rows: Rows, *options: str, piped: bool = False) -> tuple[int, str]:
@@ -126,13 +126,14 @@ class Loading(unittest.TestCase):
         cases: list[tuple[Any, type[Exception], int]] = [
             (("", ""), flotilla.Invalid, 25), (("k", bytes(2 << 20)), flotilla.Invalid, 25),
             ("kv", TypeError, 25), ((LEDGER_KEY, ""), flotilla.Invalid, 20)]
+        # These keys share the range, and so the batch, of the ledger's key.
         for i, (bad, cause, written) in enumerate(cases):
-            rows = shuffled(f"stops{i}/", 15, repeats=10)
+            rows = shuffled(f"bad{i}/", 15, repeats=10)
             with self.assertRaises(flotilla.Incomplete) as caught:
-                self.db.put_bulk([*rows, bad, (f"stops{i}/later", "")])
+                self.db.put_bulk([*rows, bad, (f"bad{i}/later", "")])
             self.assertIsInstance(caught.exception.__cause__, cause)
             self.assertEqual(caught.exception.written, written)
-            self.assertEqual(self.stored(f"stops{i}/"), dict(rows[:written]))
+            self.assertEqual(self.stored(f"bad{i}/"), dict(rows[:written]))
 
     def test_asyncio_takes_both_kinds_of_iterable(self) -> None:
         self.enterContext(unittest.mock.patch("flotilla._bulk.PIECE_ROWS", 10))

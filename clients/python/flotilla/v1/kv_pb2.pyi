@@ -779,14 +779,16 @@ class ScanResponse(_message.Message):
     def __init__(self, rows: _Optional[_Iterable[_Union[Row, _Mapping]]] = ..., more: bool = ..., as_of: _Optional[int] = ..., resume: _Optional[bytes] = ..., next_page_token: _Optional[bytes] = ..., ranges_left: _Optional[int] = ..., cluster_version: _Optional[int] = ...) -> None: ...
 
 class SplitKeysRequest(_message.Message):
-    __slots__ = ["end", "parts", "start"]
+    __slots__ = ["at_ranges", "end", "parts", "start"]
+    AT_RANGES_FIELD_NUMBER: _ClassVar[int]
     END_FIELD_NUMBER: _ClassVar[int]
     PARTS_FIELD_NUMBER: _ClassVar[int]
     START_FIELD_NUMBER: _ClassVar[int]
+    at_ranges: bool
     end: bytes
     parts: int
     start: bytes
-    def __init__(self, start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., parts: _Optional[int] = ...) -> None: ...
+    def __init__(self, start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., parts: _Optional[int] = ..., at_ranges: bool = ...) -> None: ...
 
 class SplitKeysResponse(_message.Message):
     __slots__ = ["keys"]
