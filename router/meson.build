@@ -47,6 +47,7 @@ router_sources = files(
   'coordinator/wait/retries.c',
   'coordinator/wait/wait.c',
   'core/admit/admit.c',
+  'core/admit/leaders.c',
   'core/admit/queues.c',
   'core/admit/user_limits.c',
   'core/attempts.c',

@@ -125,9 +125,10 @@ bool router_drain(struct router *router, uint64_t now_us) {
     router_coordinator_stop_handing_over(router->coordinator);
     router_coordinator_drain(router->coordinator);
     router_leave(router, outermost);
-    LIST_FOR_EACH (link, &router->calls) { /* what watches ask holds nothing */
+    LIST_FOR_EACH (link, &router->calls) { /* what watches and searches ask holds nothing */
         const struct router_call *call = CONTAINER_OF(link, struct router_call, in_router);
-        if (call->op != ROUTER_WATCH && call->op != ROUTER_CLOSE &&
+        const bool is_of_search = call->op == ROUTER_DESCRIBE && call->service != CALL_CLIENT;
+        if (call->op != ROUTER_WATCH && call->op != ROUTER_CLOSE && !is_of_search &&
             !router_coordinator_keeps_lock(call))
             return false;
     }

@@ -285,6 +285,8 @@ void router_coordinator_begin(struct router_coordinator *coordinator, struct rou
         refuse_too_many_pieces(call);
     else if (part->uncertain && !call->has_request_id)
         router_part_abandon(part, "the range was split while it was written to");
+    else if (!has_turn(client) && router_admit_awaits_leader(call, command))
+        coordinator_client_stop_waiting(client); /* others must not wait behind it */
     else if (router_admit_prewrites(call, command, has_turn(client)))
         begin_attempt(client, command);
 }

@@ -215,6 +215,8 @@ void router_part_timer(struct router_part *part) {
     } else if (part->state == PART_PAUSED) {
         router->retries_total++;
         router_part_ready(part);
+    } else if (part->state == PART_WAITING) { /* a write across ranges (admit/leaders.c) */
+        router_part_ready(part);
     } else {
         /* Still in a frame: its owner has not flushed for that long. */
         ASSERT_CMP(part->state, ==, PART_FRAMED);

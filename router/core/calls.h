@@ -49,6 +49,7 @@ static inline bool router_part_too_late(const struct router_part *part) {
 /* ---- parts.c ---- */
 /* Takes the part out of whatever state it is in; the caller puts it into the next one. */
 void router_part_detach(struct router_part *part);
+void router_parts_ready(struct list_node *parts); /* all of that list */
 /* The first key that it is about; not of calls by range, nor of reverse scans. */
 struct slice router_part_key(const struct router_part *part);
 /* Of a reverse scan: the last keys that it may see lie before this one. */

@@ -45,8 +45,7 @@ void router_part_dispatch(struct router_part *part, struct route *route) {
     if (router_nearby_dispatch(part, route)) return;
     part->range_id = route->descriptor.range_id;
     part->sent = route->descriptor.epoch;
-    if (route->searching || route->leader_node == 0 ||
-        !router_node_usable(router, route->leader_node)) {
+    if (route_lacks_leader(router, route)) {
         route_wait(router, route, part);
         return;
     }

@@ -24,8 +24,8 @@ void route_search(struct router *router, struct route *route, uint64_t not_node)
 
 /* Waiting parts go back to be dispatched. */
 void route_search_stop(struct router *router, struct route *route) {
-    while (!list_empty(&route->waiting))
-        router_part_ready(CONTAINER_OF(route->waiting.next, struct router_part, link));
+    router_parts_ready(&route->waiting);
+    router_parts_ready(&route->spanning);
     if (!route->searching) return;
     route->searching = false;
     list_remove(&route->in_searching);
@@ -54,6 +54,7 @@ static void recall_probes(struct router *router, struct route *route) {
 
 void route_found(struct router *router, struct route *route, uint64_t leader_node) {
     route->leader_node = leader_node;
+    route->heard_us = router->now_us;
     route->unheard_us = 0;
     route->hints_followed = 0;
     route->silent_node = 0;
@@ -62,11 +63,26 @@ void route_found(struct router *router, struct route *route, uint64_t leader_nod
     route_search_stop(router, route);
 }
 
-void route_wait(struct router *router, struct route *route, struct router_part *part) {
+bool route_lacks_leader(struct router *router, const struct route *route) {
+    return route->searching || route->leader_node == 0 ||
+           !router_node_usable(router, route->leader_node);
+}
+
+static void wait_in(struct router *router, struct route *route, struct list_node *parts,
+                    struct router_part *part) {
     part->state = PART_WAITING;
     part->obstacle = OBSTACLE_NO_LEADER;
-    list_push_back(&route->waiting, &part->link);
+    list_push_back(parts, &part->link);
     if (!route->searching) route_search(router, route, route->leader_node);
+}
+
+void route_wait(struct router *router, struct route *route, struct router_part *part) {
+    wait_in(router, route, &route->waiting, part);
+}
+
+void route_wait_spanning(struct route *route, struct router_part *part) {
+    part->range_id = route->descriptor.range_id;
+    wait_in(part->call->router, route, &route->spanning, part);
 }
 
 /* The next candidate is asked when the timer, due now, is looked at: by then the part that was the

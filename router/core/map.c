@@ -53,6 +53,7 @@ static struct route *route_new(struct router *router, uint64_t range_id) {
     route->serial = ++router->routes_made;
     route->retry_credit = ROUTER_RETRY_CREDIT_MAX;
     list_init(&route->waiting);
+    list_init(&route->spanning);
     list_init(&route->in_searching);
     idmap_put(&router->cache.by_id, &route->by_id, range_id);
     return route;
@@ -72,8 +73,7 @@ bool router_learn(struct router *router, const struct range_descriptor *descript
     if (route->leader_node != 0 && !range_descriptor_on_node(descriptor, route->leader_node))
         route->leader_node = 0;
     route_cache_insert(&router->cache, route);
-    while (!list_empty(&router->unrouted))
-        router_part_ready(CONTAINER_OF(router->unrouted.next, struct router_part, link));
+    router_parts_ready(&router->unrouted);
     return true;
 }
 

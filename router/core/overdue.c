@@ -45,7 +45,7 @@ void router_overdue_note(struct router_part *part) {
     struct router_call *call = part->call;
     ASSERT_CMP(part->state, ==, PART_SENT);
     bool reads = call->op == ROUTER_GET || call->op == ROUTER_SCAN || call->op == ROUTER_EXPORT ||
-                 call->op == ROUTER_RENEW || part->is_probe;
+                 call->op == ROUTER_RENEW || call->op == ROUTER_DESCRIBE || part->is_probe;
     /* A claim changes the node's queues, so only the answer to its last attempt is true. */
     if ((!reads && call->op != ROUTER_WRITE && call->op != ROUTER_IMPORT) || call->claim) return;
     if (!router_part_repeatable(part)) return; /* it ends here */

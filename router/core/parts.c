@@ -33,6 +33,11 @@ void router_part_ready(struct router_part *part) {
     list_push_back(&part->call->router->ready, &part->link);
 }
 
+void router_parts_ready(struct list_node *parts) {
+    while (!list_empty(parts))
+        router_part_ready(CONTAINER_OF(parts->next, struct router_part, link));
+}
+
 void router_part_hold(struct router_part *part) {
     router_part_detach(part);
     part->state = PART_HELD;

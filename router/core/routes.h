@@ -34,7 +34,9 @@ void router_refresh_timer(struct router *router);
 /* ---- leader.c, search.c ---- */
 /* The leader is not known, or not where it was believed to be (`not_node`, 0: no idea). */
 void route_search(struct router *router, struct route *route, uint64_t not_node);
+bool route_lacks_leader(struct router *router, const struct route *route);
 void route_wait(struct router *router, struct route *route, struct router_part *part);
+void route_wait_spanning(struct route *route, struct router_part *part); /* before it has begun */
 void route_found(struct router *router, struct route *route, uint64_t leader_node);
 void route_begin_round(struct route *route);
 void route_leave_probe(struct route *route); /* the search stops waiting for its answer */

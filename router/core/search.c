@@ -6,6 +6,10 @@
  * comes after a pause (2 ms, doubling with jitter to ROUTER_SEARCH_PAUSE_US_MAX): an election is
  * under way. Only an answer of a leader ends the search; then everybody who waits is sent there.
  *
+ * A write across ranges is no probe. It would lock keys elsewhere and commit unbatched, and after
+ * many elections every router would send one for each range. If only such writes wait, the search
+ * asks for the range's description instead.
+ *
  * A replica that keeps silent holds the search up for ROUTER_SEARCH_PATIENCE_US; then the next one
  * is asked, with another waiting part or, if it may run twice, with the same one. */
 #include "base/numbers.h"
@@ -65,8 +69,34 @@ static struct router_part *pick_probe(const struct router *router, const struct 
     return NULL;
 }
 
+/* A leader's answer has ended the search already, and after a failure it asks again. But a program
+ * with a router of its own may lack the permission. Its writes then go on, to hear their own
+ * answer.
+ */
+static void on_described(void *ctx, const struct router_reply *reply) {
+    struct router *router = ctx;
+    if (reply->code != ROUTER_DENIED) return;
+    router->may_not_describe = true;
+    LIST_FOR_EACH (link, &router->searching)
+        router_parts_ready(&CONTAINER_OF(link, struct route, in_searching)->spanning);
+}
+
+static void ask_for_description(struct router *router, struct route *route) {
+    const struct router_part *newest = CONTAINER_OF(route->spanning.prev, struct router_part, link);
+    const struct router_request request = {.op = ROUTER_DESCRIBE,
+                                           .range_id = route->descriptor.range_id,
+                                           .deadline_us = newest->call->deadline.node.key};
+    struct router_call *call =
+        router_call_start(router, &request, CALL_URGENT_STEP, 0, on_described, router);
+    if (!call) return; /* the router is shutting down */
+    router_part_detach(router_call_part(call));
+    route_wait(router, route, router_call_part(call));
+}
+
 static void search_step(struct router *router, struct route *route) {
     ASSERT(route->searching && route->probe_id == 0);
+    if (list_empty(&route->waiting) && !list_empty(&route->spanning))
+        ask_for_description(router, route);
     if (list_empty(&route->waiting)) {
         route_search_stop(router, route);
         return;

@@ -6,7 +6,8 @@
  *
  *   READY     router.ready      to be dispatched before the entry point returns
  *   UNROUTED  router.unrouted   no range known for its key; the map is being asked for
- *   WAITING   route.waiting     the range's leader is being searched (search.c)
+ *   WAITING   route.waiting     the range's leader is being searched (search.c); a write across
+ *                               ranges is in route.spanning, and `timer` may end its wait
  *   FRAMED    node.framed       encoded in the frame for a node; leaves at the next flush
  *   SENT      node.sent         the node has it; `timer` is the patience with it
  *   PAUSED    router.paused     backing off; `timer` is its end
@@ -64,6 +65,8 @@ struct route {
     uint64_t hinted_node;     /* whom a replica last named as leader; 0: nobody is named */
     uint32_t hints_followed;  /* since somebody last answered as leader */
     struct list_node waiting; /* parts */
+    /* Parts of writes across ranges that wait likewise, but are never sent as probes. */
+    struct list_node spanning;
     /* ---- overload.c ---- */
     uint64_t serial;       /* of this route; one that is learned again has another */
     struct pace pace;      /* writes that its leader was given */
@@ -381,6 +384,7 @@ struct router {
     uint64_t read_ahead_us;            /* a scan may then ask for more of it again */
     bool refresh_wanted;
     uint32_t refresh_attempts; /* since it last helped */
+    bool may_not_describe;     /* a node has denied it a range's description (search.c) */
     bool map_seen;
     uint64_t retries_total, redirects_total, refreshes_total;
     /* ---- stages and traces (stages.c) ---- */

@@ -26,6 +26,10 @@ bool router_admit_call(struct router_part *part, const struct route *route);
 bool router_admit_prewrites(struct router_call *call, const struct txn_command *command,
                             bool has_turn);
 
+/* Before that. True: the write waits for the leader of one of its ranges, and becomes ready again.
+ */
+bool router_admit_awaits_leader(struct router_call *call, const struct txn_command *command);
+
 /* Before a write joins a batch. True: it had a node's permit for a range that is silent by now. It
  * has lost its permits, and will wait in that range's queue when it is ready again. */
 bool router_admit_revoke(struct router_call *call);

@@ -40,11 +40,13 @@ static size_t check_routes(const struct router *router) {
                                                     &route->descriptor));
         ASSERT(route->searching == (route->timer.node.slot != 0));
         ASSERT(route->searching || (route->probe_id == 0 && list_empty(&route->waiting)));
+        ASSERT(route->searching || list_empty(&route->spanning));
         ASSERT(!route->searching || route->leader_node == 0);
         ASSERT(!route->searching || route->unheard_us == 0);
         ASSERT(router->attempts.count > 0 || route->pace.queued == 0);
         ASSERT_CMP(route->retry_credit, <=, ROUTER_RETRY_CREDIT_MAX);
         waiting += count_parts(&route->waiting, PART_WAITING);
+        waiting += count_parts(&route->spanning, PART_WAITING);
         searching += route->searching;
     }
     ASSERT_CMP(searching, ==, length(&router->searching));

@@ -184,18 +184,59 @@ Test(router_admission, range_without_a_leader_keeps_no_write_of_its_node_waiting
         expect_done(&writes[i]);
 }
 
-Test(router_admission, range_without_a_leader_lets_only_two_writes_lock_their_other_keys) {
+/* The router knows of the loss, and nothing else is left that could look for the leader. */
+static void lose_leader(const char *key) {
     struct answer answer;
-    fake_lead(&fake, "h", 0);
-    fake_put(&fake, "h", "v", NULL, &answer);
-    run_us(10000);
-    submit_all();
-    run_us(100000);
-    cr_assert_eq(txn_locks_count(fake.locks), 2);
-    fake_lead(&fake, "h", 2);
+    fake_lead(&fake, key, 0);
+    fake_get(&fake, &key, 1, &answer);
+    run_us(20 * (uint64_t)FAKE_SECOND);
+    cr_assert_eq(answer.code, ROUTER_UNAVAILABLE);
+    for (uint32_t i = 0; i < WRITES; i++)
+        writes[i].request.deadline_us = fake.now_us + 10 * (uint64_t)FAKE_SECOND;
+}
+
+static void expect_done_once_led(const char *key) {
+    fake_lead(&fake, key, 2);
     run_us(2 * FAKE_SECOND);
     for (uint32_t i = 0; i < WRITES; i++)
         expect_done(&writes[i]);
+}
+
+Test(router_admission, range_without_a_leader_lets_two_writes_begin_only_after_a_while) {
+    lose_leader("h");
+    submit_all();
+    run_us(2 * FAKE_SECOND - 1000);
+    cr_assert_eq(txn_locks_count(fake.locks), 0);
+    run_us(100000);
+    cr_assert_eq(txn_locks_count(fake.locks), 2);
+    expect_done_once_led("h");
+}
+
+Test(router_admission, anchor_without_a_leader_lets_no_write_begin) {
+    const int64_t begun = atomic_load(&metric_router_transactions_total.value);
+    lose_leader("a");
+    submit_all();
+    run_us(5 * (uint64_t)FAKE_SECOND);
+    cr_assert_eq(atomic_load(&metric_router_transactions_total.value), begun);
+    expect_done_once_led("a");
+}
+
+Test(router_admission, write_that_has_waited_for_a_leader_in_vain_has_changed_nothing) {
+    lose_leader("a");
+    fake_submit(&fake, &writes[0].request, &writes[0].answer);
+    run_us(11 * (uint64_t)FAKE_SECOND);
+    cr_assert_eq(writes[0].answer.code, ROUTER_UNAVAILABLE);
+    cr_assert_eq(fake.router->outstanding, 0, "the search has outlived the write");
+}
+
+Test(router_admission, repeat_is_answered_although_its_other_range_has_no_leader) {
+    fake_submit(&fake, &writes[0].request, &writes[0].answer);
+    run_us(FAKE_SECOND);
+    lose_leader("h");
+    fake_submit(&fake, &writes[0].request, &writes[1].answer);
+    run_us(5 * (uint64_t)FAKE_SECOND);
+    expect_done(&writes[1]);
+    cr_assert(writes[1].answer.outcome.replayed);
 }
 
 /* Such a write prewrites at its anchor alone, and so needs no permit of its other node. */

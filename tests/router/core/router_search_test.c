@@ -560,3 +560,27 @@ Test(router_search, a_node_that_takes_no_frame_is_not_tried_for_other_ranges) {
     wire_get("h");
     TAKE(2);
 }
+
+/* A write across ranges 1 and 2, when the leader of the first is not known. Returns the probe. */
+static struct sent *begin_spanning_search(void) {
+    wire_route(1)->leader_node = 0;
+    wire_put("ah", "id");
+    struct sent *probe = TAKE(1);
+    cr_assert_eq(probe->request.kind, RANGE_DESCRIBE);
+    NOTHING_SENT();
+    return probe;
+}
+
+Test(router_search, write_across_ranges_begins_when_a_description_has_found_the_leader) {
+    REPLY(begin_spanning_search(), NOT_LEADER);
+    wire_ok(TAKE(2));
+    cr_assert_eq(TAKE(2)->request.kind, RANGE_WRITE);
+    cr_assert_eq(TAKE(1)->request.kind, RANGE_WRITE);
+}
+
+Test(router_search, write_across_ranges_goes_on_if_descriptions_are_denied) {
+    REPLY(begin_spanning_search(), DENIED, .text = S("no"));
+    cr_assert_gt(wire.sent_count, wire.taken);
+    for (uint32_t i = wire.taken; i < wire.sent_count; i++)
+        cr_assert_eq(wire.sent[i]->request.kind, RANGE_WRITE);
+}
