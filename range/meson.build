@@ -96,6 +96,7 @@ range_sources = files(
   'read/closed_ts.c',
   'read/closing.c',
   'read/counted.c',
+  'read/deletions.c',
   'read/effects.c',
   'read/export.c',
   'read/export_page.c',

@@ -132,6 +132,15 @@ struct range_replica_reads {
 #define RANGE_PAGE_ENDS_MAX 16U /* scans whose progress a worker follows */
 
 /* Of a worker. */
+#define RANGE_DELETIONS_MAX 8U /* of one round; scans find the others */
+
+/* The keys that one command has deleted (deletions.c). */
+struct range_deletion {
+    uint64_t range_id;
+    uint32_t keys;
+    struct buf first, last; /* the lowest and the highest */
+};
+
 struct range_worker_reads {
     struct list_node reading;
     uint32_t misses, gets;     /* of the cache, among recent gets; and gets so far (rows.c) */
@@ -146,6 +155,8 @@ struct range_worker_reads {
     struct range_page_ahead *ahead[RANGE_PAGES_AHEAD_MAX]; /* or NULL (scan_ahead.c) */
     struct range_counted counted[RANGE_COUNTED_MAX];       /* a ring (counted.c) */
     uint64_t counted_total;
+    struct range_deletion deletions[RANGE_DELETIONS_MAX]; /* of the round of applying at hand */
+    uint32_t deletion_count;
 };
 
 /* ---- read_at.c ---- */

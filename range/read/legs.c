@@ -38,13 +38,15 @@ static void plan_backward(struct txn_dead_spans *dead, const struct range_scan *
     }
 }
 
+/* It shrinks with the pages, so that the few keys of a simulation make spans too. */
+uint64_t range_legs_keys_min(const struct range_worker *worker) {
+    return TXN_DEAD_SPAN_KEYS_MIN * range_read_steps_max(worker) / RANGE_READ_STEPS_MAX;
+}
+
 void range_legs_plan(const struct range_replica *replica, const struct range_scan *scan,
                      struct arena *arena, struct range_legs *ret_legs) {
     struct txn_dead_spans *dead = dead_spans_of(replica);
-    /* It shrinks with the pages, so that the few keys of a simulation make spans too. */
-    const uint64_t keys_min =
-        TXN_DEAD_SPAN_KEYS_MIN * range_read_steps_max(replica->worker) / RANGE_READ_STEPS_MAX;
-    *ret_legs = (struct range_legs){.keys_min = keys_min,
+    *ret_legs = (struct range_legs){.keys_min = range_legs_keys_min(replica->worker),
                                     .arena = arena,
                                     .basis = {.range_id = range_replica_id(replica),
                                               .replica_id = replica->replica_id,

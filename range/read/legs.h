@@ -31,6 +31,8 @@ struct range_legs {
     uint64_t clears; /* of the worker's dead spans, by then */
 };
 
+/* Of a run that is worth a span of its own. */
+uint64_t range_legs_keys_min(const struct range_worker *worker);
 /* In the turn in which the page, or its snapshot, is taken. The keys come from the arena, or are
  * borrowed from the scan. */
 void range_legs_plan(const struct range_replica *replica, const struct range_scan *scan,

@@ -57,6 +57,13 @@ bool range_read_follower_may_ask(const struct range_replica *replica);
 /* Any Raft message, after range_replica_touch. False: the core is not to be given it. */
 bool range_read_follower_hear(struct range_replica *replica, const struct raft_message *message);
 
+/* ---- deletions.c ---- */
+
+/* Within a round of applying: the leader has done this command. */
+void range_deletions_note(struct range_replica *replica, const struct txn_command *command);
+/* The round is in the engine: the worker learns which spans its large deletions have emptied. */
+void range_deletions_learn(struct range_worker *worker);
+
 /* ---- read.c ---- */
 
 /* True when the read was answered at once. */

@@ -163,6 +163,7 @@ static bool apply_command(struct range_replica *replica, const struct raft_entry
     note_write(replica, &command);
     range_work_write(replica, &command, encoded.len);
     if (replica->leads) range_cohesion_note(replica, &command, encoded.len);
+    if (replica->leads && ret->result == TXN_DONE) range_deletions_note(replica, &command);
     range_partners_note(replica, &command);
     return true;
 }
@@ -447,6 +448,7 @@ bool range_apply_round(struct range_worker *worker) {
     storage_batch_clear(worker->apply.batch);
     if (worker->apply.ceded) range_cede_durable(worker);
     count_cache_use(worker);
+    range_deletions_learn(worker);
     finish_round(worker);
     uint64_t end_us = clock_monotonic_us(worker->store->clock);
     metric_observe(&metric_range_apply_latency_us, end_us - begin_us);

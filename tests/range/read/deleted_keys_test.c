@@ -2,24 +2,31 @@
  * not walk over them again. */
 #include "base/numbers.h"
 #include "base/prng.h"
+#include "range/read/legs.h"
 #include "range/read/read.h"
 #include "tests/range/harness/solo.h"
+#include "txn/intervals/dead_spans.h"
 
 #define PER_WRITE (TXN_COMMAND_STEPS_MAX / 4 + 1)
 
 SOLO_SUITE(range_deleted_keys);
 
-/* Returns the time of the last deletion. */
-static uint64_t consume_jobs(void) {
+static uint64_t write_batch(enum txn_op_kind kind, uint32_t batch) {
     struct txn_op *ops = ARENA_NEW_ARRAY(&solo.arena, struct txn_op, PER_WRITE);
+    for (uint32_t i = 0; i < PER_WRITE; i++)
+        ops[i] = (struct txn_op){.kind = kind,
+                                 .key = slice_from_text(solo_key('a', batch * PER_WRITE + i))};
+    return solo_write(solo_command((struct txn_command){.op_count = PER_WRITE, .ops = ops}));
+}
+
+/* The worker knows nothing of them afterwards. Returns the time of the last deletion. */
+static uint64_t consume_jobs(void) {
     uint64_t last_ts = 0;
-    for (uint32_t write = 0; write < 8; write++) {
-        for (uint32_t i = 0; i < PER_WRITE; i++)
-            ops[i] =
-                (struct txn_op){.kind = write % 2 ? TXN_OP_DELETE : TXN_OP_PUT,
-                                .key = slice_from_text(solo_key('a', write / 2 * PER_WRITE + i))};
-        last_ts = solo_write(solo_command((struct txn_command){.op_count = PER_WRITE, .ops = ops}));
+    for (uint32_t batch = 0; batch < 4; batch++) {
+        write_batch(TXN_OP_PUT, batch);
+        last_ts = write_batch(TXN_OP_DELETE, batch);
     }
+    txn_apply_forget(solo_replica(SOLO_LEFT)->worker->apply.txn);
     return last_ts;
 }
 
@@ -128,6 +135,77 @@ Test(range_deleted_keys, a_page_from_the_pool_hides_no_key_that_was_written_mean
     solo.disk_held = false;
     solo_settle();
     expect_first(solo_ask(solo_scan("a", "b")), "again");
+}
+
+/* More batches than a page has legs, so their spans must come to touch. */
+static void expect_no_first_pass(bool from_the_back) {
+    enum { BATCHES = RANGE_LEGS_MAX + 2 };
+    solo_start();
+    solo_write(solo_put("az", "job"));
+    for (uint32_t i = 0; i < BATCHES; i++) {
+        const uint32_t batch = from_the_back ? BATCHES - 1 - i : i;
+        write_batch(TXN_OP_PUT, batch);
+        write_batch(TXN_OP_DELETE, batch);
+    }
+    cr_assert_eq(scan_to_the_end(solo_scan("a", "b"), 1), 1);
+}
+
+Test(range_deleted_keys, of_large_writes_need_no_first_pass) {
+    expect_no_first_pass(false);
+}
+
+Test(range_deleted_keys, nor_do_those_of_a_stack) {
+    expect_no_first_pass(true);
+}
+
+/* Returns how many rows the pool has read from the disk. The worker has yet to hear of it. */
+static uint64_t run_pool(void) {
+    const uint64_t before = memory_engine_disk_reads(solo.engine, STORAGE_DATA);
+    solo.disk_held = false;
+    solo_deliver();
+    solo.disk_held = true;
+    return memory_engine_disk_reads(solo.engine, STORAGE_DATA) - before;
+}
+
+Test(range_deleted_keys, are_remembered_also_if_the_engine_has_not_cached_them) {
+    struct txn_op ops[2];
+    solo.config.read_steps_max = 100;
+    solo_start();
+    for (uint32_t i = 0; i < 2; i++) {
+        solo_write(solo_put(solo_key('a', i), "job"));
+        ops[i] = (struct txn_op){.kind = TXN_OP_DELETE, .key = slice_from_text(solo_key('a', i))};
+    }
+    memory_engine_set_cache(solo.engine, 1000, 0);
+    solo.disk_held = true;
+    const struct range_reply *reply =
+        solo_ask(solo_command((struct txn_command){.op_count = 2, .ops = ops}));
+    run_pool();
+    solo_settle();
+    expect_result(reply, TXN_DONE);
+    cr_assert_geq(run_pool(), 4);
+    memory_engine_set_cache(solo.engine, 0, 0);
+    solo_settle();
+    struct txn_dead_spans *dead = txn_apply_dead_spans(solo_replica(SOLO_LEFT)->worker->apply.txn);
+    cr_assert_gt(slice_compare(txn_dead_spans_skip(dead, ops[0].key, MVCC_TS_MAX), ops[1].key), 0);
+}
+
+Test(range_deleted_keys, of_large_writes_hide_no_key_between_them_and_no_past) {
+    solo_start();
+    const uint32_t followed[] = {100, PER_WRITE - 1}; /* within a batch, and between two */
+    for (uint32_t i = 0; i < 2; i++) {
+        struct buf key = {0};
+        buf_printf(&key, "%s+", solo_key('a', followed[i]));
+        solo_write(solo_put(buf_text(&key), "stuck"));
+        buf_done(&key);
+    }
+    struct range_request past = solo_scan("a", "b");
+    past.read_mode = RANGE_READ_AT;
+    for (uint32_t batch = 0; batch < 2; batch++) {
+        past.at = write_batch(TXN_OP_PUT, batch);
+        write_batch(TXN_OP_DELETE, batch);
+    }
+    scan_to_the_end(solo_scan("a", "b"), 2);
+    scan_to_the_end(past, PER_WRITE + 2);
 }
 
 enum { KEYS = 60, WRITES = 1500 };
