@@ -1,7 +1,12 @@
 #include "router/span_delete.h"
 
 #include "base/assert.h"
+#include "base/numbers.h"
 #include "router/reply_text.h"
+
+/* About as many rows as a node reads in one turn. */
+#define PORTIONS_PER_SCAN 4U
+#define CAREFUL_PORTIONS 16U
 
 _Static_assert(2 * ROUTER_PORTION_KEYS_MAX <= TXN_COMMAND_PARTS_MAX &&
                    2 * ROUTER_PORTION_KEYS_MAX * (TXN_KEY_BYTES_MAX + 32) <= TXN_COMMAND_BYTES_MAX,
@@ -27,6 +32,13 @@ void router_span_delete_done(struct router_span_delete *deletion) {
     arena_done(&deletion->arena);
 }
 
+/* A refusal wastes the rest of a page, so pages are short while portions are refused. */
+static uint32_t page_rows(const struct router_span_delete *deletion) {
+    const bool is_smooth = deletion->portion_keys == ROUTER_PORTION_KEYS_MAX &&
+                           deletion->careful_portions == 0 && !deletion->outlived_history;
+    return deletion->portion_keys * (is_smooth ? PORTIONS_PER_SCAN : 1);
+}
+
 struct router_request router_span_delete_next(const struct router_span_delete *deletion) {
     ASSERT(!deletion->finished);
     if (deletion->check.state != ROUTER_SPAN_CHECK_OVER)
@@ -39,43 +51,103 @@ struct router_request router_span_delete_next(const struct router_span_delete *d
                                    .start = slice_from_buf(&deletion->start),
                                    .end = slice_from_buf(&deletion->end),
                                    .keys_only = true,
-                                   .row_limit = deletion->portion_keys};
+                                   .row_limit = page_rows(deletion)};
 }
 
 size_t router_span_delete_portion_bytes(const struct router_span_delete *deletion) {
     return deletion->arena.used_bytes;
 }
 
-static void pass_portion(struct router_span_delete *deletion) {
-    deletion->finished = deletion->behind.len == 0;
-    if (!deletion->finished) buf_assign(&deletion->start, deletion->behind);
+/* Replicas judge it by their exact list of recent writes. A key's guard is judged by a hash, which
+ * other writes hit by chance, and each such hit costs every replica a read. */
+static bool guard_interval(struct router_span_delete *deletion) {
+    struct txn_command *portion = &deletion->portion;
+    const struct slice last = portion->ops[portion->op_count - 1].key;
+    if (!deletion->page.is_blind || deletion->careful_portions > 0 || last.len >= TXN_KEY_BYTES_MAX)
+        return false;
+    struct buf end = buf_from_slice(last);
+    buf_append_byte(&end, 0);
+    portion->guards = ARENA_NEW_ARRAY(&deletion->arena, struct txn_guard, 1);
+    portion->guards[portion->guard_count++] =
+        (struct txn_guard){.kind = TXN_GUARD_UNCHANGED,
+                           .key = portion->ops[0].key,
+                           .end = arena_copy(&deletion->arena, slice_from_buf(&end)),
+                           .version = deletion->page.as_of};
+    buf_done(&end);
+    return true;
+}
+
+static void guard_each_key(struct router_span_delete *deletion) {
+    struct txn_command *portion = &deletion->portion;
+    const bool is_blind = deletion->page.is_blind;
+    portion->guards = ARENA_NEW_ARRAY(&deletion->arena, struct txn_guard, portion->op_count);
+    for (uint32_t i = 0; i < portion->op_count; i++) {
+        const struct range_row *row = &deletion->page.rows[i];
+        portion->guards[portion->guard_count++] =
+            (struct txn_guard){.kind = is_blind ? TXN_GUARD_UNCHANGED : TXN_GUARD_VERSION,
+                               .key = row->key,
+                               .version = is_blind ? deletion->page.as_of : row->version};
+    }
+}
+
+static void make_portion(struct router_span_delete *deletion) {
+    struct arena *arena = &deletion->arena;
+    const uint32_t keys = (uint32_t)min_u64(deletion->page.row_count, deletion->portion_keys);
+    deletion->id[2]++;
+    deletion->portion = (struct txn_command){
+        .request_id = arena_copy(arena, slice_make(deletion->id, sizeof(deletion->id))),
+        .ops = ARENA_NEW_ARRAY(arena, struct txn_op, keys),
+        .op_count = keys};
+    for (uint32_t i = 0; i < keys; i++)
+        deletion->portion.ops[i] = (struct txn_op){.kind = TXN_OP_DELETE,
+                                                   .has_value = deletion->page.is_blind,
+                                                   .key = deletion->page.rows[i].key};
+    if (!guard_interval(deletion)) guard_each_key(deletion);
+    if (deletion->may_damage_ledgers) txn_command_consent(&deletion->portion);
+}
+
+/* To the page's next portion, or behind the page. */
+static void advance(struct router_span_delete *deletion) {
+    if (deletion->page.row_count > 0) {
+        buf_assign(&deletion->start, deletion->page.rows[0].key);
+        make_portion(deletion);
+        return;
+    }
+    deletion->finished = deletion->page.behind.len == 0;
+    if (!deletion->finished) buf_assign(&deletion->start, deletion->page.behind);
 }
 
 static void take_page(struct router_span_delete *deletion, const struct router_reply *page) {
     struct arena *arena = &deletion->arena;
-    struct txn_command *portion = &deletion->portion;
     if (deletion->as_of == 0 || deletion->as_of > page->as_of) deletion->as_of = page->as_of;
-    deletion->behind = page->more ? arena_copy(arena, page->resume) : SLICE_EMPTY;
-    deletion->id[2]++;
-    *portion = (struct txn_command){
-        .request_id = arena_copy(arena, slice_make(deletion->id, sizeof(deletion->id))),
-        .guards = ARENA_NEW_ARRAY(arena, struct txn_guard, page->row_count + 1),
-        .ops = ARENA_NEW_ARRAY(arena, struct txn_op, page->row_count + 1)};
-    const bool is_blind =
+    deletion->page.rows = ARENA_NEW_ARRAY(arena, struct range_row, page->row_count + 1);
+    deletion->page.row_count = 0;
+    deletion->page.as_of = page->as_of;
+    deletion->page.is_blind =
         feature_is_on(FEATURE_BLIND_DELETES, page->cluster_version) && !deletion->outlived_history;
+    deletion->page.behind = page->more ? arena_copy(arena, page->resume) : SLICE_EMPTY;
     for (uint32_t i = 0; i < page->row_count; i++) {
         const struct range_row *row = &page->rows[i];
         if (row->version > deletion->as_of) continue;
-        struct slice key = arena_copy(arena, row->key);
-        portion->guards[portion->guard_count++] =
-            (struct txn_guard){.kind = is_blind ? TXN_GUARD_UNCHANGED : TXN_GUARD_VERSION,
-                               .key = key,
-                               .version = is_blind ? page->as_of : row->version};
-        portion->ops[portion->op_count++] =
-            (struct txn_op){.kind = TXN_OP_DELETE, .has_value = is_blind, .key = key};
+        deletion->page.rows[deletion->page.row_count++] =
+            (struct range_row){.key = arena_copy(arena, row->key), .version = row->version};
     }
-    if (deletion->may_damage_ledgers) txn_command_consent(portion);
-    if (portion->op_count == 0) pass_portion(deletion);
+    if (deletion->page.row_count > 0)
+        make_portion(deletion);
+    else
+        advance(deletion);
+}
+
+static void pass_portion(struct router_span_delete *deletion, uint32_t keys) {
+    deletion->deleted += keys;
+    deletion->portions++;
+    deletion->portion_keys += deletion->portion_keys / 8 + 1;
+    if (deletion->portion_keys > ROUTER_PORTION_KEYS_MAX)
+        deletion->portion_keys = ROUTER_PORTION_KEYS_MAX;
+    if (deletion->careful_portions > 0) deletion->careful_portions--;
+    deletion->page.rows += keys;
+    deletion->page.row_count -= keys;
+    advance(deletion);
 }
 
 /* False: it was refused for a reason that another scan does not remove. */
@@ -83,14 +155,10 @@ static bool take_outcome(struct router_span_delete *deletion, enum txn_result re
     uint32_t keys = deletion->portion.op_count;
     deletion->portion = (struct txn_command){0};
     if (result == TXN_DONE) {
-        deletion->deleted += keys;
-        deletion->portions++;
-        deletion->portion_keys += deletion->portion_keys / 8 + 1;
-        if (deletion->portion_keys > ROUTER_PORTION_KEYS_MAX)
-            deletion->portion_keys = ROUTER_PORTION_KEYS_MAX;
-        pass_portion(deletion);
+        pass_portion(deletion, keys);
         return true;
     }
+    deletion->careful_portions = CAREFUL_PORTIONS;
     /* Large values make a portion too much work. */
     if (result == TXN_REFUSED_WORK && keys > 1) {
         deletion->portion_keys = keys / 2;

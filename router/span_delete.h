@@ -1,4 +1,5 @@
-/* Deleting the keys of a span, a portion at a time: a scan finds them, and one write removes them.
+/* Deleting the keys of a span, a portion at a time: a scan finds those of a few portions, and one
+ * write removes each.
  * This only says which request comes next. Its owner sends that, to a router or through a client.
  *
  * 1. Only keys whose version is at most `as_of` are deleted, each under a guard that it is still as
@@ -9,7 +10,9 @@
  *    writers cannot hold a deletion up for ever.
  * 4. Without consent, a span with a ledger's rows is checked first (span_check.h).
  * 5. From cluster version 10, the guards name the scan's timestamp and the deletions say
- *    `has_value`, so replicas read no row for them. Before, the guards name the keys' versions. */
+ *    `has_value`, so replicas read no row for them. Before, the guards name the keys' versions.
+ * 6. There, one guard on a portion's interval stands for those of its keys. Any write in the
+ *    interval refuses it, so after a refusal the next portions have a guard for each key. */
 #ifndef FLOTILLA_ROUTER_SPAN_DELETE_H
 #define FLOTILLA_ROUTER_SPAN_DELETE_H
 
@@ -37,10 +40,17 @@ struct router_span_delete {
     uint64_t id[3]; /* the nonce, and the number of the write */
     uint32_t portion_keys;
     bool may_damage_ledgers;
-    bool outlived_history;      /* a scan was too old for its write: the guards name versions */
-    struct arena arena;         /* of the portion */
-    struct txn_command portion; /* no operations: a scan comes next */
-    struct slice behind;        /* where the portion ends; empty: at the end of the span */
+    bool outlived_history;     /* a scan was too old for its write: the guards name versions */
+    uint32_t careful_portions; /* so many more have a scan of their own, and a guard for each key */
+    struct arena arena;        /* of the page and its portions */
+    struct {
+        struct range_row *rows; /* those that are left to delete */
+        uint32_t row_count;
+        uint64_t as_of;
+        bool is_blind;
+        struct slice behind; /* where it ends; empty: at the end of the span */
+    } page;
+    struct txn_command portion; /* the page's first rows. No operations: a scan comes next */
 };
 
 void router_span_delete_init(struct router_span_delete *deletion,
@@ -50,7 +60,7 @@ void router_span_delete_done(struct router_span_delete *deletion);
 /* A SCAN or a WRITE without a deadline, which borrows from the deletion until the next answer is
  * taken. After a failure the same request may be sent again. */
 struct router_request router_span_delete_next(const struct router_span_delete *deletion);
-/* The memory that the portion takes; 0 unless a WRITE comes next. */
+/* The memory that the page and its portions take; 0 unless a WRITE comes next. */
 size_t router_span_delete_portion_bytes(const struct router_span_delete *deletion);
 /* Takes the answer to that request. Returns it if it is no success, else one with ROUTER_OK. */
 struct router_reply router_span_delete_take(struct router_span_delete *deletion,

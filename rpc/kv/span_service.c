@@ -20,9 +20,10 @@ struct span_call {
     uint64_t last_check_us; /* no scan of the check begins later */
     uint64_t last_scan_us;  /* no portion begins later, so that the last one has time to end */
     uint64_t deadline_us;   /* a little before the caller's */
-    size_t charged_bytes;   /* for the portion that is being written */
+    size_t charged_bytes;   /* for the page that is being deleted */
     bool only_dates;        /* it deletes nothing, and answers with the `as_of` of its first scan */
     bool answered_once;     /* a request behind the check has succeeded */
+    bool has_written;       /* the last request was a portion */
 };
 
 static void span_call_free(struct span_call *call) {
@@ -80,7 +81,7 @@ static void go_on(struct span_call *call) {
     }
     struct router_request request = router_span_delete_next(&call->deletion);
     bool scans = request.op == ROUTER_SCAN;
-    if (scans && call->answered_once &&
+    if ((scans || call->has_written) && call->answered_once &&
         rpc_loop_now_us(call->caller.backend->loop) >= call->last_scan_us) {
         answer(call);
         return;
@@ -100,6 +101,7 @@ static void on_reply(void *ctx, const struct router_reply *reply) {
     charge(call, 0);
     struct router_span_check *check = &call->deletion.check;
     const bool is_of_check = check->state != ROUTER_SPAN_CHECK_OVER;
+    call->has_written = call->deletion.portion.op_count > 0;
     const struct router_reply taken = router_span_delete_take(&call->deletion, reply);
     bool out_of_time =
         taken.code == ROUTER_TIMEOUT && call->answered_once && call->deletion.portion.op_count == 0;

@@ -11,7 +11,7 @@
 static char names[KEYS][NAME_BYTES + 1];
 static uint64_t versions[KEYS]; /* 0: deleted */
 static uint64_t now;
-static uint32_t work_max, cluster_version, blind_deletes;
+static uint32_t work_max, cluster_version, blind_deletes, scans, guards;
 static bool forgets_history;
 static bool has_ledger; /* behind the keys */
 static struct router_span_delete deletion;
@@ -56,6 +56,7 @@ static enum router_code answer_scan(const struct router_request *request) {
         reply.row_count = 1;
         return router_span_delete_take(&deletion, &reply).code;
     }
+    scans++;
     uint32_t end = request->end.len > 0 ? number_of(request->end) : KEYS;
     for (uint32_t i = number_of(request->start); i < end && !reply.more; i++) {
         reply.more = reply.row_count == request->row_limit;
@@ -72,11 +73,15 @@ static enum txn_result judge(const struct txn_guard *guard) {
         return version == guard->version ? TXN_DONE : TXN_REFUSED_GUARD;
     cr_assert_eq(guard->kind, TXN_GUARD_UNCHANGED);
     if (forgets_history) return TXN_REFUSED_TOO_OLD;
+    for (uint32_t i = number_of(guard->key) + 1;
+         i < KEYS && slice_compare(key_of(i), guard->end) < 0; i++)
+        if (versions[i] > guard->version) return TXN_REFUSED_GUARD;
     return version <= guard->version ? TXN_DONE : TXN_REFUSED_GUARD;
 }
 
 static enum router_code answer_write(const struct txn_command *command) {
     struct txn_outcome outcome = {.result = command->op_count > work_max ? TXN_REFUSED_WORK : 0};
+    guards += command->guard_count;
     for (uint32_t i = 0; i < command->guard_count && outcome.result == TXN_DONE; i++)
         outcome.result = judge(&command->guards[i]);
     for (uint32_t i = 0; outcome.result == TXN_DONE && i < command->op_count; i++) {
@@ -134,6 +139,42 @@ Test(span_delete, deletes_blind_only_where_the_cluster_can_and_outruns_a_hot_key
         cr_assert_eq(deletion.deleted, KEYS - 1);
         cr_assert_eq(blind_deletes, is_new ? KEYS - 1 : 0);
     }
+}
+
+Test(span_delete, needs_one_scan_for_several_portions_and_one_guard_for_each) {
+    cluster_version = feature_version(FEATURE_BLIND_DELETES);
+    begin(key_of(0), SLICE_EMPTY, 0);
+    finish();
+    cr_assert(keys_left() == 0 && deletion.portions == 3);
+    cr_assert(scans == 1 && guards == 3);
+}
+
+Test(span_delete, keeps_a_write_at_either_bound_of_a_later_portion) {
+    static const uint32_t written[] = {ROUTER_PORTION_KEYS_MAX, 2 * ROUTER_PORTION_KEYS_MAX - 1};
+    cluster_version = feature_version(FEATURE_BLIND_DELETES);
+    for (uint32_t i = 0; i < 2; i++) {
+        set_up();
+        begin(key_of(0), SLICE_EMPTY, 0);
+        cr_assert(step() == ROUTER_OK && step() == ROUTER_OK);
+        versions[written[i]] = ++now;
+        finish();
+        cr_assert(keys_left() == 1 && versions[written[i]] > 0);
+        cr_assert_eq(deletion.deleted, KEYS - 1);
+    }
+}
+
+Test(span_delete, guards_the_longest_key_by_itself) {
+    static const uint8_t longest[TXN_KEY_BYTES_MAX] = {'0'};
+    struct range_row row = {.key = slice_make(longest, sizeof(longest)), .version = 1};
+    const struct router_reply page = {.rows = &row,
+                                      .row_count = 1,
+                                      .as_of = now,
+                                      .cluster_version = feature_version(FEATURE_BLIND_DELETES)};
+    struct buf error = {0};
+    begin(SLICE_LITERAL("0"), SLICE_EMPTY, 0);
+    cr_assert_eq(router_span_delete_take(&deletion, &page).code, ROUTER_OK);
+    cr_assert_eq(txn_command_check(router_span_delete_next(&deletion).command, &error), STATUS_OK);
+    buf_done(&error);
 }
 
 Test(span_delete, guards_by_versions_once_a_scan_was_too_old) {
