@@ -1,8 +1,8 @@
 #include "ledger/ledger.h"
 
 #include "base/memory.h"
-#include "ledger/call.h"
-#include "ledger/validate.h"
+#include "ledger/calls/call.h"
+#include "ledger/calls/validate.h"
 
 #define ARENA_BLOCK_BYTES 4096U
 

@@ -5,7 +5,7 @@
 #define FLOTILLA_LEDGER_LEDGER_H
 
 #include "base/clock.h"
-#include "ledger/rows.h"
+#include "ledger/rows/rows.h"
 #include "router/claims/lock_set.h"
 
 /* What the calls of one thread have learnt: the time, and accounts' terms. It saves reads, and

@@ -1,11 +1,12 @@
-/* Tells a node's expirer (ledger/expirer.h) which ledgers have had a deadline written or deleted in
- * the ranges that the node leads, so that it need not look at the others. Threads: any. */
+/* Tells a node's expirer (ledger/jobs/expirer.h) which ledgers have had a deadline written or
+ * deleted in the ranges that the node leads, so that it need not look at the others. Threads: any.
+ */
 #ifndef FLOTILLA_RANGE_DEADLINES_H
 #define FLOTILLA_RANGE_DEADLINES_H
 
 #include "range/store.h"
 
-#define RANGE_DEADLINES_SECTION "e:" /* behind a ledger's prefix (ledger/keys.h) */
+#define RANGE_DEADLINES_SECTION "e:" /* behind a ledger's prefix (ledger/rows/keys.h) */
 #define RANGE_DEADLINE_NOTICES_MAX 65536U
 
 /* Sums up the changes to the deadlines of one ledger in one range. */

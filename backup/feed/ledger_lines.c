@@ -1,6 +1,6 @@
 #include "backup/feed/ledger_lines.h"
 
-#include "ledger/json.h"
+#include "ledger/rows/json.h"
 #include "txn/journal/entry.h"
 
 #define ARENA_BLOCK_BYTES 2048U

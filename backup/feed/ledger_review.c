@@ -3,8 +3,8 @@
 #include "base/containers/hashmap.h"
 #include "base/containers/list.h"
 #include "base/memory.h"
-#include "ledger/marker.h"
-#include "ledger/rows.h"
+#include "ledger/rows/marker.h"
+#include "ledger/rows/rows.h"
 #include "txn/journal/entry.h"
 
 #define READ_TIMEOUT_US UINT64_C(10000000)

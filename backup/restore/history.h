@@ -1,10 +1,10 @@
-/* The part of a prefix's restore that keeps the statements of journals (ledger/copy.h).
+/* The part of a prefix's restore that keeps the statements of journals (ledger/rows/copy.h).
  * The prefix is read twice: to rehearse, and once the restore has `begun`, to write. */
 #ifndef FLOTILLA_BACKUP_RESTORE_HISTORY_H
 #define FLOTILLA_BACKUP_RESTORE_HISTORY_H
 
 #include "backup/restore/sender.h"
-#include "ledger/copy.h"
+#include "ledger/rows/copy.h"
 #include "range/protocol/export_message.h"
 
 /* Zeroed, but for the sender. */

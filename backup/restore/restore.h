@@ -74,10 +74,10 @@ struct backup_restore_report {
     uint64_t rehearsed_keys, rehearsed_bytes; /* of a prefix, in the first of its two readings */
     uint64_t expected_bytes;                  /* at most; exact once a prefix has `begun` */
     uint64_t ranges_passed, range_count;      /* in the first walk, whoever fills them */
-    uint64_t kept_bytes;                 /* those of `row_bytes` that an earlier run had imported */
-    uint64_t existing_keys;              /* left as they are, and not among `keys` */
-    uint64_t leased_keys;                /* of a prefix: made permanent, or with KEEP left out */
-    uint64_t rewritten_entries;          /* of a prefix: they arrive marked so (ledger/copy.h) */
+    uint64_t kept_bytes;        /* those of `row_bytes` that an earlier run had imported */
+    uint64_t existing_keys;     /* left as they are, and not among `keys` */
+    uint64_t leased_keys;       /* of a prefix: made permanent, or with KEEP left out */
+    uint64_t rewritten_entries; /* of a prefix: they arrive marked so (ledger/rows/copy.h) */
     const struct backup_verify *checked; /* the pieces that were read ahead, and their damage */
     const char *trouble;                 /* why a request is being repeated, or NULL */
     bool spreading;                      /* it waits for placement to spread the empty ranges */

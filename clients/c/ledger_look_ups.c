@@ -2,7 +2,7 @@
 #include "clients/c/ledger.h"
 
 #include "base/numbers.h"
-#include "ledger/totals.h"
+#include "ledger/rows/totals.h"
 
 /* ---- one item ---- */
 

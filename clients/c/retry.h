@@ -56,7 +56,7 @@ struct library_write {
     const struct router_hold_ends *hold_ends; /* NULL: none */
     enum txn_priority priority;
     int64_t fallback_lease; /* as in router_request */
-    uint64_t timeout_us; /* of all attempts */
+    uint64_t timeout_us;    /* of all attempts */
     /* Called once. OK: decided. UNKNOWN: an attempt may have been done. Any other code: none of
      * these attempts has changed anything. */
     router_done_fn *done;

@@ -95,7 +95,7 @@ def core_header(schema: Schema) -> Iterator[str]:
     yield f"/* {NOTICE} */"
     yield from comment("The enums of a ledger, and their names in lower case. Rows store both "
                        "numbers and names. A function takes only its enum's values. Threads: any.")
-    yield "#ifndef FLOTILLA_LEDGER_ENUMS_H\n#define FLOTILLA_LEDGER_ENUMS_H"
+    yield "#ifndef FLOTILLA_LEDGER_ROWS_ENUMS_H\n#define FLOTILLA_LEDGER_ROWS_ENUMS_H"
     for enum, tag, prefix, stem in core_enums(schema):
         yield from enumeration(enum, tag, prefix)
         yield f"#define {tag.upper()}_LAST {prefix}_{enum.values[-1].word.upper()}\n"
@@ -105,7 +105,7 @@ def core_header(schema: Schema) -> Iterator[str]:
 
 
 def core_names(schema: Schema) -> Iterator[str]:
-    yield f'/* {NOTICE} */\n#include "ledger/enums.h"\n\n#include "base/assert.h"'
+    yield f'/* {NOTICE} */\n#include "ledger/rows/enums.h"\n\n#include "base/assert.h"'
     yield "\n/* clang-format off */"
     for enum, tag, prefix, stem in core_enums(schema):
         yield f"\nconst char *const {stem}_names[] = {{"

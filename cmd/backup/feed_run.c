@@ -13,7 +13,7 @@
 #include "cmd/cli/progress.h"
 #include "cmd/kv/kv.h"
 #include "cmd/moment.h"
-#include "ledger/keys.h"
+#include "ledger/rows/keys.h"
 #include "program/key_form.h"
 
 #define COMMAND "feed run"

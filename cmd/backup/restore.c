@@ -14,7 +14,7 @@
 #include "cmd/backup/upkeep.h"
 #include "cmd/kv/kv.h"
 #include "cmd/moment.h"
-#include "ledger/keys.h"
+#include "ledger/rows/keys.h"
 
 struct restore_options {
     struct job_options job;

@@ -1,6 +1,6 @@
 #include "cmd/kv/import_overlap.h"
 
-#include "ledger/keys.h"
+#include "ledger/rows/keys.h"
 
 /* A page ends with its range, or after a bounded number of deleted keys. */
 #define EXTRA_PAGES_MAX 256U

@@ -12,7 +12,7 @@
 #include "cmd/ledger/group.h"
 #include "cmd/ledger/pause.h"
 #include "cmd/rows/export_ledgers.h"
-#include "ledger/marker.h"
+#include "ledger/rows/marker.h"
 
 struct go_back_options {
     struct kv_options kv;

@@ -1,4 +1,4 @@
-/* `flotilla ledger redact` asks for one step after the other. ledger/redact.c makes them. */
+/* `flotilla ledger redact` asks for one step after the other. ledger/calls/redact.c makes them. */
 #include <inttypes.h>
 
 #include "cmd/ledger/group.h"

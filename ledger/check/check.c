@@ -3,7 +3,7 @@
 
 #include "base/memory.h"
 #include "ledger/check/pass.h"
-#include "ledger/marker.h"
+#include "ledger/rows/marker.h"
 
 struct ledger_check {
     struct ledger_check_config config;

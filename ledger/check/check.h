@@ -13,7 +13,7 @@
 #ifndef FLOTILLA_LEDGER_CHECK_CHECK_H
 #define FLOTILLA_LEDGER_CHECK_CHECK_H
 
-#include "ledger/rows.h"
+#include "ledger/rows/rows.h"
 #include "range/protocol/request.h"
 
 #define LEDGER_CHECK_FACTS_DEFAULT 262144U

@@ -7,7 +7,7 @@
 #ifndef FLOTILLA_LEDGER_CHECK_FACTS_H
 #define FLOTILLA_LEDGER_CHECK_FACTS_H
 
-#include "ledger/rows.h"
+#include "ledger/rows/rows.h"
 
 /* Fields that a kind of row lacks are zero. */
 struct ledger_fact {

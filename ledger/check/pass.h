@@ -7,7 +7,7 @@
 
 #include "base/containers/hashmap.h"
 #include "base/containers/list.h"
-#include "ledger/authorization.h"
+#include "ledger/calls/authorization.h"
 #include "ledger/check/check.h"
 #include "ledger/check/facts.h"
 #include "txn/journal/entry.h"

@@ -1,6 +1,6 @@
 /* Checks the rows of transfers, and states the facts that they call for elsewhere. */
+#include "ledger/calls/validate.h"
 #include "ledger/check/pass.h"
-#include "ledger/validate.h"
 #include "storage/mvcc.h"
 
 static txn_amount magnitude(txn_amount amount) {

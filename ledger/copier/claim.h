@@ -4,7 +4,7 @@
 #define FLOTILLA_LEDGER_COPIER_CLAIM_H
 
 #include "ledger/copier/link.h"
-#include "ledger/marker.h"
+#include "ledger/rows/marker.h"
 
 /* Zeroed, but for the first three. */
 struct ledger_claim {

@@ -7,7 +7,7 @@
 #ifndef FLOTILLA_LEDGER_COPIER_COPIER_H
 #define FLOTILLA_LEDGER_COPIER_COPIER_H
 
-#include "ledger/copy.h"
+#include "ledger/rows/copy.h"
 #include "router/claims/lock_set.h"
 
 enum ledger_task {
@@ -17,7 +17,8 @@ enum ledger_task {
     LEDGER_TASK_DISCARD, /* of imports that are not sealed, in one ledger */
     /* These have a source. */
     LEDGER_TASK_IMPORT,
-    LEDGER_TASK_LOAD, /* an import of rows that ledger/past.h has made; they state no versions */
+    LEDGER_TASK_LOAD, /* an import of rows that ledger/calls/past.h has made; they state no versions
+                       */
     LEDGER_TASK_RESTORE,
     LEDGER_TASK_GO_BACK,
 };

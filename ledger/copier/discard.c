@@ -10,8 +10,8 @@
  *    account leaves a trace (undecided.h), so that its live transfers go on waiting.
  * 5. A half loaded ledger is one draft, whose terms have the stamp 0. The load may write more of it
  *    until it loses the marker, so the accounts are found again after that. */
+#include "ledger/calls/undecided.h"
 #include "ledger/copier/steps.h"
-#include "ledger/undecided.h"
 
 /* ---- judging ---- */
 

@@ -1,6 +1,6 @@
 #include "ledger/copier/merge.h"
 
-#include "ledger/call.h"
+#include "ledger/calls/call.h"
 
 static const struct ledger_fate absent = {LEDGER_FATE_ABSENT};
 static const struct ledger_fate kept = {LEDGER_FATE_KEPT};

@@ -6,7 +6,7 @@
 
 #include "base/memory.h"
 #include "base/numbers.h"
-#include "ledger/booking.h"
+#include "ledger/calls/booking.h"
 #include "ledger/check/facts.h"
 #include "ledger/copier/survey.h"
 #include "storage/mvcc.h"

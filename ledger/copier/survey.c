@@ -2,7 +2,7 @@
 
 #include "base/memory.h"
 #include "base/numbers.h"
-#include "ledger/decision.h"
+#include "ledger/calls/decision.h"
 
 #define CHANGED_TERMS (LEDGER_CHANGED_STATE | LEDGER_CHANGED_FLOOR | LEDGER_CHANGED_CEILING)
 

@@ -6,7 +6,7 @@
 #define FLOTILLA_LEDGER_COPIER_SURVEY_H
 
 #include "base/containers/list.h"
-#include "ledger/authorization.h"
+#include "ledger/calls/authorization.h"
 #include "ledger/copier/walk.h"
 
 struct ledger_journal_head {

@@ -3,7 +3,7 @@
  */
 #include "ledger/reports/directory.h"
 #include "ledger/reports/journals.h"
-#include "ledger/totals.h"
+#include "ledger/rows/totals.h"
 
 enum { AVAILABLE, HELD, COUNTERS };
 

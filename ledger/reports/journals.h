@@ -2,7 +2,7 @@
 #ifndef FLOTILLA_LEDGER_REPORTS_JOURNALS_H
 #define FLOTILLA_LEDGER_REPORTS_JOURNALS_H
 
-#include "ledger/call.h"
+#include "ledger/calls/call.h"
 
 #define LEDGER_JOURNALS_MAX 64U
 

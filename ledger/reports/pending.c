@@ -1,7 +1,7 @@
 /* A page of an account's open pending transfers. No journal has their credits, so their index and
  * their ends are read at the report's moment, which must lie within the retention. The list of a
  * moment that was asked for is exact, or it is refused. */
-#include "ledger/authorization.h"
+#include "ledger/calls/authorization.h"
 #include "ledger/reports/records.h"
 #include "ledger/reports/report.h"
 

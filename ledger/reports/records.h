@@ -2,7 +2,7 @@
 #ifndef FLOTILLA_LEDGER_REPORTS_RECORDS_H
 #define FLOTILLA_LEDGER_REPORTS_RECORDS_H
 
-#include "ledger/call.h"
+#include "ledger/calls/call.h"
 
 struct ledger_records {
     uint32_t count; /* of the first ids, which were read; at least one, if there is any */

@@ -1,6 +1,6 @@
 #include "ledger/reports/report.h"
 
-#include "ledger/marker.h"
+#include "ledger/rows/marker.h"
 
 static bool is_preparing(const struct range_row *marker) {
     return marker->version > 0 &&

@@ -2,8 +2,8 @@
 #ifndef FLOTILLA_LEDGER_REPORTS_REPORT_H
 #define FLOTILLA_LEDGER_REPORTS_REPORT_H
 
-#include "ledger/call.h"
-#include "ledger/cursor.h"
+#include "ledger/calls/call.h"
+#include "ledger/calls/cursor.h"
 
 struct ledger_report {
     struct slice index;           /* what all keys of the index begin with */

@@ -4,7 +4,7 @@
 
 #include "base/memory.h"
 #include "flotilla/v1/node.pb-c.h"
-#include "ledger/marker.h"
+#include "ledger/rows/marker.h"
 #include "rpc/grpc/message.h"
 
 #define STATUS_METHOD "/flotilla.v1.Node/Status"

@@ -3,7 +3,7 @@
 #include "base/telemetry/process.h"
 #include "leases/reaper.h"
 #include "leases/sweeper.h"
-#include "ledger/expirer.h"
+#include "ledger/jobs/expirer.h"
 #include "router/record_gc.h"
 #include "rpc/router/node_client.h"
 #include "rpc/router/router_runtime_internal.h"

@@ -7,7 +7,7 @@
 #include "cmd/ledger/import/number.h"
 #include "cmd/ledger/import/reader.h"
 #include "cmd/rows/text.h"
-#include "ledger/rows.h"
+#include "ledger/rows/rows.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

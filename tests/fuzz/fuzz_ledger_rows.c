@@ -1,10 +1,10 @@
 /* Any bytes as a key or a value of a ledger. Keys, terms and notes have one form each. What a
  * record or an end says survives being written again. */
 #include "base/assert.h"
-#include "ledger/authorization.h"
-#include "ledger/cursor.h"
-#include "ledger/marker.h"
-#include "ledger/rows.h"
+#include "ledger/calls/authorization.h"
+#include "ledger/calls/cursor.h"
+#include "ledger/rows/marker.h"
+#include "ledger/rows/rows.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 
 #include "base/prng.h"
-#include "ledger/marker.h"
+#include "ledger/rows/marker.h"
 #include "tests/ledger/calls.h"
 #include "tests/ledger/snapshot.h"
 

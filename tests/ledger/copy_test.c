@@ -1,5 +1,5 @@
 /* The values that a copy gives to rows. */
-#include "ledger/copy.h"
+#include "ledger/rows/copy.h"
 
 #include <criterion/criterion.h>
 

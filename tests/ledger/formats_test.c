@@ -3,8 +3,8 @@
 #include <criterion/criterion.h>
 
 #include "base/prng.h"
-#include "ledger/authorization.h"
-#include "ledger/validate.h"
+#include "ledger/calls/authorization.h"
+#include "ledger/calls/validate.h"
 #include "tests/seeds.h"
 
 #define TEXT(text) SLICE_LITERAL(text)

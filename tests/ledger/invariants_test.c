@@ -1,5 +1,5 @@
 /* The ledger's assertions notice a wrong write, and no request or stored row trips one. */
-#include "ledger/invariants.h"
+#include "ledger/calls/invariants.h"
 
 #include <criterion/criterion.h>
 

@@ -1,5 +1,5 @@
 /* The declines that need no balance. */
-#include "ledger/judge.h"
+#include "ledger/calls/judge.h"
 
 #include <criterion/criterion.h>
 

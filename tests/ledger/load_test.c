@@ -3,8 +3,8 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
-#include "ledger/marker.h"
-#include "ledger/past.h"
+#include "ledger/calls/past.h"
+#include "ledger/rows/marker.h"
 #include "tests/ledger/calls.h"
 #include "tests/ledger/snapshot.h"
 

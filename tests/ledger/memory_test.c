@@ -1,5 +1,5 @@
 /* What a thread's calls remember. A wrong guess is safe, but costs a write. */
-#include "ledger/memory.h"
+#include "ledger/calls/memory.h"
 
 #include <criterion/criterion.h>
 

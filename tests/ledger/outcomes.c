@@ -2,9 +2,9 @@
 #include <criterion/criterion.h>
 #include <stdlib.h>
 
-#include "ledger/call.h"
-#include "ledger/choice.h"
-#include "ledger/totals.h"
+#include "ledger/calls/call.h"
+#include "ledger/calls/choice.h"
+#include "ledger/rows/totals.h"
 #include "tests/ledger/calls.h"
 
 #define IDS_MAX 64U

@@ -3,7 +3,7 @@
 #include <criterion/criterion.h>
 
 #include "base/prng.h"
-#include "ledger/cursor.h"
+#include "ledger/calls/cursor.h"
 #include "tests/ledger/calls.h"
 
 static void make(const char *text) {

@@ -2,9 +2,9 @@
 
 #include "base/access/access_change.h"
 #include "base/containers/heap.h"
-#include "ledger/batch.h"
+#include "ledger/calls/batch.h"
 #include "ledger/check/check.h"
-#include "ledger/expirer.h"
+#include "ledger/jobs/expirer.h"
 #include "tests/range/harness/solo.h"
 
 #define START_US (UINT64_C(1798761600) * SOLO_SECOND_US)

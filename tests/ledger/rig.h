@@ -20,7 +20,7 @@ struct rig_call {
     ledger_done_fn *done;
     void *ctx;
     struct account *account; /* whose limits it counts against; NULL: none */
-    /* Not NULL: the call is a batch (ledger/batch.h). */
+    /* Not NULL: the call is a batch (ledger/calls/batch.h). */
     bool (*outcome)(void *ctx, uint32_t index, const struct ledger_reply *reply);
 };
 

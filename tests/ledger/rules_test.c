@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "ledger/call.h"
+#include "ledger/calls/call.h"
 #include "ledger/check/check.h"
 #include "tests/ledger/calls.h"
 

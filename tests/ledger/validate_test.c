@@ -1,5 +1,5 @@
 /* What is refused without a read. Each test begins with a valid request, and changes one thing. */
-#include "ledger/validate.h"
+#include "ledger/calls/validate.h"
 
 #include <criterion/criterion.h>
 

@@ -7,7 +7,7 @@
 #include "base/memory.h"
 #include "base/numbers.h"
 #include "cmd/ledger/import/job.h"
-#include "ledger/validate.h"
+#include "ledger/calls/validate.h"
 
 struct join {
     struct import_job *job;

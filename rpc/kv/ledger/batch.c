@@ -1,7 +1,7 @@
-/* Ledger.TransferBatch: its messages, around ledger/batch.h. */
-#include "ledger/batch.h"
+/* Ledger.TransferBatch: its messages, around ledger/calls/batch.h. */
+#include "ledger/calls/batch.h"
 
-#include "ledger/choice.h"
+#include "ledger/calls/choice.h"
 #include "rpc/kv/kv_messages.h"
 #include "rpc/kv/ledger/serving.h"
 

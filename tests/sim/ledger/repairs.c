@@ -3,7 +3,7 @@
 #include <inttypes.h>
 
 #include "ledger/copier/link.h"
-#include "ledger/marker.h"
+#include "ledger/rows/marker.h"
 #include "storage/mvcc.h"
 #include "tests/sim/ledger/clients.h"
 #include "tests/sim/ledger/drafter.h"

@@ -28,7 +28,7 @@ struct sim_auditor {
     bool reverse;
     struct buf start, end;
     char keys[KEYS_MAX][48];
-    uint32_t key_count; /* 0: a scan */
+    uint32_t key_count;                                  /* 0: a scan */
     enum { AUDIT_ROWS, AUDIT_COUNT, AUDIT_SAMPLE } kind; /* of a scan */
     /* It goes on with the next reads of its kind, so ranges and leaders change meanwhile. */
     struct router_span_sample sample;
