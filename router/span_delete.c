@@ -192,9 +192,22 @@ static struct router_reply take_check(struct router_span_delete *deletion,
     return (struct router_reply){.code = ROUTER_OK};
 }
 
+/* An interval counts once for each range, so a sparse portion may exceed the limit of a write. Any
+ * other cause will refuse the guards on keys too. */
+static bool may_be_too_wide(const struct router_span_delete *deletion, enum router_code code) {
+    const struct txn_command *portion = &deletion->portion;
+    return code == ROUTER_INVALID && portion->guard_count > 0 && portion->guards[0].end.len > 0;
+}
+
 struct router_reply router_span_delete_take(struct router_span_delete *deletion,
                                             const struct router_reply *reply) {
     if (deletion->check.state != ROUTER_SPAN_CHECK_OVER) return take_check(deletion, reply);
+    if (may_be_too_wide(deletion, reply->code)) {
+        deletion->careful_portions = CAREFUL_PORTIONS;
+        deletion->portion = (struct txn_command){0};
+        arena_done(&deletion->arena);
+        return (struct router_reply){.code = ROUTER_OK};
+    }
     if (reply->code != ROUTER_OK) {
         struct router_reply failure = without_advice(*reply);
         if (deletion->portions > 0) failure.text = router_failure_cause(reply);

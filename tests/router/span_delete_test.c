@@ -163,6 +163,18 @@ Test(span_delete, keeps_a_write_at_either_bound_of_a_later_portion) {
     }
 }
 
+Test(span_delete, guards_each_key_if_an_interval_has_too_many_ranges) {
+    const struct router_reply invalid = {.code = ROUTER_INVALID};
+    cluster_version = feature_version(FEATURE_BLIND_DELETES);
+    begin(key_of(0), SLICE_EMPTY, 0);
+    cr_assert_eq(step(), ROUTER_OK);
+    cr_assert_eq(router_span_delete_take(&deletion, &invalid).code, ROUTER_OK);
+    cr_assert_eq(step(), ROUTER_OK);
+    cr_assert_eq(router_span_delete_take(&deletion, &invalid).code, ROUTER_INVALID);
+    finish();
+    cr_assert(keys_left() == 0 && guards == KEYS);
+}
+
 Test(span_delete, guards_the_longest_key_by_itself) {
     static const uint8_t longest[TXN_KEY_BYTES_MAX] = {'0'};
     struct range_row row = {.key = slice_make(longest, sizeof(longest)), .version = 1};
