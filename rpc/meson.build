@@ -75,7 +75,7 @@ rpc_sources = grpc_compat_sources + files(
   'kv/span_service.c',
   'kv/ledger/admission.c',
   'kv/ledger/amounts.c',
-  'kv/ledger/calls/batch.c',
+  'kv/ledger/batch.c',
   'kv/ledger/client.c',
   'kv/ledger/client_replies.c',
   'kv/ledger/client_requests.c',

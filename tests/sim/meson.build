@@ -47,7 +47,7 @@ sim_sources = sim_backup_sources + sim_etcd_sources + files(
   'ledger/choices.c',
   'ledger/counts.c',
   'ledger/drafter.c',
-  'ledger/calls/history.c',
+  'ledger/history.c',
   'ledger/payers.c',
   'ledger/repairs.c',
   'ledger/replay.c',
