@@ -2,6 +2,7 @@ router_sources = files(
   'archive.c',
   'bulk.c',
   'export.c',
+  'pager.c',
   'record_gc.c',
   'reply_text.c',
   'router.c',

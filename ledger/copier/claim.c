@@ -8,7 +8,7 @@ bool ledger_claim_look(struct ledger_claim *claim) {
     if (!row) return false;
     claim->found = row->version > 0 ? ledger_marker_decode(row->value) : (struct ledger_marker){0};
     claim->found_version = row->version;
-    claim->found_at = claim->link->page.as_of;
+    claim->found_at = claim->link->pager.page.as_of;
     return true;
 }
 
@@ -55,7 +55,7 @@ static bool write_marker(struct ledger_claim *claim, struct txn_command command,
     const bool is_done = commit(claim, command);
     arena_reset(&claim->arena);
     if (!is_done) return false;
-    claim->version = opens ? 0 : claim->link->outcome.commit_ts;
+    claim->version = opens ? 0 : claim->link->pager.outcome.commit_ts;
     claim->written = marker;
     claim->written_us = now_us(claim);
     return true;
@@ -82,7 +82,7 @@ bool ledger_claim_change(struct ledger_claim *claim, struct ledger_marker marker
 /* It begins only between requests, and not while a write waits to be repeated under its id. */
 bool ledger_claim_renew(struct ledger_claim *claim) {
     if (claim->written.kind == LEDGER_MARKER_LOAD && claim->batch.op_count == 0 &&
-        claim->link->state == LEDGER_LINK_IDLE &&
+        router_pager_is_idle(&claim->link->pager) &&
         now_us(claim) >= claim->written_us + LEDGER_MARKER_RENEWAL_US)
         claim->is_renewing = true;
     if (claim->is_renewing && !ledger_claim_change(claim, claim->written)) return false;
@@ -143,20 +143,21 @@ void ledger_claim_stamp(struct ledger_claim *claim, const struct range_row *row)
 
 /* Under the marker no call changes terms, so any snapshot since then will do. That of the last
  * write meets no newer transfer's lock, and never grows old. */
-static bool flush_stamps(struct ledger_claim *claim, struct ledger_cursor *accounts) {
+static bool flush_stamps(struct ledger_claim *claim, struct router_cursor *accounts) {
     const bool is_due =
         accounts->taken == accounts->count && claim->batch.op_count >= STAMPS_PER_WRITE;
     if (!(is_due ? ledger_claim_flush(claim) : ledger_claim_make_room(claim))) return false;
-    accounts->at = claim->link->outcome.commit_ts;
+    accounts->at = claim->link->pager.outcome.commit_ts;
     ASSERT_CMP(accounts->at, >=, claim->version);
     return true;
 }
 
 /* It does not trust the directory, which may be damaged. */
-bool ledger_claim_fence(struct ledger_claim *claim, struct ledger_cursor *accounts) {
+bool ledger_claim_fence(struct ledger_claim *claim, struct router_cursor *accounts) {
     const size_t prefix_len = claim->span.start.len;
     const struct range_row *row;
-    while (flush_stamps(claim, accounts) && ledger_cursor_peek(accounts, claim->link, &row)) {
+    while (flush_stamps(claim, accounts) &&
+           router_cursor_peek(accounts, &claim->link->pager, &row)) {
         if (!row) return ledger_claim_flush(claim);
         accounts->taken++;
         const uint8_t *slash = memchr(row->key.data + prefix_len, '/', row->key.len - prefix_len);
@@ -164,14 +165,14 @@ bool ledger_claim_fence(struct ledger_claim *claim, struct ledger_cursor *accoun
         const struct slice group = slice_make(row->key.data, (size_t)(slash + 1 - row->key.data));
         if (group.len == row->key.len) ledger_claim_stamp(claim, row);
         if (accounts->taken == accounts->count)
-            ledger_cursor_skip(accounts, ledger_span_of(&claim->arena, group).end);
+            router_cursor_skip(accounts, ledger_span_of(&claim->arena, group).end);
     }
     return false;
 }
 
-bool ledger_claim_erase(struct ledger_claim *claim, struct ledger_cursor *rows) {
+bool ledger_claim_erase(struct ledger_claim *claim, struct router_cursor *rows) {
     const struct range_row *row;
-    while (ledger_claim_make_room(claim) && ledger_cursor_peek(rows, claim->link, &row)) {
+    while (ledger_claim_make_room(claim) && router_cursor_peek(rows, &claim->link->pager, &row)) {
         if (!row) return ledger_claim_flush(claim);
         rows->taken++;
         ledger_claim_add(claim, (struct txn_op){.kind = TXN_OP_DELETE, .key = row->key});

@@ -42,8 +42,8 @@ bool ledger_claim_flush(struct ledger_claim *claim);
 /* Adds these terms with the stamp to the next write, which must have room. */
 void ledger_claim_stamp(struct ledger_claim *claim, const struct range_row *row);
 /* Stamps all terms among the cursor's rows. After that, no guessed or earlier guard passes. */
-bool ledger_claim_fence(struct ledger_claim *claim, struct ledger_cursor *accounts);
-bool ledger_claim_erase(struct ledger_claim *claim, struct ledger_cursor *rows);
+bool ledger_claim_fence(struct ledger_claim *claim, struct router_cursor *accounts);
+bool ledger_claim_erase(struct ledger_claim *claim, struct router_cursor *rows);
 void ledger_claim_done(struct ledger_claim *claim); /* frees its memory; it stays valid */
 
 #endif

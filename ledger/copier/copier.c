@@ -2,6 +2,7 @@
 #include "ledger/copier/copier.h"
 
 #include "base/memory.h"
+#include "base/numbers.h"
 #include "ledger/copier/steps.h"
 
 static ledger_copier_step_fn *const steps[LEDGER_STEP_OVER] = {
@@ -41,7 +42,7 @@ void ledger_copier_free(struct ledger_copier *copier) {
     for (size_t i = 0; i < copier->count; i++)
         ledger_claim_done(&copier->jobs[i].claim);
     ledger_link_free(copier->link);
-    ledger_cursor_done(&copier->cursor);
+    router_cursor_done(&copier->cursor);
     ledger_walk_done(&copier->walk);
     ledger_proof_clear(&copier->proof);
     ledger_survey_done(&copier->survey);
@@ -78,7 +79,7 @@ static bool advance(struct ledger_copier *copier, struct ledger_job *job) {
         const enum ledger_step next = steps[job->step](copier, job);
         ASSERT(copier->stage > LEDGER_STAGE_JUDGE || !copier->link->report.has_begun);
         if (next == job->step || copier->link->report.error) return false;
-        ASSERT(copier->link->state == LEDGER_LINK_IDLE);
+        ASSERT(router_pager_is_idle(&copier->link->pager));
         job->step = next;
         copier->is_step_begun = false;
         ledger_proof_clear(&copier->proof);
@@ -102,8 +103,11 @@ bool ledger_copier_poll(struct ledger_copier *copier, enum ledger_stage stage) {
     struct ledger_copier_report *report = &copier->link->report;
     report->due_us = UINT64_MAX;
     while (!report->error && copier->stage <= stage) {
-        for (; copier->current < copier->count; copier->current++)
-            if (!advance(copier, &copier->jobs[copier->current])) return false;
+        for (; copier->current < copier->count; copier->current++) {
+            if (advance(copier, &copier->jobs[copier->current])) continue;
+            report->due_us = min_u64(report->due_us, router_pager_retry_us(&copier->link->pager));
+            return false;
+        }
         if (copier->stage == LEDGER_STAGE_JUDGE) end_judging(copier);
         copier->current = 0;
         copier->stage++;

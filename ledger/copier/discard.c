@@ -49,7 +49,8 @@ enum ledger_step ledger_step_find_drafts(struct ledger_copier *copier, struct le
         copier->link->report.draft = (struct ledger_draft_report){0};
         ledger_step_open_rows(copier, job);
     }
-    for (; ledger_cursor_peek(&copier->cursor, copier->link, &row); copier->cursor.taken++) {
+    for (; router_cursor_peek(&copier->cursor, &copier->link->pager, &row);
+         copier->cursor.taken++) {
         if (!row) return judge_drafts(copier, job);
         ledger_drafts_take(&copier->drafts, row);
         if (!job->is_committed) ledger_proof_take(&copier->proof, row);
@@ -80,9 +81,9 @@ enum ledger_step ledger_step_stamp_drafts(struct ledger_copier *copier, struct l
     }
     while (copier->next_draft) {
         const struct slice key = terms_key(&copier->drafts, copier->next_draft->node.key);
-        ledger_cursor_skip(&copier->cursor, key);
+        router_cursor_skip(&copier->cursor, key);
         if (!ledger_claim_make_room(&job->claim) ||
-            !ledger_cursor_peek(&copier->cursor, copier->link, &row))
+            !router_cursor_peek(&copier->cursor, &copier->link->pager, &row))
             return job->step;
         const int order = row ? slice_compare(row->key, key) : 1;
         if (order > 0 || (order == 0 && row->version != copier->next_draft->terms_version)) {
@@ -148,7 +149,7 @@ static void erase_if_drafted(struct ledger_copier *copier, struct ledger_claim *
     if (ledger_drafts_chosen(drafts, key.account))
         delete_row(claim, row->key);
     else if (is_entry) /* the rest of its journal need not be read */
-        ledger_cursor_skip(&copier->cursor, ledger_span_of(&drafts->scratch, counter).end);
+        router_cursor_skip(&copier->cursor, ledger_span_of(&drafts->scratch, counter).end);
 }
 
 enum ledger_step ledger_step_erase_drafts(struct ledger_copier *copier, struct ledger_job *job) {
@@ -157,7 +158,7 @@ enum ledger_step ledger_step_erase_drafts(struct ledger_copier *copier, struct l
     ASSERT(job->is_committed);
     if (ledger_step_begins(copier)) ledger_step_open_rows(copier, job);
     while (ledger_claim_make_room(claim) &&
-           ledger_cursor_peek(&copier->cursor, copier->link, &row)) {
+           router_cursor_peek(&copier->cursor, &copier->link->pager, &row)) {
         if (!row) return ledger_claim_flush(claim) ? LEDGER_STEP_ERASE_TERMS : job->step;
         copier->cursor.taken++;
         erase_if_drafted(copier, claim, row);

@@ -8,7 +8,7 @@ static void begin_walk(struct ledger_copier *copier, const struct ledger_job *jo
 }
 
 static void skip_present_rows(struct ledger_copier *copier, const struct ledger_job *job) {
-    ledger_cursor_skip(&copier->cursor, job->claim.span.end);
+    router_cursor_skip(&copier->cursor, job->claim.span.end);
 }
 
 /* After each walk. NULL: nothing is wrong. */

@@ -26,7 +26,8 @@ void ledger_step_open_rows(struct ledger_copier *copier, const struct ledger_job
     const enum ledger_marker_kind found = claim->found.kind;
     const bool is_at_rest = claim->version > 0 || found == LEDGER_MARKER_PAUSED ||
                             (!ledger_marker_leaves_whole(found) && found != LEDGER_MARKER_UNKNOWN);
-    ledger_cursor_open(&copier->cursor, claim->span, is_at_rest ? RANGE_AT_NOW : claim->found_at,
+    router_cursor_open(&copier->cursor, claim->span.start, claim->span.end,
+                       is_at_rest ? RANGE_AT_NOW : claim->found_at,
                        copier->link->config.batch_rows);
     buf_append_byte(&copier->cursor.start, 0);
 }
@@ -35,7 +36,8 @@ static void open_accounts(struct ledger_copier *copier, const struct ledger_job 
                           uint32_t page_rows) {
     const struct slice section =
         ledger_section(&copier->arena, job->claim.ledger, LEDGER_ROW_TERMS);
-    ledger_cursor_open(&copier->cursor, ledger_span_of(&copier->arena, section), RANGE_AT_NOW,
+    const struct ledger_span span = ledger_span_of(&copier->arena, section);
+    router_cursor_open(&copier->cursor, span.start, span.end, RANGE_AT_NOW,
                        (uint32_t)min_u64(page_rows, copier->link->config.batch_rows));
 }
 
@@ -118,8 +120,9 @@ enum ledger_step ledger_step_look(struct ledger_copier *copier, struct ledger_jo
 enum ledger_step ledger_step_probe(struct ledger_copier *copier, struct ledger_job *job) {
     const struct range_row *row;
     if (ledger_step_begins(copier))
-        ledger_cursor_open(&copier->cursor, job->claim.span, RANGE_AT_NOW, 1);
-    if (!ledger_cursor_peek(&copier->cursor, copier->link, &row)) return job->step;
+        router_cursor_open(&copier->cursor, job->claim.span.start, job->claim.span.end,
+                           RANGE_AT_NOW, 1);
+    if (!router_cursor_peek(&copier->cursor, &copier->link->pager, &row)) return job->step;
     if (copier->link->config.may_be_empty) return LEDGER_STEP_LOOK_AGAIN;
     if (!row && task_of(copier) != LEDGER_TASK_DROP)
         return ledger_step_refuse(
@@ -150,7 +153,7 @@ enum ledger_step ledger_step_look_again(struct ledger_copier *copier, struct led
 enum ledger_step ledger_step_probe_again(struct ledger_copier *copier, struct ledger_job *job) {
     const struct range_row *row;
     if (ledger_step_begins(copier)) open_accounts(copier, job, 1);
-    if (!ledger_cursor_peek(&copier->cursor, copier->link, &row)) return job->step;
+    if (!router_cursor_peek(&copier->cursor, &copier->link->pager, &row)) return job->step;
     return row ? ledger_step_refuse_as_changed(copier, job) : LEDGER_STEP_CLAIM;
 }
 
@@ -214,7 +217,7 @@ enum ledger_step ledger_step_claim(struct ledger_copier *copier, struct ledger_j
 enum ledger_step ledger_step_fence(struct ledger_copier *copier, struct ledger_job *job) {
     if (ledger_step_begins(copier)) open_accounts(copier, job, FENCE_PAGE_ROWS);
     if (!ledger_claim_fence(&job->claim, &copier->cursor)) return job->step;
-    const uint64_t last_write = copier->link->outcome.commit_ts;
+    const uint64_t last_write = copier->link->pager.outcome.commit_ts;
     if (last_write > job->claim.version) job->fenced_at = last_write;
     if (task_of(copier) == LEDGER_TASK_PAUSE) return LEDGER_STEP_OPEN;
     if (task_of(copier) != LEDGER_TASK_DROP) return LEDGER_STEP_SURVEY;
@@ -288,7 +291,7 @@ enum ledger_step ledger_step_check(struct ledger_copier *copier, struct ledger_j
     const struct range_row *row;
     if (ledger_step_begins(copier)) ledger_step_open_rows(copier, job);
     while (ledger_claim_renew(&job->claim) &&
-           ledger_cursor_peek(&copier->cursor, copier->link, &row)) {
+           router_cursor_peek(&copier->cursor, &copier->link->pager, &row)) {
         if (!row) {
             (void)ledger_proof_end(&copier->proof); /* the verdict is enough */
             return copier->proof.is_unsound ? judge_damage(copier, job) : LEDGER_STEP_OPEN;

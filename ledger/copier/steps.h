@@ -71,7 +71,7 @@ struct ledger_copier {
     struct buf refusal;    /* the error, once the current ledger is open again */
     /* ---- of the current step ---- */
     bool is_step_begun;
-    struct ledger_cursor cursor;
+    struct router_cursor cursor;
     struct ledger_walk walk;
     struct ledger_merge merge;
     struct ledger_proof proof;

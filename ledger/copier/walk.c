@@ -5,7 +5,7 @@
 #define TURN_ROWS_MAX 4096U
 
 void ledger_walk_begin(struct ledger_walk *walk, const struct ledger_claim *claim,
-                       struct ledger_cursor *cursor, struct ledger_overlay overlay) {
+                       struct router_cursor *cursor, struct ledger_overlay overlay) {
     const struct ledger_source *source = &claim->link->config.source;
     ledger_walk_done(walk);
     *walk = (struct ledger_walk){
@@ -99,7 +99,7 @@ enum ledger_read ledger_walk_next(struct ledger_walk *walk, struct ledger_pair *
         link->report.due_us = link->config.port.now_us(link->config.port.ctx);
         return LEDGER_READ_WAIT;
     }
-    if (!peek_source(walk) || !ledger_cursor_peek(walk->cursor, link, &present))
+    if (!peek_source(walk) || !router_cursor_peek(walk->cursor, &link->pager, &present))
         return LEDGER_READ_WAIT;
     if (walk->source_read == LEDGER_READ_ROW) pair.bytes = walk->source_row.key;
     if (walk->overlay.count > 0) pair.bytes = lower_key(pair.bytes, walk->overlay.rows->key);

@@ -31,7 +31,7 @@ struct ledger_walk {
     uint64_t rows, checksum, newest_moment;
     /* ---- private ---- */
     const struct ledger_claim *claim;
-    struct ledger_cursor *cursor;
+    struct router_cursor *cursor;
     struct ledger_overlay overlay; /* what is left of it */
     enum ledger_read source_read;  /* WAIT: the next row has not been taken */
     struct ledger_copy_row source_row, wanted;
@@ -41,7 +41,7 @@ struct ledger_walk {
 };
 
 void ledger_walk_begin(struct ledger_walk *walk, const struct ledger_claim *claim,
-                       struct ledger_cursor *cursor, struct ledger_overlay overlay);
+                       struct router_cursor *cursor, struct ledger_overlay overlay);
 /* A failure is WAIT, with an error at the link. */
 enum ledger_read ledger_walk_next(struct ledger_walk *walk, struct ledger_pair *ret_pair);
 void ledger_walk_done(struct ledger_walk *walk);

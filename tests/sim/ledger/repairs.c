@@ -46,7 +46,7 @@ struct repairs {
     /* ---- its present run ---- */
     struct ledger_copier *copier;
     struct ledger_link *link; /* for the other chores */
-    struct ledger_cursor cursor;
+    struct router_cursor cursor;
     uint64_t last_answer; /* it is killed while the next request is under way */
 };
 
@@ -100,11 +100,12 @@ static bool take_snapshot(struct repairs *repairs) {
     const struct range_row *row;
     if (repairs->snapshot_ts == 0) {
         if (!ledger_link_get(repairs->link, MARKER)) return false;
-        repairs->snapshot_ts = repairs->link->page.as_of;
-        ledger_cursor_open(&repairs->cursor, ledger_span_of(&repairs->arena, MARKER),
-                           repairs->snapshot_ts, 0);
+        repairs->snapshot_ts = repairs->link->pager.page.as_of;
+        const struct ledger_span span = ledger_span_of(&repairs->arena, MARKER);
+        router_cursor_open(&repairs->cursor, span.start, span.end, repairs->snapshot_ts, 0);
     }
-    for (; ledger_cursor_peek(&repairs->cursor, repairs->link, &row); repairs->cursor.taken++) {
+    for (; router_cursor_peek(&repairs->cursor, &repairs->link->pager, &row);
+         repairs->cursor.taken++) {
         if (!row) return true;
         ledger_snapshot_add(&repairs->snapshot, row);
     }
@@ -123,7 +124,6 @@ static bool do_damage(struct repairs *repairs) {
 static uint64_t tick(struct site_job *job, uint64_t host_us) {
     struct repairs *repairs = CONTAINER_OF(job, struct repairs, job);
     const struct ledger_copier_report *report = &repairs->link->report;
-    repairs->link->report.due_us = UINT64_MAX;
     if (repairs->chore == CHORE_COPIER) {
         report = ledger_copier_report(repairs->copier);
         job->retired =
@@ -133,6 +133,7 @@ static uint64_t tick(struct site_job *job, uint64_t host_us) {
     } else {
         job->retired =
             repairs->chore == CHORE_SNAPSHOT ? take_snapshot(repairs) : do_damage(repairs);
+        repairs->link->report.due_us = router_pager_retry_us(&repairs->link->pager);
     }
     site_note_trouble(job, report->error ? report->error : report->trouble);
     job->over = job->retired || report->error || report->answers >= repairs->last_answer;
@@ -319,7 +320,7 @@ uint64_t repairs_free(struct repairs *repairs) {
     const uint64_t calls = payers_free(repairs->payers);
     drafter_free(repairs->drafter);
     ledger_snapshot_clear(&repairs->snapshot);
-    ledger_cursor_done(&repairs->cursor);
+    router_cursor_done(&repairs->cursor);
     idmap_done(&repairs->written);
     arena_done(&repairs->arena);
     memory_free(repairs->markers);
