@@ -59,6 +59,7 @@ ledger_sources = files(
   'reports/records.c',
   'reports/report.c',
   'reports/transfers.c',
+  'rows/catalog.c',
   'rows/copy.c',
   'rows/enums.c',
   'rows/json.c',

@@ -3,8 +3,10 @@
 #include "base/assert.h"
 #include "ledger/calls/authorization.h"
 #include "ledger/calls/cursor.h"
+#include "ledger/rows/catalog.h"
 #include "ledger/rows/marker.h"
 #include "ledger/rows/rows.h"
+#include "txn/reserved.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -41,6 +43,20 @@ static void try_progress(struct arena *arena, struct slice bytes) {
         ASSERT(ledger_authorization_of(arena, &pending, &now.end, &now));
 }
 
+static void try_catalog(struct arena *arena, struct slice bytes) {
+    const struct slice shop = SLICE_LITERAL("shop");
+    struct ledger_catalog_entry entry;
+    struct slice ledger;
+    if (bytes.len > 0 && bytes.len <= TXN_RESERVED_NAME_BYTES_MAX &&
+        ledger_catalog_key_decode(arena, txn_reserved_key(arena, bytes), &ledger))
+        ASSERT(slice_equal(txn_reserved_name(ledger_catalog_key(arena, ledger)), bytes));
+    if (!ledger_catalog_decode(arena, bytes, 1, &entry)) return;
+    ASSERT(slice_equal(ledger_catalog_put(arena, shop, &entry).value, bytes));
+    if (!ledger_catalog_set(arena, &entry, 5, shop)) return;
+    ASSERT(ledger_catalog_decode(arena, ledger_catalog_put(arena, shop, &entry).value, 2, &entry));
+    ASSERT(slice_equal(ledger_catalog_field(&entry, 5), shop));
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     const struct slice bytes = slice_make(data, size);
     struct arena arena = {0};
@@ -66,6 +82,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     const struct ledger_marker again = ledger_marker_decode(ledger_marker_encode(&arena, &marker));
     ASSERT(again.kind == marker.kind && again.source == marker.source &&
            again.moment == marker.moment);
+    try_catalog(&arena, bytes);
     try_record(&arena, bytes);
     try_progress(&arena, bytes);
     try_cursor(&arena, bytes);

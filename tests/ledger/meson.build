@@ -1,4 +1,5 @@
 test('ledger', executable('test_ledger',
+  'catalog_test.c',
   'check_test.c',
   'copy_test.c',
   'formats_test.c',
