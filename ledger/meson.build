@@ -60,6 +60,7 @@ ledger_sources = files(
   'reports/report.c',
   'reports/transfers.c',
   'rows/catalog.c',
+  'rows/catalog_requests.c',
   'rows/copy.c',
   'rows/enums.c',
   'rows/json.c',

@@ -1,5 +1,7 @@
 #include "backup/restore/ledgers.h"
 
+#include "ledger/rows/catalog_requests.h"
+
 static struct slice behind(struct slice key, size_t len) {
     return slice_make(key.data + len, key.len - len);
 }
@@ -70,7 +72,7 @@ static uint64_t now_us(void *ctx) {
 static void submit(void *ctx, const struct router_request *request, router_done_fn *done,
                    void *done_ctx) {
     const struct backup_restoring *state = ctx;
-    router_submit_narrowed(state->config.router, request, state->now_us, done, done_ctx);
+    ledger_catalog_submit(state->config.router, request, state->now_us, done, done_ctx);
 }
 
 static struct ledger_copier *copier_new(struct backup_ledgers *ledgers) {

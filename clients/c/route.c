@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "base/prng.h"
 #include "leases/write.h"
+#include "ledger/rows/catalog_requests.h"
 #include "rpc/kv/leaders.h"
 #include "rpc/router/router_runtime.h"
 
@@ -62,7 +63,7 @@ static void submit(void *ctx, const struct router_request *request, router_done_
     if (route->own && request->hold_ends)
         lease_end_holds(&env, request, done, done_ctx);
     else if (route->own)
-        router_submit_narrowed(env.router, request, now_us(route), done, done_ctx);
+        ledger_catalog_submit(env.router, request, now_us(route), done, done_ctx);
     else
         kv_leaders_submit(route->leaders, route->routers, request, done, done_ctx);
     want_turn(route);

@@ -17,7 +17,8 @@
  *    that guard means: read again. Fields of unknown tags are kept.
  * 3. A ledger may have rows but no entry yet, as after an upgrade. That reads as an entry without
  *    fields, and a put makes it. A node may make it at any moment.
- * 4. Nodes check no permission on the row. Touch it only for a user who may change the ledger.
+ * 4. A client gets, guards and puts the row like any other, also in one write with the marker
+ *    (catalog_requests.h). Only a router of its own can scan the entries.
  *
  * Results lie in the arena, or borrow from the arguments. Threads: any. */
 #ifndef FLOTILLA_LEDGER_ROWS_CATALOG_H
@@ -65,7 +66,6 @@ bool ledger_catalog_set(struct arena *arena, struct ledger_catalog_entry *entry,
 /* The row is still as it was read. */
 struct txn_guard ledger_catalog_guard(struct arena *arena, struct slice ledger,
                                       const struct ledger_catalog_entry *entry);
-/* Its command must say `reserved` if it goes through a narrowed port. */
 struct txn_op ledger_catalog_put(struct arena *arena, struct slice ledger,
                                  const struct ledger_catalog_entry *entry);
 

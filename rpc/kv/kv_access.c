@@ -1,5 +1,6 @@
 #include "base/assert.h"
 #include "base/memory.h"
+#include "ledger/rows/catalog_requests.h"
 #include "range/audit_rules.h"
 #include "range/permissions.h"
 #include "rpc/kv/kv_messages.h"
@@ -276,10 +277,22 @@ enum router_code kv_access_check_write(const struct kv_caller *caller,
     return admit(caller, &(struct router_request){.op = ROUTER_WRITE, .command = command}, error);
 }
 
+/* Nodes check no permission on a ledger's catalog entry. */
+static enum router_code admit_to_catalog(const struct kv_caller *caller,
+                                         const struct router_request *request, struct buf *error) {
+    struct arena arena = {0};
+    const struct router_request stand_in = ledger_catalog_as_markers(&arena, request);
+    const enum router_code code = admit(caller, &stand_in, error);
+    arena_done(&arena);
+    return code;
+}
+
 void kv_access_submit(const struct kv_caller *caller, const struct router_request *request,
                       router_done_fn *done, void *ctx) {
     struct buf text = {0};
-    enum router_code code = admit(caller, request, &text);
+    enum router_code code = ledger_catalog_is_requested(request)
+                                ? admit_to_catalog(caller, request, &text)
+                                : admit(caller, request, &text);
     if (code != ROUTER_OK) {
         done(ctx, &(struct router_reply){.code = code, .text = slice_from_buf(&text)});
         buf_done(&text);

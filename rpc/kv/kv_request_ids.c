@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "leases/write.h"
+#include "ledger/rows/catalog_requests.h"
 #include "rpc/kv/service_internal.h"
 #include "rpc/security/tls/tls.h"
 #include "txn/status_probe.h"
@@ -40,7 +41,7 @@ static void submit(const struct kv_backend *backend, const struct router_request
         lease_end_holds(&env, request, done, ctx);
         return;
     }
-    router_submit_narrowed(backend->router, request, rpc_loop_now_us(backend->loop), done, ctx);
+    ledger_catalog_submit(backend->router, request, rpc_loop_now_us(backend->loop), done, ctx);
 }
 
 /* A user's status probe. An anchor that equals the id may be a transaction's, which has moved with

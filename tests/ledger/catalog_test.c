@@ -4,6 +4,7 @@
 #include <criterion/criterion.h>
 
 #include "base/prng.h"
+#include "ledger/rows/catalog_requests.h"
 #include "txn/reserved.h"
 
 #define LEDGER SLICE_LITERAL("shop")
@@ -93,4 +94,37 @@ Test(ledger_catalog, refuses_damage_and_later_formats) {
         cr_assert_not(ledger_catalog_decode(&arena, values[i], 1, &entry), "%zu", i);
     cr_assert(ledger_catalog_decode(&arena, SLICE_EMPTY, 0, &entry));
     cr_assert_eq(entry.version, 0);
+}
+
+Test(ledger_catalog, a_client_names_no_other_reserved_row) {
+    const struct ledger_catalog_entry entry = {0};
+    const struct slice other = txn_reserved_key(&arena, SLICE_LITERAL("tl12345678"));
+    struct slice keys[] = {ledger_catalog_key(&arena, LEDGER), SLICE_LITERAL("plain"), other};
+    struct router_request get = {.op = ROUTER_GET, .key_count = 2, .keys = keys};
+    cr_assert(ledger_catalog_is_requested(&get));
+    cr_assert(slice_equal(ledger_catalog_as_markers(&arena, &get).keys[0],
+                          ledger_prefix(&arena, LEDGER)));
+    get.key_count = 3;
+    cr_assert_not(ledger_catalog_is_requested(&get));
+
+    struct txn_guard guard = ledger_catalog_guard(&arena, LEDGER, &entry);
+    const struct txn_op put = ledger_catalog_put(&arena, LEDGER, &entry);
+    struct txn_op op = put;
+    const struct txn_command command = {
+        .guard_count = 1, .guards = &guard, .op_count = 1, .ops = &op};
+    const struct router_request write = {.op = ROUTER_WRITE, .command = &command};
+    cr_assert(ledger_catalog_is_requested(&write));
+    cr_assert(slice_equal(ledger_catalog_as_markers(&arena, &write).command->ops->key,
+                          ledger_prefix(&arena, LEDGER)));
+    const struct txn_op refused[] = {{TXN_OP_DELETE, .key = put.key},
+                                     {TXN_OP_PUT, .key = put.key, .value = LEDGER},
+                                     {TXN_OP_PUT, .key = put.key, .value = put.value, .ttl_ms = 1},
+                                     {TXN_OP_PUT, .key = other, .value = put.value}};
+    for (size_t i = 0; i < sizeof(refused) / sizeof(*refused); i++) {
+        op = refused[i];
+        cr_assert_not(ledger_catalog_is_requested(&write), "%zu", i);
+    }
+    op = put;
+    guard.key = other;
+    cr_assert_not(ledger_catalog_is_requested(&write));
 }

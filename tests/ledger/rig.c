@@ -5,6 +5,7 @@
 #include "ledger/calls/batch.h"
 #include "ledger/check/check.h"
 #include "ledger/jobs/expirer.h"
+#include "ledger/rows/catalog_requests.h"
 #include "tests/range/harness/solo.h"
 
 #define START_US (UINT64_C(1798761600) * SOLO_SECOND_US)
@@ -122,7 +123,7 @@ static uint64_t now_us(void *ctx) {
 
 static void submit(void *ctx, const struct router_request *request, router_done_fn *done,
                    void *done_ctx) {
-    router_submit_narrowed(state.router, request, solo.now_us, done, done_ctx);
+    ledger_catalog_submit(state.router, request, solo.now_us, done, done_ctx);
 }
 
 static void submit_for_expirer(void *ctx, const struct router_request *request,

@@ -1,5 +1,6 @@
 /* Each call is repeated through any router until it is answered, as by a plain stub. */
 #include "base/numbers.h"
+#include "ledger/rows/catalog_requests.h"
 #include "tests/sim/ledger/archiving.h"
 #include "tests/sim/ledger/history.h"
 #include "tests/sim/rules/rules.h"
@@ -26,7 +27,7 @@ static void port_submit(void *ctx, const struct router_request *request, router_
     }
     /* Here a new router takes its version from nodes, which may just have started too. */
     router_set_cluster_version(router->router, CLUSTER_VERSION_NEWEST);
-    router_submit_narrowed(router->router, request, port_now_us(ctx), done, done_ctx);
+    ledger_catalog_submit(router->router, request, port_now_us(ctx), done, done_ctx);
 }
 
 struct router_port books_port(struct sim_router *router) {
